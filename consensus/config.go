@@ -14,7 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/settling"
+	"github.com/hutong-project/hutong/consensus/recovery"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
@@ -34,8 +34,8 @@ type Member struct {
 
 // Witnesses are the clusters of other provinces, and a Testimony is what a peer of one answered.
 type (
-	Witnesses = settling.Witnesses
-	Testimony = settling.Testimony
+	Witnesses = recovery.Witnesses
+	Testimony = recovery.Testimony
 )
 
 // A LogStore holds a node's Raft log and its vote.

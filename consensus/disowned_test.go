@@ -131,8 +131,8 @@ func TestCompleteCopyMendsAList(t *testing.T) {
 			c.settle()
 			for _, m := range c.nodes {
 				for code := range second {
-					if got := m.view().Provinces[code].Disowned; got != want {
-						t.Errorf("Disowned = %v of %s on %s, want %v", got, code, m.cfg.NodeID, want)
+					if got := m.view().Provinces[code].ListKeysRevoked; got != want {
+						t.Errorf("ListKeysRevoked = %v of %s on %s, want %v", got, code, m.cfg.NodeID, want)
 					}
 				}
 			}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/statement"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -76,7 +76,7 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.K
 	w := consensustest.New()
 	l := w.Provinces[own].NextList(nil).List
 	change(&l)
-	envelope := statement.New(list.PayloadType, consensustest.Must(strictjson.Marshal(l)))
+	envelope := dsse.New(list.PayloadType, consensustest.Must(strictjson.Marshal(l)))
 	if err := envelope.Sign(w.Provinces[own].ListKey()); err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/settling"
+	"github.com/hutong-project/hutong/consensus/recovery"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -22,11 +22,11 @@ func TestSettlingPastAnInventedNationalList(t *testing.T) {
 		h := p.NextHead(now(), func(h *head.Head) { h.NationalList.Sequence = 99 })
 		heard := []Testimony{{Province: foreign, Heads: [][]byte{h.Raw}}}
 		v := c.leader().view()
-		if got := settling.LaterNational(v, heard); got != 0 {
+		if got := recovery.LaterNational(v, heard); got != 0 {
 			t.Errorf("laterNational = %d on the word of one province, want 0", got)
 		}
 		ours := consensustest.Must(head.Read(consensustest.Must(ownHead(c, 98).Sign(c.world.Provinces[own].HeadKey()))))
-		if got := settling.LaterNational(v, append(heard, Testimony{Province: foreign, Heads: [][]byte{ours.Raw}})); got != 98 {
+		if got := recovery.LaterNational(v, append(heard, Testimony{Province: foreign, Heads: [][]byte{ours.Raw}})); got != 98 {
 			t.Errorf("laterNational = %d where a head of this cluster names 98, want that", got)
 		}
 	})
@@ -41,7 +41,7 @@ func TestSettlingBesideASuspendedProvince(t *testing.T) {
 		suspended, entry := *v.Provinces[foreign], *v.Provinces[foreign].Entry
 		entry.Code, entry.Status = "440000", national.Suspended
 		suspended.Code, suspended.Entry = entry.Code, &entry
-		v.Unsettled = &registry.Unsettled{Why: "restored"}
+		v.Recovering = &registry.Recovering{Why: "restored"}
 		v.Provinces = maps.Clone(v.Provinces)
 		v.Provinces[entry.Code] = &suspended
 		found := c.leader().settler.Weigh(registry.New(v), []Testimony{{Province: foreign}})

@@ -131,7 +131,7 @@ func (r *Registry) settle(ctx context.Context) error {
 func (r *Registry) leadStep(ctx context.Context, signer *heads.Signer) time.Duration {
 	d := r.Reading()
 	defer d.Close()
-	if d.View.Unsettled != nil {
+	if d.View.Recovering != nil {
 		return r.settler.Step(ctx, d)
 	}
 	if d.View.National == nil {

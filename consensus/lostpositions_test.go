@@ -59,13 +59,13 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 					stands = logOf(m, own)
 				}
 				d.eventually("that it says what helps", func() bool {
-					u := m.view().Unsettled
+					u := m.view().Recovering
 					return u != nil && strings.Contains(u.Trouble, "new session")
 				})
 				time.Sleep(time.Minute)
 				for _, n := range d.nodes {
-					if v := n.view(); v.Unsettled == nil || v.Provinces[own].Head.Log.Generation != 0 {
-						t.Fatalf("after a minute %s is unsettled: %+v, with head %+v; want it to wait and to sign nothing", n.id, v.Unsettled, v.Provinces[own].Head.Head)
+					if v := n.view(); v.Recovering == nil || v.Provinces[own].Head.Log.Generation != 0 {
+						t.Fatalf("after a minute %s is unsettled: %+v, with head %+v; want it to wait and to sign nothing", n.id, v.Recovering, v.Provinces[own].Head.Head)
 					}
 				}
 

@@ -301,7 +301,7 @@ func TestOnceSurvives(t *testing.T) {
 		backup := backupOf(t, m)
 		c.stop(m)
 		m.logs = raft.NewInmemStore()
-		if _, err := Restore(c.config(m), bytes.NewReader(backup), Restoring{Force: true, NoPeers: true}); err != nil {
+		if _, err := Restore(c.config(m), bytes.NewReader(backup), Restoring{Force: true, NoOtherProvince: true}); err != nil {
 			t.Fatal(err)
 		}
 		c.start(m)

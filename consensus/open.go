@@ -26,7 +26,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/peers"
 	"github.com/hutong-project/hutong/consensus/raftlog"
 	"github.com/hutong-project/hutong/consensus/reading"
-	"github.com/hutong-project/hutong/consensus/settling"
+	"github.com/hutong-project/hutong/consensus/recovery"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -88,7 +88,7 @@ type Registry struct {
 	auditor  *audit.Auditor
 	inDoubt  atomic.Bool // the clock, as it was logged
 	clocks   *clocks.Clocks
-	settler  *settling.Settler
+	settler  *recovery.Settler
 	exiting  sync.Once
 	down     atomic.Bool // Raft has stopped for good
 }
@@ -129,7 +129,7 @@ func newRegistry(cfg Config) *Registry {
 	r.Source, r.readings = reading.New(cfg.Own, func(applied *registry.View) (own, published *registry.View) { return r.agreement.Show(applied) })
 	r.agreement = r.newAgreement()
 	r.Client = adopt.NewClient(cfg.Own, r.cfg.now, r.Source, r.hand)
-	r.settler = settling.New(settling.Config{
+	r.settler = recovery.New(recovery.Config{
 		Source: r.Source, Witnesses: cfg.Witnesses, Now: r.cfg.now, Patience: r.patience(), Logger: cfg.Logger, Propose: r.lone,
 	})
 	r.adopter = r.newAdopter()

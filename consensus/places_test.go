@@ -103,7 +103,7 @@ func TestPlacesAfterRestore(t *testing.T) {
 		}
 		c.stop(c.nodes[0])
 
-		restored := c.twin(1, backup, Restoring{NoPeers: true}, publishing)
+		restored := c.twin(1, backup, Restoring{NoOtherProvince: true}, publishing)
 		restored.settled()
 		m := restored.leader()
 		if again := restored.give(m, consensustest.Police, "held")[0]; again != held {

@@ -121,7 +121,7 @@ func (d *driver) publishList(t *rapid.T) {
 		l, want = d.nextList(t, d.world.Provinces[foreign], 0), refused
 	default:
 		l = d.nextList(t, p, q.Log.Size)
-		if entry, _ := d.view().National.Province(p.Code); l.Session != entry.Session || d.view().Unsettled != nil {
+		if entry, _ := d.view().National.Province(p.Code); l.Session != entry.Session || d.view().Recovering != nil {
 			want = refused
 		}
 	}
@@ -174,7 +174,7 @@ func (d *driver) appendBatches(t *rapid.T) {
 	p := d.world.Provinces[own]
 	c := &state.AppendBatches{Now: d.tick(t, 0)}
 	q := d.view().Provinces[own]
-	ready := q != nil && q.List != nil && d.view().Unsettled == nil && !d.diverged()
+	ready := q != nil && q.List != nil && d.view().Recovering == nil && !d.diverged()
 	f := d.folds[own]
 	if f.last == nil {
 		f, _ = fold(d.known, nil, nil)
@@ -246,7 +246,7 @@ func (d *driver) diverged() bool {
 func (d *driver) cutHead(t *rapid.T) {
 	code := rapid.SampledFrom([]trust.Province{own, own, own, hosted, foreign}).Draw(t, "province")
 	want := refused
-	if v := d.view(); v.National != nil && v.Unsettled == nil && code != foreign {
+	if v := d.view(); v.National != nil && v.Recovering == nil && code != foreign {
 		q := v.Provinces[code]
 		entry, _ := v.National.Province(code)
 		if q.List != nil && q.List.Session == entry.Session && d.pending(code) == nil && !(code == own && d.diverged()) {
@@ -284,7 +284,7 @@ func (d *driver) signHead(t *rapid.T) {
 	}
 	raw := consensustest.Must(head.SignPayload(payload, p.HeadKey()))
 	want := applied
-	if d.view().Unsettled != nil {
+	if d.view().Recovering != nil {
 		want = refused
 	}
 	basis := d.basis(code)

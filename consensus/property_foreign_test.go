@@ -199,7 +199,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	}
 	p, q := d.world.Provinces[own], v.Provinces[own]
 	entry, _ := v.National.Province(own)
-	if v.Unsettled != nil || q.List == nil || q.List.Session != entry.Session || d.diverged() || rapid.IntRange(0, 2).Draw(t, "really") != 0 {
+	if v.Recovering != nil || q.List == nil || q.List.Session != entry.Session || d.diverged() || rapid.IntRange(0, 2).Draw(t, "really") != 0 {
 		trouble := fmt.Sprint("trouble ", rapid.IntRange(0, 2).Draw(t, "trouble"))
 		d.propose(&state.Unsettle{Now: d.tick(t, 0), Trouble: trouble, Stuck: rapid.IntRange(0, 9).Draw(t, "stuck") == 0}, applied)
 		return
@@ -224,7 +224,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	lost := consensustest.Must(head.Read(consensustest.Must(h.Sign(p.HeadKey()))))
 	d.lost, d.lostLeaves, d.lostList = lost, leaves, q.List.Raw()
 	d.propose(&state.Unsettle{Now: d.tick(t, 0), Basis: d.basis(own), Head: lost.Raw}, applied)
-	if d.view().Unsettled == nil {
+	if d.view().Recovering == nil {
 		t.Fatalf("head %d of the own province was shown, which the cluster lacks, and it is settled", lost.Sequence)
 	}
 	agree(t, d.signed[own], lost)
@@ -233,7 +233,7 @@ func (d *driver) unsettle(t *rapid.T) {
 // takeBack brings an unsettled cluster the head that it lost. It may first have to set aside what no head published.
 func (d *driver) takeBack(t *rapid.T) {
 	v := d.view()
-	if v.Unsettled == nil || d.lost == nil {
+	if v.Recovering == nil || d.lost == nil {
 		return
 	}
 	q := v.Provinces[own]
@@ -260,7 +260,7 @@ func (d *driver) settleCluster(t *rapid.T) {
 	}
 	c := &state.Settle{Now: d.tick(t, 0), Basis: d.basis(own)}
 	want := applied
-	if u := v.Unsettled; u != nil {
+	if u := v.Recovering; u != nil {
 		q := v.Provinces[own]
 		entry, _ := v.National.Province(own)
 		if d.lost != nil {
@@ -274,7 +274,7 @@ func (d *driver) settleCluster(t *rapid.T) {
 		}
 	}
 	d.propose(c, want)
-	if want == applied && d.view().Unsettled != nil {
+	if want == applied && d.view().Recovering != nil {
 		t.Fatal("the cluster was settled and is not")
 	}
 }

@@ -61,7 +61,7 @@ func checkStep(t *rapid.T, before, after belief) {
 			continue // the coordinator said which log stands
 		}
 		kept := p.Log.Size
-		if p.Local && b.Unsettled != nil { // what no head published may be set aside
+		if p.Local && b.Recovering != nil { // what no head published may be set aside
 			kept = 0
 			if p.Head != nil && p.Head.Session == p.Entry.Session {
 				kept = p.Head.Log.Size

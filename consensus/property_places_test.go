@@ -25,7 +25,7 @@ func (d *driver) givePlaces(t *rapid.T) {
 	before, lists := d.places(t)
 	want := applied
 	switch held := lists[c.List]; {
-	case d.view().Unsettled != nil:
+	case d.view().Recovering != nil:
 		want = refused
 	case held.Cut:
 		want = moved

@@ -137,7 +137,7 @@ func differ(a, b *registry.View) string {
 		return "national list"
 	case a.Contested != b.Contested || a.Newest != b.Newest || a.Applied != b.Applied:
 		return "contested, newest or applied"
-	case !reflect.DeepEqual(a.Unsettled, b.Unsettled):
+	case !reflect.DeepEqual(a.Recovering, b.Recovering):
 		return "unsettled"
 	case !reflect.DeepEqual(a.Codes(), b.Codes()):
 		return "provinces"

@@ -25,8 +25,8 @@ var ErrRecover = errors.New("the node is not recovered")
 
 // A Recovery says how a node goes on after most of its cluster was lost.
 type Recovery struct {
-	GiveUp  []string // every other node of the cluster: none of them ever comes back under its id
-	NoPeers bool     // the operator states that no other province holds anything of this one
+	Lost            []string // every other node of the cluster: none of them ever comes back under its id
+	NoOtherProvince bool     // the operator states that no other province holds anything of this one
 }
 
 // Recover makes a cluster of one node from a stopped node whose cluster has lost its majority for good. What the node's
@@ -102,7 +102,7 @@ func (how *Recovery) check(found Inspection) error {
 	if !slices.ContainsFunc(found.Members, func(m Inspected) bool { return m.ID == found.Node }) {
 		return fmt.Errorf("%w: %s is not in the newest configuration of its own log; it was removed, or never let in", ErrRecover, found.Node)
 	}
-	for _, id := range how.GiveUp {
+	for _, id := range how.Lost {
 		if id == found.Node {
 			return fmt.Errorf("%w: %s cannot be given up, it is the node that goes on", ErrRecover, id)
 		}
@@ -111,7 +111,7 @@ func (how *Recovery) check(found Inspection) error {
 		}
 	}
 	for _, id := range others {
-		if !slices.Contains(how.GiveUp, id) {
+		if !slices.Contains(how.Lost, id) {
 			return fmt.Errorf("%w: %s is not given up; only this node goes on, the others (%s) join again under new ids", ErrRecover, id, strings.Join(others, ","))
 		}
 	}
@@ -190,11 +190,11 @@ func (f recovering) Snapshot() (raft.FSMSnapshot, error) {
 	}
 	b := f.r.store.NewBatch()
 	setMembers(b, f.r.machine.AppliedIndex(), raft.EncodeConfiguration(f.self))
-	if err := state.MarkAlone(b, f.r.cfg.NodeID, f.how.GiveUp); err != nil {
+	if err := state.MarkAlone(b, f.r.cfg.NodeID, f.how.Lost); err != nil {
 		b.Drop()
 		return nil, err
 	}
-	state.MarkUnsettled(b, f.r.cfg.now(), fmt.Sprintf("its cluster lost %s for good and was recovered from this node alone", strings.Join(f.how.GiveUp, ", ")), f.how.NoPeers)
+	state.MarkUnsettled(b, f.r.cfg.now(), fmt.Sprintf("its cluster lost %s for good and was recovered from this node alone", strings.Join(f.how.Lost, ", ")), f.how.NoOtherProvince)
 	if err := b.Commit(); err != nil {
 		return nil, err
 	}
@@ -221,7 +221,7 @@ func tryOut(ctx context.Context, c *Config) error {
 	if err == nil {
 		err = r.barrier(ctx)
 	}
-	if d := r.Reading(); err == nil && d.View.Unsettled == nil {
+	if d := r.Reading(); err == nil && d.View.Recovering == nil {
 		err = errors.Join(errors.New("the recovered cluster is not unsettled"), d.Close())
 	} else {
 		d.Close()

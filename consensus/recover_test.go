@@ -55,17 +55,17 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	if err != nil || found.LastIndex == 0 || found.LastTerm == 0 || len(found.Members) != 3 || !found.Members[0].Voter {
 		t.Fatalf("Inspect() = %+v, %v, want three nodes and a log", found, err)
 	}
-	if _, err := Recover(w.ctx, cfg, Recovery{GiveUp: []string{"n1", "n2"}, NoPeers: true}); err != nil {
+	if _, err := Recover(w.ctx, cfg, Recovery{Lost: []string{"n1", "n2"}, NoOtherProvince: true}); err != nil {
 		t.Fatalf("Recover() = %v", err)
 	}
 	if _, err := os.Stat(cfg.Dir + ".before-recover"); err != nil {
 		t.Errorf("the directory from before is not kept: %v", err)
 	}
 	w.start("n3")
-	if v := w.view("n3"); v.Unsettled == nil || !strings.Contains(v.Unsettled.Why, "n1, n2") || !v.Unsettled.NoPeers {
-		t.Errorf("Unsettled = %+v, want it to name n1, n2", v.Unsettled)
+	if v := w.view("n3"); v.Recovering == nil || !strings.Contains(v.Recovering.Why, "n1, n2") || !v.Recovering.NoOtherProvince {
+		t.Errorf("Recovering = %+v, want it to name n1, n2", v.Recovering)
 	}
-	w.until("n3 is settled", func() bool { return w.view("n3").Unsettled == nil })
+	w.until("n3 is settled", func() bool { return w.view("n3").Recovering == nil })
 	if got := w.logSize("n3"); got != 3 {
 		t.Errorf("log size after the recovery = %d, want 3", got)
 	}
@@ -111,13 +111,13 @@ func TestRecoverRefuses(t *testing.T) {
 		if test.change != nil {
 			test.change(&changed)
 		}
-		_, err := Recover(w.ctx, changed, Recovery{GiveUp: test.giveUp})
+		_, err := Recover(w.ctx, changed, Recovery{Lost: test.giveUp})
 		if !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("Recover(%s) = %v, want %v with %q", test.name, err, test.want, test.says)
 		}
 	}
 	w.start("n3")
-	if _, err := Recover(w.ctx, cfg, Recovery{GiveUp: []string{"n1", "n2"}}); !errors.Is(err, ErrRecover) || !strings.Contains(err.Error(), "running") {
+	if _, err := Recover(w.ctx, cfg, Recovery{Lost: []string{"n1", "n2"}}); !errors.Is(err, ErrRecover) || !strings.Contains(err.Error(), "running") {
 		t.Errorf("Recover(a running node) = %v, want ErrRecover", err)
 	}
 	if _, err := Inspect(cfg); !errors.Is(err, ErrRecover) {
@@ -127,7 +127,7 @@ func TestRecoverRefuses(t *testing.T) {
 	if err := os.Mkdir(cfg.Dir+".before-recover", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Recover(w.ctx, cfg, Recovery{GiveUp: []string{"n1", "n2"}}); !errors.Is(err, ErrRecover) {
+	if _, err := Recover(w.ctx, cfg, Recovery{Lost: []string{"n1", "n2"}}); !errors.Is(err, ErrRecover) {
 		t.Errorf("Recover() over an earlier one = %v, want ErrRecover", err)
 	}
 	beside, err := os.ReadDir(cfg.Dir + "/..")
@@ -145,7 +145,7 @@ func TestRecoverRefuses(t *testing.T) {
 // not take that for a new one and found a rival of its own cluster; running the recovery again helps, with a start in between or without.
 func TestRecoveryThatWasCutOff(t *testing.T) {
 	w, cfg := recovered(t)
-	how := Recovery{GiveUp: []string{"n1", "n2"}, NoPeers: true}
+	how := Recovery{Lost: []string{"n1", "n2"}, NoOtherProvince: true}
 	cut := func() {
 		t.Helper()
 		cfg, moved := cfg, false
@@ -180,7 +180,7 @@ func TestRecoveryThatWasCutOff(t *testing.T) {
 		t.Fatalf("Recover() again = %v", err)
 	}
 	w.start("n3")
-	w.until("n3 is settled", func() bool { return w.view("n3").Unsettled == nil })
+	w.until("n3 is settled", func() bool { return w.view("n3").Recovering == nil })
 	if got := w.logSize("n3"); got != 3 {
 		t.Errorf("log size after the second recovery = %d, want 3", got)
 	}
@@ -190,7 +190,7 @@ func TestRecoveryThatWasCutOff(t *testing.T) {
 func TestRecoverAuditsTheCopy(t *testing.T) {
 	w, cfg := recovered(t)
 	spoil(t, cfg)
-	_, err := Recover(w.ctx, cfg, Recovery{GiveUp: []string{"n1", "n2"}, NoPeers: true})
+	_, err := Recover(w.ctx, cfg, Recovery{Lost: []string{"n1", "n2"}, NoOtherProvince: true})
 	if err == nil || !strings.Contains(err.Error(), "does not verify") {
 		t.Errorf("Recover(a spoilt state) = %v, want that it does not verify", err)
 	}

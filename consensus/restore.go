@@ -23,8 +23,8 @@ var ErrRestore = errors.New("the backup is not restored")
 
 // A Restoring says how a backup is brought back.
 type Restoring struct {
-	Force   bool // take another cluster's backup of the same province; lower the floors of a state that is there
-	NoPeers bool // the operator states that no other province holds anything of this one
+	Force           bool // take another cluster's backup of the same province; lower the floors of a state that is there
+	NoOtherProvince bool // the operator states that no other province holds anything of this one
 	// Members are the nodes of the restored cluster, the same for each of them. One without an address is where it was when the backup was made.
 	// None: those that the cluster had then.
 	Members []Member
@@ -108,7 +108,7 @@ func restoreInto(c *Config, disk vfs.FS, file io.Reader, label Label, how Restor
 	}
 	b := s.NewBatch()
 	setMembers(b, label.Index, raft.EncodeConfiguration(members))
-	state.MarkUnsettled(b, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoPeers)
+	state.MarkUnsettled(b, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoOtherProvince)
 	if err = state.ForgetIncarnations(b); err == nil {
 		err = checkKept(b, members)
 	}

@@ -113,10 +113,10 @@ func stateLeft(t *testing.T, what string, c *cluster, m *node, disk *vfs.MemFS) 
 		return "broken"
 	}
 	switch size := v.Provinces[own].Log.Size; {
-	case size == 2 && v.Unsettled == nil:
+	case size == 2 && v.Recovering == nil:
 		return "old"
-	case size == 1 && v.Unsettled != nil:
+	case size == 1 && v.Recovering != nil:
 		return "restored"
 	}
-	return fmt.Sprintf("half of each: %d batches, unsettled: %v", v.Provinces[own].Log.Size, v.Unsettled)
+	return fmt.Sprintf("half of each: %d batches, unsettled: %v", v.Provinces[own].Log.Size, v.Recovering)
 }

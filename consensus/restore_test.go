@@ -74,7 +74,7 @@ func TestRestoreRefuses(t *testing.T) {
 		c.stop(m)
 
 		m.logs = raft.NewInmemStore() // which Restore makes anew on a disk
-		if _, err := Restore(config(func(*Config) {}), bytes.NewReader(backup), Restoring{Force: true, NoPeers: true}); err != nil {
+		if _, err := Restore(config(func(*Config) {}), bytes.NewReader(backup), Restoring{Force: true, NoOtherProvince: true}); err != nil {
 			t.Fatalf("Restore(forced) = %v, want no error", err)
 		}
 		if got := names(t, m.fs); !slices.Contains(got, "data.before-restore") {

@@ -88,8 +88,8 @@ func (o *others) hold(t *testing.T, m *node) {
 	o.heads = append(o.heads, p.Head.Raw)
 }
 
-// Testify is Witnesses.
-func (o *others) Testify(context.Context, bool) []Testimony {
+// QueryHeads is Witnesses.
+func (o *others) QueryHeads(context.Context, bool) []Testimony {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.silent {
@@ -151,7 +151,7 @@ func (c *cluster) settled() {
 	c.t.Helper()
 	c.eventually("a settled cluster", func() bool {
 		for _, m := range c.nodes {
-			if v := m.view(); v.Unsettled != nil || v.Applied == 0 {
+			if v := m.view(); v.Recovering != nil || v.Applied == 0 {
 				return false
 			}
 		}
@@ -196,7 +196,7 @@ func TestRestoredClusterTakesBack(t *testing.T) {
 		world := &others{}
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
-		mute := c.twin(1, backup, Restoring{NoPeers: true}, func(cfg *Config) { cfg.HeadKeys = nil })
+		mute := c.twin(1, backup, Restoring{NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys = nil })
 		mute.settled()
 		events := []statuslog.Event{consensustest.Revoked("never published")}
 		before, err := mute.leader().AppendOnce(t.Context(), consensustest.Labour, "key", events)
@@ -306,8 +306,8 @@ func TestUnsettledRefuses(t *testing.T) {
 			}
 		}
 		v := d.follower().view()
-		if got := v.Provinces[consensustest.Own]; got.Head.Sequence != was || got.Log.Size != 1 || v.Unsettled == nil || !strings.Contains(v.Unsettled.Trouble, "0 of 1 other provinces") {
-			t.Errorf("while unsettled the head is %d, the log %d, the trouble %+v; want head %d, 1 leaf, and that nobody answered", got.Head.Sequence, got.Log.Size, v.Unsettled, was)
+		if got := v.Provinces[consensustest.Own]; got.Head.Sequence != was || got.Log.Size != 1 || v.Recovering == nil || !strings.Contains(v.Recovering.Trouble, "0 of 1 other provinces") {
+			t.Errorf("while unsettled the head is %d, the log %d, the trouble %+v; want head %d, 1 leaf, and that nobody answered", got.Head.Sequence, got.Log.Size, v.Recovering, was)
 		}
 		world.mu.Lock()
 		world.silent = false
@@ -333,24 +333,24 @@ func TestPeerShowsALostHead(t *testing.T) {
 		lost := world.own.Head
 		c.stop(c.nodes[0])
 
-		d := c.twin(3, backup, Restoring{Force: true, NoPeers: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Witnesses = nil, nil })
+		d := c.twin(3, backup, Restoring{Force: true, NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Witnesses = nil, nil })
 		d.settled()
 		m := d.leader()
-		if err := m.AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)}); err == nil || m.view().Unsettled != nil {
-			t.Errorf("AdoptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else", err, m.view().Unsettled)
+		if err := m.AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)}); err == nil || m.view().Recovering != nil {
+			t.Errorf("AdoptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else", err, m.view().Recovering)
 		}
 		if err := m.AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw}); err == nil {
 			t.Error("AdoptUpdate(a bare own head) = nil, want a refusal")
 		}
 		d.settle()
 		for _, n := range d.nodes {
-			if u := n.view().Unsettled; u == nil || !strings.Contains(u.Why, fmt.Sprint("head ", lost.Sequence)) {
+			if u := n.view().Recovering; u == nil || !strings.Contains(u.Why, fmt.Sprint("head ", lost.Sequence)) {
 				t.Errorf("unsettled on %s = %+v, want because of head %d", n.id, u, lost.Sequence)
 			}
 		}
 
 		// Another life signed other heads under the same numbers.
-		e := c.twin(1, backup, Restoring{NoPeers: true}, nil)
+		e := c.twin(1, backup, Restoring{NoOtherProvince: true}, nil)
 		e.settled()
 		e.push(2, "something else")
 		e.eventually("as many heads", func() bool {
@@ -358,7 +358,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 		})
 		e.nodes[0].cfg.Witnesses = nil
 		_ = e.leader().AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
-		if e.leader().view().Unsettled == nil {
+		if e.leader().view().Recovering == nil {
 			t.Fatal("a head that contradicts the own one leaves the cluster settled, want it unsettled")
 		}
 	})
@@ -382,7 +382,7 @@ func TestConflictNeedsASession(t *testing.T) {
 		world := &others{}
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
-		e := c.twin(1, backup, Restoring{NoPeers: true}, nil)
+		e := c.twin(1, backup, Restoring{NoOtherProvince: true}, nil)
 		e.settled()
 		e.push(2, "something else")
 		e.eventually("a contradiction", func() bool {
@@ -395,12 +395,12 @@ func TestConflictNeedsASession(t *testing.T) {
 		d := c.twin(1, later, Restoring{}, func(cfg *Config) { cfg.Witnesses = world })
 		world.serve(d)
 		m := d.leader()
-		d.eventually("that it is stuck", func() bool { u := m.view().Unsettled; return u != nil && u.Stuck })
-		if u := m.view().Unsettled; !strings.Contains(u.Trouble, "new session") {
+		d.eventually("that it is stuck", func() bool { u := m.view().Recovering; return u != nil && u.Stuck })
+		if u := m.view().Recovering; !strings.Contains(u.Trouble, "new session") {
 			t.Errorf("trouble = %q, want it to say that a new session helps", u.Trouble)
 		}
 		time.Sleep(time.Minute)
-		if m.view().Unsettled == nil {
+		if m.view().Recovering == nil {
 			t.Fatal("after a minute the conflict is settled, want it to stay")
 		}
 		d.newSession(consensustest.Own, firstLog)

@@ -51,7 +51,7 @@ func TestStatusListsInABackup(t *testing.T) {
 		}
 		backup := backupOf(t, c.nodes[0])
 		c.stop(c.nodes[0])
-		restored := c.twin(1, backup, Restoring{NoPeers: true}, nil)
+		restored := c.twin(1, backup, Restoring{NoOtherProvince: true}, nil)
 		for _, when := range []string{"after a restore", "after the restored cluster has settled"} {
 			if got := place3(t, restored.nodes[0]); got != tokenstatus.Suspended {
 				t.Errorf("%s the place has status %d, want %d", when, got, tokenstatus.Suspended)

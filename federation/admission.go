@@ -91,7 +91,7 @@ func admit(view *registry.View, own trust.Province, self peer.ID, cluster cluste
 		admitted[code] = true
 		// A list whose keys the coordinator dropped may be a thief's. The own one goes on naming the own nodes: a cluster
 		// must not fall apart over it.
-		if p := view.Provinces[code]; p != nil && p.List != nil && (!p.Disowned || code == own) {
+		if p := view.Provinces[code]; p != nil && p.List != nil && (!p.ListKeysRevoked || code == own) {
 			a.addListed(slices.DeleteFunc(slices.Clone(p.List.Peers), func(p national.Peer) bool { return barred[p.ID] }), &entries[i])
 		}
 	}

@@ -51,8 +51,8 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 			home.cut(leaf(1, 10))
 			later(time.Second)
 			w.holds(zj, sh)
-			if got := w.at[zj].reg.View().Provinces[sh].Disowned; got == exists {
-				t.Errorf("Disowned = %v where a complete copy exists: %v", got, exists)
+			if got := w.at[zj].reg.View().Provinces[sh].ListKeysRevoked; got == exists {
+				t.Errorf("ListKeysRevoked = %v where a complete copy exists: %v", got, exists)
 			}
 			if got := w.at[zj].counted("refusals_total"); got != 0 {
 				t.Errorf("%d refusals were counted, want none", got)

@@ -77,7 +77,7 @@ func (r *fakeRegistry) believe(doc *national.Document, provinces map[trust.Provi
 			p = &clone
 		}
 		p.Entry, p.Local = entry, entry.Signer() == r.own
-		p.Disowned = p.List != nil && p.List.Evaluated().CheckKeys(entry) != nil
+		p.ListKeysRevoked = p.List != nil && p.List.Evaluated().CheckKeys(entry) != nil
 		next[entry.Code] = p
 		if r.trees[entry.Code] == nil {
 			r.trees[entry.Code] = statuslog.NewTree()

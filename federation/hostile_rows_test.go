@@ -8,10 +8,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statement"
 )
 
 // rollbackRows: numbers that go back, leap, or say two things. All are validly signed with the stolen head key.
@@ -82,18 +82,18 @@ func signatureRows() []hostileRow {
 			x.tell(summary{}, issueHead(h, gd))
 		})(refusedWith(trust.UnknownProvince)),
 		row("a head without a signature [unsigned_metadata]", func(x *hostile) {
-			x.pushHead(resigned(x.forged(func(*head.Head) {}), func(e *statement.Envelope) { e.Signatures = nil }))
+			x.pushHead(resigned(x.forged(func(*head.Head) {}), func(e *dsse.Envelope) { e.Signatures = nil }))
 		})(refusedWith(trust.UnknownKey)),
 		row("a signature that does not verify [invalid_sig_in_valid_metadata]", func(x *hostile) {
 			other := x.forged(func(h *head.Head) { h.Sequence++ })
-			x.pushHead(resigned(x.forged(func(*head.Head) {}), func(e *statement.Envelope) {
-				e.Signatures = must(statement.Parse(other, 1<<20)).Signatures
+			x.pushHead(resigned(x.forged(func(*head.Head) {}), func(e *dsse.Envelope) {
+				e.Signatures = must(dsse.Parse(other, 1<<20)).Signatures
 			}))
 		})(refusedWith(trust.BadSignature)),
 		row("a signature of another type of statement [keytype_and_scheme]", func(x *hostile) {
 			raw := x.forged(func(*head.Head) {})
-			e := must(statement.Parse(raw, 1<<20))
-			as := statement.New(list.PayloadType, e.Payload)
+			e := must(dsse.Parse(raw, 1<<20))
+			as := dsse.New(list.PayloadType, e.Payload)
 			if err := as.Sign(key("h" + string(gd))); err != nil {
 				panic(err)
 			}
@@ -142,8 +142,8 @@ func (x *hostile) forgedList(sign func(*list.List) []byte) {
 // shapeRows: what is refused for its form, before anyone looks at a signature.
 func shapeRows() []hostileRow {
 	payload := func(x *hostile, edit func([]byte) []byte) {
-		e := must(statement.Parse(x.forged(func(*head.Head) {}), 1<<20))
-		changed := statement.New(head.PayloadType, edit(e.Payload))
+		e := must(dsse.Parse(x.forged(func(*head.Head) {}), 1<<20))
+		changed := dsse.New(head.PayloadType, edit(e.Payload))
 		if err := changed.Sign(key("h" + string(gd))); err != nil {
 			panic(err)
 		}
@@ -209,7 +209,7 @@ func nationalRows() []hostileRow {
 			lure(x, x.nationalList(grab, "n0"))
 		})(refusedWith(trust.ThresholdMissed)),
 		row("a national list that one key signed twice [duplicate_sig_keyids]", func(x *hostile) {
-			lure(x, resigned(x.nationalList(grab, "n0"), func(e *statement.Envelope) { e.Signatures = append(e.Signatures, e.Signatures[0]) }))
+			lure(x, resigned(x.nationalList(grab, "n0"), func(e *dsse.Envelope) { e.Signatures = append(e.Signatures, e.Signatures[0]) }))
 		})(refusedWith(trust.ThresholdMissed)),
 		row("a national list under the peer's own keys [invalid_initial_root]", func(x *hostile) {
 			lure(x, x.nationalList(func(l *national.List) {
@@ -248,7 +248,7 @@ func (x *hostile) nationalList(edit func(*national.List), signers ...string) []b
 	l.Provinces = slices.Clone(l.Provinces)
 	l.Previous, l.Sequence, l.Issued = must(national.Read(x.w.chain[last])).Digest, l.Sequence+1, trust.TimeOf(time.Now())
 	edit(&l)
-	e := statement.New(national.PayloadType, must(l.Payload()))
+	e := dsse.New(national.PayloadType, must(l.Payload()))
 	for _, name := range signers {
 		if err := e.Sign(key(name)); err != nil {
 			panic(err)

@@ -10,12 +10,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/statement"
 )
 
 // A hostileRow is one thing that an admitted peer of 440000, whose head key is in wrong hands, does to 310000. Whatever
@@ -74,8 +74,8 @@ func (x *hostile) serveChain(lists ...[]byte) {
 }
 
 // resigned returns an envelope with another payload type, payload or signatures.
-func resigned(raw []byte, edit func(*statement.Envelope)) []byte {
-	e := must(statement.Parse(raw, 1<<20))
+func resigned(raw []byte, edit func(*dsse.Envelope)) []byte {
+	e := must(dsse.Parse(raw, 1<<20))
 	edit(e)
 	return must(e.Marshal())
 }

@@ -68,7 +68,7 @@ func (n *Node) pullChecked(ctx context.Context, c *candidate) result {
 			return resultOf(err)
 		}
 		n.provinces.tookList(entry.Code, len(update.List), time.Now())
-	} else if held.Disowned && n.provinces.mayAskAgain(entry.Code, time.Now()) {
+	} else if held.ListKeysRevoked && n.provinces.mayAskAgain(entry.Code, time.Now()) {
 		update.List = n.completeList(ctx, c, entry)
 	}
 	if err = n.followGenerations(ctx, c, update, entry); err != nil {

@@ -188,7 +188,7 @@ func (n *Node) checkLocal(c *candidate, prev *head.Document) (news bool, err err
 			return false, nil
 		}
 	}
-	if view := n.view(); view.Unsettled != nil {
+	if view := n.view(); view.Recovering != nil {
 		if entry, _ := n.entry(c.doc.Province); entry != nil { // it is taken back like a foreign one
 			return true, c.doc.CheckFollows(prev, entry, n.now(), view.National.List.Policy)
 		}

@@ -17,10 +17,10 @@ type Testimony struct {
 	Heads    [][]byte // envelopes that it holds and this cluster lacks; what is none is as it sent it
 }
 
-// Testify exchanges with peers of other provinces and returns what those said that answered before ctx ended. It asks
+// QueryHeads exchanges with peers of other provinces and returns what those said that answered before ctx ended. It asks
 // every connected peer; unless connected is true it also asks, of each province of which none is connected, one peer
 // after the other until one answers. What the answers bring is taken as with every exchange, in the background.
-func (n *Node) Testify(ctx context.Context, connected bool) []Testimony {
+func (n *Node) QueryHeads(ctx context.Context, connected bool) []Testimony {
 	a := n.gate.current.Load()
 	answers := make(chan Testimony)
 	turns := make(chan struct{}, greetings)

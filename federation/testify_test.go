@@ -9,9 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// TestTestify: peers tell what they hold and this cluster lacks, its own head among it; while it is unsettled that head
+// TestQueryHeads: peers tell what they hold and this cluster lacks, its own head among it; while it is unsettled that head
 // is fetched like a foreign one, with its leaves.
-func TestTestify(t *testing.T) {
+func TestQueryHeads(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()
@@ -27,12 +27,12 @@ func TestTestify(t *testing.T) {
 		}
 		w.at[sh].reg.change(sh, func(p *registry.Province) { p.Head, p.Log = nil, registry.LogInfo{} })
 		view := *w.at[sh].reg.view
-		view.Unsettled = &registry.Unsettled{Why: "a test"}
+		view.Recovering = &registry.Recovering{Why: "a test"}
 		w.at[sh].reg.view = registry.New(view)
 		w.at[sh].reg.mu.Unlock()
 
 		answered := map[string]bool{}
-		for _, heard := range w.at[sh].node.Testify(t.Context(), true) {
+		for _, heard := range w.at[sh].node.QueryHeads(t.Context(), true) {
 			for _, raw := range heard.Heads {
 				if string(raw) == string(lost.Raw) {
 					answered[string(heard.Province)] = true
@@ -51,8 +51,8 @@ func TestTestify(t *testing.T) {
 	})
 }
 
-// TestTestifyEndsInTime: peers that do not answer are not waited for beyond the caller's time, and count for nothing.
-func TestTestifyEndsInTime(t *testing.T) {
+// TestQueryHeadsEndsInTime: peers that do not answer are not waited for beyond the caller's time, and count for nothing.
+func TestQueryHeadsEndsInTime(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		w.startAll()
@@ -62,11 +62,11 @@ func TestTestifyEndsInTime(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		start := time.Now()
-		if heard := w.at[sh].node.Testify(ctx, false); len(heard) != 0 {
-			t.Errorf("Testify() of nobody = %d answers, want none", len(heard))
+		if heard := w.at[sh].node.QueryHeads(ctx, false); len(heard) != 0 {
+			t.Errorf("QueryHeads() of nobody = %d answers, want none", len(heard))
 		}
 		if took := time.Since(start); took > time.Second {
-			t.Errorf("Testify() took %s, want at most the caller's second", took)
+			t.Errorf("QueryHeads() took %s, want at most the caller's second", took)
 		}
 	})
 }

@@ -61,14 +61,14 @@ func (f *forwarder) join(cfg *config.Config, n *federation.Node, r *consensus.Re
 	return m, nil
 }
 
-// Testify is consensus.Witnesses. Until the federation runs nobody can be asked.
-func (f *forwarder) Testify(ctx context.Context, connected bool) []consensus.Testimony {
+// QueryHeads is consensus.Witnesses. Until the federation runs nobody can be asked.
+func (f *forwarder) QueryHeads(ctx context.Context, connected bool) []consensus.Testimony {
 	r := f.to.Load()
 	if r == nil {
 		return nil
 	}
 	var heard []consensus.Testimony
-	for _, t := range r.federation.Testify(ctx, connected) {
+	for _, t := range r.federation.QueryHeads(ctx, connected) {
 		heard = append(heard, consensus.Testimony{Province: t.Province, Heads: t.Heads})
 	}
 	return heard

@@ -63,7 +63,7 @@ func TestLosingACluster(t *testing.T) {
 	}
 	l.until(ctx, "the cluster is settled", func() bool {
 		state, err := f.Clusters[0].Nodes[0].Client.Node(ctx)
-		return err == nil && state.Leader != "" && state.Unsettled == ""
+		return err == nil && state.Leader != "" && state.Recovering == ""
 	})
 	l.checkPublished(ctx)
 	l.push(ctx)

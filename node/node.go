@@ -36,8 +36,8 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/knownkeys"
-	"github.com/hutong-project/hutong/node/notify"
 	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/node/sdnotify"
 	"github.com/hutong-project/hutong/node/statuslists"
 	"github.com/hutong-project/hutong/node/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
@@ -69,7 +69,7 @@ type Node struct {
 	listener   net.Listener
 	deadlines  func() []expiry.Deadline
 	clock      func() time.Time
-	service    *notify.Service // nil: nobody waits for word
+	service    *sdnotify.Service // nil: nobody waits for word
 }
 
 // keys are the private keys that a node holds.
@@ -294,7 +294,7 @@ func (n *Node) Reconfigure(cfg *config.Config) (restart bool) {
 // Run opens a node and serves until ctx ends. Where a service manager started this process, it is told. Configurations that
 // come from changes, which may be nil, go to Reconfigure.
 func Run(ctx context.Context, cfg *config.Config, log *slog.Logger, changes <-chan *config.Config) error {
-	service, err := notify.Connect(os.Getenv, os.Getpid(), log.With("part", "notify"))
+	service, err := sdnotify.Connect(os.Getenv, os.Getpid(), log.With("part", "notify"))
 	if err != nil {
 		return err
 	}

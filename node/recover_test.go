@@ -50,19 +50,19 @@ func TestRecoveringACluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := node.Recover(ctx, cfg, consensus.Recovery{GiveUp: []string{"node-2", "node-3"}}, log); err != nil {
+	if _, err := node.Recover(ctx, cfg, consensus.Recovery{Lost: []string{"node-2", "node-3"}}, log); err != nil {
 		t.Fatalf("Recover(a log of %d entries) = %v", found.LastIndex, err)
 	}
 	if err := last.Start(); err != nil {
 		t.Fatal(err)
 	}
 	state, err := last.Client.Node(ctx)
-	if err != nil || !strings.Contains(state.Unsettled, "node-2") {
-		t.Errorf("after the recovery unsettled = %q, %v, want the lost nodes named", state.Unsettled, err)
+	if err != nil || !strings.Contains(state.Recovering, "node-2") {
+		t.Errorf("after the recovery unsettled = %q, %v, want the lost nodes named", state.Recovering, err)
 	}
 	l.until(ctx, "the cluster is settled", func() bool {
 		state, err := last.Client.Node(ctx)
-		return err == nil && state.Leader != "" && state.Unsettled == ""
+		return err == nil && state.Leader != "" && state.Recovering == ""
 	})
 	l.checkPublished(ctx)
 	for _, b := range l.taken {

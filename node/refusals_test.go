@@ -17,10 +17,10 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/statement"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
@@ -280,7 +280,7 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 // sealed posts an envelope around a payload that no writer would write.
 func sealed(ctx context.Context, n *nodetest.Node, path, kind, payload string, keys ...*sm2sig.PrivateKey) func() error {
 	return func() error {
-		e := statement.New(kind, []byte(payload))
+		e := dsse.New(kind, []byte(payload))
 		for _, key := range keys {
 			if err := e.Sign(key); err != nil {
 				return err

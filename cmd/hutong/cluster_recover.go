@@ -23,11 +23,11 @@ func (a *app) clusterRecover() *cobra.Command {
 	var inspect bool
 	var how consensus.Recovery
 	c := &cobra.Command{
-		Use: "recover --config FILE (--inspect | --give-up ID,ID…)", Args: cobra.NoArgs,
+		Use: "recover --config FILE (--inspect | --lost ID,ID…)", Args: cobra.NoArgs,
 		Short: "After most nodes were lost for good: look into a stopped node, or let it go on alone",
 		Long: `For a cluster that has lost most of its nodes for good; docs/cluster.md has the procedure. The node of the configuration must
 be stopped. With --inspect it only says how far its log goes: go on with the node that has the highest term and, of those, the highest
-index. With --give-up, which names every other node, it makes a cluster of this node alone, from a copy of the data folder
+index. With --lost, which names every other node, it makes a cluster of this node alone, from a copy of the data folder
 that is checked first; the folder is kept. The others never come back under their ids: new nodes join instead. The cluster
 starts unsettled: it takes no events and signs nothing before it has asked other provinces what it had published.`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -55,10 +55,10 @@ starts unsettled: it takes no events and signs nothing before it has asked other
 	}
 	c.Flags().StringVar(&file, "config", "", "the configuration (YAML) of the node that goes on")
 	c.Flags().BoolVar(&inspect, "inspect", false, "only say how far the node's log goes, and which nodes its cluster has")
-	c.Flags().StringSliceVar(&how.GiveUp, "give-up", nil, "ids of all other nodes, none of which comes back")
-	c.Flags().BoolVar(&how.NoPeers, "no-peers", false, "state that no other province holds anything of this one: nobody is asked")
-	c.MarkFlagsOneRequired("inspect", "give-up")
-	c.MarkFlagsMutuallyExclusive("inspect", "give-up")
+	c.Flags().StringSliceVar(&how.Lost, "lost", nil, "ids of all other nodes, none of which comes back")
+	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "state that no other province holds anything of this one: nobody is asked")
+	c.MarkFlagsOneRequired("inspect", "lost")
+	c.MarkFlagsMutuallyExclusive("inspect", "lost")
 	return require(c, "config")
 }
 

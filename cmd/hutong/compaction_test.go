@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/carry"
+	"github.com/hutong-project/hutong/trust/bundle"
 )
 
 // nodeTomorrow CONFIG is `hutong node` with a clock that is 25 hours ahead as soon as a file "tomorrow" lies in the working
@@ -50,7 +50,7 @@ func tomorrow() time.Time {
 func leaves(ts *testscript.TestScript, _ bool, args []string) {
 	var out strings.Builder
 	for line := range strings.Lines(ts.ReadFile(args[0])) {
-		l, err := carry.Read([]byte(strings.TrimSpace(line)))
+		l, err := bundle.Read([]byte(strings.TrimSpace(line)))
 		ts.Check(err)
 		if l.Update == nil || l.Update.Province != trust.Province(args[1]) {
 			continue

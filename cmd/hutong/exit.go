@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/hutong-project/hutong/cmd/internal/coordinator"
-	"github.com/hutong-project/hutong/cmd/internal/province"
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/folder"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
@@ -181,7 +181,7 @@ func (a *app) federationEvidence() *cobra.Command {
 				_, err := fmt.Fprintf(a.out, "%s\n", strings.TrimSpace(string(raw)))
 				return err
 			}
-			if err := folder.Write(out, raw); err != nil {
+			if err := keydir.Write(out, raw); err != nil {
 				return err
 			}
 			return a.emit(evidenceOutput{File: out, Proofs: len(f.Proofs)}, func(w io.Writer) {
@@ -222,7 +222,7 @@ func (a *app) evidenceVerify() *cobra.Command {
 		Use: "verify FILE --national-list LIST.json", Args: cobra.ExactArgs(1),
 		Short: "Check proofs of contradiction offline, under the keys that a national list names",
 		RunE: func(_ *cobra.Command, args []string) error {
-			raw, err := folder.Read(args[0])
+			raw, err := keydir.Read(args[0])
 			if err != nil {
 				return err
 			}
@@ -263,7 +263,7 @@ func (a *app) evidenceVerify() *cobra.Command {
 
 // pinnedList reads a national list that enough of its own keys signed.
 func pinnedList(file, pin string) (*national.Document, error) {
-	raw, err := folder.Read(file)
+	raw, err := keydir.Read(file)
 	if err != nil {
 		return nil, err
 	}

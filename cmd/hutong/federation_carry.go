@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node/client"
-	"github.com/hutong-project/hutong/trust/carry"
+	"github.com/hutong-project/hutong/trust/bundle"
 )
 
 type exportOutput struct {
@@ -83,9 +83,9 @@ func (a *app) federationImport() *cobra.Command {
 			out := importOutput{Refused: []string{}}
 			whole := false
 			scan := bufio.NewScanner(f)
-			scan.Buffer(nil, carry.MaxLineBytes+1)
+			scan.Buffer(nil, bundle.MaxLineBytes+1)
 			for scan.Scan() {
-				l, err := carry.Read(scan.Bytes())
+				l, err := bundle.Read(scan.Bytes())
 				if err != nil {
 					return fmt.Errorf("reading line %d of %s: %w", out.Lines+1, args[0], err)
 				}

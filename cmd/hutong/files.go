@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/hutong-project/hutong/cmd/internal/folder"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -22,11 +22,11 @@ const maxCredential = formats.MaxFile
 
 // changing loads a folder while nobody else changes it and calls do.
 func changing[T any](dir string, load func(dir string) (T, error), do func(T) error) error {
-	if !folder.Exists(dir) {
+	if !keydir.Exists(dir) {
 		_, err := load(dir) // it says what makes the folder
 		return err
 	}
-	unlock, err := folder.Lock(dir)
+	unlock, err := keydir.Lock(dir)
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func loadStopped(file string) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return cfg, folder.CheckUser(cfg.DataDir)
+	return cfg, keydir.CheckUser(cfg.DataDir)
 }
 
 // token returns the access token from a file that its owner alone can read, or from the environment.

@@ -28,7 +28,7 @@ func TestStoppedNodeWantsItsUser(t *testing.T) {
 	for _, args := range []string{
 		"snapshot restore " + file,
 		"cluster recover --inspect",
-		"cluster recover --give-up shanghai-2,shanghai-3",
+		"cluster recover --lost shanghai-2,shanghai-3",
 		"node compact-log",
 	} {
 		var errs strings.Builder

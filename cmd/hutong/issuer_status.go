@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/authority"
+	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
@@ -63,7 +63,7 @@ func (a *app) issuerStatus(verb, short string, status statuslog.Status, choices 
 	flags.StringVar(&change.source, "source-code", "", "the own system's status code, verbatim")
 	flags.StringVar(&change.effective, "effective", "", "from when on, such as 2026-11-22T08:00:00Z (default: now)")
 	flags.BoolVar(&change.operator, "operator", false, "have the cluster sign with its operator key, for an authority that cannot")
-	flags.BoolVar(&change.waitPublished, "wait-published", false, "return only when another province holds the change: then it survives the loss of the whole cluster")
+	flags.BoolVar(&change.waitPublished, "wait-replicated", false, "return only when another province holds the change: then it survives the loss of the whole cluster")
 	if choices != "" {
 		flags.StringVar(&change.status, "status", change.status, choices)
 	}
@@ -72,7 +72,7 @@ func (a *app) issuerStatus(verb, short string, status statuslog.Status, choices 
 	}
 	c.MarkFlagsOneRequired("handle", "identifier", "code")
 	c.MarkFlagsMutuallyExclusive("handle", "identifier", "code")
-	c.MarkFlagsMutuallyExclusive("operator", "wait-published")
+	c.MarkFlagsMutuallyExclusive("operator", "wait-replicated")
 	return require(c, "dir", "node")
 }
 
@@ -80,7 +80,7 @@ type pushedOutput struct {
 	httpapi.Receipt
 	Resent       uint64 `json:"resent,omitzero"`       // number of an earlier batch that was sent again first
 	ResentEvents bool   `json:"resentEvents,omitzero"` // events whose receipt had never come were sent again, once counted
-	Published    bool   `json:"published,omitzero"`    // another province holds it; told with --wait-published only
+	Published    bool   `json:"published,omitzero"`    // another province holds it; told with --wait-replicated only
 }
 
 func (a *app) pushStatus(ctx context.Context, change *statusChange) error {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/coordinator"
-	"github.com/hutong-project/hutong/cmd/internal/folder"
+	"github.com/hutong-project/hutong/node/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -88,7 +88,7 @@ func (a *app) nationalAdmit() *cobra.Command {
 		Use: "admit --dir DIR REQUEST.json", Args: cobra.ExactArgs(1),
 		Short: "Put a province into the draft, or replace its keys, and issue its CA certificate",
 		RunE: func(c *cobra.Command, args []string) error {
-			request, err := folder.Read(args[0])
+			request, err := keydir.Read(args[0])
 			if err != nil {
 				return err
 			}

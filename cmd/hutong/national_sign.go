@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/coordinator"
-	"github.com/hutong-project/hutong/cmd/internal/folder"
+	"github.com/hutong-project/hutong/node/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
@@ -52,7 +52,7 @@ and take its signature in with --signed.`,
 					return err
 				}
 				if signed != "" {
-					raw, err := folder.Read(signed)
+					raw, err := keydir.Read(signed)
 					if err != nil {
 						return err
 					}
@@ -117,13 +117,13 @@ type signedElsewhereOutput struct {
 
 // signElsewhere signs a copy of the list that the coordinator has others sign.
 func (a *app) signElsewhere(file, before, keyFile string, yes bool) error {
-	raw, err := folder.Read(file)
+	raw, err := keydir.Read(file)
 	if err != nil {
 		return err
 	}
 	var last []byte
 	if before != "" {
-		if last, err = folder.Read(before); err != nil {
+		if last, err = keydir.Read(before); err != nil {
 			return err
 		}
 	}
@@ -139,7 +139,7 @@ func (a *app) signElsewhere(file, before, keyFile string, yes bool) error {
 	if err != nil {
 		return err
 	}
-	if err := folder.Write(file, signed); err != nil {
+	if err := keydir.Write(file, signed); err != nil {
 		return err
 	}
 	return a.emit(signedElsewhereOutput{file, digest}, func(w io.Writer) {

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/quiet"
+	"github.com/hutong-project/hutong/node/loglimit"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -69,7 +69,7 @@ on the disk, for a node that stopped because the disk was full; a node makes it 
 			if err := level.UnmarshalText([]byte(cfg.Log.Level)); err != nil {
 				return err
 			}
-			log := slog.New(quiet.New(slog.NewJSONHandler(a.err, &slog.HandlerOptions{Level: &level}))).With("node", cfg.Node)
+			log := slog.New(loglimit.New(slog.NewJSONHandler(a.err, &slog.HandlerOptions{Level: &level}))).With("node", cfg.Node)
 			ctx, stop := context.WithCancel(c.Context())
 			defer stop()
 			return node.Run(ctx, cfg, log, reload(ctx, file, hangup, &level, log))

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/folder"
-	"github.com/hutong-project/hutong/cmd/internal/province"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
 )
@@ -110,13 +110,13 @@ func (a *app) provinceNodes() *cobra.Command {
 		Use: "nodes --dir DIR --national LIST.json --ca CERT.pem", Args: cobra.NoArgs,
 		Short: "Take in the national list and the CA certificate, and write the nodes' configurations",
 		RunE: func(*cobra.Command, []string) error {
-			list, err := folder.Read(nationalFile)
+			list, err := keydir.Read(nationalFile)
 			if err != nil {
 				return err
 			}
 			var ca []byte
 			if caFile != "" {
-				if ca, err = folder.Read(caFile); err != nil {
+				if ca, err = keydir.Read(caFile); err != nil {
 					return err
 				}
 			}

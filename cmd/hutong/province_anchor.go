@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/folder"
-	"github.com/hutong-project/hutong/cmd/internal/province"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/list"
@@ -63,7 +63,7 @@ func (a *app) anchorAdd() *cobra.Command {
 			if g.Roles, err = readRoles(roles); err != nil {
 				return err
 			}
-			request, err := folder.Read(args[0])
+			request, err := keydir.Read(args[0])
 			if err != nil {
 				return err
 			}
@@ -160,7 +160,7 @@ func readStatusLists(addresses, files []string) (lists []list.StatusList, err er
 	}
 	var keys [][]byte
 	for _, file := range files {
-		data, err := folder.Read(file)
+		data, err := keydir.Read(file)
 		if err != nil {
 			return nil, err
 		}

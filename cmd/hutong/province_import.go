@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/folder"
-	"github.com/hutong-project/hutong/cmd/internal/province"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/trust/list"
 )
 
@@ -24,12 +24,12 @@ func (a *app) anchorImport() *cobra.Command {
 				return err
 			}
 			i.Signer, i.Coverage = list.SignerKind(signer), list.CoverageKind(coverage)
-			certificate, err := folder.Read(args[0])
+			certificate, err := keydir.Read(args[0])
 			if err != nil {
 				return err
 			}
 			if request != "" {
-				if i.Request, err = folder.Read(request); err != nil {
+				if i.Request, err = keydir.Read(request); err != nil {
 					return err
 				}
 			}

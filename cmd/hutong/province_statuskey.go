@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/folder"
-	"github.com/hutong-project/hutong/cmd/internal/province"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -142,7 +142,7 @@ func (a *app) statusKeyAdd() *cobra.Command {
 // addStatusKey adds that of the request that is named, else the operator's.
 func (a *app) addStatusKey(p *province.Province, requests []string) (*province.StatusKey, error) {
 	if len(requests) == 1 {
-		request, err := folder.Read(requests[0])
+		request, err := keydir.Read(requests[0])
 		if err != nil {
 			return nil, err
 		}

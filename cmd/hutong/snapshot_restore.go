@@ -58,7 +58,7 @@ unsettled: it takes no events and signs nothing before it has taken back from th
 	c.Flags().StringVar(&file, "config", "", "the node's configuration (YAML)")
 	c.Flags().StringSliceVar(&members, "members", nil, "the nodes of the restored cluster, ID=HOST:PORT of the cluster's traffic with commas between; ID alone: where the snapshot has it")
 	c.Flags().BoolVar(&how.Force, "force", false, "take a backup of another cluster of the same province, or lower numbers of the state that is there")
-	c.Flags().BoolVar(&how.NoPeers, "no-peers", false, "state that no other province holds anything of this one: nobody is asked")
+	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "state that no other province holds anything of this one: nobody is asked")
 	return require(c, "config")
 }
 

@@ -110,8 +110,8 @@ func printNode(w io.Writer, n nodeStatus) {
 	for _, m := range s.Missing {
 		hanging(w, 2, "MISSING: "+m.String())
 	}
-	if s.Unsettled != "" {
-		hanging(w, 2, "UNSETTLED, it takes no events and signs nothing: "+s.Unsettled)
+	if s.Recovering != "" {
+		hanging(w, 2, "UNSETTLED, it takes no events and signs nothing: "+s.Recovering)
 	}
 	if s.Split != "" {
 		hanging(w, 2, "SPLIT, it takes no writes, signs nothing and judges nothing: "+s.Split)

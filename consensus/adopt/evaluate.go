@@ -37,7 +37,7 @@ func (e *evaluating) find(ctx context.Context, d *list.Document, entry *national
 	}
 	this := evaluated{d.Digest, list.Grounds(entry, n.Roots)}
 	if f, known := e.known[this]; known {
-		f.Disowned = d.CheckKeys(entry) != nil // copies of one list differ in their signatures
+		f.ListKeysRevoked = d.CheckKeys(entry) != nil // copies of one list differ in their signatures
 		return f, nil
 	}
 	f := list.Find(d, entry, n.Roots)

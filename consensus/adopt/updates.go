@@ -116,7 +116,7 @@ func (a *Adopter) verifyHead(d *reading.Reading, u registry.Update, h *head.Docu
 	if err != nil {
 		return nil, nil, err
 	}
-	if p.Local && d.View.Unsettled == nil {
+	if p.Local && d.View.Recovering == nil {
 		return nil, nil, trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not taken from outside", u.Province)
 	}
 	if err := h.CheckSigned(entry); err != nil {

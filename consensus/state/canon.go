@@ -60,7 +60,7 @@ func (c canon) anchors(l *heldList) canon {
 		return c.flag(false)
 	}
 	f := &l.Findings
-	return c.flag(true).number(f.Version).digest(f.Grounds).flag(f.Disowned).number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
+	return c.flag(true).number(f.Version).digest(f.Grounds).flag(f.ListKeysRevoked).number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
 }
 
 // event appends an event as it was read from its batch.

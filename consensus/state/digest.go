@@ -164,7 +164,7 @@ func (m *Machine) summary(c canon) canon {
 	if u := m.unsettled; u == nil {
 		c = c.flag(false)
 	} else {
-		c = c.flag(true).time(u.Since).flag(u.NoPeers).flag(u.Stuck)
+		c = c.flag(true).time(u.Since).flag(u.NoOtherProvince).flag(u.Stuck)
 	}
 	c = c.digest(m.inForce.members).number(uint64(len(m.inForce.order)))
 	for _, code := range m.inForce.order {

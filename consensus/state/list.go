@@ -87,7 +87,7 @@ func (m *Machine) takeList(b *store.Batch, p *province, raw []byte, n *NewList) 
 // enough of this one's are. A digest says nothing of signatures: who handed the list on may have left some out, and
 // clusters must not differ for ever by the copy that came first.
 func (m *Machine) keepSigned(b *store.Batch, p *province, raw []byte, n *NewList) {
-	if !p.list.Disowned || n.Facts.Findings.Disowned {
+	if !p.list.ListKeysRevoked || n.Facts.Findings.ListKeysRevoked {
 		return
 	}
 	p.list, p.dirty = hold(raw, &n.Facts, m.national.Roots), true

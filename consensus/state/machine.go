@@ -31,7 +31,7 @@ type Machine struct {
 	applied   uint64
 	entry     uint64 // being applied, or applied last
 
-	unsettled *registry.Unsettled // replaced, not written to; nil: settled
+	unsettled *registry.Recovering // replaced, not written to; nil: settled
 
 	maxKeys uint64 // of one authority, as in maxKeys
 

@@ -197,7 +197,7 @@ func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Prov
 	p.session = entry.Session
 	p.pending, p.evidence = nil, nil
 	if u := m.unsettled; u != nil && entry.Signer() == m.own && u.Stuck {
-		m.setUnsettled(b, registry.Unsettled{Since: u.Since, Why: u.Why, NoPeers: u.NoPeers})
+		m.setUnsettled(b, registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince})
 	}
 	b.Delete(store.PendingKey(p.code))
 	b.Delete(store.EvidenceKey(p.code))

@@ -17,18 +17,18 @@ var unsettledKey = store.MetaKey("unsettled")
 
 // unsettledRecord is how the mark is stored.
 type unsettledRecord struct {
-	_       struct{} `cbor:",toarray"`
-	Since   trust.Time
-	Why     string
-	NoPeers bool
-	Trouble string
-	Stuck   bool
+	_               struct{} `cbor:",toarray"`
+	Since           trust.Time
+	Why             string
+	NoOtherProvince bool
+	Trouble         string
+	Stuck           bool
 }
 
 // MarkUnsettled marks a database that was brought back from a copy, before its cluster starts. noPeers: the operator
 // states that no other province holds anything.
 func MarkUnsettled(b *store.Batch, since trust.Time, why string, noPeers bool) {
-	b.Set(unsettledKey, encode(unsettledRecord{Since: since, Why: why, NoPeers: noPeers}))
+	b.Set(unsettledKey, encode(unsettledRecord{Since: since, Why: why, NoOtherProvince: noPeers}))
 }
 
 func (m *Machine) loadUnsettled(v *store.View) error {
@@ -40,14 +40,14 @@ func (m *Machine) loadUnsettled(v *store.View) error {
 	if err := decode(raw, &r); err != nil {
 		return err
 	}
-	m.unsettled = &registry.Unsettled{Since: r.Since, Why: r.Why, NoPeers: r.NoPeers, Trouble: r.Trouble, Stuck: r.Stuck}
+	m.unsettled = &registry.Recovering{Since: r.Since, Why: r.Why, NoOtherProvince: r.NoOtherProvince, Trouble: r.Trouble, Stuck: r.Stuck}
 	return nil
 }
 
 // setUnsettled replaces what the machine holds: a view may have the old value.
-func (m *Machine) setUnsettled(b *store.Batch, u registry.Unsettled) {
+func (m *Machine) setUnsettled(b *store.Batch, u registry.Recovering) {
 	m.unsettled = &u
-	b.Set(unsettledKey, encode(unsettledRecord{Since: u.Since, Why: u.Why, NoPeers: u.NoPeers, Trouble: u.Trouble, Stuck: u.Stuck}))
+	b.Set(unsettledKey, encode(unsettledRecord{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Trouble: u.Trouble, Stuck: u.Stuck}))
 }
 
 // checkSettled refuses what an unsettled cluster does not do.
@@ -133,7 +133,7 @@ func (m *Machine) checkLost(b *store.Batch, c *Unsettle) error {
 			return nil // held meanwhile, or overtaken
 		}
 	}
-	m.setUnsettled(b, registry.Unsettled{
+	m.setUnsettled(b, registry.Recovering{
 		Since: c.Now, Why: fmt.Sprintf("a peer holds head %d of %s, which this cluster signed and does not hold", h.Sequence, h.Province),
 	})
 	return nil

@@ -10,7 +10,7 @@ import (
 // View returns what the cluster believes now. Provinces that did not change since the last call are shared with it.
 func (m *Machine) View() *registry.View {
 	v := registry.View{
-		Own: m.own, National: m.national, Contested: m.contested, Newest: m.newest, Applied: m.applied, Unsettled: m.unsettled,
+		Own: m.own, National: m.national, Contested: m.contested, Newest: m.newest, Applied: m.applied, Recovering: m.unsettled,
 		Provinces: map[trust.Province]*registry.Province{},
 	}
 	if m.view != nil {
@@ -41,7 +41,7 @@ func (p *province) picture(before *registry.Province, own trust.Province) *regis
 	state := p.logState()
 	q.Code, q.Entry, q.Head = p.code, p.entry, p.head
 	if p.list != nil {
-		q.List, q.Disowned = p.list.Held, p.list.Disowned
+		q.List, q.ListKeysRevoked = p.list.Held, p.list.ListKeysRevoked
 	}
 	q.Local = p.entry.Signer() == own
 	q.Log = registry.LogInfo{Generation: state.Generation, Size: state.Size, Root: state.Root, End: p.nextPosition()}

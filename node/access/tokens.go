@@ -20,8 +20,8 @@ import (
 
 	"github.com/goccy/go-yaml"
 
+	"github.com/hutong-project/hutong/node/atomicfile"
 	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/wholefile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
 )
@@ -244,7 +244,7 @@ func writeTokens(path string, file *tokenFile) error {
 		return err
 	}
 	text = append(bytes.TrimSpace(text), ending+"\n"...)
-	return wholefile.Replace(path, text, func(path string) error {
+	return atomicfile.Replace(path, text, func(path string) error {
 		_, err := readTokens(path)
 		return err
 	})

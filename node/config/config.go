@@ -18,7 +18,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/hutong-project/hutong/node/wholefile"
+	"github.com/hutong-project/hutong/node/atomicfile"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -232,7 +232,7 @@ func Load(path string) (*Config, error) {
 
 // Write replaces the file at path, or makes it, with a configuration that Load takes.
 func Write(path string, text []byte) error {
-	return wholefile.Replace(path, text, func(path string) error {
+	return atomicfile.Replace(path, text, func(path string) error {
 		_, err := Load(path)
 		return err
 	})

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/carry"
+	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
@@ -60,7 +60,7 @@ func (s *Server) writeExport(w io.Writer) error {
 	v := reading.Published()
 	reading.Close()
 	lines := 0
-	put := func(l *carry.Line) error {
+	put := func(l *bundle.Line) error {
 		lines++
 		raw, err := l.Marshal()
 		if err == nil {
@@ -68,18 +68,18 @@ func (s *Server) writeExport(w io.Writer) error {
 		}
 		return err
 	}
-	if err := put(&carry.Line{Header: &carry.Header{Version: carry.FormatVersion, Province: s.cfg.Province, Exported: s.now()}}); err != nil {
+	if err := put(&bundle.Line{Header: &bundle.Header{Version: bundle.FormatVersion, Province: s.cfg.Province, Exported: s.now()}}); err != nil {
 		return err
 	}
 	if v.National == nil {
-		return put(&carry.Line{End: &carry.End{Lines: lines}})
+		return put(&bundle.Line{End: &bundle.End{Lines: lines}})
 	}
 	chain, err := s.cfg.Reader.NationalChain(1, 1<<30)
 	if err != nil {
 		return err
 	}
 	for _, raw := range chain {
-		if err := put(&carry.Line{NationalList: raw}); err != nil {
+		if err := put(&bundle.Line{NationalList: raw}); err != nil {
 			return err
 		}
 	}
@@ -93,10 +93,10 @@ func (s *Server) writeExport(w io.Writer) error {
 			return fmt.Errorf("exporting status lists of %s: %w", code, err)
 		}
 	}
-	return put(&carry.Line{End: &carry.End{Lines: lines}})
+	return put(&bundle.Line{End: &bundle.End{Lines: lines}})
 }
 
-func (s *Server) exportProvince(p *registry.Province, put func(*carry.Line) error) error {
+func (s *Server) exportProvince(p *registry.Province, put func(*bundle.Line) error) error {
 	if p.Head == nil || p.List == nil || p.List.Digest != p.Head.TrustList.Digest || p.Log.Generation != p.Head.Log.Generation {
 		return nil // nothing that a head pins
 	}
@@ -109,21 +109,21 @@ func (s *Server) exportProvince(p *registry.Province, put func(*carry.Line) erro
 		var leaves [][]byte
 		if from < log.Size {
 			var err error
-			if leaves, err = s.cfg.Carrier.Leaves(p.Code, log.Generation, from, log.Size, carry.MaxLeafBytes); err != nil {
+			if leaves, err = s.cfg.Carrier.Leaves(p.Code, log.Generation, from, log.Size, bundle.MaxLeafBytes); err != nil {
 				return err
 			}
 			if len(leaves) == 0 {
 				return fmt.Errorf("leaf %d of %d is no longer held", from, log.Size)
 			}
 		}
-		u := &carry.Update{
+		u := &bundle.Update{
 			Province: p.Code, Head: p.Head.Raw, List: p.List.Raw(), Generation: log.Generation, From: from, Leaves: leaves,
 			Last: from+uint64(len(leaves)) == log.Size,
 		}
 		if p.Compaction != nil {
 			u.Compaction, u.Earlier = p.Compaction.Raw, earlier
 		}
-		if err := put(&carry.Line{Update: u}); err != nil || u.Last {
+		if err := put(&bundle.Line{Update: u}); err != nil || u.Last {
 			return err
 		}
 		from += uint64(len(leaves))
@@ -131,7 +131,7 @@ func (s *Server) exportProvince(p *registry.Province, put func(*carry.Line) erro
 }
 
 // exportStatusLists writes the copies that are held of the status lists that a trust list names.
-func (s *Server) exportStatusLists(p *registry.Province, put func(*carry.Line) error) error {
+func (s *Server) exportStatusLists(p *registry.Province, put func(*bundle.Line) error) error {
 	for _, address := range p.StatusLists() {
 		raw, _, err := s.cfg.Carrier.StatusListRaw(p.Code, address)
 		if err != nil {
@@ -140,7 +140,7 @@ func (s *Server) exportStatusLists(p *registry.Province, put func(*carry.Line) e
 		if raw == nil {
 			continue
 		}
-		if err := put(&carry.Line{StatusList: &carry.StatusList{Province: p.Code, Token: raw}}); err != nil {
+		if err := put(&bundle.Line{StatusList: &bundle.StatusList{Province: p.Code, Token: raw}}); err != nil {
 			return err
 		}
 	}
@@ -163,12 +163,12 @@ func (s *Server) importLine(w http.ResponseWriter, r *http.Request) {
 		fail(w, s.cfg.Logger, route, err)
 		return
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, carry.MaxLineBytes))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, bundle.MaxLineBytes))
 	if err != nil {
 		fail(w, s.cfg.Logger, route, readError(err))
 		return
 	}
-	l, err := carry.Read(body)
+	l, err := bundle.Read(body)
 	if err != nil {
 		fail(w, s.cfg.Logger, route, err)
 		return
@@ -183,7 +183,7 @@ func (s *Server) importLine(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, s.cfg.Logger, route, out)
 }
 
-func (s *Server) takeLine(ctx context.Context, l *carry.Line) (Carried, error) {
+func (s *Server) takeLine(ctx context.Context, l *bundle.Line) (Carried, error) {
 	switch {
 	case l.Header != nil:
 		return Carried{Item: "header"}, nil
@@ -238,7 +238,7 @@ func (s *Server) takeLine(ctx context.Context, l *carry.Line) (Carried, error) {
 }
 
 // takeStatusList takes in a status list as if it had been fetched. One that is older than the copy that is held is no news.
-func (s *Server) takeStatusList(ctx context.Context, l *carry.StatusList) (Carried, error) {
+func (s *Server) takeStatusList(ctx context.Context, l *bundle.StatusList) (Carried, error) {
 	token, err := tokenstatus.Parse(l.Token)
 	if err != nil {
 		return Carried{}, err
@@ -270,7 +270,7 @@ func (s *Server) province(code trust.Province) *registry.Province {
 func (s *Server) settled() bool {
 	reading := s.cfg.Reader.Reading()
 	defer reading.Close()
-	return reading.View.Unsettled == nil
+	return reading.View.Recovering == nil
 }
 
 func (s *Server) nationalSequence() uint64 {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/carry"
+	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -19,7 +19,7 @@ func (s *Server) earlierStatements(p trust.Province, generation uint64) (all [][
 		if err != nil {
 			return nil, err
 		}
-		if size += len(raw); raw == nil || size > carry.MaxEarlierBytes {
+		if size += len(raw); raw == nil || size > bundle.MaxEarlierBytes {
 			break
 		}
 		all = append([][]byte{raw}, all...)
@@ -30,7 +30,7 @@ func (s *Server) earlierStatements(p trust.Province, generation uint64) (all [][
 // followCarried brings what is held of a province into the generation of a line's log. Leaves of the held generation that
 // this site lacks stand in the newest one, as many places lower as leaves were dropped on the way there: the line's part of
 // them is staged as what they were. It returns false when the lines after this one are needed first.
-func (s *Server) followCarried(ctx context.Context, l *carry.Update, held *registry.Province) (followed bool, err error) {
+func (s *Server) followCarried(ctx context.Context, l *bundle.Update, held *registry.Province) (followed bool, err error) {
 	next, err := statementsAfter(l, held)
 	if err != nil {
 		return false, err
@@ -59,7 +59,7 @@ func (s *Server) followCarried(ctx context.Context, l *carry.Update, held *regis
 
 // statementsAfter returns the statements of a line that follow the generation held; of a log of which nothing is held the
 // last one is enough.
-func statementsAfter(l *carry.Update, held *registry.Province) (next []*compaction.Document, err error) {
+func statementsAfter(l *bundle.Update, held *registry.Province) (next []*compaction.Document, err error) {
 	for _, raw := range append(l.Earlier[:len(l.Earlier):len(l.Earlier)], l.Compaction) {
 		d, err := compaction.Read(raw)
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/carry"
+	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
@@ -44,7 +44,7 @@ func TestStatusListsAreCarried(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		raw, err := (&carry.Line{StatusList: &carry.StatusList{Province: sample.Code, Token: token}}).Marshal()
+		raw, err := (&bundle.Line{StatusList: &bundle.StatusList{Province: sample.Code, Token: token}}).Marshal()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -99,7 +99,7 @@ func (s *Server) checks(v *registry.View) []check {
 // settledCheck fails while the cluster may lack what it published.
 func settledCheck(v *registry.View) check {
 	c := check{name: "settled"}
-	if v.Unsettled != nil {
+	if v.Recovering != nil {
 		c.bad = unsettled(v)
 	}
 	return c
@@ -107,7 +107,7 @@ func settledCheck(v *registry.View) check {
 
 // unsettled says why the cluster is so and what it waits for; empty: it is not.
 func unsettled(v *registry.View) string {
-	switch u := v.Unsettled; {
+	switch u := v.Recovering; {
 	case u == nil:
 		return ""
 	case u.Trouble == "":

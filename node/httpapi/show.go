@@ -13,15 +13,15 @@ import (
 
 // A NodeState is what one node believes and how current that is: the answer of GET /v1/node.
 type NodeState struct {
-	Node      string         `json:"node"`
-	Province  trust.Province `json:"province"`
-	Leader    string         `json:"leader,omitzero"`    // node id; absent: none known
-	Leading   bool           `json:"leading"`            // this node is it
-	Applied   uint64         `json:"applied"`            // index of the last applied command
-	Connected int            `json:"connected"`          // peers that answer
-	Unsettled string         `json:"unsettled,omitzero"` // why the cluster may lack what it published; it takes no events then
-	Split     string         `json:"split,omitzero"`     // how its nodes disagree without a majority; it takes no writes and judges nothing then
-	Excluded  string         `json:"excluded,omitzero"`  // which nodes of the cluster say that this one must not take part, and why
+	Node       string         `json:"node"`
+	Province   trust.Province `json:"province"`
+	Leader     string         `json:"leader,omitzero"`    // node id; absent: none known
+	Leading    bool           `json:"leading"`            // this node is it
+	Applied    uint64         `json:"applied"`            // index of the last applied command
+	Connected  int            `json:"connected"`          // peers that answer
+	Recovering string         `json:"unsettled,omitzero"` // why the cluster may lack what it published; it takes no events then
+	Split      string         `json:"split,omitzero"`     // how its nodes disagree without a majority; it takes no writes and judges nothing then
+	Excluded   string         `json:"excluded,omitzero"`  // which nodes of the cluster say that this one must not take part, and why
 	// Missing are the other nodes of the cluster that are down or far behind.
 	Missing []MissingNode `json:"missing,omitzero"`
 	// Installing is the snapshot that is on its way into this node; absent: none.
@@ -171,7 +171,7 @@ func (s *Server) node(w http.ResponseWriter, r *http.Request) {
 	v := reading.View
 	leader, _, leading := s.cfg.Reader.Leader()
 	state := NodeState{
-		Node: s.cfg.Node, Province: s.cfg.Province, Leader: leader, Leading: leading, Applied: v.Applied, Unsettled: unsettled(v), Split: v.Split,
+		Node: s.cfg.Node, Province: s.cfg.Province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: unsettled(v), Split: v.Split,
 		Installing: s.installing(), Provinces: s.provinceStates(v), RunsOut: s.deadlines(v),
 	}
 	if s.cfg.Health != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/lines"
+	"github.com/hutong-project/hutong/node/ndjson"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 )
 
@@ -50,7 +50,7 @@ func (s *Server) verifyBatch(w http.ResponseWriter, r *http.Request) {
 	defer unwatch()
 	_ = d.control.EnableFullDuplex() // answers go out while questions come in; where that is not to be had, a test has both whole
 	w.Header().Set("Content-Type", LinesType)
-	if err := lines.Answer(ctx, d, d, s.lineJudge(asked, r)); err != nil {
+	if err := ndjson.Answer(ctx, d, d, s.lineJudge(asked, r)); err != nil {
 		s.cfg.Logger.Debug("a batch broke off", "route", routeBatch, "error", err)
 	}
 }

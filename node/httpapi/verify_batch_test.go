@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/knownkeys"
-	"github.com/hutong-project/hutong/node/lines"
+	"github.com/hutong-project/hutong/node/ndjson"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
@@ -61,7 +61,7 @@ func TestVerifyBatch(t *testing.T) {
 	if err := w.Settled(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	long := strings.Repeat("x", lines.MaxLine+1)
+	long := strings.Repeat("x", ndjson.MaxLine+1)
 	before := trust.TimeOf(time.Now()).Add(-48 * time.Hour).String()
 	var body strings.Builder
 	var want []string
@@ -131,7 +131,7 @@ func TestPanicInALine(t *testing.T) {
 		}
 		return conclude(a)
 	}
-	out := j.Judge(t.Context(), []lines.Line{{Number: 1, Text: []byte(good)}, {Number: 2, Text: []byte(good)}, {Number: 3, Text: []byte(good)}}, nil)
+	out := j.Judge(t.Context(), []ndjson.Line{{Number: 1, Text: []byte(good)}, {Number: 2, Text: []byte(good)}, {Number: 3, Text: []byte(good)}}, nil)
 	all := answers(t, out)
 	if len(all) != 3 || short(&all[0]) != "valid" || short(&all[1]) != "internal" || short(&all[2]) != "valid" {
 		t.Errorf("answers %s", out)

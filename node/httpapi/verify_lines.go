@@ -7,7 +7,7 @@ import (
 	"runtime/debug"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/lines"
+	"github.com/hutong-project/hutong/node/ndjson"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -18,7 +18,7 @@ import (
 )
 
 // A LineJudge judges the lines of a batch together: against one moment of the registry, their signatures verified in
-// batches. It is a lines.Judge for a node, and for who has a copy of the registry only. All fields are needed.
+// batches. It is a ndjson.Judge for a node, and for who has a copy of the registry only. All fields are needed.
 type LineJudge struct {
 	Asked  Verify                                           // about every line that does not say otherwise
 	Leave  func(ctx context.Context, credentials int) error // returns when so many more may be asked about
@@ -37,28 +37,28 @@ type Moment struct {
 	Close  func()
 }
 
-var _ lines.Judge = (*LineJudge)(nil)
+var _ ndjson.Judge = (*LineJudge)(nil)
 
-// Admit is lines.Judge.Admit.
+// Admit is ndjson.Judge.Admit.
 func (j *LineJudge) Admit(ctx context.Context, n int) error { return j.Leave(ctx, n) }
 
 // errBrokeOff is the answer to a line that came in part, or not in time.
 var errBrokeOff = trust.Refuse(trust.Malformed, "the body broke off, or paused for too long")
 
-// End is lines.Judge.End.
+// End is ndjson.Judge.End.
 func (j *LineJudge) End(number uint64, err error, answers []byte) []byte {
 	switch {
 	case errors.Is(err, consensus.ErrClosed), errors.Is(err, consensus.ErrBusy): // the node stops; the place is another's
-	case errors.Is(err, lines.ErrEndless):
-		err = trust.Refuse(trust.TooLarge, "the line has more than %d bytes, and no end", lines.MaxSkipped)
+	case errors.Is(err, ndjson.ErrEndless):
+		err = trust.Refuse(trust.TooLarge, "the line has more than %d bytes, and no end", ndjson.MaxSkipped)
 	default:
 		err = errBrokeOff
 	}
 	return appendAnswer(answers, number, &strictjson.Value{}, nil, j.problem(err))
 }
 
-// Judge is lines.Judge.Judge.
-func (j *LineJudge) Judge(ctx context.Context, asked []lines.Line, answers []byte) []byte {
+// Judge is ndjson.Judge.Judge.
+func (j *LineJudge) Judge(ctx context.Context, asked []ndjson.Line, answers []byte) []byte {
 	moment := j.Moment(ctx)
 	defer moment.Close()
 	questions := make([]asking, len(asked))
@@ -97,9 +97,9 @@ type asking struct {
 	whole bool  // it was read to the end
 }
 
-func (q *asking) read(line *lines.Line, asked Verify) {
+func (q *asking) read(line *ndjson.Line, asked Verify) {
 	if line.TooLong {
-		q.in, q.Unread, q.whole = asked, trust.Refuse(trust.TooLarge, "the line has more than %d bytes", lines.MaxLine), true
+		q.in, q.Unread, q.whole = asked, trust.Refuse(trust.TooLarge, "the line has more than %d bytes", ndjson.MaxLine), true
 		return
 	}
 	if q.in, q.id, q.err = readLine(line.Text, asked); q.err == nil {

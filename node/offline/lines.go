@@ -6,7 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/lines"
+	"github.com/hutong-project/hutong/node/ndjson"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -14,7 +14,7 @@ import (
 // JudgeLines answers one credential a line, as a node does on POST /v1/verify/batch. now is the clock. It ends with
 // questions; the error is that of writing the answers.
 func (c *Copy) JudgeLines(ctx context.Context, asked httpapi.Verify, questions io.Reader, answers io.Writer, now func() trust.Time) error {
-	return lines.Answer(ctx, questions, answers, &httpapi.LineJudge{
+	return ndjson.Answer(ctx, questions, answers, &httpapi.LineJudge{
 		Asked: asked, Logger: slog.New(slog.DiscardHandler),
 		Leave: func(context.Context, int) error { return nil },
 		Moment: func(context.Context) httpapi.Moment {

@@ -19,7 +19,7 @@ import (
 	"io"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/carry"
+	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
@@ -68,10 +68,10 @@ func Read(r io.Reader, pin trust.Digest, now trust.Time) (*Copy, error) {
 		provinces: map[trust.Province]*incoming{}, adopted: map[trust.Province]*registry.Province{},
 	}
 	scan := bufio.NewScanner(r)
-	scan.Buffer(nil, carry.MaxLineBytes+1)
+	scan.Buffer(nil, bundle.MaxLineBytes+1)
 	lines := 0
 	for scan.Scan() && !in.copy.Whole {
-		l, err := carry.Read(scan.Bytes())
+		l, err := bundle.Read(scan.Bytes())
 		if err == nil && (l.Header != nil) != (lines == 0) {
 			err = trust.Refuse(trust.Malformed, "carried data: the header is the first line, and only that")
 		}
@@ -91,7 +91,7 @@ func Read(r io.Reader, pin trust.Digest, now trust.Time) (*Copy, error) {
 		}
 	}
 	if err := scan.Err(); errors.Is(err, bufio.ErrTooLong) {
-		return nil, trust.Refuse(trust.TooLarge, "line %d has more than %d bytes", lines+1, carry.MaxLineBytes)
+		return nil, trust.Refuse(trust.TooLarge, "line %d has more than %d bytes", lines+1, bundle.MaxLineBytes)
 	} else if err != nil {
 		return nil, fmt.Errorf("reading line %d: %w", lines+1, err)
 	}
@@ -118,7 +118,7 @@ func (in *reader) finish(lines int) (*Copy, error) {
 	return in.copy, nil
 }
 
-func (in *reader) take(l *carry.Line, line int) error {
+func (in *reader) take(l *bundle.Line, line int) error {
 	switch {
 	case l.Header != nil:
 		in.copy.Exported, in.copy.Province = l.Header.Exported, l.Header.Province

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/carry"
+	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/list"
@@ -25,7 +25,7 @@ import (
 
 // world is a real registry whose data is carried: two national lists, a good credential, one revoked, one suspended.
 type world struct {
-	lines                    []carry.Line
+	lines                    []bundle.Line
 	pin, second              trust.Digest
 	good, revoked, suspended string
 	placed                   [2]string // their status stands in a status list: valid, revoked
@@ -36,14 +36,14 @@ type world struct {
 const statusList = "https://status.example/1"
 
 // statusListOf returns the line of a status list in which place 1 is revoked.
-func statusListOf(issued trust.Time, change func(*tokenstatus.List), signer *sample.Issuer) (carry.Line, error) {
+func statusListOf(issued trust.Time, change func(*tokenstatus.List), signer *sample.Issuer) (bundle.Line, error) {
 	l := &tokenstatus.List{Address: statusList, Issued: issued, TTL: time.Hour, Bits: 2, Packed: make([]byte, 4)}
 	l.Set(1, tokenstatus.Invalid)
 	if change != nil {
 		change(l)
 	}
 	raw, err := l.JWT(tokenstatus.SM2Signer(signer.Signer()))
-	return carry.Line{StatusList: &carry.StatusList{Province: sample.Code, Token: raw}}, err
+	return bundle.Line{StatusList: &bundle.StatusList{Province: sample.Code, Token: raw}}, err
 }
 
 var shared *world
@@ -129,7 +129,7 @@ func (w *world) carry(p *sample.Province) error {
 	if err != nil {
 		return err
 	}
-	w.lines = append(w.lines, carry.Line{Header: &carry.Header{Version: carry.FormatVersion, Province: sample.Code, Exported: trust.TimeOf(time.Now())}})
+	w.lines = append(w.lines, bundle.Line{Header: &bundle.Header{Version: bundle.FormatVersion, Province: sample.Code, Exported: trust.TimeOf(time.Now())}})
 	for i, raw := range chain {
 		d, err := national.Read(raw)
 		if err != nil {
@@ -139,14 +139,14 @@ func (w *world) carry(p *sample.Province) error {
 			w.pin = d.Digest
 		}
 		w.second = d.Digest
-		w.lines = append(w.lines, carry.Line{NationalList: raw})
+		w.lines = append(w.lines, bundle.Line{NationalList: raw})
 	}
 	leaves, err := p.Registry.Leaves(sample.Code, own.Log.Generation, 0, own.Log.Size, 1<<30)
 	if err != nil {
 		return err
 	}
 	for i, leaf := range leaves { // one a line: a log may be spread over several
-		w.lines = append(w.lines, carry.Line{Update: &carry.Update{
+		w.lines = append(w.lines, bundle.Line{Update: &bundle.Update{
 			Province: sample.Code, Head: own.Head.Raw, List: own.List.Raw(), Generation: own.Log.Generation, From: uint64(i),
 			Leaves: [][]byte{leaf}, Last: i == len(leaves)-1,
 		}})
@@ -158,9 +158,9 @@ func (w *world) carry(p *sample.Province) error {
 }
 
 // file returns the lines as a file, after change; each line's copy may be written to.
-func (w *world) file(t testing.TB, change func([]carry.Line) []carry.Line) []byte {
+func (w *world) file(t testing.TB, change func([]bundle.Line) []bundle.Line) []byte {
 	t.Helper()
-	lines := make([]carry.Line, len(w.lines))
+	lines := make([]bundle.Line, len(w.lines))
 	for i, l := range w.lines {
 		if l.Update != nil {
 			u := *l.Update
@@ -243,7 +243,7 @@ func TestHostile(t *testing.T) {
 		b[len(b)/2] ^= 1
 		return b
 	}
-	type lines = []carry.Line
+	type lines = []bundle.Line
 	for _, c := range []struct {
 		name   string
 		change func(lines) lines
@@ -332,7 +332,7 @@ func TestStatusLists(t *testing.T) {
 		if c.province != "" {
 			extra.StatusList.Province = c.province
 		}
-		file := shared.file(t, func(l []carry.Line) []carry.Line {
+		file := shared.file(t, func(l []bundle.Line) []bundle.Line {
 			if c.alone {
 				l = l[:len(l)-1]
 			}

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/carry"
+	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
@@ -28,7 +28,7 @@ type incoming struct {
 
 // takeUpdate takes in one line of a province, in the order of trust: head, list, leaves. The first line decides which
 // head is meant; a province counts once all leaves that it pins are there.
-func (in *reader) takeUpdate(u *carry.Update) error {
+func (in *reader) takeUpdate(u *bundle.Update) error {
 	p := in.provinces[u.Province]
 	if p == nil {
 		var err error
@@ -51,7 +51,7 @@ func (in *reader) takeUpdate(u *carry.Update) error {
 }
 
 // begin checks the head and the list of a province.
-func (in *reader) begin(u *carry.Update) (*incoming, error) {
+func (in *reader) begin(u *bundle.Update) (*incoming, error) {
 	entry, ok := in.national.Province(u.Province)
 	if !ok {
 		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", u.Province, in.national.Sequence)
@@ -85,7 +85,7 @@ func (in *reader) begin(u *carry.Update) (*incoming, error) {
 }
 
 // extend adds the leaves of a line to those before.
-func (in *reader) extend(p *incoming, u *carry.Update) error {
+func (in *reader) extend(p *incoming, u *bundle.Update) error {
 	have := uint64(len(p.leaves))
 	switch {
 	case p.refused:

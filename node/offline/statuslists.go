@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/carry"
+	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
@@ -22,7 +22,7 @@ type waiting struct {
 }
 
 // takeStatusList reads a status list and keeps it until the file ends.
-func (in *reader) takeStatusList(l *carry.StatusList, line int) error {
+func (in *reader) takeStatusList(l *bundle.StatusList, line int) error {
 	token, err := tokenstatus.Parse(l.Token)
 	if err != nil {
 		return err

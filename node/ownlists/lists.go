@@ -123,8 +123,8 @@ func (l *Lists) usable(v *registry.View) (*registry.Province, error) {
 		return nil, trust.Refuse(trust.NotReady, "this node has no key that signs status lists: name keys.statusLists or keys.operator")
 	case v.National == nil || own == nil || own.Entry == nil || own.List == nil:
 		return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", l.cfg.Own)
-	case v.Unsettled != nil:
-		return nil, trust.Refuse(trust.NotReady, "the cluster is unsettled: %s", v.Unsettled.Why)
+	case v.Recovering != nil:
+		return nil, trust.Refuse(trust.NotReady, "the cluster is unsettled: %s", v.Recovering.Why)
 	case v.Split != "":
 		return nil, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", v.Split)
 	case own.Diverged:

@@ -215,7 +215,7 @@ func TestNotReady(t *testing.T) {
 	for name, change := range map[string]func(v *registry.View, l *Lists){
 		"no national list":   func(v *registry.View, _ *Lists) { v.National = nil },
 		"no trust list":      func(v *registry.View, _ *Lists) { v.Provinces[sample.Code].List = nil },
-		"unsettled":          func(v *registry.View, _ *Lists) { v.Unsettled = &registry.Unsettled{} },
+		"unsettled":          func(v *registry.View, _ *Lists) { v.Recovering = &registry.Recovering{} },
 		"nodes disagree":     func(v *registry.View, _ *Lists) { v.Split = "n1 and n2" },
 		"another log wanted": func(v *registry.View, _ *Lists) { v.Provinces[sample.Code].Diverged = true },
 		"no key":             func(_ *registry.View, l *Lists) { l.cfg.Signer = nil },

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/statement"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -18,7 +18,7 @@ type Document struct {
 	Digest trust.Digest // SM3 of the payload as carried
 	Raw    []byte       // the envelope as carried
 
-	envelope *statement.Envelope
+	envelope *dsse.Envelope
 }
 
 // Read reads an enveloped statement and checks every rule about it alone. It copies raw. Signatures are not verified.
@@ -27,7 +27,7 @@ func Read(raw []byte) (*Document, error) {
 	if len(raw) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "compaction: %d bytes, want at most %d", len(raw), MaxBytes)
 	}
-	envelope, err := statement.Parse(raw, MaxBytes)
+	envelope, err := dsse.Parse(raw, MaxBytes)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "compaction: %v", err)
 	}
@@ -72,7 +72,7 @@ func (s *Statement) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	envelope := statement.New(PayloadType, payload)
+	envelope := dsse.New(PayloadType, payload)
 	for _, key := range keys {
 		if err := envelope.Sign(key); err != nil {
 			return nil, fmt.Errorf("signing the compaction of generation %d of %s: %w", s.Old.Generation, s.Province, err)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/compaction"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statement"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -156,7 +156,7 @@ func TestFormatPage(t *testing.T) {
 	if !found || !closed {
 		t.Fatal("the page has no payload")
 	}
-	raw := must(statement.New(compaction.PayloadType, []byte(payload)).Marshal())
+	raw := must(dsse.New(compaction.PayloadType, []byte(payload)).Marshal())
 	d, err := compaction.Read(raw)
 	if err != nil {
 		t.Fatalf("Read(the example) = %v, want nil", err)
@@ -173,7 +173,7 @@ func FuzzRead(f *testing.F) {
 	f.Add(must(first().Payload()))
 	f.Add([]byte(`{"formatVersion":1}`))
 	f.Fuzz(func(t *testing.T, payload []byte) {
-		raw, err := statement.New(compaction.PayloadType, payload).Marshal()
+		raw, err := dsse.New(compaction.PayloadType, payload).Marshal()
 		if err != nil {
 			return
 		}

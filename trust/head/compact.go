@@ -6,8 +6,8 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statement"
 )
 
 // A compact is what a head travels as between peers: what the JSON of the payload and of the envelope says, without the
@@ -43,7 +43,7 @@ var (
 		IndefLength:       cbor.IndefLengthForbidden,
 		TagsMd:            cbor.TagsForbidden,
 		MaxNestedLevels:   4, // the least that the library takes; there are three
-		MaxArrayElements:  statement.MaxSignatures,
+		MaxArrayElements:  dsse.MaxSignatures,
 		MaxMapPairs:       16, // the least that the library takes; there is no map
 		UTF8:              cbor.UTF8RejectInvalid,
 		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
@@ -121,9 +121,9 @@ func (c *compact) envelope() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := statement.New(PayloadType, payload)
+	e := dsse.New(PayloadType, payload)
 	for _, s := range c.Signatures {
-		e.Signatures = append(e.Signatures, statement.Signature{KeyID: s.KeyID.String(), Sig: s.Sig})
+		e.Signatures = append(e.Signatures, dsse.Signature{KeyID: s.KeyID.String(), Sig: s.Sig})
 	}
 	raw, err := e.Marshal()
 	if err != nil {

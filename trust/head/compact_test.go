@@ -6,20 +6,20 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/statement"
 )
 
 // What comes out of the compact form is the envelope that went in, byte for byte, signatures included.
 func TestCompactStandsForTheEnvelope(t *testing.T) {
-	twice := must(statement.Parse(must(first().Sign(keys()[0])), head.MaxBytes))
+	twice := must(dsse.Parse(must(first().Sign(keys()[0])), head.MaxBytes))
 	if err := twice.Sign(keys()[1]); err != nil {
 		t.Fatal(err)
 	}
 	for name, raw := range map[string][]byte{
 		"one signature":  must(first().Sign(keys()[0])),
 		"two signatures": must(twice.Marshal()),
-		"no signature":   must(statement.New(head.PayloadType, must(first().Payload())).Marshal()),
+		"no signature":   must(dsse.New(head.PayloadType, must(first().Payload())).Marshal()),
 	} {
 		d := must(head.Read(raw))
 		carried := d.Compact()
@@ -39,11 +39,11 @@ func TestCompactStandsForTheEnvelope(t *testing.T) {
 // An envelope that another program wrote in another way travels as it is, so that its signature stays good.
 func TestCompactOfAnotherWriting(t *testing.T) {
 	payload := string(must(first().Payload()))
-	other := statement.New(head.PayloadType, []byte(strings.Replace(payload, `,"province"`, `, "province"`, 1)))
+	other := dsse.New(head.PayloadType, []byte(strings.Replace(payload, `,"province"`, `, "province"`, 1)))
 	if err := other.Sign(keys()[0]); err != nil {
 		t.Fatal(err)
 	}
-	hinted := must(statement.Parse(must(first().Sign(keys()[0])), head.MaxBytes))
+	hinted := must(dsse.Parse(must(first().Sign(keys()[0])), head.MaxBytes))
 	hinted.Signatures[0].KeyID = "the head key"
 	for name, raw := range map[string][]byte{
 		"payload with a space":  must(other.Marshal()),

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/statement"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -22,7 +22,7 @@ type Document struct {
 	Digest trust.Digest // SM3 of the payload as carried
 	Raw    []byte       // the envelope as carried
 
-	envelope *statement.Envelope
+	envelope *dsse.Envelope
 	// signer is a key whose signature CheckSigned has verified; nil: none yet. That a key signed these bytes stays true, so
 	// it is verified once. Whether the key is listed is asked every time.
 	signer atomic.Pointer[trust.KeyID]
@@ -34,7 +34,7 @@ func Read(raw []byte) (*Document, error) {
 	if len(raw) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "head: %d bytes, want at most %d", len(raw), MaxBytes)
 	}
-	envelope, err := statement.Parse(raw, MaxBytes)
+	envelope, err := dsse.Parse(raw, MaxBytes)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "head: %v", err)
 	}
@@ -88,7 +88,7 @@ func (h *Head) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 
 // SignPayload returns an agreed payload, byte for byte, in an envelope signed by key. It does not read the payload.
 func SignPayload(payload []byte, key *sm2sig.PrivateKey) ([]byte, error) {
-	envelope := statement.New(PayloadType, payload)
+	envelope := dsse.New(PayloadType, payload)
 	if err := envelope.Sign(key); err != nil {
 		return nil, fmt.Errorf("signing a head: %w", err)
 	}
@@ -141,7 +141,7 @@ func (d *Document) checkSigner(entry *national.Province) error {
 		return nil
 	}
 	signers, err := d.envelope.Verify(PayloadType, national.PublicKeys(entry.HeadKeys), 1)
-	var missed *statement.ThresholdError
+	var missed *dsse.ThresholdError
 	switch {
 	case errors.As(err, &missed):
 		return d.whyUnsigned(entry)

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statement"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -30,7 +30,7 @@ func block(t *testing.T, page, name string) string {
 // example returns the payload, the stated digest and the enveloped form of the example on a page of docs/formats.
 func example(t *testing.T, page, payloadType string) (payload []byte, digest string, raw []byte) {
 	t.Helper()
-	e := statement.New(payloadType, []byte(block(t, page, "json payload")))
+	e := dsse.New(payloadType, []byte(block(t, page, "json payload")))
 	if err := strictjson.Unmarshal([]byte(block(t, page, "json signatures")), &e.Signatures); err != nil {
 		t.Fatalf("%s: %v", page, err)
 	}

@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/statement"
 )
 
 var start = must(trust.ParseTime("2026-11-22T08:00:00Z"))
@@ -106,7 +106,7 @@ func TestHeadsThatAreRefused(t *testing.T) {
 func TestReadIsStrict(t *testing.T) {
 	payload := string(must(first().Payload()))
 	enveloped := func(payloadType, payload string) []byte {
-		e := statement.New(payloadType, []byte(payload))
+		e := dsse.New(payloadType, []byte(payload))
 		if err := e.Sign(keys()[0]); err != nil {
 			t.Fatal(err)
 		}
@@ -160,11 +160,11 @@ func TestFlippedBits(t *testing.T) {
 func TestCheckSigned(t *testing.T) {
 	sign := func(n int) *head.Document { return must(head.Read(must(first().Sign(keys()[n])))) }
 	forged := func() *head.Document {
-		e := must(statement.Parse(must(first().Sign(keys()[3])), head.MaxBytes))
+		e := must(dsse.Parse(must(first().Sign(keys()[3])), head.MaxBytes))
 		e.Signatures[0].KeyID = keys()[0].Public().ID().String()
 		return must(head.Read(must(e.Marshal())))
 	}
-	unsigned := must(head.Read(must(statement.New(head.PayloadType, must(first().Payload())).Marshal())))
+	unsigned := must(head.Read(must(dsse.New(head.PayloadType, must(first().Payload())).Marshal())))
 	for _, test := range []struct {
 		name   string
 		d      *head.Document
@@ -220,7 +220,7 @@ func FuzzRead(f *testing.F) {
 		if len(data) == 0 {
 			return
 		}
-		for _, raw := range [][]byte{data, must(statement.New(head.PayloadType, data).Marshal())} {
+		for _, raw := range [][]byte{data, must(dsse.New(head.PayloadType, data).Marshal())} {
 			d, err := head.Read(raw)
 			if err != nil {
 				if codeOf(err) == "error" {

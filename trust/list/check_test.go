@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statement"
 )
 
 func TestListsThatArePermitted(t *testing.T) {
@@ -169,7 +169,7 @@ func TestListsThatAreRefused(t *testing.T) {
 }
 
 func enveloped(payloadType, payload string) []byte {
-	e := statement.New(payloadType, []byte(payload))
+	e := dsse.New(payloadType, []byte(payload))
 	for _, n := range []int{0, 1} {
 		if err := e.Sign(key(n)); err != nil {
 			panic(err)
@@ -229,7 +229,7 @@ func FuzzRead(f *testing.F) {
 		if len(payload) == 0 {
 			return
 		}
-		for _, raw := range [][]byte{payload, must(statement.New(list.PayloadType, payload).Marshal())} {
+		for _, raw := range [][]byte{payload, must(dsse.New(list.PayloadType, payload).Marshal())} {
 			d, err := list.Read(raw)
 			if err != nil {
 				if codeOf(err) == "error" {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/statement"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -17,7 +17,7 @@ type Document struct {
 	Digest trust.Digest // SM3 of the payload as carried
 	Raw    []byte       // the envelope as carried
 
-	envelope *statement.Envelope
+	envelope *dsse.Envelope
 }
 
 // Read reads an enveloped list and checks every rule about the list alone. It copies raw. Signatures are not verified,
@@ -27,7 +27,7 @@ func Read(raw []byte) (*Document, error) {
 	if len(raw) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "trust list: %d bytes, want at most %d", len(raw), MaxBytes)
 	}
-	envelope, err := statement.Parse(raw, MaxBytes)
+	envelope, err := dsse.Parse(raw, MaxBytes)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "trust list: %v", err)
 	}
@@ -71,7 +71,7 @@ func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	envelope := statement.New(PayloadType, payload)
+	envelope := dsse.New(PayloadType, payload)
 	for _, key := range keys {
 		if err := envelope.Sign(key); err != nil {
 			return nil, fmt.Errorf("signing trust list %d of %s: %w", l.Number, l.Province, err)

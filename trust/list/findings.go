@@ -21,13 +21,13 @@ const FindingsVersion = 1
 // Findings are the outcome of Evaluate in the form in which a cluster agrees on it and stores it. Who has them needs no
 // signature to know which anchors of the list count.
 type Findings struct {
-	_        struct{}     `cbor:",toarray"`
-	Version  uint64       // FindingsVersion
-	Grounds  trust.Digest // of what they rest on beside the list: see Grounds
-	Disowned bool         // too few of the keys that signed the list are listed
-	Counting uint64       // how many anchors count
-	Refused  uint64       // and how many do not
-	Outcomes []byte       // of each anchor: CBOR of outcomes, which is read when an anchor is asked for
+	_               struct{}     `cbor:",toarray"`
+	Version         uint64       // FindingsVersion
+	Grounds         trust.Digest // of what they rest on beside the list: see Grounds
+	ListKeysRevoked bool         // too few of the keys that signed the list are listed
+	Counting        uint64       // how many anchors count
+	Refused         uint64       // and how many do not
+	Outcomes        []byte       // of each anchor: CBOR of outcomes, which is read when an anchor is asked for
 }
 
 type outcomes struct {
@@ -92,7 +92,7 @@ func Find(d *Document, entry *national.Province, roots []*certs.Certificate) Fin
 		panic(fmt.Sprintf("list: encoding the outcomes of a list: %v", err)) // no field can fail
 	}
 	return Findings{
-		Version: FindingsVersion, Grounds: Grounds(entry, roots), Disowned: d.CheckKeys(entry) != nil,
+		Version: FindingsVersion, Grounds: Grounds(entry, roots), ListKeysRevoked: d.CheckKeys(entry) != nil,
 		Counting: uint64(len(e.Anchors)), Refused: uint64(len(e.Refused)), Outcomes: encoded,
 	}
 }
@@ -196,8 +196,8 @@ func (f *Findings) Check(others *Findings) error {
 	}
 	same := func(a, b refusedOutcome) bool { return a.Anchor == b.Anchor && a.Code == b.Code }
 	switch {
-	case f.Disowned != others.Disowned:
-		return fmt.Errorf("disowned is %v, want %v", f.Disowned, others.Disowned)
+	case f.ListKeysRevoked != others.ListKeysRevoked:
+		return fmt.Errorf("disowned is %v, want %v", f.ListKeysRevoked, others.ListKeysRevoked)
 	case ours.Pinned != theirs.Pinned, !slices.EqualFunc(ours.Refused, theirs.Refused, same), !slices.EqualFunc(ours.Paths, theirs.Paths, slices.Equal[[]uint32]):
 		return fmt.Errorf("%d anchors count and %d do not, want %d and %d, or others", f.Counting, f.Refused, others.Counting, others.Refused)
 	}

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statement"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -25,7 +25,7 @@ func example(t *testing.T, page, payloadType string) (payload []byte, digest str
 		}
 		return inner
 	}
-	e := statement.New(payloadType, []byte(block("json payload")))
+	e := dsse.New(payloadType, []byte(block("json payload")))
 	if err := strictjson.Unmarshal([]byte(block("json signatures")), &e.Signatures); err != nil {
 		t.Fatalf("%s: %v", page, err)
 	}

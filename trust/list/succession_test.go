@@ -4,14 +4,14 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statement"
 )
 
 func TestCheckSigned(t *testing.T) {
 	twice := func() *list.Document { // one key's signature under two key ids
-		e := statement.New(list.PayloadType, must(list1().Payload()))
+		e := dsse.New(list.PayloadType, must(list1().Payload()))
 		if err := e.Sign(key(0)); err != nil {
 			t.Fatal(err)
 		}

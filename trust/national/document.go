@@ -6,8 +6,8 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/statement"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -19,7 +19,7 @@ type Document struct {
 	Raw    []byte               // the envelope as carried
 	Roots  []*certs.Certificate // List.Roots, parsed, in the same order
 
-	envelope  *statement.Envelope
+	envelope  *dsse.Envelope
 	provinces map[trust.Province]*Province
 }
 
@@ -42,7 +42,7 @@ func ReadProved(raw []byte) (*Document, error) {
 	if len(raw) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "national list: %d bytes, want at most %d", len(raw), MaxBytes)
 	}
-	envelope, err := statement.Parse(raw, MaxBytes)
+	envelope, err := dsse.Parse(raw, MaxBytes)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "national list: %v", err)
 	}
@@ -102,7 +102,7 @@ func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	envelope := statement.New(PayloadType, payload)
+	envelope := dsse.New(PayloadType, payload)
 	for _, key := range keys {
 		if err := envelope.Sign(key); err != nil {
 			return nil, fmt.Errorf("signing national list %d: %w", l.Sequence, err)

@@ -10,10 +10,10 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/statement"
 )
 
 const day = trust.Time(24 * 60 * 60)
@@ -106,7 +106,7 @@ func signed(t testing.TB, l *national.List, signers ...int) *national.Document {
 	if err != nil {
 		t.Fatalf("Read(what Sign returned) = %v, want no error", err)
 	}
-	if !bytes.Equal(d.Raw, raw) || d.Digest != sm3.Sum(must(statement.Parse(raw, national.MaxBytes)).Payload) {
+	if !bytes.Equal(d.Raw, raw) || d.Digest != sm3.Sum(must(dsse.Parse(raw, national.MaxBytes)).Payload) {
 		t.Fatalf("Read() kept other bytes or another digest than what it was given")
 	}
 	return d

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/statement"
 )
 
 const keyProofPrefix = "hutong/key-proof/v1"
@@ -54,9 +54,9 @@ func PublicKeys(keys []Key) []*sm2sig.PublicKey {
 
 // CheckThreshold refuses, with ThresholdMissed, an envelope that fewer than threshold distinct keys signed. The
 // refusal names the keys as whose. Another error means that keys and threshold contradict each other.
-func CheckThreshold(e *statement.Envelope, payloadType string, keys []Key, threshold int, whose string) error {
+func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold int, whose string) error {
 	_, err := e.Verify(payloadType, PublicKeys(keys), threshold)
-	var missed *statement.ThresholdError
+	var missed *dsse.ThresholdError
 	if errors.As(err, &missed) {
 		return trust.Refuse(trust.ThresholdMissed, "%d valid signatures of %s, want %d", missed.Got, whose, missed.Want)
 	}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/statement"
 )
 
 func endEntity() []byte {
@@ -22,7 +22,7 @@ func payloadOf(l *national.List) string { return string(must(l.Payload())) }
 
 // enveloped puts any bytes into an envelope signed by coordinator keys.
 func enveloped(payloadType, payload string) []byte {
-	e := statement.New(payloadType, []byte(payload))
+	e := dsse.New(payloadType, []byte(payload))
 	for _, n := range []int{0, 1} {
 		if err := e.Sign(key(n)); err != nil {
 			panic(err)
@@ -183,7 +183,7 @@ func FuzzRead(f *testing.F) {
 		if err != nil {
 			t.Fatalf("Payload() of what Read took = %v, want no error", err)
 		}
-		again, err := national.Read(must(statement.New(national.PayloadType, payload).Marshal()))
+		again, err := national.Read(must(dsse.New(national.PayloadType, payload).Marshal()))
 		if err != nil || again.Sequence != d.Sequence || len(again.Provinces) != len(d.Provinces) {
 			t.Errorf("reading what Payload wrote = %v, want the same list", err)
 		}
@@ -197,7 +197,7 @@ func FuzzPayload(f *testing.F) {
 		if len(payload) == 0 {
 			return
 		}
-		if _, err := national.Read(must(statement.New(national.PayloadType, payload).Marshal())); codeOf(err) == "error" {
+		if _, err := national.Read(must(dsse.New(national.PayloadType, payload).Marshal())); codeOf(err) == "error" {
 			t.Errorf("Read() = %v, want a refusal or none", err)
 		}
 	})

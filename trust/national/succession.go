@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statement"
+	"github.com/hutong-project/hutong/trust/dsse"
 )
 
 // CheckPinned says whether d may be a node's first list: its digest is the one that the configuration names, and the
@@ -127,7 +127,7 @@ func (d *Document) Signers() ([]trust.KeyID, error) {
 // error means that keys and threshold contradict each other.
 func (d *Document) SignersAmong(keys []Key, threshold int) ([]trust.KeyID, error) {
 	signers, err := d.envelope.Verify(PayloadType, PublicKeys(keys), threshold)
-	var missed *statement.ThresholdError
+	var missed *dsse.ThresholdError
 	if errors.As(err, &missed) {
 		return missed.Signers, nil
 	}

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statement"
 )
 
 func TestFirstListIsPinned(t *testing.T) {
@@ -148,35 +148,35 @@ func TestSameNumber(t *testing.T) {
 func TestSignaturesThatDoNotCount(t *testing.T) {
 	first := signed(t, list1(), 0, 1)
 	payload := []byte(payloadOf(next(first)))
-	sign := func(n int) statement.Signature {
-		e := statement.New(national.PayloadType, payload)
+	sign := func(n int) dsse.Signature {
+		e := dsse.New(national.PayloadType, payload)
 		if err := e.Sign(key(n)); err != nil {
 			t.Fatal(err)
 		}
 		return e.Signatures[0]
 	}
-	renamed := func(s statement.Signature, id string) statement.Signature { s.KeyID = id; return s }
-	other := must(statement.Parse(first.Raw, national.MaxBytes)).Signatures
+	renamed := func(s dsse.Signature, id string) dsse.Signature { s.KeyID = id; return s }
+	other := must(dsse.Parse(first.Raw, national.MaxBytes)).Signatures
 	id1 := key(1).Public().ID().String()
 	damaged := sign(1)
 	damaged.Sig = bytes.Clone(damaged.Sig)
 	damaged.Sig[len(damaged.Sig)-1] ^= 1
 	for _, test := range []struct {
 		name       string
-		signatures []statement.Signature
+		signatures []dsse.Signature
 		want       trust.RefusalCode
 	}{
-		{"two keys", []statement.Signature{sign(0), sign(1)}, ""},
-		{"two keys and one that does not verify", []statement.Signature{damaged, sign(0), sign(1)}, ""},
-		{"two keys and a stranger", []statement.Signature{sign(50), sign(0), sign(1)}, ""},
-		{"one key twice", []statement.Signature{sign(0), sign(0)}, trust.ThresholdMissed},
-		{"one key under two names", []statement.Signature{sign(0), renamed(sign(0), id1)}, trust.ThresholdMissed},
-		{"key id in capitals", []statement.Signature{sign(0), renamed(sign(1), strings.ToUpper(id1))}, trust.ThresholdMissed},
-		{"no key id", []statement.Signature{sign(0), renamed(sign(1), "")}, trust.ThresholdMissed},
-		{"a signature that does not verify", []statement.Signature{sign(0), damaged}, trust.ThresholdMissed},
+		{"two keys", []dsse.Signature{sign(0), sign(1)}, ""},
+		{"two keys and one that does not verify", []dsse.Signature{damaged, sign(0), sign(1)}, ""},
+		{"two keys and a stranger", []dsse.Signature{sign(50), sign(0), sign(1)}, ""},
+		{"one key twice", []dsse.Signature{sign(0), sign(0)}, trust.ThresholdMissed},
+		{"one key under two names", []dsse.Signature{sign(0), renamed(sign(0), id1)}, trust.ThresholdMissed},
+		{"key id in capitals", []dsse.Signature{sign(0), renamed(sign(1), strings.ToUpper(id1))}, trust.ThresholdMissed},
+		{"no key id", []dsse.Signature{sign(0), renamed(sign(1), "")}, trust.ThresholdMissed},
+		{"a signature that does not verify", []dsse.Signature{sign(0), damaged}, trust.ThresholdMissed},
 		{"signatures of another list", other, trust.ThresholdMissed},
 	} {
-		e := statement.New(national.PayloadType, payload)
+		e := dsse.New(national.PayloadType, payload)
 		e.Signatures = test.signatures
 		d, err := national.Read(must(e.Marshal()))
 		if err != nil {

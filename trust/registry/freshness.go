@@ -151,7 +151,7 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 
 // Counts reports whether p's trust list does: a head pins it, and the keys that signed it are still listed.
 func (p *Province) Counts() bool {
-	return p != nil && p.Entry != nil && p.List != nil && p.Head != nil && !p.Disowned && p.List.Damage() == nil
+	return p != nil && p.Entry != nil && p.List != nil && p.Head != nil && !p.ListKeysRevoked && p.List.Damage() == nil
 }
 
 // restsOnLastHead reports whether p is withdrawn and its head is the one that the coordinator named as the last.

@@ -104,7 +104,7 @@ func TestAge(t *testing.T) {
 			p.Head.NationalList.Sequence, p.Equivocation = 4, &registry.Evidence{}
 		}, registry.Stale, registry.PartEquivocation},
 		{"no list", func(_ *registry.View, p *registry.Province) { p.List = nil }, registry.Unavailable, registry.PartTrustList},
-		{"list keys dropped", func(_ *registry.View, p *registry.Province) { p.Disowned, p.List.NextUpdate = true, now-1 }, registry.Unavailable, registry.PartListKeys},
+		{"list keys dropped", func(_ *registry.View, p *registry.Province) { p.ListKeysRevoked, p.List.NextUpdate = true, now-1 }, registry.Unavailable, registry.PartListKeys},
 		{"log dropped", func(_ *registry.View, p *registry.Province) { p.Head.Log.Size, p.Log.Size = 3, 0 }, registry.Unavailable, registry.PartHead},
 		{"no head", func(_ *registry.View, p *registry.Province) { p.Head = nil }, registry.Unavailable, registry.PartHead},
 		{"no entry", func(_ *registry.View, p *registry.Province) { p.Entry = nil }, registry.Unavailable, registry.PartTrustList},
@@ -114,7 +114,7 @@ func TestAge(t *testing.T) {
 			p.Head.Issued, p.List.NextUpdate = now-100*day, now-90*day
 		}, registry.Fresh, registry.PartNone},
 		{"withdrawn, last head, list keys dropped", func(_ *registry.View, p *registry.Province) {
-			p.Entry.Status, p.Entry.LastHead, p.Disowned = national.Withdrawn, &national.HeadRef{Digest: p.Head.Digest}, true
+			p.Entry.Status, p.Entry.LastHead, p.ListKeysRevoked = national.Withdrawn, &national.HeadRef{Digest: p.Head.Digest}, true
 		}, registry.Unavailable, registry.PartListKeys}, // as for those who join later, who are refused that list
 		{"withdrawn, another head", func(_ *registry.View, p *registry.Province) {
 			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
@@ -138,7 +138,7 @@ func TestAge(t *testing.T) {
 		}, registry.Stale, registry.PartEquivocation},
 		{"withdrawn, a later head, list keys dropped", func(_ *registry.View, p *registry.Province) {
 			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
-			p.Head.Sequence, p.Disowned = 2, true
+			p.Head.Sequence, p.ListKeysRevoked = 2, true
 		}, registry.Unavailable, registry.PartListKeys},
 	} {
 		v := view(r.change)

@@ -27,8 +27,8 @@ type View struct {
 	Applied   uint64                       // index of the last applied command
 	Reads     int                          // the newest format version by whose rules this node judges; 0: national.NewestFormat
 
-	// Unsettled: the cluster may lack what it published. It takes no events and signs nothing; nil: it is settled.
-	Unsettled *Unsettled
+	// Recovering: the cluster may lack what it published. It takes no events and signs nothing; nil: it is settled.
+	Recovering *Recovering
 
 	// Split says how the nodes of the own cluster disagree about what it believes, when no majority of them agrees. Nothing can
 	// be judged by the View then. Empty: they agree.
@@ -45,9 +45,9 @@ type Province struct {
 	Code  trust.Province
 	Entry *national.Province // its entry in the View's national list
 	List  *list.Held         // the adopted trust list; nil: never had one
-	// Disowned: too few of the keys that signed List are listed any more. Who does not hold it yet would refuse it, so here
+	// ListKeysRevoked: too few of the keys that signed List are listed any more. Who does not hold it yet would refuse it, so here
 	// nothing that rests on it counts either.
-	Disowned bool
+	ListKeysRevoked bool
 	// Head is the adopted head, or of a Local province the one last signed. While Equivocation is set it is the last
 	// undisputed one. Nil: never had one.
 	Head *head.Document
@@ -114,13 +114,13 @@ func (u Uncounted) Has(position uint64) bool {
 	return found
 }
 
-// Unsettled is why a cluster may lack what it published, and what still stands in the way of finding out.
-type Unsettled struct {
-	Since   trust.Time
-	Why     string
-	NoPeers bool   // an operator stated that no other province holds anything
-	Trouble string // empty: nothing known yet
-	Stuck   bool   // only a new session helps
+// Recovering is why a cluster may lack what it published, and what still stands in the way of finding out.
+type Recovering struct {
+	Since           trust.Time
+	Why             string
+	NoOtherProvince bool   // an operator stated that no other province holds anything
+	Trouble         string // empty: nothing known yet
+	Stuck           bool   // only a new session helps
 }
 
 // Evidence is two heads of one session, both signed by the province, that cannot both be true.

@@ -88,13 +88,13 @@ var signatureRows = []row{
 	{"province not in the national list", func(w *world) { w.c.Province = "440000" }, verdict.Indeterminate, codes{verdict.ProvinceUnknown}},
 	{"list never had", func(w *world) { delete(w.lists, shanghai) }, verdict.Indeterminate, codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable}},
 	{"head never had: the list does not count", func(w *world) { delete(w.heads, shanghai) }, verdict.Indeterminate, codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable}},
-	{"list keys dropped: the list counts no longer", func(w *world) { w.adjust = func(v *registry.View) { v.Provinces[shanghai].Disowned = true } },
+	{"list keys dropped: the list counts no longer", func(w *world) { w.adjust = func(v *registry.View) { v.Provinces[shanghai].ListKeysRevoked = true } },
 		verdict.Indeterminate, codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable}},
 	{"list keys dropped, stale evidence accepted", func(w *world) {
 		w.q.AcceptStale = true
-		w.adjust = func(v *registry.View) { v.Provinces[shanghai].Disowned = true }
+		w.adjust = func(v *registry.View) { v.Provinces[shanghai].ListKeysRevoked = true }
 	}, verdict.Indeterminate, codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable}},
-	{"list keys of another province dropped", func(w *world) { w.adjust = func(v *registry.View) { v.Provinces[zhejiang].Disowned = true } }, verdict.Valid, nil},
+	{"list keys of another province dropped", func(w *world) { w.adjust = func(v *registry.View) { v.Provinces[zhejiang].ListKeysRevoked = true } }, verdict.Valid, nil},
 	{"province known, nothing held of it", func(w *world) { w.adjust = func(v *registry.View) { delete(v.Provinces, shanghai) } },
 		verdict.Indeterminate, codes{verdict.TrustListUnavailable}},
 
@@ -189,7 +189,7 @@ var severalIssuersRows = []row{
 	{"no province, the list of the authority's own one counts no longer", func(w *world) {
 		twin(w).Authority = police
 		w.c.Province = ""
-		w.adjust = func(v *registry.View) { v.Provinces[shanghai].Disowned = true }
+		w.adjust = func(v *registry.View) { v.Provinces[shanghai].ListKeysRevoked = true }
 	}, verdict.Indeterminate, codes{verdict.TrustListUnavailable}},
 	{"another province lists its own key as this authority's", func(w *world) {
 		twin(w).Authority = police

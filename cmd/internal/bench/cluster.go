@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/cluster"
-	"github.com/hutong-project/hutong/cmd/internal/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/carry"
+	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/head"
@@ -193,7 +193,7 @@ func (a *attacker) next() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return (&carry.Line{Update: &carry.Update{
+	return (&bundle.Line{Update: &bundle.Update{
 		Province: hostileProvince, Head: signed, List: a.trustList, Generation: a.log.Generation, From: a.held.Load(), Leaves: a.leaves[a.held.Load():],
 		Compaction: a.statement, Last: true,
 	}}).Marshal()

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/carry"
+	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/head"
@@ -68,15 +68,15 @@ func TestAttackerSignsWhatIsAccepted(t *testing.T) {
 }
 
 // sent returns what the attacker sends next.
-func (a *attacker) sent(t *testing.T) *carry.Update {
+func (a *attacker) sent(t *testing.T) *bundle.Update {
 	t.Helper()
 	line, err := a.next()
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := carry.Read(line)
+	l, err := bundle.Read(line)
 	if err != nil {
-		t.Fatalf("carry.Read(what the attacker sends) = %v", err)
+		t.Fatalf("bundle.Read(what the attacker sends) = %v", err)
 	}
 	return l.Update
 }

@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hutong-project/hutong/cmd/internal/authority"
-	"github.com/hutong-project/hutong/cmd/internal/folder"
-	"github.com/hutong-project/hutong/cmd/internal/province"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/sample"
@@ -72,7 +72,7 @@ func (t *trio) apply(i int, kind list.SignerKind) (*signer, error) {
 		return nil, err
 	}
 	id := fmt.Sprintf("issuer-%d", i+1)
-	request, err := folder.SignRequest(authority.RequestType, authority.Request{
+	request, err := keydir.SignRequest(authority.RequestType, authority.Request{
 		Version: 1, Province: sample.Code, Authority: s.code, Name: "签发机构" + id, ID: id,
 		CredentialKey: credentials.Public(), StatusKey: s.key.Public(),
 	}, credentials, s.key)

@@ -12,10 +12,10 @@ import (
 	"github.com/goccy/go-yaml"
 
 	nodeproc "github.com/hutong-project/hutong/cmd/internal/cluster"
-	"github.com/hutong-project/hutong/cmd/internal/coordinator"
-	"github.com/hutong-project/hutong/cmd/internal/folder"
-	"github.com/hutong-project/hutong/cmd/internal/province"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
@@ -144,7 +144,7 @@ func (c *cluster) configure(n *node) error {
 	if err != nil {
 		return err
 	}
-	if err := folder.Write(n.config, text); err != nil {
+	if err := keydir.Write(n.config, text); err != nil {
 		return err
 	}
 	n.data = filepath.Join(c.province.Folder(), cfg.DataDir)

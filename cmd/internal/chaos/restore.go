@@ -91,7 +91,7 @@ func (c *cluster) restore(ctx context.Context, h *history, e end) (*history, err
 		if err := c.configure(n); err != nil {
 			return nil, err
 		}
-		out, err := exec.Command(c.binary, "snapshot", "restore", "--config", n.config, "--no-peers", "--members", strings.Join(members, ","), b.file).CombinedOutput()
+		out, err := exec.Command(c.binary, "snapshot", "restore", "--config", n.config, "--no-other-province", "--members", strings.Join(members, ","), b.file).CombinedOutput()
 		if err != nil {
 			return nil, fmt.Errorf("%w: restoring node %s: %w: %s", ErrWrong, n.id, err, out)
 		}

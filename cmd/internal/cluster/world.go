@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/authority"
-	"github.com/hutong-project/hutong/cmd/internal/coordinator"
-	"github.com/hutong-project/hutong/cmd/internal/province"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"

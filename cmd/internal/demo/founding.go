@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cluster"
-	"github.com/hutong-project/hutong/cmd/internal/province"
+	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/cluster"
-	"github.com/hutong-project/hutong/cmd/internal/province"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/cluster"
-	"github.com/hutong-project/hutong/cmd/internal/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/trust"
 )

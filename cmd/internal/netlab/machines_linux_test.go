@@ -160,7 +160,7 @@ func TestClusterOfMachinesComesBack(t *testing.T) {
 
 	for i := 1; i <= 3; i++ {
 		h.lose(i)
-		h.on(i, "snapshot", "restore", "--config", config(i), "--no-peers", "sh.backup")
+		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "sh.backup")
 	}
 	for i := 1; i <= 3; i++ {
 		h.start(i, i)
@@ -171,7 +171,7 @@ func TestClusterOfMachinesComesBack(t *testing.T) {
 	h.eventually(1, "status", "--ready", "--node", url(1, 1))
 	h.stop(1, 2, 3)
 
-	h.on(2, "cluster", "recover", "--config", config(2), "--give-up", "310000-1,310000-3", "--no-peers")
+	h.on(2, "cluster", "recover", "--config", config(2), "--lost", "310000-1,310000-3", "--no-other-province")
 	h.start(2, 2)
 	if got, want := h.members(2, 2), []string{"310000-2"}; !slices.Equal(got, want) {
 		t.Errorf("members after the recovery = %v, want %v", got, want)
@@ -212,7 +212,7 @@ func TestClusterWithOtherNodesComesBack(t *testing.T) {
 	}
 	for _, i := range []int{1, 2, 4} {
 		h.lose(i)
-		h.on(i, "snapshot", "restore", "--config", config(i), "--no-peers", "sh.backup")
+		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "sh.backup")
 	}
 	for _, i := range []int{1, 2, 4} {
 		h.start(i, i)
@@ -225,11 +225,11 @@ func TestClusterWithOtherNodesComesBack(t *testing.T) {
 
 	h.add(5)
 	h.add(6)
-	if _, err := h.try(5, "snapshot", "restore", "--config", config(5), "--no-peers", "sh.backup"); err == nil || !strings.Contains(err.Error(), "--members") {
+	if _, err := h.try(5, "snapshot", "restore", "--config", config(5), "--no-other-province", "sh.backup"); err == nil || !strings.Contains(err.Error(), "--members") {
 		t.Errorf("restoring a node that the backup does not know = %v, want an error that names --members", err)
 	}
 	for _, i := range []int{5, 6} {
-		h.on(i, "snapshot", "restore", "--config", config(i), "--no-peers", "--members", "310000-5="+host(5)+":7105,310000-6="+host(6)+":7106", "sh.backup")
+		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "--members", "310000-5="+host(5)+":7105,310000-6="+host(6)+":7106", "sh.backup")
 		h.start(i, i)
 	}
 	if got, want := h.members(5, 5), []string{"310000-5", "310000-6"}; !slices.Equal(got, want) {

@@ -1,0 +1,56 @@
+package authority
+
+import (
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+)
+
+// NewStatusKey gives the folder another key for status batches and makes the request that names it. The cluster refuses what
+// it signs until the province's trust list has it. The file of the key before stays.
+func NewStatusKey(dir string, passphrase []byte) (*Authority, error) {
+	unlock, err := keydir.Lock(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	a, err := Load(dir, passphrase)
+	if err != nil {
+		return nil, err
+	}
+	credential, err := a.credential()
+	if err != nil {
+		return nil, err
+	}
+	key, err := sm2sig.Generate(nil)
+	if err != nil {
+		return nil, err
+	}
+	if err := keyfile.SaveSM2(laterStatusKey(dir, key.Public()), key, passphrase); err != nil {
+		return nil, err
+	}
+	r := a.Request
+	r.StatusKey = key.Public()
+	raw, err := keydir.SignRequest(RequestType, r, credential, key)
+	if err != nil {
+		return nil, err
+	}
+	if err := keydir.Write(filepath.Join(dir, RequestFile), raw); err != nil {
+		return nil, err
+	}
+	return Load(dir, passphrase)
+}
+
+func laterStatusKey(dir string, key *sm2sig.PublicKey) string {
+	return filepath.Join(dir, "keys", "status-"+key.ID().Short()+".pem")
+}
+
+// statusKeyFile returns the file of the status key that the request names.
+func statusKeyFile(dir string, key *sm2sig.PublicKey) string {
+	if later := laterStatusKey(dir, key); keydir.Exists(later) {
+		return later
+	}
+	return filepath.Join(dir, statusKey)
+}

@@ -1,0 +1,48 @@
+package authority_test
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// sendPresent is send of a cluster for which every key but the present one has ended.
+func (c *cluster) sendPresent(signed []byte) error {
+	if batch, err := statuslog.ReadBatch(signed); err != nil || batch.KeyID != c.a.StatusKey.ID() {
+		return trust.Refuse(trust.UnknownKey, "the key has ended (%v)", err)
+	}
+	return c.send(signed)
+}
+
+// TestNewStatusKeySignsWhatWaits: what lay in the outbox under the key before goes out under the new one, and waits until that
+// can be opened.
+func TestNewStatusKeySignsWhatWaits(t *testing.T) {
+	old, dir := create(t)
+	c := &cluster{t: t, a: old, fault: errors.New("timeout")}
+	if _, err := old.Push(revocation(1, now), now, c.send); err == nil {
+		t.Fatal("Push into a timeout = nil, want its error")
+	}
+	a, err := authority.NewStatusKey(dir, passphrase)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if a.StatusKey.Equal(old.StatusKey) || !a.CredentialKey.Equal(old.CredentialKey) {
+		t.Error("NewStatusKey: want another status key and the same credential key")
+	}
+	c.a = a
+	wrong, err := authority.Load(dir, []byte("another"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := wrong.Push(revocation(2, now), now, c.sendPresent); !errors.Is(err, sm2sig.ErrPassphrase) {
+		t.Errorf("Push with a wrong passphrase = %v, want ErrPassphrase", err)
+	}
+	done, err := a.Push(revocation(2, now), now, c.sendPresent)
+	if err != nil || done.Resent != 1 || done.Number != 2 || len(c.taken) != 2 {
+		t.Errorf("Push = %+v, %v with %d taken, want batch 1 under the new key, then 2", done, err, len(c.taken))
+	}
+}

@@ -1,0 +1,6 @@
+//go:build !unix
+
+package keydir
+
+// CheckUser does nothing here.
+func CheckUser(string) error { return nil }

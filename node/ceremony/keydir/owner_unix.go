@@ -1,0 +1,39 @@
+//go:build unix
+
+package keydir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"syscall"
+)
+
+// CheckUser refuses root where dir is another user's, who could not read what root makes there. Where dir is missing, the
+// folder counts that it would be made in. Everybody else is kept out by the system.
+func CheckUser(dir string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	info, err := os.Stat(dir)
+	for errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+		info, err = os.Stat(dir)
+	}
+	if err != nil {
+		return err
+	}
+	owner := info.Sys().(*syscall.Stat_t).Uid
+	if owner == 0 {
+		return nil
+	}
+	name := strconv.Itoa(int(owner))
+	if u, err := user.LookupId(name); err == nil {
+		name = u.Username
+	}
+	return fmt.Errorf("%s belongs to %s, who could not read what root makes there; put `runuser -u %s --` before the command", dir, name, name)
+}

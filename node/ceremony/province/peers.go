@@ -1,0 +1,137 @@
+package province
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/national"
+)
+
+// errNoNodes is returned for a partner that has no cluster of its own.
+var errNoNodes = errors.New("this folder has no nodes; another cluster hosts the jurisdiction")
+
+// A Rotation tells how far the replacement of a node's peer key has come.
+type Rotation struct {
+	Node    Node
+	KeyFile string // of the new key
+	// Request is the digest of the new request for the coordinator; zero: the keys that sign it are not in the folder.
+	Request trust.Digest
+}
+
+// RotatePeer makes a new peer key for a node. From then on the lists that are made name the old and the new one, at the
+// same address; the node is switched over once the others hold such a list, and FinishPeer ends it.
+func (p *Province) RotatePeer(node string, passphrase []byte) (*Rotation, error) {
+	if p.pending != nil {
+		return nil, ErrPending
+	}
+	i, err := p.node(node)
+	if err != nil {
+		return nil, err
+	}
+	n := p.State.Nodes[i]
+	if n.Gone {
+		return nil, fmt.Errorf("rotating the peer key of %s: it was removed", node)
+	}
+	file := peerFileOf(i, n.PeerKeys+1)
+	if n.NextPeer != "" {
+		return nil, fmt.Errorf("rotating the peer key of %s: %s is to replace %s already; when the node runs with it: --finish", node, file, n.Peer)
+	}
+	if err := p.tryPassphrase(peerFileOf(i, n.PeerKeys), passphrase); err != nil {
+		return nil, err
+	}
+	open := keyfile.NewIdentity
+	if keydir.Exists(filepath.Join(p.dir, file)) { // a rotation made it that was broken off before it began
+		open = keyfile.PeerID
+	}
+	id, err := open(filepath.Join(p.dir, file), passphrase)
+	if err != nil {
+		return nil, err
+	}
+	n.NextPeer = id.String()
+	return p.savePeer(i, n, file, passphrase)
+}
+
+// FinishPeer lets the new peer key of a node take the place of the old one, in the folder's configurations too: a copy of them must not bring
+// the old one back. Refused unless the last published list names the new one: who does not know it would lose the node.
+func (p *Province) FinishPeer(node string, passphrase []byte) (*Rotation, error) {
+	if p.pending != nil {
+		return nil, ErrPending
+	}
+	i, err := p.node(node)
+	if err != nil {
+		return nil, err
+	}
+	n := p.State.Nodes[i]
+	if n.NextPeer == "" {
+		return nil, fmt.Errorf("finishing the rotation of %s: none was begun", node)
+	}
+	if p.last == nil || !slices.ContainsFunc(p.last.Peers, func(l national.Peer) bool { return l.ID == n.NextPeer }) {
+		return nil, fmt.Errorf("finishing the rotation of %s: no published trust list names its new peer; sign and publish one first", node)
+	}
+	if err := p.tryPassphrase(peerFileOf(i, n.PeerKeys+1), passphrase); err != nil {
+		return nil, err
+	}
+	n.Peer, n.NextPeer, n.PeerKeys = n.NextPeer, "", n.PeerKeys+1
+	file := peerFileOf(i, n.PeerKeys)
+	r, err := p.savePeer(i, n, file, passphrase)
+	if err != nil {
+		return nil, err
+	}
+	if path := filepath.Join(p.dir, yamlFile(i)); keydir.Exists(path) {
+		if err := config.SetIdentity(path, file); err != nil {
+			return nil, err
+		}
+	}
+	_, err = p.writeMembers()
+	return r, err
+}
+
+// tryPassphrase opens a peer key of the folder, if it is there: a wrong passphrase must show before anything is changed.
+func (p *Province) tryPassphrase(file string, passphrase []byte) error {
+	_, err := keyfile.LoadIdentity(filepath.Join(p.dir, file), passphrase)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// node returns the place of a node in the folder's list.
+func (p *Province) node(id string) (int, error) {
+	if len(p.State.Nodes) == 0 {
+		return 0, errNoNodes
+	}
+	i := slices.IndexFunc(p.State.Nodes, func(n Node) bool { return n.ID == id })
+	if i < 0 {
+		return 0, fmt.Errorf("the folder has no node %.80q; its nodes are named like %s", id, p.State.Nodes[0].ID)
+	}
+	return i, nil
+}
+
+// savePeer signs the request for the peers as they are with n, then makes n the folder's i-th node: where a key cannot be
+// opened nothing has changed.
+func (p *Province) savePeer(i int, n Node, file string, passphrase []byte) (*Rotation, error) {
+	s := p.State
+	s.Nodes = slices.Clone(s.Nodes)
+	s.Nodes[i] = n
+	request := p.Request
+	request.Peers = s.peers()
+	r := &Rotation{Node: n, KeyFile: filepath.Join(p.dir, file)}
+	switch _, err := p.signRequest(request, passphrase); {
+	case err == nil:
+		r.Request = p.Digest
+	case !errors.Is(err, errKeyAway): // offline, as they may be
+		return nil, err
+	}
+	if err := keydir.WriteJSON(filepath.Join(p.dir, stateFile), &s); err != nil {
+		return nil, err
+	}
+	p.State = s
+	return r, nil
+}

@@ -1,0 +1,76 @@
+package province_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
+)
+
+// TestAddStatusKeyRefuses: a status key is listed for who holds the anchor's credential key, and once.
+func TestAddStatusKeyRefuses(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.join()
+	listed, _ := w.issuer("police")
+	if _, err := w.province.AnchorAdd(listed, province.AnchorGrant{Types: []string{licence}}, passphrase, now); err != nil {
+		t.Fatal(err)
+	}
+	unlisted, _ := w.issuer("police-2")
+	stranger := filepath.Join(w.dir, "stranger")
+	if _, err := authority.Create(stranger, passphrase, shanghai, police, "上海市公安局", "police"); err != nil {
+		t.Fatal(err)
+	}
+	other, err := os.ReadFile(filepath.Join(stranger, authority.RequestFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		name    string
+		request []byte
+		want    trust.RefusalCode
+	}{
+		{"no such anchor", unlisted, trust.UnknownAuthority},
+		{"another credential key", other, trust.UnknownKey},
+		{"the key that is listed", listed, trust.Contradiction},
+	} {
+		if _, err := w.province.AddStatusKey(test.request, now); codeOf(err) != test.want {
+			t.Errorf("%s: AddStatusKey = %v, want %s", test.name, err, test.want)
+		}
+	}
+	if n := len(w.province.Draft.StatusKeys()); n != 2 {
+		t.Errorf("the draft has %d status keys after what was refused, want 2", n)
+	}
+}
+
+// TestOperatorKeyIsReplaced: the list goes on with the old key closed, and nodes that come later sign with the new one.
+func TestOperatorKeyIsReplaced(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.join()
+	before := w.sign(1, now)
+	k, err := w.province.AddOperatorKey(passphrase, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := before.OperatorStatusKeys[0].Key.ID()
+	if _, err := w.province.CloseStatusKey(old.String(), 7, now); err != nil {
+		t.Fatal(err)
+	}
+	after := w.sign(1, now+1)
+	if err := after.CheckKeeps(before); err != nil {
+		t.Errorf("CheckKeeps = %v, want no error", err)
+	}
+	if got := after.OperatorStatusKeys; len(got) != 2 || got[0].Holds(7) || !got[0].Holds(6) || !holds(got[1], k) {
+		t.Errorf("operatorStatusKeys = %+v, want the old one until 7 and the new one", got)
+	}
+	if got, want := w.province.NodeConfig(0).Keys.Operator, "keys/operator-2.pem"; got != want {
+		t.Errorf("NodeConfig(0).Keys.Operator = %s, want %s", got, want)
+	}
+}
+
+func holds(listed list.StatusKey, k *province.StatusKey) bool {
+	return listed.Key.Equal(k.Key) && listed.Holds(7)
+}

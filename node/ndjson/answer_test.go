@@ -1,0 +1,208 @@
+package ndjson
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// echo answers each line with its number and its length. It counts lines that are judged and not yet written.
+type echo struct {
+	admit func(n int) error
+	held  atomic.Int64
+	most  atomic.Int64
+}
+
+func (e *echo) Admit(_ context.Context, n int) error {
+	if e.admit != nil {
+		return e.admit(n)
+	}
+	return nil
+}
+
+func (e *echo) Judge(_ context.Context, lines []Line, answers []byte) []byte {
+	if held := e.held.Add(int64(len(lines))); held > e.most.Load() {
+		e.most.Store(held)
+	}
+	for _, l := range lines {
+		answers = fmt.Appendf(answers, "%d %d %t\n", l.Number, len(l.Text), l.TooLong)
+	}
+	return answers
+}
+
+func (e *echo) End(number uint64, err error, answers []byte) []byte {
+	return fmt.Appendf(answers, "%d end %v\n", number, err)
+}
+
+func TestAnswer(t *testing.T) {
+	long := strings.Repeat("x", MaxLine)
+	for _, c := range []struct{ name, in, want string }{
+		{"nothing", "", ""},
+		{"one", "abc\n", "1 3 false\n"},
+		{"without an end", "abc\nab", "1 3 false\n2 2 false\n"},
+		{"other ends, empty ones", "abc\r\n\r\n\n", "1 3 false\n2 0 false\n3 0 false\n"},
+		{"the longest", long + "\r\n" + long + "\n" + long, "1 270336 false\n2 270336 false\n3 270336 false\n"},
+		{"too long", "a\n" + long + "x\nb\n" + long + "xyz", "1 1 false\n2 0 true\n3 1 false\n4 0 true\n"},
+		{"endless", "a\n" + strings.Repeat("x", MaxSkipped+2*room) + "\nb\n", "1 1 false\n2 end " + ErrEndless.Error() + "\n"},
+	} {
+		var out bytes.Buffer
+		if err := Answer(t.Context(), strings.NewReader(c.in), &out, &echo{}); err != nil || out.String() != c.want {
+			t.Errorf("%s: Answer = %v, %.200q, want %q", c.name, err, out.String(), c.want)
+		}
+	}
+}
+
+// TestBrokenOff: of a stream that breaks off, half a line is not judged, and the last answer says why.
+func TestBrokenOff(t *testing.T) {
+	broken := errors.New("broken")
+	var out bytes.Buffer
+	in := io.MultiReader(strings.NewReader("abc\nab"), errorReader{broken})
+	if err := Answer(t.Context(), in, &out, &echo{}); err != nil || out.String() != "1 3 false\n2 end broken\n" {
+		t.Errorf("Answer = %v, %q", err, out.String())
+	}
+	out.Reset()
+	refused := errors.New("refused")
+	if err := Answer(t.Context(), strings.NewReader("a\n"), &out, &echo{admit: func(int) error { return refused }}); err != nil || out.String() != "1 end refused\n" {
+		t.Errorf("Answer without leave = %v, %q", err, out.String())
+	}
+	out.Reset()
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(broken)
+	if err := Answer(ctx, strings.NewReader("a\n"), &out, &echo{}); err != nil || out.String() != "1 end broken\n" {
+		t.Errorf("Answer after its end = %v, %q", err, out.String())
+	}
+}
+
+type errorReader struct{ err error }
+
+func (r errorReader) Read([]byte) (int, error) { return 0, r.err }
+
+// A million is a stream of many short lines that are made as they are read.
+type million struct{ left int }
+
+func (m *million) Read(b []byte) (n int, err error) {
+	for n+2 <= len(b) && m.left > 0 {
+		b[n], b[n+1] = 'a', '\n'
+		n += 2
+		m.left--
+	}
+	if n == 0 && m.left == 0 {
+		return 0, io.EOF
+	}
+	return n, nil
+}
+
+// A taker counts the answers, and what is held while it takes them.
+type taker struct {
+	judge *echo
+	lines int64
+	last  []byte
+}
+
+func (w *taker) Write(b []byte) (int, error) {
+	n := int64(bytes.Count(b, []byte("\n")))
+	w.judge.held.Add(-n)
+	w.lines += n
+	w.last = append(w.last[:0], b[bytes.LastIndexByte(b[:len(b)-1], '\n')+1:]...)
+	return len(b), nil
+}
+
+// TestMillion: however many lines come, a few parts of them are held, and all are answered in order.
+func TestMillion(t *testing.T) {
+	const many = 1_000_000
+	judge := &echo{}
+	out := &taker{judge: judge}
+	if err := Answer(t.Context(), &million{left: many}, out, judge); err != nil || out.lines != many || string(out.last) != fmt.Sprintf("%d 1 false\n", many) {
+		t.Errorf("Answer = %v with %d answers, the last %q, want %d", err, out.lines, out.last, many)
+	}
+	if most := judge.most.Load(); most > (ahead+1)*Together {
+		t.Errorf("%d lines were held at a time, want at most %d", most, (ahead+1)*Together)
+	}
+}
+
+// TestNobodyTakes: while nobody takes the answers, nothing more is read than the parts that are held; when the writing fails,
+// Answer ends.
+func TestNobodyTakes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		out, stuck := io.Pipe()
+		in := &million{left: 1 << 30}
+		ended := make(chan error, 1)
+		go func() { ended <- Answer(t.Context(), in, stuck, &echo{}) }()
+		synctest.Wait()
+		if read := 1<<30 - in.left; read > ahead*Together+room {
+			t.Errorf("%d lines were read and none taken", read)
+		}
+		gone := errors.New("gone")
+		_ = out.CloseWithError(gone)
+		if err := <-ended; !errors.Is(err, gone) {
+			t.Errorf("Answer = %v, want that of the writer", err)
+		}
+	})
+}
+
+// TestOneByOne: who waits for each answer before the next question gets it without having to fill a part.
+func TestOneByOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in, ask := io.Pipe()
+		hear, out := io.Pipe()
+		ended := make(chan error, 1)
+		go func() { ended <- Answer(t.Context(), in, out, &echo{}) }()
+		answer := make([]byte, 100)
+		for i := range 3 * Together {
+			time.Sleep(time.Minute)
+			_, _ = io.WriteString(ask, "abc\n")
+			n, err := hear.Read(answer)
+			if want := fmt.Sprintf("%d 3 false\n", i+1); err != nil || string(answer[:n]) != want {
+				t.Fatalf("answer %q, %v, want %q", answer[:n], err, want)
+			}
+		}
+		_ = ask.Close()
+		if err := <-ended; err != nil {
+			t.Errorf("Answer = %v", err)
+		}
+	})
+}
+
+// FuzzAnswer: whatever comes, in whatever pieces, there is an answer for each line.
+func FuzzAnswer(f *testing.F) {
+	f.Add([]byte("abc\n\r\n\nx"), 3)
+	f.Add([]byte(strings.Repeat("a\n", 200)), 7)
+	f.Fuzz(func(t *testing.T, text []byte, piece int) {
+		var out bytes.Buffer
+		if err := Answer(t.Context(), &pieces{text, max(piece%97, 1)}, &out, &echo{}); err != nil {
+			t.Fatal(err)
+		}
+		var want strings.Builder
+		n := 0
+		for line := range bytes.Lines(text) {
+			n++
+			line = bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r"))
+			fmt.Fprintf(&want, "%d %d %t\n", n, len(line), false)
+		}
+		if len(text) <= MaxLine && out.String() != want.String() {
+			t.Errorf("answers %q to %q, want %q", out.String(), text, want.String())
+		}
+	})
+}
+
+// pieces reads so many bytes at a time.
+type pieces struct {
+	text  []byte
+	piece int
+}
+
+func (p *pieces) Read(b []byte) (int, error) {
+	if len(p.text) == 0 {
+		return 0, io.EOF
+	}
+	n := copy(b[:min(len(b), p.piece)], p.text)
+	p.text = p.text[n:]
+	return n, nil
+}

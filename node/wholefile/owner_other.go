@@ -1,8 +1,0 @@
-//go:build !unix
-
-package wholefile
-
-import "os"
-
-// keepOwner does nothing here: a file that is replaced gets the rights that its folder gives.
-func keepOwner(*os.File, string) error { return nil }
