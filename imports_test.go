@@ -134,7 +134,7 @@ func TestWhatShips(t *testing.T) {
 		t.Fatalf("go list -deps names %d packages: the test looks for the wrong thing", len(packages))
 	}
 	unwanted := []string{"github.com/quic-go/", "github.com/pion/", "go.uber.org/fx"}
-	for _, part := range []string{"cmd/internal/bench", "cmd/internal/chaos", "cmd/internal/netlab", "node/sample", "trust/credential/costly"} {
+	for _, part := range []string{"cmd/hutong-bench", "node/sample", "trust/credential/costly"} {
 		unwanted = append(unwanted, module+"/"+part)
 	}
 	for _, line := range packages {

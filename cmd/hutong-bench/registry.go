@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/bench"
+	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/bench"
 	hutong "github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 )

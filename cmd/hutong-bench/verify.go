@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/bench"
+	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/bench"
 )
 
 func verify() *cobra.Command {
