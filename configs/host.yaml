@@ -8,13 +8,14 @@ dataDir: data/guangdong-1
 cluster:
   bootstrap: true
   members:
-    - {id: guangdong-1, address: "10.44.0.1:7100", peer: 12D3KooWGuangdong1, p2p: /ip4/10.44.0.1/tcp/7200}
-    - {id: guangdong-2, address: "10.44.0.2:7100", peer: 12D3KooWGuangdong2, p2p: /ip4/10.44.0.2/tcp/7200}
-    - {id: guangdong-3, address: "10.44.0.3:7100", peer: 12D3KooWGuangdong3, p2p: /ip4/10.44.0.3/tcp/7200}
+    - {id: guangdong-1, address: "10.44.0.1:7100"}
+    - {id: guangdong-2, address: "10.44.0.2:7100"}
+    - {id: guangdong-3, address: "10.44.0.3:7100"}
   tls: {certificate: keys/cluster.pem, key: keys/cluster-key.pem, ca: keys/cluster-ca.pem}
 
 federation:
   identity: keys/peer.pem
+  listen: 10.44.0.1:7200
 
 api:
   listen: 10.44.0.1:8100

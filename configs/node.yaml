@@ -16,9 +16,9 @@ cluster:
     maxTrailing: 1000                # entries that it lacks
     stabilization: 10s               # how long it must have been healthy
   members:                           # where the nodes are reached; they found the cluster, and later its registry says who belongs to it
-    - {id: shanghai-1, address: "10.31.0.1:7100", peer: 12D3KooWShanghai1, p2p: /ip4/10.31.0.1/tcp/7200}
-    - {id: shanghai-2, address: "10.31.0.2:7100", peer: 12D3KooWShanghai2, p2p: /ip4/10.31.0.2/tcp/7200}
-    - {id: shanghai-3, address: "10.31.0.3:7100", peer: 12D3KooWShanghai3, p2p: /ip4/10.31.0.3/tcp/7200}
+    - {id: shanghai-1, address: "10.31.0.1:7100"}
+    - {id: shanghai-2, address: "10.31.0.2:7100"}
+    - {id: shanghai-3, address: "10.31.0.3:7100"}
   tls:                               # between the nodes, TLS 1.3 both ways; read again when the files change
     certificate: keys/cluster.pem    # with this node's id: `hutong province nodes` and `hutong province renew` make it
     key: keys/cluster-key.pem        # encrypted, mode 0600
@@ -35,7 +35,7 @@ verify:
 
 federation:
   identity: keys/peer.pem            # this node's libp2p key, encrypted
-  # listen: 192.168.0.1:7200         # as of cluster.listen
+  listen: 10.31.0.1:7200             # for other provinces; the lists name the address that they dial
   exchange: 10s                      # exchange with random peers of random provinces; pushes need no waiting
   # allow: [10.0.0.0/8]              # address ranges from which peers may connect and where they are dialled; default: all
   # networkKey: keys/federation.key   # shared by all nodes of the federation: `hutong national federation-key` makes it

@@ -8,10 +8,11 @@ cluster:
   bootstrap: true
   heartbeat: 300ms
   members:
-    - {id: zhejiang-1, address: "127.0.0.1:7110", peer: 12D3KooWZhejiang1, p2p: /ip4/127.0.0.1/tcp/7210}
+    - {id: zhejiang-1, address: "127.0.0.1:7110"}
 
 federation:
   identity: node-1/peer.pem
+  listen: 127.0.0.1:7210
   exchange: 2s
 
 api:

@@ -255,7 +255,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	w.until("a token is made", func() bool {
 		return w.leader().AddJoinToken(ctx, trust.Digest{1}, w.leader().cfg.now().Add(time.Hour)) == nil
 	})
-	joins := NewMember{ID: m.ID, Address: m.Address, Peer: "p4", P2P: "/p4"}
+	joins := NewMember{ID: m.ID, Address: m.Address}
 	w.until("n4 is let in", func() bool { return w.leader().Join(ctx, trust.Digest{1}, joins) == nil })
 	w.until("n4 is registered and caught up", func() bool { return w.nodes["n4"].CaughtUp() })
 	if got, want := w.leader().standings()["n4"].Incarnation, w.nodes["n4"].dir.Identity().Incarnation; got != want {

@@ -1,6 +1,10 @@
 package consensus
 
-import "github.com/hutong-project/hutong/consensus/calls"
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/calls"
+)
 
 // The kinds of calls. docs/cluster.md lists them.
 const (
@@ -15,6 +19,7 @@ const (
 
 // answerCalls fills the table of calls. To add one, name its kind above, register its handler here, and ask with calls.Ask.
 func (r *Registry) answerCalls() {
+	r.calls = r.cfg.Calls
 	calls.Handle(&r.calls, callForward, r.answerForward)
 	calls.Handle(&r.calls, callReport, r.answerReport)
 	calls.Handle(&r.calls, callHealth, r.answerHealth)
@@ -22,4 +27,14 @@ func (r *Registry) answerCalls() {
 	calls.Handle(&r.calls, callDecided, r.agreement.Answer)
 	calls.Handle(&r.calls, callState, r.answerState)
 	calls.Handle(&r.calls, callMaking, r.maker.Answer)
+}
+
+// Others returns the link to the other current members and their ids. It omits nodes that have joined but never started.
+func (r *Registry) Others() (link calls.Link, ids []string) {
+	for _, s := range r.raft.GetConfiguration().Configuration().Servers {
+		if id := string(s.ID); id != r.cfg.NodeID && (s.Suffrage == raft.Voter || r.Registered(id)) {
+			ids = append(ids, id)
+		}
+	}
+	return r.link, ids
 }

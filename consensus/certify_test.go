@@ -44,7 +44,7 @@ func TestLeaderBelievesNoForwardingNode(t *testing.T) {
 			{"a join token", request{Change: &change{Op: opToken, Token: trust.Digest{1}, Until: now() + 60}}, trust.BadToken},
 			{"the removal of a node", request{Change: &change{Op: opRemove, Member: NewMember{ID: leader.id}, Force: true}}, trust.BadToken},
 			{"the removal of a node, with an authority's token", request{Change: &change{Op: opRemove, Member: NewMember{ID: leader.id}, Force: true}, Access: "token of " + consensustest.Labour}, trust.BadToken},
-			{"a node that joins without a join token", request{Change: &change{Op: opJoin, Member: NewMember{ID: "n9", Address: "n9:1", Peer: "p", P2P: "/p"}}}, trust.BadToken},
+			{"a node that joins without a join token", request{Change: &change{Op: opJoin, Member: NewMember{ID: "n9", Address: "n9:1"}}}, trust.BadToken},
 			{"a batch that its authority did not sign", request{Input: &adopt.Input{Kind: adopt.KindBatch, Raws: [][]byte{forged}}}, trust.BadSignature},
 			{"a trust list of another province", request{Input: &adopt.Input{Kind: adopt.KindList, Raws: [][]byte{forgedList}}}, trust.ForeignProvince},
 			{"leaves of another province, without its head", request{Input: &adopt.Input{Kind: adopt.KindLeaves, Update: &adopt.Update{Province: foreign, Leaves: [][]byte{{1}}}}}, trust.Malformed},
@@ -84,19 +84,16 @@ func TestLeaderBelievesNoForwardingNode(t *testing.T) {
 // old address.
 func TestRemovedFoundingNodeIsRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.Members = slices.Clone(cfg.Members)
-			for i := range cfg.Members {
-				m := &cfg.Members[i]
-				m.Peer, m.P2P = "peer of "+m.ID, "/p2p of "+m.ID
-			}
-		})
+		c := startCluster(t, 3, nil)
 		c.begin()
 		gone := c.follower()
 		if err := c.leader().Remove(t.Context(), gone.id, false); err != nil {
 			t.Fatal(err)
 		}
-		want := state.Member{ID: gone.id, Address: gone.id, Peer: "peer of " + gone.id, P2P: "/p2p of " + gone.id, Removed: true}
+		if _, ids := c.leader().Others(); len(ids) != 1 || ids[0] == gone.id {
+			t.Errorf("Others() = %v, want the one remaining follower", ids)
+		}
+		want := state.Member{ID: gone.id, Address: gone.id, Removed: true}
 		if all, err := c.leader().Directory(); err != nil || !slices.Contains(all, want) {
 			t.Errorf("Directory() = %+v, %v, want %+v", all, err, want)
 		}

@@ -27,9 +27,7 @@ import (
 type Member struct {
 	ID      string // never used again for another node, or for the same one after its data was lost
 	Address string // host:port of its Raft traffic
-	Peer    string // by which the federation knows it, and P2P; recorded when it is removed
-	P2P     string
-	Joined  bool // it joined the running cluster: a new one is made without it
+	Joined  bool   // it joined the running cluster: a new one is made without it
 }
 
 // Witnesses are the clusters of other provinces, and a Testimony is what a peer of one answered.
@@ -79,6 +77,9 @@ type Config struct {
 	// is empty, change the members of the cluster. The leader asks it about what other nodes hand over, with the token that their
 	// caller showed (WithAccess). Nil: nobody may.
 	Permit func(token, authority string) error
+
+	// Calls holds handlers for further kinds of calls between the nodes. Open takes ownership of it.
+	Calls calls.Table
 
 	Logger *slog.Logger
 	Clock  func() time.Time // nil: time.Now

@@ -28,13 +28,10 @@ const (
 	MaxTokenLife = 24 * time.Hour
 )
 
-// A NewMember is a node that wants to join. Peer and P2P are what the others need to reach it through the federation;
-// this package only keeps them.
+// A NewMember is a node that wants to join.
 type NewMember struct {
 	ID      string
 	Address string // host:port of its Raft traffic
-	Peer    string
-	P2P     string
 	// ReadOnly: it is meant to stay without a vote.
 	ReadOnly bool
 }
@@ -56,7 +53,7 @@ const (
 type change struct {
 	_      struct{} `cbor:",toarray"`
 	Op     op
-	Member NewMember    // of opJoin all of it, of opMove ID, Address and P2P, else its ID
+	Member NewMember    // of opJoin all of it, of opMove ID and Address, else its ID
 	Token  trust.Digest // of opJoin and opToken
 	Force  bool
 	Until  trust.Time // of opToken
@@ -68,7 +65,7 @@ func (r *Registry) AddJoinToken(ctx context.Context, digest trust.Digest, expire
 }
 
 // Join lets a node in, without a vote, for the token with this digest. It may be repeated when the answer was lost.
-// Refused are tokens that are unknown, expired or used, and ids, peers and addresses that are or were another node's.
+// Refused are tokens that are unknown, expired or used, and ids and addresses that are or were another node's.
 func (r *Registry) Join(ctx context.Context, token trust.Digest, m NewMember) error {
 	return r.change(ctx, change{Op: opJoin, Token: token, Member: m})
 }
@@ -89,10 +86,10 @@ func (r *Registry) Remove(ctx context.Context, id string, force bool) error {
 	return r.change(ctx, change{Op: opRemove, Member: NewMember{ID: id}, Force: force})
 }
 
-// Move gives a node another address; an empty p2p leaves that of its federation listener. It is done while the node is stopped, or before it is started
+// Move gives a node another address. It is done while the node is stopped, or before it is started
 // at the new address. A cluster without a leader is moved by its configurations: see package peers.
-func (r *Registry) Move(ctx context.Context, id, address, p2p string) error {
-	return r.change(ctx, change{Op: opMove, Member: NewMember{ID: id, Address: address, P2P: p2p}})
+func (r *Registry) Move(ctx context.Context, id, address string) error {
+	return r.change(ctx, change{Op: opMove, Member: NewMember{ID: id, Address: address}})
 }
 
 // TransferLeader makes another node the leader: id, or where it is empty the one that is furthest.
@@ -199,11 +196,8 @@ func (r *Registry) mayJoin(ctx context.Context, c change) error {
 var nodeID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 func (m NewMember) check(protected bool) error {
-	switch {
-	case !nodeID.MatchString(m.ID):
+	if !nodeID.MatchString(m.ID) {
 		return trust.Refuse(trust.Malformed, "the id: want up to 64 letters, digits, dots, dashes")
-	case m.Peer == "" || len(m.Peer) > 128 || m.P2P == "" || len(m.P2P) > 255:
-		return trust.Refuse(trust.Malformed, "peer and p2p: want a peer id and a multiaddress")
 	}
 	return checkAddress(m.Address, protected)
 }
@@ -226,7 +220,7 @@ func (r *Registry) protected() bool { return r.cfg.TLS != nil || r.cfg.Transport
 
 func (r *Registry) join(ctx context.Context, c change) error {
 	m := c.Member
-	enrolled := state.Member{ID: m.ID, Address: m.Address, Peer: m.Peer, P2P: m.P2P}
+	enrolled := state.Member{ID: m.ID, Address: m.Address}
 	servers := r.raft.GetConfiguration().Configuration().Servers
 	again := r.joined(enrolled) // the same node, whose answer was lost, if the token is the same
 	for _, k := range servers { // a configuration may name who is yet to join
@@ -259,15 +253,12 @@ func (r *Registry) move(ctx context.Context, m NewMember) error {
 	if err := checkAddress(m.Address, r.protected()); err != nil {
 		return err
 	}
-	if len(m.P2P) > 255 {
-		return trust.Refuse(trust.Malformed, "p2p: a multiaddress of %d bytes, want at most 255", len(m.P2P))
-	}
 	for _, k := range r.raft.GetConfiguration().Configuration().Servers {
 		if k.ID != s.ID && string(k.Address) == m.Address {
 			return trust.Refuse(trust.MemberExists, "%s is the address of %s", m.Address, k.ID)
 		}
 	}
-	if err := r.record(ctx, &state.Relocate{Now: r.cfg.now(), ID: m.ID, Address: m.Address, P2P: m.P2P}); err != nil {
+	if err := r.record(ctx, &state.Relocate{Now: r.cfg.now(), ID: m.ID, Address: m.Address}); err != nil {
 		return err
 	}
 	at := raft.ServerAddress(m.Address)
@@ -348,7 +339,7 @@ func (r *Registry) remove(ctx context.Context, c change) error {
 	gone := state.Retire{Now: r.cfg.now(), ID: c.Member.ID}
 	for _, m := range r.cfg.Members { // a founding node stands in no record so far
 		if m.ID == gone.ID {
-			gone.Address, gone.Peer, gone.P2P = m.Address, m.Peer, m.P2P
+			gone.Address = m.Address
 		}
 	}
 	return r.record(ctx, &gone)

@@ -29,7 +29,7 @@ func (c *cluster) token(m *node, b byte, d time.Duration) trust.Digest {
 func (c *cluster) newcomer(id string) (*node, NewMember) {
 	m := &node{id: id, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()}
 	m.members = append(slices.Clone(c.nodes[0].members), Member{ID: id, Address: id + ":1"})
-	return m, NewMember{ID: id, Address: id + ":1", Peer: "peer-" + id, P2P: "/ip4/127.0.0.1/tcp/1/" + id}
+	return m, NewMember{ID: id, Address: id + ":1"}
 }
 
 // joining starts a newcomer, which never bootstraps.
@@ -111,11 +111,11 @@ func TestJoinPromoteRemove(t *testing.T) {
 		}
 		synctest.Wait() // for the head that follows the batch
 		before := next.view().Applied
-		wantCode(t, "Join(with a token that nobody made)", next.Join(t.Context(), trust.Digest{99}, NewMember{ID: "n8", Address: "n8:1", Peer: "p8", P2P: "/p8"}), trust.BadToken)
+		wantCode(t, "Join(with a token that nobody made)", next.Join(t.Context(), trust.Digest{99}, NewMember{ID: "n8", Address: "n8:1"}), trust.BadToken)
 		if after := next.view().Applied; after != before {
 			t.Errorf("that wrote entries %d to %d", before+1, after)
 		}
-		wantCode(t, "Join(the id of a removed node)", next.Join(t.Context(), c.token(next, 2, time.Hour), NewMember{ID: old.id, Address: "n9:1", Peer: "p9", P2P: "/p9"}), trust.MemberExists)
+		wantCode(t, "Join(the id of a removed node)", next.Join(t.Context(), c.token(next, 2, time.Hour), NewMember{ID: old.id, Address: "n9:1"}), trust.MemberExists)
 		for _, s := range next.peers.Servers() {
 			if string(s.ID) == old.id {
 				t.Error("a removed node is still let in")
@@ -161,15 +161,13 @@ func TestJoinRefuses(t *testing.T) {
 		}
 		wantCode(t, "Join(used token)", leader.Join(ctx, once, n5), trust.BadToken)
 		again := n4
-		again.Peer = "another"
-		wantCode(t, "Join(used token, another peer)", leader.Join(ctx, once, again), trust.MemberExists)
+		again.Address = "another:1"
+		wantCode(t, "Join(used token, another address)", leader.Join(ctx, once, again), trust.MemberExists)
 		good := c.token(leader, 3, time.Hour)
 		for name, spoil := range map[string]func(*NewMember){
 			"id of a joined node":     func(m *NewMember) { m.ID = "n4" },
 			"id of a founding node":   func(m *NewMember) { m.ID = "n2" },
 			"address of another node": func(m *NewMember) { m.Address = n4.Address },
-			"peer of another node":    func(m *NewMember) { m.Peer = n4.Peer },
-			"multiaddress of a node":  func(m *NewMember) { m.P2P = n4.P2P },
 			"everything of a node":    func(m *NewMember) { *m = n4 },
 		} {
 			m := n5
@@ -180,8 +178,8 @@ func TestJoinRefuses(t *testing.T) {
 			}
 		}
 		for name, m := range map[string]NewMember{
-			"no id": {Address: "a:1", Peer: "p", P2P: "/p"}, "an id with a slash": {ID: "a/b", Address: "a:1", Peer: "p", P2P: "/p"},
-			"no port": {ID: "n5", Address: "a", Peer: "p", P2P: "/p"}, "no peer": {ID: "n5", Address: "a:1", P2P: "/p"},
+			"no id": {Address: "a:1"}, "an id with a slash": {ID: "a/b", Address: "a:1"},
+			"no port": {ID: "n5", Address: "a"},
 		} {
 			wantCode(t, "Join("+name+")", leader.Join(ctx, good, m), trust.Malformed)
 		}
@@ -282,7 +280,7 @@ func TestDirectorySurvives(t *testing.T) {
 		c.start(m)
 		c.leader()
 		all, err := m.Directory()
-		if want := (state.Member{ID: n4.ID, Address: n4.Address, Peer: n4.Peer, P2P: n4.P2P}); err != nil || len(all) != 1 || all[0] != want {
+		if want := (state.Member{ID: n4.ID, Address: n4.Address}); err != nil || len(all) != 1 || all[0] != want {
 			t.Errorf("Directory() after a restart = %+v, %v, want %+v", all, err, want)
 		}
 		_, n5 := c.newcomer("n5")

@@ -82,7 +82,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	w.until("a token is made", func() bool {
 		return w.leader().AddJoinToken(w.ctx, trust.Digest{1}, w.leader().cfg.now().Add(time.Hour)) == nil
 	})
-	joins := NewMember{ID: m.ID, Address: m.Address, Peer: "p4", P2P: "/p4"}
+	joins := NewMember{ID: m.ID, Address: m.Address}
 	w.until("n4 is let in", func() bool { return w.leader().Join(w.ctx, trust.Digest{1}, joins) == nil })
 	w.start("n4")
 	w.until("n4 holds all batches", func() bool { return w.nodes["n4"].CaughtUp() && w.logSize("n4") == 4 })

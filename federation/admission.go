@@ -18,12 +18,9 @@ const maxPeers = 64
 // An admission says who may connect and for whom they speak. It does not change once made.
 type admission struct {
 	own     trust.Province
-	self    peer.ID // this node, which is in none of the maps but perhaps cluster and mates
-	cluster map[peer.ID]bool
-	mates   map[peer.ID][]peer.ID // by the peer that the cluster's records name, those that stand for that node
+	listed  bool // a list of the own province names this node
 	peers   map[peer.ID]*member
 	byCode  map[trust.Province][]peer.ID // in the order of the lists, entry peers first; without this node
-	removed []peer.ID                    // left the own cluster for good: lists that still name them admit nobody
 	targets []trust.Province             // whose clusters get our heads, in ascending order
 }
 
@@ -40,80 +37,63 @@ type member struct {
 	vouched bool
 }
 
-// admit works out the admission from what a cluster believes. Peers are admitted when they are of the own cluster, when
-// the national list names them as entry peers of an admitted province, or when an admitted province's adopted trust
-// list names them. Removed nodes of the own cluster are not, whoever names them. Entry peers of a suspended or withdrawn
-// province do not come back by another province's trust list.
+// admit derives the admission from a view. It admits the peers that the national list or an adopted trust list names for an admitted
+// province of another cluster. Entry peers of a suspended or withdrawn province are rejected even if a trust list names them.
 //
-// A province writes its trust list itself, and may name whom it likes in it. What that gives a peer is the right to
-// speak for that province; it takes nothing from the others that name the peer, and the own nodes speak for no other
-// cluster.
-func admit(view *registry.View, own trust.Province, self peer.ID, cluster clusterRecords) *admission {
-	a := &admission{
-		own:     own,
-		self:    self,
-		cluster: make(map[peer.ID]bool),
-		removed: cluster.gone(),
-		mates:   make(map[peer.ID][]peer.ID),
-		peers:   make(map[peer.ID]*member),
-		byCode:  make(map[trust.Province][]peer.ID),
-	}
-	for _, info := range cluster.mates {
-		for _, id := range cluster.standIns(view, own, info) {
-			a.cluster[id] = true
-			a.mates[info.ID] = append(a.mates[info.ID], id)
-			a.add(id, info.Addrs, own, own)
-		}
-	}
-	if view == nil || view.National == nil {
+// A province may name any peer in its trust list. That peer may then speak for the province, and other provinces that name the same
+// peer lose nothing. Peers that the own province names are never admitted, because the nodes of a cluster use the Raft port. Thus a
+// removed node gets nothing here, and an own node cannot count as another province.
+func admit(view *registry.View, own trust.Province, self peer.ID) *admission {
+	a := &admission{own: own, peers: make(map[peer.ID]*member), byCode: make(map[trust.Province][]peer.ID)}
+	if view.National == nil {
 		return a
 	}
-	entries := view.National.Provinces
-	barred := make(map[string]bool)
-	for i := range entries {
-		if entries[i].Status == national.Admitted {
-			a.addListed(entries[i].Peers, &entries[i])
-			continue
+	barred := map[peer.ID]bool{self: true}
+	bar := func(code trust.Province, peers []national.Peer) {
+		for _, p := range peers {
+			if id, err := peer.Decode(p.ID); err == nil {
+				barred[id] = true
+				a.listed = a.listed || id == self && code == own
+			}
 		}
-		for _, p := range entries[i].Peers {
-			barred[p.ID] = true
+	}
+	var foreign []*national.Province
+	for i := range view.National.Provinces {
+		entry := &view.National.Provinces[i]
+		if entry.Status == national.Admitted && entry.Code != own && entry.Signer() != own {
+			foreign = append(foreign, entry)
+		} else {
+			bar(entry.Code, entry.Peers)
 		}
+	}
+	for _, entry := range foreign {
+		a.addListed(entry.Peers, entry, barred)
 	}
 	for _, m := range a.peers {
 		m.vouched = true
 	}
-	admitted := make(map[trust.Province]bool)
-	for i := range entries {
-		code := entries[i].Code
-		if entries[i].Status != national.Admitted {
-			continue
-		}
-		admitted[code] = true
-		// A list whose keys the coordinator dropped may be a thief's. The own one goes on naming the own nodes: a cluster
-		// must not fall apart over it.
-		if p := view.Provinces[code]; p != nil && p.List != nil && (!p.ListKeysRevoked || code == own) {
-			a.addListed(slices.DeleteFunc(slices.Clone(p.List.Peers), func(p national.Peer) bool { return barred[p.ID] }), &entries[i])
-		}
+	if p := view.Provinces[own]; p != nil && p.List != nil {
+		bar(own, p.List.Peers)
 	}
-	for code := range admitted {
-		if entry, _ := view.National.Province(code); entry.Signer() == code && code != own && len(a.byCode[code]) > 0 {
-			a.targets = append(a.targets, code)
+	for _, entry := range foreign {
+		// A list whose keys the coordinator revoked may come from a thief.
+		if p := view.Provinces[entry.Code]; p != nil && p.List != nil && !p.ListKeysRevoked {
+			a.addListed(p.List.Peers, entry, barred)
+		}
+		if entry.Signer() == entry.Code && len(a.byCode[entry.Code]) > 0 {
+			a.targets = append(a.targets, entry.Code)
 		}
 	}
 	slices.Sort(a.targets)
 	return a
 }
 
-// addListed adds the peers that a list names for a province. Nodes of the own cluster are passed over where another
-// cluster signs for the province: what they hold is not held elsewhere.
-func (a *admission) addListed(peers []national.Peer, entry *national.Province) {
+// addListed adds the peers that a list names for a province, except the barred ones.
+func (a *admission) addListed(peers []national.Peer, entry *national.Province, barred map[peer.ID]bool) {
 	for _, listed := range peers[:min(len(peers), maxPeers)] {
 		id, err := peer.Decode(listed.ID)
-		if err != nil || slices.Contains(a.removed, id) {
-			continue // lists are checked when read; one unreadable id takes nothing from the others
-		}
-		if a.cluster[id] && entry.Signer() != a.own {
-			continue
+		if err != nil || barred[id] {
+			continue // an unreadable id does not affect the others
 		}
 		var addrs []multiaddr.Multiaddr
 		for _, text := range listed.Addrs {
@@ -127,9 +107,6 @@ func (a *admission) addListed(peers []national.Peer, entry *national.Province) {
 
 // add adds a peer that speaks for a province, whose heads signer's cluster signs.
 func (a *admission) add(id peer.ID, addrs []multiaddr.Multiaddr, code, signer trust.Province) {
-	if id == a.self {
-		return
-	}
 	m := a.peers[id]
 	if m == nil {
 		m = new(member)

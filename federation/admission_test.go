@@ -36,7 +36,7 @@ func TestAdmission(t *testing.T) {
 		Peers: []national.Peer{{ID: day.String()}, {ID: ids[gd].String()}, {ID: ids[zj].String(), Addrs: []string{"/ip4/10.3.3.3/tcp/1"}}},
 	}).Sign(key("l" + string(zj))))))
 	reg.change(zj, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).Held() })
-	a := admit(reg.View(), sh, ids[sh], clusterRecords{})
+	a := admit(reg.View(), sh, ids[sh])
 	for _, test := range []struct {
 		what string
 		id   peer.ID
@@ -53,7 +53,7 @@ func TestAdmission(t *testing.T) {
 			t.Errorf("home(%s) = %q, %v; want %q, %v", test.what, home, ok, test.home, test.ok)
 		}
 	}
-	if _, ok := admit(reg.View(), zj, ids[zj], clusterRecords{removed: []peer.AddrInfo{{ID: day}}}).home(day); ok {
+	if _, ok := admit(reg.View(), zj, ids[zj]).home(day); ok {
 		t.Error("a node that was removed from the own cluster is admitted since a list still names it, want it turned away")
 	}
 	if got := a.byCode[zj]; !slices.Equal(got, []peer.ID{ids[zj], day}) {
@@ -74,7 +74,7 @@ func TestGate(t *testing.T) {
 	if g.admits(w.at[zj].id) {
 		t.Error("a gate without an admission admits somebody")
 	}
-	g.current.Store(admit(w.at[sh].reg.View(), sh, w.at[sh].id, clusterRecords{}))
+	g.current.Store(admit(w.at[sh].reg.View(), sh, w.at[sh].id))
 	stranger := must(peer.IDFromPublicKey(identityOf("stranger").GetPublic()))
 	for _, test := range []struct {
 		who  string

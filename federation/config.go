@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -19,10 +18,9 @@ import (
 
 // A Config says who this node is and with whom it forms a cluster. New copies it.
 type Config struct {
-	Identity crypto.PrivKey  // Ed25519; the peer id follows from it
-	Listen   []string        // TCP multiaddresses, such as /ip4/0.0.0.0/tcp/7201
-	Own      trust.Province  // the cluster's own province
-	Cluster  []peer.AddrInfo // all nodes of the own cluster; this one may be among them
+	Identity crypto.PrivKey // Ed25519; the peer id follows from it
+	Listen   []string       // TCP multiaddresses, such as /ip4/0.0.0.0/tcp/7201
+	Own      trust.Province // the cluster's own province
 	Registry Registry
 
 	// SubjectKeys are those that this node hands to admitted peers, as far as the lists name them; nil: none.
@@ -125,7 +123,6 @@ func (c Config) complete() (Config, error) {
 		c.NetworkKey = new(*c.NetworkKey)
 	}
 	c.Listen = slices.Clone(c.Listen)
-	c.Cluster = slices.Clone(c.Cluster)
 	if err := errors.Join(problems...); err != nil {
 		return Config{}, fmt.Errorf("configuring the federation: %w", err)
 	}

@@ -41,14 +41,9 @@ var samples = []struct {
 	{&logAnswer{}, "83008080"},
 	{&evidenceRequest{Province: "310000", Session: 2}, "826633313030303002"},
 	{&evidenceAnswer{File: []byte{1}}, "814101"},
-	{&publishedRequest{Province: "310000", Generation: 1, Size: 9}, "8366333130303030" + "0109"},
-	{&publishedAnswer{Published: true}, "81f5"},
 	{&subjectKeyRequest{Province: "AT", Digest: trust.Digest{1}}, "82624154582001" + strings.Repeat("00", 31)},
 	{&useMessage{Uses: []Use{sampleUse}}, "8181" + sampleUseBytes},
 	{&useAnswer{Kept: 1}, "8101"},
-	{&UseQuestion{Home: "310000", Authority: "A", Subjects: []trust.Subject{{9}}, From: 5, Before: UsesUntil(7), Limit: 100}, "8666333130303030614181582009000000000000000000000000000000000000000000000000000000000000000558180000000000000008000000000000000000000000000000001864"},
-	{&usesHeld{}, "8180"},
-	{&usesHeld{Uses: []Use{sampleUse}}, "8181" + sampleUseBytes},
 	{&subjectKeyAnswer{}, "8140"},
 	{&statusListRequest{Province: "AT", Address: "https://a.example/1", Held: trust.Digest{1}}, "836241547368747470733a2f2f612e6578616d706c652f31582001" + strings.Repeat("00", 31)},
 	{&statusListAnswer{List: []byte{1, 2}}, "81420102"},
@@ -205,12 +200,6 @@ func TestMessagesAreChecked(t *testing.T) {
 		"use with an odd reason":        &useMessage{Uses: []Use{changedUse(func(u *Use) { u.Reasons = []string{"张三"} })}},
 		"use with many reasons":         &useMessage{Uses: []Use{changedUse(func(u *Use) { u.Reasons = slices.Repeat([]string{"expired"}, MaxUseReasons+1) })}},
 		"more kept than were sent":      &useAnswer{Kept: MaxUses + 1},
-		"question about no subject":     &UseQuestion{Home: "310000", Limit: 1},
-		"question about many subjects":  &UseQuestion{Home: "310000", Limit: 1, Subjects: make([]trust.Subject, maxSubjects+1)},
-		"question for no uses":          &UseQuestion{Home: "310000", Subjects: make([]trust.Subject, 1)},
-		"question for too many uses":    &UseQuestion{Home: "310000", Subjects: make([]trust.Subject, 1), Limit: MaxUses + 1},
-		"question about nobody's":       &UseQuestion{Subjects: make([]trust.Subject, 1), Limit: 1},
-		"question from a large time":    &UseQuestion{Home: "310000", Subjects: make([]trust.Subject, 1), Limit: 1, From: trust.Time(big)},
 	} {
 		err := m.check()
 		if _, refused := trust.AsRefusal(err); !refused {
@@ -325,4 +314,19 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
 	c.n += n
 	return n, err
+}
+
+func TestBadUseQuestions(t *testing.T) {
+	for what, q := range map[string]UseQuestion{
+		"question about no subject":    {Home: "310000", Limit: 1},
+		"question about many subjects": {Home: "310000", Limit: 1, Subjects: make([]trust.Subject, maxSubjects+1)},
+		"question for no uses":         {Home: "310000", Subjects: make([]trust.Subject, 1)},
+		"question for too many uses":   {Home: "310000", Subjects: make([]trust.Subject, 1), Limit: MaxUses + 1},
+		"question about nobody's":      {Subjects: make([]trust.Subject, 1), Limit: 1},
+		"question from a large time":   {Home: "310000", Subjects: make([]trust.Subject, 1), Limit: 1, From: maxInteger + 1},
+	} {
+		if q.Check() == nil {
+			t.Errorf("Check(%s) = nil, want an error", what)
+		}
+	}
 }

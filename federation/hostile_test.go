@@ -77,7 +77,7 @@ func (c *cluster) try(to *cluster, conv conversation, say func(network.Stream)) 
 	return io.ReadAll(s)
 }
 
-var conversations = []conversation{headConversation, exchangeConversation, nationalConversation, listConversation, logConversation, publishedConversation, subjectKeyConversation, statusListConversation, compactionConversation, evidenceConversation, useConversation, usesHeldConversation}
+var conversations = []conversation{headConversation, exchangeConversation, nationalConversation, listConversation, logConversation, subjectKeyConversation, statusListConversation, compactionConversation, evidenceConversation, useConversation}
 
 // A peer that no list names gets not one byte, whatever it asks for.
 func TestStrangerGetsNothing(t *testing.T) {
@@ -91,9 +91,8 @@ func TestStrangerGetsNothing(t *testing.T) {
 		requests := []message{
 			&pushMessage{Head: w.at[zj].reg.View().Provinces[sh].Head.Raw}, &summary{}, &nationalRequest{From: 1},
 			&listRequest{Province: sh, Digest: w.at[sh].reg.View().Provinces[sh].List.Digest}, &logRequest{Province: sh, Size: 1},
-			&publishedRequest{Province: sh},
 			&subjectKeyRequest{Province: sh, Digest: trust.Digest{1}}, &statusListRequest{Province: sh, Address: "https://a.example/1"}, &compactionRequest{Province: sh, Generation: 1}, &evidenceRequest{Province: sh, Session: 1},
-			&useMessage{Uses: []Use{sampleUse}}, &UseQuestion{Home: sh, Subjects: make([]trust.Subject, 1), Limit: 1},
+			&useMessage{Uses: []Use{sampleUse}},
 		}
 		for i, conv := range conversations {
 			got, err := mallory.try(w.at[sh], conv, func(s network.Stream) { _ = writeFrame(s, requests[i]) })

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/multiformats/go-multiaddr"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
@@ -32,7 +31,7 @@ func TestNamingAnothersNodeTakesNothing(t *testing.T) {
 	w := newWorld(t, sh, zj, gd, sc)
 	w.names(sh, zj, idOf("of zj"), idOf("of gd"), w.at[gd].id)
 	w.names(sh, gd, idOf("of gd"), idOf("also of gd"))
-	a := admit(w.at[sh].reg.View(), sh, w.at[sh].id, clusterRecords{})
+	a := admit(w.at[sh].reg.View(), sh, w.at[sh].id)
 	for _, test := range []struct {
 		who  string
 		id   peer.ID
@@ -53,13 +52,13 @@ func TestNamingAnothersNodeTakesNothing(t *testing.T) {
 	}
 }
 
-// What a list names whose keys the coordinator dropped is admitted no longer, except by the own one.
+// What a list names whose keys the coordinator dropped is admitted no longer.
 func TestDisownedListAdmitsNobody(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	w.names(sh, sh, idOf("of sh"))
 	w.names(sh, zj, idOf("of a thief"))
 	admits := func(id peer.ID) bool {
-		return admit(w.at[sh].reg.View(), sh, w.at[sh].id, clusterRecords{}).peer(id) != nil
+		return admit(w.at[sh].reg.View(), sh, w.at[sh].id).peer(id) != nil
 	}
 	if !admits(idOf("of a thief")) {
 		t.Fatal("a node of a trust list is not admitted")
@@ -77,7 +76,7 @@ func TestDisownedListAdmitsNobody(t *testing.T) {
 	}{
 		{"a node of the disowned list", idOf("of a thief"), false},
 		{"the province's entry peer", w.at[zj].id, true},
-		{"a node of the own disowned list", idOf("of sh"), true},
+		{"a node of the own disowned list", idOf("of sh"), false},
 	} {
 		if got := admits(test.id); got != test.want {
 			t.Errorf("%s is admitted = %v, want %v", test.who, got, test.want)
@@ -95,12 +94,9 @@ func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 		w.at[zj].addHost() // and never answers
 		w.linkAll()
 		w.names(sh, zj, mate.id)
-		records := []peer.AddrInfo{
-			{ID: w.at[sh].id, Addrs: []multiaddr.Multiaddr{multiaddr.StringCast(w.at[sh].addr)}},
-			{ID: mate.id, Addrs: []multiaddr.Multiaddr{multiaddr.StringCast(mate.addr)}},
-		}
-		w.at[sh].startMate(records)
-		mate.startMate(records)
+		w.names(sh, sh, mate.id)
+		w.at[sh].start()
+		mate.start()
 		later(time.Second)
 		w.at[sh].reg.cut(leaf(0, 10))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -49,9 +49,7 @@ type Node struct {
 	rivals    rivalBook
 	slots     chan struct{} // one for each subtree under way or waiting, of all logs; full: none left
 
-	admitting sync.Mutex      // held while the admission is worked out anew
-	mates     []peer.AddrInfo // all nodes of the own cluster, as its records name them
-	removed   []peer.AddrInfo // the nodes that left it
+	admitting sync.Mutex // held while the admission is worked out anew
 
 	mu      sync.Mutex
 	closed  bool
@@ -74,7 +72,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("registering the federation's metrics: %w", err)
 	}
 	g := newGate(cfg.Allow, m)
-	first := admit(cfg.Registry.View(), cfg.Own, self, clusterRecords{mates: cfg.Cluster})
+	first := admit(cfg.Registry.View(), cfg.Own, self)
 	g.current.Store(first)
 	r, err := newResources(cfg.Limits, first, m.turnAway)
 	if err != nil {
@@ -105,7 +103,6 @@ func serveOn(cfg Config, h host.Host, g *gate, m *metrics, r *resources) *Node {
 		metrics:  m,
 		national: make(chan struct{}, 1),
 		slots:    make(chan struct{}, sharedSlots),
-		mates:    cfg.Cluster,
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.readmit()
@@ -116,11 +113,9 @@ func serveOn(cfg Config, h host.Host, g *gate, m *metrics, r *resources) *Node {
 	n.serve(logConversation, n.serveLog)
 	n.serve(compactionConversation, n.serveCompaction)
 	n.serve(evidenceConversation, n.serveEvidence)
-	n.serve(publishedConversation, n.servePublished)
 	n.serve(subjectKeyConversation, n.serveSubjectKey)
 	n.serve(statusListConversation, n.serveStatusList)
 	n.serve(useConversation, n.serveUse)
-	n.serve(usesHeldConversation, n.serveUsesHeld)
 	return n
 }
 
@@ -179,7 +174,10 @@ func (n *Node) view() *registry.View { return n.cfg.Registry.View() }
 func (n *Node) readmit() *admission {
 	n.admitting.Lock()
 	defer n.admitting.Unlock()
-	a := admit(n.view(), n.cfg.Own, n.host.ID(), clusterRecords{n.mates, n.removed})
+	a := admit(n.view(), n.cfg.Own, n.host.ID())
+	if !a.listed && n.view().National != nil {
+		n.log.Warn("other provinces reject this node's peer key; check federation.identity, or publish a trust list that names it", "peer", n.host.ID())
+	}
 	old := n.gate.current.Swap(a)
 	store := n.host.Peerstore()
 	for id, m := range a.peers {

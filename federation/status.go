@@ -37,7 +37,6 @@ type ProvinceStatus struct {
 type PeerStatus struct {
 	ID       peer.ID
 	Province trust.Province // the first that names it
-	Cluster  bool           // a node of the own cluster
 	// Connected: there is a connection, and the last stream over it was answered.
 	Connected bool
 	LastOK    time.Time // the last answered stream; zero: none yet
@@ -124,7 +123,7 @@ func (n *Node) peerStatus(a *admission, id peer.ID) PeerStatus {
 	page := n.peers.show(id)
 	home, _ := a.home(id)
 	return PeerStatus{
-		ID: id, Province: home, Cluster: a.cluster[id],
+		ID: id, Province: home,
 		Connected: n.connected(id) && page.lastOK.After(page.lastFailure),
 		LastOK:    page.lastOK, LastError: page.lastError, Reads: page.reads,
 		Undialable: a.peers[id] != nil && len(a.peers[id].addrs) == 0,

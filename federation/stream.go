@@ -42,8 +42,8 @@ func (n *Node) serve(c conversation, handle func(context.Context, caller, networ
 			n.turnAway(s, turnedNotAdmitted)
 			return
 		}
-		from, mate := caller{id, home, a.peers[id].account}, a.cluster[id]
-		if !mate && !n.budgets.begin(id, from.account, time.Now()) {
+		from := caller{id, home, a.peers[id].account}
+		if !n.budgets.begin(id, from.account, time.Now()) {
 			n.turnAway(s, turnedOverBudget)
 			return
 		}
@@ -57,9 +57,7 @@ func (n *Node) serve(c conversation, handle func(context.Context, caller, networ
 		defer release()
 		counted := &metered{Stream: s}
 		err := handle(ctx, from, counted)
-		if !mate {
-			n.budgets.used(id, from.account, counted.bytes, time.Now())
-		}
+		n.budgets.used(id, from.account, counted.bytes, time.Now())
 		if err != nil {
 			reason := reasonFor(ctx, err)
 			n.turnAway(s, reason)
@@ -84,8 +82,6 @@ func reasonFor(ctx context.Context, err error) string {
 		return turnedMalformed
 	}
 	switch {
-	case errors.Is(err, errNotAdmitted):
-		return turnedNotAdmitted
 	case errors.Is(err, ErrBusy):
 		return turnedBusy
 	case errors.Is(ctx.Err(), context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):

@@ -101,7 +101,6 @@ func (n *Node) subjectKeySources(code trust.Province) []peer.ID {
 			}
 		}
 	}
-	add(n.peersOf(a.own))
 	for _, other := range a.targets {
 		if other != code && len(ids) < subjectKeySources {
 			add(slices.DeleteFunc(n.peersOf(other), func(id peer.ID) bool { return !n.connected(id) }))

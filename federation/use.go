@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/hutong-project/hutong/trust"
 )
@@ -15,8 +14,6 @@ var (
 	// useConversation hands records of use to the province whose authority issued the credentials, and to nobody else.
 	// Silence spans a durable write.
 	useConversation = conversation{"/hutong/use/1", 20 * time.Second, 15 * time.Second, 2, 8}
-	// usesHeldConversation lets the nodes of one cluster ask each other: each keeps the records that were handed to it.
-	usesHeldConversation = conversation{"/hutong/uses-held/1", 10 * time.Second, 4 * time.Second, 64, 256}
 )
 
 // Records keeps this node's records of use. Safe for concurrent use.
@@ -24,8 +21,6 @@ type Records interface {
 	// Take keeps records that another province handed over, each once however often it comes, and returns how many when
 	// they are durable. The others are never to be taken. After an error they may be sent again.
 	Take(ctx context.Context, told []Use) (kept int, err error)
-	// Held returns the records of this node that q asks for, the newest first.
-	Held(ctx context.Context, q UseQuestion) ([]Use, error)
 }
 
 // A useMessage hands records over.
@@ -40,7 +35,7 @@ func (m *useMessage) check() error {
 	if len(m.Uses) == 0 {
 		return trust.Refuse(trust.Malformed, "no records of use")
 	}
-	return checkUses(m.Uses)
+	return CheckUses(m.Uses)
 }
 
 // A useAnswer says how many of them are kept, durably. The others are not to be sent again.
@@ -57,15 +52,6 @@ func (m *useAnswer) check() error {
 	}
 	return nil
 }
-
-// A usesHeld answers a UseQuestion.
-type usesHeld struct {
-	_    struct{} `cbor:",toarray"`
-	Uses []Use
-}
-
-func (*usesHeld) limit() int     { return MaxUses*maxUse + overhead }
-func (m *usesHeld) check() error { return checkUses(m.Uses) }
 
 // HandOverUses hands records about credentials of one province, MaxUses at most, to a node of that province or of its
 // host. It returns how many are kept, once they are durable there. After an error some may be, and all may be sent again.
@@ -111,35 +97,4 @@ func (n *Node) serveUse(ctx context.Context, from caller, s network.Stream) erro
 		return fmt.Errorf("keeping records of use: %w", err)
 	}
 	return writeFrame(s, &useAnswer{Kept: uint64(kept)})
-}
-
-// AskUses asks another node of the own cluster for the records that it holds.
-func (n *Node) AskUses(ctx context.Context, mate peer.ID, q UseQuestion) ([]Use, error) {
-	mate, err := n.mate(ctx, mate)
-	if err != nil {
-		return nil, fmt.Errorf("asking for records of use: %w", err)
-	}
-	var reply usesHeld
-	if err := n.ask(ctx, mate, usesHeldConversation, &q, &reply); err != nil {
-		return nil, fmt.Errorf("asking for records of use: %w", err)
-	}
-	return reply.Uses, nil
-}
-
-func (n *Node) serveUsesHeld(ctx context.Context, from caller, s network.Stream) error {
-	if !n.gate.current.Load().cluster[from.id] {
-		return fmt.Errorf("records of use are shown to the own cluster: %w", errNotAdmitted)
-	}
-	var q UseQuestion
-	if err := readFrame(s, s.Scope(), &q); err != nil {
-		return err
-	}
-	if n.cfg.Records == nil {
-		return writeFrame(s, &usesHeld{})
-	}
-	held, err := n.cfg.Records.Held(ctx, q)
-	if err != nil {
-		return err
-	}
-	return writeFrame(s, &usesHeld{Uses: held})
 }

@@ -7,11 +7,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/hutong-project/hutong/trust"
 )
 
 // fakeRecords keep what they are told in memory.
@@ -96,33 +91,6 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 		}
 		if got := w.at[sh].counted("turned_away_total", "reason=malformed"); got != 4 {
 			t.Errorf("turned away = %d, want 4", got)
-		}
-	})
-}
-
-// TestUsesAreShownToTheOwnCluster: not to an admitted peer of another province.
-func TestUsesAreShownToTheOwnCluster(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		home := &fakeRecords{taken: []Use{sampleUse}}
-		w := newWorld(t, sh, zj)
-		w.at[sh].records = home
-		w.startAll()
-		later(2 * time.Second)
-		q := UseQuestion{Home: sh, Subjects: []trust.Subject{{9}}, Limit: 1}
-		ask := func() []byte {
-			got, _ := w.at[zj].try(w.at[sh], usesHeldConversation, func(s network.Stream) { _ = writeFrame(s, &q) })
-			return got
-		}
-		if got := ask(); len(got) != 0 {
-			t.Errorf("another province is shown %d bytes of records, want none", len(got))
-		}
-		if _, err := w.at[zj].node.AskUses(t.Context(), w.at[sh].id, q); err == nil {
-			t.Error("AskUses of another province = no error")
-		}
-		w.at[sh].node.SetCluster([]peer.AddrInfo{{ID: w.at[zj].id}}, nil)
-		w.at[zj].node.SetCluster([]peer.AddrInfo{{ID: w.at[sh].id}}, nil)
-		if got, err := w.at[zj].node.AskUses(t.Context(), w.at[sh].id, q); err != nil || len(got) != 1 || got[0].ID != sampleUse.ID {
-			t.Errorf("AskUses of the own cluster = %v, %v, want the record", got, err)
 		}
 	})
 }

@@ -98,7 +98,8 @@ func checkUseReason(code string) error {
 	return nil
 }
 
-func checkUses(uses []Use) error {
+// CheckUses returns an error if there are too many records or one is malformed.
+func CheckUses(uses []Use) error {
 	if len(uses) > MaxUses {
 		return trust.Refuse(trust.TooLarge, "%d records of use, want at most %d", len(uses), MaxUses)
 	}
@@ -121,9 +122,8 @@ type UseQuestion struct {
 	Limit     uint64          // 1 to MaxUses
 }
 
-func (*UseQuestion) limit() int { return maxSubjects*(trust.HashSize+2) + overhead }
-
-func (q *UseQuestion) check() error {
+// Check returns an error if q is malformed or exceeds a limit.
+func (q *UseQuestion) Check() error {
 	if n := len(q.Subjects); n == 0 || n > maxSubjects {
 		return trust.Refuse(trust.Malformed, "question about %d subjects, want 1 to %d", n, maxSubjects)
 	}

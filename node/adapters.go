@@ -3,16 +3,12 @@ package node
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"sync/atomic"
 	"time"
-
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -35,43 +31,49 @@ func (b beliefs) Leading() bool {
 	return self
 }
 
-// forwarder is the federation as the registry needs it. The registry is opened first, so it starts out unable and joins later.
-type forwarder struct{ to atomic.Pointer[route] }
-
-type route struct {
-	federation *federation.Node
-	peers      map[string]peer.ID // by node id
+// witnesses gives the registry access to the federation. The registry is opened first, so the pointer is nil for a while.
+type witnesses struct {
+	atomic.Pointer[federation.Node]
 }
 
-// peerClock is what the federation says of this node's clock; nothing before join.
-func (f *forwarder) peerClock() (behind time.Duration, known bool) {
-	r := f.to.Load()
-	if r == nil {
-		return 0, false
+// peerClock implements consensus.Config.PeerClock.
+func (w *witnesses) peerClock() (behind time.Duration, known bool) {
+	if f := w.Load(); f != nil {
+		return f.ClockOffset()
 	}
-	return r.federation.ClockOffset()
+	return 0, false
 }
 
-// join connects the two.
-func (f *forwarder) join(cfg *config.Config, n *federation.Node, r *consensus.Registry, log *slog.Logger) (*membership, error) {
-	m := &membership{cfg: cfg, federation: n, Registry: r, forward: f, log: log}
-	if err := m.follow(); err != nil {
-		return nil, err
+// QueryHeads implements consensus.Witnesses.
+func (w *witnesses) QueryHeads(ctx context.Context, connected bool) (all []consensus.Testimony) {
+	if f := w.Load(); f != nil {
+		for _, t := range f.QueryHeads(ctx, connected) {
+			all = append(all, consensus.Testimony(t))
+		}
 	}
-	return m, nil
+	return all
 }
 
-// QueryHeads is consensus.Witnesses. Until the federation runs nobody can be asked.
-func (f *forwarder) QueryHeads(ctx context.Context, connected bool) []consensus.Testimony {
-	r := f.to.Load()
-	if r == nil {
-		return nil
+// membership implements httpapi.Members.
+type membership struct{ *consensus.Registry }
+
+// Nodes returns the members of the cluster.
+func (m membership) Nodes(ctx context.Context) ([]httpapi.ClusterNode, error) {
+	nodes := []httpapi.ClusterNode{}
+	for _, s := range m.Members(ctx) {
+		n := httpapi.ClusterNode{
+			ID: s.ID, Address: s.Address,
+			Voter: s.Voter, Leader: s.Leader, Answers: s.Answers, Applied: s.Applied, ReadOnly: s.ReadOnly, Health: httpapi.HealthUnknown,
+		}
+		if s.Health != nil {
+			n.Health, n.HealthSince = httpapi.HealthBad, trust.TimeOf(s.Health.Since)
+			if s.Health.Healthy {
+				n.Health = httpapi.HealthGood
+			}
+		}
+		nodes = append(nodes, n)
 	}
-	var heard []consensus.Testimony
-	for _, t := range r.federation.QueryHeads(ctx, connected) {
-		heard = append(heard, consensus.Testimony{Province: t.Province, Heads: t.Heads})
-	}
-	return heard
+	return nodes, nil
 }
 
 // permit says what the holder of an access token may have the leader do, as the HTTP interface of each node does.

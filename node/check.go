@@ -35,7 +35,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if _, err := openKeys(cfg, passphrase); err != nil {
 		return false, err
 	}
-	if err := checkIdentity(cfg, passphrase); err != nil {
+	if _, err := keyfile.LoadIdentity(cfg.Federation.Identity, passphrase); err != nil {
 		return false, err
 	}
 	certificate, err := openCertificate(cfg, passphrase, slog.New(slog.DiscardHandler))
@@ -43,20 +43,6 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 		err = certificate.Ended()
 	}
 	return err == nil, err
-}
-
-// checkIdentity refuses the peer key of another node of the cluster. One that no member has may be the next key of this node.
-func checkIdentity(cfg *config.Config, passphrase []byte) error {
-	id, err := keyfile.PeerID(cfg.Federation.Identity, passphrase)
-	if err != nil {
-		return err
-	}
-	for _, m := range cfg.Cluster.Members {
-		if m.Peer == id.String() && m.ID != cfg.Node {
-			return fmt.Errorf("federation.identity: the key in %s is the one of %s, this is the configuration of %s", cfg.Federation.Identity, m.ID, cfg.Node)
-		}
-	}
-	return nil
 }
 
 // readable reports all files that are missing or that have the wrong owner or mode, so that they are mended in one go.

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -22,8 +21,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -59,7 +57,7 @@ type Node struct {
 	log        *slog.Logger
 	registry   *consensus.Registry
 	federation *federation.Node
-	members    *membership
+	cluster    cluster
 	subjects   *subjectkeys.Keeper
 	known      *knownkeys.Keeper
 	lists      *statuslists.Keeper
@@ -118,9 +116,9 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (_ *No
 	metrics := prometheus.NewRegistry()
 	metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 
-	forward := &forwarder{}
+	forward := &witnesses{}
 	registry := registryConfig(cfg, held, forward, log)
-	registry.Clock, registry.Permit = clock, permit(tokens)
+	registry.Clock, registry.Permit, registry.Calls = clock, permit(tokens), n.cluster.table()
 	certificate, err := openCertificate(cfg, passphrase, log)
 	if err != nil {
 		return nil, err
@@ -158,9 +156,8 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (_ *No
 	if n.federation, err = n.openFederation(cfg, passphrase, metrics, clock); err != nil {
 		return nil, fmt.Errorf("starting the federation: %w", err)
 	}
-	if n.members, err = forward.join(cfg, n.federation, n.registry, log); err != nil {
-		return nil, fmt.Errorf("starting the federation: %w", err)
-	}
+	forward.Store(n.federation)
+	n.cluster.serve(n.registry, n.federation, n.subjects, n.records)
 	n.deadlines = func() []expiry.Deadline {
 		all := expiry.Of(beliefs{n.registry}.View(), trust.TimeOf(clock()))
 		if certificate != nil {
@@ -179,19 +176,19 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (_ *No
 	n.api = httpapi.New(httpapi.Config{
 		Node: cfg.Node, Province: cfg.Code(),
 		Reader: n.registry, Consistency: n.registry, Lists: n.registry, StatusLog: n.registry, Peers: exchange{n.federation},
-		Members:     n.members,
+		Members:     membership{n.registry},
 		Prepared:    n.ahead.Done,
 		StatusLists: n.lists,
 		Carrier:     n.registry,
 		PublicLists: n.publicLists(cfg, held, clock),
 		Compactor:   n.registry,
 		LogShrunk:   cfg.Federation.LogShrunk,
-		Publication: publication{n.registry, forward}, Backups: n.registry, Health: n.registry,
+		Publication: &n.cluster, Backups: n.registry, Health: n.registry,
 		Tokens: tokens, Gate: gate, SubjectKeys: n.subjects,
 		Certificate: certificateOf(certificate),
 		Metrics:     promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}),
 		Verdicts:    verdicts,
-		Records:     n.uses(cfg.Node, forward),
+		Records:     n.uses(),
 		Logger:      log, Clock: clock,
 	})
 	return n, nil
@@ -208,8 +205,7 @@ func (n *Node) Run(ctx context.Context) error {
 	parts := []func() error{
 		func() error { return n.registry.Run(work) },
 		func() error { return n.federation.Run(work) },
-		func() error { return n.members.run(work) },
-		func() error { return n.subjects.Run(work, n.federation) },
+		func() error { return n.subjects.Run(work, &n.cluster) },
 		func() error { return n.lists.Run(work, n.federation) },
 		func() error { return n.ahead.run(work) },
 		func() error { return n.known.Run(work) },
@@ -349,7 +345,7 @@ func openKeys(cfg *config.Config, passphrase []byte) (held keys, err error) {
 	return held, err
 }
 
-func registryConfig(cfg *config.Config, held keys, forward *forwarder, log *slog.Logger) consensus.Config {
+func registryConfig(cfg *config.Config, held keys, forward *witnesses, log *slog.Logger) consensus.Config {
 	heartbeat := time.Duration(cfg.Cluster.Heartbeat)
 	c := consensus.Config{
 		Dir: cfg.DataDir, NodeID: cfg.Node, Bind: cmp.Or(cfg.Cluster.Listen, cfg.Self().Address), Advertise: cfg.Self().Address, Bootstrap: cfg.Cluster.Bootstrap,
@@ -364,7 +360,7 @@ func registryConfig(cfg *config.Config, held keys, forward *forwarder, log *slog
 		},
 	}
 	for _, m := range cfg.Cluster.Members {
-		c.Members = append(c.Members, consensus.Member{ID: m.ID, Address: m.Address, Peer: m.Peer, P2P: m.P2P, Joined: m.Joined})
+		c.Members = append(c.Members, consensus.Member{ID: m.ID, Address: m.Address, Joined: m.Joined})
 	}
 	return c
 }
@@ -374,37 +370,25 @@ func (n *Node) openFederation(cfg *config.Config, passphrase []byte, metrics pro
 	if err != nil {
 		return nil, err
 	}
-	id, err := peer.IDFromPrivateKey(identity)
-	if err != nil {
-		return nil, err
-	}
-	if self := cfg.Self(); id.String() != self.Peer {
-		addr, err := multiaddr.NewMultiaddr(self.P2P)
-		if err != nil || !federation.StandsFor(beliefs{n.registry}.View(), cfg.Code(), id, addr) {
-			return nil, fmt.Errorf("the key in %s is of peer %s, but cluster.members says %s of %s, and the province's trust list does not name it at %s: name the right key file, or publish a trust list that names the new key first",
-				cfg.Federation.Identity, id, self.Peer, self.ID, self.P2P)
-		}
-	}
-	cluster, err := clusterPeers(cfg)
-	if err != nil {
-		return nil, err
-	}
 	var networkKey *[keyfile.FederationKeySize]byte
 	if file := cfg.Federation.NetworkKey; file != "" {
 		if networkKey, err = keyfile.LoadFederationKey(file); err != nil {
 			return nil, err
 		}
 	}
-	listen := cfg.Self().P2P
-	if own, err := netip.ParseAddrPort(cfg.Federation.Listen); err == nil { // it has been checked
-		kind := "ip6"
-		if own.Addr().Is4() {
-			kind = "ip4"
-		}
-		listen = fmt.Sprintf("/%s/%s/tcp/%d", kind, own.Addr(), own.Port())
+	addr, err := net.ResolveTCPAddr("tcp", cfg.Federation.Listen)
+	if err != nil {
+		return nil, fmt.Errorf("resolving federation.listen: %w", err)
+	}
+	if addr.IP == nil {
+		addr.IP = net.IPv4zero
+	}
+	listen, err := manet.FromNetAddr(addr)
+	if err != nil {
+		return nil, fmt.Errorf("resolving federation.listen: %w", err)
 	}
 	settings := federation.Config{
-		Identity: identity, Listen: []string{listen}, Own: cfg.Code(), Cluster: cluster, Registry: beliefs{n.registry}, SubjectKeys: n.subjects,
+		Identity: identity, Listen: []string{listen.String()}, Own: cfg.Code(), Registry: beliefs{n.registry}, SubjectKeys: n.subjects,
 		Allow: cfg.Federation.Ranges(), NetworkKey: networkKey,
 		Exchange: time.Duration(cfg.Federation.Exchange), Clock: clock, Logger: n.log.With("part", "federation"), Registerer: metrics,
 	}
@@ -413,32 +397,7 @@ func (n *Node) openFederation(cfg *config.Config, passphrase []byte, metrics pro
 	}
 	opened, err := federation.New(settings)
 	if taken := new(federation.ListenError); errors.As(err, &taken) {
-		return nil, fmt.Errorf("listening on %s, the p2p address of %s in cluster.members, or federation.listen, which names another one to listen on: %w", taken.Addr, cfg.Node, taken.Err)
+		return nil, fmt.Errorf("listening on %s (federation.listen): %w", taken.Addr, taken.Err)
 	}
 	return opened, err
-}
-
-// clusterPeers returns the nodes that the configuration names, as the federation needs them.
-func clusterPeers(cfg *config.Config) ([]peer.AddrInfo, error) {
-	var peers []peer.AddrInfo
-	for _, m := range cfg.Cluster.Members {
-		info, err := addrInfo(m.ID, m.Peer, m.P2P)
-		if err != nil {
-			return nil, err
-		}
-		peers = append(peers, info)
-	}
-	return peers, nil
-}
-
-func addrInfo(id, peerID, p2p string) (peer.AddrInfo, error) {
-	decoded, err := peer.Decode(peerID)
-	if err != nil {
-		return peer.AddrInfo{}, fmt.Errorf("reading the peer id of member %s: %w", id, err)
-	}
-	addr, err := multiaddr.NewMultiaddr(p2p)
-	if err != nil {
-		return peer.AddrInfo{}, fmt.Errorf("reading the p2p address of member %s: %w", id, err)
-	}
-	return peer.AddrInfo{ID: decoded, Addrs: []multiaddr.Multiaddr{addr}}, nil
 }

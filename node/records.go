@@ -8,7 +8,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/config"
@@ -48,47 +47,20 @@ func (n *Node) keepRecords(ctx context.Context) error {
 }
 
 // uses returns the records as the HTTP interface needs them; nil: none are kept.
-func (n *Node) uses(self string, forward *forwarder) httpapi.Records {
+func (n *Node) uses() httpapi.Records {
 	if n.records == nil {
 		return nil
 	}
-	return clusterRecords{n.records, mates{self, forward}}
+	return clusterRecords{n.records, &n.cluster}
 }
 
 // clusterRecords are the records of all nodes of the cluster.
 type clusterRecords struct {
 	*records.Keeper
-	mates mates
+	cluster *cluster
 }
 
 // Find is httpapi.Records.
 func (c clusterRecords) Find(ctx context.Context, q federation.UseQuestion) (found []federation.Use, missing []string, err error) {
-	return c.Keeper.Find(ctx, q, c.mates)
-}
-
-// mates are the other nodes of the cluster, as its records name them.
-type mates struct {
-	self    string
-	forward *forwarder
-}
-
-// Mates is records.Mates.
-func (m mates) Mates() (ids []string) {
-	if r := m.forward.to.Load(); r != nil {
-		for id := range r.peers {
-			if id != m.self {
-				ids = append(ids, id)
-			}
-		}
-	}
-	return ids
-}
-
-// AskUses is records.Mates.
-func (m mates) AskUses(ctx context.Context, id string, q federation.UseQuestion) ([]federation.Use, error) {
-	r := m.forward.to.Load()
-	if r == nil {
-		return nil, consensus.ErrNoLeader
-	}
-	return r.federation.AskUses(ctx, r.peers[id], q)
+	return c.Keeper.Find(ctx, q, c.cluster)
 }

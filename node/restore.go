@@ -18,7 +18,7 @@ import (
 // Restore makes the data folder of a stopped node from a backup: see consensus.Restore. It needs none of the node's keys.
 // The records of use, which no backup holds, stay in the folder.
 func Restore(cfg *config.Config, backup io.Reader, how consensus.Restoring, log *slog.Logger) (consensus.Label, error) {
-	label, err := consensus.Restore(registryConfig(cfg, keys{}, &forwarder{}, log), backup, how)
+	label, err := consensus.Restore(registryConfig(cfg, keys{}, &witnesses{}, log), backup, how)
 	if err != nil {
 		return label, err
 	}
@@ -32,12 +32,12 @@ func Restore(cfg *config.Config, backup io.Reader, how consensus.Restoring, log 
 
 // Recover makes a cluster of one from a stopped node whose cluster lost its majority for good: see consensus.Recover.
 func Recover(ctx context.Context, cfg *config.Config, how consensus.Recovery, log *slog.Logger) (consensus.Inspection, error) {
-	return consensus.Recover(ctx, registryConfig(cfg, keys{}, &forwarder{}, log), how)
+	return consensus.Recover(ctx, registryConfig(cfg, keys{}, &witnesses{}, log), how)
 }
 
 // Resync gives a stopped node the state of the others, whom it asks over the port of the cluster: see consensus.Resync.
 func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logger) (consensus.Resynced, error) {
-	registry := registryConfig(cfg, keys{}, &forwarder{}, log)
+	registry := registryConfig(cfg, keys{}, &witnesses{}, log)
 	passphrase, err := keyfile.Passphrase(cfg.Keys.PassphraseFile)
 	if err != nil {
 		return consensus.Resynced{}, err
@@ -54,5 +54,5 @@ func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logg
 
 // Inspect says what the data folder of a stopped node holds: see consensus.Inspect.
 func Inspect(cfg *config.Config, log *slog.Logger) (consensus.Inspection, error) {
-	return consensus.Inspect(registryConfig(cfg, keys{}, &forwarder{}, log))
+	return consensus.Inspect(registryConfig(cfg, keys{}, &witnesses{}, log))
 }

@@ -46,7 +46,6 @@ func TestStartRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	head := cfg.Keys.Head[0]
-	p2p := strings.Split(cfg.Self().P2P, "/")
 	for _, test := range []struct {
 		name  string
 		spoil func(t *testing.T) (mend func())
@@ -55,7 +54,7 @@ func TestStartRefused(t *testing.T) {
 	}{
 		{"the port of the interface is in use", listener(n.API()), syscall.EADDRINUSE, "api.listen"},
 		{"the port of Raft is in use", listener(cfg.Self().Address), nil, "address already in use"},
-		{"the port of the federation is in use", listener("127.0.0.1:" + p2p[len(p2p)-1]), nil, "address already in use"},
+		{"the port of the federation is in use", listener(cfg.Federation.Listen), nil, "address already in use"},
 		{"a data folder of another cluster", edited(n, "dataDir: data", "dataDir: "+foreignData(t, otherCfg)), consensus.ErrWrongDir, string(elsewhere)},
 		{"a data folder from another national list", edited(n, cfg.NationalPin, strings.Repeat("f", 64)), consensus.ErrWrongDir, "national list"},
 		{"a data folder that is not one", edited(n, "dataDir: data", "dataDir: .."), consensus.ErrWrongDir, "empty directory"},
@@ -67,7 +66,7 @@ func TestStartRefused(t *testing.T) {
 		{"a wrong passphrase", content(cfg.Keys.PassphraseFile, "another\n"), nil, "passphrase"},
 		{"a head key that is none", content(head, "not a key\n"), nil, head},
 		{"no head key", content(head, ""), nil, head},
-		{"the peer key of another node", content(cfg.Federation.Identity, read(t, otherCfg.Federation.Identity)), nil, "cluster.members"},
+		{"a peer key that is none", content(cfg.Federation.Identity, "not a key\n"), nil, cfg.Federation.Identity},
 		{"an unknown key in the configuration", edited(n, "dataDir:", "datadir: x\ndataDir:"), nil, "datadir"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -157,7 +157,7 @@ func join(ctx context.Context, n *client.Client, token, file string, readOnly bo
 		return nil, fmt.Errorf("%s says cluster.bootstrap: true: its node founds a cluster and cannot join one; `hutong province add-node` makes one that can", file)
 	}
 	self := cfg.Self()
-	nodes, err := n.Join(ctx, token, httpapi.Join{ID: self.ID, Address: self.Address, Peer: self.Peer, P2P: self.P2P, ReadOnly: readOnly})
+	nodes, err := n.Join(ctx, token, httpapi.Join{ID: self.ID, Address: self.Address, ReadOnly: readOnly})
 	if err != nil {
 		return nil, err
 	}
@@ -200,9 +200,9 @@ func writeMembers(file string, cfg *config.Config, nodes []httpapi.ClusterNode) 
 	}
 	var members []config.Member
 	for _, n := range nodes {
-		if n.ID != cfg.Node && n.Peer != "" {
+		if n.ID != cfg.Node {
 			was, named := known[n.ID]
-			members = append(members, config.Member{ID: n.ID, Address: n.Address, Peer: n.Peer, P2P: n.P2P, Joined: was.Joined || !named})
+			members = append(members, config.Member{ID: n.ID, Address: n.Address, Joined: was.Joined || !named})
 		}
 	}
 	return config.SetMembers(file, append(members, cfg.Self()))
@@ -276,6 +276,5 @@ configurations.`,
 	}
 	t.flags(c, operators)
 	c.Flags().StringVar(&in.Address, "address", "", "host:port of its cluster traffic, as the others reach it")
-	c.Flags().StringVar(&in.P2P, "p2p", "", "multiaddress of its federation listener, such as /ip4/10.0.0.1/tcp/7201 (default: as before)")
 	return require(c, "node", "address")
 }

@@ -21,7 +21,7 @@ func TestRefreshMembersKeepsComments(t *testing.T) {
 	if err := os.WriteFile(file, before, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	nodes := []httpapi.ClusterNode{{ID: "shanghai-1", Address: "10.31.0.1:7100", Peer: "p1"}, {ID: "shanghai-4", Address: "10.31.0.4:7100", Peer: "p4", P2P: "/ip4/10.31.0.4/tcp/7200"}}
+	nodes := []httpapi.ClusterNode{{ID: "shanghai-1", Address: "10.31.0.1:7100"}, {ID: "shanghai-4", Address: "10.31.0.4:7100"}}
 	if err := refreshMembers(file, nodes); err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestRefreshMembersKeepsComments(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m := is.Cluster.Members; len(m) != 2 || m[0].ID != "shanghai-4" || m[0].P2P != nodes[1].P2P || m[1] != was.Self() {
+	if m := is.Cluster.Members; len(m) != 2 || m[0].ID != "shanghai-4" || m[0].Address != nodes[1].Address || m[1] != was.Self() {
 		t.Errorf("members = %+v, want shanghai-4 and shanghai-1 as it was", m)
 	}
 	is.Cluster.Members = was.Cluster.Members

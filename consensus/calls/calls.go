@@ -17,8 +17,8 @@ import (
 const (
 	// maxRequest bounds the request of a call: a command of the largest size and what goes with it.
 	maxRequest = state.MaxCommandBytes + 1<<10
-	// maxAnswer bounds the answer to a call.
-	maxAnswer = 1 << 20
+	// maxAnswer bounds the response to a call. A full page of records of use must fit.
+	maxAnswer = 2 << 20
 )
 
 // ErrNotReached is returned when a call did not reach the member: it had no effect.

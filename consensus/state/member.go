@@ -18,9 +18,14 @@ type Member struct {
 	_       struct{} `cbor:",toarray"`
 	ID      string
 	Address string // host:port of its Raft traffic
-	Peer    string // libp2p peer id
-	P2P     string // multiaddress of its federation listener
+	Peer    string // no longer written; part of the stored format
+	P2P     string // likewise
 	Removed bool   // for good: an id never comes back
+}
+
+// clashes reports whether m and other share an address or, in old log entries, a libp2p identity.
+func (m Member) clashes(other Member) bool {
+	return m.Address == other.Address || m.Peer != "" && (m.Peer == other.Peer || m.P2P == other.P2P)
 }
 
 // token is a join token as it is kept.
@@ -147,7 +152,7 @@ func (m *Machine) enroll(b *store.Batch, c *Enroll) error {
 		switch {
 		case other.ID == c.Member.ID:
 			return trust.Refuse(trust.MemberExists, "%s is the id of a node that is or was in the cluster; a node whose data was lost comes back under a new id", other.ID)
-		case !other.Removed && (other.Peer == c.Member.Peer || other.Address == c.Member.Address || other.P2P == c.Member.P2P):
+		case !other.Removed && other.clashes(c.Member):
 			return trust.Refuse(trust.MemberExists, "peer or address are those of %s", other.ID)
 		}
 	}

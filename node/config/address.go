@@ -76,28 +76,3 @@ func fixedPort(port string) (why string) {
 	}
 	return ""
 }
-
-// announcedP2P says why a multiaddress is nothing that others can dial; empty: it is.
-func announcedP2P(address string) (why string) {
-	parts := strings.Split(address, "/") // "", ip4, address, tcp, port
-	if len(parts) != 5 || parts[0] != "" || parts[3] != "tcp" {
-		return "an address and a TCP port"
-	}
-	if why := CheckHost(parts[2]); why != "" {
-		return why
-	}
-	ip, err := netip.ParseAddr(parts[2])
-	var fits bool
-	switch parts[1] {
-	case "ip4":
-		fits = err == nil && ip.Is4()
-	case "ip6":
-		fits = err == nil && ip.Is6()
-	case "dns", "dns4", "dns6":
-		fits = err != nil
-	}
-	if !fits {
-		return fmt.Sprintf("%.60q is no %.10s", parts[2], parts[1])
-	}
-	return fixedPort(parts[4])
-}

@@ -36,7 +36,10 @@ func (c *Config) check() error {
 	if d := time.Duration(c.Federation.Exchange); d < 100*time.Millisecond || d > time.Hour {
 		p.add("federation.exchange", "%v, want 100ms to 1h", d)
 	}
-	c.checkRanges(&p)
+	if why := listened(c.Federation.Listen); why != "" {
+		p.add("federation.listen", "%.60q, want host:port, such as 10.0.0.1:7201: %s", c.Federation.Listen, why)
+	}
+	p.ranges("federation.allow", c.Federation.Allow)
 	if d := time.Duration(c.Disk.Limit); d < time.Second || d > 10*time.Minute {
 		p.add("disk.limit", "%v, want 1s to 10m", d)
 	}
@@ -58,11 +61,7 @@ func (c *Config) check() error {
 	if m := c.Records.MaxMiB; m < 64 || m > 1<<20 {
 		p.add("records.maxMiB", "%d, want 64 to 1048576; records.off: true keeps none", m)
 	}
-	for i, text := range c.StatusLists.Allow {
-		if _, err := netip.ParsePrefix(text); err != nil {
-			p.add(fmt.Sprintf("statusLists.allow[%d]", i), "%.60q, want an address range such as 10.0.0.0/8", text)
-		}
-	}
+	p.ranges("statusLists.allow", c.StatusLists.Allow)
 	c.checkAPI(&p)
 	if len(c.Keys.Head) == 0 { // they come last: without them the rest looks whole
 		p.add("keys.head", "missing: name the key that signs the province's heads; if the file has no keys at all, it was cut off")
@@ -98,12 +97,8 @@ func (c *Config) checkCluster(p *problems) {
 		p.add("cluster.autopilot.maxTrailing", "%d, want 1 to 10000: a leader keeps little more of its log", n)
 	}
 	c.checkTLS(p)
-	for key, address := range map[string]string{"cluster.listen": c.Cluster.Listen, "federation.listen": c.Federation.Listen} {
-		if address != "" {
-			if _, err := netip.ParseAddrPort(address); err != nil {
-				p.add(key, "%.60q, want an address of this machine and a port, such as 10.0.0.1:7101 or 0.0.0.0:7101", address)
-			}
-		}
+	if _, err := netip.ParseAddrPort(c.Cluster.Listen); c.Cluster.Listen != "" && err != nil {
+		p.add("cluster.listen", "%.60q, want an address of this machine and a port, such as 10.0.0.1:7101 or 0.0.0.0:7101", c.Cluster.Listen)
 	}
 	if c.Cluster.Bootstrap && c.Self().Joined {
 		p.add("cluster.bootstrap", "true, but cluster.members says that %s joined; a node that joins founds no cluster", c.Node)
@@ -117,13 +112,7 @@ func (c *Config) checkCluster(p *problems) {
 		if why := announced(m.Address); why != "" {
 			p.add(at+".address", "%.60q, want host:port with a fixed port: %s", m.Address, why)
 		}
-		if m.Peer == "" {
-			p.add(at+".peer", "missing: the peer id that `hutong province init` printed")
-		}
-		if why := announcedP2P(m.P2P); why != "" {
-			p.add(at+".p2p", "%.60q, want a multiaddress such as /ip4/10.0.0.1/tcp/7201: %s", m.P2P, why)
-		}
-		for _, v := range []string{m.ID, m.Address, m.Peer, m.P2P} {
+		for _, v := range []string{m.ID, m.Address} {
 			if other, twice := seen[v]; twice && v != "" {
 				p.add(at, "%.60q stands in %s too", v, other)
 			}
@@ -153,41 +142,11 @@ func (c *Config) checkTLS(p *problems) {
 	}
 }
 
-// checkRanges: a range that leaves out a node of the own cluster would cut it off.
-func (c *Config) checkRanges(p *problems) {
-	for i, text := range c.Federation.Allow {
-		if _, err := netip.ParsePrefix(text); err != nil {
-			p.add(fmt.Sprintf("federation.allow[%d]", i), "%.60q, want an address range such as 10.0.0.0/8", text)
-		}
-	}
-	ranges := c.Federation.Ranges()
-	if len(ranges) == 0 {
-		return
-	}
-	for _, m := range c.Cluster.Members {
-		parts := strings.Split(m.P2P, "/") // "", ip4, address, tcp, port
-		if len(parts) < 3 {
-			continue
-		}
-		addr, err := netip.ParseAddr(parts[2])
-		if err != nil || addr.IsUnspecified() { // a name is looked up when it is dialled
-			continue
-		}
-		if !slices.ContainsFunc(ranges, func(r netip.Prefix) bool { return r.Contains(addr) }) {
-			p.add("federation.allow", "%s of the own cluster is at %s, in none of the ranges", m.ID, addr)
-		}
-	}
-}
-
 func (c *Config) checkAPI(p *problems) {
 	if why := listened(c.API.Listen); why != "" {
 		p.add("api.listen", "%.60q, want host:port: %s", c.API.Listen, why)
 	}
-	for i, a := range c.API.Allow {
-		if _, err := netip.ParsePrefix(a); err != nil {
-			p.add(fmt.Sprintf("api.allow[%d]", i), "%.60q, want an address range such as 10.0.0.0/8", a)
-		}
-	}
+	p.ranges("api.allow", c.API.Allow)
 	if a := c.API.StatusLists; a != "" && (!characters.ValidHTTPS(a) || strings.ContainsAny(a, "?")) {
 		p.add("api.statusLists", "%.60q, want an https address such as https://status.example/v1/status-lists", a)
 	}
@@ -203,3 +162,11 @@ func (p *problems) add(key, format string, args ...any) {
 }
 
 func (p problems) err() error { return errors.Join(p...) }
+
+func (p *problems) ranges(key string, texts []string) {
+	for i, text := range texts {
+		if _, err := netip.ParsePrefix(text); err != nil {
+			p.add(fmt.Sprintf("%s[%d]", key, i), "%.60q, want an address range such as 10.0.0.0/8", text)
+		}
+	}
+}

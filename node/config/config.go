@@ -90,17 +90,15 @@ func (d Disk) Reserve() int64 { return int64(*d.ReserveMiB) << 20 }
 type Member struct {
 	ID      string `yaml:"id"`
 	Address string `yaml:"address"`          // host:port of the Raft transport
-	Peer    string `yaml:"peer"`             // libp2p peer id
-	P2P     string `yaml:"p2p"`              // multiaddress of its federation listener, such as /ip4/127.0.0.1/tcp/7201
 	Joined  bool   `yaml:"joined,omitempty"` // it joined the running cluster, and does not found one
 }
 
 // Federation is the node's libp2p side.
 type Federation struct {
-	Identity string   `yaml:"identity"`         // encrypted PEM file of the node's Ed25519 key
-	Exchange Duration `yaml:"exchange"`         // interval of the exchange with random peers; default 10s
-	Listen   string   `yaml:"listen,omitempty"` // host:port to listen on, as of cluster.listen; default: the own p2p address in cluster.members
-	Allow    []string `yaml:"allow,omitempty"`  // address ranges from which peers may connect and where they are dialled; default: all
+	Identity string   `yaml:"identity"`        // encrypted PEM file of the node's Ed25519 key
+	Exchange Duration `yaml:"exchange"`        // interval of the exchange with random peers; default 10s
+	Listen   string   `yaml:"listen"`          // host:port on which other provinces connect
+	Allow    []string `yaml:"allow,omitempty"` // address ranges from which peers may connect and where they are dialled; default: all
 	// LogShrunk is the share of another province's log that a compaction may drop before that is shown; default 0.5.
 	LogShrunk float64 `yaml:"logShrunk,omitempty"`
 	// NetworkKey is a file with a key that all nodes of the federation share: who lacks it cannot begin a handshake.

@@ -54,7 +54,7 @@ func TestRefusals(t *testing.T) {
 		{"a port beyond all", "listen: 10.31.0.1:8100", "listen: 10.31.0.1:81030", "81030"},
 		{"a member at no port", "10.31.0.2:7100", "10.31.0.2:81030", "81030"},
 		{"a member at all addresses", "10.31.0.2:7100", "0.0.0.0:7100", "cluster.members[1].address"},
-		{"a federation address that is none", "/ip4/10.31.0.2/", "/ip4/0.0.0.0/", "cluster.members[1].p2p"},
+		{"a federation address that is none", "listen: 10.31.0.1:7200", "listen: nowhere", "federation.listen"},
 		{"a name to listen on", "  bootstrap: true", "  listen: node.example:7100\n  bootstrap: true", "cluster.listen"},
 		{"bad range", "10.31.0.0/16", "10.31.0.0/99", "api.allow[1]"},
 		{"status lists without TLS", "  tokens: access.yaml", "  tokens: access.yaml\n  statusLists: http://status.example", "api.statusLists"},
@@ -63,7 +63,6 @@ func TestRefusals(t *testing.T) {
 		{"too fast an exchange", "exchange: 10s", "exchange: 1ms", "federation.exchange"},
 		{"bad range of status lists", "log:", "statusLists: {allow: [10.0.0.1]}\nlog:", "statusLists.allow[0]"},
 		{"bad range of peers", "exchange: 10s", "exchange: 10s\n  allow: [10.0.0.0/99]", "federation.allow[0]"},
-		{"ranges without the own cluster", "exchange: 10s", "exchange: 10s\n  allow: [192.168.0.0/16]", "shanghai-1 of the own cluster is at 10.31.0.1"},
 		{"fewer tables than none", "tablesMiB: 64", "tablesMiB: -1", "verify.tablesMiB"},
 		{"tables beyond all memory", "tablesMiB: 64", "tablesMiB: 70000", "verify.tablesMiB"},
 		{"bad level", "level: info", "level: loud", "log.level"},
@@ -105,7 +104,7 @@ func TestChangesKeepTheRest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	members := append(slices.Clone(before.Cluster.Members), Member{ID: "shanghai-4", Address: "10.31.0.4:7100", Peer: "12D3KooWShanghai4", P2P: "/ip4/10.31.0.4/tcp/7200", Joined: true})
+	members := append(slices.Clone(before.Cluster.Members), Member{ID: "shanghai-4", Address: "10.31.0.4:7100", Joined: true})
 	if err := SetMembers(path, members); err != nil {
 		t.Fatal(err)
 	}

@@ -172,7 +172,7 @@ func TestTooMuchAtOnce(t *testing.T) {
 		{request{path: "/v1/cluster/demote", kind: asJSON, token: operator, body: `{"id":"n2"}`}, nil},
 		{request{path: "/v1/cluster/remove", kind: asJSON, token: operator, body: `{"id":"n2"}`}, nil},
 		{request{path: "/v1/cluster/transfer-leader", kind: asJSON, token: operator, body: `{"id":"n2"}`}, nil},
-		{request{path: "/v1/cluster/join", kind: asJSON, token: "a join token", body: `{"id":"n2","address":"a:1","peer":"p","p2p":"q"}`}, nil},
+		{request{path: "/v1/cluster/join", kind: asJSON, token: "a join token", body: `{"id":"n2","address":"a:1"}`}, nil},
 	} {
 		c.in.method = http.MethodPost
 		wantProblem(t, f.send(c.in).Result(), http.StatusServiceUnavailable, "busy")

@@ -22,15 +22,13 @@ type Members interface {
 	Demote(ctx context.Context, id string, force bool) error
 	Remove(ctx context.Context, id string, force bool) error
 	TransferLeader(ctx context.Context, id string) error
-	Move(ctx context.Context, id, address, p2p string) error
+	Move(ctx context.Context, id, address string) error
 }
 
 // A ClusterNode is one node of the cluster, as the node that was asked sees it.
 type ClusterNode struct {
 	ID      string `json:"id"`
 	Address string `json:"address"` // host:port of its Raft traffic
-	Peer    string `json:"peer"`    // libp2p peer id
-	P2P     string `json:"p2p"`     // multiaddress
 	Voter   bool   `json:"voter"`
 	Leader  bool   `json:"leader"`
 	Answers bool   `json:"answers"` // it said how far it has applied
@@ -69,8 +67,6 @@ type JoinToken struct {
 type Join struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
-	Peer    string `json:"peer"`
-	P2P     string `json:"p2p"`
 	// ReadOnly: it is meant to stay without a vote.
 	ReadOnly bool `json:"readOnly,omitzero"`
 }
@@ -81,7 +77,6 @@ type MemberChange struct {
 	Force bool   `json:"force,omitzero"` // also when no majority answers afterwards, or the node is behind
 
 	Address string `json:"address,omitzero"` // of move: host:port of its Raft traffic from now on
-	P2P     string `json:"p2p,omitzero"`     // of move: multiaddress; absent: as before
 }
 
 // Done is the answer to a change.
@@ -105,7 +100,7 @@ func (s *Server) memberRoutes(mux *http.ServeMux) {
 		"promote":         func(ctx context.Context, in MemberChange) error { return c.Promote(ctx, in.ID, in.Force) },
 		"demote":          func(ctx context.Context, in MemberChange) error { return c.Demote(ctx, in.ID, in.Force) },
 		"remove":          func(ctx context.Context, in MemberChange) error { return c.Remove(ctx, in.ID, in.Force) },
-		"move":            func(ctx context.Context, in MemberChange) error { return c.Move(ctx, in.ID, in.Address, in.P2P) },
+		"move":            func(ctx context.Context, in MemberChange) error { return c.Move(ctx, in.ID, in.Address) },
 		"transfer-leader": func(ctx context.Context, in MemberChange) error { return c.TransferLeader(ctx, in.ID) },
 	} {
 		s.administer(mux, "POST /v1/cluster/"+name, func(ctx context.Context, body []byte) (any, error) {

@@ -39,7 +39,7 @@ func (c *cluster) AddJoinToken(_ context.Context, d trust.Digest, expires trust.
 
 func (c *cluster) Join(_ context.Context, d trust.Digest, m consensus.NewMember) error {
 	c.digest = d
-	return c.note("join", m.ID, m.Address, m.Peer, m.P2P)
+	return c.note("join", m.ID, m.Address)
 }
 
 func (c *cluster) Promote(_ context.Context, id string, force bool) error {
@@ -56,8 +56,8 @@ func (c *cluster) Remove(_ context.Context, id string, force bool) error {
 
 func (c *cluster) TransferLeader(_ context.Context, id string) error { return c.note("transfer", id) }
 
-func (c *cluster) Move(_ context.Context, id, address, p2p string) error {
-	return c.note("move", id, address, p2p)
+func (c *cluster) Move(_ context.Context, id, address string) error {
+	return c.note("move", id, address)
 }
 
 func forced(force bool) string {
@@ -90,7 +90,7 @@ func TestMembers(t *testing.T) {
 		{post("demote", operator, `{"id":"n2","force":true}`), "demote n2 force"},
 		{post("remove", operator, `{"id":"n2","force":false}`), "remove n2 gently"},
 		{post("transfer-leader", operator, `{"id":""}`), "transfer "},
-		{post("move", operator, `{"id":"n2","address":"10.0.0.2:7101"}`), "move n2 10.0.0.2:7101 "},
+		{post("move", operator, `{"id":"n2","address":"10.0.0.2:7101"}`), "move n2 10.0.0.2:7101"},
 		{post("join-tokens", operator, `{"seconds":60}`), "token"},
 	} {
 		c.asked = nil
@@ -145,11 +145,11 @@ func TestJoin(t *testing.T) {
 	if left := made.Expires - trust.TimeOf(time.Now()); left < 50 || left > 61 {
 		t.Errorf("the token is good for %d s, want about 60", left)
 	}
-	send.path, send.token, send.body = "/v1/cluster/join", made.Token, `{"id":"n4","address":"127.0.0.1:1","peer":"p","p2p":"/p"}`
+	send.path, send.token, send.body = "/v1/cluster/join", made.Token, `{"id":"n4","address":"127.0.0.1:1"}`
 	c.digest, c.asked = trust.Digest{}, nil
 	var nodes Cluster
 	read(t, f.send(send), &nodes)
-	if want := "join n4 127.0.0.1:1 p /p"; c.digest != sm3.Sum([]byte(made.Token)) || c.asked[0] != want || len(nodes.Nodes) != 1 {
+	if want := "join n4 127.0.0.1:1"; c.digest != sm3.Sum([]byte(made.Token)) || c.asked[0] != want || len(nodes.Nodes) != 1 {
 		t.Errorf("joining asks for %q with %s and answers %+v, want %q, the token's digest and the nodes", c.asked, c.digest, nodes, want)
 	}
 	c.err = trust.Refuse(trust.BadToken, "used")

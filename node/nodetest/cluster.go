@@ -53,6 +53,7 @@ type Node struct {
 	Reads      int // the newest format version by whose rules it judges, as with another program; 0: as this one
 
 	address config.Member
+	p2p     string
 	api     string
 	logger  *slog.Logger
 
@@ -153,15 +154,13 @@ func (c *Cluster) makeNodes() error {
 			return err
 		}
 		n := &Node{Name: string(c.Province) + "/" + name, ConfigFile: filepath.Join(dir, "node.yaml"), logger: c.logger.With("node", string(c.Province)+"/"+name)}
-		n.address = config.Member{
-			ID: name, Address: fmt.Sprintf("127.0.0.1:%d", ports[3*i]),
-			Peer: id.String(), P2P: fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", ports[3*i+1]),
-		}
+		n.address = config.Member{ID: name, Address: fmt.Sprintf("127.0.0.1:%d", ports[3*i])}
+		n.p2p = fmt.Sprintf("127.0.0.1:%d", ports[3*i+1])
 		n.api = fmt.Sprintf("127.0.0.1:%d", ports[3*i+2])
 		if n.Client, err = client.New("http://" + n.api); err != nil {
 			return err
 		}
-		c.own.entry.Peers = append(c.own.entry.Peers, national.Peer{ID: n.address.Peer, Addrs: []string{n.address.P2P}})
+		c.own.entry.Peers = append(c.own.entry.Peers, national.Peer{ID: id.String(), Addrs: []string{fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", ports[3*i+1])}})
 		c.Nodes = append(c.Nodes, n)
 	}
 	return nil
@@ -188,7 +187,7 @@ func (c *Cluster) Config(n *Node, pin trust.Digest) config.Config {
 		Cluster: config.Cluster{Bootstrap: true, Heartbeat: config.Duration(c.plan.Heartbeat)},
 		// Many nodes on one disk, with others: one that is slow to sync is no reason to end the process of all.
 		Disk:       config.Disk{ReserveMiB: new(1), Limit: config.Duration(2 * time.Minute), CacheMiB: c.plan.CacheMiB, AuditShare: c.plan.AuditShare},
-		Federation: config.Federation{Identity: "peer.pem", Exchange: config.Duration(c.plan.Exchange)},
+		Federation: config.Federation{Identity: "peer.pem", Listen: n.p2p, Exchange: config.Duration(c.plan.Exchange)},
 		API:        config.API{Listen: n.api, Allow: []string{"127.0.0.0/8"}, Tokens: "../" + tokensFile},
 		Keys:       config.Keys{Operator: "../" + operatorFile, PassphraseFile: "../" + passphraseFile},
 		Log:        config.Log{Level: "info"},

@@ -38,9 +38,9 @@ func (p *Province) MoveNode(id, host, listen string, passphrase []byte) (written
 		return nil, request, err
 	}
 	if path := filepath.Join(p.dir, yamlFile(i)); keydir.Exists(path) {
-		l := config.Listening{API: n.listenOn(n.API)}
+		l := config.Listening{Federation: n.listenOn(n.P2P), API: n.listenOn(n.API)}
 		if relisten {
-			l.Cluster, l.Federation = n.listenOn(n.Raft), n.listenOn(n.P2P)
+			l.Cluster = n.listenOn(n.Raft)
 		}
 		if err := config.SetListening(path, l); err != nil {
 			return nil, request, err

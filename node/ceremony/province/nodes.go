@@ -225,7 +225,7 @@ func (p *Province) NodeConfig(i int) config.Config {
 		Province: string(p.Code), NationalPin: p.Pin.String(), Node: p.State.Nodes[i].ID,
 		DataDir:    nodeName(i) + "/data",
 		Cluster:    config.Cluster{Bootstrap: i < p.founding(), TLS: p.tls(i)},
-		Federation: config.Federation{Identity: peerFileOf(i, p.State.Nodes[i].PeerKeys)},
+		Federation: config.Federation{Identity: peerFileOf(i, p.State.Nodes[i].PeerKeys), Listen: p.State.Nodes[i].listenOn(p.State.Nodes[i].P2P)},
 		API: config.API{
 			Listen: p.State.Nodes[i].listenOn(p.State.Nodes[i].API), Allow: p.State.allowed(), Tokens: TokensFile,
 		},
@@ -237,7 +237,7 @@ func (p *Province) NodeConfig(i int) config.Config {
 	}
 	c.Cluster.Members = p.members()
 	if n := p.State.Nodes[i]; n.Listen != "" {
-		c.Cluster.Listen, c.Federation.Listen = n.listenOn(n.Raft), n.listenOn(n.P2P)
+		c.Cluster.Listen = n.listenOn(n.Raft)
 	}
 	c.Cluster.Heartbeat, c.Federation.Exchange = config.Duration(defaultHeartbeat), config.Duration(defaultExchange)
 	return c
@@ -247,7 +247,7 @@ func (p *Province) NodeConfig(i int) config.Config {
 func (p *Province) members() (members []config.Member) {
 	for i, n := range p.State.Nodes {
 		if !n.Gone {
-			members = append(members, config.Member{ID: n.ID, Address: n.hostPort(n.Raft), Peer: n.Peer, P2P: n.Multiaddr(), Joined: i >= p.founding()})
+			members = append(members, config.Member{ID: n.ID, Address: n.hostPort(n.Raft), Joined: i >= p.founding()})
 		}
 	}
 	return members

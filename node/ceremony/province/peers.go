@@ -89,8 +89,7 @@ func (p *Province) FinishPeer(node string, passphrase []byte) (*Rotation, error)
 			return nil, err
 		}
 	}
-	_, err = p.writeMembers()
-	return r, err
+	return r, nil
 }
 
 // tryPassphrase opens a peer key of the folder, if it is there: a wrong passphrase must show before anything is changed.

@@ -35,8 +35,8 @@ func TestNodesCanBeLoaded(t *testing.T) {
 			t.Errorf("config.Load(%s) = %v", path, err)
 			continue
 		}
-		if c.Code() != shanghai || c.Pin() != w.province.National.Digest || c.Self().Peer != w.province.State.Nodes[i].Peer {
-			t.Errorf("%s = %+v, want this province, the list's digest and node %d's peer", path, c, i+1)
+		if c.Code() != shanghai || c.Pin() != w.province.National.Digest || c.Self().ID != w.province.State.Nodes[i].ID {
+			t.Errorf("%s = %+v, want this province, the list's digest and node %d's id", path, c, i+1)
 		}
 		for _, file := range append(c.Keys.Head, c.Keys.Operator, c.Federation.Identity, c.API.Tokens) {
 			if _, err := os.Stat(file); err != nil {
@@ -48,10 +48,11 @@ func TestNodesCanBeLoaded(t *testing.T) {
 		}
 	}
 	c, _ := config.Load(written[1])
-	if got := c.Cluster.Members[1]; got.Address != "node2.sh.example:7102" || got.P2P != "/dns/node2.sh.example/tcp/7202" || c.API.Listen != "node2.sh.example:8102" {
+	if got := c.Cluster.Members[1]; got.Address != "node2.sh.example:7102" || c.Federation.Listen != "node2.sh.example:7202" ||
+		w.province.State.Nodes[1].Multiaddr() != "/dns/node2.sh.example/tcp/7202" || c.API.Listen != "node2.sh.example:8102" {
 		t.Errorf("second member = %+v with API %s, want ports 7102, 7202 and 8102 of its host", got, c.API.Listen)
 	}
-	if got := c.Cluster.Members[2]; got.Address != "[2001:db8::3]:7103" || got.P2P != "/ip6/2001:db8::3/tcp/7203" {
+	if got := c.Cluster.Members[2]; got.Address != "[2001:db8::3]:7103" || w.province.State.Nodes[2].Multiaddr() != "/ip6/2001:db8::3/tcp/7203" {
 		t.Errorf("third member = %+v, want an IPv6 address in brackets", got)
 	}
 

@@ -139,8 +139,8 @@ func largeToken() (string, error) {
 
 // joinRequest asks to join without a token of the cluster.
 func joinRequest(h *hostileRun) (int, func(context.Context) (string, error), error) {
-	in := httpapi.Join{ID: "stranger", Address: "192.0.2.1:7000", Peer: strings.Repeat("x", 2000)}
-	return len(in.ID) + len(in.Address) + len(in.Peer), func(ctx context.Context) (string, error) {
+	in := httpapi.Join{ID: "stranger", Address: strings.Repeat("x", 2000) + ":7000"}
+	return len(in.ID) + len(in.Address), func(ctx context.Context) (string, error) {
 		_, err := h.at.Join(ctx, "no token of the cluster", in)
 		return "taken", err
 	}, nil

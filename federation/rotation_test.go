@@ -1,0 +1,74 @@
+package federation
+
+import (
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/national"
+)
+
+// While the trust list names a node's old and new peer key, other provinces serve both. Afterwards they reject the old one.
+func TestPeerKeyIsReplaced(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t, sh, zj)
+		old, fresh := w.stranger("old"), w.stranger("fresh")
+		for _, c := range []*cluster{old, fresh} {
+			c.code, c.reg, c.addr = sh, w.at[sh].reg, "/ip4/10.9.9.9/tcp/4001" // the same node, hence the same address
+		}
+		for _, code := range w.order {
+			w.at[code].addHost()
+		}
+		w.linkAll()
+		w.at[sh].start()
+		w.at[zj].start()
+		leader := w.at[sh].node
+		does := func(c *cluster, want bool) {
+			t.Helper()
+			served := func(from *cluster) bool {
+				_, err := c.node.exchangeWith(t.Context(), from.id)
+				return err == nil
+			}
+			if served(w.at[sh]) {
+				t.Errorf("%s is served by its own cluster over libp2p", c.id)
+			}
+			if got := served(w.at[zj]); got != want {
+				t.Errorf("%s is served by %s = %v, want %v", c.id, zj, got, want)
+			}
+		}
+		names := func(ids ...peer.ID) {
+			w.at[sh].reg.setList(func(l *list.List) {
+				l.Peers = nil
+				for _, id := range ids {
+					l.Peers = append(l.Peers, national.Peer{ID: id.String(), Addrs: []string{old.addr}})
+				}
+			})
+			w.at[sh].reg.cut()
+			later(2 * time.Second)
+			w.holds(zj, sh)
+		}
+
+		names(old.id)
+		old.start()
+		later(time.Second)
+		does(old, true)
+
+		names(old.id, fresh.id)
+		does(old, true)
+		old.close() // the node is stopped and started with its new key
+		fresh.start()
+		later(time.Second)
+		does(fresh, true)
+
+		names(fresh.id)
+		does(fresh, true)
+		if a := leader.gate.current.Load(); a.peers[old.id] != nil {
+			t.Error("the old peer is still admitted by its own cluster")
+		}
+		if w.at[zj].node.gate.admits(old.id) {
+			t.Errorf("the old peer is still admitted by %s", zj)
+		}
+	})
+}
