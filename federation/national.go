@@ -35,7 +35,7 @@ func (n *Node) reachNational(ctx context.Context, c *candidate) error {
 		return nil
 	}
 	sources := []peer.ID{c.source}
-	if entry, _ := n.entry(c.doc.Province); entry != nil && c.doc.CheckSigned(entry) == nil {
+	if entry, _ := n.entry(c.doc.Province); entry != nil && c.verify(entry) == nil {
 		sources = n.sources(entry, c.source)
 	}
 	return n.walkNational(ctx, want, sources)

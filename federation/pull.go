@@ -52,13 +52,13 @@ func (n *Node) pullChecked(ctx context.Context, c *candidate) result {
 		return result{answer: answerHave}
 	}
 	if c.evidence {
-		return resultOf(n.adopt(ctx, registry.Update{Province: c.doc.Province, Head: c.doc.Raw, Document: c.doc}))
+		return resultOf(n.adopt(ctx, registry.Update{Province: c.doc.Province, Head: c.doc.Raw, Verified: c.verified}))
 	}
 	entry, held := n.entry(c.doc.Province)
 	if entry == nil {
 		return resultOf(trust.Refuse(trust.UnknownProvince, "%s left the national list", c.doc.Province))
 	}
-	update := registry.Update{Province: entry.Code, Head: c.doc.Raw, Document: c.doc, Generation: c.doc.Log.Generation}
+	update := registry.Update{Province: entry.Code, Head: c.doc.Raw, Verified: c.verified, Generation: c.doc.Log.Generation}
 	if held == nil || held.List == nil || held.List.Digest != c.doc.TrustList.Digest {
 		if !n.provinces.maySendList(entry.Code, time.Now()) {
 			n.metrics.turnAway(turnedOverBudget)

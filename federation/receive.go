@@ -16,9 +16,10 @@ import (
 // A candidate is a head that passed the cheap checks and waits for what it pins. What came along with it is a guess of
 // the sender's and checked like everything else.
 type candidate struct {
-	doc    *head.Document
-	source peer.ID
-	gift   pushMessage
+	doc      *head.Document
+	verified *head.Verified // the checks that doc has passed; nil: none
+	source   peer.ID
+	gift     pushMessage
 	// evidence: the head is handed over bare, as half of a proof that its province contradicted itself, or that this
 	// cluster lost a head of its own. Nothing is fetched for it.
 	evidence bool
@@ -31,6 +32,17 @@ type candidate struct {
 type result struct {
 	answer answer
 	err    error
+}
+
+func (c *candidate) verify(entry *national.Province) (err error) {
+	c.verified, err = c.doc.Verify(entry, c.verified)
+	return err
+}
+
+// follow requires a successful verify.
+func (c *candidate) follow(prev *head.Document, entry *national.Province, now trust.Time, policy national.Policy) (err error) {
+	c.verified, err = c.verified.Follow(prev, entry, now, policy)
+	return err
 }
 
 func (c *candidate) finish(r result) {
@@ -149,7 +161,7 @@ func (n *Node) check(c *candidate) (news bool, err error) {
 	if prev != nil && prev.Digest == c.doc.Digest {
 		return false, nil
 	}
-	if err := c.doc.CheckSigned(entry); err != nil {
+	if err := c.verify(entry); err != nil {
 		return false, err
 	}
 	n.provinces.saw(code, c.doc.Session, c.doc.Sequence, c.doc.Log.Size)
@@ -165,7 +177,7 @@ func (n *Node) check(c *candidate) (news bool, err error) {
 		}
 	}
 	policy := n.view().National.List.Policy
-	return true, c.doc.CheckFollows(prev, entry, n.now(), policy)
+	return true, c.follow(prev, entry, n.now(), policy)
 }
 
 // checkContradiction lets the second half of a proof through to the registry, once.
@@ -190,7 +202,7 @@ func (n *Node) checkLocal(c *candidate, prev *head.Document) (news bool, err err
 	}
 	if view := n.view(); view.Recovering != nil {
 		if entry, _ := n.entry(c.doc.Province); entry != nil { // it is taken back like a foreign one
-			return true, c.doc.CheckFollows(prev, entry, n.now(), view.National.List.Policy)
+			return true, c.follow(prev, entry, n.now(), view.National.List.Policy)
 		}
 	}
 	n.log.Warn("a peer holds a head of this cluster's that this cluster lacks", "province", c.doc.Province,

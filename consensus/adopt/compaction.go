@@ -68,7 +68,7 @@ func (a *Adopter) compactLog(ctx context.Context, raw []byte) (state.Reply, erro
 		if held(p, doc) {
 			return nil, nil
 		}
-		return &state.Compact{Now: a.cfg.Now(), Basis: state.Basis{National: d.View.National.Digest}, Raw: raw}, nil
+		return &state.Compact{Now: a.cfg.Now(), Basis: state.BasisOf(d.View), Raw: raw}, nil
 	})
 }
 
@@ -144,16 +144,8 @@ func (c *Client) AdoptCompaction(ctx context.Context, u registry.Update) error {
 	return nil
 }
 
-func (a *Adopter) adoptCompaction(ctx context.Context, u registry.Update) error {
+func (a *Adopter) adoptCompaction(ctx context.Context, u *parsedUpdate) error {
 	doc, err := compaction.Read(u.Compaction)
-	if err != nil {
-		return err
-	}
-	h, err := u.ReadHead()
-	if err != nil {
-		return err
-	}
-	l, err := u.ReadList()
 	if err != nil {
 		return err
 	}
@@ -161,14 +153,7 @@ func (a *Adopter) adoptCompaction(ctx context.Context, u registry.Update) error 
 		return trust.Refuse(trust.ForeignProvince, "compaction of the log of %s, want of %s", doc.Province, u.Province)
 	}
 	_, err = a.cfg.Write(ctx, func(d *reading.Reading) (any, error) {
-		p, contradiction, err := a.verifyHead(d, u, h)
-		if err != nil {
-			return nil, err
-		}
-		if contradiction != nil {
-			return nil, trust.Refuse(trust.Equivocation, "the head contradicts the adopted one")
-		}
-		pinned, err := a.verifyList(d, p, h, l)
+		p, pinned, err := a.verifyPinned(d, u)
 		if err != nil {
 			return nil, err
 		}
@@ -181,9 +166,9 @@ func (a *Adopter) adoptCompaction(ctx context.Context, u registry.Update) error 
 		if n := p.Next; n != nil && n.Statement == doc.Digest && n.List == pinned.Digest && n.Refusal != nil && n.Refusal.Code == trust.WrongDrop {
 			return nil, n.Refusal // it comes again with every head, and looking at it costs every node a pass over the log
 		}
-		c := &state.Compact{Now: a.cfg.Now(), Basis: state.Basis{National: d.View.National.Digest}, Raw: u.Compaction, Head: u.Head}
-		if l != nil {
-			c.List, c.Brought = state.PackList(u.List), l.Summary()
+		c := &state.Compact{Now: a.cfg.Now(), Basis: state.BasisOf(d.View), Raw: u.Compaction, Head: u.Head}
+		if u.list != nil {
+			c.List, c.Brought = state.PackList(u.List), u.list.Summary()
 		}
 		return c, nil
 	})

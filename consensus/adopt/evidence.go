@@ -34,7 +34,7 @@ func (a *Adopter) adoptProof(ctx context.Context, proof evidence.Proof) (state.R
 		if err := checkProof(d.View.National, entry, p, &proof); err != nil || p.Equivocation != nil {
 			return nil, err
 		}
-		return state.NewRecordProof(a.cfg.Now(), state.Basis{National: d.View.National.Digest}, &proof), nil
+		return state.NewRecordProof(a.cfg.Now(), state.BasisOf(d.View), &proof), nil
 	})
 }
 

@@ -2,13 +2,13 @@ package adopt
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/evidence"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 // An Input is what a write starts from, as it came from outside. Any node takes it and hands it to the leader, which verifies
@@ -19,6 +19,8 @@ type Input struct {
 	Raws   [][]byte        // signed documents, as carried; of KindPlaces a question that an access token goes with
 	Update *Update         // of a foreign province
 	Proof  *evidence.Proof // that a province contradicted itself
+
+	batch *statuslog.SignedBatch // Raws[0] of KindBatch, if this node has parsed it; not serialized
 }
 
 // A Kind says what is to be done with an input.
@@ -49,18 +51,18 @@ type Update struct {
 	Leaves     [][]byte
 	Compaction []byte
 
-	read *head.Document // Head, where this node has read it; it does not travel
+	verified *head.Verified // not serialized: the leader verifies a forwarded head itself
 }
 
 func updateOf(u registry.Update) *Update {
 	return &Update{
-		Province: u.Province, Head: u.Head, List: u.List, Generation: u.Generation, From: u.From, Leaves: u.Leaves, Compaction: u.Compaction, read: u.Document,
+		Province: u.Province, Head: u.Head, List: u.List, Generation: u.Generation, From: u.From, Leaves: u.Leaves, Compaction: u.Compaction, verified: u.Verified,
 	}
 }
 
 func (u *Update) value() registry.Update {
 	return registry.Update{
-		Province: u.Province, Head: u.Head, Document: u.read, List: u.List, Generation: u.Generation, From: u.From, Leaves: u.Leaves, Compaction: u.Compaction,
+		Province: u.Province, Head: u.Head, Verified: u.verified, List: u.List, Generation: u.Generation, From: u.From, Leaves: u.Leaves, Compaction: u.Compaction,
 	}
 }
 
@@ -108,7 +110,7 @@ func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err e
 	case KindList:
 		reply, err = a.publishList(ctx, in.Raws[0])
 	case KindBatch:
-		reply, err = a.appendBatch(ctx, in.Raws[0])
+		reply, err = a.appendBatch(ctx, in)
 	case KindCompaction:
 		reply, err = a.compactLog(ctx, in.Raws[0])
 	case KindProof:
@@ -135,19 +137,29 @@ func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err e
 }
 
 // takeUpdate takes one update of a province at a time.
-func (a *Adopter) takeUpdate(ctx context.Context, kind Kind, u registry.Update) error {
-	unlock, err := a.updating.lock(ctx, u.Province)
+func (a *Adopter) takeUpdate(ctx context.Context, kind Kind, raw registry.Update) error {
+	unlock, err := a.updating.lock(ctx, raw.Province)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	u := &parsedUpdate{Update: raw}
+	if u.head, err = raw.ReadHead(); err != nil {
+		return err
+	}
+	if kind == KindUpdate {
+		if err := a.cfg.NoticeLost(ctx, u.head); err != nil {
+			return err
+		}
+	}
+	if u.list, err = raw.ReadList(); err != nil {
+		return err
+	}
 	switch kind {
 	case KindUpdate:
 		return a.adoptUpdate(ctx, u)
 	case KindLeaves:
 		return a.stageLeaves(ctx, u)
-	case KindForeignCompaction:
-		return a.adoptCompaction(ctx, u)
 	}
-	return fmt.Errorf("an update for an input of kind %d", kind)
+	return a.adoptCompaction(ctx, u)
 }

@@ -27,18 +27,12 @@ func (c *Client) AdoptNational(ctx context.Context, chain [][]byte) error {
 
 // Adopt is AdoptNational and returns the index of a Raft entry: a node that has applied it holds the lists.
 func (c *Client) Adopt(ctx context.Context, chain [][]byte) (index uint64, err error) {
-	for len(chain) > 0 {
-		n, size := 0, 0
-		for n < len(chain) && (n == 0 || size+len(chain[n]) <= commandTarget) {
-			size += len(chain[n])
-			n++
-		}
-		reply, err := c.hand(ctx, Input{Kind: KindNational, Raws: chain[:n]})
+	for _, run := range split(chain, commandTarget) {
+		reply, err := c.hand(ctx, Input{Kind: KindNational, Raws: run})
 		if err != nil {
 			return 0, fmt.Errorf("adopting a national list: %w", err)
 		}
 		index = reply.Index
-		chain = chain[n:]
 	}
 	return index, nil
 }

@@ -3,14 +3,10 @@ package adopt
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
@@ -28,26 +24,17 @@ func (c *Client) StageLeaves(ctx context.Context, u registry.Update) error {
 	return nil
 }
 
-func (a *Adopter) stageLeaves(ctx context.Context, u registry.Update) error {
-	h, err := u.ReadHead()
-	if err != nil {
-		return err
-	}
-	l, err := u.ReadList()
-	if err != nil {
-		return err
-	}
+func (a *Adopter) stageLeaves(ctx context.Context, u *parsedUpdate) error {
 	if len(u.Leaves) == 0 {
-		return a.dropStaged(ctx, u, h, l)
+		return a.dropStaged(ctx, u)
 	}
-	return a.stagePieces(ctx, slices.Collect(pieces(u, stageBytes)), h, l)
+	return a.stageRuns(ctx, u, u.From, split(u.Leaves, stageBytes))
 }
 
 // dropStaged drops all that is staged of a province, a part with each command: other writes go in between.
-func (a *Adopter) dropStaged(ctx context.Context, u registry.Update, h *head.Document, l *list.Document) error {
-	u.Leaves = nil
+func (a *Adopter) dropStaged(ctx context.Context, u *parsedUpdate) error {
 	for {
-		reply, err := a.cfg.Write(ctx, func(d *reading.Reading) (any, error) { return a.verifyStage(d, u, h, l) })
+		reply, err := a.cfg.Write(ctx, func(d *reading.Reading) (any, error) { return a.verifyStage(d, u, u.From, nil) })
 		if err == nil {
 			err = a.cfg.Source.WaitApplied(ctx, reply.Index)
 		}
@@ -66,8 +53,8 @@ func (a *Adopter) dropStaged(ctx context.Context, u registry.Update, h *head.Doc
 // little that other writes hardly wait for it, and that one is verified while the one before is being applied.
 const stageBytes = 256 << 10
 
-// stagePieces proposes one piece after the other, and verifies the next ones meanwhile.
-func (a *Adopter) stagePieces(ctx context.Context, all []registry.Update, h *head.Document, l *list.Document) error {
+// stageRuns proposes one piece after the other, and verifies the next ones meanwhile.
+func (a *Adopter) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, runs [][][]byte) error {
 	type verified struct {
 		command any
 		err     error
@@ -75,10 +62,12 @@ func (a *Adopter) stagePieces(ctx context.Context, all []registry.Update, h *hea
 	ahead, cancel := context.WithCancel(ctx)
 	ready := make(chan verified, 1)
 	var group sync.WaitGroup
+	retry, next := *u, from // the goroutine owns u and next
 	group.Go(func() {
-		for _, piece := range all {
+		for _, run := range runs {
 			d := a.cfg.Source.Reading()
-			command, err := a.verifyStage(d, piece, h, l)
+			command, err := a.verifyStage(d, u, next, run)
+			next += uint64(len(run))
 			d.Close()
 			select {
 			case ready <- verified{command, err}:
@@ -89,7 +78,7 @@ func (a *Adopter) stagePieces(ctx context.Context, all []registry.Update, h *hea
 	})
 	defer group.Wait()
 	defer cancel()
-	for _, piece := range all {
+	for _, run := range runs {
 		first := true
 		_, err := a.cfg.Write(ctx, func(d *reading.Reading) (any, error) {
 			if first {
@@ -101,52 +90,40 @@ func (a *Adopter) stagePieces(ctx context.Context, all []registry.Update, h *hea
 					return nil, ctx.Err()
 				}
 			}
-			return a.verifyStage(d, piece, h, l)
+			return a.verifyStage(d, &retry, from, run)
 		})
 		if err != nil {
 			return err
 		}
+		from += uint64(len(run))
 	}
 	return nil
 }
 
-func (a *Adopter) verifyStage(d *reading.Reading, u registry.Update, h *head.Document, l *list.Document) (any, error) {
-	p, contradiction, err := a.verifyHead(d, u, h)
+func (a *Adopter) verifyStage(d *reading.Reading, u *parsedUpdate, from uint64, leaves [][]byte) (any, error) {
+	p, pinned, err := a.verifyPinned(d, u)
 	if err != nil {
 		return nil, err
 	}
-	if contradiction != nil {
-		return nil, trust.Refuse(trust.Equivocation, "the head contradicts the adopted one")
-	}
-	pinned, err := a.verifyList(d, p, h, l)
-	if err != nil {
-		return nil, err
-	}
-	unverified, err := a.verifyLeaves(d, p, h, pinned, u.From, u.Leaves)
+	unverified, err := a.verifyLeaves(d, p, u.head, pinned, from, leaves)
 	if err != nil {
 		return nil, err
 	}
 	return &state.StageLeaves{
 		Now: a.cfg.Now(), Province: u.Province, List: pinned.Digest, Generation: u.Generation,
-		From: u.From, Leaves: u.Leaves, Unverified: unverified,
+		From: from, Leaves: leaves, Unverified: unverified,
 	}, nil
 }
 
-// pieces cuts an update's leaves into runs of at most so many bytes, or of one leaf.
-func pieces(u registry.Update, most int) func(yield func(registry.Update) bool) {
-	return func(yield func(registry.Update) bool) {
-		for rest := u; len(rest.Leaves) > 0; {
-			n, size := 0, 0
-			for n < len(rest.Leaves) && (n == 0 || size+len(rest.Leaves[n]) <= most) {
-				size += len(rest.Leaves[n])
-				n++
-			}
-			piece := rest
-			piece.Leaves = rest.Leaves[:n]
-			if !yield(piece) {
-				return
-			}
-			rest.From, rest.Leaves = rest.From+uint64(n), rest.Leaves[n:]
+// split divides documents into runs of at most limit bytes. A larger document gets a run of its own.
+func split(documents [][]byte, limit int) (runs [][][]byte) {
+	for len(documents) > 0 {
+		n, size := 0, 0
+		for n < len(documents) && (n == 0 || size+len(documents[n]) <= limit) {
+			size += len(documents[n])
+			n++
 		}
+		runs, documents = append(runs, documents[:n]), documents[n:]
 	}
+	return runs
 }

@@ -3,7 +3,6 @@ package adopt
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/reading"
@@ -28,26 +27,22 @@ func (c *Client) AdoptUpdate(ctx context.Context, u registry.Update) error {
 	return nil
 }
 
-func (a *Adopter) adoptUpdate(ctx context.Context, u registry.Update) error {
-	h, err := u.ReadHead()
+// A parsedUpdate is an update on its way through the leader's checks. Verified accumulates the results for its head.
+type parsedUpdate struct {
+	registry.Update
+	head *head.Document
+	list *list.Document // nil: the update has no list
+}
+
+func (a *Adopter) adoptUpdate(ctx context.Context, u *parsedUpdate) error {
+	if err := a.stageMost(ctx, u); err != nil {
+		return err
+	}
+	_, err := a.cfg.Write(ctx, func(d *reading.Reading) (any, error) { return a.verifyUpdate(ctx, d, u) })
 	if err != nil {
 		return err
 	}
-	if err := a.cfg.NoticeLost(ctx, h); err != nil {
-		return err
-	}
-	l, err := u.ReadList()
-	if err != nil {
-		return err
-	}
-	if err := a.stageMost(ctx, &u, h, l); err != nil {
-		return err
-	}
-	_, err = a.cfg.Write(ctx, func(d *reading.Reading) (any, error) { return a.VerifyUpdate(ctx, d, u, h, l) })
-	if err != nil {
-		return err
-	}
-	return a.stillRefused(h)
+	return a.stillRefused(u.head)
 }
 
 // stillRefused gives the caller the refusal of a head whose contradiction has just been recorded.
@@ -64,7 +59,13 @@ func (a *Adopter) stillRefused(h *head.Document) error {
 // VerifyUpdate returns the command that adopts u; nil when it is adopted already; or the command that records a
 // contradiction.
 func (a *Adopter) VerifyUpdate(ctx context.Context, d *reading.Reading, u registry.Update, h *head.Document, l *list.Document) (any, error) {
-	p, contradiction, err := a.verifyHead(d, u, h)
+	return a.verifyUpdate(ctx, d, &parsedUpdate{u, h, l})
+}
+
+// verifyUpdate defines the order of checks: head signature, succession, trust list, log root, leaf signatures.
+func (a *Adopter) verifyUpdate(ctx context.Context, d *reading.Reading, u *parsedUpdate) (any, error) {
+	h, l := u.head, u.list
+	p, contradiction, err := a.verifyHead(d, u)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +79,7 @@ func (a *Adopter) VerifyUpdate(ctx context.Context, d *reading.Reading, u regist
 	if err != nil {
 		return nil, err
 	}
-	t, err := tailOf(d, u, h)
+	t, err := tailOf(d, u.Update, h)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +112,8 @@ func (a *Adopter) VerifyUpdate(ctx context.Context, d *reading.Reading, u regist
 }
 
 // verifyHead asks first who signed, then whether the head may follow.
-func (a *Adopter) verifyHead(d *reading.Reading, u registry.Update, h *head.Document) (*registry.Province, *state.RecordEquivocation, error) {
+func (a *Adopter) verifyHead(d *reading.Reading, u *parsedUpdate) (*registry.Province, *state.RecordEquivocation, error) {
+	h := u.head
 	entry, p, err := d.View.Member(u.Province)
 	if err != nil {
 		return nil, nil, err
@@ -119,22 +121,35 @@ func (a *Adopter) verifyHead(d *reading.Reading, u registry.Update, h *head.Docu
 	if p.Local && d.View.Recovering == nil {
 		return nil, nil, trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not taken from outside", u.Province)
 	}
-	if err := h.CheckSigned(entry); err != nil {
+	if u.Verified, err = h.Verify(entry, u.Verified); err != nil {
 		return nil, nil, err
 	}
 	now := a.cfg.Now()
-	err = h.CheckFollows(p.Head, entry, now, d.View.National.Policy)
+	u.Verified, err = u.Verified.Follow(p.Head, entry, now, d.View.National.Policy)
 	if err == nil {
 		return p, nil, nil
 	}
 	if p.Head != nil && p.Equivocation == nil && !p.Local && h.Session == entry.Session {
 		if _, yes := head.Contradicts(p.Head, h); yes {
 			return p, &state.RecordEquivocation{
-				Now: now, Basis: state.Basis{National: d.View.National.Digest}, Province: u.Province, A: p.Head.Raw, B: u.Head,
+				Now: now, Basis: state.BasisOf(d.View), Province: u.Province, A: p.Head.Raw, B: u.Head,
 			}, nil
 		}
 	}
 	return p, nil, err
+}
+
+// verifyPinned verifies the head and the trust list of an update that is not adopted yet, and returns the list.
+func (a *Adopter) verifyPinned(d *reading.Reading, u *parsedUpdate) (*registry.Province, *list.Document, error) {
+	p, contradiction, err := a.verifyHead(d, u)
+	if err != nil {
+		return nil, nil, err
+	}
+	if contradiction != nil {
+		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the adopted one")
+	}
+	pinned, err := a.verifyList(d, p, u.head, u.list)
+	return p, pinned, err
 }
 
 // verifyList returns the list that the head pins: the one in the update, verified, or the one held.
@@ -220,30 +235,29 @@ func after(u registry.Update, t *statuslog.Tree) [][]byte {
 
 // stageMost brings an update into a form that one command can adopt: what is staged of another log is dropped, and
 // leaves that are too many are staged, so that u has only the last of them.
-func (a *Adopter) stageMost(ctx context.Context, u *registry.Update, h *head.Document, l *list.Document) error {
+func (a *Adopter) stageMost(ctx context.Context, u *parsedUpdate) error {
 	d := a.cfg.Source.Reading()
-	t, err := tailOf(d, *u, h)
+	if p := d.View.Provinces[u.Province]; p != nil && p.Staged.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
+		d.Close()
+		return nil
+	}
+	t, err := tailOf(d, u.Update, u.head)
 	d.Close()
 	if err != nil {
-		return nil // the write that follows says why, after making sure that this node is not just behind
+		return nil // the following write reports the error, after making sure that this node is not just behind
 	}
 	if t.other {
-		if err := a.dropStaged(ctx, *u, h, l); err != nil {
+		if err := a.dropStaged(ctx, u); err != nil {
 			return err
 		}
 	}
-	size := 0
-	for _, leaf := range t.leaves {
-		size += len(leaf)
-	}
-	if size <= stageBytes {
+	runs := split(t.leaves, stageBytes)
+	if len(runs) <= 1 {
 		return nil
 	}
-	rest := *u
-	rest.From, rest.Leaves = t.from, t.leaves
-	all := slices.Collect(pieces(rest, stageBytes))
-	*u = all[len(all)-1]
-	return a.stagePieces(ctx, all[:len(all)-1], h, l)
+	u.Leaves = runs[len(runs)-1]
+	u.From = t.from + uint64(len(t.leaves)-len(u.Leaves))
+	return a.stageRuns(ctx, u, t.from, runs[:len(runs)-1])
 }
 
 // Lock waits until nothing is being adopted of a province, and keeps it so until unlock is called. state.ErrBusy: not before ctx ended.

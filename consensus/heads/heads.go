@@ -224,9 +224,10 @@ func (s *Signer) proposeSigned(ctx context.Context, p trust.Province, raw []byte
 	if err != nil {
 		return err
 	}
-	if err := h.CheckSigned(entry); err != nil {
+	verified, err := h.Verify(entry, nil)
+	if err != nil {
 		return err
 	}
-	_, err = s.cfg.Propose(ctx, &state.SignHead{Province: p, Basis: state.Basis{National: d.View.National.Digest}, Raw: raw})
+	_, err = s.cfg.Propose(ctx, state.NewSignHead(state.BasisOf(d.View), verified))
 	return err
 }

@@ -20,7 +20,11 @@ func (m *Machine) appendBatches(b *store.Batch, c *AppendBatches) ([]Receipt, er
 	}
 	var receipts []Receipt
 	for _, signed := range c.Batches {
-		r, err := m.appendBatch(b, p, signed, c.Now)
+		s, err := statuslog.ReadBatch(signed)
+		if err != nil {
+			return receipts, err
+		}
+		r, err := m.appendBatch(b, p, s, c.Now)
 		if err != nil {
 			return receipts, err
 		}
@@ -47,11 +51,7 @@ func (m *Machine) appendable() (*province, error) {
 	return p, nil
 }
 
-func (m *Machine) appendBatch(b *store.Batch, p *province, signed []byte, now trust.Time) (Receipt, error) {
-	s, err := statuslog.ReadBatch(signed)
-	if err != nil {
-		return Receipt{}, err
-	}
+func (m *Machine) appendBatch(b *store.Batch, p *province, s *statuslog.SignedBatch, now trust.Time) (Receipt, error) {
 	if held, ok, err := p.receiptOf(b, s); err != nil || ok {
 		return held, err
 	}
@@ -62,7 +62,7 @@ func (m *Machine) appendBatch(b *store.Batch, p *province, signed []byte, now tr
 	if err := p.checkCRLs(b, s); err != nil {
 		return Receipt{}, err
 	}
-	leaf := statuslog.Leaf{Position: position, Recorded: max(now, p.end.Recorded, p.lastIssued()), Signed: signed}
+	leaf := statuslog.Leaf{Position: position, Recorded: max(now, p.end.Recorded, p.lastIssued()), Signed: s.Raw}
 	r := receipt(p.code, p.tree.Size(), leaf, s)
 	if err := p.appendLeaf(b, leaf, s, true); err != nil {
 		return Receipt{}, err

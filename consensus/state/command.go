@@ -9,7 +9,9 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/evidence"
+	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // Version is the version of commands that this package writes, and the only one it applies.
@@ -83,6 +85,9 @@ type Basis struct {
 	Size     uint64       // of the province's log, staged leaves included, when its unverified leaves were looked at again
 }
 
+// BasisOf returns the basis of a verification against v, which must have a national list.
+func BasisOf(v *registry.View) Basis { return Basis{National: v.National.Digest} }
+
 // PublishList replaces the trust list of a province whose heads this cluster signs.
 type PublishList struct {
 	_        struct{} `cbor:",toarray"`
@@ -113,6 +118,11 @@ type SignHead struct {
 	Province trust.Province
 	Basis    Basis
 	Raw      []byte
+}
+
+// NewSignHead returns the command for a head that was verified under basis.
+func NewSignHead(basis Basis, h *head.Verified) *SignHead {
+	return &SignHead{Province: h.Document().Province, Basis: basis, Raw: h.Document().Raw}
 }
 
 // AdoptUpdate adopts a foreign province's head, the list that it pins and the log up to the size that it pins.

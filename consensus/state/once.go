@@ -106,7 +106,7 @@ func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) ([]Receipt, erro
 	if err := m.checkParts(b, p, s, c.Parts); err != nil {
 		return nil, err
 	}
-	whole, err := m.appendBatch(b, p, c.Signed, c.Now)
+	whole, err := m.appendBatch(b, p, s, c.Now)
 	if err != nil {
 		return nil, err
 	}

@@ -135,7 +135,7 @@ func (s *Server) takeBatch(ctx context.Context, w http.ResponseWriter, r *http.R
 		if batch.Authority != who.Authority {
 			return none, errOtherAuth
 		}
-		return s.cfg.StatusLog.AppendBatch(ctx, body)
+		return s.cfg.StatusLog.AppendSigned(ctx, batch)
 	case "application/json":
 		var in Events
 		if err := strictjson.Unmarshal(body, &in); err != nil {

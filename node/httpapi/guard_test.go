@@ -107,7 +107,7 @@ func (w writes) Adopt(context.Context, [][]byte) (uint64, error) { return 0, w.e
 
 func (w writes) Publish(context.Context, []byte) (uint64, error) { return 0, w.err }
 
-func (w writes) AppendBatch(context.Context, []byte) (consensus.Receipt, error) {
+func (w writes) AppendSigned(context.Context, *statuslog.SignedBatch) (consensus.Receipt, error) {
 	return consensus.Receipt{}, w.err
 }
 

@@ -39,7 +39,7 @@ type Lists interface {
 
 // StatusLog takes status batches. A receipt means durable in the cluster.
 type StatusLog interface {
-	AppendBatch(ctx context.Context, signed []byte) (consensus.Receipt, error)
+	AppendSigned(ctx context.Context, batch *statuslog.SignedBatch) (consensus.Receipt, error)
 	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error) // key "": none
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
 // A compact is what a head travels as between peers: what the JSON of the payload and of the envelope says, without the
@@ -117,9 +118,9 @@ func (c *compact) envelope() ([]byte, error) {
 		Log:          national.LogState{Generation: c.Generation, Size: c.Size, Root: c.Root},
 		NationalList: NationalRef{Sequence: c.NationalSequence, Digest: c.NationalDigest},
 	}
-	payload, err := h.Payload()
+	payload, err := strictjson.Marshal(&h) // Read validates it
 	if err != nil {
-		return nil, err
+		return nil, trust.Refuse(trust.Malformed, "head: %v", err)
 	}
 	e := dsse.New(PayloadType, payload)
 	for _, s := range c.Signatures {

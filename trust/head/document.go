@@ -2,15 +2,12 @@ package head
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/dsse"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/probe"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
@@ -22,10 +19,7 @@ type Document struct {
 	Digest trust.Digest // SM3 of the payload as carried
 	Raw    []byte       // the envelope as carried
 
-	envelope *dsse.Envelope
-	// signer is a key whose signature CheckSigned has verified; nil: none yet. That a key signed these bytes stays true, so
-	// it is verified once. Whether the key is listed is asked every time.
-	signer atomic.Pointer[trust.KeyID]
+	envelope dsse.Envelope
 }
 
 // Read reads an enveloped head and checks every rule about the head alone. It copies raw. Signatures are not verified.
@@ -45,7 +39,7 @@ func Read(raw []byte) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Document{Head: *h, Digest: envelope.Digest(), Raw: bytes.Clone(raw), envelope: envelope}, nil
+	return &Document{Head: *h, Digest: envelope.Digest(), Raw: bytes.Clone(raw), envelope: *envelope}, nil
 }
 
 // ReadPayload reads what an envelope holds, or will hold: a cluster agrees on a head's payload before it signs it.
@@ -54,6 +48,7 @@ func ReadPayload(payload []byte) (*Head, error) {
 	if len(payload) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "head: %d bytes, want at most %d", len(payload), MaxBytes)
 	}
+	probe.Note(probe.Parse, payload)
 	h := new(Head)
 	if err := strictjson.Unmarshal(payload, h); err != nil {
 		return nil, trust.Refuse(trust.Malformed, "head: %v", err)
@@ -117,50 +112,6 @@ func (h *Head) check() error {
 
 func malformed(at, format string, args ...any) error {
 	return trust.Refuse(trust.Malformed, "%s: %s", at, fmt.Sprintf(format, args...))
-}
-
-// CheckSigned says whether one of the province's listed head keys signed d. The session is not looked at, so that
-// heads kept as proof can be checked too. Refusals: ForeignProvince, UnknownKey (no signature names a listed key),
-// BadSignature (one does and does not verify), Contradiction (a hosted jurisdiction's log that is not empty).
-func (d *Document) CheckSigned(entry *national.Province) error {
-	if d.Province != entry.Code {
-		return trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, entry.Code)
-	}
-	if err := d.checkSigner(entry); err != nil {
-		return err
-	}
-	if entry.Host != "" && d.Log.Size > 0 {
-		return trust.Refuse(trust.Contradiction, "log of %s has size %d, want 0: the jurisdiction is hosted", d.Province, d.Log.Size)
-	}
-	return nil
-}
-
-// checkSigner says whether one of the listed head keys signed d.
-func (d *Document) checkSigner(entry *national.Province) error {
-	if known := d.signer.Load(); known != nil && slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == *known }) {
-		return nil
-	}
-	signers, err := d.envelope.Verify(PayloadType, national.PublicKeys(entry.HeadKeys), 1)
-	var missed *dsse.ThresholdError
-	switch {
-	case errors.As(err, &missed):
-		return d.whyUnsigned(entry)
-	case err != nil:
-		return fmt.Errorf("verifying head %d of %s: %w", d.Sequence, d.Province, err)
-	}
-	d.signer.Store(&signers[0])
-	return nil
-}
-
-func (d *Document) whyUnsigned(entry *national.Province) error {
-	for _, s := range d.envelope.Signatures {
-		for _, k := range entry.HeadKeys {
-			if s.KeyID == k.Key.ID().String() {
-				return trust.Refuse(trust.BadSignature, "head %d of %s: the signature of key %s does not verify", d.Sequence, d.Province, k.Key.ID().Short())
-			}
-		}
-	}
-	return trust.Refuse(trust.UnknownKey, "head %d of %s has no signature by a listed head key", d.Sequence, d.Province)
 }
 
 // Age returns how long before now the head was issued, not below zero.

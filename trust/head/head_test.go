@@ -236,20 +236,33 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// A signature that was verified once counts only as long as its key is listed.
-func TestCheckSignedTwice(t *testing.T) {
-	d := must(head.Read(must(first().Sign(keys()[0]))))
-	for range 2 {
-		if err := d.CheckSigned(entry()); err != nil {
-			t.Fatalf("CheckSigned() = %v, want nil", err)
-		}
+// An earlier result is reused only for the same head, while its key is listed, and against the same predecessor.
+func TestVerifyAgain(t *testing.T) {
+	d, e := must(head.Read(must(first().Sign(keys()[0])))), entry()
+	v := must(d.Verify(e, nil))
+	if again, err := d.Verify(entry(), v); again != v {
+		t.Errorf("Verify() again = %p, %v, want the earlier result", again, err)
 	}
 	dropped := entry()
 	dropped.HeadKeys = dropped.HeadKeys[1:]
-	if err := d.CheckSigned(dropped); codeOf(err) != trust.UnknownKey {
-		t.Errorf("CheckSigned() after the key was dropped = %v, want %q", err, trust.UnknownKey)
+	if _, err := d.Verify(dropped, v); codeOf(err) != trust.UnknownKey {
+		t.Errorf("Verify() after the key was dropped = %v, want %q", err, trust.UnknownKey)
 	}
-	if err := d.CheckSigned(entry()); err != nil {
-		t.Errorf("CheckSigned() with the key listed again = %v, want nil", err)
+	forged := must(head.Read(must(first().Sign(keys()[2]))))
+	for _, earlier := range []*head.Verified{v, {}} {
+		if _, err := forged.Verify(e, earlier); codeOf(err) != trust.UnknownKey {
+			t.Errorf("Verify() with the result for another head = %v, want %q", err, trust.UnknownKey)
+		}
+	}
+
+	policy := national.DefaultPolicy()
+	v = must(v.Follow(nil, e, start, policy))
+	if _, err := v.Follow(changed(func(h *head.Head) { h.Sequence++ }), e, start, policy); codeOf(err) != trust.Rollback {
+		t.Errorf("Follow() of a later head = %v, want %q", err, trust.Rollback)
+	}
+	next := entry()
+	next.Session++
+	if _, err := v.Follow(nil, next, start, policy); codeOf(err) != trust.WrongSession {
+		t.Errorf("Follow() in the next session = %v, want %q", err, trust.WrongSession)
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/probe"
 )
 
 // RisePerSecond is how many heads a province may sign a second: one every 100 ms.
@@ -21,6 +22,7 @@ const RisePerSecond = 10
 // log below the session's start), Equivocation (see Contradicts), FastForward, RootMismatch (the log that the session
 // started with has another root), WrongSuccession and DigestMismatch (a withdrawn province's heads end with lastHead).
 func (d *Document) CheckFollows(prev *Document, entry *national.Province, now trust.Time, policy national.Policy) error {
+	probe.Note(probe.Succession, d.envelope.Payload)
 	switch {
 	case d.Province != entry.Code:
 		return trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, entry.Code)

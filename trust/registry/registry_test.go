@@ -301,12 +301,30 @@ func TestCodes(t *testing.T) {
 
 // An update whose document is another head than its bytes is judged by the bytes.
 func TestReadHead(t *testing.T) {
-	u := registry.Update{Head: []byte("no head"), Document: &head.Document{Raw: []byte("another")}}
+	key, err := sm2sig.Generate(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := head.Head{
+		Version: 1, Province: they, Session: 1, Sequence: 1, Issued: now, Log: national.LogState{Root: statuslog.EmptyRoot()},
+		TrustList: head.ListRef{Number: 1, Digest: trust.Digest{1}}, NationalList: head.NationalRef{Sequence: 1, Digest: trust.Digest{1}},
+	}
+	var u registry.Update
+	if u.Head, err = h.Sign(key); err != nil {
+		t.Fatal(err)
+	}
+	doc, err := u.ReadHead()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if u.Verified, err = doc.Verify(&national.Province{Code: they, HeadKeys: []national.Key{{Key: key.Public()}}}, nil); err != nil {
+		t.Fatal(err)
+	}
+	if d, err := u.ReadHead(); d != doc || err != nil {
+		t.Errorf("ReadHead() = %v, %v, want the document of these bytes", d, err)
+	}
+	u.Head = []byte("no head")
 	if _, err := u.ReadHead(); err == nil {
 		t.Error("ReadHead() of bytes that are no head = nil, want a refusal")
-	}
-	u.Document.Raw = u.Head
-	if d, err := u.ReadHead(); d != u.Document || err != nil {
-		t.Errorf("ReadHead() = %v, %v, want the document of these bytes", d, err)
 	}
 }

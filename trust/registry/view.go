@@ -144,8 +144,8 @@ func (e *Evidence) Proof() evidence.Proof {
 type Update struct {
 	Province trust.Province
 	Head     []byte // the envelope, as carried
-	// Document is Head as it was read before; nil: it was not. It spares reading and verifying it again.
-	Document   *head.Document
+	// Verified is the result of this node's checks of Head, or nil. It is never sent to another node.
+	Verified   *head.Verified
 	List       []byte // the envelope, as carried; nil: the list that is held
 	Generation uint64 // of the log that Leaves belong to
 	From       uint64 // log index of Leaves[0]
@@ -155,8 +155,8 @@ type Update struct {
 
 // ReadHead returns the head as it was read before, or reads it. Refusals are those of head.Read.
 func (u *Update) ReadHead() (*head.Document, error) {
-	if u.Document != nil && bytes.Equal(u.Document.Raw, u.Head) {
-		return u.Document, nil
+	if u.Verified != nil && bytes.Equal(u.Verified.Document().Raw, u.Head) {
+		return u.Verified.Document(), nil
 	}
 	return head.Read(u.Head)
 }

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/probe"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/sm3"
 )
@@ -86,6 +89,7 @@ func ReadBatch(signed []byte) (*SignedBatch, error) {
 	if len(signed) > MaxBatchBytes {
 		return nil, trust.Refuse(trust.TooLarge, "status batch of %d bytes, want at most %d", len(signed), MaxBatchBytes)
 	}
+	probe.Note(probe.Parse, signed)
 	var s sign1
 	if err := decode(signed, &s, "a status batch"); err != nil {
 		return nil, err
@@ -117,6 +121,7 @@ func ReadBatch(signed []byte) (*SignedBatch, error) {
 // Verify reports whether key is the one that the batch names and its signature verifies under it. It does not say
 // that key may speak for the authority: that is the Counter's work. Safe for concurrent use.
 func (s *SignedBatch) Verify(key *sm2sig.PublicKey) bool {
+	probe.Note(probe.Signature, s.Raw)
 	return key != nil && s.KeyID == key.ID() && key.VerifyRaw(s.message, s.signature)
 }
 
@@ -130,4 +135,34 @@ func (s *SignedBatch) Entries(position uint64, recorded trust.Time) []Entry {
 		}
 	}
 	return entries
+}
+
+// A VerifiedBatch is a batch whose signature this process has verified. Only SignedBatch.VerifyUnder creates one.
+type VerifiedBatch struct{ raw []byte }
+
+// Raw returns the signed bytes.
+func (v VerifiedBatch) Raw() []byte { return v.raw }
+
+// VerifyUnder verifies the signature with the key that l lists for the batch's signer. It ignores the key's span, because the batch has no
+// position yet. Refusals: UnknownAuthority, UnknownKey, BadSignature.
+func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
+	var keys []list.StatusKey
+	known := false
+	for i := range l.Anchors {
+		if a := &l.Anchors[i]; a.Authority == s.Authority {
+			keys, known = append(keys, a.StatusKeys...), true
+		}
+	}
+	if s.Operator {
+		keys = l.OperatorStatusKeys
+	}
+	switch i := slices.IndexFunc(keys, func(k list.StatusKey) bool { return k.Key.ID() == s.KeyID }); {
+	case i < 0 && !known:
+		return VerifiedBatch{}, trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q", l.Province, s.Authority)
+	case i < 0:
+		return VerifiedBatch{}, trust.Refuse(trust.UnknownKey, "key %s is no status key of the authority %.40q", s.KeyID.Short(), s.Authority)
+	case !s.Verify(keys[i].Key):
+		return VerifiedBatch{}, trust.Refuse(trust.BadSignature, "batch %d of %s: the signature of key %s does not verify", s.Number, s.Authority, s.KeyID.Short())
+	}
+	return VerifiedBatch{s.Raw}, nil
 }

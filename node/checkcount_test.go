@@ -1,0 +1,120 @@
+package node_test
+
+import (
+	"context"
+	"encoding/hex"
+	"math"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/probe"
+	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// work is what all nodes of both provinces spend on one revocation.
+type work struct{ batchParses, batchSignatures, headParses, headSignatures, successions int }
+
+// matches treats headParses as an upper bound: the sender's followers may apply the signed head after the receiver has.
+func (w work) matches(want work) bool {
+	w.headParses = max(w.headParses, want.headParses)
+	return w == want
+}
+
+// TestChecksOfOneRevocation counts the parses and checks between an authority's request and the verdict "invalid" in another province.
+//
+// Each cluster verifies the signatures of batch and head once, whatever its size. The one exception is a head that arrives at a follower:
+// the follower verifies it before it fetches anything, and the leader does not trust the follower. A node parses a document once when
+// it arrives and once when it is applied from the Raft log.
+//
+// The test is not parallel, because the probe observes the whole process.
+func TestChecksOfOneRevocation(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	defer cancel()
+	p := startPair(t, ctx, 3)
+	leader, err := p.Clusters[0].WaitLeader(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes := p.Clusters[0].Nodes
+	follower := nodes[(slices.Index(nodes, leader)+1)%len(nodes)]
+	for _, test := range []struct {
+		name      string
+		authority *nodetest.Authority
+		through   *nodetest.Node
+		want      []work // any of them
+	}{
+		{"three nodes to one, through the leader", p.police, leader, []work{{6, 2, 9, 2, 2}}},
+		{"three nodes to one, through a follower", p.police, follower, []work{{7, 2, 9, 2, 2}}},
+		{"three nodes to one, signed by the operator", p.hospital, leader, []work{{6, 2, 9, 2, 2}}},
+		{"one node to three, received by the leader or by a follower", p.bureau, p.there, []work{{6, 2, 7, 2, 4}, {6, 2, 8, 3, 5}}},
+	} {
+		// The periodic exchange of heads or the audit may coincide with a revocation, so one undisturbed attempt is enough.
+		var got []work
+		for len(got) == 0 || !slices.ContainsFunc(test.want, got[len(got)-1].matches) {
+			if len(got) == 4 {
+				t.Errorf("%s: work = %+v, want one of %+v", test.name, got, test.want)
+				break
+			}
+			got = append(got, countRevocation(t, ctx, p, test.authority, test.through))
+		}
+		t.Logf("%s: %+v", test.name, got[len(got)-1])
+	}
+}
+
+// countRevocation revokes a credential and returns the work on its batch and on the first head that pins the batch.
+func countRevocation(t *testing.T, ctx context.Context, p *pair, a *nodetest.Authority, through *nodetest.Node) (w work) {
+	var mu sync.Mutex
+	steps := map[string][3]int{}
+	stop := probe.Observe(func(step probe.Step, document []byte) {
+		mu.Lock()
+		defer mu.Unlock()
+		n := steps[string(document)]
+		n[step]++
+		steps[string(document)] = n
+	})
+	defer stop()
+	province, receipt := revokeEverywhere(t, ctx, p, a, through)
+	stop()
+
+	mu.Lock()
+	defer mu.Unlock()
+	first := uint64(math.MaxUint64)
+	for document, n := range steps {
+		if sm3.Sum([]byte(document)) == receipt.Digest {
+			w.batchParses, w.batchSignatures = n[probe.Parse], n[probe.Signature]
+		}
+		if h, err := head.ReadPayload([]byte(document)); err == nil && h.Province == province && h.Log.Size > receipt.Position && h.Sequence < first {
+			first, w.headParses, w.headSignatures, w.successions = h.Sequence, n[probe.Parse], n[probe.Signature], n[probe.Succession]
+		}
+	}
+	return w
+}
+
+// revokeEverywhere revokes a new credential and waits until every node rejects it.
+func revokeEverywhere(t *testing.T, ctx context.Context, p *pair, a *nodetest.Authority, through *nodetest.Node) (trust.Province, httpapi.Receipt) {
+	claims := a.Claims()
+	var receipt httpapi.Receipt
+	var signed []byte
+	var err error
+	if a == p.hospital {
+		events := []httpapi.Event{{Handle: hex.EncodeToString(claims.Handle[:]), Status: "revoked"}}
+		receipt, err = through.Client.PushEvents(ctx, a.Token, httpapi.Events{Authority: a.Code, Events: events})
+	} else if signed, err = a.Batch(nodetest.Change(claims.Handle, statuslog.StatusRevoked)); err == nil {
+		receipt, err = through.Client.PushBatch(ctx, a.Token, signed)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range slices.Concat(p.Clusters[1].Nodes, p.Clusters[0].Nodes) {
+		becomes(t, ctx, n, issue(t, a, claims), verdict.Invalid, "")
+	}
+	return claims.Province, receipt
+}

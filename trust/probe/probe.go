@@ -1,0 +1,30 @@
+// Package probe lets a test observe how often a signed document is parsed and verified. An observer cannot influence any result.
+// Without one, Note costs a single atomic load.
+package probe
+
+import "sync/atomic"
+
+// A Step is a unit of work on a signed document.
+type Step uint8
+
+// The steps that are reported.
+const (
+	Parse      Step = iota // the document is decoded
+	Signature              // its signature is verified
+	Succession             // a head is compared with its predecessor
+)
+
+var observer atomic.Pointer[func(Step, []byte)]
+
+// Observe calls f for every step in this process until stop is called. f must be safe for concurrent use. Only one observer is active at a time.
+func Observe(f func(step Step, document []byte)) (stop func()) {
+	observer.Store(&f)
+	return func() { observer.Store(nil) }
+}
+
+// Note reports a step. document is a signed status batch or the payload of a head.
+func Note(step Step, document []byte) {
+	if f := observer.Load(); f != nil {
+		(*f)(step, document)
+	}
+}
