@@ -56,7 +56,7 @@ var harmless = map[string]string{
 	"trust/certs.partContent":                "equal ones are the same bytes",
 	"(*trust/budget.Budget).Err":             "nobody ends a budget within apply: it is made with nil",
 	"trust/certs.pssHashes":                  "fills another map",
-	"consensus/state.UnpackList":             "a frame holds the same bytes for every reader (RFC 8878); applying hands on how to read a list, and reads none",
+	"consensus/state.DecompressList":         "a frame holds the same bytes for every reader (RFC 8878); applying hands on how to read a list, and reads none",
 	"trust/strictjson.appendValue":           "writes fractions for the output of commands; no signed form has any",
 	"trust/strictjson.appendFloat":           "writes fractions for the output of commands; no signed form has any",
 	"(*trust/strictjson.scanner).readNumber": "takes whole numbers alone",

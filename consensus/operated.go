@@ -190,7 +190,7 @@ func (r *Registry) unanswered(authority string, parts []*part) []*part {
 	return rest
 }
 
-func (r *Registry) answeredBefore(d *Reading, authority, key string) (*state.Answered, error) {
+func (r *Registry) answeredBefore(d *Reading, authority, key string) (*state.PriorResult, error) {
 	own := d.View.Provinces[r.cfg.Own]
 	if key == "" || own == nil {
 		return nil, nil
@@ -199,7 +199,7 @@ func (r *Registry) answeredBefore(d *Reading, authority, key string) (*state.Ans
 	if err != nil {
 		return nil, err
 	}
-	return state.AnsweredBefore(v, own.Code, own.Log.Generation, authority, key)
+	return state.PriorResultOf(v, own.Code, own.Log.Generation, authority, key)
 }
 
 // appendNumbered signs the parts as the authority's batch with this number and appends it.

@@ -81,15 +81,15 @@ func (r *Registry) watchPeers() {
 }
 
 // standings returns what the cluster keeps of its nodes, by id.
-func (r *Registry) standings() map[string]state.Standing {
-	byID := map[string]state.Standing{}
+func (r *Registry) standings() map[string]state.Registration {
+	byID := map[string]state.Registration{}
 	d := r.Reading()
 	defer d.Close()
 	v, err := d.Database()
 	if err != nil {
 		return byID // the registry is being closed
 	}
-	all, err := state.Standings(v)
+	all, err := state.Registrations(v)
 	if err != nil {
 		r.cfg.Logger.Error("what the cluster keeps of its nodes cannot be read", "error", err)
 	}

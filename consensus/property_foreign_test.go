@@ -201,7 +201,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	entry, _ := v.National.Province(own)
 	if v.Recovering != nil || q.List == nil || q.List.Session != entry.Session || d.diverged() || rapid.IntRange(0, 2).Draw(t, "really") != 0 {
 		trouble := fmt.Sprint("trouble ", rapid.IntRange(0, 2).Draw(t, "trouble"))
-		d.propose(&state.Unsettle{Now: d.tick(t, 0), Trouble: trouble, Stuck: rapid.IntRange(0, 9).Draw(t, "stuck") == 0}, applied)
+		d.propose(&state.StartRecovery{Now: d.tick(t, 0), Trouble: trouble, Stuck: rapid.IntRange(0, 9).Draw(t, "stuck") == 0}, applied)
 		return
 	}
 	published := national.LogState{}
@@ -223,7 +223,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	h.Issued, h.Log = at, national.LogState{Size: uint64(len(leaves)), Root: rootOf(leaves)}
 	lost := consensustest.Must(head.Read(consensustest.Must(h.Sign(p.HeadKey()))))
 	d.lost, d.lostLeaves, d.lostList = lost, leaves, q.List.Raw()
-	d.propose(&state.Unsettle{Now: d.tick(t, 0), Basis: d.basis(own), Head: lost.Raw}, applied)
+	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Basis: d.basis(own), Head: lost.Raw}, applied)
 	if d.view().Recovering == nil {
 		t.Fatalf("head %d of the own province was shown, which the cluster lacks, and it is settled", lost.Sequence)
 	}
@@ -238,7 +238,7 @@ func (d *driver) takeBack(t *rapid.T) {
 	}
 	q := v.Provinces[own]
 	entry, _ := v.National.Province(own)
-	d.propose(&state.Unsettle{Now: d.tick(t, 0), Trouble: "asking"}, applied)
+	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Trouble: "asking"}, applied)
 	l := consensustest.Must(list.Read(d.lostList))
 	want := applied
 	if d.lost.Session != entry.Session || q.Head != nil && q.Head.Session == d.lost.Session && q.Head.Sequence > d.lost.Sequence {
@@ -258,7 +258,7 @@ func (d *driver) settleCluster(t *rapid.T) {
 	if v.National == nil {
 		return
 	}
-	c := &state.Settle{Now: d.tick(t, 0), Basis: d.basis(own)}
+	c := &state.FinishRecovery{Now: d.tick(t, 0), Basis: d.basis(own)}
 	want := applied
 	if u := v.Recovering; u != nil {
 		q := v.Provinces[own]

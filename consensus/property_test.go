@@ -163,10 +163,10 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 		}
 	case *state.PublishList:
 		c.Verified, c.New, err = d.newList(reading, c.Raw)
-		c.Raw = state.PackList(c.Raw)
+		c.Raw = state.CompressList(c.Raw)
 	case *state.AdoptUpdate:
 		c.Verified, c.New, err = d.newList(reading, c.List)
-		c.List = state.PackList(c.List)
+		c.List = state.CompressList(c.List)
 	}
 	refusal, refused := trust.AsRefusal(err)
 	switch {
@@ -291,7 +291,7 @@ func TestRandomCommands(t *testing.T) {
 	}
 	for _, body := range []any{
 		&state.AdoptNational{}, &state.PublishList{}, &state.AppendBatches{}, &state.CutHead{}, &state.SignHead{}, &state.AdoptUpdate{},
-		&state.StageLeaves{}, &state.RecordEquivocation{}, &state.Unsettle{}, &state.Settle{}, &state.GivePlaces{}, &state.AddToken{}, &state.Enroll{}, &state.Retire{},
+		&state.StageLeaves{}, &state.RecordEquivocation{}, &state.StartRecovery{}, &state.FinishRecovery{}, &state.GivePlaces{}, &state.AddToken{}, &state.Enroll{}, &state.Retire{},
 	} {
 		if seen[fmt.Sprintf("%T true", body)] == 0 {
 			t.Errorf("of %d commands no %T was applied: the test shows nothing of it", total, body)

@@ -46,5 +46,5 @@ func (r *Registry) publish() {
 	if err := r.readings.Publish(view, v); err != nil {
 		r.cfg.Logger.Error("an old view of the state was not closed", "error", err)
 	}
-	r.maker.Set(r.machine.Makings())
+	r.maker.Set(r.machine.Builders())
 }

@@ -194,7 +194,7 @@ func (f recovering) Snapshot() (raft.FSMSnapshot, error) {
 		b.Drop()
 		return nil, err
 	}
-	state.MarkUnsettled(b, f.r.cfg.now(), fmt.Sprintf("its cluster lost %s for good and was recovered from this node alone", strings.Join(f.how.Lost, ", ")), f.how.NoOtherProvince)
+	state.MarkRecovering(b, f.r.cfg.now(), fmt.Sprintf("its cluster lost %s for good and was recovered from this node alone", strings.Join(f.how.Lost, ", ")), f.how.NoOtherProvince)
 	if err := b.Commit(); err != nil {
 		return nil, err
 	}

@@ -108,7 +108,7 @@ func restoreInto(c *Config, disk vfs.FS, file io.Reader, label Label, how Restor
 	}
 	b := s.NewBatch()
 	setMembers(b, label.Index, raft.EncodeConfiguration(members))
-	state.MarkUnsettled(b, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoOtherProvince)
+	state.MarkRecovering(b, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoOtherProvince)
 	if err = state.ForgetIncarnations(b); err == nil {
 		err = checkKept(b, members)
 	}

@@ -168,7 +168,7 @@ func (a *Adopter) adoptCompaction(ctx context.Context, u *parsedUpdate) error {
 		}
 		c := &state.Compact{Now: a.cfg.Now(), Basis: state.BasisOf(d.View), Raw: u.Compaction, Head: u.Head}
 		if u.list != nil {
-			c.List, c.Brought = state.PackList(u.List), u.list.Summary()
+			c.List, c.Brought = state.CompressList(u.List), u.list.Summary()
 		}
 		return c, nil
 	})

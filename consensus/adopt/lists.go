@@ -164,7 +164,7 @@ func (a *Adopter) publishList(ctx context.Context, raw []byte) (state.Reply, err
 		if err != nil {
 			return nil, err
 		}
-		c := &state.PublishList{Now: a.cfg.Now(), Basis: basis, Raw: state.PackList(raw)}
+		c := &state.PublishList{Now: a.cfg.Now(), Basis: basis, Raw: state.CompressList(raw)}
 		if c.New, err = a.NewList(ctx, d, p, doc, verified); err != nil {
 			return nil, err
 		}

@@ -102,7 +102,7 @@ func (a *Adopter) verifyUpdate(ctx context.Context, d *reading.Reading, u *parse
 		Generation: u.Generation, From: t.from, Leaves: t.leaves, Unverified: unverified, StagedList: t.stage.List,
 	}
 	if l != nil {
-		c.List = state.PackList(u.List)
+		c.List = state.CompressList(u.List)
 		if c.New, err = a.NewList(ctx, d, p, l, verified); err != nil {
 			return nil, err
 		}

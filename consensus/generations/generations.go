@@ -47,7 +47,7 @@ type Maker struct {
 	news chan struct{} // receives when there is something new to do
 
 	mu    sync.Mutex
-	all   []*state.Making
+	all   []*state.Builder
 	sweep []trust.Province // whose dropped batches are still to be removed
 
 	rest map[trust.Province]time.Time // until when nothing is made of a province's log; of the goroutine that makes
@@ -57,7 +57,7 @@ type Maker struct {
 func New(cfg Config) *Maker { return &Maker{cfg: cfg, news: make(chan struct{}, 1)} }
 
 // Set replaces what is to be made by what the machine has now.
-func (m *Maker) Set(all []*state.Making, sweep []trust.Province) {
+func (m *Maker) Set(all []*state.Builder, sweep []trust.Province) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.all, m.sweep = all, sweep
@@ -69,7 +69,7 @@ func (m *Maker) Set(all []*state.Making, sweep []trust.Province) {
 	}
 }
 
-func (m *Maker) get() ([]*state.Making, []trust.Province) {
+func (m *Maker) get() ([]*state.Builder, []trust.Province) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.all, m.sweep
@@ -108,7 +108,7 @@ func (m *Maker) Answer(_ context.Context, _ string, q Question) (Answer, error) 
 	return Answer{}, nil
 }
 
-func outcomeOf(g *state.Making) Answer {
+func outcomeOf(g *state.Builder) Answer {
 	root, refusal, done := g.Outcome()
 	if refusal != nil {
 		return Answer{Done: done, Code: refusal.Code}
@@ -166,7 +166,7 @@ func (m *Maker) makeOnce(ctx context.Context, disk *store.Store) (again bool, er
 }
 
 // makeOne brings g as far as the log is held.
-func (m *Maker) makeOne(ctx context.Context, disk *store.Store, g *state.Making) error {
+func (m *Maker) makeOne(ctx context.Context, disk *store.Store, g *state.Builder) error {
 	begun := time.Now()
 	if begun.Before(m.rest[g.Province]) {
 		return nil
@@ -199,7 +199,7 @@ func (m *Maker) makeOne(ctx context.Context, disk *store.Store, g *state.Making)
 }
 
 // change has the cluster change over to a generation, or give it up, once this node and most others have come to the same.
-func (m *Maker) change(ctx context.Context, g *state.Making) {
+func (m *Maker) change(ctx context.Context, g *state.Builder) {
 	own := outcomeOf(g)
 	if !own.Done || !m.mostMade(ctx, g.Since, own) {
 		return

@@ -38,7 +38,7 @@ type Config struct {
 
 	Raft      func() *raft.Raft // nil: it does not run
 	Idle      []raft.Server     // the members, where Raft never runs
-	Standings func() map[string]state.Standing
+	Standings func() map[string]state.Registration
 	Removed   func() map[string]bool // the ids of the nodes that were removed
 	// Usable returns why this node answers nobody; nil: it does.
 	Usable func() error

@@ -88,7 +88,7 @@ func (s *Settler) NoticeLost(ctx context.Context, h *head.Document) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Patience)
 	defer cancel()
-	_, err := s.cfg.Propose(ctx, &state.Unsettle{Now: s.cfg.Now(), Basis: state.Basis{National: d.View.National.Digest}, Head: h.Raw})
+	_, err := s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.Basis{National: d.View.National.Digest}, Head: h.Raw})
 	if err != nil {
 		return fmt.Errorf("a peer holds head %d of %s, which this cluster does not hold: %w", h.Sequence, h.Province, err)
 	}
@@ -134,12 +134,12 @@ func (s *Settler) Step(ctx context.Context, d *reading.Reading) time.Duration {
 	switch {
 	case u.Stuck:
 	case found.Trouble == "" && (found.Enough || u.NoOtherProvince) && !untidy(d.View):
-		if _, err = s.cfg.Propose(ctx, &state.Settle{Now: s.cfg.Now(), Basis: state.Basis{National: d.View.National.Digest}, Floors: found.Floors}); err == nil {
+		if _, err = s.cfg.Propose(ctx, &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.Basis{National: d.View.National.Digest}, Floors: found.Floors}); err == nil {
 			s.cfg.Logger.Info("this cluster is settled again", "answers", len(heard), "floors", len(found.Floors))
 		}
 	case found.Trouble != u.Trouble || found.Stuck || untidy(d.View):
 		basis := state.Basis{National: d.View.National.Digest}
-		_, err = s.cfg.Propose(ctx, &state.Unsettle{Now: s.cfg.Now(), Basis: basis, Trouble: found.Trouble, Stuck: found.Stuck})
+		_, err = s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: basis, Trouble: found.Trouble, Stuck: found.Stuck})
 		s.cfg.Logger.Warn("this cluster is unsettled", "why", u.Why, "waits_for", found.Trouble, "stuck", found.Stuck)
 	}
 	if err != nil {

@@ -223,7 +223,7 @@ func NewRecordProof(now trust.Time, basis Basis, p *evidence.Proof) *RecordProof
 
 // Unsettle says that a peer holds an own head that the state may lack, or, without a head, how far an unsettled
 // cluster has come.
-type Unsettle struct {
+type StartRecovery struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
 	Basis   Basis
@@ -233,7 +233,7 @@ type Unsettle struct {
 }
 
 // Settle ends the unsettled state.
-type Settle struct {
+type FinishRecovery struct {
 	_      struct{} `cbor:",toarray"`
 	Now    trust.Time
 	Basis  Basis
@@ -292,9 +292,9 @@ func kindOf(body any) Kind {
 		return KindMarkLeaves
 	case *Piece:
 		return KindPiece
-	case *Unsettle:
+	case *StartRecovery:
 		return KindUnsettle
-	case *Settle:
+	case *FinishRecovery:
 		return KindSettle
 	case *KeepStatusList:
 		return KindKeepStatusList
@@ -394,9 +394,9 @@ func bodyOf(k Kind) any {
 	case KindPiece:
 		return new(Piece)
 	case KindUnsettle:
-		return new(Unsettle)
+		return new(StartRecovery)
 	case KindSettle:
-		return new(Settle)
+		return new(FinishRecovery)
 	case KindKeepStatusList:
 		return new(KeepStatusList)
 	case KindGivePlaces:

@@ -53,7 +53,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	r.apply(&PublishList{Now: later, Basis: basis, Raw: PackList(doc.Raw), New: news})
+	r.apply(&PublishList{Now: later, Basis: basis, Raw: CompressList(doc.Raw), New: news})
 	not := m.View().Provinces[code].NotCounting
 	if len(not) != int(held.Log.Size)-4+1 || not[0].Position != 4 {
 		t.Errorf("%v do not count, want those from position 4 to the new one", not)

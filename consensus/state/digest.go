@@ -215,7 +215,7 @@ func (m *Machine) summarizeMembers(r store.Reader) error {
 	if err != nil {
 		return err
 	}
-	standings, err := Standings(r)
+	standings, err := Registrations(r)
 	if err != nil {
 		return err
 	}

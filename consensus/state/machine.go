@@ -191,10 +191,10 @@ func (m *Machine) apply(b *store.Batch, body any) (Reply, error) {
 		return replyTo(m.sweepLog(b, c))
 	case *Piece:
 		return m.takePiece(b, c)
-	case *Unsettle:
+	case *StartRecovery:
 		m.stamp(b, c.Now)
 		return replyTo(m.unsettle(b, c))
-	case *Settle:
+	case *FinishRecovery:
 		m.stamp(b, c.Now)
 		return replyTo(m.settle(b, c))
 	case *KeepStatusList:

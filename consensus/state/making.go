@@ -15,7 +15,7 @@ import (
 // A Making is the next generation of a log as this node makes it, beside applying: it judges what is dropped, then copies what
 // stays to keys that nothing reads yet, a piece at a time. A node that was restarted begins anew. Advance is called by one
 // goroutine; all other methods may be called by any.
-type Making struct {
+type Builder struct {
 	Province  trust.Province
 	Since     uint64 // index of the entry that took the statement
 	Statement *compaction.Document
@@ -34,13 +34,13 @@ type Making struct {
 	counted *province       // which of them count, as far as they did; nil: not known
 }
 
-func newMaking(p *province, d *compaction.Document, since uint64, lists []trust.Digest) *Making {
-	return &Making{Province: p.code, Since: since, Statement: d, lists: lists, before: p.compaction, piece: pieceBytes, tree: statuslog.NewTree()}
+func newMaking(p *province, d *compaction.Document, since uint64, lists []trust.Digest) *Builder {
+	return &Builder{Province: p.code, Since: since, Statement: d, lists: lists, before: p.compaction, piece: pieceBytes, tree: statuslog.NewTree()}
 }
 
 // Makings returns the generations that are being made, for the goroutine that makes them, and the provinces whose logs are
 // still to be swept.
-func (m *Machine) Makings() (all []*Making, sweep []trust.Province) {
+func (m *Machine) Builders() (all []*Builder, sweep []trust.Province) {
 	for _, code := range m.inForce.order {
 		switch n := m.provinces[code].next; {
 		case n == nil:
@@ -58,7 +58,7 @@ const pieceBytes = 1 << 20
 
 // Advance does the next piece and reports whether there is more to do now. Leaves that come later are for later calls. An error
 // of stop ends it early, and is returned. Any other error is one of reading or writing the state.
-func (g *Making) Advance(s *store.Store, stop func() error) (more bool, err error) {
+func (g *Builder) Advance(s *store.Store, stop func() error) (more bool, err error) {
 	v, err := s.View()
 	if err != nil {
 		return false, err
@@ -96,7 +96,7 @@ func (g *Making) Advance(s *store.Store, stop func() error) (more bool, err erro
 	return more, nil
 }
 
-func (g *Making) hasEnded() bool {
+func (g *Builder) hasEnded() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.ended
@@ -104,21 +104,21 @@ func (g *Making) hasEnded() bool {
 
 // Outcome returns what this node has come to: the root of what the compacted part becomes, or why the statement is refused.
 // done is false as long as it is not known.
-func (g *Making) Outcome() (root trust.Digest, refusal *trust.Refusal, done bool) {
+func (g *Builder) Outcome() (root trust.Digest, refusal *trust.Refusal, done bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.root, g.refusal, g.refusal != nil || g.counted != nil
 }
 
 // End makes sure that nothing more is written.
-func (g *Making) End() {
+func (g *Builder) End() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.ended = true
 }
 
 // judge asks whether the log may become what the statement says.
-func (g *Making) judge(r store.Reader, stop func() error) (refusal *trust.Refusal, err error) {
+func (g *Builder) judge(r store.Reader, stop func() error) (refusal *trust.Refusal, err error) {
 	log := &storedLog{r: r, code: g.Province, generation: g.Statement.Old.Generation, size: math.MaxUint64, before: g.before, stop: stop}
 	for _, digest := range g.lists {
 		raw, err := r.Load(store.ListKey(g.Province, digest))
@@ -145,7 +145,7 @@ func (g *Making) judge(r store.Reader, stop func() error) (refusal *trust.Refusa
 }
 
 // copyPiece writes the next leaves of the old generation that stay to out, and reports whether there are more.
-func (g *Making) copyPiece(r store.Reader, out *store.Batch) (more bool, err error) {
+func (g *Builder) copyPiece(r store.Reader, out *store.Batch) (more bool, err error) {
 	d := g.Statement
 	old, made := d.Old.Generation, province{code: g.Province, generation: d.New.Generation}
 	if g.copied == 0 { // a restart may have left a part of it
@@ -185,7 +185,7 @@ func (g *Making) copyPiece(r store.Reader, out *store.Batch) (more bool, err err
 
 // Count decides which of the copied leaves count, so that it need not be done when the generation is put in force. held is the
 // province as it is now, in a view that has all that was copied.
-func (g *Making) Count(v *store.View, held *registry.Province) error {
+func (g *Builder) Count(v *store.View, held *registry.Province) error {
 	q := newProvince(g.Province)
 	q.generation = g.Statement.New.Generation
 	facts, err := StoredFacts(v, g.Province)
@@ -214,7 +214,7 @@ func (g *Making) Count(v *store.View, held *registry.Province) error {
 }
 
 // Counted reports whether it is known which leaves count under the list that held has.
-func (g *Making) Counted(held *registry.Province) bool {
+func (g *Builder) Counted(held *registry.Province) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.counted != nil && (held.List == nil || g.counted.list != nil && g.counted.list.Digest == held.List.Digest)
@@ -222,7 +222,7 @@ func (g *Making) Counted(held *registry.Province) bool {
 
 // finish copies what is left, for the goroutine that applies. Whether the statement may drop what it drops most nodes have found out: a
 // node that has not come to that believes them, and compares the root.
-func (g *Making) finish(b *store.Batch) error {
+func (g *Builder) finish(b *store.Batch) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.judged = true
@@ -249,7 +249,7 @@ func (g *Making) finish(b *store.Batch) error {
 }
 
 // recount is province.recount for p, which has just got this generation: what was counted before is not counted again.
-func (g *Making) recount(b *store.Batch, p *province) error {
+func (g *Builder) recount(b *store.Batch, p *province) error {
 	q := g.counted
 	if q == nil || q.list == nil || p.list == nil || q.list.Digest != p.list.Digest || q.tree.Size() > p.tree.Size() {
 		return p.recount(b)

@@ -40,7 +40,7 @@ func (r *replica) reload() {
 // advance does at most so many pieces of what is to be made, and reports whether it is made.
 func (r *replica) advance(pieces int) (made bool) {
 	r.t.Helper()
-	all, _ := r.Makings()
+	all, _ := r.Builders()
 	for _, g := range all {
 		g.piece = 400
 		for ; pieces > 0; pieces-- {
@@ -264,7 +264,7 @@ func TestMakingIsGivenUp(t *testing.T) {
 	}
 	r.publish(nil, later)
 	r.checkEqual("after a new trust list")
-	if all, _ := r.all[0].Makings(); len(all) > 0 {
+	if all, _ := r.all[0].Builders(); len(all) > 0 {
 		t.Error("a generation is being made under a list that is no longer in force")
 	}
 	r.cutHead(later)

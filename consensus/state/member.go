@@ -159,7 +159,7 @@ func (m *Machine) enroll(b *store.Batch, c *Enroll) error {
 	t.UsedBy = &c.Member
 	b.Set(key, encode(t))
 	b.Set(store.MemberKey(c.Member.ID), encode(c.Member))
-	setStanding(b, Standing{ID: c.Member.ID, Reader: c.Reader})
+	setStanding(b, Registration{ID: c.Member.ID, Reader: c.Reader})
 	return nil
 }
 

@@ -18,7 +18,7 @@ type next struct {
 	refusal *trust.Refusal // why the generation was refused; nil: it was not
 	sweep   uint64         // 1 + the position from which on dropped batches are still stored; 0: the generation is not in force yet
 
-	making *Making // nil: it is refused or in force
+	making *Builder // nil: it is refused or in force
 }
 
 // nextRecord is how next is stored. The statement itself is stored as all that started a generation are.
@@ -162,7 +162,7 @@ func (m *Machine) changeGeneration(b *store.Batch, c *ChangeGeneration) error {
 	return p.putInForce(b, made)
 }
 
-func (p *province) putInForce(b *store.Batch, made *Making) error {
+func (p *province) putInForce(b *store.Batch, made *Builder) error {
 	d := made.Statement
 	staged := p.staged != nil
 	size := p.tree.Size() - d.DropsBelow(p.end.Position)

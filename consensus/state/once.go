@@ -66,14 +66,14 @@ type keyQueue struct {
 }
 
 // An Answered is what became of an earlier request with the same key.
-type Answered struct {
+type PriorResult struct {
 	Content trust.Digest
 	Receipt Receipt // without Index
 }
 
 // AnsweredBefore returns what was written under an authority's key into the log of p, or nil when nothing was, when it
 // is forgotten, or when the log has lost it since (a session that begins with a shorter log).
-func AnsweredBefore(r store.Reader, p trust.Province, generation uint64, authority, key string) (*Answered, error) {
+func PriorResultOf(r store.Reader, p trust.Province, generation uint64, authority, key string) (*PriorResult, error) {
 	var u use
 	found, err := loadOptional(r, store.UsedKey(keyDigest(authority, key)), &u)
 	if err != nil || !found {
@@ -84,7 +84,7 @@ func AnsweredBefore(r store.Reader, p trust.Province, generation uint64, authori
 		return nil, err
 	}
 	receipt.First, receipt.Count = u.First, u.Count
-	return &Answered{Content: u.Content, Receipt: receipt}, nil
+	return &PriorResult{Content: u.Content, Receipt: receipt}, nil
 }
 
 // keyDigest is what a key is known by. An authority's code holds no zero byte.
@@ -135,7 +135,7 @@ func (m *Machine) checkParts(b *store.Batch, p *province, s *statuslog.SignedBat
 			return trust.Refuse(trust.Malformed, "one idempotency key stands twice in a batch")
 		}
 		keys[part.Key] = true
-		before, err := AnsweredBefore(b, p.code, p.generation, s.Authority, part.Key)
+		before, err := PriorResultOf(b, p.code, p.generation, s.Authority, part.Key)
 		if err != nil {
 			return err
 		}

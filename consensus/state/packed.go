@@ -19,7 +19,7 @@ import (
 var packedMagic = []byte{0x28, 0xb5, 0x2f, 0xfd}
 
 // PackList returns a trust list, as carried, in the form in which commands and the state have it.
-func PackList(raw []byte) []byte {
+func CompressList(raw []byte) []byte {
 	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithSingleSegment(true))
 	if err != nil {
 		panic(fmt.Sprintf("state: packing a trust list: %v", err)) // the options are right
@@ -30,7 +30,7 @@ func PackList(raw []byte) []byte {
 
 // UnpackList returns a trust list as carried. It fails where the bytes were not packed by PackList, or where the list would be larger than
 // any may be.
-func UnpackList(packed []byte) ([]byte, error) {
+func DecompressList(packed []byte) ([]byte, error) {
 	if !bytes.HasPrefix(packed, packedMagic) {
 		return packed, nil
 	}
@@ -48,7 +48,7 @@ func UnpackList(packed []byte) ([]byte, error) {
 
 // ReadList reads a trust list as the state has it.
 func ReadList(packed []byte) (*list.Document, error) {
-	raw, err := UnpackList(packed)
+	raw, err := DecompressList(packed)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func ReadList(packed []byte) (*list.Document, error) {
 func ListRaw(v *store.View, p trust.Province, d trust.Digest) ([]byte, error) {
 	raw, err := v.Load(store.ListKey(p, d))
 	if err == nil && raw != nil {
-		raw, err = UnpackList(raw)
+		raw, err = DecompressList(raw)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading trust list %s of %s: %w", d.Short(), p, err)

@@ -28,7 +28,7 @@ func (i *Incarnation) UnmarshalText(text []byte) error {
 }
 
 // A Standing is what the cluster keeps of a node beside Raft's configuration.
-type Standing struct {
+type Registration struct {
 	_           struct{} `cbor:",toarray"`
 	ID          string
 	Incarnation Incarnation // of its data directory; zero: not registered yet
@@ -53,11 +53,11 @@ type SetReader struct {
 }
 
 // Standings returns what is kept of all nodes, in the order of their ids.
-func Standings(v store.Reader) ([]Standing, error) {
-	var all []Standing
+func Registrations(v store.Reader) ([]Registration, error) {
+	var all []Registration
 	lower, upper := store.AllStandings()
 	err := v.Scan(lower, upper, func(_, value []byte) error {
-		var s Standing
+		var s Registration
 		err := decode(value, &s)
 		all = append(all, s)
 		return err
@@ -65,8 +65,8 @@ func Standings(v store.Reader) ([]Standing, error) {
 	return all, err
 }
 
-func standing(b *store.Batch, id string) (Standing, error) {
-	s := Standing{ID: id}
+func standing(b *store.Batch, id string) (Registration, error) {
+	s := Registration{ID: id}
 	raw, err := b.Load(store.StandingKey(id))
 	if err == nil && raw != nil {
 		err = decode(raw, &s)
@@ -74,7 +74,7 @@ func standing(b *store.Batch, id string) (Standing, error) {
 	return s, err
 }
 
-func setStanding(b *store.Batch, s Standing) { b.Set(store.StandingKey(s.ID), encode(s)) }
+func setStanding(b *store.Batch, s Registration) { b.Set(store.StandingKey(s.ID), encode(s)) }
 
 func (m *Machine) register(b *store.Batch, c *Register) error {
 	if err := checkStays(b, c.ID); err != nil {
@@ -124,7 +124,7 @@ func checkStays(b *store.Batch, id string) error {
 // ForgetIncarnations takes the incarnations out of a database that was brought back from a copy, before its cluster
 // starts: the data directories are all new.
 func ForgetIncarnations(b *store.Batch) error {
-	all, err := Standings(b)
+	all, err := Registrations(b)
 	for _, s := range all {
 		s.Incarnation = Incarnation{}
 		setStanding(b, s)

@@ -27,7 +27,7 @@ type unsettledRecord struct {
 
 // MarkUnsettled marks a database that was brought back from a copy, before its cluster starts. noPeers: the operator
 // states that no other province holds anything.
-func MarkUnsettled(b *store.Batch, since trust.Time, why string, noPeers bool) {
+func MarkRecovering(b *store.Batch, since trust.Time, why string, noPeers bool) {
 	b.Set(unsettledKey, encode(unsettledRecord{Since: since, Why: why, NoOtherProvince: noPeers}))
 }
 
@@ -87,7 +87,7 @@ func (p *province) checkFloor(h *head.Document) error {
 
 // unsettle ends the cluster's own voice because of a head that it signed and does not hold; without a head it notes
 // how far settling has come. While the cluster is unsettled, it sets aside what no head has published.
-func (m *Machine) unsettle(b *store.Batch, c *Unsettle) error {
+func (m *Machine) unsettle(b *store.Batch, c *StartRecovery) error {
 	if c.Head != nil && m.unsettled == nil {
 		if err := m.checkLost(b, c); err != nil {
 			return err
@@ -113,7 +113,7 @@ func (m *Machine) unsettle(b *store.Batch, c *Unsettle) error {
 }
 
 // checkLost looks at a validly signed own head that a peer showed, and marks the state when it does not hold it.
-func (m *Machine) checkLost(b *store.Batch, c *Unsettle) error {
+func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 	if err := m.checkBasis(c.Basis); err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (m *Machine) checkLost(b *store.Batch, c *Unsettle) error {
 }
 
 // settle ends the unsettled state: floors are raised to the heads that others hold, and what was set aside is appended.
-func (m *Machine) settle(b *store.Batch, c *Settle) error {
+func (m *Machine) settle(b *store.Batch, c *FinishRecovery) error {
 	if m.unsettled == nil {
 		return nil
 	}
