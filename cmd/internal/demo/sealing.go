@@ -1,13 +1,14 @@
 package demo
 
 import (
+	"bytes"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/cluster"
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"
 )
@@ -50,18 +51,21 @@ func (s *story) sealedDocuments(m *member) (good, altered string, err error) {
 		return "", "", err
 	}
 	begun := now().Add(-time.Minute)
-	seal, err := signDER(newSeal(m.sealing.authority.Certificate, begun, begun.Add(year)), maker, m.sealing.maker.Certificate)
+	certificate := m.sealing.authority.Certificate
+	info := ofdbuild.SealInfo{Version: 4, Name: "演示专用章", Signers: [][]byte{certificate}, Created: begun, From: begun, Until: begun.Add(year)}
+	seal, err := ofdbuild.Sign(info.DER(), maker, m.sealing.maker.Certificate)
 	if err != nil {
 		return "", "", fmt.Errorf("making a seal: %w", err)
 	}
-	d := newDocument(number.Text())
-	if err := d.seal(seal, signer, m.sealing.authority.Certificate, now()); err != nil {
+	files, err := ofdbuild.Document("ZZBS", number.Text(), "有效期截止日期", "20991231").Seal(seal, signer, certificate, now())
+	if err != nil {
 		return "", "", fmt.Errorf("sealing a document: %w", err)
 	}
-	if good, err = d.zip(); err != nil {
+	original, err := files.Zip()
+	if err != nil {
 		return "", "", err
 	}
-	d[pageFile] = strings.Replace(d[pageFile], "证照", "别的", 1)
-	altered, err = d.zip()
-	return good, altered, err
+	page := bytes.Replace(files.Data(ofdbuild.PageFile), []byte("证照"), []byte("别的"), 1)
+	changed, err := files.With(ofdbuild.PageFile, page).Zip()
+	return string(original), string(changed), err
 }

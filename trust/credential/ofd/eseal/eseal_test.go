@@ -47,7 +47,6 @@ func TestParseSealRefuses(t *testing.T) {
 	info := func(f func([][]byte) [][]byte) []byte {
 		return rewrap(t, v4, func(e [][]byte) [][]byte { return append([][]byte{rewrap(t, e[0], f)}, e[1:]...) })
 	}
-	raw := func(der []byte) func(*cryptobyte.Builder) { return func(b *cryptobyte.Builder) { b.AddBytes(der) } }
 	many := bytes.Repeat([]byte{4, 0}, eseal.MaxCertificates+1)
 	for _, c := range []struct {
 		name  string
@@ -75,7 +74,7 @@ func TestParseSealRefuses(t *testing.T) {
 		{"more after extDatas", info(func(e [][]byte) [][]byte { return append(e, []byte{0x30, 0}, []byte{5, 0}) }), false},
 		{"a string where extDatas belong", info(func(e [][]byte) [][]byte { return append(e, []byte{0x0c, 0}) }), false},
 		{"header version 6", makeSeal(ofdtest.Seal{Version: 6}), false},
-		{"info is no SEQUENCE", makeSeal(ofdtest.Seal{Version: 4, Info: raw([]byte{4, 0})}), false},
+		{"info is no SEQUENCE", makeSeal(ofdtest.Seal{Version: 4, Info: []byte{4, 0}}), false},
 		{"too many extensions", makeSeal(ofdtest.Seal{Version: 4, Extensions: 257}), true},
 		{"too many signers", func() []byte {
 			return rewrap(t, v4, func(e [][]byte) [][]byte {

@@ -68,20 +68,21 @@ func (h Holder) Issue(t T, template certs.Template) Holder {
 func newKey(t T) *sm2sig.PrivateKey {
 	t.Helper()
 	key, err := sm2sig.Generate(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	return key
 }
 
 func holder(t T, der []byte, err error, key *sm2sig.PrivateKey) Holder {
 	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	c, err := certs.Parse(der)
+	check(t, err)
+	return Holder{c, key}
+}
+
+func check(t T, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Holder{c, key}
 }

@@ -4,11 +4,12 @@ import (
 	"archive/zip"
 	"bytes"
 	"compress/zlib"
+	"errors"
 	"hash/crc32"
-	"io"
 
-	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
+
+	"github.com/hutong-project/hutong/trust/der"
 )
 
 // Bits is how a maker's software writes values of whole bytes into BIT STRINGs.
@@ -21,7 +22,7 @@ const (
 	BitsCounted             // as one old maker does: the number of bytes where that of the unused bits belongs
 )
 
-func (h Bits) add(b *cryptobyte.Builder, value []byte) {
+func (h Bits) encode(value []byte) []byte {
 	unused := byte(0)
 	switch h {
 	case BitsTrimmed:
@@ -34,10 +35,12 @@ func (h Bits) add(b *cryptobyte.Builder, value []byte) {
 	case BitsCounted:
 		unused = byte(len(value))
 	}
-	b.AddASN1(asn1.BIT_STRING, func(b *cryptobyte.Builder) {
-		b.AddUint8(unused)
-		b.AddBytes(value)
-	})
+	return der.Element(asn1.BIT_STRING, []byte{unused}, value)
+}
+
+// timeStamp returns the optional timeStamp field of a seal or signature.
+func (h Bits) timeStamp(token []byte) []byte {
+	return der.If(token != nil, der.Tagged(0, h.encode(token)))
 }
 
 // ZipWithChecksums packs the files as makers do who take zlib's data without their header, and leave the checksum behind them.
@@ -49,25 +52,15 @@ func (f Files) ZipWithChecksums(t T) []byte {
 		var packed bytes.Buffer
 		z := zlib.NewWriter(&packed)
 		_, err := z.Write(file.Data)
-		if err == nil {
-			err = z.Close()
-		}
+		check(t, errors.Join(err, z.Close()))
 		const header = 2
 		h := zip.FileHeader{Name: file.Name, Method: zip.Deflate, CRC32: crc32.ChecksumIEEE(file.Data),
 			CompressedSize64: uint64(packed.Len() - header), UncompressedSize64: uint64(len(file.Data))}
-		var e io.Writer
-		if err == nil {
-			e, err = w.CreateRaw(&h)
-		}
-		if err == nil {
-			_, err = e.Write(packed.Bytes()[header:])
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		e, err := w.CreateRaw(&h)
+		check(t, err)
+		_, err = e.Write(packed.Bytes()[header:])
+		check(t, err)
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	check(t, w.Close())
 	return b.Bytes()
 }

@@ -3,6 +3,8 @@ package ofdtest
 import (
 	"bytes"
 	stdasn1 "encoding/asn1"
+
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 )
 
 // A Habit is a way in which the software of some makers writes what strict readers refuse, or read otherwise.
@@ -78,7 +80,7 @@ func (f Files) withAnnotations() Files {
 // everything, the first signature and the list of signatures with it.
 func signedTwice(t T, f Files, s Signing) Files {
 	t.Helper()
-	s.Cover = func(name string) bool { return name != "OFD.xml" && name != listName }
+	s.Cover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.ListFile }
 	f = f.annotated().With(annotationFile, []byte(annotation)).Sign(t, s).withAnnotations()
 	s.Cover = func(string) bool { return true }
 	return f.Sign(t, s)
@@ -88,7 +90,7 @@ func signedTwice(t T, f Files, s Signing) Files {
 // annotations, as it has to.
 func Watermarked(t T, f Files, first, again Signing) Files {
 	t.Helper()
-	first.Cover = func(name string) bool { return name != documentFile && name != listName }
+	first.Cover = func(name string) bool { return name != documentFile && name != ofdbuild.ListFile }
 	f = f.Sign(t, first).annotated().withAnnotations()
 	if again.Cover == nil {
 		again.Cover = func(string) bool { return true }

@@ -1,43 +1,23 @@
 package ofdtest
 
 import (
-	"archive/zip"
 	"bytes"
-	"encoding/base64"
+	"cmp"
 	"fmt"
-	"strings"
+	"slices"
 
-	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 )
 
 // A File is one entry of a package. Name has no leading slash.
-type File struct {
-	Name string
-	Data []byte
-}
+type File = ofdbuild.File
 
-// Files is a package before it is packed.
-type Files []File
-
-const listName = "Doc_0/Signs/Signatures.xml"
+// Files is ofdbuild.Files with methods that report errors to a test.
+type Files ofdbuild.Files
 
 // Document returns a small unsigned package: the entry file with the given metadata (name, value, name, value …), a
 // document, a page and a resource.
-func Document(metadata ...string) Files {
-	var custom strings.Builder
-	for i := 0; i+1 < len(metadata); i += 2 {
-		fmt.Fprintf(&custom, `<ofd:CustomData Name="%s">%s</ofd:CustomData>`, metadata[i], metadata[i+1])
-	}
-	const ns = `xmlns:ofd="http://www.ofdspec.org/2016"`
-	return Files{
-		{"OFD.xml", []byte(`<?xml version="1.0" encoding="UTF-8"?><ofd:OFD ` + ns + ` DocType="OFD" Version="1.1"><ofd:DocBody><ofd:DocInfo><ofd:DocID>1</ofd:DocID><ofd:CustomDatas>` +
-			custom.String() + `</ofd:CustomDatas></ofd:DocInfo><ofd:DocRoot>Doc_0/Document.xml</ofd:DocRoot><ofd:Signatures>/` + listName + `</ofd:Signatures></ofd:DocBody></ofd:OFD>`)},
-		{"Doc_0/Document.xml", []byte(`<ofd:Document ` + ns + `><ofd:CommonData><ofd:PublicRes>PublicRes.xml</ofd:PublicRes></ofd:CommonData><ofd:Pages><ofd:Page ID="1" BaseLoc="Pages/Page_0/Content.xml"/></ofd:Pages></ofd:Document>`)},
-		{"Doc_0/PublicRes.xml", []byte(`<ofd:Res ` + ns + `/>`)},
-		{"Doc_0/Pages/Page_0/Content.xml", []byte(`<ofd:Page ` + ns + `><ofd:Content>证照</ofd:Content></ofd:Page>`)},
-		{listName, []byte(`<ofd:Signatures ` + ns + `></ofd:Signatures>`)},
-	}
-}
+func Document(metadata ...string) Files { return Files(ofdbuild.Document(metadata...)) }
 
 // A Signing says how a package is to be signed.
 type Signing struct {
@@ -56,128 +36,49 @@ type Signing struct {
 // Sign appends a signature to the package.
 func (f Files) Sign(t T, s Signing) Files {
 	t.Helper()
-	f = append(Files(nil), f...)
-	list := -1
-	n := 0
-	for i := range f {
-		if f[i].Name == listName {
-			list = i
-			n = bytes.Count(f[i].Data, []byte("<ofd:Signature "))
-		}
-	}
-	folder := fmt.Sprintf("Doc_0/Signs/Sign_%d/", n)
 	kind := "Seal"
 	if s.Value.Form == Message || s.Value.Form == Bare {
 		kind = "Sign"
 	}
-	relative := ""
-	if s.Relative != "" {
-		relative = ` Relative="` + s.Relative + `"`
-	}
-	line := fmt.Sprintf(`<ofd:Signature ID="s%d" Type="%s" BaseLoc="/%sSignature.xml"%s/></ofd:Signatures>`, n+1, kind, folder, relative)
-	f[list].Data = bytes.Replace(f[list].Data, []byte("</ofd:Signatures>"), []byte(line), 1)
+	files, dir := ofdbuild.Files(f).ListSignature(kind, s.Relative)
 	if s.SealFile != nil {
-		f = append(f, File{folder + "Seal.esl", s.SealFile(s.Value.Seal)})
+		files = append(files, File{Name: dir + "Seal.esl", Data: s.SealFile(s.Value.Seal)})
 	}
-	xml := f.signatureXML(s)
+	xml := ofdbuild.SignedInfo{
+		DateTime:    cmp.Or(s.DateTime, cmp.Or(s.Value.Time, Signed).Std().Format(ofdbuild.TimeLayout)),
+		CheckMethod: s.CheckMethod, Cover: s.Cover, Reference: s.Reference, SealFile: s.SealFile != nil,
+	}.XML(files)
+	var extra []byte
+	for _, name := range s.Extra {
+		extra = fmt.Appendf(extra, `<ofd:Reference FileRef="%s"><ofd:CheckValue>AAAA</ofd:CheckValue></ofd:Reference>`, name)
+	}
+	xml = slices.Insert(xml, bytes.LastIndex(xml, []byte("</ofd:References>")), extra...)
 	if s.XML != nil {
 		xml = s.XML(xml)
 	}
-	if s.Value.Property == "" {
-		s.Value.Property = "/" + folder + "Signature.xml"
-	}
+	s.Value.Property = cmp.Or(s.Value.Property, "/"+dir+"Signature.xml")
 	value := s.Value.Make(t, xml)
 	if s.ValueBytes != nil {
 		value = s.ValueBytes(value)
 	}
-	return append(f, File{folder + "Signature.xml", xml}, File{folder + "SignedValue.dat", value})
-}
-
-func (f Files) signatureXML(s Signing) []byte {
-	method := s.CheckMethod
-	if method == "" {
-		method = "1.2.156.10197.1.401"
-	}
-	at := s.DateTime
-	if at == "" {
-		at = or(s.Value.Time, Signed).Std().Format("20060102150405Z")
-	}
-	reference := s.Reference
-	if reference == nil {
-		reference = func(name string) string { return "/" + name }
-	}
-	cover := s.Cover
-	if cover == nil {
-		cover = func(name string) bool { return name != listName }
-	}
-	var b bytes.Buffer
-	fmt.Fprintf(&b, `<ofd:Signature xmlns:ofd="http://www.ofdspec.org/2016"><ofd:SignedInfo><ofd:Provider ProviderName="t"/><ofd:SignatureMethod>1.2.156.10197.1.501</ofd:SignatureMethod><ofd:SignatureDateTime>%s</ofd:SignatureDateTime><ofd:References CheckMethod="%s">`, at, method)
-	for _, file := range f {
-		if cover(file.Name) {
-			sum := sm3.Sum(file.Data)
-			fmt.Fprintf(&b, `<ofd:Reference FileRef="%s"><ofd:CheckValue>%s</ofd:CheckValue></ofd:Reference>`, reference(file.Name), base64.StdEncoding.EncodeToString(sum[:]))
-		}
-	}
-	for _, name := range s.Extra {
-		fmt.Fprintf(&b, `<ofd:Reference FileRef="%s"><ofd:CheckValue>AAAA</ofd:CheckValue></ofd:Reference>`, name)
-	}
-	b.WriteString(`</ofd:References>`)
-	if s.SealFile != nil {
-		b.WriteString(`<ofd:Seal><ofd:BaseLoc>Seal.esl</ofd:BaseLoc></ofd:Seal>`)
-	}
-	b.WriteString(`</ofd:SignedInfo><ofd:SignedValue>SignedValue.dat</ofd:SignedValue></ofd:Signature>`)
-	return b.Bytes()
+	return append(Files(files), File{Name: dir + "Signature.xml", Data: xml}, File{Name: dir + "SignedValue.dat", Data: value})
 }
 
 // With returns the package with one file's bytes replaced, or appended where there is none of that name.
-func (f Files) With(name string, data []byte) Files {
-	f = append(Files(nil), f...)
-	for i := range f {
-		if f[i].Name == name {
-			f[i].Data = data
-			return f
-		}
-	}
-	return append(f, File{name, data})
-}
+func (f Files) With(name string, data []byte) Files { return Files(ofdbuild.Files(f).With(name, data)) }
 
 // Without returns the package without one file.
 func (f Files) Without(name string) Files {
-	var rest Files
-	for _, file := range f {
-		if file.Name != name {
-			rest = append(rest, file)
-		}
-	}
-	return rest
+	return slices.DeleteFunc(slices.Clone(f), func(file File) bool { return file.Name == name })
 }
 
 // Data returns the bytes of one file.
-func (f Files) Data(name string) []byte {
-	for i := range f {
-		if f[i].Name == name {
-			return f[i].Data
-		}
-	}
-	return nil
-}
+func (f Files) Data(name string) []byte { return ofdbuild.Files(f).Data(name) }
 
-// Zip packs the files, deflated.
+// Zip returns the OFD file, with all entries deflated.
 func (f Files) Zip(t T) []byte {
 	t.Helper()
-	var b bytes.Buffer
-	w := zip.NewWriter(&b)
-	for _, file := range f {
-		e, err := w.Create(file.Name)
-		if err == nil {
-			_, err = e.Write(file.Data)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return b.Bytes()
+	file, err := ofdbuild.Files(f).Zip()
+	check(t, err)
+	return file
 }

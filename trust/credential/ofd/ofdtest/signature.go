@@ -1,12 +1,13 @@
 package ofdtest
 
 import (
+	"cmp"
 	stdasn1 "encoding/asn1"
-
-	"golang.org/x/crypto/cryptobyte"
-	"golang.org/x/crypto/cryptobyte/asn1"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/der"
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
@@ -44,146 +45,76 @@ type Value struct {
 func (v Value) Make(t T, data []byte) []byte {
 	t.Helper()
 	if v.Algorithm == nil {
-		v.Algorithm = SM2WithSM3
+		v.Algorithm = ofdbuild.SM2WithSM3
 	}
+	v.Time = cmp.Or(v.Time, Signed)
 	switch v.Form {
 	case Message:
 		return v.message(t, data)
 	case Bare:
 		return sign(t, v.Signer, data, v.Raw, v.ZeroEnd)
 	}
-	toSign := build(t, func(b *cryptobyte.Builder) { v.toSign(b, data) })
+	if v.DataHash == nil {
+		v.DataHash = digest(data)
+	}
+	version := map[string]int{V1: 1, V4: 4, V5: 5}[v.Form]
+	signer := slices.Concat(der.Octets(v.Signer.Certificate.Raw), der.OID(v.Algorithm...))
+	toSign := der.Sequence(der.Int(version), v.Seal, v.timeInfo(), v.Bits.encode(v.DataHash), der.IA5(v.Property), der.If(v.Form == V1, signer))
 	signature := sign(t, v.Signer, toSign, v.Raw, v.ZeroEnd)
 	if v.Stamp != nil {
 		v.TimeStamp = v.Stamp.Make(t, signature)
 	}
-	return build(t, func(b *cryptobyte.Builder) {
-		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-			b.AddBytes(toSign)
-			if v.Form != V1 {
-				b.AddASN1OctetString(v.Signer.Certificate.Raw)
-				b.AddASN1ObjectIdentifier(v.Algorithm)
-			}
-			v.Bits.add(b, signature)
-			addTimeStamp(b, v.Bits, v.TimeStamp)
-		})
-	})
+	return der.Sequence(toSign, der.If(v.Form != V1, signer), v.Bits.encode(signature), v.Bits.timeStamp(v.TimeStamp))
 }
 
-func (v Value) toSign(b *cryptobyte.Builder, data []byte) {
-	at := or(v.Time, Signed)
-	sum := sm3.Sum(data)
-	hash := v.DataHash
-	if hash == nil {
-		hash = sum[:]
+func (v Value) timeInfo() []byte {
+	switch {
+	case v.Form != V1:
+		return der.GeneralizedTime(v.Time)
+	case v.TimeText != "":
+		return v.Bits.encode([]byte(v.TimeText))
 	}
-	b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-		b.AddASN1Int64(map[string]int64{V1: 1, V4: 4, V5: 5}[v.Form])
-		b.AddBytes(v.Seal)
-		switch {
-		case v.Form != V1:
-			addTime(b, false, at)
-		case v.TimeText != "":
-			v.Bits.add(b, []byte(v.TimeText))
-		default:
-			var inner cryptobyte.Builder
-			inner.AddASN1UTCTime(at.Std())
-			v.Bits.add(b, inner.BytesOrPanic())
-		}
-		v.Bits.add(b, hash)
-		addText(b, asn1.IA5String, v.Property)
-		if v.Form == V1 {
-			b.AddASN1OctetString(v.Signer.Certificate.Raw)
-			b.AddASN1ObjectIdentifier(v.Algorithm)
-		}
-	})
+	return v.Bits.encode(der.UTCTime(v.Time))
 }
 
-var context0 = asn1.Tag(0).ContextSpecific().Constructed()
-
-func (v Value) message(t T, data []byte) []byte {
-	content := data
+func (v Value) message(t T, content []byte) []byte {
+	oidData := der.OID(1, 2, 156, 10197, 6, 1, 4, 2, 1)
 	if v.AttachedDigest {
-		sum := sm3.Sum(data)
-		content = sum[:]
+		content = digest(content)
 	}
 	signed := content
-	var attributes []byte // content of the SET
+	var attributes [][]byte
 	if v.Attributes {
-		attributes = build(t, func(b *cryptobyte.Builder) { v.attributes(b, content) })
-		signed = build(t, func(b *cryptobyte.Builder) {
-			b.AddASN1(asn1.SET, func(b *cryptobyte.Builder) { b.AddBytes(attributes) })
-		})
-	}
-	signature := sign(t, v.Signer, signed, v.Raw, v.ZeroEnd)
-	algorithm := func(oid ...int) func(*cryptobyte.Builder) {
-		return func(b *cryptobyte.Builder) {
-			b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) { b.AddASN1ObjectIdentifier(oid) })
+		attributes = [][]byte{
+			attribute(contentType, oidData), attribute(signingTime, der.UTCTime(v.Time)), attribute(messageDigest, der.Octets(digest(content))),
 		}
+		if v.Unsorted {
+			slices.Reverse(attributes)
+		}
+		signed = der.Set(attributes...)
 	}
-	sm3ID := algorithm(1, 2, 156, 10197, 1, 401)
-	return build(t, func(b *cryptobyte.Builder) {
-		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-			b.AddASN1ObjectIdentifier(stdasn1.ObjectIdentifier{1, 2, 156, 10197, 6, 1, 4, 2, 2})
-			b.AddASN1(context0, func(b *cryptobyte.Builder) {
-				b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-					b.AddASN1Int64(1)
-					b.AddASN1(asn1.SET, sm3ID)
-					b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-						b.AddASN1ObjectIdentifier(stdasn1.ObjectIdentifier{1, 2, 156, 10197, 6, 1, 4, 2, 1})
-						if v.Attached || v.AttachedDigest {
-							b.AddASN1(context0, func(b *cryptobyte.Builder) { b.AddASN1OctetString(content) })
-						}
-					})
-					if !v.NoCertificate {
-						b.AddASN1(context0, func(b *cryptobyte.Builder) { b.AddBytes(v.Signer.Certificate.Raw) })
-					}
-					b.AddASN1(asn1.SET, func(b *cryptobyte.Builder) {
-						b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-							b.AddASN1Int64(1)
-							b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-								b.AddBytes(v.Signer.Certificate.RawIssuer)
-								b.AddBytes(v.Signer.Certificate.SerialDER)
-							})
-							sm3ID(b)
-							if v.Attributes {
-								b.AddASN1(context0, func(b *cryptobyte.Builder) { b.AddBytes(attributes) })
-							}
-							algorithm(1, 2, 156, 10197, 1, 301, 1)(b)
-							b.AddASN1OctetString(signature)
-						})
-					})
-				})
-			})
-		})
-	})
+	signedData := der.Sequence(der.Int(1), der.Set(algorithmSM3),
+		der.Sequence(oidData, der.If(v.Attached || v.AttachedDigest, der.Tagged(0, der.Octets(content)))),
+		der.If(!v.NoCertificate, der.Tagged(0, v.Signer.Certificate.Raw)),
+		signerInfos(v.Signer, attributes, der.OID(1, 2, 156, 10197, 1, 301, 1), sign(t, v.Signer, signed, v.Raw, v.ZeroEnd)))
+	return der.Sequence(der.OID(1, 2, 156, 10197, 6, 1, 4, 2, 2), der.Tagged(0, signedData))
 }
 
-// attributes writes contentType, signingTime and messageDigest; Unsorted in an order that DER does not have.
-func (v Value) attributes(b *cryptobyte.Builder, content []byte) {
-	attribute := func(last int, value func(*cryptobyte.Builder)) {
-		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-			b.AddASN1ObjectIdentifier(stdasn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, last})
-			b.AddASN1(asn1.SET, value)
-		})
-	}
-	kind := func() {
-		attribute(3, func(b *cryptobyte.Builder) {
-			b.AddASN1ObjectIdentifier(stdasn1.ObjectIdentifier{1, 2, 156, 10197, 6, 1, 4, 2, 1})
-		})
-	}
-	at := func() { attribute(5, func(b *cryptobyte.Builder) { b.AddASN1UTCTime(or(v.Time, Signed).Std()) }) }
-	digest := func() {
-		sum := sm3.Sum(content)
-		attribute(4, func(b *cryptobyte.Builder) { b.AddASN1OctetString(sum[:]) })
-	}
-	if v.Unsorted {
-		digest()
-		at()
-		kind()
-		return
-	}
-	kind()
-	at()
-	digest()
+var algorithmSM3 = der.Sequence(der.OID(1, 2, 156, 10197, 1, 401))
+
+func signerInfos(signer Holder, attributes [][]byte, algorithm, signature []byte) []byte {
+	return der.Set(der.Sequence(der.Int(1), der.Sequence(signer.Certificate.RawIssuer, signer.Certificate.SerialDER), algorithmSM3,
+		der.If(attributes != nil, der.Tagged(0, attributes...)), der.Sequence(algorithm), der.Octets(signature)))
+}
+
+// The last arcs of the PKCS #9 attribute types.
+const contentType, messageDigest, signingTime = 3, 4, 5
+
+func attribute(arc int, value []byte) []byte {
+	return der.Sequence(der.OID(1, 2, 840, 113549, 1, 9, arc), der.Set(value))
+}
+
+func digest(data []byte) []byte {
+	sum := sm3.Sum(data)
+	return sum[:]
 }

@@ -1,0 +1,140 @@
+// Package ofdbuild builds minimal OFD packages (GB/T 33190) and seals them (GB/T 38540). The demo uses it for its sample documents.
+// Package ofdtest uses the individual steps to build older forms and defective files.
+//
+// It is not a general OFD writer: the page content and the seal image are placeholders, and text is not XML-escaped.
+package ofdbuild
+
+import (
+	"archive/zip"
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"fmt"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/sm3"
+)
+
+// A File is one entry of a package. Name has no leading slash.
+type File struct {
+	Name string
+	Data []byte
+}
+
+// Files is a package before it is packed.
+type Files []File
+
+// Names of files in the package that Document returns.
+const (
+	PageFile = "Doc_0/Pages/Page_0/Content.xml"
+	ListFile = "Doc_0/Signs/Signatures.xml" // the signature list
+)
+
+// Document returns a small unsigned package: the entry file with the given metadata (name, value, name, value …), a
+// document, a page and a resource.
+func Document(metadata ...string) Files {
+	var custom strings.Builder
+	for i := 0; i+1 < len(metadata); i += 2 {
+		fmt.Fprintf(&custom, `<ofd:CustomData Name="%s">%s</ofd:CustomData>`, metadata[i], metadata[i+1])
+	}
+	const ns = `xmlns:ofd="http://www.ofdspec.org/2016"`
+	return Files{
+		{"OFD.xml", []byte(`<?xml version="1.0" encoding="UTF-8"?><ofd:OFD ` + ns + ` DocType="OFD" Version="1.1"><ofd:DocBody><ofd:DocInfo><ofd:DocID>1</ofd:DocID><ofd:CustomDatas>` +
+			custom.String() + `</ofd:CustomDatas></ofd:DocInfo><ofd:DocRoot>Doc_0/Document.xml</ofd:DocRoot><ofd:Signatures>/` + ListFile + `</ofd:Signatures></ofd:DocBody></ofd:OFD>`)},
+		{"Doc_0/Document.xml", []byte(`<ofd:Document ` + ns + `><ofd:CommonData><ofd:PublicRes>PublicRes.xml</ofd:PublicRes></ofd:CommonData><ofd:Pages><ofd:Page ID="1" BaseLoc="Pages/Page_0/Content.xml"/></ofd:Pages></ofd:Document>`)},
+		{"Doc_0/PublicRes.xml", []byte(`<ofd:Res ` + ns + `/>`)},
+		{PageFile, []byte(`<ofd:Page ` + ns + `><ofd:Content>证照</ofd:Content></ofd:Page>`)},
+		{ListFile, []byte(`<ofd:Signatures ` + ns + `></ofd:Signatures>`)},
+	}
+}
+
+// ListSignature adds an entry of type "Seal" or "Sign" to the signature list. If relative is set, it is the ID of the signature that the
+// new one builds on. The caller writes Signature.xml and SignedValue.dat to dir, which ends in a slash.
+func (f Files) ListSignature(kind, relative string) (listed Files, dir string) {
+	list := f.Data(ListFile)
+	n := bytes.Count(list, []byte("<ofd:Signature "))
+	dir = fmt.Sprintf("Doc_0/Signs/Sign_%d/", n)
+	if relative != "" {
+		relative = ` Relative="` + relative + `"`
+	}
+	line := fmt.Sprintf(`<ofd:Signature ID="s%d" Type="%s" BaseLoc="/%sSignature.xml"%s/></ofd:Signatures>`, n+1, kind, dir, relative)
+	return f.With(ListFile, bytes.Replace(list, []byte("</ofd:Signatures>"), []byte(line), 1)), dir
+}
+
+// SignedInfo describes a Signature.xml.
+type SignedInfo struct {
+	DateTime    string                   // usually in TimeLayout
+	CheckMethod string                   // default: the OID of SM3
+	Cover       func(name string) bool   // selects the files to reference; default: all but ListFile
+	Reference   func(name string) string // formats a path; default: adds a leading slash
+	SealFile    bool                     // whether to name the seal file Seal.esl
+}
+
+// TimeLayout is the usual layout of SignatureDateTime, in UTC.
+const TimeLayout = "20060102150405Z"
+
+// XML returns the Signature.xml that references the files.
+func (s SignedInfo) XML(files Files) []byte {
+	if s.Reference == nil {
+		s.Reference = func(name string) string { return "/" + name }
+	}
+	if s.Cover == nil {
+		s.Cover = func(name string) bool { return name != ListFile }
+	}
+	var b bytes.Buffer
+	fmt.Fprintf(&b, `<ofd:Signature xmlns:ofd="http://www.ofdspec.org/2016"><ofd:SignedInfo><ofd:Provider ProviderName="t"/>`+
+		`<ofd:SignatureMethod>1.2.156.10197.1.501</ofd:SignatureMethod><ofd:SignatureDateTime>%s</ofd:SignatureDateTime>`+
+		`<ofd:References CheckMethod="%s">`, s.DateTime, cmp.Or(s.CheckMethod, "1.2.156.10197.1.401"))
+	for _, file := range files {
+		if s.Cover(file.Name) {
+			sum := sm3.Sum(file.Data)
+			fmt.Fprintf(&b, `<ofd:Reference FileRef="%s"><ofd:CheckValue>%s</ofd:CheckValue></ofd:Reference>`,
+				s.Reference(file.Name), base64.StdEncoding.EncodeToString(sum[:]))
+		}
+	}
+	b.WriteString(`</ofd:References>`)
+	if s.SealFile {
+		b.WriteString(`<ofd:Seal><ofd:BaseLoc>Seal.esl</ofd:BaseLoc></ofd:Seal>`)
+	}
+	b.WriteString(`</ofd:SignedInfo><ofd:SignedValue>SignedValue.dat</ofd:SignedValue></ofd:Signature>`)
+	return b.Bytes()
+}
+
+// With returns the package with one file's bytes replaced, or appended where there is none of that name.
+func (f Files) With(name string, data []byte) Files {
+	f = append(Files(nil), f...)
+	for i := range f {
+		if f[i].Name == name {
+			f[i].Data = data
+			return f
+		}
+	}
+	return append(f, File{name, data})
+}
+
+// Data returns the bytes of one file.
+func (f Files) Data(name string) []byte {
+	for i := range f {
+		if f[i].Name == name {
+			return f[i].Data
+		}
+	}
+	return nil
+}
+
+// Zip returns the OFD file, with all entries deflated.
+func (f Files) Zip() ([]byte, error) {
+	var b bytes.Buffer
+	w := zip.NewWriter(&b)
+	for _, file := range f {
+		e, err := w.Create(file.Name)
+		if err == nil {
+			_, err = e.Write(file.Data)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	err := w.Close()
+	return b.Bytes(), err
+}

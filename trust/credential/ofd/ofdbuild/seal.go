@@ -1,0 +1,67 @@
+package ofdbuild
+
+import (
+	"golang.org/x/crypto/cryptobyte/asn1"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/der"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/sm3"
+)
+
+// SM2WithSM3 is the OID of the signature algorithm.
+var SM2WithSM3 = []int{1, 2, 156, 10197, 1, 501}
+
+// SealInfo describes eSealInfo, the part of a seal that its maker signs.
+type SealInfo struct {
+	Version              int // 1, 4 or 5
+	Name                 string
+	Signers              [][]byte // certificates that may use the seal, in DER
+	Digests              bool     // list SM3 digests instead of the certificates (v4, v5)
+	Created, From, Until trust.Time
+	Extensions           [][]byte // in DER
+}
+
+// DER returns the encoding of s. Pass it to Sign to make a v4 or v5 seal.
+func (s SealInfo) DER() []byte {
+	const organization, millimetres = 1, 40
+	listType, moment := 1, der.GeneralizedTime
+	if s.Digests {
+		listType = 2
+	}
+	if s.Version == 1 {
+		moment = der.UTCTime
+	}
+	signers := make([][]byte, len(s.Signers))
+	for i, certificate := range s.Signers {
+		signers[i] = der.Octets(certificate)
+		if s.Digests {
+			sum := sm3.Sum(certificate)
+			signers[i] = der.Sequence(der.Element(asn1.PrintableString, []byte("SM3")), der.Octets(sum[:]))
+		}
+	}
+	header := der.Sequence(der.IA5("ES"), der.Int(s.Version), der.IA5("HUTONG"))
+	property := der.Sequence(der.Int(organization), der.Element(asn1.UTF8String, []byte(s.Name)),
+		der.If(s.Version != 1, der.Int(listType)), der.Sequence(signers...), moment(s.Created), moment(s.From), moment(s.Until))
+	picture := der.Sequence(der.IA5("PNG"), der.Octets([]byte("picture")), der.Int(millimetres), der.Int(millimetres))
+	return der.Sequence(header, der.IA5("seal-1"), property, picture, der.If(len(s.Extensions) > 0, der.Sequence(s.Extensions...)))
+}
+
+// Sign returns content followed by the signer's certificate and signature. GB/T 38540 uses this form for seals and for signed values.
+func Sign(content []byte, key *sm2sig.PrivateKey, certificate []byte) ([]byte, error) {
+	signature, err := key.Sign(content)
+	if err != nil {
+		return nil, err
+	}
+	return der.Sequence(content, der.Octets(certificate), der.OID(SM2WithSM3...), der.Bits(signature)), nil
+}
+
+// Seal returns the package with a v4 signature that uses seal and covers every file but the signature list.
+func (f Files) Seal(seal []byte, key *sm2sig.PrivateKey, certificate []byte, at trust.Time) (Files, error) {
+	f, dir := f.ListSignature("Seal", "")
+	xml := SignedInfo{DateTime: at.Std().Format(TimeLayout)}.XML(f)
+	sum := sm3.Sum(xml)
+	toSign := der.Sequence(der.Int(4), seal, der.GeneralizedTime(at), der.Bits(sum[:]), der.IA5("/"+dir+"Signature.xml"))
+	value, err := Sign(toSign, key, certificate)
+	return append(f, File{dir + "Signature.xml", xml}, File{dir + "SignedValue.dat", value}), err
+}

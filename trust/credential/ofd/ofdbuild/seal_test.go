@@ -1,0 +1,36 @@
+package ofdbuild_test
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+)
+
+func TestSealedDocumentVerifies(t *testing.T) {
+	a := ofdtest.NewAuthority(t, "")
+	signer := a.Signer.Certificate.Raw
+	info := ofdbuild.SealInfo{Version: 4, Signers: [][]byte{signer}, Created: ofdtest.Begin, From: ofdtest.Begin, Until: ofdtest.End}
+	seal, err := ofdbuild.Sign(info.DER(), a.Maker.Key, a.Maker.Certificate.Raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, err := ofdbuild.Document().Seal(seal, a.Signer.Key, signer, ofdtest.Signed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	roots := []*certs.Certificate{a.CA.Certificate}
+	notRevoked := func(*certs.Certificate) (ofd.Revocation, error) { return ofd.Revocation{}, nil }
+	for want, files := range map[ofd.Outcome]ofdbuild.Files{ofd.Passed: files, ofd.Failed: files.With(ofdbuild.PageFile, []byte("<a/>"))} {
+		p, err := ofd.Open(ofdtest.Files(files).Zip(t), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := p.Verify(ofd.Trust{Now: ofdtest.Now, Issuers: roots, Makers: roots, Status: notRevoked})
+		if err != nil || r.Outcome() != want || len(r.Signatures[0].Defects) > 0 {
+			t.Errorf("Verify = %+v, %v, want %v without defects", r, err, want)
+		}
+	}
+}
