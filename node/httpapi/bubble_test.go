@@ -15,14 +15,20 @@ type pipes struct {
 	done  chan struct{}
 }
 
-type pipe struct{ net.Conn }
+type pipe struct {
+	net.Conn
+	from net.IP
+}
 
-func (pipe) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
+func (p pipe) RemoteAddr() net.Addr { return &net.TCPAddr{IP: p.from, Port: 1} }
 
 func (p *pipes) Accept() (net.Conn, error) {
 	select {
 	case c := <-p.conns:
-		return pipe{c}, nil
+		if _, ok := c.(*pipe); ok {
+			return c, nil
+		}
+		return &pipe{c, net.IPv4(127, 0, 0, 1)}, nil
 	case <-p.done:
 		return nil, net.ErrClosed
 	}

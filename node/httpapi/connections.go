@@ -70,8 +70,8 @@ func (c *connections) admit(conn net.Conn) bool {
 		return false
 	}
 	if len(c.open) >= c.most && !c.evict(c.idle, func(o *connection) bool { return c.counts[o.from]+1 >= c.counts[from] }) {
-		giver, ok := giverFor(from, c.counts)
-		if !ok || !c.evict(c.busy, func(o *connection) bool { return o.from == giver }) {
+		largest, ok := aboveFairShare(from, c.counts)
+		if !ok || !c.evict(c.busy, func(o *connection) bool { return o.from == largest }) {
 			return false
 		}
 	}

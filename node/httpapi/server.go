@@ -152,7 +152,7 @@ type Server struct {
 	questions   *memory       // of credentials that are files, and of statuses asked about in a body
 	files       *turns        // of files that are being judged; texts wait for no place
 	importing   chan struct{} // holds one while a CRL is being taken in
-	verifying   *places       // of batches of credentials under way
+	verifying   *slots        // of batches of credentials under way
 	judging     chan struct{} // holds one for each part of such a batch that is being judged
 }
 
@@ -163,7 +163,7 @@ func New(cfg Config) *Server {
 		batches: newMemory(maxBatchBodies, maxBatchBodies/4), lists: newMemory(maxListBodies, maxListBodies/4),
 		crl: newMemory(2*certs.MaxCRLSize, 2*certs.MaxCRLSize), questions: newMemory(maxQuestionBodies, maxQuestionBodies/4),
 		files: newTurns(maxFiles), importing: make(chan struct{}, 1),
-		verifying: newPlaces(maxBatches, maxBatches/4), judging: make(chan struct{}, runtime.GOMAXPROCS(0))}
+		verifying: newSlots(maxBatches, maxBatches/4), judging: make(chan struct{}, runtime.GOMAXPROCS(0))}
 	s.connections = newConnections(cmp.Or(cfg.Connections, maxConnections), cmp.Or(cfg.PerAddress, maxPerAddress))
 	var stop context.CancelFunc
 	s.stopping, stop = context.WithCancel(context.Background())

@@ -36,14 +36,15 @@ func (s *Server) verifyBatch(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
-	place := s.verifying.enter(r.RemoteAddr, func() { cancel(consensus.ErrBusy) })
+	place := s.verifying.acquire(r.RemoteAddr, func() { cancel(consensus.ErrBusy) })
 	if place == nil {
 		fail(w, s.cfg.Logger, routeBatch, fmt.Errorf("%w: other batches of credentials are being answered", consensus.ErrBusy))
 		return
 	}
-	defer s.verifying.leave(place)
+	defer s.verifying.release(place)
 	asked.asker = s.asker(r)
 	d := &dialogue{w: w, body: r.Body, control: http.NewResponseController(w), times: s.times, ctx: ctx, cancel: cancel}
+	d.delivered = func(lines int) { s.verifying.delivered(place, lines) }
 	stop := context.AfterFunc(ctx, d.hurry)
 	defer stop() // before cancel: a connection whose dialogue ended well goes on
 	unwatch := context.AfterFunc(s.stopping, func() { cancel(consensus.ErrClosed) })
@@ -91,12 +92,13 @@ func readBatch(r *http.Request) (asked Verify, err error) {
 // next line has the time that an answer has to begin, a line that began has the time of a whole request, and each part of the
 // answer that of a whole answer. Time in which the client waits for the node does not count.
 type dialogue struct {
-	w       http.ResponseWriter
-	body    io.Reader
-	control *http.ResponseController
-	times   times
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
+	w         http.ResponseWriter
+	body      io.Reader
+	control   *http.ResponseController
+	times     times
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
+	delivered func(lines int) // called after each successful write
 
 	within bool          // a line has begun; owned by Read
 	spent  time.Duration // waiting for the rest of it; owned by Read
@@ -146,6 +148,8 @@ func (d *dialogue) Write(b []byte) (int, error) {
 	}
 	if err != nil {
 		d.cancel(err)
+		return n, err
 	}
-	return n, err
+	d.delivered(bytes.Count(b, []byte("\n")))
+	return n, nil
 }

@@ -20,10 +20,11 @@ import (
 // A stream is a batch under way, over a connection that holds not one byte by itself. Its time is a bubble's.
 type stream struct {
 	*Server
-	dial   func() net.Conn // another connection to the server
-	conn   net.Conn
-	answer *bufio.Reader // of the body, after begin
-	ended  chan error
+	listener *pipes
+	dial     func() net.Conn // another connection to the server
+	conn     net.Conn
+	answer   *bufio.Reader // of the body, after begin
+	ended    chan error
 }
 
 // streaming runs f with a server that has no registry, so that every line is answered quickly, inside a bubble.
@@ -35,7 +36,7 @@ func streaming(t *testing.T, g func(t testing.TB) *access.Gate, f func(t *testin
 		})
 		front.judging = make(chan struct{}, 1) // whoever keeps the turn keeps out all others, on any machine
 		l := &pipes{conns: make(chan net.Conn), done: make(chan struct{})}
-		s := &stream{Server: front.Server, ended: make(chan error, 1)}
+		s := &stream{Server: front.Server, listener: l, ended: make(chan error, 1)}
 		go func() { s.ended <- s.Serve(l) }()
 		s.dial = func() net.Conn {
 			here, there := net.Pipe()
@@ -48,8 +49,8 @@ func streaming(t *testing.T, g func(t testing.TB) *access.Gate, f func(t *testin
 		if err := errors.Join(s.Shutdown(t.Context()), <-s.ended); err != nil {
 			t.Errorf("ending the server: %v", err)
 		}
-		if len(s.verifying.taken) != 0 || len(s.judging) != 0 {
-			t.Errorf("%d batches and %d parts are still counted", len(s.verifying.taken), len(s.judging))
+		if len(s.verifying.used) != 0 || len(s.judging) != 0 {
+			t.Errorf("%d batches and %d parts are still counted", len(s.verifying.used), len(s.judging))
 		}
 	})
 }
@@ -233,11 +234,11 @@ func TestBatchRate(t *testing.T) {
 // with most, whose last answer says so.
 func TestBatchGivesWay(t *testing.T) {
 	streaming(t, admitAll, func(t *testing.T, s *stream) {
-		s.verifying = newPlaces(2, 2)
+		s.verifying = newSlots(2, 2)
 		s.begin(t, "a\n")
 		s.expect(t, 1, `"result":"not-read"`)
-		same := s.verifying.enter("127.0.0.1:2", func() { t.Error("the later batch of the address was ended, want the longest") })
-		other := s.verifying.enter("192.0.2.9:1", func() {})
+		same := s.verifying.acquire("127.0.0.1:2", func() { t.Error("the later batch of the address was ended, want the longest") })
+		other := s.verifying.acquire("192.0.2.9:1", func() {})
 		if same == nil || other == nil {
 			t.Fatalf("enter() = %v for the same address, %v for another one, want a place for both", same, other)
 		}
@@ -245,16 +246,23 @@ func TestBatchGivesWay(t *testing.T) {
 		if rest, err := io.ReadAll(s.answer); len(rest) > 0 {
 			t.Errorf("after the last answer came %q, %v", rest, err)
 		}
-		s.verifying.leave(same)
-		s.verifying.leave(other)
+		s.verifying.release(same)
+		s.verifying.release(other)
 	})
 }
 
 // TestManyBatches: batches beyond what is answered at a time are refused at once, one address before all.
 func TestManyBatches(t *testing.T) {
-	p := newPlaces(4, 2)
+	synctest.Test(t, testFairShares) // the clock is stopped, so no batch is slow
+	f := open(t).front(t)
+	f.verifying = newSlots(0, 0)
+	wantProblem(t, f.send(request{method: http.MethodPost, path: verifyLines, body: "a"}).Result(), http.StatusServiceUnavailable, "busy")
+}
+
+func testFairShares(t *testing.T) {
+	p := newSlots(4, 2)
 	ended := ""
-	var first *place
+	var first *slot
 	for i, c := range []struct {
 		from  string
 		want  bool
@@ -263,7 +271,7 @@ func TestManyBatches(t *testing.T) {
 		{"10.0.0.1:1", true, ""}, {"10.0.0.1:2", true, ""}, {"10.0.0.1:3", false, ""}, {"10.0.0.2:1", true, ""}, {"10.0.0.3:1", true, ""},
 		{"10.0.0.2:2", false, ""}, {"10.0.0.4:1", true, "10.0.0.1:1"}, {"10.0.0.5:1", false, "10.0.0.1:1"},
 	} {
-		got := p.enter(c.from, func() { ended += c.from })
+		got := p.acquire(c.from, func() { ended += c.from })
 		if (got != nil) != c.want || ended != c.ended {
 			t.Errorf("enter %d = %t, and %q ended, want %t, %q", i, got != nil, ended, c.want, c.ended)
 		}
@@ -271,24 +279,21 @@ func TestManyBatches(t *testing.T) {
 			first = got
 		}
 	}
-	p.leave(first)
-	if p.enter("10.0.0.5:2", nil) != nil {
+	p.release(first)
+	if p.acquire("10.0.0.5:2", nil) != nil {
 		t.Error("a place that another address got is given again when its first batch ends")
 	}
-	p.leave(p.taken[0])
-	if p.enter("10.0.0.5:3", nil) == nil {
+	p.release(p.used[0])
+	if p.acquire("10.0.0.5:3", nil) == nil {
 		t.Error("a place that was left is not given again")
 	}
-	p = newPlaces(4, 2)
+	p = newSlots(4, 2)
 	for i, c := range []struct {
 		from string
 		want bool
 	}{{"[2001:db8::1]:1", true}, {"[2001:db8::2]:1", true}, {"[2001:db8::3]:1", false}, {"[2001:db8:0:100::1]:1", true}} {
-		if got := p.enter(c.from, nil); (got != nil) != c.want {
+		if got := p.acquire(c.from, nil); (got != nil) != c.want {
 			t.Errorf("enter %d over IPv6 = %t, want %t", i, got != nil, c.want)
 		}
 	}
-	f := open(t).front(t)
-	f.verifying = newPlaces(0, 0)
-	wantProblem(t, f.send(request{method: http.MethodPost, path: verifyLines, body: "a"}).Result(), http.StatusServiceUnavailable, "busy")
 }
