@@ -63,7 +63,7 @@ func (m membership) Nodes(ctx context.Context) ([]httpapi.ClusterNode, error) {
 	for _, s := range m.Members(ctx) {
 		n := httpapi.ClusterNode{
 			ID: s.ID, Address: s.Address,
-			Voter: s.Voter, Leader: s.Leader, Answers: s.Answers, Applied: s.Applied, ReadOnly: s.ReadOnly, Health: httpapi.HealthUnknown,
+			Voter: s.Voter, Leader: s.Leader, Reachable: s.Answers, Applied: s.Applied, ReadOnly: s.ReadOnly, Health: httpapi.HealthUnknown,
 		}
 		if s.Health != nil {
 			n.Health, n.HealthSince = httpapi.HealthBad, trust.TimeOf(s.Health.Since)

@@ -179,7 +179,7 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (_ *No
 		Members:     membership{n.registry},
 		Prepared:    n.ahead.Done,
 		StatusLists: n.lists,
-		Carrier:     n.registry,
+		Bundles:     n.registry,
 		PublicLists: n.publicLists(cfg, held, clock),
 		Compactor:   n.registry,
 		LogShrunk:   cfg.Federation.LogShrunk,

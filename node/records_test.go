@@ -26,7 +26,7 @@ func TestUsesComeHome(t *testing.T) {
 	wants(t, "abroad", judge(t, ctx, p.there, httpapi.Verify{Credential: text}), verdict.Valid, "")
 	wants(t, "at home", judge(t, ctx, p.here, httpapi.Verify{Credential: text}), verdict.Valid, "")
 
-	question := httpapi.UseQuestion{Handle: hex.EncodeToString(claims.Handle[:])}
+	question := httpapi.UsesRequest{Handle: hex.EncodeToString(claims.Handle[:])}
 	for _, n := range p.Clusters[0].Nodes {
 		var uses httpapi.Uses
 		err := nodetest.Until(ctx, "both uses are seen at "+n.Name, func() (done bool, err error) {
@@ -47,7 +47,7 @@ func TestUsesComeHome(t *testing.T) {
 	if uses, err := p.here.Client.Uses(ctx, p.hospital.Token, question); err != nil || len(uses.Uses) != 0 {
 		t.Errorf("another authority sees %+v, %v, want nothing", uses.Uses, err)
 	}
-	if _, err := p.there.Client.Uses(ctx, p.bureau.Token, httpapi.UseQuestion{Province: home, Handle: question.Handle}); err == nil {
+	if _, err := p.there.Client.Uses(ctx, p.bureau.Token, httpapi.UsesRequest{Province: home, Handle: question.Handle}); err == nil {
 		t.Error("the other province shows uses of a credential that is not its own")
 	}
 

@@ -60,7 +60,7 @@ func belief(t *testing.T, ctx context.Context, n *nodetest.Node) httpapi.NodeSta
 		t.Fatal(err)
 	}
 	state.Applied, state.Connected, state.Leader, state.Leading = 0, 0, "", false
-	state.RunsOut = nil // heads are made anew by themselves
+	state.Deadlines = nil // heads are made anew by themselves
 	for i := range state.Provinces {
 		p := &state.Provinces[i]
 		p.Sequence, p.Issued, p.AgeSeconds, p.Source, p.LastError = 0, 0, 0, "", ""

@@ -90,7 +90,7 @@ func printMembers(w io.Writer, nodes []httpapi.ClusterNode) {
 			role = "reads only"
 		}
 		applied := "no answer"
-		if n.Answers {
+		if n.Reachable {
 			applied = strconv.FormatUint(n.Applied, 10)
 		}
 		t.row(n.ID, role, applied, n.Health, n.Address)

@@ -101,7 +101,7 @@ func (a *app) federationImport() *cobra.Command {
 					out.Refused = append(out.Refused, fmt.Sprintf("line %d: %s", out.Lines, problem))
 				case err != nil:
 					return err
-				case carried.Taken:
+				case carried.Adopted:
 					out.Taken++
 				}
 			}

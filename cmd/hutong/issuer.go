@@ -185,7 +185,7 @@ func place(ctx context.Context, f *authority.Authority, claims *authority.Claims
 	}
 	// The subject says less than the handle, and is all that the node needs.
 	subject := statuslog.HandleSubject(claims.Handle[:])
-	given, err := node.Places(ctx, access, httpapi.PlacesWanted{Authority: f.Authority, Credentials: []httpapi.NewlyIssued{{Subject: &subject}}})
+	given, err := node.Places(ctx, access, httpapi.PlacesRequest{Authority: f.Authority, Credentials: []httpapi.NewlyIssued{{Subject: &subject}}})
 	if err == nil {
 		claims.Place = &given.Places[0]
 	}

@@ -129,7 +129,7 @@ func (a *app) importCRL(ctx context.Context, f *authority.Authority, node *clien
 		case answer.Complete:
 			return out, nil
 		case len(answer.Events)+len(answer.Receipts) == 0:
-			return nil, fmt.Errorf("the node says neither that the import is complete nor what is missing: %w", client.ErrAnswer)
+			return nil, fmt.Errorf("the node says neither that the import is complete nor what is missing: %w", client.ErrResponse)
 		}
 	}
 }

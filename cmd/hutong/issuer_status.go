@@ -207,7 +207,7 @@ func (a *app) emitReceipt(out pushedOutput, status statuslog.Status) error {
 
 // event makes the event that the flags describe, and the question about the credential as it stands. Where the credential has an
 // identifier only, the event has no subject yet.
-func (a *app) event(f *authority.Authority, change *statusChange) (e statuslog.Event, about httpapi.StatusQuestion, err error) {
+func (a *app) event(f *authority.Authority, change *statusChange) (e statuslog.Event, about httpapi.StatusRequest, err error) {
 	e = statuslog.Event{Kind: statuslog.KindCredential, Reason: change.reason, SourceCode: change.source}
 	if e.Subject, about, err = a.meant(f, change); err != nil {
 		return e, about, err
@@ -229,7 +229,7 @@ func (a *app) event(f *authority.Authority, change *statusChange) (e statuslog.E
 
 // meant returns the credential that is meant: its subject, unless it has an identifier only, and the question about it. One of another
 // authority is refused before anything is sent.
-func (a *app) meant(f *authority.Authority, change *statusChange) (s trust.Subject, about httpapi.StatusQuestion, err error) {
+func (a *app) meant(f *authority.Authority, change *statusChange) (s trust.Subject, about httpapi.StatusRequest, err error) {
 	about.Province = f.Province
 	switch {
 	case change.handle != "":
@@ -256,7 +256,7 @@ func (a *app) meant(f *authority.Authority, change *statusChange) (s trust.Subje
 
 // askFirst asks the node what it must tell before the event is sent: the subject of a credential that has an identifier only, and whether
 // the credential has ended for good, so that the event would change nothing.
-func askFirst(ctx context.Context, node *client.Client, access string, f *authority.Authority, about httpapi.StatusQuestion, e *statuslog.Event) error {
+func askFirst(ctx context.Context, node *client.Client, access string, f *authority.Authority, about httpapi.StatusRequest, e *statuslog.Event) error {
 	if about.Identifier != "" {
 		var err error
 		if e.Subject, err = askSubject(ctx, node, access, f, about.Identifier); err != nil {
@@ -266,7 +266,7 @@ func askFirst(ctx context.Context, node *client.Client, access string, f *author
 	if e.Status.Final() || e.Corrects != nil {
 		return nil
 	}
-	now, err := node.Ask(ctx, access, about)
+	now, err := node.LookupStatus(ctx, access, about)
 	if err != nil {
 		return err
 	}
@@ -282,7 +282,7 @@ func askFirst(ctx context.Context, node *client.Client, access string, f *author
 // askSubject has the node, which holds the province's key, tell the subject of a credential that has an identifier only:
 // no identifier is stored in the folder.
 func askSubject(ctx context.Context, node *client.Client, access string, f *authority.Authority, identifier string) (trust.Subject, error) {
-	status, err := node.Ask(ctx, access, httpapi.StatusQuestion{Province: f.Province, Identifier: identifier})
+	status, err := node.LookupStatus(ctx, access, httpapi.StatusRequest{Province: f.Province, Identifier: identifier})
 	if err != nil {
 		return trust.Subject{}, err
 	}

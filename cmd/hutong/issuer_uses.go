@@ -19,7 +19,7 @@ import (
 
 func (a *app) issuerUses() *cobra.Command {
 	var node, tokenFile, code, from, until string
-	var q httpapi.UseQuestion
+	var q httpapi.UsesRequest
 	c := &cobra.Command{
 		Use: "uses --node URL (--handle HEX | --identifier ID | --code TEXT|FILE)", Args: cobra.NoArgs,
 		Short: "Show where and when a credential was judged, for the authority that issued it or for its holder",
@@ -46,7 +46,7 @@ func (a *app) issuerUses() *cobra.Command {
 }
 
 // readUseQuestion reads the times, and what the credential is known by.
-func (a *app) readUseQuestion(q *httpapi.UseQuestion, code, from, until string) (err error) {
+func (a *app) readUseQuestion(q *httpapi.UsesRequest, code, from, until string) (err error) {
 	for _, t := range []struct {
 		flag, text string
 		to         *trust.Time
@@ -80,7 +80,7 @@ func (a *app) readUseQuestion(q *httpapi.UseQuestion, code, from, until string) 
 	return nil
 }
 
-func (a *app) showUses(ctx context.Context, url, tokenFile string, q httpapi.UseQuestion) error {
+func (a *app) showUses(ctx context.Context, url, tokenFile string, q httpapi.UsesRequest) error {
 	access, err := token(tokenFile)
 	if err != nil {
 		return err

@@ -116,7 +116,7 @@ func printNode(w io.Writer, n nodeStatus) {
 	if s.Split != "" {
 		hanging(w, 2, "SPLIT, it takes no writes, signs nothing and judges nothing: "+s.Split)
 	}
-	for _, d := range s.RunsOut {
+	for _, d := range s.Deadlines {
 		if d.Due {
 			hanging(w, 2, "RUNS OUT: "+d.Detail)
 		}

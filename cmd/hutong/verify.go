@@ -57,7 +57,7 @@ func (a *app) verify() *cobra.Command {
 			about := func(ctx context.Context, argument string) (*verdict.Verdict, error) {
 				text, err := a.credentialText(argument)
 				if _, refused := trust.AsRefusal(err); refused {
-					return verdict.Unreadable(nil, err, verdict.Question{Now: a.now(), ValidAt: flags.question.ValidAt}), nil
+					return verdict.Unreadable(nil, err, verdict.Input{Now: a.now(), ValidAt: flags.question.ValidAt}), nil
 				}
 				if err != nil {
 					return nil, err
@@ -104,7 +104,7 @@ func (a *app) judge(flags *verifyFlags) (ask asker, done func(), err error) {
 	ask = func(ctx context.Context, text string) (*verdict.Verdict, error) {
 		if formats.MediaType(text) == formats.UnknownType { // a file without a credential is nobody else's business
 			if _, err := formats.Read(text, budget.New(verdict.MaxWork, ctx.Done())); err != nil {
-				return verdict.Unreadable(nil, err, verdict.Question{Now: a.now(), ValidAt: flags.question.ValidAt}), nil
+				return verdict.Unreadable(nil, err, verdict.Input{Now: a.now(), ValidAt: flags.question.ValidAt}), nil
 			}
 		}
 		q := flags.question
@@ -148,7 +148,7 @@ func (a *app) offlineJudge(flags *verifyFlags) (asker, error) {
 	}
 	in := flags.question
 	return func(ctx context.Context, credential string) (*verdict.Verdict, error) {
-		v := held.Judge(credential, verdict.Question{
+		v := held.Judge(credential, verdict.Input{
 			Budget: budget.New(verdict.MaxWork, ctx.Done()),
 			Now:    a.now(), ValidAt: in.ValidAt, AcceptStale: in.AcceptStale, Nonce: in.Nonce, Audience: in.Audience, Disclose: in.Disclose,
 		})

@@ -57,9 +57,9 @@ func (a *app) verifyBatch(ctx context.Context, file string, flags *verifyFlags) 
 	scan := bufio.NewScanner(answers)
 	scan.Buffer(make([]byte, 64<<10), maxAnswerLine)
 	for scan.Scan() {
-		var answer httpapi.LineAnswer
+		var answer httpapi.LineResponse
 		if err := strictjson.Unmarshal(scan.Bytes(), &answer); err != nil {
-			return fmt.Errorf("reading answer %d: %w: %v", sum.Lines+1, client.ErrAnswer, err)
+			return fmt.Errorf("reading answer %d: %w: %v", sum.Lines+1, client.ErrResponse, err)
 		}
 		sum.add(&answer)
 		if a.json() {
@@ -104,7 +104,7 @@ func (a *app) askLines(ctx context.Context, flags *verifyFlags, questions io.Rea
 	return answers, nil
 }
 
-func (s *batchSummary) add(answer *httpapi.LineAnswer) {
+func (s *batchSummary) add(answer *httpapi.LineResponse) {
 	s.Lines++
 	code := exitCouldNotRun
 	switch {
@@ -128,7 +128,7 @@ func (s *batchSummary) add(answer *httpapi.LineAnswer) {
 }
 
 // printLine prints one line about a credential that is not valid, or is so with something to know.
-func printLine(w io.Writer, answer *httpapi.LineAnswer) error {
+func printLine(w io.Writer, answer *httpapi.LineResponse) error {
 	name := fmt.Sprint(answer.Line)
 	if answer.ID != "" {
 		name += " " + string(answer.ID)

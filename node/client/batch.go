@@ -36,7 +36,7 @@ func (c *Client) VerifyBatch(ctx context.Context, asked httpapi.Verify, question
 	}
 	var p httpapi.Problem
 	if err := strictjson.Unmarshal(answer, &p); err != nil {
-		return nil, fmt.Errorf("asking %s: %w: status %s", c.base, ErrAnswer, resp.Status)
+		return nil, fmt.Errorf("asking %s: %w: status %s", c.base, ErrResponse, resp.Status)
 	}
 	return nil, &ProblemError{p}
 }

@@ -26,7 +26,7 @@ import (
 const maxAnswer = 64 << 20
 
 // ErrAnswer is returned when what answers is not a Hutong node, or one of another version.
-var ErrAnswer = errors.New("unexpected answer")
+var ErrResponse = errors.New("unexpected answer")
 
 // A ProblemError is a refusal by the node.
 type ProblemError struct{ httpapi.Problem }
@@ -135,7 +135,7 @@ func (c *Client) PushEventsOnce(ctx context.Context, token, key string, in httpa
 }
 
 // Places asks for the places of credentials that are about to be signed in the Token Status Lists that the province publishes. It may be sent again.
-func (c *Client) Places(ctx context.Context, token string, in httpapi.PlacesWanted) (httpapi.Places, error) {
+func (c *Client) Places(ctx context.Context, token string, in httpapi.PlacesRequest) (httpapi.Places, error) {
 	var out httpapi.Places
 	body, err := strictjson.Marshal(in)
 	if err != nil {
@@ -145,7 +145,7 @@ func (c *Client) Places(ctx context.Context, token string, in httpapi.PlacesWant
 		return out, err
 	}
 	if len(out.Places) != len(in.Credentials) {
-		return out, fmt.Errorf("asking %s: %w: %d places for %d credentials", c.base, ErrAnswer, len(out.Places), len(in.Credentials))
+		return out, fmt.Errorf("asking %s: %w: %d places for %d credentials", c.base, ErrResponse, len(out.Places), len(in.Credentials))
 	}
 	return out, nil
 }
@@ -205,8 +205,8 @@ func (c *Client) Federation(ctx context.Context, token string) (httpapi.Federati
 }
 
 // Import hands the node one line of an exported file. It needs an operator's token.
-func (c *Client) Import(ctx context.Context, token string, line []byte) (httpapi.Carried, error) {
-	var out httpapi.Carried
+func (c *Client) Import(ctx context.Context, token string, line []byte) (httpapi.Imported, error) {
+	var out httpapi.Imported
 	return out, c.call(ctx, http.MethodPost, "/v1/federation/import", "application/json", token, line, &out)
 }
 
@@ -219,7 +219,7 @@ func (c *Client) Status(ctx context.Context, province trust.Province, handle str
 
 // Ask asks for the status of a credential by its handle, or by its identifier, which takes an access token. An authority
 // of the node's province is told under which subject it speaks of the credential.
-func (c *Client) Ask(ctx context.Context, token string, in httpapi.StatusQuestion) (httpapi.CredentialStatus, error) {
+func (c *Client) LookupStatus(ctx context.Context, token string, in httpapi.StatusRequest) (httpapi.CredentialStatus, error) {
 	var out httpapi.CredentialStatus
 	body, err := strictjson.Marshal(in)
 	if err != nil {
@@ -230,7 +230,7 @@ func (c *Client) Ask(ctx context.Context, token string, in httpapi.StatusQuestio
 
 // Uses asks a node of a credential's province where the credential was judged, with the access token of the authority that
 // issued it or of the platform for holders.
-func (c *Client) Uses(ctx context.Context, token string, in httpapi.UseQuestion) (httpapi.Uses, error) {
+func (c *Client) Uses(ctx context.Context, token string, in httpapi.UsesRequest) (httpapi.Uses, error) {
 	var out httpapi.Uses
 	body, err := strictjson.Marshal(in)
 	if err != nil {
@@ -269,7 +269,7 @@ func (c *Client) callWith(ctx context.Context, method, path, kind, token string,
 		return err
 	}
 	if err := strictjson.Unmarshal(answer, out); err != nil {
-		return fmt.Errorf("asking %s: %w: %v", c.base, ErrAnswer, err)
+		return fmt.Errorf("asking %s: %w: %v", c.base, ErrResponse, err)
 	}
 	return nil
 }
@@ -311,7 +311,7 @@ func (c *Client) roundTripWith(ctx context.Context, method, path, kind, token st
 	}
 	var p httpapi.Problem
 	if err := strictjson.Unmarshal(answer, &p); err != nil {
-		return nil, fmt.Errorf("asking %s: %w: status %s", c.base, ErrAnswer, resp.Status)
+		return nil, fmt.Errorf("asking %s: %w: status %s", c.base, ErrResponse, resp.Status)
 	}
 	return nil, &ProblemError{p}
 }

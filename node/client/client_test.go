@@ -212,7 +212,7 @@ func TestStrangers(t *testing.T) {
 			}))
 			t.Cleanup(server.Close)
 			v, err := connect(t, server.URL).Verify(t.Context(), httpapi.Verify{Credential: "HT1:"})
-			if !errors.Is(err, client.ErrAnswer) {
+			if !errors.Is(err, client.ErrResponse) {
 				t.Errorf("Verify = %+v, %v, want ErrAnswer", v, err)
 			}
 			if err != nil && v != nil && v.Result == verdict.Valid {

@@ -48,7 +48,7 @@ func (c *Client) download(ctx context.Context, token, path string, w io.Writer) 
 	}
 	var p httpapi.Problem
 	if err := strictjson.Unmarshal(answer, &p); err != nil {
-		return 0, fmt.Errorf("asking %s: %w: status %s", c.base, ErrAnswer, resp.Status)
+		return 0, fmt.Errorf("asking %s: %w: status %s", c.base, ErrResponse, resp.Status)
 	}
 	return 0, &ProblemError{p}
 }

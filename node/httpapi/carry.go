@@ -15,10 +15,10 @@ import (
 )
 
 // CarryType is the media type of carried data: JSON, one object a line.
-const CarryType = "application/jsonl"
+const BundleType = "application/jsonl"
 
 // Carrier is the registry as carried data is read from it and taken into it, by the checks of every other way in.
-type Carrier interface {
+type Bundles interface {
 	AdoptNational(ctx context.Context, chain [][]byte) error
 	AdoptUpdate(ctx context.Context, u registry.Update) error
 	StageLeaves(ctx context.Context, u registry.Update) error
@@ -30,9 +30,9 @@ type Carrier interface {
 }
 
 // Carried is the answer to one line.
-type Carried struct {
-	Item  string `json:"item"`
-	Taken bool   `json:"taken"` // false: it was held already, or is this cluster's own
+type Imported struct {
+	Item    string `json:"item"`
+	Adopted bool   `json:"adopted"` // false: it was held already, or is this cluster's own
 }
 
 var errNoCarrier = errors.New("the node carries no data")
@@ -41,14 +41,14 @@ var errNoCarrier = errors.New("the node carries no data")
 func (s *Server) export(w http.ResponseWriter, r *http.Request) {
 	const route = "GET /v1/federation/export"
 	err := s.operator(r)
-	if err == nil && s.cfg.Carrier == nil {
+	if err == nil && s.cfg.Bundles == nil {
 		err = errNoCarrier
 	}
 	if err != nil {
 		fail(w, s.cfg.Logger, route, err)
 		return
 	}
-	w.Header().Set("Content-Type", CarryType)
+	w.Header().Set("Content-Type", BundleType)
 	out := &patient{w: w, control: http.NewResponseController(w), step: s.times.write}
 	if err := s.writeExport(out); err != nil { // the reader knows by the last line, which is missing
 		s.cfg.Logger.Warn("an export broke off", "bytes", out.n, "error", err)
@@ -109,7 +109,7 @@ func (s *Server) exportProvince(p *registry.Province, put func(*bundle.Line) err
 		var leaves [][]byte
 		if from < log.Size {
 			var err error
-			if leaves, err = s.cfg.Carrier.Leaves(p.Code, log.Generation, from, log.Size, bundle.MaxLeafBytes); err != nil {
+			if leaves, err = s.cfg.Bundles.Leaves(p.Code, log.Generation, from, log.Size, bundle.MaxLeafBytes); err != nil {
 				return err
 			}
 			if len(leaves) == 0 {
@@ -133,7 +133,7 @@ func (s *Server) exportProvince(p *registry.Province, put func(*bundle.Line) err
 // exportStatusLists writes the copies that are held of the status lists that a trust list names.
 func (s *Server) exportStatusLists(p *registry.Province, put func(*bundle.Line) error) error {
 	for _, address := range p.StatusLists() {
-		raw, _, err := s.cfg.Carrier.StatusListRaw(p.Code, address)
+		raw, _, err := s.cfg.Bundles.StatusListRaw(p.Code, address)
 		if err != nil {
 			return err
 		}
@@ -151,7 +151,7 @@ func (s *Server) exportStatusLists(p *registry.Province, put func(*bundle.Line) 
 func (s *Server) importLine(w http.ResponseWriter, r *http.Request) {
 	const route = "POST /v1/federation/import"
 	err := s.operator(r)
-	if err == nil && s.cfg.Carrier == nil {
+	if err == nil && s.cfg.Bundles == nil {
 		err = errNoCarrier
 	}
 	if err != nil {
@@ -183,23 +183,23 @@ func (s *Server) importLine(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, s.cfg.Logger, route, out)
 }
 
-func (s *Server) takeLine(ctx context.Context, l *bundle.Line) (Carried, error) {
+func (s *Server) takeLine(ctx context.Context, l *bundle.Line) (Imported, error) {
 	switch {
 	case l.Header != nil:
-		return Carried{Item: "header"}, nil
+		return Imported{Item: "header"}, nil
 	case l.End != nil:
-		return Carried{Item: "end"}, nil
+		return Imported{Item: "end"}, nil
 	case l.NationalList != nil:
 		before := s.nationalSequence()
-		if err := s.cfg.Carrier.AdoptNational(ctx, [][]byte{l.NationalList}); err != nil {
-			return Carried{}, err
+		if err := s.cfg.Bundles.AdoptNational(ctx, [][]byte{l.NationalList}); err != nil {
+			return Imported{}, err
 		}
-		return Carried{Item: "national list", Taken: s.nationalSequence() > before}, nil
+		return Imported{Item: "national list", Adopted: s.nationalSequence() > before}, nil
 	case l.StatusList != nil:
 		return s.takeStatusList(ctx, l.StatusList)
 	}
 	u := l.Update.Registry()
-	out := Carried{Item: fmt.Sprintf("%s from leaf %d", u.Province, u.From)}
+	out := Imported{Item: fmt.Sprintf("%s from leaf %d", u.Province, u.From)}
 	held := s.province(u.Province)
 	if held == nil {
 		return out, trust.Refuse(trust.UnknownProvince, "%s is not in the national list", u.Province)
@@ -210,17 +210,17 @@ func (s *Server) takeLine(ctx context.Context, l *bundle.Line) (Carried, error) 
 	if u.Compaction != nil && (held.Compaction == nil || held.Log.Generation != u.Generation) {
 		followed, err := s.followCarried(ctx, l.Update, held)
 		if err != nil || !followed {
-			out.Taken = err == nil
+			out.Adopted = err == nil
 			return out, err
 		}
 		held = s.province(u.Province)
 	}
 	if l.Update.Last {
 		before := held.Head
-		if err := s.cfg.Carrier.AdoptUpdate(ctx, u); err != nil {
+		if err := s.cfg.Bundles.AdoptUpdate(ctx, u); err != nil {
 			return out, err
 		}
-		out.Taken = s.province(u.Province).Head != before
+		out.Adopted = s.province(u.Province).Head != before
 		return out, nil
 	}
 	have := uint64(0)
@@ -233,30 +233,30 @@ func (s *Server) takeLine(ctx context.Context, l *bundle.Line) (Carried, error) 
 	if u.From < have {
 		u.From, u.Leaves = have, u.Leaves[have-u.From:]
 	}
-	out.Taken = true
-	return out, s.cfg.Carrier.StageLeaves(ctx, u)
+	out.Adopted = true
+	return out, s.cfg.Bundles.StageLeaves(ctx, u)
 }
 
 // takeStatusList takes in a status list as if it had been fetched. One that is older than the copy that is held is no news.
-func (s *Server) takeStatusList(ctx context.Context, l *bundle.StatusList) (Carried, error) {
+func (s *Server) takeStatusList(ctx context.Context, l *bundle.StatusList) (Imported, error) {
 	token, err := tokenstatus.Parse(l.Token)
 	if err != nil {
-		return Carried{}, err
+		return Imported{}, err
 	}
-	out := Carried{Item: fmt.Sprintf("status list %s of %s", token.Address, l.Province)}
-	_, before, err := s.cfg.Carrier.StatusListRaw(l.Province, token.Address)
+	out := Imported{Item: fmt.Sprintf("status list %s of %s", token.Address, l.Province)}
+	_, before, err := s.cfg.Bundles.StatusListRaw(l.Province, token.Address)
 	if err != nil {
 		return out, err
 	}
-	err = s.cfg.Carrier.AdoptStatusList(ctx, l.Province, token.Address, l.Token)
+	err = s.cfg.Bundles.AdoptStatusList(ctx, l.Province, token.Address, l.Token)
 	if refusal, refused := trust.AsRefusal(err); refused && refusal.Code == trust.Rollback {
 		return out, nil
 	}
 	if err != nil {
 		return out, err
 	}
-	_, after, err := s.cfg.Carrier.StatusListRaw(l.Province, token.Address)
-	out.Taken = after != before
+	_, after, err := s.cfg.Bundles.StatusListRaw(l.Province, token.Address)
+	out.Adopted = after != before
 	return out, err
 }
 

@@ -15,7 +15,7 @@ import (
 func (s *Server) earlierStatements(p trust.Province, generation uint64) (all [][]byte, err error) {
 	for size := 0; generation > 1; {
 		generation--
-		raw, err := s.cfg.Carrier.Compaction(p, generation)
+		raw, err := s.cfg.Bundles.Compaction(p, generation)
 		if err != nil {
 			return nil, err
 		}
@@ -37,17 +37,17 @@ func (s *Server) followCarried(ctx context.Context, l *bundle.Update, held *regi
 	}
 	for u := l.Registry(); len(next) > 0; next = next[1:] {
 		u.Compaction = next[0].Raw
-		err := s.cfg.Carrier.AdoptCompaction(ctx, u)
+		err := s.cfg.Bundles.AdoptCompaction(ctx, u)
 		if refusal, refused := trust.AsRefusal(err); refused && refusal.Code == trust.Incomplete {
 			if last := next[len(next)-1]; len(next) > 1 && held.Head != nil && held.Head.Issued <= last.HistoryFrom {
 				u.Compaction = last.Raw // away for longer than the retention time: what lacks may have been dropped since
-				return true, s.cfg.Carrier.AdoptCompaction(ctx, u)
+				return true, s.cfg.Bundles.AdoptCompaction(ctx, u)
 			}
 			var all bool
 			if all, err = s.stageOld(ctx, u, held, next, err); err != nil || !all {
 				return false, err
 			}
-			err = s.cfg.Carrier.AdoptCompaction(ctx, u)
+			err = s.cfg.Bundles.AdoptCompaction(ctx, u)
 		}
 		if err != nil {
 			return false, err
@@ -91,5 +91,5 @@ func (s *Server) stageOld(ctx context.Context, u registry.Update, held *registry
 		return false, nil
 	}
 	u.Compaction, u.Generation, u.From, u.Leaves = nil, held.Log.Generation, have, u.Leaves[have-from:end-from]
-	return end == want, s.cfg.Carrier.StageLeaves(ctx, u)
+	return end == want, s.cfg.Bundles.StageLeaves(ctx, u)
 }

@@ -35,7 +35,7 @@ func TestStatusListsAreCarried(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := (&world{Province: p, tokens: tokens}).frontWith(t, func(c *Config) { c.Carrier, c.PublicLists = p.Registry, nil })
+	f := (&world{Province: p, tokens: tokens}).frontWith(t, func(c *Config) { c.Bundles, c.PublicLists = p.Registry, nil })
 
 	now := trust.TimeOf(time.Now())
 	line := func(issued trust.Time, signer *sample.Issuer) string {
@@ -67,9 +67,9 @@ func TestStatusListsAreCarried(t *testing.T) {
 			wantProblem(t, answer.Result(), http.StatusForbidden, step.code)
 			continue
 		}
-		var got Carried
+		var got Imported
 		read(t, answer, &got)
-		if got.Taken != step.taken || !strings.Contains(got.Item, address) {
+		if got.Adopted != step.taken || !strings.Contains(got.Item, address) {
 			t.Errorf("a status list %s: %+v, want taken: %v", step.name, got, step.taken)
 		}
 	}

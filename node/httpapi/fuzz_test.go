@@ -100,7 +100,7 @@ func FuzzUseQuestion(f *testing.F) {
 		f.Add([]byte(body))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		var in UseQuestion
+		var in UsesRequest
 		if err := strictjson.Unmarshal(body, &in); err != nil {
 			return
 		}

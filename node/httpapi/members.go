@@ -27,12 +27,12 @@ type Members interface {
 
 // A ClusterNode is one node of the cluster, as the node that was asked sees it.
 type ClusterNode struct {
-	ID      string `json:"id"`
-	Address string `json:"address"` // host:port of its Raft traffic
-	Voter   bool   `json:"voter"`
-	Leader  bool   `json:"leader"`
-	Answers bool   `json:"answers"` // it said how far it has applied
-	Applied uint64 `json:"applied"`
+	ID        string `json:"id"`
+	Address   string `json:"address"` // host:port of its Raft traffic
+	Voter     bool   `json:"voter"`
+	Leader    bool   `json:"leader"`
+	Reachable bool   `json:"reachable"` // it said how far it has applied
+	Applied   uint64 `json:"applied"`
 	// ReadOnly: it is meant to stay without a vote.
 	ReadOnly bool `json:"readOnly"`
 	// Health is what the leader found: HealthGood, HealthBad, or HealthUnknown without a leader that says so.

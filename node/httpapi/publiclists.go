@@ -24,7 +24,7 @@ type PublicLists interface {
 }
 
 // PlacesWanted asks for the places of credentials in the Token Status Lists that the province publishes. It comes before they are signed.
-type PlacesWanted struct {
+type PlacesRequest struct {
 	Authority   string        `json:"authority"`   // 统一社会信用代码
 	Credentials []NewlyIssued `json:"credentials"` // 1 to 1,024
 }
@@ -71,7 +71,7 @@ func (s *Server) givePlaces(w http.ResponseWriter, r *http.Request) ([]consensus
 	if err != nil {
 		return nil, err
 	}
-	var in PlacesWanted
+	var in PlacesRequest
 	if err := strictjson.Unmarshal(body, &in); err != nil {
 		return nil, malformed("", err)
 	}

@@ -98,7 +98,7 @@ func (s *Server) checks(v *registry.View) []check {
 
 // settledCheck fails while the cluster may lack what it published.
 func settledCheck(v *registry.View) check {
-	c := check{name: "settled"}
+	c := check{name: "recovery"}
 	if v.Recovering != nil {
 		c.bad = unsettled(v)
 	}

@@ -105,7 +105,7 @@ type Config struct {
 	LogShrunk   float64     // share of a log that a compaction may drop unremarked; 0: DefaultLogShrunk
 	Records     Records     // nil: there are no records of use
 	Prepared    func() bool // whether the trust lists that the node started with are read; nil: they are
-	Carrier     Carrier     // nil: no data is carried in or out
+	Bundles     Bundles     // nil: no data is carried in or out
 	PublicLists PublicLists // nil: the province publishes none
 	Members     Members     // nil: they cannot be changed over HTTP
 	Certificate Certificate // of this node in its cluster; nil: it has none

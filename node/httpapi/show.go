@@ -15,13 +15,13 @@ import (
 type NodeState struct {
 	Node       string         `json:"node"`
 	Province   trust.Province `json:"province"`
-	Leader     string         `json:"leader,omitzero"`    // node id; absent: none known
-	Leading    bool           `json:"leading"`            // this node is it
-	Applied    uint64         `json:"applied"`            // index of the last applied command
-	Connected  int            `json:"connected"`          // peers that answer
-	Recovering string         `json:"unsettled,omitzero"` // why the cluster may lack what it published; it takes no events then
-	Split      string         `json:"split,omitzero"`     // how its nodes disagree without a majority; it takes no writes and judges nothing then
-	Excluded   string         `json:"excluded,omitzero"`  // which nodes of the cluster say that this one must not take part, and why
+	Leader     string         `json:"leader,omitzero"`     // node id; absent: none known
+	Leading    bool           `json:"leading"`             // this node is it
+	Applied    uint64         `json:"applied"`             // index of the last applied command
+	Connected  int            `json:"connected"`           // peers that answer
+	Recovering string         `json:"recovering,omitzero"` // why the cluster may lack what it published; it takes no events then
+	Split      string         `json:"split,omitzero"`      // how its nodes disagree without a majority; it takes no writes and judges nothing then
+	Excluded   string         `json:"excluded,omitzero"`   // which nodes of the cluster say that this one must not take part, and why
 	// Missing are the other nodes of the cluster that are down or far behind.
 	Missing []MissingNode `json:"missing,omitzero"`
 	// Installing is the snapshot that is on its way into this node; absent: none.
@@ -31,7 +31,7 @@ type NodeState struct {
 	National           *NationalState  `json:"nationalList,omitzero"`
 	Provinces          []ProvinceState `json:"provinces"`
 	// RunsOut is all that this node rests on and that ends by itself.
-	RunsOut []DeadlineState `json:"runsOut,omitzero"`
+	Deadlines []DeadlineState `json:"deadlines,omitzero"`
 }
 
 // A DeadlineState tells until when something is good.
@@ -172,7 +172,7 @@ func (s *Server) node(w http.ResponseWriter, r *http.Request) {
 	leader, _, leading := s.cfg.Reader.Leader()
 	state := NodeState{
 		Node: s.cfg.Node, Province: s.cfg.Province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: unsettled(v), Split: v.Split,
-		Installing: s.installing(), Provinces: s.provinceStates(v), RunsOut: s.deadlines(v),
+		Installing: s.installing(), Provinces: s.provinceStates(v), Deadlines: s.deadlines(v),
 	}
 	if s.cfg.Health != nil {
 		state.Excluded, state.Missing = s.cfg.Health.Health().Against, s.missing(r.Context())

@@ -35,9 +35,9 @@ type SubjectKey struct {
 	Key    string       `json:"key"`    // 64 hexadecimal digits: a secret
 }
 
-// StatusQuestion asks for the status of one credential, in a body: an identifier in an address would stand in logs.
+// StatusRequest asks for the status of one credential, in a body: an identifier in an address would stand in logs.
 // Exactly one of Handle and Identifier is given.
-type StatusQuestion struct {
+type StatusRequest struct {
 	Province    trust.Province `json:"province"`
 	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits
 	Identifier  string         `json:"identifier,omitzero"`  // 证照标识, root and check character included; needs an access token
@@ -85,7 +85,7 @@ func (s *Server) statusAnswer(w http.ResponseWriter, r *http.Request) (none Cred
 	if err != nil {
 		return none, err
 	}
-	var in StatusQuestion
+	var in StatusRequest
 	if err := strictjson.Unmarshal(body, &in); err != nil {
 		return none, malformed("", err)
 	}

@@ -86,7 +86,7 @@ func (k *keyed) holding(keys ...*statuslog.SubjectKey) *front {
 }
 
 func (k *keyed) asked(identifier, token string) request {
-	body := must[[]byte](k.t)(strictjson.Marshal(StatusQuestion{Province: sample.Code, Identifier: identifier}))
+	body := must[[]byte](k.t)(strictjson.Marshal(StatusRequest{Province: sample.Code, Identifier: identifier}))
 	return request{method: http.MethodPost, path: askStatus, kind: asJSON, token: token, body: string(body)}
 }
 

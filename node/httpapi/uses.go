@@ -33,9 +33,9 @@ var errNoUseForYou = errors.New("no token of an authority or of the platform for
 // usualUses is how many records an answer has unless asked for otherwise.
 const usualUses = 100
 
-// UseQuestion asks for the records of use of one credential, in a body: an identifier in an address would stand in logs.
+// UsesRequest asks for the records of use of one credential, in a body: an identifier in an address would stand in logs.
 // Exactly one of Handle, Identifier and Subject is given.
-type UseQuestion struct {
+type UsesRequest struct {
 	Province   trust.Province `json:"province,omitzero"`   // whose credential; default: the node's
 	Handle     string         `json:"handle,omitzero"`     // 32 hexadecimal digits
 	Identifier string         `json:"identifier,omitzero"` // 证照标识, root and check character included
@@ -123,7 +123,7 @@ func (s *Server) usesAnswer(w http.ResponseWriter, r *http.Request) (none Uses, 
 	if err != nil {
 		return none, err
 	}
-	var in UseQuestion
+	var in UsesRequest
 	if err := strictjson.Unmarshal(body, &in); err != nil {
 		return none, malformed("", err)
 	}
@@ -158,7 +158,7 @@ func showUse(u *federation.Use) Use {
 }
 
 // useQuestion checks what is asked. Its errors repeat nothing of it.
-func (s *Server) useQuestion(in *UseQuestion, issuer string) (q federation.UseQuestion, err error) {
+func (s *Server) useQuestion(in *UsesRequest, issuer string) (q federation.UseQuestion, err error) {
 	q = federation.UseQuestion{Home: in.Province, Authority: issuer, From: max(in.From, 0)}
 	if q.Home == "" {
 		q.Home = s.cfg.Province
@@ -183,7 +183,7 @@ func (s *Server) useQuestion(in *UseQuestion, issuer string) (q federation.UseQu
 }
 
 // page returns before which place the answer begins, and how many records it has at most.
-func (in *UseQuestion) page(now trust.Time) (before federation.UsePosition, limit uint64, err error) {
+func (in *UsesRequest) page(now trust.Time) (before federation.UsePosition, limit uint64, err error) {
 	if limit = cmp.Or(in.Limit, usualUses); limit > federation.MaxUses {
 		return before, 0, trust.Refuse(trust.Malformed, "limit: want 1 to %d", federation.MaxUses)
 	}
@@ -202,7 +202,7 @@ func (in *UseQuestion) page(now trust.Time) (before federation.UsePosition, limi
 }
 
 // useSubjects returns the subjects that the credential asked about may have.
-func (s *Server) useSubjects(reading *consensus.Reading, home trust.Province, in *UseQuestion) ([]trust.Subject, error) {
+func (s *Server) useSubjects(reading *consensus.Reading, home trust.Province, in *UsesRequest) ([]trust.Subject, error) {
 	given := 0
 	for _, is := range []bool{in.Handle != "", in.Identifier != "", !in.Subject.IsZero()} {
 		if is {

@@ -126,7 +126,7 @@ type Asked struct {
 // conclude reaches the verdict on one credential. Every verdict of this interface passes here, whatever route asked for it.
 func (s *Server) conclude(a *Asked) *verdict.Verdict {
 	now, in := s.now(), a.Question
-	q := verdict.Question{
+	q := verdict.Input{
 		SubjectKeys: s.cfg.SubjectKeys, Now: now, ValidAt: in.ValidAt, AcceptStale: in.AcceptStale, Disclose: in.Disclose, Nonce: in.Nonce, Audience: in.Audience,
 		Signature: a.Signature, Budget: a.Budget,
 	}

@@ -51,7 +51,7 @@ func (s *Server) verifyBatch(w http.ResponseWriter, r *http.Request) {
 	defer unwatch()
 	_ = d.control.EnableFullDuplex() // answers go out while questions come in; where that is not to be had, a test has both whole
 	w.Header().Set("Content-Type", LinesType)
-	if err := ndjson.Answer(ctx, d, d, s.lineJudge(asked, r)); err != nil {
+	if err := ndjson.Process(ctx, d, d, s.lineJudge(asked, r)); err != nil {
 		s.cfg.Logger.Debug("a batch broke off", "route", routeBatch, "error", err)
 	}
 }
@@ -81,7 +81,7 @@ var errFile = errors.New("a file in place of lines")
 func readBatch(r *http.Request) (asked Verify, err error) {
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	switch kind {
-	case "", LinesType, CarryType, "application/json", formats.TextType, "application/x-www-form-urlencoded": // the last is what curl says when nobody tells it
+	case "", LinesType, BundleType, "application/json", formats.TextType, "application/x-www-form-urlencoded": // the last is what curl says when nobody tells it
 	default:
 		return asked, errFile
 	}

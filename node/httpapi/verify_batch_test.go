@@ -28,11 +28,11 @@ import (
 const verifyLines = "/v1/verify/batch"
 
 // answers reads the lines that came back.
-func answers(t testing.TB, body []byte) []LineAnswer {
+func answers(t testing.TB, body []byte) []LineResponse {
 	t.Helper()
-	var all []LineAnswer
+	var all []LineResponse
 	for line := range bytes.Lines(body) {
-		var a LineAnswer
+		var a LineResponse
 		if err := strictjson.Unmarshal(bytes.TrimSuffix(line, []byte("\n")), &a); err != nil {
 			t.Fatalf("%v in %s", err, line)
 		}
@@ -42,7 +42,7 @@ func answers(t testing.TB, body []byte) []LineAnswer {
 }
 
 // short says in a word what became of a line.
-func short(a *LineAnswer) string {
+func short(a *LineResponse) string {
 	if a.Error != nil {
 		return a.Error.Code
 	}
@@ -232,7 +232,7 @@ func FuzzReadLine(f *testing.F) {
 		}
 		var text []byte
 		text = appendAnswer(text, 1, &id, nil, problemInside)
-		var a LineAnswer
+		var a LineResponse
 		if err := strictjson.Unmarshal(bytes.TrimSuffix(text, []byte("\n")), &a); err != nil || bytes.Count(text, []byte("\n")) != 1 {
 			t.Errorf("the answer to %q is %q: %v", line, text, err)
 		}

@@ -13,7 +13,7 @@ import (
 const maxID = 256
 
 // A LineAnswer is one line of the answer to POST /v1/verify/batch. It has a verdict, or says why there is none.
-type LineAnswer struct {
+type LineResponse struct {
 	Line    uint64           `json:"line"`        // number of the line that it answers, from 1
 	ID      LineID           `json:"id,omitzero"` // as the line had it
 	Verdict *verdict.Verdict `json:"verdict,omitzero"`

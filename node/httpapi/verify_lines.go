@@ -37,7 +37,7 @@ type Moment struct {
 	Close  func()
 }
 
-var _ ndjson.Judge = (*LineJudge)(nil)
+var _ ndjson.Handler = (*LineJudge)(nil)
 
 // Admit is ndjson.Judge.Admit.
 func (j *LineJudge) Admit(ctx context.Context, n int) error { return j.Leave(ctx, n) }

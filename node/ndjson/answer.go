@@ -10,7 +10,7 @@ import (
 const ahead = 4
 
 // A Judge answers questions. Its methods append one line of the answer, with its end, for each question.
-type Judge interface {
+type Handler interface {
 	// Admit returns when so many more lines may be judged, or why no further line will be. What was read waits for it, and so
 	// does what was not read yet.
 	Admit(ctx context.Context, lines int) error
@@ -26,7 +26,7 @@ type Judge interface {
 //
 // The error is that of writing to out: nobody takes the answers any more. Answer returns when everything that it started
 // has ended.
-func Answer(ctx context.Context, in io.Reader, out io.Writer, j Judge) error {
+func Process(ctx context.Context, in io.Reader, out io.Writer, j Handler) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	free, filled := make(chan *part, ahead+1), make(chan *part, ahead) // one more may be made for the last word
@@ -65,7 +65,7 @@ func Answer(ctx context.Context, in io.Reader, out io.Writer, j Judge) error {
 }
 
 // next reads the next part once there is leave to judge it. Lines that are not admitted are not judged.
-func next(ctx context.Context, r *reader, p *part, j Judge) error {
+func next(ctx context.Context, r *reader, p *part, j Handler) error {
 	if ctx.Err() != nil {
 		p.first = r.read + 1
 		return context.Cause(ctx)

@@ -53,7 +53,7 @@ func TestAnswer(t *testing.T) {
 		{"endless", "a\n" + strings.Repeat("x", MaxSkipped+2*room) + "\nb\n", "1 1 false\n2 end " + ErrEndless.Error() + "\n"},
 	} {
 		var out bytes.Buffer
-		if err := Answer(t.Context(), strings.NewReader(c.in), &out, &echo{}); err != nil || out.String() != c.want {
+		if err := Process(t.Context(), strings.NewReader(c.in), &out, &echo{}); err != nil || out.String() != c.want {
 			t.Errorf("%s: Answer = %v, %.200q, want %q", c.name, err, out.String(), c.want)
 		}
 	}
@@ -64,18 +64,18 @@ func TestBrokenOff(t *testing.T) {
 	broken := errors.New("broken")
 	var out bytes.Buffer
 	in := io.MultiReader(strings.NewReader("abc\nab"), errorReader{broken})
-	if err := Answer(t.Context(), in, &out, &echo{}); err != nil || out.String() != "1 3 false\n2 end broken\n" {
+	if err := Process(t.Context(), in, &out, &echo{}); err != nil || out.String() != "1 3 false\n2 end broken\n" {
 		t.Errorf("Answer = %v, %q", err, out.String())
 	}
 	out.Reset()
 	refused := errors.New("refused")
-	if err := Answer(t.Context(), strings.NewReader("a\n"), &out, &echo{admit: func(int) error { return refused }}); err != nil || out.String() != "1 end refused\n" {
+	if err := Process(t.Context(), strings.NewReader("a\n"), &out, &echo{admit: func(int) error { return refused }}); err != nil || out.String() != "1 end refused\n" {
 		t.Errorf("Answer without leave = %v, %q", err, out.String())
 	}
 	out.Reset()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(broken)
-	if err := Answer(ctx, strings.NewReader("a\n"), &out, &echo{}); err != nil || out.String() != "1 end broken\n" {
+	if err := Process(ctx, strings.NewReader("a\n"), &out, &echo{}); err != nil || out.String() != "1 end broken\n" {
 		t.Errorf("Answer after its end = %v, %q", err, out.String())
 	}
 }
@@ -119,11 +119,11 @@ func TestMillion(t *testing.T) {
 	const many = 1_000_000
 	judge := &echo{}
 	out := &taker{judge: judge}
-	if err := Answer(t.Context(), &million{left: many}, out, judge); err != nil || out.lines != many || string(out.last) != fmt.Sprintf("%d 1 false\n", many) {
+	if err := Process(t.Context(), &million{left: many}, out, judge); err != nil || out.lines != many || string(out.last) != fmt.Sprintf("%d 1 false\n", many) {
 		t.Errorf("Answer = %v with %d answers, the last %q, want %d", err, out.lines, out.last, many)
 	}
-	if most := judge.most.Load(); most > (ahead+1)*Together {
-		t.Errorf("%d lines were held at a time, want at most %d", most, (ahead+1)*Together)
+	if most := judge.most.Load(); most > (ahead+1)*MaxChunkLines {
+		t.Errorf("%d lines were held at a time, want at most %d", most, (ahead+1)*MaxChunkLines)
 	}
 }
 
@@ -134,9 +134,9 @@ func TestNobodyTakes(t *testing.T) {
 		out, stuck := io.Pipe()
 		in := &million{left: 1 << 30}
 		ended := make(chan error, 1)
-		go func() { ended <- Answer(t.Context(), in, stuck, &echo{}) }()
+		go func() { ended <- Process(t.Context(), in, stuck, &echo{}) }()
 		synctest.Wait()
-		if read := 1<<30 - in.left; read > ahead*Together+room {
+		if read := 1<<30 - in.left; read > ahead*MaxChunkLines+room {
 			t.Errorf("%d lines were read and none taken", read)
 		}
 		gone := errors.New("gone")
@@ -153,9 +153,9 @@ func TestOneByOne(t *testing.T) {
 		in, ask := io.Pipe()
 		hear, out := io.Pipe()
 		ended := make(chan error, 1)
-		go func() { ended <- Answer(t.Context(), in, out, &echo{}) }()
+		go func() { ended <- Process(t.Context(), in, out, &echo{}) }()
 		answer := make([]byte, 100)
-		for i := range 3 * Together {
+		for i := range 3 * MaxChunkLines {
 			time.Sleep(time.Minute)
 			_, _ = io.WriteString(ask, "abc\n")
 			n, err := hear.Read(answer)
@@ -176,7 +176,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Add([]byte(strings.Repeat("a\n", 200)), 7)
 	f.Fuzz(func(t *testing.T, text []byte, piece int) {
 		var out bytes.Buffer
-		if err := Answer(t.Context(), &pieces{text, max(piece%97, 1)}, &out, &echo{}); err != nil {
+		if err := Process(t.Context(), &pieces{text, max(piece%97, 1)}, &out, &echo{}); err != nil {
 			t.Fatal(err)
 		}
 		var want strings.Builder

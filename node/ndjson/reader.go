@@ -12,7 +12,7 @@ import (
 // Limits of what comes in.
 const (
 	// Together is how many lines are judged together at most.
-	Together = 64
+	MaxChunkLines = 64
 	// MaxLine is the longest line that is read, in bytes: an SD-JWT of the largest size with what is asked about it.
 	MaxLine = sdjwt.MaxSize + 8<<10
 	// MaxSkipped is how much of a line that is too long is passed over to reach the next one: as much as the largest file has
@@ -37,7 +37,7 @@ type Line struct {
 type part struct {
 	data    []byte // the lines' bytes, one after the other
 	ends    []int  // of each line in data
-	tooLong [Together]bool
+	tooLong [MaxChunkLines]bool
 	first   uint64 // number of the first line
 
 	lines   []Line
@@ -77,7 +77,7 @@ type reader struct {
 // further line comes; io.EOF is the proper end. p may hold lines all the same.
 func (r *reader) fill(p *part) error {
 	p.first = r.read + 1
-	for len(p.ends) < Together && len(p.data) < enough && (len(p.ends) == 0 || r.arrived()) {
+	for len(p.ends) < MaxChunkLines && len(p.data) < enough && (len(p.ends) == 0 || r.arrived()) {
 		if err := r.line(p); err != nil {
 			return err
 		}

@@ -6,7 +6,7 @@ import (
 )
 
 // Judge answers q about a credential: its text, or the bytes of a file. What cannot be read is a verdict, too.
-func (c *Copy) Judge(credential string, q verdict.Question) *verdict.Verdict {
+func (c *Copy) Judge(credential string, q verdict.Input) *verdict.Verdict {
 	q.SubjectKeys = c.SubjectKeys
 	read, err := formats.Read(credential, q.Budget)
 	if err != nil {

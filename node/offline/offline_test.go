@@ -193,22 +193,22 @@ func TestJudge(t *testing.T) {
 	const hour = 60 * 60
 	for _, r := range []struct {
 		name, text string
-		q          verdict.Question
+		q          verdict.Input
 		want       verdict.Result
 		code       verdict.Code
 	}{
-		{"good", shared.good, verdict.Question{Now: now()}, verdict.Valid, ""},
-		{"revoked", shared.revoked, verdict.Question{Now: now()}, verdict.Invalid, verdict.CredentialRevoked},
-		{"suspended", shared.suspended, verdict.Question{Now: now()}, verdict.Invalid, verdict.CredentialSuspended},
-		{"valid in a status list", shared.placed[0], verdict.Question{Now: now()}, verdict.Valid, ""},
-		{"revoked in a status list", shared.placed[1], verdict.Question{Now: now()}, verdict.Invalid, verdict.CredentialRevoked},
-		{"revoked in a status list, two days later", shared.placed[1], verdict.Question{Now: now() + 48*hour}, verdict.Invalid, verdict.CredentialRevoked},
-		{"no credential", "HT1:ABC", verdict.Question{Now: now()}, verdict.NotRead, verdict.BadCompression},
-		{"an hour later", shared.good, verdict.Question{Now: now() + hour}, verdict.Indeterminate, verdict.StaleHead},
-		{"an hour later, accepted", shared.good, verdict.Question{Now: now() + hour, AcceptStale: true}, verdict.Valid, verdict.StaleAccepted},
-		{"two days later, accepted", shared.good, verdict.Question{Now: now() + 48*hour, AcceptStale: true}, verdict.Indeterminate, verdict.PastGrace},
-		{"revoked, two days later", shared.revoked, verdict.Question{Now: now() + 48*hour}, verdict.Invalid, verdict.CredentialRevoked},
-		{"a clock that is behind", shared.good, verdict.Question{Now: now() - hour}, verdict.Indeterminate, verdict.ClockInDoubt},
+		{"good", shared.good, verdict.Input{Now: now()}, verdict.Valid, ""},
+		{"revoked", shared.revoked, verdict.Input{Now: now()}, verdict.Invalid, verdict.CredentialRevoked},
+		{"suspended", shared.suspended, verdict.Input{Now: now()}, verdict.Invalid, verdict.CredentialSuspended},
+		{"valid in a status list", shared.placed[0], verdict.Input{Now: now()}, verdict.Valid, ""},
+		{"revoked in a status list", shared.placed[1], verdict.Input{Now: now()}, verdict.Invalid, verdict.CredentialRevoked},
+		{"revoked in a status list, two days later", shared.placed[1], verdict.Input{Now: now() + 48*hour}, verdict.Invalid, verdict.CredentialRevoked},
+		{"no credential", "HT1:ABC", verdict.Input{Now: now()}, verdict.NotRead, verdict.BadCompression},
+		{"an hour later", shared.good, verdict.Input{Now: now() + hour}, verdict.Indeterminate, verdict.StaleHead},
+		{"an hour later, accepted", shared.good, verdict.Input{Now: now() + hour, AcceptStale: true}, verdict.Valid, verdict.StaleAccepted},
+		{"two days later, accepted", shared.good, verdict.Input{Now: now() + 48*hour, AcceptStale: true}, verdict.Indeterminate, verdict.PastGrace},
+		{"revoked, two days later", shared.revoked, verdict.Input{Now: now() + 48*hour}, verdict.Invalid, verdict.CredentialRevoked},
+		{"a clock that is behind", shared.good, verdict.Input{Now: now() - hour}, verdict.Indeterminate, verdict.ClockInDoubt},
 	} {
 		v := c.Judge(r.text, r.q)
 		if v.Result != r.want || r.code != "" && !v.Has(r.code) {
@@ -219,7 +219,7 @@ func TestJudge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if v := c.Judge(string(picture), verdict.Question{Now: now()}); v.Result != verdict.Valid {
+	if v := c.Judge(string(picture), verdict.Input{Now: now()}); v.Result != verdict.Valid {
 		t.Errorf("a picture: %s %v, want valid", v.Result, v.Reasons)
 	}
 }
@@ -230,7 +230,7 @@ func TestPinned(t *testing.T) {
 	if err != nil || c.View.National.Sequence != 2 || len(c.Refused) > 0 {
 		t.Fatalf("Read with the second list pinned = %+v, %v", c, err)
 	}
-	if v := c.Judge(shared.good, verdict.Question{Now: now()}); v.Result != verdict.Valid {
+	if v := c.Judge(shared.good, verdict.Input{Now: now()}); v.Result != verdict.Valid {
 		t.Errorf("%s %v, want valid", v.Result, v.Reasons)
 	}
 }
@@ -284,7 +284,7 @@ func TestHostile(t *testing.T) {
 			if c.name != "no leaf at all" && len(copy.Refused) == 0 || c.code != "" && !strings.Contains(strings.Join(copy.Refused, "\n"), string(c.code)+": ") {
 				t.Errorf("refused %q, want %s", copy.Refused, c.code)
 			}
-			if v := copy.Judge(shared.good, verdict.Question{Now: now()}); v.Result != verdict.Indeterminate {
+			if v := copy.Judge(shared.good, verdict.Input{Now: now()}); v.Result != verdict.Indeterminate {
 				t.Errorf("verdict %s %v, want indeterminate", v.Result, v.Reasons)
 			}
 		})
@@ -295,7 +295,7 @@ func TestHostile(t *testing.T) {
 	if err != nil || len(copy.Refused) == 0 || copy.View.National.Sequence != 1 {
 		t.Fatalf("Read with a forged second list = %+v, %v", copy, err)
 	}
-	if v := copy.Judge(shared.good, verdict.Question{Now: now()}); v.Result != verdict.Indeterminate || !v.Has(verdict.NationalListBehind) {
+	if v := copy.Judge(shared.good, verdict.Input{Now: now()}); v.Result != verdict.Indeterminate || !v.Has(verdict.NationalListBehind) {
 		t.Errorf("with a forged second list: %s %v, want indeterminate for %s", v.Result, v.Reasons, verdict.NationalListBehind)
 	}
 }
@@ -349,7 +349,7 @@ func TestStatusLists(t *testing.T) {
 		if c.code == "" && refused != "" || c.code != "" && !strings.Contains(refused, string(c.code)+": ") {
 			t.Errorf("a list %s: refused %q, want %q", c.name, refused, c.code)
 		}
-		if v := held.Judge(shared.placed[0], verdict.Question{Now: now()}); v.Result != c.first {
+		if v := held.Judge(shared.placed[0], verdict.Input{Now: now()}); v.Result != c.first {
 			t.Errorf("a list %s: %s %v, want %s", c.name, v.Result, v.Reasons, c.first)
 		}
 	}
@@ -402,7 +402,7 @@ func FuzzRead(f *testing.F) {
 			t.Fatalf("Read = %v, %v, want a copy or an error", c, err)
 		}
 		if c != nil {
-			c.Judge(shared.good, verdict.Question{Now: at})
+			c.Judge(shared.good, verdict.Input{Now: at})
 		}
 	})
 }

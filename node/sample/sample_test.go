@@ -59,7 +59,7 @@ func judge(t *testing.T, p *sample.Province, text string) *verdict.Verdict {
 	}
 	reading := p.Registry.Reading()
 	defer reading.Close()
-	return verdict.Judge(reading.View, reading, c, verdict.Question{Now: trust.TimeOf(time.Now())})
+	return verdict.Judge(reading.View, reading, c, verdict.Input{Now: trust.TimeOf(time.Now())})
 }
 
 // TestCertificateRevoked: what is remembered about an anchor's certificates does not outlive the state that it is of.

@@ -154,7 +154,7 @@ func TestSeveralIssuersAreNamed(t *testing.T) {
 
 // TestNeverPanics puts anything into every field. Nothing but the untouched token may come out valid.
 func TestNeverPanics(t *testing.T) {
-	if v := verdict.Judge(nil, nil, nil, verdict.Question{}); v.Result == verdict.Valid {
+	if v := verdict.Judge(nil, nil, nil, verdict.Input{}); v.Result == verdict.Valid {
 		t.Errorf("Judge of nothing = %s, want not valid", v.Result)
 	}
 	w := newWorld(t)
@@ -180,7 +180,7 @@ func FuzzJudge(f *testing.F) {
 			KID: kid, KIDRule: credential.KIDRule(rule), Issued: trust.Time(from), Expires: trust.Time(until), Algorithm: "SM2",
 			Chain: [][]byte{chain}, Message: message, Signature: signature,
 		}
-		v := verdict.Judge(view, &w.log, c, verdict.Question{Now: now, ValidAt: trust.Time(validAt)})
+		v := verdict.Judge(view, &w.log, c, verdict.Input{Now: now, ValidAt: trust.Time(validAt)})
 		checkConsistent(t, v)
 		if v.Result == verdict.Valid && !(bytes.Equal(message, good.Message) && bytes.Equal(signature, good.Signature)) {
 			t.Errorf("Judge of another message = valid")

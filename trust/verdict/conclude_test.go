@@ -5,7 +5,7 @@ import "testing"
 // TestConcludeFailsClosed: a step that nobody took is no step that passed.
 func TestConcludeFailsClosed(t *testing.T) {
 	all := func() *Verdict {
-		v := newVerdict(Question{})
+		v := newVerdict(Input{})
 		for step := StepStructure; int(step) <= steps; step++ {
 			v.pass(step)
 		}

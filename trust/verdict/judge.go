@@ -15,7 +15,7 @@ type judgement struct {
 	v *registry.View
 	s registry.StatusReader // may be nil
 	c *credential.Credential
-	q Question
+	q Input
 
 	validAt      trust.Time
 	issued       trust.Time // the moment that decides steps 3 to 5
@@ -29,7 +29,7 @@ type judgement struct {
 // structure is good, nothing else is believed. A nil v is a node that has no national list yet, a nil s one that has
 // no status logs. Where q's budget was spent on the way nothing else is told: a step may have ended for want of work.
 // Judge is pure but for s, the budget, and that documents with parts of a valid one may be read faster from then on; it is safe for concurrent use.
-func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, q Question) *Verdict {
+func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, q Input) *Verdict {
 	found := judge(v, s, c, q)
 	if err := q.Budget.Err(); err != nil {
 		return Unreadable(v, err, q)
@@ -40,7 +40,7 @@ func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	return found
 }
 
-func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, q Question) *Verdict {
+func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, q Input) *Verdict {
 	if c == nil {
 		return Unreadable(v, trust.Refuse(trust.Malformed, "no credential"), q)
 	}

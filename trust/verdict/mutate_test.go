@@ -22,7 +22,7 @@ import (
 type shown struct {
 	view *registry.View
 	log  *logs
-	q    verdict.Question
+	q    verdict.Input
 }
 
 func (w *world) shown() *shown { return &shown{w.view(), &w.log, w.q} }

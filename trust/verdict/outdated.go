@@ -8,7 +8,7 @@ import (
 
 // outdated returns the answer to every question at a node that does not know the rules which the national list has put in force; nil: it
 // knows them.
-func outdated(view *registry.View, q Question) *Verdict {
+func outdated(view *registry.View, q Input) *Verdict {
 	version := view.UnreadFormat()
 	if version == 0 {
 		return nil

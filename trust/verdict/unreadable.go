@@ -13,7 +13,7 @@ import (
 // Unreadable returns the verdict on what could not be read as a credential, or costs too much to judge: step 1 did not pass,
 // and no other step was taken. err is what the format's reader returned, or the budget. What the reader found out about the text or
 // file gives NotRead, never Invalid: nothing was judged. Any other error leaves the step unknown. view is that of whoever judges, nil where there is none: what an outdated node cannot read may be good.
-func Unreadable(view *registry.View, err error, q Question) *Verdict {
+func Unreadable(view *registry.View, err error, q Input) *Verdict {
 	if v := outdated(view, q); v != nil {
 		return v
 	}

@@ -52,7 +52,7 @@ var unreadableRows = []struct {
 func TestUnreadable(t *testing.T) {
 	for _, r := range unreadableRows {
 		t.Run(r.name, func(t *testing.T) {
-			v := verdict.Unreadable(nil, r.err, verdict.Question{Now: now})
+			v := verdict.Unreadable(nil, r.err, verdict.Input{Now: now})
 			if v.Result != r.want || !slices.Equal(codesOf(v), codes{r.code}) {
 				t.Errorf("Unreadable(%v) = %s %v, want %s %v", r.err, v.Result, codesOf(v), r.want, r.code)
 			}
@@ -61,7 +61,7 @@ func TestUnreadable(t *testing.T) {
 	}
 	// Every stage of the QR reader has its own code.
 	for _, stage := range []qrcode.Stage{qrcode.StageSize, qrcode.StagePayload, qrcode.StagePrefix, qrcode.StageBase45, qrcode.StageCompression, qrcode.StageCOSE, qrcode.StageClaims} {
-		if v := verdict.Unreadable(nil, &qrcode.Error{Stage: stage}, verdict.Question{Now: now}); v.Has(verdict.Malformed) {
+		if v := verdict.Unreadable(nil, &qrcode.Error{Stage: stage}, verdict.Input{Now: now}); v.Has(verdict.Malformed) {
 			t.Errorf("Unreadable of stage %s = %v, want a code of its own", stage, codesOf(v))
 		}
 	}

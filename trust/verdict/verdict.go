@@ -82,7 +82,7 @@ func (s Step) String() string {
 const MaxWork = budget.Second
 
 // A Question is what is asked about a credential.
-type Question struct {
+type Input struct {
 	Now          trust.Time // the clock of whoever judges
 	ValidAt      trust.Time // the moment asked about; zero: Now, or the latest time that the cluster has agreed on
 	AcceptStale  bool       // stale evidence, within grace, is good enough; the answer says so
@@ -207,7 +207,7 @@ type LogVersion struct {
 }
 
 // newVerdict returns a verdict in which no step has ended.
-func newVerdict(q Question) *Verdict {
+func newVerdict(q Input) *Verdict {
 	return &Verdict{EvaluatedAt: q.Now, ValidAt: q.validAt(), Reasons: []Reason{}, Checks: slices.Clone(skipped[:])}
 }
 
@@ -220,7 +220,7 @@ var skipped = func() (checks [steps]Check) {
 	return checks
 }()
 
-func (q Question) validAt() trust.Time {
+func (q Input) validAt() trust.Time {
 	if q.ValidAt.IsZero() {
 		return q.Now
 	}

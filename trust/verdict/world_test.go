@@ -139,7 +139,7 @@ var keys = sync.OnceValue(func() *keyring {
 // A world is everything a verdict rests on, in a form that tests change before they ask.
 type world struct {
 	t        testing.TB
-	q        verdict.Question
+	q        verdict.Input
 	national national.List
 	lists    map[trust.Province]*list.List
 	heads    map[trust.Province]*head.Head
@@ -158,7 +158,7 @@ type world struct {
 func newWorld(t testing.TB) *world {
 	k := keys()
 	w := &world{
-		t: t, q: verdict.Question{Now: now}, newest: now,
+		t: t, q: verdict.Input{Now: now}, newest: now,
 		lists: map[trust.Province]*list.List{}, heads: map[trust.Province]*head.Head{}, equivocating: map[trust.Province]bool{},
 		log: logs{entries: map[subjectOf][]statuslog.Entry{}},
 	}

@@ -20,7 +20,7 @@ func (s *story) used(ctx context.Context) error {
 	verdicts := map[string]string{} // by province
 	begun := time.Now()
 	err := s.Until(ctx, "the records of use at "+string(m.Code), toldWithin, func(ctx context.Context) error {
-		uses, err := m.counter(ctx).Uses(ctx, m.authority.Token, httpapi.UseQuestion{Handle: hex.EncodeToString(p.handle)})
+		uses, err := m.counter(ctx).Uses(ctx, m.authority.Token, httpapi.UsesRequest{Handle: hex.EncodeToString(p.handle)})
 		for _, u := range uses.Uses {
 			verdicts[string(u.Province)] = string(u.Result)
 		}

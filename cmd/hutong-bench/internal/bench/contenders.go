@@ -58,5 +58,5 @@ func (s *subject) judge(text string) (*verdict.Verdict, error) {
 	if err != nil {
 		return nil, err
 	}
-	return verdict.Judge(reading.View, reading, c, verdict.Question{Now: trust.TimeOf(time.Now())}), nil
+	return verdict.Judge(reading.View, reading, c, verdict.Input{Now: trust.TimeOf(time.Now())}), nil
 }

@@ -175,7 +175,7 @@ func (g *grown) judge(n int) error {
 	}
 	reading := g.subject.Registry.Reading()
 	defer reading.Close()
-	v := verdict.Judge(reading.View, grownReading{reading, g.view}, c, verdict.Question{Now: trust.TimeOf(time.Now())})
+	v := verdict.Judge(reading.View, grownReading{reading, g.view}, c, verdict.Input{Now: trust.TimeOf(time.Now())})
 	if revoked := n%revokedOfMany == 0; v.Has(verdict.CredentialRevoked) != revoked || (v.Result == verdict.Valid) == revoked {
 		return fmt.Errorf("%w: credential %d is %s %v", errWrongAnswer, n, v.Result, v.Reasons)
 	}

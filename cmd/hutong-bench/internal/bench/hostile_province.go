@@ -213,7 +213,7 @@ func foreign(change func(*attacker) error) func(*hostileRun) (int, func(context.
 			if err != nil {
 				return "", err
 			}
-			if !out.Taken {
+			if !out.Adopted {
 				return "nothing new", nil
 			}
 			a.held.Store(max(a.held.Load(), size)) // of two at a time either may be the last

@@ -226,7 +226,7 @@ func expectedBy(err error) uint64 {
 // noAnswer reports answers that a good request never deserves, whatever is done to the nodes.
 func noAnswer(err error) (string, bool) {
 	var p *client.ProblemError
-	if errors.Is(err, client.ErrAnswer) || errors.As(err, &p) && p.Status != 503 && p.Code != "wrong-number" && p.Code != "from-future" {
+	if errors.Is(err, client.ErrResponse) || errors.As(err, &p) && p.Status != 503 && p.Code != "wrong-number" && p.Code != "from-future" {
 		return err.Error(), true
 	}
 	return "", false
