@@ -64,17 +64,15 @@ type Certificate struct {
 	// Defects are departures from the standards that do not change what was signed, in words for an operator.
 	Defects []string
 
-	rawTBS       []byte
-	signatureAlg signatureScheme
-	signature    []byte
-	key          publicKey
-	orgCode      string
-	critical     []string // critical extensions that this package does not understand
-	digest       trust.Digest
-	sha256       [sha256.Size]byte
-	keyID        trust.KeyID
-	issuer       Name
-	subject      Name
+	envelope
+	key      publicKey
+	orgCode  string
+	critical []string // critical extensions that this package does not understand
+	digest   trust.Digest
+	sha256   [sha256.Size]byte
+	keyID    trust.KeyID
+	issuer   Name
+	subject  Name
 }
 
 // Digest returns the SM3 of the certificate's DER.
@@ -113,11 +111,6 @@ func (c *Certificate) SM2Key() *sm2sig.PublicKey { return c.key.sm2 }
 // that is not the key's own gives false.
 func (c *Certificate) Verify(alg Algorithm, message, signature []byte) bool {
 	return c.key.verify(alg, message, signature)
-}
-
-// VerifyDER is Verify for SM2 and ES256 signatures in their DER form, SEQUENCE{r, s}.
-func (c *Certificate) VerifyDER(alg Algorithm, message, signature []byte) bool {
-	return c.key.verifyDER(alg, message, signature)
 }
 
 func (c *Certificate) checkCritical() error {

@@ -46,41 +46,30 @@ func (k *Checks) Seal(digest [32]byte, maker *Certificate, verify func() bool) b
 	return k.once(check{sealCheck, digest, maker.keyID}, verify)
 }
 
-func (k *Checks) certificate(child, parent *Certificate) bool {
-	return k.once(check{certificateCheck, child.digest, parent.key.id}, func() bool { return child.VerifiesUnder(parent) })
-}
-
-// knows reports whether certificate need not verify anything.
-func (k *Checks) knows(child, parent *Certificate) bool {
+func (k *Checks) contains(c check) bool {
 	if k == nil {
 		return false
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.known[check{certificateCheck, child.digest, parent.key.id}]
+	return k.known[c]
 }
 
+// once calls verify unless c is cached, and caches a success.
 func (k *Checks) once(c check, verify func() bool) bool {
-	if k == nil {
-		return verify()
-	}
-	k.mu.Lock()
-	known := k.known[c]
-	k.mu.Unlock()
-	if known {
+	if k.contains(c) {
 		return true
 	}
-	if !verify() {
-		return false
+	ok := verify()
+	if ok && k != nil {
+		k.add(c)
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.remember(c)
-	return true
+	return ok
 }
 
-// remember is called with the lock held.
-func (k *Checks) remember(c check) {
+func (k *Checks) add(c check) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	switch {
 	case k.known[c]:
 		return

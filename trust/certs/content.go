@@ -7,12 +7,11 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	stdasn1 "encoding/asn1"
-
 	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust/charset"
+	"github.com/hutong-project/hutong/trust/der"
 )
 
 // A Name is what an X.509 name says, whatever kinds of strings it is written in: two names say the same exactly where their
@@ -24,12 +23,12 @@ type Name string
 const emptyName Name = "\x30\x00"
 
 // NameOf returns what a name in DER says. One that is malformed says itself.
-func NameOf(der []byte) Name {
-	parts, ok := contentOf(der, foldedText)
+func NameOf(raw []byte) Name {
+	parts, ok := contentOf(raw, foldedText)
 	if !ok {
-		return Name(der)
+		return Name(raw)
 	}
-	return join(parts)
+	return Name(der.Sequence(parts...))
 }
 
 // SameName reports whether two names in DER have the same parts, whatever their order, also where one of them is in GB 18030. Certificates
@@ -42,19 +41,9 @@ func SameName(a, b []byte) bool {
 	return ok && ok2 && len(ours) > 0 && slices.EqualFunc(ours, theirs, bytes.Equal)
 }
 
-func join(parts [][]byte) Name {
-	var b cryptobyte.Builder
-	b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-		for _, part := range parts {
-			b.AddBytes(part)
-		}
-	})
-	return Name(b.BytesOrPanic())
-}
-
 // contentOf returns the relative names, each written anew, in the order of the name. Empty ones, which occur, are passed over.
-func contentOf(der []byte, read reader) (parts [][]byte, ok bool) {
-	input := cryptobyte.String(der)
+func contentOf(raw []byte, read reader) (parts [][]byte, ok bool) {
+	input := cryptobyte.String(raw)
 	var list cryptobyte.String
 	if !input.ReadASN1(&list, asn1.SEQUENCE) || !input.Empty() {
 		return nil, false
@@ -77,14 +66,11 @@ func contentOf(der []byte, read reader) (parts [][]byte, ok bool) {
 }
 
 // partContent writes one relative name anew. Its attributes are in the order of their new bytes, as DER has it.
-func partContent(set cryptobyte.String, read reader) (der []byte, ok bool) {
+func partContent(set cryptobyte.String, read reader) (raw []byte, ok bool) {
 	var attributes [][]byte
 	for !set.Empty() {
-		var attribute, value cryptobyte.String
-		var oid stdasn1.ObjectIdentifier
-		var tag asn1.Tag
-		if !set.ReadASN1(&attribute, asn1.SEQUENCE) || !attribute.ReadASN1ObjectIdentifier(&oid) ||
-			!attribute.ReadAnyASN1(&value, &tag) || !attribute.Empty() {
+		oid, tag, value, ok := readAttribute(&set)
+		if !ok {
 			return nil, false
 		}
 		if utf, ok := read(tag, value); ok {
@@ -102,13 +88,7 @@ func partContent(set cryptobyte.String, read reader) (der []byte, ok bool) {
 		attributes = append(attributes, whole)
 	}
 	slices.SortFunc(attributes, bytes.Compare)
-	var b cryptobyte.Builder
-	b.AddASN1(asn1.SET, func(b *cryptobyte.Builder) {
-		for _, attribute := range attributes {
-			b.AddBytes(attribute)
-		}
-	})
-	return b.BytesOrPanic(), true
+	return der.Set(attributes...), true
 }
 
 // The kinds of strings that golang.org/x/crypto/cryptobyte has no names for.

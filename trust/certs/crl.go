@@ -37,13 +37,11 @@ type CRL struct {
 	// Defects are departures from the standard that change nothing of what is said, in words for an operator.
 	Defects []string
 
-	rawTBS       []byte
-	entries      cryptobyte.String        // content of revokedCertificates
-	repeated     map[string]*RevokedEntry // what the entries say together that are for one serial number, by its DER
-	signatureAlg signatureScheme
-	signature    []byte
-	content      trust.Digest
-	issuer       Name
+	envelope
+	entries  cryptobyte.String        // content of revokedCertificates
+	repeated map[string]*RevokedEntry // what the entries say together that are for one serial number, by its DER
+	content  trust.Digest
+	issuer   Name
 }
 
 // Issuer returns what the issuer's name says.
@@ -76,29 +74,9 @@ func walkCRL(der []byte) (*CRL, error) {
 		return nil, err
 	}
 	c := &CRL{Raw: der}
-	var whole, tbs, outerAlg cryptobyte.String
-	input := cryptobyte.String(c.Raw)
-	if !input.ReadASN1(&whole, asn1.SEQUENCE) {
-		return nil, errors.New("no SEQUENCE of known length at the start")
-	}
-	if !whole.ReadASN1Element(&tbs, asn1.SEQUENCE) {
-		return nil, errors.New("malformed tbsCertList")
-	}
-	c.rawTBS = tbs
-	if !whole.ReadASN1(&outerAlg, asn1.SEQUENCE) {
-		return nil, errors.New("malformed signatureAlgorithm")
-	}
-	if !whole.ReadASN1BitStringAsBytes(&c.signature) || !whole.Empty() {
-		return nil, errors.New("malformed signatureValue")
-	}
-	innerAlg, err := c.walkTBS(tbs)
-	if err != nil {
+	if err := c.envelope.parse(der, "tbsCertList", c.walkTBS); err != nil {
 		return nil, err
 	}
-	if !sameAlgorithm(innerAlg, outerAlg) {
-		return nil, errors.New("the signed and the unsigned signature algorithm differ")
-	}
-	c.signatureAlg = parseScheme(innerAlg)
 	c.content = sm3.Sum(c.rawTBS)
 	return c, nil
 }

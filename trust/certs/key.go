@@ -74,20 +74,6 @@ func (k publicKey) verify(alg Algorithm, message, signature []byte) bool {
 	return false
 }
 
-func (k publicKey) verifyDER(alg Algorithm, message, signature []byte) bool {
-	if own, ok := k.algorithm(); !ok || own != alg {
-		return false
-	}
-	switch alg {
-	case SM2:
-		return k.sm2.Verify(message, signature)
-	case ES256:
-		hash := sha256.Sum256(message)
-		return ecdsa.VerifyASN1(k.ec, hash[:], signature)
-	}
-	return false
-}
-
 // VerifyUnder is Certificate.Verify under a key without a certificate, a SubjectPublicKeyInfo in DER. One that cannot be used verifies nothing.
 func VerifyUnder(spki []byte, alg Algorithm, message, signature []byte) bool {
 	key, _ := parseKey(spki)

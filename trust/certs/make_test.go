@@ -191,14 +191,14 @@ func TestVerifySM2(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !c.Verify(certs.SM2, message, raw) || !c.VerifyDER(certs.SM2, message, der) {
+	if !c.Verify(certs.SM2, message, raw) {
 		t.Error("a good signature does not verify")
 	}
-	if c.Verify(certs.SM2, message, der) || c.VerifyDER(certs.SM2, message, raw) {
+	if c.Verify(certs.SM2, message, der) {
 		t.Error("one form of the signature passes for the other")
 	}
 	if c.Verify(certs.ES256, message, raw) || c.Verify(certs.PS256, message, raw) || c.Verify("", message, raw) ||
-		c.VerifyDER(certs.ES256, message, der) || c.VerifyDER("RS256", message, der) {
+		c.Verify("RS256", message, raw) {
 		t.Error("a signature verifies under another algorithm than the key's")
 	}
 	if c.Verify(certs.SM2, []byte("other"), raw) || c.Verify(certs.SM2, message, nil) {

@@ -60,11 +60,8 @@ func nameParts(raw []byte) ([]string, error) {
 		}
 		var values []string
 		for !set.Empty() {
-			var attribute, value cryptobyte.String
-			var oid stdasn1.ObjectIdentifier
-			var tag asn1.Tag
-			if !set.ReadASN1(&attribute, asn1.SEQUENCE) || !attribute.ReadASN1ObjectIdentifier(&oid) ||
-				!attribute.ReadAnyASN1(&value, &tag) || !attribute.Empty() {
+			oid, tag, value, ok := readAttribute(&set)
+			if !ok {
 				return nil, errors.New("malformed attribute")
 			}
 			values = append(values, attributeText(oid, tag, value))
@@ -74,6 +71,13 @@ func nameParts(raw []byte) ([]string, error) {
 		}
 	}
 	return parts, nil
+}
+
+// readAttribute reads one AttributeTypeAndValue.
+func readAttribute(set *cryptobyte.String) (oid stdasn1.ObjectIdentifier, tag asn1.Tag, value cryptobyte.String, ok bool) {
+	var s cryptobyte.String
+	ok = set.ReadASN1(&s, asn1.SEQUENCE) && s.ReadASN1ObjectIdentifier(&oid) && s.ReadAnyASN1(&value, &tag) && s.Empty()
+	return oid, tag, value, ok
 }
 
 // stringKinds are those in which a name's values are written.

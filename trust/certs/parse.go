@@ -75,32 +75,9 @@ func ParsePEM(data []byte) ([]*Certificate, error) {
 // walk reads the parts of a certificate that mean something here. The certificate keeps der.
 func walk(der []byte) (*Certificate, error) {
 	c := &Certificate{Raw: der, PathLen: -1}
-	var whole, tbs, outerAlg cryptobyte.String
-	input := cryptobyte.String(der)
-	if !input.ReadASN1(&whole, asn1.SEQUENCE) {
-		return nil, errors.New("no SEQUENCE of known length at the start")
-	}
-	if !input.Empty() {
-		return nil, fmt.Errorf("%d bytes after its end", len(input))
-	}
-	if !whole.ReadASN1Element(&tbs, asn1.SEQUENCE) {
-		return nil, errors.New("malformed tbsCertificate")
-	}
-	c.rawTBS = tbs
-	if !whole.ReadASN1(&outerAlg, asn1.SEQUENCE) {
-		return nil, errors.New("malformed signatureAlgorithm")
-	}
-	if !whole.ReadASN1BitStringAsBytes(&c.signature) || !whole.Empty() {
-		return nil, errors.New("malformed signatureValue")
-	}
-	innerAlg, err := c.walkTBS(tbs)
-	if err != nil {
+	if err := c.envelope.parse(der, "tbsCertificate", c.walkTBS); err != nil {
 		return nil, err
 	}
-	if !sameAlgorithm(innerAlg, outerAlg) {
-		return nil, errors.New("the signed and the unsigned signature algorithm differ")
-	}
-	c.signatureAlg = parseScheme(innerAlg)
 	if _, form := sm2sig.Carried(c.signature); c.signatureAlg.kind == sm2Key && form != sm2sig.FormDER {
 		c.Defects = append(c.Defects, "signature is not in DER")
 	}

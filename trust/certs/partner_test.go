@@ -74,7 +74,7 @@ func TestVerifyES256(t *testing.T) {
 	if alg, ok := c.Algorithm(); alg != certs.ES256 || !ok {
 		t.Errorf("Algorithm() = %s, %v, want ES256", alg, ok)
 	}
-	if !c.Verify(certs.ES256, message, raw) || !c.VerifyDER(certs.ES256, message, der) {
+	if !c.Verify(certs.ES256, message, raw) {
 		t.Error("a good signature does not verify")
 	}
 	for name, bad := range map[string][]byte{"DER": der, "cut": raw[:63], "longer": append(bytes.Clone(raw), 0), "none": nil,
@@ -91,7 +91,7 @@ func TestVerifyES256(t *testing.T) {
 	p384 := ecKey(t, elliptic.P384())
 	wide := newPartner(t, "P-384", p384, nil, nil)
 	raw, der = sign(p384, 48)
-	if _, ok := wide.Algorithm(); ok || wide.Verify(certs.ES256, message, raw) || wide.VerifyDER(certs.ES256, message, der) {
+	if _, ok := wide.Algorithm(); ok || wide.Verify(certs.ES256, message, raw) || wide.Verify(certs.ES256, message, der) {
 		t.Error("a P-384 key passes for ES256")
 	}
 	if err := wide.CanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyAlgorithm) {

@@ -144,14 +144,13 @@ func (p *Pool) signedBy(c *Certificate, by *issuer, b *budget.Budget) (bool, err
 	if !c.signatureAlg.fits(ca.key) {
 		return false, nil
 	}
-	if !p.checks.knows(c, ca) {
-		if err := b.Take(1, budget.Signature); err != nil {
-			return false, err
-		}
-		if !p.checks.certificate(c, ca) {
-			return false, nil
-		}
+	var err error
+	signed := p.checks.once(check{certificateCheck, c.digest, ca.key.id}, func() bool {
+		err = b.Take(1, budget.Signature)
+		return err == nil && c.VerifiesUnder(ca)
+	})
+	if signed {
+		p.signer[c.digest] = by.key
 	}
-	p.signer[c.digest] = by.key
-	return true, nil
+	return signed, err
 }

@@ -5,6 +5,8 @@ import (
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/rsa"
+	"errors"
+	"fmt"
 
 	_ "crypto/sha256" // the hashes of the schemes below
 	_ "crypto/sha512"
@@ -13,8 +15,42 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
+	"github.com/hutong-project/hutong/trust/der"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
+
+// An envelope is the outer structure of a certificate or CRL: the signed bytes and the issuer's signature.
+type envelope struct {
+	rawTBS       []byte
+	signatureAlg signatureScheme
+	signature    []byte
+}
+
+// parse reads the envelope. It calls parseTBS with the signed part, which errors call tbsName. parseTBS returns the signed algorithm.
+func (e *envelope) parse(input cryptobyte.String, tbsName string, parseTBS func(cryptobyte.String) (cryptobyte.String, error)) error {
+	var whole, outerAlg cryptobyte.String
+	switch {
+	case !input.ReadASN1(&whole, asn1.SEQUENCE):
+		return errors.New("no SEQUENCE of known length at the start")
+	case !input.Empty():
+		return fmt.Errorf("%d bytes after its end", len(input))
+	case !whole.ReadASN1Element((*cryptobyte.String)(&e.rawTBS), asn1.SEQUENCE):
+		return errors.New("malformed " + tbsName)
+	case !whole.ReadASN1(&outerAlg, asn1.SEQUENCE):
+		return errors.New("malformed signatureAlgorithm")
+	case !whole.ReadASN1BitStringAsBytes(&e.signature) || !whole.Empty():
+		return errors.New("malformed signatureValue")
+	}
+	innerAlg, err := parseTBS(e.rawTBS)
+	if err != nil {
+		return err
+	}
+	if !sameAlgorithm(innerAlg, outerAlg) {
+		return errors.New("the signed and the unsigned signature algorithm differ")
+	}
+	e.signatureAlg = parseScheme(innerAlg)
+	return nil
+}
 
 // A signatureScheme is how a certificate was signed. The zero value is one that is not admitted.
 type signatureScheme struct {
@@ -73,28 +109,9 @@ var pssHashes = func() map[string]crypto.Hash {
 	known := make(map[string]crypto.Hash)
 	for last, hash := range map[int]crypto.Hash{1: crypto.SHA256, 2: crypto.SHA384, 3: crypto.SHA512} {
 		for _, null := range []bool{true, false} {
-			identifier := func(b *cryptobyte.Builder) {
-				b.AddASN1ObjectIdentifier(stdasn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, 2, last})
-				if null {
-					b.AddASN1NULL()
-				}
-			}
-			var b cryptobyte.Builder
-			b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-				b.AddASN1(asn1.Tag(0).ContextSpecific().Constructed(), func(b *cryptobyte.Builder) {
-					b.AddASN1(asn1.SEQUENCE, identifier)
-				})
-				b.AddASN1(asn1.Tag(1).ContextSpecific().Constructed(), func(b *cryptobyte.Builder) {
-					b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
-						b.AddASN1ObjectIdentifier(stdasn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 8})
-						b.AddASN1(asn1.SEQUENCE, identifier)
-					})
-				})
-				b.AddASN1(asn1.Tag(2).ContextSpecific().Constructed(), func(b *cryptobyte.Builder) {
-					b.AddASN1Int64(int64(hash.Size()))
-				})
-			})
-			known[string(b.BytesOrPanic())] = hash
+			identifier := der.Sequence(der.OID(2, 16, 840, 1, 101, 3, 4, 2, last), der.If(null, stdasn1.NullBytes))
+			mgf1 := der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 8), identifier)
+			known[string(der.Sequence(der.Tagged(0, identifier), der.Tagged(1, mgf1), der.Tagged(2, der.Int(hash.Size()))))] = hash
 		}
 	}
 	return known

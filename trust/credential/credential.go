@@ -108,3 +108,26 @@ type Credential struct {
 	// for OFD one over the files in the package.
 	Digest trust.Digest
 }
+
+// MaxAnchorID is the maximum length of an anchor ID in bytes, as in trust lists.
+const MaxAnchorID = 64
+
+// IsAnchorID reports whether s consists of 1 to MaxAnchorID characters from [a-z0-9.-].
+func IsAnchorID(s string) bool {
+	for _, c := range []byte(s) {
+		if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '.' && c != '-' {
+			return false
+		}
+	}
+	return len(s) >= 1 && len(s) <= MaxAnchorID
+}
+
+// IsVisibleASCII reports whether s consists of 1 to limit printable ASCII characters other than space.
+func IsVisibleASCII(s string, limit int) bool {
+	for _, c := range []byte(s) {
+		if c <= ' ' || c > '~' {
+			return false
+		}
+	}
+	return len(s) >= 1 && len(s) <= limit
+}

@@ -9,8 +9,6 @@ import (
 	"log/slog"
 
 	"github.com/emmansun/gmsm/sm2"
-	"golang.org/x/crypto/cryptobyte"
-	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
 // A PrivateKey signs. It is safe for concurrent use, and no way of printing it shows more than its public key's id;
@@ -63,16 +61,10 @@ func (k *PrivateKey) SignRaw(message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	var inner cryptobyte.String
-	var r, s []byte
-	input := cryptobyte.String(der)
-	if !input.ReadASN1(&inner, asn1.SEQUENCE) || !inner.ReadASN1Integer(&r) || !inner.ReadASN1Integer(&s) ||
-		len(r) > RawSize/2 || len(s) > RawSize/2 {
+	rs, form := Carried(der)
+	if form != FormDER {
 		return nil, fmt.Errorf("signing with key %s: the library returned %d bytes that are no signature", k.public.ID().Short(), len(der))
 	}
-	rs := make([]byte, RawSize)
-	copy(rs[RawSize/2-len(r):], r)
-	copy(rs[RawSize-len(s):], s)
 	return rs, nil
 }
 

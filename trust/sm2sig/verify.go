@@ -69,8 +69,7 @@ func (k *PublicKey) SignedWithoutID(message, rs []byte) bool {
 	}
 	curve := zaPrefix[len(zaPrefix)-4*32:]
 	za := sm3.Sum([]byte{0, 0}, curve, k.spki[len(spkiPrefix)+1:])
-	e := sm3.Sum(za[:], message)
-	return sm2.VerifyASN1(k.point, e[:], DER(rs))
+	return k.libraryRaw(sm3.Sum(za[:], message), rs)
 }
 
 // libraryRaw has the library check the 64 bytes rs against e.

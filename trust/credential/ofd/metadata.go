@@ -2,6 +2,7 @@ package ofd
 
 import (
 	"bytes"
+	"cmp"
 	"path"
 	"regexp"
 	"slices"
@@ -171,12 +172,7 @@ func (m *Metadata) holder() string {
 
 // Contradicts reports whether the metadata says two things about what a decision rests on.
 func (m *Metadata) Contradicts() bool {
-	for _, d := range m.Defects {
-		if strings.HasPrefix(d, "metadata-") {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(m.Defects, func(d string) bool { return strings.HasPrefix(d, "metadata-") })
 }
 
 // dateText matches a day, or a moment whose time of day is kept.
@@ -205,11 +201,7 @@ func (m *Metadata) readDate(values map[string]string, field string, last bool) t
 	}
 	layout, joined := "2006-1-2", parts[1]+"-"+parts[2]+"-"+parts[3]
 	if parts[4] != "" {
-		seconds := parts[6]
-		if seconds == "" {
-			seconds = "00"
-		}
-		layout, joined = "2006-1-2 15:04:05", joined+" "+parts[4]+":"+parts[5]+":"+seconds
+		layout, joined = "2006-1-2 15:04:05", joined+" "+parts[4]+":"+parts[5]+":"+cmp.Or(parts[6], "00")
 	}
 	t, err := time.ParseInLocation(layout, joined, trust.China)
 	if err != nil {

@@ -121,15 +121,6 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 	return p, nil
 }
 
-// Paths returns the paths of all files, with a leading slash, in the order of the package.
-func (p *Package) Paths() []string {
-	all := make([]string, len(p.entries))
-	for i := range p.entries {
-		all[i] = p.entries[i].path
-	}
-	return all
-}
-
 // File returns the bytes of the file with this path. The caller must not change them.
 func (p *Package) File(path string) ([]byte, bool) {
 	i, ok := p.byPath[path]

@@ -85,7 +85,6 @@ const (
 	CodeStampNotCounted      Code = "stamp-not-counted" // it cannot be read, or nobody who is trusted made it
 	CodeStampInvalid         Code = "stamp-invalid"     // it is one of something else, or its signature does not verify
 	CodeBaseNotGood          Code = "base-not-good"
-	CodeNotReached           Code = "not-reached" // an earlier step left nothing to check
 )
 
 // A Check is one finding about one step. A step can have several; the worst counts. A passed check has a code where
@@ -150,12 +149,7 @@ func (s *Signature) Step(step Step) (worst Outcome, checked bool) {
 
 // Has reports whether a check ended with this code.
 func (s *Signature) Has(code Code) bool {
-	for i := range s.Checks {
-		if s.Checks[i].Code == code {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Code == code })
 }
 
 func (s *Signature) find(step Step, o Outcome, code Code, detail string) {

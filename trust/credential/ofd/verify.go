@@ -39,10 +39,7 @@ func (p *Package) Verify(t Trust) (*Report, error) {
 	judgeBases(all)
 	for _, j := range all {
 		r.Signatures = append(r.Signatures, j.Signature)
-	}
-	for i := range r.Signatures {
-		s := &r.Signatures[i]
-		if r.Metadata != nil && s.Outcome() == Passed && slices.Contains(s.Covered, r.Metadata.File) {
+		if r.Metadata != nil && j.Outcome() == Passed && slices.Contains(j.Covered, r.Metadata.File) {
 			r.MetadataCovered = true
 		}
 	}
@@ -88,10 +85,7 @@ func (j *judged) read(of *parts) {
 	case v.Sealed != nil:
 		j.Form, j.Seal, j.sealed = fmt.Sprintf("v%d", v.Sealed.Version), v.Sealed.Seal, v.Sealed
 		j.takeTime(v.Sealed.Time)
-		for _, d := range j.Seal.Defects {
-			j.defect("seal: " + string(d))
-		}
-		for _, d := range j.Seal.MakerDefects() {
+		for _, d := range slices.Concat(j.Seal.Defects, j.Seal.MakerDefects()) {
 			j.defect("seal: " + string(d))
 		}
 		j.readSealFile()

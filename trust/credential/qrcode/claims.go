@@ -15,12 +15,12 @@ const (
 	HandleSize = 16 // of the random status handle
 	KIDSize    = 8  // of the key hint: the first bytes of the key id
 
-	MaxAnchor    = 64  // of [a-z0-9.-], as trust lists have it
-	MaxType      = 64  // of visible ASCII
-	MaxAuthority = 64  // of visible ASCII
-	MaxFace      = 16  // face claims
-	MaxFaceName  = 64  // of UTF-8
-	MaxFaceValue = 256 // of UTF-8
+	MaxAnchor    = credential.MaxAnchorID // of [a-z0-9.-], as trust lists have it
+	MaxType      = 64                     // of visible ASCII
+	MaxAuthority = 64                     // of visible ASCII
+	MaxFace      = 16                     // face claims
+	MaxFaceName  = 64                     // of UTF-8
+	MaxFaceValue = 256                    // of UTF-8
 
 	MaxChain       = 3       // certificates carried
 	MaxCertificate = 2 << 10 // of one certificate's DER
@@ -55,11 +55,11 @@ func (c *Claims) fault() string {
 	switch {
 	case !c.Province.Valid():
 		return "iss is no province code"
-	case !isAnchorID(c.Anchor):
+	case !credential.IsAnchorID(c.Anchor):
 		return fmt.Sprintf("the anchor id is not 1 to %d of [a-z0-9.-]", MaxAnchor)
-	case !isVisible(c.Type, MaxType):
+	case !credential.IsVisibleASCII(c.Type, MaxType):
 		return fmt.Sprintf("the credential type is not 1 to %d visible ASCII characters", MaxType)
-	case !isVisible(c.Authority, MaxAuthority):
+	case !credential.IsVisibleASCII(c.Authority, MaxAuthority):
 		return fmt.Sprintf("the authority is not 1 to %d visible ASCII characters", MaxAuthority)
 	case c.Handle == [HandleSize]byte{}:
 		return "the handle is all zero, not random"
@@ -104,24 +104,6 @@ func (c *Claims) timeFault() string {
 		return fmt.Sprintf("a presentation code lives longer than %v", MaxPresentation)
 	}
 	return ""
-}
-
-func isAnchorID(s string) bool {
-	for _, c := range []byte(s) {
-		if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '.' && c != '-' {
-			return false
-		}
-	}
-	return len(s) >= 1 && len(s) <= MaxAnchor
-}
-
-func isVisible(s string, most int) bool {
-	for _, c := range []byte(s) {
-		if c <= ' ' || c > '~' {
-			return false
-		}
-	}
-	return len(s) >= 1 && len(s) <= most
 }
 
 // isFaceText reports whether a person sees what stands there: UTF-8 without control characters, line and

@@ -20,7 +20,6 @@ const HT1Version = 1
 // stands, so that the long key is paid for once.
 const (
 	tagSign1 = 18
-	tagCWT   = 61
 
 	labelAlgorithm = 1
 	labelCritical  = 2

@@ -45,8 +45,7 @@ func readBinding(text, before []byte, hash HashName) (*Binding, error) {
 		return nil, err
 	}
 	// Older drafts had no sd_hash. Such a proof fits no presentation.
-	sdHash, found := j.Payload.Member("sd_hash")
-	b.hashFits = found && sdHash.Kind == strictjson.String && sdHash.Text == hash.sum(before)
+	b.hashFits = stringField(j.Payload, "sd_hash") == hash.sum(before)
 	if b.Issued, err = jws.Time(j.Payload, "iat"); err != nil {
 		return nil, err
 	}

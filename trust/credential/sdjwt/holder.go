@@ -73,18 +73,16 @@ func readHolder(payload *strictjson.Value) (*HolderKey, error) {
 		return nil, err
 	}
 	point := append(append([]byte{4}, x...), y...)
+	key := new(HolderKey)
 	if curve.Text == "SM2" {
-		key, err := sm2sig.FromPoint(point)
-		if err != nil {
-			return nil, trust.Refuse(trust.Malformed, "the jwk in cnf is no point of its curve")
-		}
-		return &HolderKey{sm2: key}, nil
+		key.sm2, err = sm2sig.FromPoint(point)
+	} else {
+		key.p256, err = ecdsa.ParseUncompressedPublicKey(elliptic.P256(), point)
 	}
-	key, err := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), point)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "the jwk in cnf is no point of its curve")
 	}
-	return &HolderKey{p256: key}, nil
+	return key, nil
 }
 
 func coordinate(jwk *strictjson.Value, name string) ([]byte, error) {

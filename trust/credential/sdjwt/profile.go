@@ -59,11 +59,9 @@ func (t *Token) Credential() (*credential.Credential, error) {
 			return nil, trust.Refuse(trust.Malformed, "%s came in a disclosure, where the issuer's own word is wanted", name)
 		}
 	}
-	vct, found := t.Claims.Member("vct")
-	if !found || vct.Kind != strictjson.String || !isVisible(vct.Text, 256) {
+	if c.Type = stringField(&t.Claims, "vct"); !credential.IsVisibleASCII(c.Type, 256) {
 		return nil, trust.Refuse(trust.Malformed, "vct is not 1 to 256 visible ASCII characters")
 	}
-	c.Type = vct.Text
 	if status, named := t.Claims.Member("status"); named {
 		c.StatusNamed, c.StatusList = true, readStatusPlace(status)
 	}
@@ -129,30 +127,21 @@ func (t *Token) readOwn(c *credential.Credential, own *strictjson.Value) error {
 	if v, ok := own.Member("version"); !ok || v.Kind != strictjson.Number || v.Text != strconv.Itoa(ownVersion) {
 		return trust.Refuse(trust.Malformed, "the version in %s is not %d", ownClaim, ownVersion)
 	}
-	iss, _ := t.Claims.Member("iss")
-	if iss == nil || iss.Kind != strictjson.String || !trust.Province(iss.Text).Valid() {
+	if c.Province = trust.Province(stringField(&t.Claims, "iss")); !c.Province.Valid() {
 		return trust.Refuse(trust.Malformed, "iss is no province code")
 	}
-	c.Province = trust.Province(iss.Text)
 	var found bool
-	if c.Type, found = strings.CutPrefix(c.Type, typePrefix); !found || !isVisible(c.Type, 64) {
+	if c.Type, found = strings.CutPrefix(c.Type, typePrefix); !found || !credential.IsVisibleASCII(c.Type, 64) {
 		return trust.Refuse(trust.Malformed, "vct is not %s and a type of 1 to 64 characters", typePrefix)
 	}
-	anchor, _ := own.Member("anchor")
-	if anchor == nil || anchor.Kind != strictjson.String || !isAnchorID(anchor.Text) {
+	if c.Anchor = stringField(own, "anchor"); !credential.IsAnchorID(c.Anchor) {
 		return trust.Refuse(trust.Malformed, "the anchor in %s is not 1 to 64 of [a-z0-9.-]", ownClaim)
 	}
-	authority, _ := own.Member("authority")
-	if authority == nil || authority.Kind != strictjson.String || !isVisible(authority.Text, 64) {
+	if c.Authority = stringField(own, "authority"); !credential.IsVisibleASCII(c.Authority, 64) {
 		return trust.Refuse(trust.Malformed, "the authority in %s is not 1 to 64 visible ASCII characters", ownClaim)
 	}
-	c.Anchor, c.Authority = anchor.Text, authority.Text
-	handle, _ := own.Member("handle")
-	if handle == nil || handle.Kind != strictjson.String {
-		return trust.Refuse(trust.Malformed, "%s lacks the handle", ownClaim)
-	}
-	raw, err := jws.Decode([]byte(handle.Text), "the handle")
-	if err != nil || len(raw) != handleSize || isZero(raw) {
+	raw, err := jws.Decode([]byte(stringField(own, "handle")), "the handle")
+	if err != nil || len(raw) != handleSize || [handleSize]byte(raw) == [handleSize]byte{} {
 		return trust.Refuse(trust.Malformed, "the handle is not %d random bytes in base64url", handleSize)
 	}
 	c.Handle = raw
@@ -208,35 +197,10 @@ func appendFace(face []credential.Claim, name string, v *strictjson.Value) (long
 	return append(face, credential.Claim{Name: name, Value: v.Text}), true
 }
 
-func isVisible(s string, most int) bool {
-	if s == "" || len(s) > most {
-		return false
+// stringField returns a field of a JSON object, or "" if it is missing or not a string.
+func stringField(object *strictjson.Value, name string) string {
+	if v, found := object.Member(name); found && v.Kind == strictjson.String {
+		return v.Text
 	}
-	for i := range len(s) {
-		if s[i] <= ' ' || s[i] > '~' {
-			return false
-		}
-	}
-	return true
-}
-
-func isAnchorID(s string) bool {
-	if s == "" || len(s) > 64 {
-		return false
-	}
-	for i := range len(s) {
-		if b := s[i]; (b < 'a' || b > 'z') && (b < '0' || b > '9') && b != '.' && b != '-' {
-			return false
-		}
-	}
-	return true
-}
-
-func isZero(b []byte) bool {
-	for _, x := range b {
-		if x != 0 {
-			return false
-		}
-	}
-	return true
+	return ""
 }

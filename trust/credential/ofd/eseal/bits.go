@@ -1,70 +1,64 @@
 package eseal
 
 import (
-	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // maxDropped is how many zero bytes at the end of a BIT STRING can have been left out. By chance four are in one of 2³² values.
 const maxDropped = 4
 
-// readBits reads a BIT STRING of whole bytes. Seal software writes two other forms, in which the bytes are the same:
+// bits reads a BIT STRING of whole bytes. It also accepts two non-standard forms that seal software writes:
 //
-//   - OpenSSL, unless it is told otherwise, declares the zero bits at the end unused and leaves zero bytes there out. The callers,
-//     who know how long a value is, put those back.
-//   - One old maker writes the number of bytes where that of the unused bits belongs.
+//   - By default, OpenSSL marks trailing zero bits as unused and drops trailing zero bytes. Callers restore those bytes.
+//   - One old vendor writes the byte count in place of the number of unused bits.
 //
-// Nothing can be forged by it: a signature is over the bytes as carried, and whatever value comes out here has to be the right one.
-func readBits(s *cryptobyte.String, what string, defects *[]Defect) ([]byte, error) {
-	var content cryptobyte.String
-	if !s.ReadASN1(&content, asn1.BIT_STRING) || len(content) == 0 {
-		return nil, malformed("%s, want a BIT STRING", what)
+// Neither form enables a forgery: signatures cover the bytes as encoded, and the decoded value must still be correct.
+func (r *reader) bits(what string) []byte {
+	content := r.enter(asn1.BIT_STRING, what).rest
+	if len(content) == 0 {
+		r.malformed("%s, want a BIT STRING", what)
+		return nil
 	}
 	unused, bits := int(content[0]), []byte(content[1:])
 	switch {
 	case unused == 0:
 	case unused < 8 && len(bits) > 0 && bits[len(bits)-1]&(1<<unused-1) == 0:
-		note(defects, BitsTrimmed)
+		r.note(BitsTrimmed)
 	case unused >= 8 && unused == len(bits):
-		note(defects, BitsCounted)
+		r.note(BitsCounted)
 	default:
-		return nil, malformed("%s, want a BIT STRING of whole bytes", what)
+		r.malformed("%s, want a BIT STRING of whole bytes", what)
+		return nil
 	}
-	return bits, nil
+	return bits
 }
 
-// readDigest reads a BIT STRING that holds an SM3. One of another length is returned as it is: it equals no SM3.
-func readDigest(s *cryptobyte.String, what string, defects *[]Defect) ([]byte, error) {
-	bits, err := readBits(s, what, defects)
-	return restore(bits, trust.HashSize, defects), err
+// timeStamp reads a [0] EXPLICIT BIT STRING that contains a time stamp. It does not parse the time stamp.
+func (r *reader) timeStamp() []byte {
+	inner := r.enter(tag(0), "timeStamp")
+	bits := inner.bits("timeStamp")
+	inner.end("timeStamp")
+	return r.restore(bits, announced(bits))
 }
 
-// readSequenceBits reads a BIT STRING that holds one SEQUENCE, whose header says how long it is.
-func readSequenceBits(s *cryptobyte.String, what string, defects *[]Defect) ([]byte, error) {
-	bits, err := readBits(s, what, defects)
-	return restore(bits, announced(bits), defects), err
-}
-
-// readSignature reads a BIT STRING that holds an SM2 signature: r ‖ s, or what is longer, a SEQUENCE.
-func readSignature(s *cryptobyte.String, what string, defects *[]Defect) ([]byte, error) {
-	bits, err := readBits(s, what, defects)
-	size := sm2sig.RawSize
+// signatureValue reads a BIT STRING that contains an SM2 signature: r ‖ s, or a SEQUENCE if it is longer than that.
+func (r *reader) signatureValue(what string) []byte {
+	bits, size := r.bits(what), sm2sig.RawSize
 	if len(bits) > size {
 		size = announced(bits)
 	}
-	return restore(bits, size, defects), err
+	return r.restore(bits, size)
 }
 
-// restore returns bits with the zero bytes that are missing at the end of a value of size bytes.
-func restore(bits []byte, size int, defects *[]Defect) []byte {
+// restore pads bits to size bytes with trailing zeros. It returns bits unchanged unless 1 to maxDropped bytes are missing.
+func (f *findings) restore(bits []byte, size int) []byte {
 	missing := size - len(bits)
 	if missing <= 0 || missing > maxDropped {
 		return bits
 	}
-	note(defects, BitsTrimmed)
+	f.note(BitsTrimmed)
 	return append(bits[:len(bits):len(bits)], make([]byte, missing)...)
 }
 

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"slices"
 	"testing"
-
-	"golang.org/x/crypto/cryptobyte"
 )
 
 // TestReadBits: every value has one reading, with a word about the form, and what is no value of whole bytes is refused.
@@ -28,11 +26,11 @@ func TestReadBits(t *testing.T) {
 		{append([]byte{10}, long...), nil, nil},
 		{[]byte{8, 0x12, 0}, nil, nil},
 	} {
-		s := cryptobyte.String(append([]byte{3, byte(len(c.content))}, c.content...))
-		var defects []Defect
-		got, err := readBits(&s, "value", &defects)
+		r := reader{append([]byte{3, byte(len(c.content))}, c.content...), new(findings)}
+		got := r.bits("value")
+		defects, err := r.defects, r.err
 		if (err == nil) != (c.want != nil) || !bytes.Equal(got, c.want) || !slices.Equal(defects, c.defects) {
-			t.Errorf("readBits(%x) = %x, %v, %v, want %x, %v", c.content, got, defects, err, c.want, c.defects)
+			t.Errorf("bits(%x) = %x, %v, %v, want %x, %v", c.content, got, defects, err, c.want, c.defects)
 		}
 	}
 }
@@ -43,8 +41,9 @@ func TestRestore(t *testing.T) {
 		{32, 32, 32}, {31, 32, 32}, {28, 32, 32}, {27, 32, 27}, {33, 32, 33}, {3, 0, 3},
 	} {
 		value := bytes.Repeat([]byte{1}, c.have)
-		var defects []Defect
-		got := restore(value, c.size, &defects)
+		var f findings
+		got := f.restore(value, c.size)
+		defects := f.defects
 		want := append(bytes.Clone(value), make([]byte, c.want-c.have)...)
 		if !bytes.Equal(got, want) || (len(defects) > 0) != (c.want > c.have) {
 			t.Errorf("restore of %d bytes to %d = %x, %v, want %x", c.have, c.size, got, defects, want)

@@ -2,7 +2,6 @@ package eseal
 
 import (
 	"bytes"
-	"fmt"
 
 	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
@@ -18,6 +17,7 @@ const (
 	oidData             = "1.2.156.10197.6.1.4.2.1"
 	oidDataPKCS7        = "1.2.840.113549.1.7.1"
 	oidTSTInfo          = "1.2.840.113549.1.9.16.1.4"
+	oidContentType      = "1.2.840.113549.1.9.3"
 	oidMessageDigest    = "1.2.840.113549.1.9.4"
 	oidSigningTime      = "1.2.840.113549.1.9.5"
 	maxSignedAttributes = 1 << 20 // bytes
@@ -41,215 +41,120 @@ type Message struct {
 
 // ParseMessage reads a ContentInfo with SignedData, under the type of GB/T 35275 or of PKCS #7.
 func ParseMessage(der []byte) (*Message, error) {
-	if len(der) > MaxSize {
-		return nil, fmt.Errorf("%w: signed message of %d bytes, want at most %d", ErrTooLarge, len(der), MaxSize)
-	}
-	content, err := open(der, "signed message")
-	if err != nil {
-		return nil, err
-	}
-	return parseMessage(content)
+	r := open(der, MaxSize, "signed message")
+	return result(readMessage(r), r)
 }
 
-func parseMessage(content cryptobyte.String) (*Message, error) {
-	kind, err := readAlgorithm(&content, "contentType")
-	if err != nil {
-		return nil, err
+func readMessage(r reader) *Message {
+	if kind := r.oid("contentType"); kind != oidSignedData && kind != oidSignedDataPKCS7 {
+		r.malformed("contentType %.40s, want signedData", kind)
 	}
-	if kind != oidSignedData && kind != oidSignedDataPKCS7 {
-		return nil, malformed("contentType %.40s, want signedData", kind)
+	wrapped := r.enter(tag(0), "content of the signed message")
+	r.end("signed message")
+	data := r.open(wrapped.rest, "SignedData")
+	if version := data.integer("SignedData version"); version != 1 && version != 3 { // time stamps use version 3
+		r.malformed("SignedData version, want 1")
 	}
-	var wrapped cryptobyte.String
-	if !content.ReadASN1(&wrapped, tag(0)) || !content.Empty() {
-		return nil, malformed("content of the signed message")
-	}
-	data, err := open(wrapped, "SignedData")
-	if err != nil {
-		return nil, err
-	}
-	m := new(Message)
-	// Version 3 is what a time stamp has.
-	if version, err := readInt(&data, "SignedData version"); err != nil || version != 1 && version != 3 {
-		return nil, malformed("SignedData version, want 1")
-	}
-	if err := readDigestAlgorithms(&data); err != nil {
-		return nil, err
-	}
-	if err := m.readContent(&data); err != nil {
-		return nil, err
-	}
-	if err := m.readCertificates(&data); err != nil {
-		return nil, err
-	}
-	var signers cryptobyte.String
-	if !data.SkipOptionalASN1(tag(1)) || !data.ReadASN1(&signers, asn1.SET) || !data.Empty() {
-		return nil, malformed("crls or signerInfos")
-	}
-	if n := countElements(signers); n != 1 {
-		return nil, malformed("signerInfos: %d signers, want 1", n)
-	}
-	return m, m.readSigner(signers)
-}
-
-// readDigestAlgorithms reads the SET of the algorithms in use. It may be empty; with one signer it names nothing but
-// that signer's.
-func readDigestAlgorithms(data *cryptobyte.String) error {
-	var all cryptobyte.String
-	if !data.ReadASN1(&all, asn1.SET) {
-		return malformed("digestAlgorithms")
-	}
-	for !all.Empty() {
-		if oid, err := readAlgorithm(&all, "digestAlgorithms"); err != nil || !isSM3(oid) {
-			return malformed("digestAlgorithms, want SM3")
+	for algorithms := data.enter(asn1.SET, "digestAlgorithms"); algorithms.more(); { // may be empty
+		if !isSM3(algorithms.oid("digestAlgorithms")) {
+			r.malformed("digestAlgorithms, want SM3")
 		}
 	}
-	return nil
+	m := &Message{Content: readContent(data.sequence("contentInfo"))}
+	for list := data.optional(tag(0), "certificates"); list.more(); {
+		if len(m.Certificates) == maxMessageCerts {
+			r.tooLarge("more than %d certificates in a signed message", maxMessageCerts)
+		}
+		_, certificate := list.element(asn1.SEQUENCE, "certificates")
+		m.Certificates = append(m.Certificates, certificate)
+	}
+	data.optional(tag(1), "crls")
+	signers := data.enter(asn1.SET, "signerInfos")
+	data.end("SignedData")
+	if n := signers.count(); n != 1 {
+		r.malformed("signerInfos: %d signers, want 1", n)
+	}
+	m.readSigner(signers.sequence("SignerInfo"))
+	signed := m.signedBytes(nil)
+	m.Defects = append(r.defects, signed.defects()...)
+	return m
 }
 
 func isSM3(oid string) bool { return oid == "1.2.156.10197.1.401" || oid == "1.2.156.10197.1.401.1" }
 
-func (m *Message) readContent(data *cryptobyte.String) error {
-	info, err := readSequence(data, "contentInfo")
-	if err != nil {
-		return err
+// readContent reads contentInfo. It returns nil for a detached message.
+func readContent(r reader) []byte {
+	if kind := r.oid("contentInfo type"); kind != oidData && kind != oidDataPKCS7 && kind != oidTSTInfo {
+		r.malformed("contentInfo type %.40s, want data", kind)
 	}
-	switch kind, err := readAlgorithm(&info, "contentInfo type"); {
-	case err != nil:
-		return err
-	case kind != oidData && kind != oidDataPKCS7 && kind != oidTSTInfo:
-		return malformed("contentInfo type %.40s, want data", kind)
-	}
-	if info.Empty() {
+	if !r.more() {
 		return nil
 	}
-	var wrapped, inner cryptobyte.String
-	var kind asn1.Tag
-	if !info.ReadASN1(&wrapped, tag(0)) || !info.Empty() || !wrapped.ReadAnyASN1(&inner, &kind) || !wrapped.Empty() {
-		return malformed("contentInfo content")
+	wrapped := r.enter(tag(0), "contentInfo content").rest
+	r.end("contentInfo")
+	var content cryptobyte.String
+	if !wrapped.ReadAnyASN1(&content, nil) || !wrapped.Empty() {
+		r.malformed("contentInfo content")
 	}
-	m.Content = append([]byte{}, inner...) // never nil: empty content is content
-	return nil
+	return append([]byte{}, content...) // non-nil even if empty
 }
 
-func (m *Message) readCertificates(data *cryptobyte.String) error {
-	var all cryptobyte.String
-	var present bool
-	if !data.ReadOptionalASN1(&all, &present, tag(0)) {
-		return malformed("certificates")
+func (m *Message) readSigner(r reader) {
+	if r.integer("SignerInfo version") != 1 {
+		r.malformed("SignerInfo version, want 1")
 	}
-	for !all.Empty() {
-		if len(m.Certificates) == maxMessageCerts {
-			return fmt.Errorf("%w: more than %d certificates in a signed message", ErrTooLarge, maxMessageCerts)
-		}
-		one, err := readElement(&all, asn1.SEQUENCE, "certificates")
-		if err != nil {
-			return err
-		}
-		m.Certificates = append(m.Certificates, one)
+	name := r.sequence("issuerAndSerialNumber")
+	_, m.Issuer = name.element(asn1.SEQUENCE, "issuer")
+	m.Serial = name.enter(asn1.INTEGER, "serialNumber").rest
+	name.end("issuerAndSerialNumber")
+	digest := r.oid("digestAlgorithm")
+	if r.peek(tag(0)) {
+		m.readAttributes(r.element(tag(0), "authenticatedAttributes"))
 	}
-	return nil
-}
-
-func (m *Message) readSigner(signers cryptobyte.String) error {
-	signer, err := readSequence(&signers, "SignerInfo")
-	if err != nil {
-		return err
-	}
-	if version, err := readInt(&signer, "SignerInfo version"); err != nil || version != 1 {
-		return malformed("SignerInfo version, want 1")
-	}
-	name, err := readSequence(&signer, "issuerAndSerialNumber")
-	if err != nil {
-		return err
-	}
-	if m.Issuer, err = readElement(&name, asn1.SEQUENCE, "issuer"); err != nil {
-		return err
-	}
-	if !name.ReadASN1((*cryptobyte.String)(&m.Serial), asn1.INTEGER) || !name.Empty() {
-		return malformed("serialNumber")
-	}
-	digest, err := readAlgorithm(&signer, "digestAlgorithm")
-	if err != nil {
-		return err
-	}
-	var attributes cryptobyte.String
-	if signer.PeekASN1Tag(tag(0)) {
-		if attributes, err = readElement(&signer, tag(0), "authenticatedAttributes"); err != nil {
-			return err
-		}
-		if err := m.readAttributes(attributes); err != nil {
-			return err
-		}
-	}
-	if m.algorithm, err = readAlgorithm(&signer, "digestEncryptionAlgorithm"); err != nil {
-		return err
-	}
-	if m.value, err = readOctets(&signer, "encryptedDigest"); err != nil {
-		return err
-	}
-	if !signer.SkipOptionalASN1(tag(1)) || !signer.Empty() {
-		return malformed("SignerInfo: bytes after encryptedDigest")
-	}
+	m.algorithm = r.oid("digestEncryptionAlgorithm")
+	m.value = r.octets("encryptedDigest")
+	r.optional(tag(1), "unauthenticatedAttributes")
+	r.end("SignerInfo")
 	if !isSM3(digest) {
-		m.algorithm = digest // verify then answers ErrAlgorithm
+		m.algorithm = digest // verify then returns ErrAlgorithm
 	}
-	b := signedBytes{algorithm: m.algorithm, value: m.value}
-	m.Defects = append(m.Defects, b.defects()...)
-	return nil
 }
 
-// readAttributes keeps the attributes exactly as encoded: real signers do not sort the SET, so encoding it anew would
-// give other bytes than they signed.
-func (m *Message) readAttributes(element cryptobyte.String) error {
-	if len(element) > maxSignedAttributes {
-		return fmt.Errorf("%w: attributes of %d bytes, want at most %d", ErrTooLarge, len(element), maxSignedAttributes)
+// readAttributes keeps the attributes exactly as encoded. Real signers do not sort the SET, so re-encoding would change the signed bytes.
+func (m *Message) readAttributes(r reader, raw []byte) {
+	if len(raw) > maxSignedAttributes {
+		r.tooLarge("attributes of %d bytes, want at most %d", len(raw), maxSignedAttributes)
 	}
-	m.attributes = bytes.Clone(element)
+	if r.err != nil {
+		return
+	}
+	m.attributes = bytes.Clone(raw)
 	m.attributes[0] = byte(asn1.SET)
-	var list cryptobyte.String
-	if !element.ReadASN1(&list, tag(0)) {
-		return malformed("authenticatedAttributes")
-	}
 	seen := make(map[string]bool)
-	for !list.Empty() {
-		attribute, err := readSequence(&list, "attribute")
-		if err != nil {
-			return err
-		}
-		kind, err := readAlgorithm(&attribute, "attribute type")
-		if err != nil {
-			return err
-		}
-		var values cryptobyte.String
-		if !attribute.ReadASN1(&values, asn1.SET) || !attribute.Empty() {
-			return malformed("attribute %s", kind)
-		}
+	for r.more() {
+		attribute := r.sequence("attribute")
+		kind := attribute.oid("attribute type")
+		values := attribute.enter(asn1.SET, "attribute values")
+		attribute.end("attribute")
 		if seen[kind] || len(seen) == maxAttributes {
-			return malformed("authenticatedAttributes: %s stands twice, or there are more than %d", kind, maxAttributes)
+			r.malformed("authenticatedAttributes: duplicate %s, or more than %d attributes", kind, maxAttributes)
 		}
 		seen[kind] = true
 		switch kind {
 		case oidMessageDigest:
-			if m.digest, err = readOctets(&values, "messageDigest"); err == nil && !values.Empty() {
-				err = malformed("messageDigest")
-			}
+			m.digest = values.octets("messageDigest")
+			values.end("messageDigest")
 		case oidContentType:
-			if m.contentType, err = readAlgorithm(&values, "contentType"); err == nil && !values.Empty() {
-				err = malformed("contentType")
-			}
+			m.contentType = values.oid("contentType")
+			values.end("contentType")
 		case oidSigningTime:
-			if m.Time, err = readTime(&values, asn1.UTCTime, "signingTime", &m.Defects); err == nil && !values.Empty() {
-				err = malformed("signingTime")
-			}
-		}
-		if err != nil {
-			return err
+			m.Time = values.time(asn1.UTCTime, "signingTime")
+			values.end("signingTime")
 		}
 	}
 	if m.digest == nil {
-		return malformed("authenticatedAttributes: no messageDigest")
+		r.malformed("authenticatedAttributes: no messageDigest")
 	}
-	return nil
 }
 
 // IsSigner reports whether c is the certificate that the message names as its signer's. Some makers write the issuer's name

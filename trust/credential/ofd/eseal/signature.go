@@ -3,7 +3,6 @@ package eseal
 import (
 	"fmt"
 
-	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
@@ -27,85 +26,40 @@ type Signature struct {
 // Value returns the signature value as carried, over which a time stamp is made. It must not be changed.
 func (g *Signature) Value() []byte { return g.signed.value }
 
-// parseSignature reads a SES_Signature of two (V1), four or five (V4, V5) elements.
-func parseSignature(content cryptobyte.String) (*Signature, error) {
-	elements := countElements(content)
+// readSignature reads a SES_Signature of two (V1), four or five (V4, V5) elements.
+func readSignature(r reader) *Signature {
+	elements := r.count()
 	if elements != 2 && elements != 4 && elements != 5 {
-		return nil, malformed("signature of %d elements, want 2, 4 or 5", elements)
+		r.malformed("signature of %d elements, want 2, 4 or 5", elements)
 	}
-	g := new(Signature)
-	toSign, err := readElement(&content, asn1.SEQUENCE, "toSign")
+	toSign, message := r.element(asn1.SEQUENCE, "toSign")
+	toSign.integer("toSign version")
+	_, rawSeal := toSign.element(asn1.SEQUENCE, "eseal")
+	seal, err := ParseSeal(rawSeal)
 	if err != nil {
-		return nil, err
+		r.fail(fmt.Errorf("reading the embedded seal: %w", err))
+		return nil
 	}
-	g.signed.message = toSign
-	if err := g.readToSign(toSign, elements == 2); err != nil {
-		return nil, err
+	g := &Signature{Version: V1, Seal: seal, signed: signedBytes{message: message}}
+	g.Time = toSign.timeInfo()
+	g.DataHash = r.restore(toSign.bits("dataHash"), trust.HashSize) // a hash of any other length never matches
+	g.Property = toSign.text("propertyInfo")
+	signer := &toSign // V1 has the signer inside toSign, later versions after it
+	if elements > 2 {
+		g.Version, signer = max(V4, seal.Version), &r
+		g.Extensions = toSign.extensions()
 	}
-	if elements == 2 {
-		g.Version = V1
-	} else {
-		g.Version = max(V4, g.Seal.Version)
-		if g.Signer, err = readOctets(&content, "signer's certificate"); err != nil {
-			return nil, err
-		}
-		if g.signed.algorithm, err = readAlgorithm(&content, "signatureAlgID"); err != nil {
-			return nil, err
-		}
-	}
-	if g.signed.value, err = readSignature(&content, "signature", &g.Defects); err != nil {
-		return nil, err
-	}
+	g.Signer = signer.octets("signer's certificate")
+	g.signed.algorithm = signer.oid("signature algorithm")
+	toSign.end("toSign")
+	g.signed.value = r.signatureValue("signature")
 	if elements == 5 {
-		if g.TimeStamp, err = readTimeStamp(&content, &g.Defects); err != nil {
-			return nil, err
-		}
+		g.TimeStamp = r.timeStamp()
 		if _, err := ParseTimeStamp(g.TimeStamp); err != nil {
-			note(&g.Defects, TimeStampUnproved)
+			r.note(TimeStampUnproved)
 		}
 	}
-	if !content.Empty() {
-		return nil, malformed("signature: bytes after its last element")
-	}
-	return g, nil
-}
-
-func (g *Signature) readToSign(toSign cryptobyte.String, v1 bool) error {
-	content, err := open(toSign, "toSign")
-	if err != nil {
-		return err
-	}
-	if _, err := readInt(&content, "toSign version"); err != nil {
-		return err
-	}
-	seal, err := readElement(&content, asn1.SEQUENCE, "eseal")
-	if err != nil {
-		return err
-	}
-	if g.Seal, err = ParseSeal(seal); err != nil {
-		return fmt.Errorf("reading the embedded seal: %w", err)
-	}
-	if g.Time, err = readTimeInfo(&content, &g.Defects); err != nil {
-		return err
-	}
-	if g.DataHash, err = readDigest(&content, "dataHash", &g.Defects); err != nil {
-		return err
-	}
-	if g.Property, err = readText(&content, "propertyInfo"); err != nil {
-		return err
-	}
-	if v1 {
-		if g.Signer, err = readOctets(&content, "signer's certificate"); err != nil {
-			return err
-		}
-		if g.signed.algorithm, err = readAlgorithm(&content, "signatureAlgorithm"); err != nil {
-			return err
-		}
-	} else if g.Extensions, err = readExtensions(&content); err != nil {
-		return err
-	}
-	if !content.Empty() {
-		return malformed("toSign: bytes after its last element")
-	}
-	return nil
+	r.end("signature")
+	g.Defects = append(r.defects, g.signed.defects()...)
+	return g
 }

@@ -1,11 +1,11 @@
 package eseal
 
 import (
+	"bytes"
 	"regexp"
 	"strings"
 	"time"
 
-	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
@@ -46,98 +46,57 @@ func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
 	return trust.TimeOf(parsed), zoned, true
 }
 
-// readTime reads a UTCTime or GeneralizedTime; want is the kind that the form has.
-func readTime(s *cryptobyte.String, want asn1.Tag, what string, defects *[]Defect) (trust.Time, error) {
-	for _, kind := range []asn1.Tag{asn1.UTCTime, asn1.GeneralizedTime} {
-		if !s.PeekASN1Tag(kind) {
-			continue
-		}
-		var text cryptobyte.String
-		if !s.ReadASN1(&text, kind) || len(text) > 40 {
-			return 0, malformed("%s", what)
-		}
-		digits := len(text) - len(strings.TrimLeft(string(text), "0123456789"))
-		if kind == asn1.UTCTime && digits != 12 || kind == asn1.GeneralizedTime && digits != 14 {
-			return 0, malformed("%s, want a time to the second", what)
-		}
-		t, zoned, ok := ParseTimeText(string(text))
-		if !ok {
-			return 0, malformed("%s, want a time to the second", what)
-		}
-		if !zoned {
-			note(defects, TimeWithoutZone)
-		}
-		if kind != want {
-			note(defects, TimeKindUnusual)
-		}
-		return t, nil
+// time reads a UTCTime or GeneralizedTime. A type other than want is a defect.
+func (r *reader) time(want asn1.Tag, what string) trust.Time {
+	kind, digits := asn1.GeneralizedTime, 14
+	if r.peek(asn1.UTCTime) {
+		kind, digits = asn1.UTCTime, 12
 	}
-	return 0, malformed("%s, want a time", what)
+	text := r.enter(kind, what).rest
+	if len(text)-len(bytes.TrimLeft(text, "0123456789")) != digits {
+		r.malformed("%s, want a time to the second", what)
+	}
+	t := r.timeText(text, what)
+	if kind != want {
+		r.note(TimeKindUnusual)
+	}
+	return t
 }
 
-// readTimeInfo reads the signing time: a GeneralizedTime, or, in v1, a BIT STRING that holds a UTCTime, a text, or a time
-// stamp. Of a time stamp the moment is taken, its signature is not verified; zero where it has none that can be read.
-func readTimeInfo(s *cryptobyte.String, defects *[]Defect) (trust.Time, error) {
-	const what = "timeInfo"
-	if !s.PeekASN1Tag(asn1.BIT_STRING) {
-		return readTime(s, asn1.GeneralizedTime, what, defects)
+func (f *findings) timeText(text []byte, what string) trust.Time {
+	if len(text) > 40 {
+		f.malformed("%s: too long for a time", what)
+		return 0
 	}
-	bits, err := readBits(s, what, defects)
-	if err != nil {
-		return 0, err
-	}
-	inner := cryptobyte.String(bits)
-	switch {
-	case inner.PeekASN1Tag(asn1.UTCTime), inner.PeekASN1Tag(asn1.GeneralizedTime):
-		t, err := readTime(&inner, asn1.UTCTime, what, defects)
-		if err == nil && !inner.Empty() {
-			err = malformed("%s: bytes after the time", what)
-		}
-		return t, err
-	case inner.PeekASN1Tag(asn1.SEQUENCE):
-		note(defects, TimeStampUnproved)
-		t, err := timeStampTime(bits)
-		if err != nil {
-			t = 0 // a vendor's own form: the signing time is then the one in the signed XML
-		}
-		return t, nil
-	}
-	if len(bits) > 40 {
-		return 0, malformed("%s", what)
-	}
-	t, zoned, ok := ParseTimeText(string(bits))
+	t, zoned, ok := ParseTimeText(string(text))
 	if !ok {
-		return 0, malformed("%s: neither a time, a text with one, nor a time stamp", what)
+		f.malformed("%s, want a time to the second", what)
+	} else if !zoned {
+		f.note(TimeWithoutZone)
 	}
-	note(defects, TimeAsText)
-	if !zoned {
-		note(defects, TimeWithoutZone)
-	}
-	return t, nil
+	return t
 }
 
-// timeStampTime returns genTime of an RFC 3161 token, with or without the TimeStampResp around it.
-func timeStampTime(der []byte) (trust.Time, error) {
-	token, err := unwrapToken(der)
-	if err != nil {
-		return 0, err
+// timeInfo reads the signing time. It is a GeneralizedTime or, in v1, a BIT STRING that contains a UTCTime, text or a time stamp.
+// For a time stamp it returns genTime without verifying the signature, or zero if genTime is unreadable.
+func (r *reader) timeInfo() trust.Time {
+	const what = "timeInfo"
+	if !r.peek(asn1.BIT_STRING) {
+		return r.time(asn1.GeneralizedTime, what)
 	}
-	message, err := ParseMessage(token)
-	if err != nil {
-		return 0, err
-	}
-	info, err := readTSTInfo(message.Content)
-	if err != nil {
-		return 0, err
-	}
-	return info.time, nil
-}
-
-func note(defects *[]Defect, d Defect) {
-	for _, known := range *defects {
-		if known == d {
-			return
+	inner := reader{r.bits(what), r.findings}
+	switch {
+	case inner.peek(asn1.UTCTime), inner.peek(asn1.GeneralizedTime):
+		t := inner.time(asn1.UTCTime, what)
+		inner.end(what)
+		return t
+	case inner.peek(asn1.SEQUENCE):
+		r.note(TimeStampUnproved)
+		if stamp, _, rest := readToken(inner.rest); rest.err == nil {
+			return stamp.Time
 		}
+		return 0 // a vendor's own format: the time in the signed XML applies
 	}
-	*defects = append(*defects, d)
+	r.note(TimeAsText)
+	return r.timeText(inner.rest, what)
 }

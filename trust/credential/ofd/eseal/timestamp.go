@@ -4,16 +4,11 @@ import (
 	"bytes"
 	"slices"
 
-	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/sm3"
-)
-
-const (
-	oidContentType = "1.2.840.113549.1.9.3"
 )
 
 // A TimeStamp is a time-stamp token (RFC 3161; GM/T 0033 with SM3 and SM2): somebody else's word that a value existed.
@@ -28,115 +23,55 @@ type TimeStamp struct {
 // vendors' forms is not: genTime is in UTC, the imprint is an SM3, and the attributes that the signer signs say that it
 // is a time stamp, so that no other signed message passes for one.
 func ParseTimeStamp(der []byte) (*TimeStamp, error) {
-	token, err := unwrapToken(der)
-	if err != nil {
-		return nil, err
+	s, imprint, r := readToken(der)
+	switch m := s.token; {
+	case r.err != nil:
+		return nil, r.err
+	case m.attributes == nil || m.contentType != oidTSTInfo:
+		r.malformed("time stamp: the signed content type is not TSTInfo")
+	case m.CheckContent(m.Content) != nil:
+		r.malformed("time stamp: messageDigest does not match the content")
+	case len(r.defects) != 0:
+		r.malformed("genTime, want a GeneralizedTime with a zone")
 	}
-	m, err := ParseMessage(token)
-	if err != nil {
-		return nil, err
+	algorithm := imprint.oid("messageImprint algorithm")
+	s.imprint = imprint.octets("hashedMessage")
+	imprint.end("messageImprint")
+	if !isSM3(algorithm) || len(s.imprint) != trust.HashSize {
+		r.malformed("messageImprint, want an SM3 digest")
 	}
-	if m.attributes == nil || m.contentType != oidTSTInfo {
-		return nil, malformed("time stamp: its signed attributes do not say that it is one")
+	for _, t := range []asn1.Tag{asn1.SEQUENCE, asn1.BOOLEAN, asn1.INTEGER, tag(0), tag(1)} { // accuracy, ordering, nonce, tsa, extensions
+		r.optional(t, "TSTInfo after genTime")
 	}
-	if m.CheckContent(m.Content) != nil {
-		return nil, malformed("time stamp: messageDigest is not that of its content")
-	}
-	info, err := readTSTInfo(m.Content)
-	if err != nil {
-		return nil, err
-	}
-	if len(info.defects) != 0 {
-		return nil, malformed("genTime, want one in UTC")
-	}
-	imprint, err := info.readImprint()
-	if err != nil {
-		return nil, err
-	}
-	if err := info.readRest(); err != nil {
-		return nil, err
-	}
-	return &TimeStamp{Time: info.time, imprint: imprint, token: m}, nil
+	r.end("TSTInfo")
+	return result(s, r)
 }
 
-// unwrapToken returns the token of a TimeStampResp that grants one; what is no response is returned as it is.
-func unwrapToken(der []byte) ([]byte, error) {
-	content, err := open(der, "time stamp")
-	if err != nil {
-		return nil, err
-	}
-	if !content.PeekASN1Tag(asn1.SEQUENCE) {
-		return der, nil
-	}
-	status, err := readSequence(&content, "PKIStatusInfo")
-	if err != nil {
-		return nil, err
-	}
-	if granted, err := readInt(&status, "PKIStatus"); err != nil || granted != 0 && granted != 1 {
-		return nil, malformed("PKIStatus, want granted")
-	}
-	return content, nil
-}
-
-// tstInfo is a TSTInfo as far as it has been read.
-type tstInfo struct {
-	imprint cryptobyte.String // content of messageImprint
-	time    trust.Time
-	defects []Defect // of genTime
-	rest    cryptobyte.String
-}
-
-// readTSTInfo reads a TSTInfo up to its genTime.
-func readTSTInfo(der []byte) (*tstInfo, error) {
-	i := new(tstInfo)
-	info, err := open(der, "TSTInfo")
-	if err != nil {
-		return nil, err
-	}
-	if version, err := readInt(&info, "TSTInfo version"); err != nil || version != 1 {
-		return nil, malformed("TSTInfo version, want 1")
-	}
-	if _, err := readAlgorithm(&info, "TSTInfo policy"); err != nil {
-		return nil, err
-	}
-	if i.imprint, err = readSequence(&info, "messageImprint"); err != nil {
-		return nil, err
-	}
-	if _, err := readElement(&info, asn1.INTEGER, "TSTInfo serialNumber"); err != nil {
-		return nil, err
-	}
-	i.time, err = readTime(&info, asn1.GeneralizedTime, "genTime", &i.defects)
-	i.rest = info
-	return i, err
-}
-
-// readImprint returns the SM3 that the stamp is over.
-func (i *tstInfo) readImprint() ([]byte, error) {
-	kind, err := readAlgorithm(&i.imprint, "messageImprint algorithm")
-	if err != nil {
-		return nil, err
-	}
-	hash, err := readOctets(&i.imprint, "hashedMessage")
-	if err != nil {
-		return nil, err
-	}
-	if !isSM3(kind) || len(hash) != trust.HashSize || !i.imprint.Empty() {
-		return nil, malformed("messageImprint, want an SM3")
-	}
-	return hash, nil
-}
-
-// readRest passes over what may follow genTime, each at most once and in this order, and nothing else.
-func (i *tstInfo) readRest() error {
-	for _, t := range []asn1.Tag{asn1.SEQUENCE, asn1.BOOLEAN, asn1.INTEGER, tag(0), tag(1)} {
-		if !i.rest.SkipOptionalASN1(t) {
-			return malformed("TSTInfo after genTime")
+// readToken reads a token, or a TimeStampResp that grants one, up to genTime. It returns readers for messageImprint and for the rest of
+// TSTInfo. Their findings contain any error, and the defects of genTime.
+func readToken(der []byte) (s *TimeStamp, imprint, rest reader) {
+	r := new(findings).open(der, "time stamp")
+	if r.peek(asn1.SEQUENCE) {
+		status := r.sequence("PKIStatusInfo")
+		if code := status.integer("PKIStatus"); code != 0 && code != 1 {
+			r.malformed("PKIStatus, want granted")
 		}
+		der = r.rest
 	}
-	if !i.rest.Empty() {
-		return malformed("TSTInfo: unknown elements after genTime")
+	token, err := ParseMessage(der)
+	if err != nil {
+		r.fail(err)
+		return new(TimeStamp), r, r
 	}
-	return nil
+	r = r.open(token.Content, "TSTInfo")
+	if r.integer("TSTInfo version") != 1 {
+		r.malformed("TSTInfo version, want 1")
+	}
+	r.oid("TSTInfo policy")
+	imprint = r.sequence("messageImprint")
+	r.enter(asn1.INTEGER, "TSTInfo serialNumber")
+	s = &TimeStamp{Time: r.time(asn1.GeneralizedTime, "genTime"), token: token}
+	return s, imprint, r
 }
 
 // Of reports whether the stamp is one of value.

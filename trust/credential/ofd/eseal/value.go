@@ -1,8 +1,6 @@
 package eseal
 
 import (
-	"fmt"
-
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust/certs"
@@ -19,37 +17,24 @@ type Value struct {
 // ParseValue reads a SignedValue file, whose form is told by its first inner element: an object identifier (GB/T 35275),
 // an integer (a bare SM2 signature), or a SEQUENCE (a signature with a seal).
 func ParseValue(data []byte) (*Value, error) {
-	if len(data) > MaxSize {
-		return nil, fmt.Errorf("%w: signed value of %d bytes, want at most %d", ErrTooLarge, len(data), MaxSize)
-	}
-	content, err := open(data, "signed value")
-	if err != nil {
-		if len(data) == sm2sig.RawSize {
-			return &Value{Bare: data}, nil
-		}
-		return nil, err
-	}
+	r := open(data, MaxSize, "signed value")
+	v := new(Value)
 	switch {
-	case content.PeekASN1Tag(asn1.OBJECT_IDENTIFIER):
-		m, err := parseMessage(content)
-		if err != nil {
-			return nil, err
-		}
-		return &Value{Message: m}, nil
-	case content.PeekASN1Tag(asn1.INTEGER):
-		if rs, _ := sm2sig.Carried(data); rs == nil {
-			return nil, malformed("SM2 signature")
-		}
+	case r.err != nil && len(data) == sm2sig.RawSize:
 		return &Value{Bare: data}, nil
-	case content.PeekASN1Tag(asn1.SEQUENCE):
-		g, err := parseSignature(content)
-		if err != nil {
-			return nil, err
+	case r.peek(asn1.OBJECT_IDENTIFIER):
+		v.Message = readMessage(r)
+	case r.peek(asn1.INTEGER):
+		if rs, _ := sm2sig.Carried(data); rs == nil {
+			r.malformed("SM2 signature")
 		}
-		g.Defects = append(g.Defects, g.signed.defects()...)
-		return &Value{Sealed: g}, nil
+		v.Bare = data
+	case r.peek(asn1.SEQUENCE):
+		v.Sealed = readSignature(r)
+	default:
+		r.malformed("signed value: not a sealed signature, a signed message or an SM2 signature")
 	}
-	return nil, malformed("signed value: neither a sealed signature, a signed message nor an SM2 signature")
+	return result(v, r)
 }
 
 // Verify returns nil if the value is signed with the key of signer; data is the signed file, which a sealed signature
