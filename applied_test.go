@@ -53,7 +53,7 @@ var harmless = map[string]string{
 	"(*trust/statuslog.Kind).UnmarshalText":  "each name stands once",
 	"consensus/state.byKey":                  "no two are equal",
 	"(*trust/sm2sig.Tables).wakeUp":          "how fast a signature is verified is chance, the answer is not",
-	"trust/certs.partContent":                "equal ones are the same bytes",
+	"trust/certs.canonicalRDN":               "equal ones are the same bytes",
 	"(*trust/budget.Budget).Err":             "nobody ends a budget within apply: it is made with nil",
 	"trust/certs.pssHashes":                  "fills another map",
 	"consensus/state.DecompressList":         "a frame holds the same bytes for every reader (RFC 8878); applying hands on how to read a list, and reads none",

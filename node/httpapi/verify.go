@@ -191,7 +191,7 @@ func readVerify(contentType, rawQuery string, body []byte) (in Verify, err error
 		return readForm(body, boundary)
 	case "application/json":
 		err := strictjson.Unmarshal(body, &in)
-		if err != nil && formats.IsAnswer(body) {
+		if err != nil && formats.IsSharingResponse(body) {
 			in = Verify{}
 			break // it is what the credential was handed on in
 		}

@@ -151,7 +151,7 @@ func TestConformanceProvincialChains(t *testing.T) {
 		if path[len(path)-1] != roots[want.ChainsTo] && path[0] != c {
 			t.Errorf("Path(%s) does not go from the certificate to the root", want.File)
 		}
-		if _, ok := certs.WindowsContain(path, at); ok != (want.Result == "valid") {
+		if _, ok := certs.AllInForce(path, at); ok != (want.Result == "valid") {
 			t.Errorf("WindowsContain(%s, %s) = %v, want %s", want.File, want.VerifiedAt, ok, want.Result)
 		}
 		for j, other := range all {
@@ -221,7 +221,7 @@ func TestConformanceTestChain(t *testing.T) {
 		path, err := pathTo(c, intermediates, roots)
 		if err == nil {
 			got = "valid"
-			if _, ok := certs.WindowsContain(path, today); !ok {
+			if _, ok := certs.AllInForce(path, today); !ok {
 				got = "expired"
 			}
 		}
@@ -236,7 +236,7 @@ func TestConformanceTestChain(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, ok := certs.WindowsContain(path, at); len(path) > 0 && ok != (expected == "valid") {
+			if _, ok := certs.AllInForce(path, at); len(path) > 0 && ok != (expected == "valid") {
 				t.Errorf("WindowsContain(%s, %s) = %v, want %s", want.File, moment, ok, expected)
 			}
 		}

@@ -62,19 +62,19 @@ func ParseCRL(der []byte) (*CRL, error) {
 	if len(der) > MaxCRLSize {
 		return nil, trust.Refuse(trust.TooLarge, "CRL of %d bytes, want at most %d", len(der), MaxCRLSize)
 	}
-	c, err := walkCRL(der)
+	c, err := parseCRL(der)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "CRL: %v", err)
 	}
 	return c, nil
 }
 
-func walkCRL(der []byte) (*CRL, error) {
-	if err := checkWhole(der); err != nil {
+func parseCRL(der []byte) (*CRL, error) {
+	if err := checkLength(der); err != nil {
 		return nil, err
 	}
 	c := &CRL{Raw: der}
-	if err := c.envelope.parse(der, "tbsCertList", c.walkTBS); err != nil {
+	if err := c.envelope.parse(der, "tbsCertList", c.parseTBS); err != nil {
 		return nil, err
 	}
 	c.content = sm3.Sum(c.rawTBS)
@@ -82,7 +82,7 @@ func walkCRL(der []byte) (*CRL, error) {
 }
 
 // checkWhole tells a list that broke off, and one with something behind it, from one that is malformed.
-func checkWhole(der []byte) error {
+func checkLength(der []byte) error {
 	if len(der) < 2 || der[0] != 0x30 {
 		return errors.New("no SEQUENCE at the start")
 	}
@@ -106,7 +106,7 @@ func checkWhole(der []byte) error {
 	return nil
 }
 
-func (c *CRL) walkTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error) {
+func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error) {
 	version := 1 // that of version 2
 	if !tbs.ReadASN1(&tbs, asn1.SEQUENCE) {
 		return nil, errors.New("malformed tbsCertList")
@@ -189,7 +189,7 @@ func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 	if c.signatureAlg.verify(ca.key, c.rawTBS, c.signature) {
 		return nil
 	}
-	if rs, _ := sm2sig.Carried(c.signature); ca.key.sm2.SignedWithoutID(c.rawTBS, rs) {
+	if rs, _ := sm2sig.Normalize(c.signature); ca.key.sm2.SignedWithoutID(c.rawTBS, rs) {
 		return fmt.Errorf("%w under the user id 1234567812345678, but under an empty one: the CA has to name that id when it signs (OpenSSL: -sigopt distid:1234567812345678)", ErrSignature)
 	}
 	return ErrSignature

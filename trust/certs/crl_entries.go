@@ -58,7 +58,7 @@ type RevokedEntry struct {
 func (c *CRL) Entries() iter.Seq[RevokedEntry] {
 	return func(yield func(RevokedEntry) bool) {
 		given := map[string]bool{}
-		for e := range c.carried() {
+		for e := range c.rawEntries() {
 			if merged := c.repeated[string(e.SerialDER)]; merged != nil {
 				if given[string(e.SerialDER)] {
 					continue
@@ -73,7 +73,7 @@ func (c *CRL) Entries() iter.Seq[RevokedEntry] {
 }
 
 // carried goes through the entries as they stand in the list.
-func (c *CRL) carried() iter.Seq[RevokedEntry] {
+func (c *CRL) rawEntries() iter.Seq[RevokedEntry] {
 	return func(yield func(RevokedEntry) bool) {
 		rest := c.entries
 		for !rest.Empty() {
@@ -152,13 +152,13 @@ func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
 	}
 	seen := map[string]*RevokedEntry{}
 	c.repeated = map[string]*RevokedEntry{}
-	for e := range c.carried() {
+	for e := range c.rawEntries() {
 		if !met[maphash.Bytes(seed, e.SerialDER)] {
 			continue
 		}
 		serial := string(e.SerialDER)
 		if first := seen[serial]; first != nil {
-			first.worsen(&e)
+			first.merge(&e)
 			c.repeated[serial] = first
 			c.Len--
 			continue
@@ -172,18 +172,18 @@ func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
 }
 
 // worsen takes from another entry for the same certificate what is worse: earlier dates, and the graver reason.
-func (e *RevokedEntry) worsen(other *RevokedEntry) {
+func (e *RevokedEntry) merge(other *RevokedEntry) {
 	e.Revoked = min(e.Revoked, other.Revoked)
 	if e.Invalid.IsZero() || !other.Invalid.IsZero() && other.Invalid < e.Invalid {
 		e.Invalid = other.Invalid
 	}
-	if other.Reason.gravity() > e.Reason.gravity() {
+	if other.Reason.severity() > e.Reason.severity() {
 		e.Reason = other.Reason
 	}
 }
 
 // gravity orders reasons by what they mean for who relies on the certificate.
-func (r Reason) gravity() int {
+func (r Reason) severity() int {
 	switch r {
 	case RemoveFromCRL:
 		return 0

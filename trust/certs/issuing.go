@@ -20,7 +20,7 @@ var (
 )
 
 // allows is what every certificate of a path must fulfil, the first one included.
-func (c *Certificate) allows(a Ask) error {
+func (c *Certificate) allows(a PathOptions) error {
 	if !a.At.IsZero() && !c.InForce(a.At) {
 		return fmt.Errorf("%w at %s: it runs from %s to %s", ErrNotInForce, a.At, c.NotBefore, c.NotAfter)
 	}
@@ -31,7 +31,7 @@ func (c *Certificate) allows(a Ask) error {
 }
 
 // mayIssue is what a certificate above others must fulfil; below is how many CAs its path length counts.
-func (c *Certificate) mayIssue(below int, a Ask) error {
+func (c *Certificate) mayIssue(below int, a PathOptions) error {
 	if !c.CA {
 		return fmt.Errorf("%w: it is not marked as a CA", ErrNotCA)
 	}
@@ -54,7 +54,7 @@ func (c *Certificate) CheckSignatureFrom(parent *Certificate) error {
 	if c.issuer != parent.subject || c.issuer == emptyName {
 		return ErrIssuerName
 	}
-	if err := parent.mayIssue(0, Ask{}); err != nil {
+	if err := parent.mayIssue(0, PathOptions{}); err != nil {
 		return err
 	}
 	if !c.VerifiesUnder(parent) {

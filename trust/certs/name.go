@@ -81,14 +81,14 @@ func readAttribute(set *cryptobyte.String) (oid stdasn1.ObjectIdentifier, tag as
 }
 
 // stringKinds are those in which a name's values are written.
-var stringKinds = []asn1.Tag{asn1.UTF8String, asn1.PrintableString, asn1.T61String, asn1.IA5String, bmpString}
+var stringTypes = []asn1.Tag{asn1.UTF8String, asn1.PrintableString, asn1.T61String, asn1.IA5String, bmpString}
 
 func attributeText(oid stdasn1.ObjectIdentifier, tag asn1.Tag, value []byte) string {
 	name := attributeNames[oid.String()]
 	if name == "" {
 		name = oid.String()
 	}
-	if !slices.Contains(stringKinds, tag) {
+	if !slices.Contains(stringTypes, tag) {
 		return name + "=#" + hex.EncodeToString(value[:min(len(value), maxValueText)])
 	}
 	text := string(value)

@@ -32,7 +32,7 @@ func Parse(der []byte) (*Certificate, error) {
 	if len(der) > MaxSize {
 		return nil, fmt.Errorf("parsing a certificate: %d bytes, want at most %d", len(der), MaxSize)
 	}
-	c, err := walk(bytes.Clone(der))
+	c, err := parseCertificate(bytes.Clone(der))
 	if err != nil {
 		return nil, fmt.Errorf("parsing a certificate: %w", err)
 	}
@@ -73,12 +73,12 @@ func ParsePEM(data []byte) ([]*Certificate, error) {
 }
 
 // walk reads the parts of a certificate that mean something here. The certificate keeps der.
-func walk(der []byte) (*Certificate, error) {
+func parseCertificate(der []byte) (*Certificate, error) {
 	c := &Certificate{Raw: der, PathLen: -1}
-	if err := c.envelope.parse(der, "tbsCertificate", c.walkTBS); err != nil {
+	if err := c.envelope.parse(der, "tbsCertificate", c.parseTBS); err != nil {
 		return nil, err
 	}
-	if _, form := sm2sig.Carried(c.signature); c.signatureAlg.kind == sm2Key && form != sm2sig.FormDER {
+	if _, form := sm2sig.Normalize(c.signature); c.signatureAlg.kind == sm2Key && form != sm2sig.FormDER {
 		c.Defects = append(c.Defects, "signature is not in DER")
 	}
 	var keyDefects []string
@@ -94,7 +94,7 @@ func walk(der []byte) (*Certificate, error) {
 	return c, nil
 }
 
-func (c *Certificate) walkTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error) {
+func (c *Certificate) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error) {
 	var version int
 	var serial, validity, extensions cryptobyte.String
 	var hasExtensions bool

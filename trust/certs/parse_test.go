@@ -216,7 +216,7 @@ func rsaSPKI(bits, exponent int) []byte {
 
 // rawSignature returns a signature in DER as r ‖ s.
 func rawSignature(der []byte) []byte {
-	rs, _ := sm2sig.Carried(der)
+	rs, _ := sm2sig.Normalize(der)
 	return rs
 }
 
@@ -372,7 +372,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("parsing again gives %v, %v", again, err)
 		}
 		_, _ = pathTo(c, []*certs.Certificate{c}, []*certs.Certificate{root.Certificate})
-		certs.WindowsContain([]*certs.Certificate{c}, trust.Time(0))
+		certs.AllInForce([]*certs.Certificate{c}, trust.Time(0))
 		_ = c.CanSign(certs.SignDocuments)
 		c.Verify(certs.SM2, der, make([]byte, 64))
 	})

@@ -21,7 +21,7 @@ var (
 )
 
 // An Ask says what a path is to be good for.
-type Ask struct {
+type PathOptions struct {
 	At     trust.Time // all certificates are in force then; zero: dates are not looked at
 	Use    Use        // what the certificate and those above it must allow
 	Issuer bool       // the certificate is to issue others: where it is a CA's, path lengths above count it
@@ -35,8 +35,8 @@ type Ask struct {
 // An error is ErrNoPath with the reason, or one of b: whether there is a path is then not known. Each signature is verified
 // once as long as the pool lives, and each issuer is passed at most MaxPathLength times, whatever certificates are thrown in. A
 // nil b has no bound.
-func (p *Pool) Path(c *Certificate, a Ask, b *budget.Budget) ([]*Certificate, error) {
-	s := search{pool: p, ask: a, fewest: make(map[*issuer]int), why: ErrIssuerName}
+func (p *Pool) Path(c *Certificate, a PathOptions, b *budget.Budget) ([]*Certificate, error) {
+	s := search{pool: p, options: a, fewest: make(map[*issuer]int), reason: ErrIssuerName}
 	level, root := s.begin(c)
 	if root != nil {
 		return root.path(1), nil
@@ -56,20 +56,20 @@ func (p *Pool) Path(c *Certificate, a Ask, b *budget.Budget) ([]*Certificate, er
 		}
 		level = next
 	}
-	return nil, fmt.Errorf("%w: %w", ErrNoPath, s.why)
+	return nil, fmt.Errorf("%w: %w", ErrNoPath, s.reason)
 }
 
 // begin returns the first steps, or the one that is a root already.
 func (s *search) begin(c *Certificate) (first []*step, root *step) {
-	if by := s.pool.issuers[issuerID{c.subject, c.key.id}]; s.ask.Renewed && by != nil {
+	if by := s.pool.issuers[issuerID{c.subject, c.key.id}]; s.options.Renewed && by != nil {
 		return s.climb(&step{}, by)
 	}
-	if err := c.allows(s.ask); err != nil {
-		s.why = err
+	if err := c.allows(s.options); err != nil {
+		s.reason = err
 		return nil, nil
 	}
 	own := &step{certificate: c}
-	if s.ask.Issuer && c.CA && !c.selfIssued() {
+	if s.options.Issuer && c.CA && !c.selfIssued() {
 		own.cas = 1
 	}
 	if s.pool.roots[c.digest] {
@@ -80,12 +80,12 @@ func (s *search) begin(c *Certificate) (first []*step, root *step) {
 
 // A search goes breadth first from a certificate upwards, from issuer to issuer.
 type search struct {
-	pool *Pool
-	ask  Ask
+	pool    *Pool
+	options PathOptions
 	// fewest is with how many CAs below it each issuer was reached. Only fewer lead further than before: path lengths limit
 	// nothing else, and what is reached later has the longer path. So no path goes in circles.
 	fewest map[*issuer]int
-	why    error // the reason nearest to a path
+	reason error // the reason nearest to a path
 }
 
 // A step is one certificate of a path, with what stands below it.
@@ -108,7 +108,7 @@ func (s *step) path(length int) []*Certificate {
 func (s *search) climb(below *step, by *issuer) (above []*step, root *step) {
 	if by == nil {
 		if below.below == nil && len(s.pool.byName[below.certificate.issuer]) > 0 {
-			s.why = ErrSignature
+			s.reason = ErrSignature
 		}
 		return nil, nil
 	}
@@ -117,8 +117,8 @@ func (s *search) climb(below *step, by *issuer) (above []*step, root *step) {
 	}
 	s.fewest[by] = below.cas
 	for _, ca := range by.certificates {
-		if err := ca.mayIssue(below.cas, s.ask); err != nil {
-			s.why = err
+		if err := ca.mayIssue(below.cas, s.options); err != nil {
+			s.reason = err
 			continue
 		}
 		up := &step{certificate: ca, below: below, cas: below.cas}
@@ -131,7 +131,7 @@ func (s *search) climb(below *step, by *issuer) (above []*step, root *step) {
 		above = append(above, up)
 	}
 	if len(above) > 0 {
-		s.why = errNoRoot
+		s.reason = errNoRoot
 	}
 	return above, nil
 }
@@ -140,7 +140,7 @@ var errNoRoot = errors.New("its issuer's own issuer is not among the roots")
 
 // CheckPath returns nil if the certificates of a path, which was put together from parts, may stand in this order. That each
 // is signed by the next, the parts have shown.
-func CheckPath(path []*Certificate, a Ask) error {
+func CheckPath(path []*Certificate, a PathOptions) error {
 	if len(path) > MaxPathLength {
 		return fmt.Errorf("%w: %d certificates, at most %d", ErrNoPath, len(path), MaxPathLength)
 	}
@@ -162,7 +162,7 @@ func CheckPath(path []*Certificate, a Ask) error {
 
 // WindowsContain reports whether at lies in the validity of every certificate of path, and if not, which is the first
 // that was not in force.
-func WindowsContain(path []*Certificate, at trust.Time) (bad *Certificate, ok bool) {
+func AllInForce(path []*Certificate, at trust.Time) (bad *Certificate, ok bool) {
 	for _, c := range path {
 		if !c.InForce(at) {
 			return c, false

@@ -20,7 +20,7 @@ func list(authorities ...authority) (all []*certs.Certificate) {
 
 // pathTo asks a new pool, regardless of dates.
 func pathTo(leaf *certs.Certificate, others, roots []*certs.Certificate) ([]*certs.Certificate, error) {
-	return certs.NewPool(roots, others).Path(leaf, certs.Ask{}, budget.New(512*budget.Signature, nil))
+	return certs.NewPool(roots, others).Path(leaf, certs.PathOptions{}, budget.New(512*budget.Signature, nil))
 }
 
 func TestPath(t *testing.T) {
@@ -177,11 +177,11 @@ func TestWindowsContain(t *testing.T) {
 		{leaf.NotAfter, nil},
 		{leaf.NotAfter + 1, leaf.Certificate},
 	} {
-		if bad, ok := certs.WindowsContain(path, c.at); bad != c.bad || ok != (c.bad == nil) {
+		if bad, ok := certs.AllInForce(path, c.at); bad != c.bad || ok != (c.bad == nil) {
 			t.Errorf("WindowsContain at %v = %v, %v", c.at, bad, ok)
 		}
 	}
-	if bad, ok := certs.WindowsContain(path[1:], root.NotAfter+1); ok || bad != root.Certificate {
+	if bad, ok := certs.AllInForce(path[1:], root.NotAfter+1); ok || bad != root.Certificate {
 		t.Error("WindowsContain takes an expired root")
 	}
 }

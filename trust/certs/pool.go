@@ -22,8 +22,8 @@ type Pool struct {
 	byName  map[Name][]*issuer
 	byKeyID map[string]*issuer           // by name and subject key identifier: which to try first
 	signer  map[trust.Digest]trust.KeyID // whose key signed a certificate; zero: no issuer of the pool
-	checks  *Checks
-	settled bool
+	cache   *SignatureCache
+	frozen  bool
 }
 
 type issuerID struct {
@@ -39,13 +39,13 @@ type issuer struct {
 
 // NewPool returns a pool with the certificates that are trusted for themselves, and others that may stand between them and
 // an end entity. The order matters only where several paths are equally short.
-func NewPool(roots, others []*Certificate) *Pool { return (*Checks)(nil).Pool(roots, others) }
+func NewPool(roots, others []*Certificate) *Pool { return (*SignatureCache)(nil).Pool(roots, others) }
 
 // Pool is NewPool, for a pool that does not verify again what k remembers.
-func (k *Checks) Pool(roots, others []*Certificate) *Pool {
+func (k *SignatureCache) Pool(roots, others []*Certificate) *Pool {
 	p := &Pool{
 		roots: make(map[trust.Digest]bool, len(roots)), issuers: make(map[issuerID]*issuer), byName: make(map[Name][]*issuer),
-		byKeyID: make(map[string]*issuer), signer: make(map[trust.Digest]trust.KeyID), checks: k,
+		byKeyID: make(map[string]*issuer), signer: make(map[trust.Digest]trust.KeyID), cache: k,
 	}
 	seen := make(map[trust.Digest]bool, len(roots)+len(others))
 	for i, c := range slices.Concat(roots, others) {
@@ -102,7 +102,7 @@ func (p *Pool) Links() []Link {
 }
 
 // Learn takes over links that were verified before, by somebody who is believed. What they say is not verified again.
-func (p *Pool) Learn(links []Link) {
+func (p *Pool) AddLinks(links []Link) {
 	for _, l := range links {
 		p.signer[l.Certificate] = l.Issuer
 	}
@@ -110,12 +110,12 @@ func (p *Pool) Learn(links []Link) {
 
 // Settle ends all verifying: from now on the links that the pool has are all there are, and a search costs no signature and no
 // budget.
-func (p *Pool) Settle() { p.settled = true }
+func (p *Pool) Freeze() { p.frozen = true }
 
 // issuerOf returns who signed c, nil where nobody of the pool did. The search costs budget.Element for each issuer that is
 // looked at and budget.Signature for each signature that is verified; an error is one of b.
 func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuer, error) {
-	if key, known := p.signer[c.digest]; known || p.settled {
+	if key, known := p.signer[c.digest]; known || p.frozen {
 		return p.issuers[issuerID{c.issuer, key}], nil
 	}
 	likely := p.byKeyID[string(c.issuer)+string(c.AuthorityKeyID)]
@@ -145,7 +145,7 @@ func (p *Pool) signedBy(c *Certificate, by *issuer, b *budget.Budget) (bool, err
 		return false, nil
 	}
 	var err error
-	signed := p.checks.once(check{certificateCheck, c.digest, ca.key.id}, func() bool {
+	signed := p.cache.once(cacheKey{kindCertificate, c.digest, ca.key.id}, func() bool {
 		err = b.Take(1, budget.Signature)
 		return err == nil && c.VerifiesUnder(ca)
 	})

@@ -32,13 +32,13 @@ func TestPathAtAMoment(t *testing.T) {
 		{11, list(leaf, newCA, newRoot)},
 		{13, nil}, // the leaf itself has ended
 	} {
-		got, err := pool.Path(leaf.Certificate, certs.Ask{At: begin.Add(time365(c.year))}, nil)
+		got, err := pool.Path(leaf.Certificate, certs.PathOptions{At: begin.Add(time365(c.year))}, nil)
 		if !slices.Equal(got, c.want) || c.want == nil && !errors.Is(err, certs.ErrNotInForce) {
 			t.Errorf("after %d years Path = %d certificates, %v, want %d", c.year, len(got), err, len(c.want))
 		}
 	}
 	between := begin.Add(time365(5) + 100*day) // neither of the CA's certificates
-	if _, err := pool.Path(leaf.Certificate, certs.Ask{At: between}, nil); !errors.Is(err, certs.ErrNotInForce) {
+	if _, err := pool.Path(leaf.Certificate, certs.PathOptions{At: between}, nil); !errors.Is(err, certs.ErrNotInForce) {
 		t.Errorf("between two certificates of the CA Path = %v, want ErrNotInForce", err)
 	}
 }
@@ -56,15 +56,15 @@ func TestPathLength(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		of    *certs.Certificate
-		ask   certs.Ask
+		ask   certs.PathOptions
 		wants bool
 	}{
-		{"a CA below length 0", under.Certificate, certs.Ask{}, true}, // at the end of a path nothing stands below it
-		{"a CA below length 0, to issue", under.Certificate, certs.Ask{Issuer: true}, false},
-		{"an end entity below that", under.issue(t, leafTemplate("Leaf")).Certificate, certs.Ask{}, false},
-		{"an end entity, to issue", sub.issue(t, leafTemplate("Leaf")).Certificate, certs.Ask{Issuer: true}, true},
-		{"the CA's new key", selfIssued.Certificate, certs.Ask{Issuer: true}, true},
-		{"an end entity under the CA's new key", selfIssued.issue(t, leafTemplate("Leaf")).Certificate, certs.Ask{}, true},
+		{"a CA below length 0", under.Certificate, certs.PathOptions{}, true}, // at the end of a path nothing stands below it
+		{"a CA below length 0, to issue", under.Certificate, certs.PathOptions{Issuer: true}, false},
+		{"an end entity below that", under.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{}, false},
+		{"an end entity, to issue", sub.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{Issuer: true}, true},
+		{"the CA's new key", selfIssued.Certificate, certs.PathOptions{Issuer: true}, true},
+		{"an end entity under the CA's new key", selfIssued.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{}, true},
 	} {
 		path, err := pool.Path(c.of, c.ask, nil)
 		if c.wants != (err == nil) || !c.wants && !errors.Is(err, certs.ErrPathLength) {
@@ -78,7 +78,7 @@ func TestPathLength(t *testing.T) {
 		"a CA too many": list(under.issue(t, leafTemplate("Leaf")), under, sub, root), "end entity as issuer": list(sub, renewed),
 		"seven certificates": slices.Repeat(list(selfIssued), 7),
 	} {
-		if err := certs.CheckPath(path, certs.Ask{}); !errors.Is(err, certs.ErrNoPath) {
+		if err := certs.CheckPath(path, certs.PathOptions{}); !errors.Is(err, certs.ErrNoPath) {
 			t.Errorf("%s: CheckPath = %v, want ErrNoPath", name, err)
 		}
 	}
@@ -92,7 +92,7 @@ func TestLinks(t *testing.T) {
 	first := certs.NewPool(list(root), list(sub))
 	cost := budget.New(budget.Second, nil)
 	for range 3 {
-		if _, err := first.Path(leaf.Certificate, certs.Ask{}, cost); err != nil {
+		if _, err := first.Path(leaf.Certificate, certs.PathOptions{}, cost); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -104,15 +104,15 @@ func TestLinks(t *testing.T) {
 		t.Errorf("Links = %v, want those of the leaf and its CA", links)
 	}
 	second := certs.NewPool(list(root), list(sub))
-	second.Learn(links)
-	if path, err := second.Path(leaf.Certificate, certs.Ask{}, budget.New(0, nil)); err != nil || len(path) != 3 {
+	second.AddLinks(links)
+	if path, err := second.Path(leaf.Certificate, certs.PathOptions{}, budget.New(0, nil)); err != nil || len(path) != 3 {
 		t.Errorf("with links Path = %d certificates, %v, want 3 for nothing", len(path), err)
 	}
-	if _, err := second.Path(other.Certificate, certs.Ask{}, budget.New(0, nil)); !errors.Is(err, budget.ErrSpent) {
+	if _, err := second.Path(other.Certificate, certs.PathOptions{}, budget.New(0, nil)); !errors.Is(err, budget.ErrSpent) {
 		t.Errorf("without a link Path = %v, want ErrSpent", err)
 	}
-	second.Settle()
-	if _, err := second.Path(other.Certificate, certs.Ask{}, nil); !errors.Is(err, certs.ErrNoPath) {
+	second.Freeze()
+	if _, err := second.Path(other.Certificate, certs.PathOptions{}, nil); !errors.Is(err, certs.ErrNoPath) {
 		t.Errorf("settled, Path = %v, want ErrNoPath", err)
 	}
 }
@@ -130,7 +130,7 @@ func TestManyRenewals(t *testing.T) {
 	}
 	pool, work := certs.NewPool(list(newRoot(t, caTemplate("Same", -1))), many), budget.New(2*300*(budget.Signature+budget.Element), nil)
 	for _, c := range many {
-		if _, err := pool.Path(c, certs.Ask{Issuer: true}, work); !errors.Is(err, certs.ErrNoPath) {
+		if _, err := pool.Path(c, certs.PathOptions{Issuer: true}, work); !errors.Is(err, certs.ErrNoPath) {
 			t.Fatalf("Path = %v, want ErrNoPath within two signatures a certificate", err)
 		}
 	}

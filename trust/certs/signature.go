@@ -135,7 +135,7 @@ func (s signatureScheme) fits(key publicKey) bool {
 func (s signatureScheme) verify(key publicKey, signed, signature []byte) bool {
 	switch {
 	case s.kind == sm2Key && key.sm2 != nil:
-		rs, _ := sm2sig.Carried(signature)
+		rs, _ := sm2sig.Normalize(signature)
 		return key.sm2.VerifyRaw(signed, rs)
 	case s.kind == ecKey && key.ec != nil:
 		return ecdsa.VerifyASN1(key.ec, s.sum(signed), signature)

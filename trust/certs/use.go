@@ -46,7 +46,7 @@ const (
 )
 
 // foreignPurposes are those outside pkixPurposes that say that a certificate is a web server's or signs programs.
-var foreignPurposes = []string{"1.3.6.1.4.1.311.10.3.3", "2.16.840.1.113730.4.1", "1.3.6.1.4.1.311.2.1.21", "1.3.6.1.4.1.311.2.1.22"}
+var serverAndCodePurposes = []string{"1.3.6.1.4.1.311.10.3.3", "2.16.840.1.113730.4.1", "1.3.6.1.4.1.311.2.1.21", "1.3.6.1.4.1.311.2.1.22"}
 
 // healthPurposes are what the EU's digital COVID certificates limit their signers by. Both arcs occur: the specification has the
 // second, most certificates have the first.
@@ -104,7 +104,7 @@ func signsDocuments(purposes []string) bool {
 			return true
 		case p == clientAuth:
 			login = true
-		case strings.HasPrefix(p, pkixPurposes), slices.Contains(foreignPurposes, p):
+		case strings.HasPrefix(p, pkixPurposes), slices.Contains(serverAndCodePurposes, p):
 			foreign = true
 		default:
 			return true

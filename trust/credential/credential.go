@@ -42,7 +42,7 @@ func (r KIDRule) String() string {
 type Claim struct{ Name, Value string }
 
 // A StatusPlace is an entry of a Token Status List (docs/formats/status-list.md).
-type StatusPlace struct {
+type StatusReference struct {
 	Address string // of the list
 	Index   uint64
 }
@@ -71,7 +71,7 @@ type Credential struct {
 	// then unknown, not good.
 	StatusNamed bool
 	// StatusList is that place where it is one that can be looked up, else nil.
-	StatusList *StatusPlace
+	StatusList *StatusReference
 
 	// Issued, NotBefore and Expires are zero where the credential has none. No Expires means 长期, for ever.
 	Issued, NotBefore, Expires trust.Time

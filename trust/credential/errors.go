@@ -3,19 +3,19 @@ package credential
 import "errors"
 
 // Foreign is the error of what is no credential: it says what it seems to be instead, in English and Chinese. It is an ErrUnknown.
-type Foreign string
+type NotCredential string
 
 // Error is error.Error.
-func (f Foreign) Error() string { return "this seems to be " + string(f) }
+func (f NotCredential) Error() string { return "this seems to be " + string(f) }
 
 // Is makes a Foreign an ErrUnknown.
-func (f Foreign) Is(target error) bool { return target == ErrUnknown }
+func (f NotCredential) Is(target error) bool { return target == ErrUnknown }
 
 // UnreadPicture is the error of a picture whose format is not read, and the format's name.
-type UnreadPicture string
+type UnsupportedImage string
 
 // Error is error.Error.
-func (p UnreadPicture) Error() string { return string(p) + " pictures are not read" }
+func (p UnsupportedImage) Error() string { return string(p) + " pictures are not read" }
 
 // The reasons for which a picture, though it can be read, shows nothing to judge. They say nothing about the credential
 // that somebody meant to show.

@@ -18,7 +18,7 @@ type Sealed interface {
 
 	// Remember is called when the document was found valid. Others that have parts in common with it may then be read faster, and
 	// not otherwise.
-	Remember()
+	CacheSharedParts()
 }
 
 // SealTrust is what such a document is judged by.
@@ -32,7 +32,7 @@ type SealTrust struct {
 	// issued it is not enough, as such a CA certifies companies too. MaySign is the same for other signers of the document.
 	MayMake, MaySign func(*certs.Certificate) bool
 
-	Checks *certs.Checks // of signatures by CAs and makers of seals; nil: none are remembered
+	Checks *certs.SignatureCache // of signatures by CAs and makers of seals; nil: none are remembered
 
 	// TimeStampers returns the certificates of those who were trusted to stamp at a moment.
 	TimeStampers func(at trust.Time) []*certs.Certificate

@@ -91,7 +91,7 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 		pinned := entry.Anchoring == national.Pinned
 		if !pinned {
 			var err error
-			if path, err = pool.Path(parsed[i], certs.Ask{Issuer: true}, work); err != nil {
+			if path, err = pool.Path(parsed[i], certs.PathOptions{Issuer: true}, work); err != nil {
 				code := trust.NotChained
 				if errors.Is(err, budget.ErrSpent) {
 					code = trust.TooCostly

@@ -27,8 +27,8 @@ func (e *Evaluated) join(roots []*certs.Certificate) {
 		}
 	}
 	pool := certs.NewPool(roots, cas)
-	pool.Learn(links)
-	pool.Settle()
+	pool.AddLinks(links)
+	pool.Freeze()
 	for _, a := range e.Anchors {
 		if !a.pinned {
 			a.pool = pool
@@ -40,10 +40,10 @@ func (e *Evaluated) join(roots []*certs.Certificate) {
 // the same key stands there with the one of that time. With above set, which is for what the anchor issued, so does the anchor's
 // own. Where there is no such path it returns Path.
 func (a *Anchored) PathAt(t trust.Time, above bool) []*certs.Certificate {
-	if _, ok := certs.WindowsContain(a.Path, t); ok || a.pool == nil {
+	if _, ok := certs.AllInForce(a.Path, t); ok || a.pool == nil {
 		return a.Path
 	}
-	path, err := a.pool.Path(a.Certificate, certs.Ask{At: t, Issuer: true, Renewed: above}, nil)
+	path, err := a.pool.Path(a.Certificate, certs.PathOptions{At: t, Issuer: true, Renewed: above}, nil)
 	if err != nil {
 		return a.Path
 	}

@@ -29,7 +29,7 @@ type index struct {
 	cas         []*list.Anchored          // anchors that speak for end entities
 	authorities map[string]bool
 	paths       map[*list.Anchored][]trust.Subject // status subjects of the certificates of each path
-	checks      certs.Checks                       // what was verified under this list
+	checks      certs.SignatureCache               // what was verified under this list
 	crls        map[certs.Name][]trust.Subject     // status subjects of the CRLs of a CA, by its name: one for each of its keys
 	speakers    map[caID][]string                  // authorities of the anchors with a CA certificate
 
@@ -254,7 +254,7 @@ func (p *Province) Refused(c *credential.Credential, signed func(*certs.Certific
 
 // Checks remembers what was verified for credentials of p under its trust list as it is: another list, or the same one under
 // another national list, begins with nothing. Nil where p has no list.
-func (p *Province) Checks() *certs.Checks {
+func (p *Province) Checks() *certs.SignatureCache {
 	if p.index == nil {
 		return nil
 	}

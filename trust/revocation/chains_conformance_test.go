@@ -49,7 +49,7 @@ func (c *chainCase) answer() error {
 	}
 	others := parse(c.others)
 	pool := certs.NewPool(parse(c.roots), others)
-	path, err := pool.Path(leaf, certs.Ask{At: c.at}, budget.New(budget.Second, nil))
+	path, err := pool.Path(leaf, certs.PathOptions{At: c.at}, budget.New(budget.Second, nil))
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (c *chainCase) answer() error {
 	// Whoever has a path of the same roots may sign the lists of its name.
 	anchors := []*list.Anchored{{Anchor: list.Anchor{Authority: police}, Path: path}}
 	for _, ca := range others {
-		if above, err := pool.Path(ca, certs.Ask{At: c.at, Issuer: true}, nil); err == nil {
+		if above, err := pool.Path(ca, certs.PathOptions{At: c.at, Issuer: true}, nil); err == nil {
 			anchors = append(anchors, &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: above})
 		}
 	}

@@ -61,7 +61,7 @@ func (k *PrivateKey) SignRaw(message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	rs, form := Carried(der)
+	rs, form := Normalize(der)
 	if form != FormDER {
 		return nil, fmt.Errorf("signing with key %s: the library returned %d bytes that are no signature", k.public.ID().Short(), len(der))
 	}

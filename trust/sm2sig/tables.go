@@ -14,7 +14,7 @@ const TableSize int64 = 256 << 10
 
 // worthwhile is how many verifications under a key without a table let it compete for the table of another: a table
 // costs about 45 of them to build.
-const worthwhile = 64
+const missThreshold = 64
 
 // Tables keeps the tables with which signatures under known keys are verified about four times as fast, within a budget
 // of bytes. Which keys are known is for the caller to say (Adopt); so is when a table is built (BuildNext), as that takes
@@ -46,10 +46,10 @@ type knownKey struct {
 	table  atomic.Pointer[fixedbase.Table]
 
 	lastUse atomic.Int64 // clock at the last use of the table
-	slow    atomic.Int64 // verifications without a table since it last competed for one
+	misses  atomic.Int64 // verifications without a table since it last competed for one
 	since   atomic.Int64 // clock at the first of those
 
-	building, gone bool // owned by tables.mu
+	building, removed bool // owned by tables.mu
 }
 
 // NewTables returns tables of at most budget bytes in all, for no keys yet; 0 switches them off. Before, it compares this
@@ -86,11 +86,11 @@ func (t *Tables) Adopt(keys []*PublicKey) {
 	}
 	for id, n := range before {
 		if t.known[id] == nil {
-			n.gone = true
+			n.removed = true
 			t.drop(n)
 		}
 	}
-	t.waitAll()
+	t.enqueueAll()
 }
 
 // SetBudget changes the bytes that all tables may take; 0 switches them off. Tables beyond it are dropped at once, the one
@@ -101,15 +101,15 @@ func (t *Tables) SetBudget(budget int64) {
 	grew := budget > t.budget
 	t.budget = max(budget, 0)
 	for t.used > t.budget && len(t.built) > 0 {
-		t.drop(t.idlest())
+		t.drop(t.leastRecentlyUsed())
 	}
 	if grew {
-		t.waitAll()
+		t.enqueueAll()
 	}
 }
 
 // waitAll has all keys without a table wait for one, in the order of adoption: there may be room for them now.
-func (t *Tables) waitAll() {
+func (t *Tables) enqueueAll() {
 	t.waiting = nil
 	for _, n := range t.order {
 		if n.table.Load() == nil {
@@ -134,7 +134,7 @@ func (t *Tables) BuildNext() bool {
 	defer t.mu.Unlock()
 	n.building = false
 	// The key's point was checked when it was read, so an error cannot be; a key without a table is well served anyhow.
-	if err != nil || n.gone || t.used > t.budget {
+	if err != nil || n.removed || t.used > t.budget {
 		t.used -= TableSize
 		return true
 	}
@@ -151,7 +151,7 @@ func (t *Tables) next() *knownKey {
 	for len(t.waiting) > 0 {
 		n := t.waiting[0]
 		t.waiting = t.waiting[1:]
-		if n.gone || n.building || n.table.Load() != nil || !t.makeRoom(n) {
+		if n.removed || n.building || n.table.Load() != nil || !t.makeRoom(n) {
 			continue
 		}
 		n.building = true
@@ -164,14 +164,14 @@ func (t *Tables) next() *knownKey {
 
 // makeRoom reports whether there is room for n's table, if need be in place of one that was not used while n was.
 func (t *Tables) makeRoom(n *knownKey) bool {
-	competes := n.slow.Swap(0) >= worthwhile
+	competes := n.misses.Swap(0) >= missThreshold
 	if t.used+TableSize <= t.budget {
 		return true
 	}
 	if !competes || len(t.built) == 0 || t.used > t.budget {
 		return false
 	}
-	idlest := t.idlest()
+	idlest := t.leastRecentlyUsed()
 	if idlest.lastUse.Load() >= n.since.Load() {
 		return false
 	}
@@ -180,7 +180,7 @@ func (t *Tables) makeRoom(n *knownKey) bool {
 }
 
 // idlest returns the key whose table was not used for longest; there is one.
-func (t *Tables) idlest() *knownKey {
+func (t *Tables) leastRecentlyUsed() *knownKey {
 	return slices.MinFunc(t.built, func(a, b *knownKey) int { return int(a.lastUse.Load() - b.lastUse.Load()) })
 }
 
@@ -192,7 +192,7 @@ func (t *Tables) drop(n *knownKey) {
 	}
 	t.built = slices.Delete(t.built, at, at+1)
 	t.used -= TableSize
-	n.slow.Store(0)
+	n.misses.Store(0)
 	n.table.Store(nil)
 }
 
@@ -213,21 +213,21 @@ func (n *knownKey) use() *fixedbase.Table {
 		return table
 	}
 	now := n.tables.clock.Add(1)
-	switch n.slow.Add(1) {
+	switch n.misses.Add(1) {
 	case 1:
 		n.since.Store(now)
-	case worthwhile:
-		n.tables.want(n)
+	case missThreshold:
+		n.tables.enqueue(n)
 	}
 	return nil
 }
 
 // want lets n compete for a table.
-func (t *Tables) want(n *knownKey) {
+func (t *Tables) enqueue(n *knownKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n.gone || n.building || t.budget < TableSize {
-		n.slow.Store(0)
+	if n.removed || n.building || t.budget < TableSize {
+		n.misses.Store(0)
 		return
 	}
 	t.waiting = append(t.waiting, n)

@@ -119,7 +119,7 @@ func TestKeyGoesWhileBuilt(t *testing.T) {
 		change(tables)
 		tables.mu.Lock() // as BuildNext does after building
 		n.building = false
-		if !n.gone && tables.used <= tables.budget {
+		if !n.removed && tables.used <= tables.budget {
 			t.Errorf("%s: the table would be kept", name)
 		}
 		tables.used -= TableSize
@@ -149,7 +149,7 @@ func TestBudget(t *testing.T) {
 	}
 	<-tables.Wake()
 
-	use(worthwhile-1, keys[3])
+	use(missThreshold-1, keys[3])
 	select {
 	case <-tables.Wake():
 		t.Error("a key that was used too little asked for a table")
@@ -162,7 +162,7 @@ func TestBudget(t *testing.T) {
 	}
 
 	// Keys in equal use do not drive each other out.
-	for range 10 * worthwhile {
+	for range 10 * missThreshold {
 		use(1, keys...)
 		if n := tables.build(); n != 0 {
 			t.Fatalf("keys in equal use: built %d tables, for %s, want none", n, tabled(keys))
@@ -182,7 +182,7 @@ func TestBudget(t *testing.T) {
 	if n := tables.build(); n != 0 || tabled(keys) != "------" {
 		t.Errorf("switched off: built %d tables, for %s, want none", n, tabled(keys))
 	}
-	use(2*worthwhile, keys...)
+	use(2*missThreshold, keys...)
 	if n := tables.build(); n != 0 {
 		t.Errorf("in use while switched off: built %d tables, want none", n)
 	}
@@ -219,7 +219,7 @@ func TestEvictedKeyCompetesAgain(t *testing.T) {
 	rs := bytes.Repeat([]byte{1}, RawSize)
 	for round := range 4 {
 		k := keys[(round+1)%2]
-		for range worthwhile {
+		for range missThreshold {
 			k.VerifyRaw([]byte("m"), rs)
 		}
 		if n := tables.build(); n != 1 || k.table() == nil {

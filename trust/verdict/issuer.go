@@ -22,7 +22,7 @@ func (j *judgement) judgeChain(v *Verdict, s *signer) {
 	}
 	err := s.path[0].CanSign(certs.SignDocuments)
 	if err == nil {
-		err = certs.CheckPath(s.path, certs.Ask{Use: certs.SignDocuments})
+		err = certs.CheckPath(s.path, certs.PathOptions{Use: certs.SignDocuments})
 	}
 	usage := errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)
 	switch other := s.path[0].CanIssueType(j.c.Type); {
@@ -35,7 +35,7 @@ func (j *judgement) judgeChain(v *Verdict, s *signer) {
 	default:
 		v.find(CertificateMayNotSign, err.Error())
 	}
-	if bad, ok := certs.WindowsContain(s.path, j.issued); !ok {
+	if bad, ok := certs.AllInForce(s.path, j.issued); !ok {
 		v.find(CertificateNotInForce, fmt.Sprintf("certificate %d of the path runs from %s to %s, issue %s",
 			slices.Index(s.path, bad)+1, bad.NotBefore, bad.NotAfter, j.issued))
 	}

@@ -35,7 +35,7 @@ func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 		return Unreadable(v, err, q)
 	}
 	if found.Result == Valid && c.Sealed != nil {
-		c.Sealed.Remember()
+		c.Sealed.CacheSharedParts()
 	}
 	return found
 }

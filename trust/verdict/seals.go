@@ -55,7 +55,7 @@ func (j *judgement) timeStampers(s *signer, at trust.Time) (found []*certs.Certi
 			continue
 		}
 		path := a.PathAt(at, false)
-		if certs.CheckPath(path, certs.Ask{At: at, Use: certs.StampTime}) != nil || a.Certificate.CanSign(certs.StampTime) != nil {
+		if certs.CheckPath(path, certs.PathOptions{At: at, Use: certs.StampTime}) != nil || a.Certificate.CanSign(certs.StampTime) != nil {
 			continue
 		}
 		good := true

@@ -91,7 +91,7 @@ func (j *judgement) findSigners() (found []signer, why Code, detail string) {
 		leaf := chain.certificates[0]
 		if ca == nil || ca.Digest() != a.Certificate.Digest() { // authorities under one CA have an anchor each
 			ca = a.Certificate
-			path, _ = p.Checks().Pool([]*certs.Certificate{ca}, chain.certificates[1:]).Path(leaf, certs.Ask{}, j.q.Budget)
+			path, _ = p.Checks().Pool([]*certs.Certificate{ca}, chain.certificates[1:]).Path(leaf, certs.PathOptions{}, j.q.Budget)
 		}
 		switch {
 		case len(path) < 2:
@@ -101,7 +101,7 @@ func (j *judgement) findSigners() (found []signer, why Code, detail string) {
 		default:
 			below := len(path) - 1
 			whole := append(path[:below:below], a.Path...)
-			if certs.CheckPath(whole, certs.Ask{}) != nil { // a CA further up may allow fewer below it
+			if certs.CheckPath(whole, certs.PathOptions{}) != nil { // a CA further up may allow fewer below it
 				notAnchored = true
 				continue
 			}

@@ -41,8 +41,8 @@ func structureCode(err error) (code Code, detail string) {
 		}
 		return Malformed, refusal.Detail
 	}
-	var foreign credential.Foreign
-	var picture credential.UnreadPicture
+	var foreign credential.NotCredential
+	var picture credential.UnsupportedImage
 	switch {
 	case errors.As(err, &foreign):
 		return NotACredential, string(foreign)

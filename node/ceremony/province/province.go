@@ -320,7 +320,7 @@ func (p *Province) checkCertificate(c *certs.Certificate) error {
 	if !bytes.Equal(c.RawSPKI, p.Request.CAKey.Bytes()) {
 		return fmt.Errorf("the CA certificate is for key %s, want %s of %s", c.KeyID().Short(), p.Request.CAKey.ID().Short(), caKey)
 	}
-	if _, err := certs.NewPool(p.National.Roots, nil).Path(c, certs.Ask{Issuer: true}, nil); err != nil {
+	if _, err := certs.NewPool(p.National.Roots, nil).Path(c, certs.PathOptions{Issuer: true}, nil); err != nil {
 		return trust.Refuse(trust.NotChained, "the CA certificate: %v of the national list", err)
 	}
 	return nil

@@ -87,13 +87,13 @@ func read(text string, b *budget.Budget, depth int) (*credential.Credential, err
 		if endsAsZip(text) {
 			return nil, fmt.Errorf("%w: it is a picture and an archive at once", credential.ErrSeveral)
 		}
-		shown, err := photo.Read([]byte(text), func(shown string) bool { return isCredential(tidy(shown)) }, b)
+		shown, err := photo.Read([]byte(text), func(shown string) bool { return isCredential(normalize(shown)) }, b)
 		if err != nil {
 			return nil, err
 		}
-		return readText(tidy(shown))
+		return readText(normalize(shown))
 	}
-	text = tidy(text)
+	text = normalize(text)
 	if wrapped(text) {
 		return readWrapped(text, b, depth)
 	}
@@ -133,7 +133,7 @@ func readArchive(file string, b *budget.Budget, depth int) (*credential.Credenti
 
 // readText reads what is no file: what a picture shows is never one.
 func readText(text string) (*credential.Credential, error) {
-	if what := foreign(text); what != nil {
+	if what := describeText(text); what != nil {
 		return nil, what
 	}
 	switch MediaType(text) {

@@ -73,7 +73,7 @@ func isJSON(text string) bool { return text != "" && (text[0] == '{' || text[0] 
 
 // IsAnswer reports whether text is the answer of a sharing interface (GB/T 36906): a JSON object that has head and data, and nothing else. So
 // no question of another interface, with its parameters, is taken for one.
-func IsAnswer(text []byte) bool {
+func IsSharingResponse(text []byte) bool {
 	var members map[string]json.RawMessage
 	return json.Unmarshal(text, &members) == nil && len(members) == 2 && members["head"] != nil && members["data"] != nil
 }
@@ -82,11 +82,11 @@ func IsAnswer(text []byte) bool {
 // only where there is nothing else: a credential's data may come with a portrait.
 func inJSON(text string, b *budget.Budget) (string, error) {
 	var found, pictures []string
-	if err := search(text, 0, b, func(s string) {
-		if photo.Kind(begin(s)) != "" {
-			pictures = another(pictures, s)
+	if err := searchJSON(text, 0, b, func(s string) {
+		if photo.Kind(decodePrefix(s)) != "" {
+			pictures = appendDistinct(pictures, s)
 		} else {
-			found = another(found, s)
+			found = appendDistinct(found, s)
 		}
 	}); errors.Is(err, budget.ErrSpent) {
 		return "", err
@@ -96,18 +96,18 @@ func inJSON(text string, b *budget.Budget) (string, error) {
 	if len(found) == 0 {
 		found = pictures
 	}
-	return one(found, "JSON without a credential (没有证照的 JSON)")
+	return exactlyOne(found, "JSON without a credential (没有证照的 JSON)")
 }
 
 // another adds s where it is a new one, and two are not enough to say that there are several.
-func another(found []string, s string) []string {
+func appendDistinct(found []string, s string) []string {
 	if len(found) > 1 || slices.Contains(found, s) {
 		return found
 	}
 	return append(found, s)
 }
 
-func search(text string, depth int, b *budget.Budget, tell func(string)) error {
+func searchJSON(text string, depth int, b *budget.Budget, tell func(string)) error {
 	tokens := json.NewDecoder(strings.NewReader(text))
 	tokens.UseNumber()
 	for {
@@ -125,10 +125,10 @@ func search(text string, depth int, b *budget.Budget, tell func(string)) error {
 		if !ok {
 			continue
 		}
-		s = tidy(s)
+		s = normalize(s)
 		switch {
 		case isJSON(s) && depth < maxWraps:
-			_ = search(s, depth+1, b, tell) // text that only begins like JSON holds nothing
+			_ = searchJSON(s, depth+1, b, tell) // text that only begins like JSON holds nothing
 		case isCredential(s) || isBase64(s):
 			tell(s)
 		}
@@ -136,7 +136,7 @@ func search(text string, depth int, b *budget.Budget, tell func(string)) error {
 }
 
 // one returns the only one of what was found.
-func one(found []string, none credential.Foreign) (string, error) {
+func exactlyOne(found []string, none credential.NotCredential) (string, error) {
 	switch len(found) {
 	case 0:
 		return "", none
@@ -153,15 +153,15 @@ func isCredential(text string) bool {
 
 // isBase64 reports whether text is, or begins as, the base64 of a file, of a code or of an SD-JWT.
 func isBase64(text string) bool {
-	head := begin(text)
-	return strings.HasPrefix(head, zipMagic) || photo.Kind(head) != "" || foreignFile(head) != nil ||
+	head := decodePrefix(text)
+	return strings.HasPrefix(head, zipMagic) || photo.Kind(head) != "" || describeFile(head) != nil ||
 		strings.HasPrefix(head, "HT1:") || strings.HasPrefix(head, "HC1:") || strings.HasPrefix(head, "eyJ")
 }
 
 // begin returns the first bytes of what a base64 text stands for, or "" for what is none.
-func begin(text string) string {
+func decodePrefix(text string) string {
 	const enough = 32 // characters, of which 24 bytes come
-	text = strings.Map(standard, payload(text[:min(len(text), enough+64)]))
+	text = strings.Map(toStandardBase64, trimDataURL(text[:min(len(text), enough+64)]))
 	text = strings.TrimRight(text[:min(len(text), enough)], "=")
 	head, err := base64.RawStdEncoding.DecodeString(text[:len(text)/4*4])
 	if err != nil {
@@ -171,7 +171,7 @@ func begin(text string) string {
 }
 
 // payload takes the beginning of a data URL (RFC 2397) off.
-func payload(text string) string {
+func trimDataURL(text string) string {
 	if strings.HasPrefix(text, "data:") {
 		if _, data, ok := strings.Cut(text, ";base64,"); ok {
 			return data
@@ -181,7 +181,7 @@ func payload(text string) string {
 }
 
 // standard makes the URL alphabet of base64 the standard one (RFC 4648), and drops the breaks between lines.
-func standard(r rune) rune {
+func toStandardBase64(r rune) rune {
 	switch r {
 	case '-':
 		return '+'
@@ -194,7 +194,7 @@ func standard(r rune) rune {
 }
 
 func fromBase64(text string) (string, error) {
-	text = strings.TrimRight(strings.Map(standard, payload(text)), "=")
+	text = strings.TrimRight(strings.Map(toStandardBase64, trimDataURL(text)), "=")
 	data, err := base64.RawStdEncoding.DecodeString(text)
 	if err != nil {
 		return "", trust.Refuse(trust.Malformed, "the base64 around it is damaged or cut off: %v", err)
@@ -236,7 +236,7 @@ func inArchive(file string, b *budget.Budget) (string, error) {
 		}
 		found = append(found, data)
 	}
-	return one(found, foreignArchive(archive))
+	return exactlyOne(found, describeArchive(archive))
 }
 
 func extract(entry *zip.File, b *budget.Budget) (string, error) {
@@ -276,7 +276,7 @@ func inMail(text string, b *budget.Budget) (string, error) {
 	if err := attachments(textproto.MIMEHeader(message.Header), message.Body, b, 0, &found); err != nil {
 		return "", err
 	}
-	return one(found, "an e-mail without an OFD file (没有 OFD 文件的邮件)")
+	return exactlyOne(found, "an e-mail without an OFD file (没有 OFD 文件的邮件)")
 }
 
 func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, depth int, found *[]string) error {
@@ -307,7 +307,7 @@ func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, 
 	}
 	file := data.String()
 	inner, err := inArchive(file, b)
-	var other credential.Foreign
+	var other credential.NotCredential
 	switch {
 	case errors.Is(err, errOFD):
 	case errors.As(err, &other):
@@ -317,6 +317,6 @@ func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, 
 	default:
 		file = inner
 	}
-	*found = another(*found, file)
+	*found = appendDistinct(*found, file)
 	return nil
 }

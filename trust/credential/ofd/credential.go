@@ -73,9 +73,9 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 // issuer returns the place of the signature that the issuer is looked for by, −1 where there is none: the first with a seal that
 // covers the metadata, else the first that has a signer. Where that one leaves something out which a later one of the same signer
 // covers, with all else that is shown, the later one is taken: everything then rests on a signature that is judged in every step.
-func (r *reading) issuer(p *Package) int {
-	signed := func(s *judged) bool { return s.Signer != nil && s.Value != nil }
-	first := slices.IndexFunc(r.signatures, func(s *judged) bool {
+func (r *contents) issuer(p *Package) int {
+	signed := func(s *verification) bool { return s.Signer != nil && s.Value != nil }
+	first := slices.IndexFunc(r.signatures, func(s *verification) bool {
 		return signed(s) && s.Seal != nil && r.metadata != nil && slices.Contains(s.Covered, r.metadata.File)
 	})
 	if first < 0 {
@@ -94,13 +94,13 @@ func (r *reading) issuer(p *Package) int {
 }
 
 // signedAgain reports whether the signature at a place covers everything, and one before it does not.
-func (r *reading) signedAgain(p *Package, place int) bool {
-	return r.coversAll(p, r.signatures[place]) && slices.ContainsFunc(r.signatures[:place], func(s *judged) bool { return !r.coversAll(p, s) })
+func (r *contents) signedAgain(p *Package, place int) bool {
+	return r.coversAll(p, r.signatures[place]) && slices.ContainsFunc(r.signatures[:place], func(s *verification) bool { return !r.coversAll(p, s) })
 }
 
 // coversAll reports whether the references of a signature match the metadata and all that is shown, and whether all that it references
 // is there unchanged.
-func (r *reading) coversAll(p *Package, s *judged) bool {
+func (r *contents) coversAll(p *Package, s *verification) bool {
 	if !s.hashed() || s.Missing > 0 || len(s.Altered) > 0 {
 		return false
 	}
@@ -142,7 +142,7 @@ func (x *sealed) Stamped(by func() credential.SealTrust) trust.Time {
 }
 
 // judgedElsewhere are the steps of the issuer's signature that every verdict takes.
-var judgedElsewhere = []Step{StepSignature, StepSigner, StepTime, StepRevocation}
+var checkedByVerdict = []Step{StepSignature, StepSigner, StepTime, StepRevocation}
 
 // CheckSeals implements credential.Sealed.
 func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFinding) {
@@ -161,7 +161,7 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 	if r.Unsupported != "" {
 		note(credential.ContentUndecided, r.Unsupported)
 	}
-	whole := x.p.reading.coversAll(x.p, x.p.reading.signatures[x.issuer])
+	whole := x.p.contents.coversAll(x.p, x.p.contents.signatures[x.issuer])
 	for i := range r.Signatures {
 		s := &r.Signatures[i]
 		if i != x.issuer {
@@ -189,7 +189,7 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 			note(credential.ContentUndecided, "the signature or its seal names another algorithm")
 		}
 		for _, c := range s.Checks {
-			if code := sealCode(c); code != "" && !slices.Contains(judgedElsewhere, c.Step) {
+			if code := sealCode(c); code != "" && !slices.Contains(checkedByVerdict, c.Step) {
 				note(code, c.Detail)
 			}
 		}
@@ -198,15 +198,15 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 }
 
 // Remember implements credential.Sealed: what the issuer signed, the seal, and the certificates of both are learnt as the holder's.
-func (x *sealed) Remember() {
-	j := x.p.reading.signatures[x.issuer]
+func (x *sealed) CacheSharedParts() {
+	j := x.p.contents.signatures[x.issuer]
 	for i := range x.p.entries {
 		if e := &x.p.entries[i]; e.hashed && (j.xml.references.covered[e.path] || e.path == j.sealFile) {
-			remembered.learn(e, x.holder)
+			sharedCache.observe(e, x.holder)
 		}
 	}
-	remembered.learnCertificate(j.value.signer, x.holder)
-	remembered.learnCertificate(j.value.maker, x.holder)
+	sharedCache.observeCertificate(j.value.signer, x.holder)
+	sharedCache.observeCertificate(j.value.maker, x.holder)
 }
 
 // sealCode returns what a check of the issuer's signature means for a verdict, "" where it says nothing.

@@ -125,8 +125,8 @@ func (m *Metadata) readFields() {
 	} else if err != nil {
 		return
 	}
-	m.TypeCode = m.agree("type", m.TypeCode, licence.Type, func(code string) bool { return len(code) == len(licence.Type) })
-	m.AuthorityCode = m.agree("authority", m.AuthorityCode, licence.Issuer, func(code string) bool {
+	m.TypeCode = m.reconcile("type", m.TypeCode, licence.Type, func(code string) bool { return len(code) == len(licence.Type) })
+	m.AuthorityCode = m.reconcile("authority", m.AuthorityCode, licence.Issuer, func(code string) bool {
 		_, err := identifier.ParseUSCC(code)
 		return err == nil
 	})
@@ -139,7 +139,7 @@ func hidesCodes(d identifier.Defect) bool {
 
 // agree returns the code that the metadata states and the identifier holds. Where they differ they contradict each other, unless
 // one of them is no sound code: identifiers with a region in place of the authority were given out, and local type codes.
-func (m *Metadata) agree(field, stated, inIdentifier string, sound func(string) bool) string {
+func (m *Metadata) reconcile(field, stated, inIdentifier string, sound func(string) bool) string {
 	switch {
 	case stated == "" || stated == inIdentifier:
 		return inIdentifier

@@ -14,12 +14,12 @@ import (
 
 // Limits of a package. Credentials have tens of entries and at most a few MiB.
 const (
-	MaxPackage  = 32 << 20  // bytes of the file
-	MaxUnpacked = 128 << 20 // bytes of all entries together
-	MaxEntries  = 4096
-	MaxRatio    = 200 // all entries to the file, where they have more than MaxPackage: below, a white page costs no more than any other
-	maxName     = 512 // bytes of an entry's path
-	maxFolders  = 16  // levels of an entry's path
+	MaxPackage      = 32 << 20  // bytes of the file
+	MaxUncompressed = 128 << 20 // bytes of all entries together
+	MaxEntries      = 4096
+	MaxRatio        = 200 // all entries to the file, where they have more than MaxPackage: below, a white page costs no more than any other
+	maxName         = 512 // bytes of an entry's path
+	maxPathDepth    = 16  // levels of an entry's path
 )
 
 // A Package is an unpacked OFD file. Its files do not change after Open, and it may be used by many goroutines at once.
@@ -29,9 +29,9 @@ type Package struct {
 	byPath  map[string]int
 	defects []string // of the package itself, as those of a Signature
 
-	once    sync.Once // guards what read returns
-	reading *reading
-	refused error
+	once     sync.Once // guards what read returns
+	contents *contents
+	readErr  error
 }
 
 // Open unpacks an OFD file. All that is done with the package, its verification too, draws from b. The error is b's, or a
@@ -63,8 +63,8 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 			return nil, err
 		}
 		if isFolder {
-			if h.unpacked != 0 {
-				return nil, malformed("folder entry %d holds %d bytes", i, h.unpacked)
+			if h.uncompressed != 0 {
+				return nil, malformed("folder entry %d holds %d bytes", i, h.uncompressed)
 			}
 			continue
 		}
@@ -79,8 +79,8 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		for dir := path.Dir(name); dir != "/"; dir = path.Dir(dir) {
 			folders[strings.ToLower(strings.ToUpper(dir))] = true
 		}
-		if total += uint64(h.unpacked); total > MaxUnpacked {
-			return nil, trust.Refuse(trust.TooLarge, "the entries unpack to more than %d bytes", MaxUnpacked)
+		if total += uint64(h.uncompressed); total > MaxUncompressed {
+			return nil, trust.Refuse(trust.TooLarge, "the entries unpack to more than %d bytes", MaxUncompressed)
 		}
 		if total > MaxPackage && total > MaxRatio*uint64(len(file)) {
 			return nil, trust.Refuse(trust.TooLarge, "the entries unpack to more than %d bytes and %d times the file", MaxPackage, MaxRatio)
@@ -101,10 +101,10 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 	for i := range headers {
 		h := &headers[i]
 		isFolder := strings.HasSuffix(h.name, "/")
-		if isFolder && h.packed == 0 {
+		if isFolder && h.compressed == 0 {
 			continue
 		}
-		if err := b.Take(int(h.unpacked), budget.Byte); err != nil {
+		if err := b.Take(int(h.uncompressed), budget.Byte); err != nil {
 			return nil, err
 		}
 		e := new(entry) // of a folder, too: what is packed may be more than nothing
@@ -145,8 +145,8 @@ func checkName(name string) (clean string, isFolder bool, err error) {
 		return "", false, malformed("the path %q is absolute", name)
 	}
 	trimmed := strings.TrimSuffix(name, "/")
-	if strings.Count(trimmed, "/") > maxFolders {
-		return "", false, malformed("a path of more than %d levels", maxFolders)
+	if strings.Count(trimmed, "/") > maxPathDepth {
+		return "", false, malformed("a path of more than %d levels", maxPathDepth)
 	}
 	for _, part := range strings.Split(trimmed, "/") {
 		if part == "" || part == "." || part == ".." {

@@ -109,7 +109,7 @@ func (p *Package) certificate(der []byte) *certificate {
 	if p.budget.Take(1, budget.Signature) != nil {
 		return nil
 	}
-	if c := remembered.certificate(der); c != nil {
+	if c := sharedCache.certificate(der); c != nil {
 		return c
 	}
 	c, err := certs.Parse(der)

@@ -6,28 +6,28 @@ import (
 )
 
 // later is what the signatures say that follow one in the lists: those that verify, with all that they reference unchanged.
-type later struct {
-	stand   bool // there is one
+type laterSignatures struct {
+	found   bool // there is one
 	covered map[string]bool
 }
 
 // add adds a signature, if it is one of those.
-func (l *later) add(j *judged) {
-	if !j.stands() {
+func (l *laterSignatures) add(j *verification) {
+	if !j.intact() {
 		return
 	}
-	l.stand = true
+	l.found = true
 	for _, file := range j.Covered {
 		l.covered[file] = true
 	}
 }
 
 // takeReferences takes over what the Signature.xml's references lead to.
-func (j *judged) takeReferences() {
+func (j *verification) setReferences() {
 	r := &j.xml.references
 	if !r.compared {
 		// With a key that no one has (HMAC), broken (MD5, SHA-1), or not stated: nothing can be said.
-		j.find(StepReferences, Unknown, CodeCheckMethod, "check method "+quote(j.xml.info.checkMethod)+", want SM3")
+		j.record(StepReferences, Unknown, CodeCheckMethod, "check method "+quote(j.xml.info.checkMethod)+", want SM3")
 		return
 	}
 	j.Missing = r.missing
@@ -42,32 +42,32 @@ func (j *judged) takeReferences() {
 }
 
 // hashed reports whether the references could be compared at all.
-func (j *judged) hashed() bool { return j.readable && !j.Has(CodeCheckMethod) }
+func (j *verification) hashed() bool { return j.readable && !j.Has(CodeCheckMethod) }
 
 // judgeReferences says what the mismatches mean. A later signature changes the list of signatures, and may change the
 // entry file; whoever signs "the whole document" breaks by that. It is told from an alteration of the document, but not
 // passed: the entry file also holds the metadata.
-func (j *judged) judgeReferences(later *later, lists map[string]bool) {
+func (j *verification) checkReferences(later *laterSignatures, lists map[string]bool) {
 	if !j.hashed() {
 		return
 	}
 	references := len(j.xml.info.references)
 	switch {
 	case references == 0:
-		j.find(StepReferences, Failed, CodeNoReferences, "the signature references nothing")
+		j.record(StepReferences, Failed, CodeNoReferences, "the signature references nothing")
 	case j.Missing > 0:
-		j.find(StepReferences, Failed, CodeReferenceMissing, fmt.Sprintf("%d references of %d lead to nothing", j.Missing, references))
+		j.record(StepReferences, Failed, CodeReferenceMissing, fmt.Sprintf("%d references of %d lead to nothing", j.Missing, references))
 	case len(j.Altered) == 0:
 		j.pass(StepReferences)
-	case later.stand && !slices.ContainsFunc(j.Altered, func(file string) bool { return file != entryFile && !lists[file] }):
-		j.find(StepReferences, Unknown, CodeAppended, "a later signature changed the list of signatures or the entry file, which this one covers")
+	case later.found && !slices.ContainsFunc(j.Altered, func(file string) bool { return file != entryFile && !lists[file] }):
+		j.record(StepReferences, Unknown, CodeAppended, "a later signature changed the list of signatures or the entry file, which this one covers")
 	default:
-		j.find(StepReferences, Failed, CodeAltered, fmt.Sprintf("%d files of %d are not those that were signed", len(j.Altered), references))
+		j.record(StepReferences, Failed, CodeAltered, fmt.Sprintf("%d files of %d are not those that were signed", len(j.Altered), references))
 	}
 }
 
 // stands reports whether the signature verifies and all that it references is unchanged.
-func (j *judged) stands() bool {
+func (j *verification) intact() bool {
 	signed, checked := j.Step(StepSignature)
 	referenced, compared := j.Step(StepReferences)
 	content, _ := j.Step(StepContent)
@@ -75,7 +75,7 @@ func (j *judged) stands() bool {
 }
 
 // judgeCoverage finds what no reference covers.
-func (j *judged) judgeCoverage(later *later, unshown func(file string) bool) {
+func (j *verification) checkCoverage(later *laterSignatures, unshown func(file string) bool) {
 	if !j.hashed() {
 		return
 	}
@@ -96,8 +96,8 @@ func (j *judged) judgeCoverage(later *later, unshown func(file string) bool) {
 	case len(j.Uncovered) == 0:
 		j.pass(StepCoverage)
 	case appended:
-		j.find(StepCoverage, Unknown, CodeAppended, fmt.Sprintf("%d files came with later signatures", len(j.Uncovered)))
+		j.record(StepCoverage, Unknown, CodeAppended, fmt.Sprintf("%d files came with later signatures", len(j.Uncovered)))
 	default:
-		j.find(StepCoverage, Unknown, CodePartiallyCovered, fmt.Sprintf("%d files are covered by no reference", len(j.Uncovered)))
+		j.record(StepCoverage, Unknown, CodePartiallyCovered, fmt.Sprintf("%d files are covered by no reference", len(j.Uncovered)))
 	}
 }

@@ -152,11 +152,11 @@ func (s *Signature) Has(code Code) bool {
 	return slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Code == code })
 }
 
-func (s *Signature) find(step Step, o Outcome, code Code, detail string) {
+func (s *Signature) record(step Step, o Outcome, code Code, detail string) {
 	s.Checks = append(s.Checks, Check{step, o, code, detail})
 }
 
-func (s *Signature) pass(step Step) { s.find(step, Passed, "", "") }
+func (s *Signature) pass(step Step) { s.record(step, Passed, "", "") }
 
 func (s *Signature) defect(text string) { s.Defects = append(s.Defects, text) }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // A listed is one entry of a list of signatures.
-type listed struct {
+type listEntry struct {
 	id       string
 	kind     string // "Seal", the default, or "Sign"
 	relative string // the id of a signature that this one builds on (OFD 2.0); "" for none
@@ -19,7 +19,7 @@ type listed struct {
 }
 
 // readList reads a Signatures.xml.
-func (p *Package) readList(file string) (all []listed, err error) {
+func (p *Package) readList(file string) (all []listEntry, err error) {
 	data, _ := p.File(file)
 	const what = "the list of signatures"
 	seen := make(map[string]bool)
@@ -30,7 +30,7 @@ func (p *Package) readList(file string) (all []listed, err error) {
 			if len(all) == maxSignatures {
 				return trust.Refuse(trust.TooLarge, "%s has more than %d entries", what, maxSignatures)
 			}
-			l := listed{id: e.attr("ID"), kind: e.attr("Type"), relative: e.attr("Relative")}
+			l := listEntry{id: e.attr("ID"), kind: e.attr("Type"), relative: e.attr("Relative")}
 			if l.kind == "" {
 				l.kind = "Seal"
 			}

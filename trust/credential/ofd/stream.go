@@ -22,8 +22,8 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 	local := before[h.offset:]
 	flags, name, extra := u16(local[6:]), u16(local[26:]), u16(local[28:])
 	h.begin = h.offset + localSize + name + extra
-	h.end = h.begin + int(h.packed)
-	h.described = flags&flagDescriptor != 0
+	h.end = h.begin + int(h.compressed)
+	h.hasDescriptor = flags&flagDescriptor != 0
 	if h.begin > len(before) || h.end > len(before) {
 		return malformed("the entry %.64q reaches beyond the data", h.name)
 	}
@@ -41,32 +41,32 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 	}
 	// A wrong CRC can make a reader refuse the entry, not show another one.
 	packed, unpacked := u32(local[18:]), u32(local[22:])
-	sound := readZip64(extras, &unpacked, &packed) || h.described
-	told := packed == h.packed && unpacked == h.unpacked
+	sound := readZip64(extras, &unpacked, &packed) || h.hasDescriptor
+	told := packed == h.compressed && unpacked == h.uncompressed
 	// Tools that do not know a size yet write none, or the mark of one that is too large.
-	fits := func(told, size uint32) bool { return told == size || told == 0 || told == zip64Mark && h.described }
-	if !sound || !fits(packed, h.packed) || !fits(unpacked, h.unpacked) {
+	fits := func(told, size uint32) bool { return told == size || told == 0 || told == zip64Mark && h.hasDescriptor }
+	if !sound || !fits(packed, h.compressed) || !fits(unpacked, h.uncompressed) {
 		return malformed("the entry %.64q has other sizes in its local header", h.name)
 	}
 	// Sizes may be missing, and do not count where a descriptor follows. A deflated entry with a descriptor ends by itself;
 	// of any other a reader can only guess the end, by the next record that it sees, also one that begins in the last bytes.
-	h.endless = (!told || h.described) && (h.method != deflated || !h.described)
+	h.endUnknown = (!told || h.hasDescriptor) && (h.method != deflated || !h.hasDescriptor)
 	return nil
 }
 
 // checkRecords holds an entry whose end can only be guessed to having none of the records that readers look for.
 func (h *header) checkRecords(before []byte) error {
-	if !h.endless {
+	if !h.endUnknown {
 		return nil
 	}
 	data := before[h.begin:min(h.end+3, len(before))]
-	if holdsRecord(data) {
+	if containsRecord(data) {
 		return malformed("the entry %.64q holds a zip record, and its local header does not say where it ends", h.name)
 	}
 	return nil
 }
 
-func holdsRecord(data []byte) bool {
+func containsRecord(data []byte) bool {
 	return slices.ContainsFunc(records, func(r string) bool { return bytes.Contains(data, []byte(r)) })
 }
 
@@ -84,7 +84,7 @@ func checkExtents(before []byte, headers []header) error {
 		if h.end > next {
 			return malformed("entries share bytes at offset %d", next)
 		}
-		if after := before[h.end:next]; (len(after) > 0 || h.described) && !h.describes(after) {
+		if after := before[h.end:next]; (len(after) > 0 || h.hasDescriptor) && !h.isDescriptor(after) {
 			return malformed("the entry %.64q is followed by %d bytes that are not its data descriptor", h.name, len(after))
 		}
 		next = h.offset
@@ -97,14 +97,14 @@ func checkExtents(before []byte, headers []header) error {
 
 // describes reports whether record is the entry's data descriptor: its CRC and its sizes, these in 8 bytes each where the
 // tool writes zip64, with or without a signature in front.
-func (h *header) describes(record []byte) bool {
+func (h *header) isDescriptor(record []byte) bool {
 	record = bytes.TrimPrefix(record, []byte("PK\x07\x08"))
 	switch len(record) {
 	case 12:
-		return u32(record) == h.crc && u32(record[4:]) == h.packed && u32(record[8:]) == h.unpacked
+		return u32(record) == h.crc && u32(record[4:]) == h.compressed && u32(record[8:]) == h.uncompressed
 	case 20:
-		return u32(record) == h.crc && binary.LittleEndian.Uint64(record[4:]) == uint64(h.packed) &&
-			binary.LittleEndian.Uint64(record[12:]) == uint64(h.unpacked)
+		return u32(record) == h.crc && binary.LittleEndian.Uint64(record[4:]) == uint64(h.compressed) &&
+			binary.LittleEndian.Uint64(record[12:]) == uint64(h.uncompressed)
 	}
 	return false
 }

@@ -10,23 +10,23 @@ import (
 // judgeStamp takes the moment of a time stamp that counts as the signing time: its authority's word weighs more than the
 // signer's. A stamp that does not count changes nothing, since whoever carries the file could leave it out; one by a
 // trusted authority that is not over this signature, or does not verify, fails.
-func (j *judged) judgeStamp(t *Trust) {
+func (j *verification) checkStamp(t *Trust) {
 	if j.sealed == nil || j.sealed.TimeStamp == nil {
 		return
 	}
 	at, code, detail := t.stamp(j.sealed)
 	switch code {
 	case CodeStampNotCounted:
-		j.find(StepTimeStamp, Passed, code, detail)
+		j.record(StepTimeStamp, Passed, code, detail)
 		return
 	case CodeStampInvalid:
-		j.find(StepTimeStamp, Failed, code, detail)
+		j.record(StepTimeStamp, Failed, code, detail)
 		return
 	}
 	if j.SigningTime > at+t.Skew+timeSlack {
 		j.defect("the signer's own time lies after the time stamp")
 	}
-	j.find(StepTimeStamp, Passed, code, detail)
+	j.record(StepTimeStamp, Passed, code, detail)
 	j.Stamped, j.SigningTime, j.TimeSource = at, at, "time-stamp"
 }
 
@@ -54,7 +54,7 @@ func (t *Trust) stamp(s *eseal.Signature) (at trust.Time, code Code, detail stri
 		return 0, CodeStampNotCounted, err.Error()
 	case err != nil:
 		return 0, CodeStampInvalid, err.Error()
-	case !stamp.Of(s.Value()):
+	case !stamp.Covers(s.Value()):
 		return 0, CodeStampInvalid, "it is over another signature"
 	}
 	return stamp.Time, CodeStamped, fmt.Sprintf("stamped %s", stamp.Time)

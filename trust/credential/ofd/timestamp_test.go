@@ -88,7 +88,7 @@ func FuzzTimeStamp(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if s.Verify(tsa.Certificate) == nil && (!s.Of(value) || s.Time != ofdtest.Signed) {
+		if s.Verify(tsa.Certificate) == nil && (!s.Covers(value) || s.Time != ofdtest.Signed) {
 			t.Errorf("a token for %s that the authority never made verifies", s.Time)
 		}
 	})
@@ -101,7 +101,7 @@ func TestTimeStampMutated(t *testing.T) {
 	good := 0
 	for i := range der {
 		der[i] ^= 1
-		if s, err := eseal.ParseTimeStamp(der); err == nil && s.Verify(tsa.Certificate) == nil && s.Of(value) {
+		if s, err := eseal.ParseTimeStamp(der); err == nil && s.Verify(tsa.Certificate) == nil && s.Covers(value) {
 			if s.Time != ofdtest.Signed {
 				t.Errorf("byte %d flipped: the stamp says %s and verifies", i, s.Time)
 			}

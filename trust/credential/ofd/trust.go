@@ -34,7 +34,7 @@ type Trust struct {
 	MaySign, MayMake func(*certs.Certificate) bool
 
 	// Checks remembers signatures of certificates and seals that held. Nil: all are verified.
-	Checks *certs.Checks
+	Checks *certs.SignatureCache
 
 	budget *budget.Budget // the package's
 	proved int            // the place, from 1, of the signature that is known to verify under its signer's key; 0: none
@@ -50,36 +50,36 @@ const maxSigners = 128
 
 // judgeSigner is c and d of the flow, for the signer's certificate: chain, key usage, validity and revocation against the
 // signing time.
-func (t *Trust) judgeSigner(s *Signature) {
-	path := t.judgePath(s, StepSigner, s.Signer, s.SigningTime, t.Issuers, t.MaySign)
+func (t *Trust) checkSigner(s *Signature) {
+	path := t.checkPath(s, StepSigner, s.Signer, s.SigningTime, t.Issuers, t.MaySign)
 	if s.SigningTime == 0 {
-		s.find(StepTime, Unknown, CodeTimeAbsent, "neither the signature nor its XML states a time")
+		s.record(StepTime, Unknown, CodeTimeAbsent, "neither the signature nor its XML states a time")
 		return
 	}
 	if s.SigningTime > t.Now+t.Skew {
-		s.find(StepTime, Failed, CodeTimeFuture, fmt.Sprintf("signed %s, now %s", s.SigningTime, t.Now))
+		s.record(StepTime, Failed, CodeTimeFuture, fmt.Sprintf("signed %s, now %s", s.SigningTime, t.Now))
 	}
 	if path == nil {
 		path = []*certs.Certificate{s.Signer}
 	}
-	t.judgeWindows(s, StepTime, path, s.SigningTime)
-	t.judgeRevocation(s, StepRevocation, path, s.SigningTime)
+	t.checkValidity(s, StepTime, path, s.SigningTime)
+	t.checkRevocation(s, StepRevocation, path, s.SigningTime)
 }
 
 // judgeMaker is f of the flow, for the certificate of the seal's maker, at the time when the seal was made. Seals that are dated some
 // days before that certificate begins are in use: their date is that of an order or of an earlier certificate. Such a seal counts as made
 // when the certificate began, if that was before the document was signed.
-func (t *Trust) judgeMaker(s *Signature, maker *certs.Certificate) {
+func (t *Trust) checkMaker(s *Signature, maker *certs.Certificate) {
 	at := s.Seal.Created
 	if datedBefore(s.Seal, maker) && maker.NotBefore <= s.SigningTime {
 		at = maker.NotBefore
 	}
-	path := t.judgePath(s, StepSealMaker, maker, at, t.Makers, t.MayMake)
+	path := t.checkPath(s, StepSealMaker, maker, at, t.Makers, t.MayMake)
 	if path == nil {
 		path = []*certs.Certificate{maker}
 	}
-	t.judgeWindows(s, StepSealMaker, path, at)
-	t.judgeRevocation(s, StepSealMaker, path, at)
+	t.checkValidity(s, StepSealMaker, path, at)
+	t.checkRevocation(s, StepSealMaker, path, at)
 }
 
 // datedBefore reports whether a seal is dated before its maker's certificate begins.
@@ -88,41 +88,41 @@ func datedBefore(seal *eseal.Seal, maker *certs.Certificate) bool {
 }
 
 // judgePath returns the chain to what is trusted, or nil where there is none: one that was in force at that moment, else any.
-func (t *Trust) judgePath(s *Signature, step Step, c *certs.Certificate, at trust.Time, anchors []*certs.Certificate, may func(*certs.Certificate) bool) []*certs.Certificate {
+func (t *Trust) checkPath(s *Signature, step Step, c *certs.Certificate, at trust.Time, anchors []*certs.Certificate, may func(*certs.Certificate) bool) []*certs.Certificate {
 	if err := c.CanSign(certs.SignDocuments); err != nil {
-		s.find(step, Failed, CodeMayNotSign, err.Error())
+		s.record(step, Failed, CodeMayNotSign, err.Error())
 	}
 	if len(anchors) == 0 {
-		s.find(step, Unknown, CodeNoAnchors, "no certificate is given to chain to")
+		s.record(step, Unknown, CodeNoAnchors, "no certificate is given to chain to")
 		return nil
 	}
 	pool := t.Checks.Pool(anchors, t.Intermediates)
-	path, err := pool.Path(c, certs.Ask{At: at, Use: certs.SignDocuments}, t.budget)
+	path, err := pool.Path(c, certs.PathOptions{At: at, Use: certs.SignDocuments}, t.budget)
 	if errors.Is(err, certs.ErrNoPath) {
-		path, err = pool.Path(c, certs.Ask{}, t.budget)
+		path, err = pool.Path(c, certs.PathOptions{}, t.budget)
 	}
 	switch {
 	case errors.Is(err, budget.ErrSpent):
-		s.find(step, Unknown, CodeNotAnchored, err.Error())
+		s.record(step, Unknown, CodeNotAnchored, err.Error())
 		return nil
 	case err != nil:
-		s.find(step, Failed, CodeNotAnchored, err.Error())
+		s.record(step, Failed, CodeNotAnchored, err.Error())
 		return nil
 	case may != nil && !may(c):
-		s.find(step, Failed, CodeNotListed, "no listed authority speaks for the certificate's subject")
+		s.record(step, Failed, CodeNotListed, "no listed authority speaks for the certificate's subject")
 		return path
 	}
 	s.pass(step)
 	return path
 }
 
-func (t *Trust) judgeWindows(s *Signature, step Step, path []*certs.Certificate, at trust.Time) {
-	if bad, ok := certs.WindowsContain(path, at); !ok {
-		s.find(step, Failed, CodeNotInForce, fmt.Sprintf("a certificate of the chain runs from %s to %s, asked about %s", bad.NotBefore, bad.NotAfter, at))
+func (t *Trust) checkValidity(s *Signature, step Step, path []*certs.Certificate, at trust.Time) {
+	if bad, ok := certs.AllInForce(path, at); !ok {
+		s.record(step, Failed, CodeNotInForce, fmt.Sprintf("a certificate of the chain runs from %s to %s, asked about %s", bad.NotBefore, bad.NotAfter, at))
 		return
 	}
-	if bad, ok := certs.WindowsContain(path, t.Now); !ok {
-		s.find(step, Passed, CodeCertificateEnded, fmt.Sprintf("a certificate of the chain ended %s, after %s", bad.NotAfter, at))
+	if bad, ok := certs.AllInForce(path, t.Now); !ok {
+		s.record(step, Passed, CodeCertificateEnded, fmt.Sprintf("a certificate of the chain ended %s, after %s", bad.NotAfter, at))
 		return
 	}
 	s.pass(step)
@@ -130,9 +130,9 @@ func (t *Trust) judgeWindows(s *Signature, step Step, path []*certs.Certificate,
 
 // judgeRevocation is d (3) and (4): revoked before the moment fails, after it does not. The moment is the signer's own word,
 // so after the loss of a key it needs a witness.
-func (t *Trust) judgeRevocation(s *Signature, step Step, path []*certs.Certificate, at trust.Time) {
+func (t *Trust) checkRevocation(s *Signature, step Step, path []*certs.Certificate, at trust.Time) {
 	if t.Status == nil {
-		s.find(step, Unknown, CodeRevocationUnknown, "no status of certificates is given")
+		s.record(step, Unknown, CodeRevocationUnknown, "no status of certificates is given")
 		return
 	}
 	for i, c := range path {
@@ -142,16 +142,16 @@ func (t *Trust) judgeRevocation(s *Signature, step Step, path []*certs.Certifica
 		r, err := t.Status(c)
 		switch {
 		case err != nil:
-			s.find(step, Unknown, CodeRevocationUnknown, err.Error())
+			s.record(step, Unknown, CodeRevocationUnknown, err.Error())
 		case r.Since == 0:
 		case r.Since <= at:
-			s.find(step, Failed, CodeRevokedBefore, fmt.Sprintf("since %s, asked about %s", r.Since, at))
+			s.record(step, Failed, CodeRevokedBefore, fmt.Sprintf("since %s, asked about %s", r.Since, at))
 		case r.Compromised && (s.Stamped == 0 || s.Stamped >= r.Since):
-			s.find(step, Unknown, CodeCompromisedUnproven, fmt.Sprintf("since %s, signed %s by the signer's own word", r.Since, at))
+			s.record(step, Unknown, CodeCompromisedUnproven, fmt.Sprintf("since %s, signed %s by the signer's own word", r.Since, at))
 		case s.Stamped != 0 && s.Stamped < r.Since:
-			s.find(step, Passed, CodeRevokedAfter, fmt.Sprintf("since %s, stamped %s", r.Since, s.Stamped))
+			s.record(step, Passed, CodeRevokedAfter, fmt.Sprintf("since %s, stamped %s", r.Since, s.Stamped))
 		default:
-			s.find(step, Passed, CodeRevokedAfter, fmt.Sprintf("since %s, signed %s by the signer's own word", r.Since, at))
+			s.record(step, Passed, CodeRevokedAfter, fmt.Sprintf("since %s, signed %s by the signer's own word", r.Since, at))
 		}
 	}
 	if _, checked := s.Step(step); !checked {

@@ -20,23 +20,23 @@ func (p *Package) Verify(t Trust) (*Report, error) {
 		return nil, err
 	}
 	r := &Report{Metadata: read.metadata, Unsupported: read.unsupported}
-	all := make([]*judged, len(read.signatures))
+	all := make([]*verification, len(read.signatures))
 	for i, j := range read.signatures {
 		own := *j // its slices have no room, so that appending to them copies
-		own.judge(&t, t.proved == i+1)
+		own.run(&t, t.proved == i+1)
 		all[i] = &own
 	}
 	// The last first: what was appended is told by the later signatures that cover it.
-	later := &later{covered: make(map[string]bool)}
+	later := &laterSignatures{covered: make(map[string]bool)}
 	for _, j := range slices.Backward(all) {
 		if err := p.budget.Take(len(p.entries), budget.Element); err != nil {
 			return nil, err // whatever was found until then: a step may have ended for want of work
 		}
-		j.judgeReferences(later, read.lists)
-		j.judgeCoverage(later, read.unshown)
+		j.checkReferences(later, read.lists)
+		j.checkCoverage(later, read.unshown)
 		later.add(j)
 	}
-	judgeBases(all)
+	checkBases(all)
 	for _, j := range all {
 		r.Signatures = append(r.Signatures, j.Signature)
 		if r.Metadata != nil && j.Outcome() == Passed && slices.Contains(j.Covered, r.Metadata.File) {
@@ -47,10 +47,10 @@ func (p *Package) Verify(t Trust) (*Report, error) {
 }
 
 // A judged is one signature while it is being judged.
-type judged struct {
+type verification struct {
 	Signature
 	p      *Package
-	listed listed
+	listed listEntry
 
 	xml      *signatureXML
 	value    *signedValue
@@ -60,19 +60,19 @@ type judged struct {
 }
 
 // read is a of the flow: the forms.
-func (j *judged) read(of *parts) {
+func (j *verification) read(of *parts) {
 	j.ID, j.Type, j.File = j.listed.id, j.listed.kind, j.listed.file
 	if j.xml = j.p.signatureXML(of, j.File); j.xml.err != nil {
-		j.find(StepStructure, Failed, CodeMalformed, j.xml.err.Error())
+		j.record(StepStructure, Failed, CodeMalformed, j.xml.err.Error())
 		return
 	}
 	file, found := j.p.resolve(j.File, j.xml.info.value)
 	if !found {
-		j.find(StepStructure, Failed, CodeMalformed, "the SignedValue is not in the package")
+		j.record(StepStructure, Failed, CodeMalformed, "the SignedValue is not in the package")
 		return
 	}
 	if j.value = j.p.signedValue(of, file); j.value.err != nil {
-		j.find(StepStructure, Failed, CodeMalformed, j.value.err.Error())
+		j.record(StepStructure, Failed, CodeMalformed, j.value.err.Error())
 		return
 	}
 	j.files = append(j.files, j.File, file)
@@ -84,14 +84,14 @@ func (j *judged) read(of *parts) {
 	switch v := j.value; {
 	case v.Sealed != nil:
 		j.Form, j.Seal, j.sealed = fmt.Sprintf("v%d", v.Sealed.Version), v.Sealed.Seal, v.Sealed
-		j.takeTime(v.Sealed.Time)
+		j.setTime(v.Sealed.Time)
 		for _, d := range slices.Concat(j.Seal.Defects, j.Seal.MakerDefects()) {
 			j.defect("seal: " + string(d))
 		}
 		j.readSealFile()
 	case v.Message != nil:
 		j.Form = "message"
-		j.takeTime(v.Message.Time)
+		j.setTime(v.Message.Time)
 	default:
 		j.Form = "bare"
 	}
@@ -106,13 +106,13 @@ func (j *judged) read(of *parts) {
 }
 
 // readExtensions: a critical extension asks that who does not know it does not go on. None is known here.
-func (j *judged) readExtensions() {
+func (j *verification) readExtensions() {
 	if j.Seal == nil {
 		return
 	}
 	for _, x := range slices.Concat(j.Seal.Extensions, j.value.Sealed.Extensions) {
 		if x.Critical {
-			j.find(StepStructure, Unknown, CodeUnsupported, "critical extension "+quote(x.ID))
+			j.record(StepStructure, Unknown, CodeUnsupported, "critical extension "+quote(x.ID))
 		}
 	}
 }
@@ -125,7 +125,7 @@ const (
 
 // takeTime prefers the time that the signature's own structure states to that of the XML, and reports where they differ by
 // more than the eight hours of a local time.
-func (j *judged) takeTime(own trust.Time) {
+func (j *verification) setTime(own trust.Time) {
 	if own == 0 {
 		return
 	}
@@ -142,18 +142,18 @@ func (j *judged) takeTime(own trust.Time) {
 	j.defect("SignatureDateTime and the signed time differ")
 }
 
-func (j *judged) readSealFile() {
+func (j *verification) readSealFile() {
 	if j.xml.info.seal == "" {
 		return
 	}
 	file, found := j.p.resolve(j.File, j.xml.info.seal)
 	if !found {
-		j.find(StepSealFile, Passed, CodeSealMissing, "the seal file is not in the package; the embedded seal counts")
+		j.record(StepSealFile, Passed, CodeSealMissing, "the seal file is not in the package; the embedded seal counts")
 		return
 	}
 	data, _ := j.p.File(file)
 	if !bytes.Equal(data, j.Seal.Raw) {
-		j.find(StepSealFile, Failed, CodeSealDiffers, "the seal file is another one than the embedded seal")
+		j.record(StepSealFile, Failed, CodeSealDiffers, "the seal file is another one than the embedded seal")
 		return
 	}
 	j.files, j.sealFile = append(j.files, file), file
@@ -163,18 +163,18 @@ func (j *judged) readSealFile() {
 
 // judge is b to f of the flow, but for what later signatures can explain. proved says that the signature is known to verify
 // under the key of its signer, and that c and d are judged elsewhere.
-func (j *judged) judge(t *Trust, proved bool) {
+func (j *verification) run(t *Trust, proved bool) {
 	if !j.readable || t.budget.Err() != nil {
 		return
 	}
-	j.judgeStamp(t)
+	j.checkStamp(t)
 	if j.Signer == nil {
 		j.findSigner(t)
 	}
 	if j.Signer != nil {
 		verify := j.value.Verify
 		if proved {
-			verify = j.value.Admits
+			verify = j.value.CheckAlgorithm
 		} else if t.budget.Verify(len(j.Message)) != nil {
 			return
 		}
@@ -182,25 +182,25 @@ func (j *judged) judge(t *Trust, proved bool) {
 		case nil:
 			j.pass(StepSignature)
 		case eseal.ErrAlgorithm:
-			j.find(StepSignature, Unknown, CodeAlgorithm, err.Error())
+			j.record(StepSignature, Unknown, CodeAlgorithm, err.Error())
 		default:
-			j.find(StepSignature, Failed, CodeSignatureInvalid, err.Error())
+			j.record(StepSignature, Failed, CodeSignatureInvalid, err.Error())
 		}
 		if !proved { // else every step of the verdict judges the signer
-			t.judgeSigner(&j.Signature)
+			t.checkSigner(&j.Signature)
 		}
 	}
 	if j.Seal != nil {
-		j.judgeSeal(t)
+		j.checkSeal(t)
 	}
 }
 
 // judgeContent is e: the signature is one of this very Signature.xml.
-func (j *judged) judgeContent() {
+func (j *verification) checkContent() {
 	switch v := j.value; {
 	case v.Sealed != nil:
 		if !bytes.Equal(v.Sealed.DataHash, j.xml.digest[:]) {
-			j.find(StepContent, Failed, CodeContentDiffers, "dataHash is not the SM3 of the Signature.xml")
+			j.record(StepContent, Failed, CodeContentDiffers, "dataHash is not the SM3 of the Signature.xml")
 			return
 		}
 		if file, _ := j.p.resolve("/", v.Sealed.Property); file != j.File {
@@ -211,7 +211,7 @@ func (j *judged) judgeContent() {
 			return
 		}
 		if err := v.Message.CheckContent(j.xml.data); err != nil {
-			j.find(StepContent, Failed, CodeContentDiffers, err.Error())
+			j.record(StepContent, Failed, CodeContentDiffers, err.Error())
 			return
 		}
 	}
@@ -219,9 +219,9 @@ func (j *judged) judgeContent() {
 }
 
 // takeCertificates takes the certificates that the signature brings: of its signer, and of the seal's maker.
-func (j *judged) takeCertificates() {
+func (j *verification) setCertificates() {
 	if j.value.signer != nil {
-		j.takeSigner(j.value.signer)
+		j.setSigner(j.value.signer)
 	}
 	if j.value.maker != nil {
 		j.certificateDefects("maker: ", j.value.maker)
@@ -231,7 +231,7 @@ func (j *judged) takeCertificates() {
 	}
 }
 
-func (j *judged) takeSigner(c *certificate) {
+func (j *verification) setSigner(c *certificate) {
 	j.Signer = c.Certificate
 	j.certificateDefects("signer: ", c)
 	if m := j.value.Message; m != nil && !m.NamesExactly(c.Certificate) {
@@ -239,16 +239,16 @@ func (j *judged) takeSigner(c *certificate) {
 	}
 }
 
-func (j *judged) certificateDefects(whose string, c *certificate) {
+func (j *verification) certificateDefects(whose string, c *certificate) {
 	for _, d := range c.defects {
 		j.defect(whose + d)
 	}
 }
 
 // findSigner finds the certificate among those that are given, where the signature brings none.
-func (j *judged) findSigner(t *Trust) {
+func (j *verification) findSigner(t *Trust) {
 	if j.value.unreadable {
-		j.find(StepSigner, Failed, CodeCertificate, "the signer's certificate cannot be read")
+		j.record(StepSigner, Failed, CodeCertificate, "the signer's certificate cannot be read")
 		return
 	}
 	for i, c := range t.Signers {
@@ -262,21 +262,21 @@ func (j *judged) findSigner(t *Trust) {
 			return
 		}
 		if j.value.Verify(c, j.xml.data) == nil {
-			j.takeSigner(newCertificate(c))
+			j.setSigner(newCertificate(c))
 			return
 		}
 	}
-	j.find(StepSigner, Unknown, CodeSignerUnknown, "the signature brings no certificate, and none that is given fits")
+	j.record(StepSigner, Unknown, CodeSignerUnknown, "the signature brings no certificate, and none that is given fits")
 }
 
 // judgeSeal is f, and 6.2.2 c.
-func (j *judged) judgeSeal(t *Trust) {
+func (j *verification) checkSeal(t *Trust) {
 	maker := j.value.maker
 	if t.budget.Verify(2*len(j.Seal.Raw)) != nil { // hashed once for its name, once for the signature
 		return
 	}
 	if maker == nil {
-		j.find(StepSealMaker, Failed, CodeCertificate, "the certificate of the seal's maker cannot be read")
+		j.record(StepSealMaker, Failed, CodeCertificate, "the certificate of the seal's maker cannot be read")
 	} else {
 		var err error
 		t.Checks.Seal(sha256.Sum256(j.Seal.Raw), maker.Certificate, func() bool {
@@ -287,19 +287,19 @@ func (j *judged) judgeSeal(t *Trust) {
 		case nil:
 			j.pass(StepSealMaker)
 		case eseal.ErrAlgorithm:
-			j.find(StepSealMaker, Unknown, CodeAlgorithm, err.Error())
+			j.record(StepSealMaker, Unknown, CodeAlgorithm, err.Error())
 		default:
-			j.find(StepSealMaker, Failed, CodeMakerInvalid, "the seal's own signature does not verify")
+			j.record(StepSealMaker, Failed, CodeMakerInvalid, "the seal's own signature does not verify")
 		}
-		t.judgeMaker(&j.Signature, maker.Certificate)
+		t.checkMaker(&j.Signature, maker.Certificate)
 	}
 	switch at := j.SigningTime; {
 	case at == 0:
-		j.find(StepSealTime, Unknown, CodeTimeAbsent, "neither the signature nor its XML states a time")
+		j.record(StepSealTime, Unknown, CodeTimeAbsent, "neither the signature nor its XML states a time")
 	case at < j.Seal.From || at > j.Seal.Until:
-		j.find(StepSealTime, Failed, CodeSealNotInForce, fmt.Sprintf("the seal runs from %s to %s, signed %s", j.Seal.From, j.Seal.Until, at))
+		j.record(StepSealTime, Failed, CodeSealNotInForce, fmt.Sprintf("the seal runs from %s to %s, signed %s", j.Seal.From, j.Seal.Until, at))
 	case t.Now > j.Seal.Until:
-		j.find(StepSealTime, Passed, CodeSealExpiredSince, fmt.Sprintf("the seal ended %s, signed %s", j.Seal.Until, at))
+		j.record(StepSealTime, Passed, CodeSealExpiredSince, fmt.Sprintf("the seal ended %s, signed %s", j.Seal.Until, at))
 	default:
 		j.pass(StepSealTime)
 	}
@@ -307,15 +307,15 @@ func (j *judged) judgeSeal(t *Trust) {
 	case allowed:
 		j.pass(StepSealSigner)
 	case !known:
-		j.find(StepSealSigner, Unknown, CodeSignerListUnreadable, "the seal lists its signers by digests other than SM3")
+		j.record(StepSealSigner, Unknown, CodeSignerListUnreadable, "the seal lists its signers by digests other than SM3")
 	default:
-		j.find(StepSealSigner, Failed, CodeSignerNotListed, "the seal does not list the signer's certificate")
+		j.record(StepSealSigner, Failed, CodeSignerNotListed, "the seal does not list the signer's certificate")
 	}
 }
 
 // judgeBases holds a signature that builds on another one to that one's outcome (OFD 2.0, Relative). That its document was added to since
 // is what this signature is for, if it covers what was added.
-func judgeBases(all []*judged) {
+func checkBases(all []*verification) {
 	for _, j := range all {
 		if j.listed.relative == "" {
 			continue
@@ -324,7 +324,7 @@ func judgeBases(all []*judged) {
 		for _, base := range all {
 			if base != j && base.ID == j.listed.relative {
 				outcome = base.Outcome()
-				if covering, checked := j.Step(StepCoverage); checked && covering == Passed && j.stands() && base.appendedTo() {
+				if covering, checked := j.Step(StepCoverage); checked && covering == Passed && j.intact() && base.appendedTo() {
 					outcome = Passed
 				}
 			}
@@ -333,7 +333,7 @@ func judgeBases(all []*judged) {
 			j.pass(StepBase)
 			continue
 		}
-		j.find(StepBase, outcome, CodeBaseNotGood, "the signature that this one builds on did not pass")
+		j.record(StepBase, outcome, CodeBaseNotGood, "the signature that this one builds on did not pass")
 	}
 }
 

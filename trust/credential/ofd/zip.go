@@ -43,16 +43,16 @@ const deflateRatio = 1032
 
 // A header is what the central directory says of an entry, agreed with by its local header.
 type header struct {
-	name             string // as text
-	rawName          []byte // as carried
-	method           int
-	packed, unpacked uint32
-	crc              uint32
-	offset, begin    int  // of the local header, and of the data
-	end              int  // after the data
-	described        bool // the local header says that a data descriptor follows
-	endless          bool // who reads no directory can only guess where the data end
-	checksum         bool // one stands behind the deflated data, as part of them: told by unpack
+	name                     string // as text
+	rawName                  []byte // as carried
+	method                   int
+	compressed, uncompressed uint32
+	crc                      uint32
+	offset, begin            int  // of the local header, and of the data
+	end                      int  // after the data
+	hasDescriptor            bool // the local header says that a data descriptor follows
+	endUnknown               bool // who reads no directory can only guess where the data end
+	checksum                 bool // one stands behind the deflated data, as part of them: told by unpack
 }
 
 // readDirectory reads the central directory, and the local headers against it.
@@ -194,7 +194,7 @@ func readEntry(rest []byte) (h header, length int, err error) {
 	}
 	h = header{
 		rawName: rest[directorySize : directorySize+name], method: u16(rest[10:]), crc: u32(rest[16:]),
-		packed: u32(rest[20:]), unpacked: u32(rest[24:]),
+		compressed: u32(rest[20:]), uncompressed: u32(rest[24:]),
 	}
 	h.name = string(h.rawName)
 	if u16(rest[8:])&flagUTF8 == 0 { // Chinese tools write GB 18030 then
@@ -203,7 +203,7 @@ func readEntry(rest []byte) (h header, length int, err error) {
 		}
 	}
 	offset := u32(rest[42:])
-	sound := readZip64(rest[directorySize+name:directorySize+name+extra], &h.unpacked, &h.packed, &offset)
+	sound := readZip64(rest[directorySize+name:directorySize+name+extra], &h.uncompressed, &h.compressed, &offset)
 	h.offset = int(offset)
 	switch {
 	case otherPath(rest[directorySize+name:directorySize+name+extra], h.name):
@@ -214,7 +214,7 @@ func readEntry(rest []byte) (h header, length int, err error) {
 		return h, 0, malformed("an encrypted zip entry")
 	case h.method != stored && h.method != deflated:
 		return h, 0, malformed("compression method %d, want stored or deflated", h.method)
-	case h.method == stored && h.packed != h.unpacked:
+	case h.method == stored && h.compressed != h.uncompressed:
 		return h, 0, malformed("a stored entry with two sizes")
 	case u16(rest[34:]) != 0:
 		return h, 0, malformed("an entry on another disk")
@@ -228,7 +228,7 @@ const checksumSize = 4
 // behind the deflated data. No zip record may begin in them: who reads on from the end of the deflated data would find it.
 func (h *header) endsInChecksum(file, data []byte) bool {
 	at := h.end - checksumSize
-	return binary.BigEndian.Uint32(file[at:]) == adler32.Checksum(data) && !holdsRecord(file[at:min(h.end+3, len(file))])
+	return binary.BigEndian.Uint32(file[at:]) == adler32.Checksum(data) && !containsRecord(file[at:min(h.end+3, len(file))])
 }
 
 // inflaters holds readers between uses: each has tables and a window of some 40 KiB.
@@ -236,11 +236,11 @@ func (h *header) endsInChecksum(file, data []byte) bool {
 var inflaters = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
 
 // unpack returns the entry's bytes: exactly as many as the directory says, with the CRC that it says.
-func (h *header) unpack(file []byte) (data []byte, err error) {
+func (h *header) decompress(file []byte) (data []byte, err error) {
 	packed := file[h.begin:h.end]
 	data = packed
 	if h.method == deflated {
-		if uint64(h.unpacked) > deflateRatio*uint64(len(packed)) {
+		if uint64(h.uncompressed) > deflateRatio*uint64(len(packed)) {
 			return nil, malformed("the entry %.64q claims a size that its data cannot have", h.name)
 		}
 		source := bytes.NewReader(packed)
@@ -249,7 +249,7 @@ func (h *header) unpack(file []byte) (data []byte, err error) {
 		if err := r.(flate.Resetter).Reset(source, nil); err != nil {
 			return nil, malformed("the entry %.64q is damaged", h.name)
 		}
-		data = make([]byte, h.unpacked)
+		data = make([]byte, h.uncompressed)
 		if _, err := io.ReadFull(r, data); err != nil {
 			return nil, malformed("the entry %.64q is damaged", h.name)
 		}

@@ -80,7 +80,7 @@ func fitsColumn(matrix *gozxing.BitMatrix, runs []int, x, y int) bool {
 
 // threes returns the corners that may belong to one code: alike in size, in a right angle with legs of one length, and as far
 // apart as the smallest and the largest code has them. Those of the best angle come first.
-func threes(corners []*detector.FinderPattern) []*detector.FinderPatternInfo {
+func triples(corners []*detector.FinderPattern) []*detector.FinderPatternInfo {
 	type fit struct {
 		three *detector.FinderPatternInfo
 		off   float64

@@ -10,25 +10,25 @@ var sides = [...]int{2400, 1200}
 
 // A gray is a picture in shades from 0, black, to 255, white, row by row.
 type gray struct {
-	shades        []byte
+	pixels        []byte
 	width, height int
 }
 
 func (g gray) side() int { return max(g.width, g.height) }
 
 func (g gray) invert() {
-	for i := range g.shades {
-		g.shades[i] = ^g.shades[i]
+	for i := range g.pixels {
+		g.pixels[i] = ^g.pixels[i]
 	}
 }
 
 // luminance returns the picture in gray.
 func luminance(picture image.Image) gray {
 	b := picture.Bounds()
-	g := gray{width: b.Dx(), height: b.Dy(), shades: make([]byte, b.Dx()*b.Dy())}
+	g := gray{width: b.Dx(), height: b.Dy(), pixels: make([]byte, b.Dx()*b.Dy())}
 	shade := shader(picture)
 	for y := range g.height {
-		row := g.shades[y*g.width : (y+1)*g.width]
+		row := g.pixels[y*g.width : (y+1)*g.width]
 		for x := range row {
 			row[x] = shade(b.Min.X+x, b.Min.Y+y)
 		}
@@ -38,10 +38,10 @@ func luminance(picture image.Image) gray {
 
 // smaller returns the picture made smaller by a whole factor so that its longest side has at most side pixels: each pixel is the mean of
 // those that it stands for. A line, which is no picture, comes back black.
-func (g gray) smaller(side int) gray {
+func (g gray) downscale(side int) gray {
 	factor := (g.side() + side - 1) / side
 	s := gray{width: max(1, g.width/factor), height: max(1, g.height/factor)}
-	s.shades = make([]byte, s.width*s.height)
+	s.pixels = make([]byte, s.width*s.height)
 	if g.width < factor || g.height < factor {
 		return s
 	}
@@ -50,11 +50,11 @@ func (g gray) smaller(side int) gray {
 			sum := 0
 			for dy := range factor {
 				from := (y*factor+dy)*g.width + x*factor
-				for _, shade := range g.shades[from : from+factor] {
+				for _, shade := range g.pixels[from : from+factor] {
 					sum += int(shade)
 				}
 			}
-			s.shades[y*s.width+x] = byte(sum / (factor * factor))
+			s.pixels[y*s.width+x] = byte(sum / (factor * factor))
 		}
 	}
 	return s

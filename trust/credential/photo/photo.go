@@ -74,10 +74,10 @@ func Read(data []byte, wanted func(text string) bool, b *budget.Budget) (string,
 		if looks[0].side() <= side {
 			continue
 		}
-		if err := b.Take(len(looks[0].shades), 2*budget.Look); err != nil {
+		if err := b.Take(len(looks[0].pixels), 2*budget.Look); err != nil {
 			return "", err
 		}
-		looks = append([]gray{looks[0].smaller(side)}, looks...)
+		looks = append([]gray{looks[0].downscale(side)}, looks...)
 	}
 	var shown []string
 	for _, light := range []bool{false, true} { // a light code on something dark comes last
@@ -88,7 +88,7 @@ func Read(data []byte, wanted func(text string) bool, b *budget.Budget) (string,
 				}
 				g.invert()
 			}
-			if (i > 0 || light) && b.Left() < budget.Work(len(g.shades))*aLook {
+			if (i > 0 || light) && b.Left() < budget.Work(len(g.pixels))*scanCost {
 				break // what was looked at shows no code; that is an answer, and no work left is none
 			}
 			texts, err := scan(g, b)
@@ -110,7 +110,7 @@ func Read(data []byte, wanted func(text string) bool, b *budget.Budget) (string,
 }
 
 // aLook is about what looking for codes costs a pixel.
-const aLook = 12 * budget.Look
+const scanCost = 12 * budget.Look
 
 func only(texts []string) (string, error) {
 	switch len(texts) {
@@ -150,7 +150,7 @@ func decode(data []byte, b *budget.Budget) (gray, error) {
 		return gray{}, trust.Refuse(trust.TooLarge, "the picture has %d × %d pixels, want at most %d in all", size.Width, size.Height, most)
 	}
 	if size.Width > MaxPixels/size.Height {
-		return half(data, b)
+		return decodeHalfSize(data, b)
 	}
 	if err := b.Take(size.Width*size.Height, price+2*budget.Look); err != nil {
 		return gray{}, err

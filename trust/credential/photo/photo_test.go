@@ -202,7 +202,7 @@ func scanned(p image.Image, degrees float64) *image.Gray {
 			dx, dy := float64(x-50)*scale, float64(y-50)*scale
 			sum := 0
 			for _, off := range []float64{-0.7, 0.7} {
-				sum += int(code.between(cos*dx+sin*dy+off, cos*dy-sin*dx+off)) + int(code.between(cos*dx+sin*dy+off, cos*dy-sin*dx-off))
+				sum += int(code.interpolate(cos*dx+sin*dy+off, cos*dy-sin*dx+off)) + int(code.interpolate(cos*dx+sin*dy+off, cos*dy-sin*dx-off))
 			}
 			page.SetGray(left+x, top+y, color.Gray{uint8(30 + sum/4*220/255)})
 		}
@@ -309,13 +309,13 @@ func FuzzRead(f *testing.F) {
 // FuzzScan draws pictures that need no file around them: the search for codes sees far more of them.
 func FuzzScan(f *testing.F) {
 	small := luminance(code(f, "HT1:ABC", 2))
-	f.Add(small.shades, uint16(small.width))
+	f.Add(small.pixels, uint16(small.width))
 	f.Fuzz(func(t *testing.T, shades []byte, width uint16) {
 		if width == 0 || len(shades) > 1<<16 {
 			return
 		}
-		g := gray{shades: shades, width: int(width), height: len(shades) / int(width)}
-		g.shades = g.shades[:g.width*g.height]
+		g := gray{pixels: shades, width: int(width), height: len(shades) / int(width)}
+		g.pixels = g.pixels[:g.width*g.height]
 		_, _ = scan(g, nil)
 	})
 }

@@ -28,12 +28,12 @@ func scan(g gray, b *budget.Budget) (texts []string, err error) {
 			texts, err = nil, trust.Refuse(trust.Malformed, "the picture cannot be looked through: %.100v", r)
 		}
 	}()
-	source, err := gozxing.NewPlanarYUVLuminanceSource(g.shades, g.width, g.height, 0, 0, g.width, g.height, false)
+	source, err := gozxing.NewPlanarYUVLuminanceSource(g.pixels, g.width, g.height, 0, 0, g.width, g.height, false)
 	if err != nil {
 		return nil, fmt.Errorf("looking for a QR code: %w", err)
 	}
 	for _, binarizer := range []gozxing.Binarizer{gozxing.NewHybridBinarizer(source), gozxing.NewGlobalHistgramBinarizer(source)} {
-		if err := b.Take(len(g.shades), 4*budget.Look); err != nil {
+		if err := b.Take(len(g.pixels), 4*budget.Look); err != nil {
 			return nil, err
 		}
 		matrix, err := binarizer.GetBlackMatrix()
@@ -80,10 +80,10 @@ func readUpright(g gray, threes []*detector.FinderPatternInfo, b *budget.Budget)
 
 // binarized returns a small picture in black and white, or nil for one without contrast.
 func binarized(g gray, b *budget.Budget) (*gozxing.BitMatrix, error) {
-	if err := b.Take(len(g.shades), 4*budget.Look); err != nil {
+	if err := b.Take(len(g.pixels), 4*budget.Look); err != nil {
 		return nil, err
 	}
-	source, err := gozxing.NewPlanarYUVLuminanceSource(g.shades, g.width, g.height, 0, 0, g.width, g.height, false)
+	source, err := gozxing.NewPlanarYUVLuminanceSource(g.pixels, g.width, g.height, 0, 0, g.width, g.height, false)
 	if err != nil {
 		return nil, fmt.Errorf("looking at a QR code: %w", err)
 	}
@@ -101,7 +101,7 @@ func read(matrix *gozxing.BitMatrix, b *budget.Budget) (texts []string, unread [
 	if err != nil {
 		return nil, nil, err
 	}
-	tries := threes(finder.GetPossibleCenters())
+	tries := triples(finder.GetPossibleCenters())
 	for _, three := range tries[:min(len(tries), maxTries)] {
 		text, err := readCode(matrix, three, b)
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // quiet is how many modules around a code are kept when it is set upright: the blank that the standard asks for (ISO/IEC 18004, 9.1).
-const quiet = 4
+const quietZone = 4
 
 // scale is how many pixels each module gets then.
 const scale = 5
@@ -19,16 +19,16 @@ func straighten(g gray, three *detector.FinderPatternInfo, b *budget.Budget) (gr
 	a, right, down := three.GetTopLeft(), three.GetTopRight(), three.GetBottomLeft()
 	module := a.GetEstimatedModuleSize()
 	across := math.Hypot(right.GetX()-a.GetX(), right.GetY()-a.GetY()) / module // modules between the centers of two corners
-	side := int((across + 7 + 2*quiet) * scale)
+	side := int((across + 7 + 2*quietZone) * scale)
 	if err := b.Take(side*side, 4*budget.Look); err != nil {
 		return gray{}, err
 	}
-	upright := gray{width: side, height: side, shades: make([]byte, side*side)}
+	upright := gray{width: side, height: side, pixels: make([]byte, side*side)}
 	for y := range side {
-		v := ((float64(y)+0.5)/scale - quiet - 3.5) / across // 0 at the centers of the upper corners, 1 at that of the lower one
+		v := ((float64(y)+0.5)/scale - quietZone - 3.5) / across // 0 at the centers of the upper corners, 1 at that of the lower one
 		for x := range side {
-			u := ((float64(x)+0.5)/scale - quiet - 3.5) / across
-			upright.shades[y*side+x] = g.between(
+			u := ((float64(x)+0.5)/scale - quietZone - 3.5) / across
+			upright.pixels[y*side+x] = g.interpolate(
 				a.GetX()+u*(right.GetX()-a.GetX())+v*(down.GetX()-a.GetX()),
 				a.GetY()+u*(right.GetY()-a.GetY())+v*(down.GetY()-a.GetY()))
 		}
@@ -37,7 +37,7 @@ func straighten(g gray, three *detector.FinderPatternInfo, b *budget.Budget) (gr
 }
 
 // between returns the shade at a point that lies between pixels; outside of the picture all is white.
-func (g gray) between(x, y float64) byte {
+func (g gray) interpolate(x, y float64) byte {
 	x, y = x-0.5, y-0.5
 	left, top := int(math.Floor(x)), int(math.Floor(y))
 	if left < 0 || top < 0 || left+1 >= g.width || top+1 >= g.height {
@@ -45,7 +45,7 @@ func (g gray) between(x, y float64) byte {
 	}
 	at := top*g.width + left
 	dx, dy := x-float64(left), y-float64(top)
-	upper := float64(g.shades[at])*(1-dx) + float64(g.shades[at+1])*dx
-	lower := float64(g.shades[at+g.width])*(1-dx) + float64(g.shades[at+g.width+1])*dx
+	upper := float64(g.pixels[at])*(1-dx) + float64(g.pixels[at+1])*dx
+	lower := float64(g.pixels[at+g.width])*(1-dx) + float64(g.pixels[at+g.width+1])*dx
 	return byte(upper*(1-dy) + lower*dy + 0.5)
 }

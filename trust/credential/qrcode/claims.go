@@ -116,14 +116,14 @@ func isFaceText(s string, most int) bool {
 			}
 			continue
 		}
-		if unicode.IsControl(c) || turnsText(c) {
+		if unicode.IsControl(c) || altersLayout(c) {
 			return false
 		}
 	}
 	return len(s) >= 1 && len(s) <= most && utf8.ValidString(s)
 }
 
-func turnsText(c rune) bool {
+func altersLayout(c rune) bool {
 	switch {
 	case c == 0x2028 || c == 0x2029: // line, paragraph separator
 		return true

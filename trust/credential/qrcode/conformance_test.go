@@ -121,7 +121,7 @@ func (c *dccCase) observe(t *testing.T) (flags map[string]bool, why string) {
 	}
 	packed, err := appendBase45Decoded(nil, c.Prefix[4:])
 	flags["EXPECTEDB45DECODE"] = err == nil && (c.Compressed == "" || strings.EqualFold(hex.EncodeToString(packed), c.Compressed))
-	cose, err := (&room{packed: packed}).inflate()
+	cose, err := (&scratch{compressed: packed}).inflate()
 	flags["EXPECTEDCOMPRESSION"] = err == nil && (c.COSE == "" || strings.EqualFold(hex.EncodeToString(cose), c.COSE))
 	flags["EXPECTEDDECODE"] = decoded != nil
 	if decoded == nil {

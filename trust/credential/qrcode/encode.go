@@ -78,7 +78,7 @@ func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
-	text, err := pack(FormatHT1, cose)
+	text, err := encodeText(FormatHT1, cose)
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
@@ -90,7 +90,7 @@ func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 }
 
 // pack returns the text of a COSE message.
-func pack(format string, cose []byte) (string, error) {
+func encodeText(format string, cose []byte) (string, error) {
 	packed := appendStored(nil, cose)
 	text := appendBase45([]byte(format+":"), packed)
 	if len(text) > MaxPrintable {

@@ -245,13 +245,13 @@ func readHealthClaims(c *credential.Credential, claims map[any]any) string {
 		*date.to = t
 	}
 	if status, named := label(claims, claimStatus); named {
-		c.StatusNamed, c.StatusList = true, readStatusPlace(status)
+		c.StatusNamed, c.StatusList = true, readStatusReference(status)
 	}
 	return readHealth(c, claims)
 }
 
 // readStatusPlace reads the status claim of a CWT. Nil: the status stands elsewhere, or nobody can tell where.
-func readStatusPlace(status any) *credential.StatusPlace {
+func readStatusReference(status any) *credential.StatusReference {
 	ways, _ := status.(map[any]any)
 	place, _ := ways["status_list"].(map[any]any)
 	index, hasIndex := place["idx"].(uint64)
@@ -259,7 +259,7 @@ func readStatusPlace(status any) *credential.StatusPlace {
 	if !hasIndex || !hasAddress {
 		return nil
 	}
-	return &credential.StatusPlace{Address: address, Index: index}
+	return &credential.StatusReference{Address: address, Index: index}
 }
 
 // numericDate reads RFC 8392's NumericDate: an integer, or a float, whose fraction of a second is dropped.

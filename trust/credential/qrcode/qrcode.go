@@ -53,10 +53,10 @@ func Decode(text string) (*credential.Credential, error) {
 		return nil, refuse(StagePrefix, "prefix %q, want %s: or %s:", text[:4], FormatHT1, FormatHC1)
 	}
 
-	room := rooms.Get().(*room)
-	defer rooms.Put(room)
+	room := scratchPool.Get().(*scratch)
+	defer scratchPool.Put(room)
 	var err error
-	if room.packed, err = appendBase45Decoded(room.packed[:0], text[4:]); err != nil {
+	if room.compressed, err = appendBase45Decoded(room.compressed[:0], text[4:]); err != nil {
 		return nil, err
 	}
 	cose, err := room.inflate()

@@ -10,32 +10,32 @@ import (
 )
 
 // A room is the working memory of one Decode. What Decode returns never points into it.
-type room struct {
-	packed   []byte // the zlib stream
-	unpacked []byte
-	source   bytes.Reader // a ByteReader: inflating takes no byte beyond the stream's end
-	stream   io.ReadCloser
+type scratch struct {
+	compressed []byte // the zlib stream
+	inflated   []byte
+	source     bytes.Reader // a ByteReader: inflating takes no byte beyond the stream's end
+	stream     io.ReadCloser
 }
 
-var rooms = sync.Pool{New: func() any {
-	return &room{packed: make([]byte, 0, 1024), unpacked: make([]byte, 0, 2048)}
+var scratchPool = sync.Pool{New: func() any {
+	return &scratch{compressed: make([]byte, 0, 1024), inflated: make([]byte, 0, 2048)}
 }}
 
 // inflate unpacks r.packed, which must be one whole zlib stream with nothing after it. The result lies in r.
-func (r *room) inflate() ([]byte, error) {
-	if len(r.packed) >= zlibHeaderSize && r.packed[1]&presetDictionary != 0 {
+func (r *scratch) inflate() ([]byte, error) {
+	if len(r.compressed) >= zlibHeaderSize && r.compressed[1]&presetDictionary != 0 {
 		// The library would take a stream that names the empty dictionary.
 		return nil, refuse(StageCompression, "the zlib stream asks for a preset dictionary")
 	}
-	if data, ok, err := storedBlock(r.packed); ok || err != nil {
+	if data, ok, err := storedBlock(r.compressed); ok || err != nil {
 		return data, err
 	}
-	r.source.Reset(r.packed)
+	r.source.Reset(r.compressed)
 	if err := r.open(); err != nil {
 		return nil, refuse(StageCompression, "%v", err)
 	}
 	// One byte beyond the limit is read at most, so that a stream of exactly MaxInflated bytes still passes.
-	out := r.unpacked[:0]
+	out := r.inflated[:0]
 	for {
 		if len(out) == cap(out) {
 			out = append(out, 0)[:len(out)]
@@ -46,7 +46,7 @@ func (r *room) inflate() ([]byte, error) {
 		}
 		n, err := r.stream.Read(free)
 		out = out[:len(out)+n]
-		r.unpacked = out
+		r.inflated = out
 		if len(out) > MaxInflated {
 			return nil, refuse(StageSize, "the code unpacks to more than %d bytes", MaxInflated)
 		}
@@ -64,7 +64,7 @@ func (r *room) inflate() ([]byte, error) {
 }
 
 // open starts r.stream on r.source, reusing its tables. A stream that needs a dictionary is refused.
-func (r *room) open() (err error) {
+func (r *scratch) open() (err error) {
 	if r.stream != nil {
 		return r.stream.(zlib.Resetter).Reset(&r.source, nil)
 	}

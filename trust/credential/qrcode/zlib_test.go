@@ -56,7 +56,7 @@ func TestBombStaysSmall(t *testing.T) {
 	if len(packed) < 1<<20 || len(packed) > 4<<20 {
 		t.Fatalf("the bomb has %d bytes, want about 1 MiB", len(packed))
 	}
-	r := &room{packed: packed}
+	r := &scratch{compressed: packed}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	_, err := r.inflate()
@@ -65,7 +65,7 @@ func TestBombStaysSmall(t *testing.T) {
 	if got := after.TotalAlloc - before.TotalAlloc; got > 256<<10 {
 		t.Errorf("inflating a bomb allocates %d bytes, want at most 256 KiB", got)
 	}
-	if got := cap(r.unpacked); got > 4*MaxInflated {
+	if got := cap(r.inflated); got > 4*MaxInflated {
 		t.Errorf("a bomb leaves a buffer of %d bytes, want at most %d", got, 4*MaxInflated)
 	}
 	for _, format := range []string{FormatHT1, FormatHC1} {
@@ -99,7 +99,7 @@ func TestInflateLimit(t *testing.T) {
 	}{{0, true}, {1, true}, {MaxInflated - 1, true}, {MaxInflated, true}, {MaxInflated + 1, false}, {65535, false}} {
 		data := bytes.Repeat([]byte{7}, test.size)
 		for name, packed := range map[string][]byte{"stored": appendStored(nil, data), "deflated": deflated(t, data)} {
-			got, err := (&room{packed: packed}).inflate()
+			got, err := (&scratch{compressed: packed}).inflate()
 			if (err == nil) != test.ok || test.ok && !bytes.Equal(got, data) {
 				t.Errorf("inflating %d bytes, %s = %d bytes, %v, want ok = %v", test.size, name, len(got), err, test.ok)
 			}
@@ -150,7 +150,7 @@ func TestInflateRefused(t *testing.T) {
 		"stored, not the last":     change(stored, 2, 0x00),
 		"stored, empty, no length": {0x78, 0x01, 0x01, 0, 0, 0xFF, 0xFF},
 	} {
-		_, err := (&room{packed: packed}).inflate()
+		_, err := (&scratch{compressed: packed}).inflate()
 		wantStage(t, "inflating: "+name, err, StageCompression)
 	}
 }
@@ -159,9 +159,9 @@ func TestInflateRefused(t *testing.T) {
 func TestRoomSurvivesRefusals(t *testing.T) {
 	data := []byte(strings.Repeat("a credential, a credential, ", 20))
 	good := deflated(t, data)
-	r := &room{}
+	r := &scratch{}
 	for i, packed := range [][]byte{nil, good[:1], good, good[:len(good)-3], good, {0x78, 0x9C, 0xFF}, good, appendStored(nil, data)} {
-		r.packed = append(r.packed[:0], packed...)
+		r.compressed = append(r.compressed[:0], packed...)
 		got, err := r.inflate()
 		if wantOK := len(packed) == len(good) || len(packed) > len(data); (err == nil) != wantOK || wantOK && !bytes.Equal(got, data) {
 			t.Errorf("inflating stream %d = %d bytes, %v, want ok = %v", i, len(got), err, wantOK)

@@ -20,7 +20,7 @@ type Binding struct {
 
 	algorithm          string
 	message, signature []byte
-	hashFits           bool // sd_hash is that of the presentation it stands behind
+	hashMatches        bool // sd_hash is that of the presentation it stands behind
 }
 
 // readBinding reads a key binding JWT. before is all that stands in front of it, ~ included, hashed like disclosures.
@@ -45,7 +45,7 @@ func readBinding(text, before []byte, hash HashName) (*Binding, error) {
 		return nil, err
 	}
 	// Older drafts had no sd_hash. Such a proof fits no presentation.
-	b.hashFits = stringField(j.Payload, "sd_hash") == hash.sum(before)
+	b.hashMatches = stringField(j.Payload, "sd_hash") == hash.sum(before)
 	if b.Issued, err = jws.Time(j.Payload, "iat"); err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (t *Token) CheckBinding(e credential.Expected) error {
 		return credential.ErrBindingAbsent
 	case t.Holder == nil:
 		return credential.ErrNotBound
-	case !b.hashFits:
+	case !b.hashMatches:
 		return credential.ErrBindingHash
 	case b.algorithm != t.Holder.Algorithm() || !t.Holder.Verify(b.message, b.signature):
 		return credential.ErrBindingSignature

@@ -113,8 +113,8 @@ func checkExample(t *testing.T, root string, e example, issuer *HolderKey) {
 		if err := token.CheckBinding(credential.Expected{Now: at, Nonce: e.Binding.Nonce, Audience: e.Binding.Audience}); err != nil {
 			result = "reject-key-binding"
 		}
-		if token.Binding.hashFits != e.Binding.HashFits {
-			t.Errorf("sd_hash fits: %v, want %v", token.Binding.hashFits, e.Binding.HashFits)
+		if token.Binding.hashMatches != e.Binding.HashFits {
+			t.Errorf("sd_hash fits: %v, want %v", token.Binding.hashMatches, e.Binding.HashFits)
 		}
 		if got := token.Holder.Verify(token.Binding.message, token.Binding.signature); got != e.Binding.Signature {
 			t.Errorf("the holder's signature verifies: %v, want %v", got, e.Binding.Signature)

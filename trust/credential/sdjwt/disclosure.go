@@ -93,7 +93,7 @@ func readDisclosure(text []byte, i int) (*disclosure, error) {
 }
 
 // meet notes a digest of the credential and returns the disclosure for it, or nil.
-func (d *discloser) meet(digest *strictjson.Value) (*disclosure, error) {
+func (d *discloser) lookup(digest *strictjson.Value) (*disclosure, error) {
 	if digest.Kind != strictjson.String {
 		return nil, trust.Refuse(trust.Malformed, "a digest is no text")
 	}
@@ -150,7 +150,7 @@ func (d *discloser) object(v *strictjson.Value, top bool) (strictjson.Value, err
 		out.Members = append(out.Members, strictjson.Member{Name: m.Name, Value: value})
 	}
 	for i := range digests {
-		shown, err := d.meet(&digests[i])
+		shown, err := d.lookup(&digests[i])
 		if err != nil {
 			return out, err
 		}
@@ -184,7 +184,7 @@ func (d *discloser) array(v *strictjson.Value) (strictjson.Value, error) {
 			if len(item.Members) != 1 {
 				return out, trust.Refuse(trust.Malformed, "a hidden item has more members than ...")
 			}
-			shown, err := d.meet(digest)
+			shown, err := d.lookup(digest)
 			if err != nil {
 				return out, err
 			}

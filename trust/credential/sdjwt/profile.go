@@ -30,7 +30,7 @@ const ownVersion = 1
 const handleSize = 16
 
 // never lists the claims that may not be selectively disclosable (SD-JWT VC), ours among them.
-var never = []string{"iss", "nbf", "exp", "cnf", "vct", "vct#integrity", "status", ownClaim}
+var notDisclosable = []string{"iss", "nbf", "exp", "cnf", "vct", "vct#integrity", "status", ownClaim}
 
 // registered lists the claims that are not shown as a credential's content.
 var registered = map[string]bool{"iss": true, "iat": true, "nbf": true, "exp": true, "cnf": true, "vct": true,
@@ -54,7 +54,7 @@ func (t *Token) Credential() (*credential.Credential, error) {
 	default:
 		return nil, trust.Refuse(trust.Malformed, "typ is another one, want %s", Format)
 	}
-	for _, name := range never {
+	for _, name := range notDisclosable {
 		if t.selective[name] {
 			return nil, trust.Refuse(trust.Malformed, "%s came in a disclosure, where the issuer's own word is wanted", name)
 		}
@@ -63,7 +63,7 @@ func (t *Token) Credential() (*credential.Credential, error) {
 		return nil, trust.Refuse(trust.Malformed, "vct is not 1 to 256 visible ASCII characters")
 	}
 	if status, named := t.Claims.Member("status"); named {
-		c.StatusNamed, c.StatusList = true, readStatusPlace(status)
+		c.StatusNamed, c.StatusList = true, readStatusReference(status)
 	}
 	if err := t.readTimes(c); err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func (t *Token) Credential() (*credential.Credential, error) {
 }
 
 // readStatusPlace reads {"status_list":{"idx":…,"uri":…}}. Nil: the status stands elsewhere, or nobody can tell where.
-func readStatusPlace(status *strictjson.Value) *credential.StatusPlace {
+func readStatusReference(status *strictjson.Value) *credential.StatusReference {
 	place, _ := status.Member("status_list")
 	if place == nil {
 		return nil
@@ -101,7 +101,7 @@ func readStatusPlace(status *strictjson.Value) *credential.StatusPlace {
 	if err != nil {
 		return nil
 	}
-	return &credential.StatusPlace{Address: uri.Text, Index: at}
+	return &credential.StatusReference{Address: uri.Text, Index: at}
 }
 
 func (t *Token) readTimes(c *credential.Credential) error {

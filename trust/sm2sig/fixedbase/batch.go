@@ -41,7 +41,7 @@ type batch struct {
 
 // A term is the points of one signature that are still to be added up.
 type term struct {
-	claimed
+	equation
 	first, count int  // where its points lie
 	undecided    bool // an addition did not apply; its points mean nothing any more
 }
@@ -52,8 +52,8 @@ func (b *batch) verify(g *Table, checks []Check, outcomes []Outcome) {
 		c := &checks[i]
 		t := term{first: len(b.points)}
 		var ok bool
-		if t.claimed, ok = claim(&c.Digest, &c.Signature); ok {
-			b.points = c.Table.take(g.take(b.points, &c.Signature.s), &t.t)
+		if t.equation, ok = newEquation(&c.Digest, &c.Signature); ok {
+			b.points = c.Table.appendPoints(g.appendPoints(b.points, &c.Signature.s), &t.t)
 			t.count = len(b.points) - t.first
 		}
 		b.terms = append(b.terms, t)
@@ -64,7 +64,7 @@ func (b *batch) verify(g *Table, checks []Check, outcomes []Outcome) {
 		switch t := &b.terms[i]; {
 		case t.undecided:
 			outcomes[i] = Undecided
-		case t.count == 1 && t.fits(&b.points[t.first].x, &one):
+		case t.count == 1 && t.matches(&b.points[t.first].x, &one):
 			outcomes[i] = Valid
 		default:
 			outcomes[i] = Invalid

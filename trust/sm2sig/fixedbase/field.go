@@ -65,11 +65,11 @@ func add(z, x, y *element) {
 	t1, c := bits.Add64(x[1], y[1], c)
 	t2, c := bits.Add64(x[2], y[2], c)
 	t3, c := bits.Add64(x[3], y[3], c)
-	z[0], z[1], z[2], z[3] = once(t0, t1, t2, t3, c)
+	z[0], z[1], z[2], z[3] = reduceOnce(t0, t1, t2, t3, c)
 }
 
 // once returns t + c·2^256, which must be below 2p, less p where it is not below p.
-func once(t0, t1, t2, t3, c uint64) (z0, z1, z2, z3 uint64) {
+func reduceOnce(t0, t1, t2, t3, c uint64) (z0, z1, z2, z3 uint64) {
 	r0, b := bits.Sub64(t0, p0, 0)
 	r1, b := bits.Sub64(t1, p1, b)
 	r2, b := bits.Sub64(t2, p2, b)

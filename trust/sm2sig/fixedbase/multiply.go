@@ -114,7 +114,7 @@ func mul(z, x, y *element) {
 	t5, c = bits.Add64(t5, t1, c)
 	t6, c = bits.Add64(t6, t2, c)
 	t7, c = bits.Add64(t7, t3, c)
-	z[0], z[1], z[2], z[3] = once(t4, t5, t6, t7, c)
+	z[0], z[1], z[2], z[3] = reduceOnce(t4, t5, t6, t7, c)
 }
 
 // sqr sets z = x²/2^256 mod p, with ten products of limbs in place of sixteen: those of two different limbs are summed,
@@ -202,7 +202,7 @@ func sqr(z, x *element) {
 	t5, c = bits.Add64(t5, t1, c)
 	t6, c = bits.Add64(t6, t2, c)
 	t7, c = bits.Add64(t7, t3, c)
-	z[0], z[1], z[2], z[3] = once(t4, t5, t6, t7, c)
+	z[0], z[1], z[2], z[3] = reduceOnce(t4, t5, t6, t7, c)
 }
 
 // sqrTimes sets z = x^(2^n), n > 0.

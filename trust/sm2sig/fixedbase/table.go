@@ -77,7 +77,7 @@ func newTable(p *affine, window int) *Table {
 }
 
 // take appends the points of t that make up k times its own: one for each digit that is not zero.
-func (t *Table) take(points []affine, k *scalar) []affine {
+func (t *Table) appendPoints(points []affine, k *scalar) []affine {
 	var digits [maxDigits]int16
 	recode(&digits, k, t.window)
 	for i, base := 0, 0; base < len(t.points); i, base = i+1, base+t.row {

@@ -17,14 +17,14 @@ func (t *Table) Verify(e *[32]byte, sig *Signature) Outcome {
 }
 
 func (t *Table) verify(g *Table, e *[32]byte, sig *Signature) Outcome {
-	c, ok := claim(e, sig)
+	c, ok := newEquation(e, sig)
 	if !ok {
 		return Invalid
 	}
 	// All points are fetched before the first addition: the processor then waits for many of them at once, where they
 	// are in no cache, and not for one after the other.
 	var room [64]affine
-	points := t.take(g.take(room[:0], &sig.s), &c.t)
+	points := t.appendPoints(g.appendPoints(room[:0], &sig.s), &c.t)
 	if len(points) == 0 {
 		return Undecided
 	}
@@ -35,7 +35,7 @@ func (t *Table) verify(g *Table, e *[32]byte, sig *Signature) Outcome {
 			return Undecided
 		}
 	}
-	if c.fits(&total.x, &total.zz) {
+	if c.matches(&total.x, &total.zz) {
 		return Valid
 	}
 	return Invalid
@@ -43,10 +43,10 @@ func (t *Table) verify(g *Table, e *[32]byte, sig *Signature) Outcome {
 
 // A claimed is what is left to check of a signature: that the x coordinate of s·G + t·P is x or, where that is below p,
 // x + n.
-type claimed struct{ t, x scalar }
+type equation struct{ t, x scalar }
 
 // claim returns false for a signature that is none, or with r + s = n.
-func claim(e *[32]byte, sig *Signature) (c claimed, ok bool) {
+func newEquation(e *[32]byte, sig *Signature) (c equation, ok bool) {
 	c.t = addMod(&sig.r, &sig.s)
 	digest := reduced(e[:])
 	c.x = subMod(&sig.r, &digest)
@@ -54,7 +54,7 @@ func claim(e *[32]byte, sig *Signature) (c claimed, ok bool) {
 }
 
 // fits compares with the x coordinate X/ZZ, without dividing.
-func (c *claimed) fits(x, zz *element) bool {
+func (c *equation) matches(x, zz *element) bool {
 	if equals(&c.x, x, zz) {
 		return true
 	}

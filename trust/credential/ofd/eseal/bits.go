@@ -40,14 +40,14 @@ func (r *reader) timeStamp() []byte {
 	inner := r.enter(tag(0), "timeStamp")
 	bits := inner.bits("timeStamp")
 	inner.end("timeStamp")
-	return r.restore(bits, announced(bits))
+	return r.restore(bits, declaredSize(bits))
 }
 
 // signatureValue reads a BIT STRING that contains an SM2 signature: r ‖ s, or a SEQUENCE if it is longer than that.
 func (r *reader) signatureValue(what string) []byte {
 	bits, size := r.bits(what), sm2sig.RawSize
 	if len(bits) > size {
-		size = announced(bits)
+		size = declaredSize(bits)
 	}
 	return r.restore(bits, size)
 }
@@ -63,7 +63,7 @@ func (f *findings) restore(bits []byte, size int) []byte {
 }
 
 // announced returns how many bytes the SEQUENCE at the start of der has by its own header, 0 where there is none.
-func announced(der []byte) int {
+func declaredSize(der []byte) int {
 	if len(der) < 2 || der[0] != 0x30 {
 		return 0
 	}

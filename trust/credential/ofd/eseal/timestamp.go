@@ -75,7 +75,7 @@ func readToken(der []byte) (s *TimeStamp, imprint, rest reader) {
 }
 
 // Of reports whether the stamp is one of value.
-func (s *TimeStamp) Of(value []byte) bool {
+func (s *TimeStamp) Covers(value []byte) bool {
 	sum := sm3.Sum(value)
 	return bytes.Equal(s.imprint, sum[:])
 }

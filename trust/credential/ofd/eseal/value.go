@@ -25,7 +25,7 @@ func ParseValue(data []byte) (*Value, error) {
 	case r.peek(asn1.OBJECT_IDENTIFIER):
 		v.Message = readMessage(r)
 	case r.peek(asn1.INTEGER):
-		if rs, _ := sm2sig.Carried(data); rs == nil {
+		if rs, _ := sm2sig.Normalize(data); rs == nil {
 			r.malformed("SM2 signature")
 		}
 		v.Bare = data
@@ -45,9 +45,9 @@ func (v *Value) Verify(signer *certs.Certificate, data []byte) error {
 }
 
 // Admits is Verify without the signature itself, for who has verified that: nil, or ErrAlgorithm.
-func (v *Value) Admits(signer *certs.Certificate, data []byte) error {
+func (v *Value) CheckAlgorithm(signer *certs.Certificate, data []byte) error {
 	b := v.signedBytes(data)
-	return b.admits(signer)
+	return b.checkAlgorithm(signer)
 }
 
 // Signed returns the exact bytes that were signed and the signature as r ‖ s, which is nil where the value is no SM2

@@ -36,7 +36,7 @@ const typo501 = "1.2.156.10197.501"
 // defects says how the value departs from the standards.
 func (b *signedBytes) defects() []Defect {
 	var found []Defect
-	switch _, form := sm2sig.Carried(b.value); form {
+	switch _, form := sm2sig.Normalize(b.value); form {
 	case sm2sig.FormRaw:
 		found = append(found, RawSignature)
 	case sm2sig.FormLoose:
@@ -50,12 +50,12 @@ func (b *signedBytes) defects() []Defect {
 
 // raw returns the value as r ‖ s, or nil where it is no SM2 signature value at all.
 func (b *signedBytes) raw() []byte {
-	rs, _ := sm2sig.Carried(b.value)
+	rs, _ := sm2sig.Normalize(b.value)
 	return rs
 }
 
 // admits returns nil if the structure names SM2-with-SM3, or nothing, and c has a key for that.
-func (b *signedBytes) admits(c *certs.Certificate) error {
+func (b *signedBytes) checkAlgorithm(c *certs.Certificate) error {
 	if b.algorithm != "" && !algorithms[b.algorithm] {
 		return ErrAlgorithm
 	}
@@ -67,7 +67,7 @@ func (b *signedBytes) admits(c *certs.Certificate) error {
 
 // verify returns nil if the value is a signature of the message under c's key.
 func (b *signedBytes) verify(c *certs.Certificate) error {
-	if err := b.admits(c); err != nil {
+	if err := b.checkAlgorithm(c); err != nil {
 		return err
 	}
 	if rs := b.raw(); rs == nil || !c.Verify(certs.SM2, b.message, rs) {

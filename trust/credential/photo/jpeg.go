@@ -12,8 +12,8 @@ import (
 // that the block is made of, and makes 4 × 4 pixels of them. That takes a sixth of the memory that the standard library needs, which only
 // reads whole pictures, and less than half of its time. It reads what cameras write: sequential JPEG of 8 bits under Huffman codes (ITU-T
 // T.81, SOF0 and SOF1), all components in one scan. Any other is refused as too large.
-func half(data []byte, b *budget.Budget) (gray, error) {
-	p := photoReader{data: data}
+func decodeHalfSize(data []byte, b *budget.Budget) (gray, error) {
+	p := jpegDecoder{data: data}
 	for {
 		marker, segment, err := p.next()
 		if err != nil {
@@ -23,7 +23,7 @@ func half(data []byte, b *budget.Budget) (gray, error) {
 		case marker == 0xdb:
 			err = p.readQuantization(segment)
 		case marker == 0xc4:
-			err = p.readCodes(segment)
+			err = p.readHuffman(segment)
 		case marker == 0xdd && len(segment) == 2:
 			p.restart = int(binary.BigEndian.Uint16(segment))
 		case marker == 0xc0, marker == 0xc1:
@@ -43,13 +43,13 @@ func half(data []byte, b *budget.Budget) (gray, error) {
 }
 
 // A photoReader is a JPEG file that is being read.
-type photoReader struct {
+type jpegDecoder struct {
 	data          []byte // what is left of it
 	width, height int
-	parts         []component
-	tables        [4][64]int // of quantization, in the order of the file
-	codes         [8]*codes  // those of mean values, then those of the other waves
-	restart       int        // units between restarts; 0: none
+	components    []component
+	quantization  [4][64]int       // of quantization, in the order of the file
+	huffman       [8]*huffmanTable // those of mean values, then those of the other waves
+	restart       int              // units between restarts; 0: none
 
 	bits   uint64 // that were taken from data and not used yet, from the highest
 	have   int    // how many
@@ -60,8 +60,8 @@ type photoReader struct {
 type component struct {
 	id, across, down int // blocks in a unit
 	table            int
-	means, waves     *codes
-	mean             int // of the block before
+	dcTable, acTable *huffmanTable
+	dc               int // of the block before
 }
 
 func damaged(what string) error {
@@ -69,7 +69,7 @@ func damaged(what string) error {
 }
 
 // next returns the next marker and its segment.
-func (p *photoReader) next() (marker byte, segment []byte, err error) {
+func (p *jpegDecoder) next() (marker byte, segment []byte, err error) {
 	for len(p.data) >= 2 {
 		if p.data[0] != 0xff {
 			return 0, nil, damaged("no marker where one belongs")
@@ -96,16 +96,16 @@ func (p *photoReader) next() (marker byte, segment []byte, err error) {
 	return 0, nil, damaged("it is cut off")
 }
 
-func (p *photoReader) readQuantization(s []byte) error {
+func (p *jpegDecoder) readQuantization(s []byte) error {
 	for len(s) > 0 {
 		wide, id := int(s[0]>>4), int(s[0]&15)
 		if wide > 1 || id > 3 || len(s) < 1+64*(1+wide) {
 			return damaged("a table of quantization is damaged")
 		}
 		for i := range 64 {
-			p.tables[id][i] = int(s[1+i])
+			p.quantization[id][i] = int(s[1+i])
 			if wide == 1 {
-				p.tables[id][i] = int(binary.BigEndian.Uint16(s[1+2*i:]))
+				p.quantization[id][i] = int(binary.BigEndian.Uint16(s[1+2*i:]))
 			}
 		}
 		s = s[1+64*(1+wide):]
@@ -113,8 +113,8 @@ func (p *photoReader) readQuantization(s []byte) error {
 	return nil
 }
 
-func (p *photoReader) readFrame(s []byte) error {
-	if len(s) < 6 || s[0] != 8 || len(s) != 6+3*int(s[5]) || s[5] != 1 && s[5] != 3 || p.parts != nil {
+func (p *jpegDecoder) readFrame(s []byte) error {
+	if len(s) < 6 || s[0] != 8 || len(s) != 6+3*int(s[5]) || s[5] != 1 && s[5] != 3 || p.components != nil {
 		return damaged("a frame of another form")
 	}
 	p.height, p.width = int(binary.BigEndian.Uint16(s[1:])), int(binary.BigEndian.Uint16(s[3:]))
@@ -126,45 +126,45 @@ func (p *photoReader) readFrame(s []byte) error {
 		if c.across < 1 || c.across > 4 || c.down < 1 || c.down > 4 || c.table > 3 {
 			return damaged("a frame of another form")
 		}
-		p.parts = append(p.parts, c)
+		p.components = append(p.components, c)
 	}
-	if len(p.parts) == 1 {
-		p.parts[0].across, p.parts[0].down = 1, 1 // blocks of one component alone are not interleaved
+	if len(p.components) == 1 {
+		p.components[0].across, p.components[0].down = 1, 1 // blocks of one component alone are not interleaved
 	}
-	for _, c := range p.parts {
-		if c.across > p.parts[0].across || c.down > p.parts[0].down {
+	for _, c := range p.components {
+		if c.across > p.components[0].across || c.down > p.components[0].down {
 			return damaged("colours finer than the luminance")
 		}
 	}
 	return nil
 }
 
-func (p *photoReader) readScanHeader(s []byte) error {
-	if len(p.parts) == 0 || len(s) != 4+2*len(p.parts) || int(s[0]) != len(p.parts) {
+func (p *jpegDecoder) readScanHeader(s []byte) error {
+	if len(p.components) == 0 || len(s) != 4+2*len(p.components) || int(s[0]) != len(p.components) {
 		return trust.Refuse(trust.TooLarge, "a picture of so many pixels is read with all colours in one scan only, the form that cameras write")
 	}
-	for i := range p.parts {
-		c := &p.parts[i]
+	for i := range p.components {
+		c := &p.components[i]
 		means, waves := s[2+2*i]>>4, s[2+2*i]&15
-		if int(s[1+2*i]) != c.id || means > 3 || waves > 3 || p.codes[means] == nil || p.codes[4+waves] == nil {
+		if int(s[1+2*i]) != c.id || means > 3 || waves > 3 || p.huffman[means] == nil || p.huffman[4+waves] == nil {
 			return damaged("a scan without its tables")
 		}
-		c.means, c.waves = p.codes[means], p.codes[4+waves]
+		c.dcTable, c.acTable = p.huffman[means], p.huffman[4+waves]
 	}
 	return nil
 }
 
 // pixelOfPhoto is the price of a pixel of the whole picture that half reads at half its size.
-const pixelOfPhoto = 5 * budget.Look
+const halfSizeCost = 5 * budget.Look
 
-func (p *photoReader) readScan(b *budget.Budget) (gray, error) {
-	first := &p.parts[0]
+func (p *jpegDecoder) readScan(b *budget.Budget) (gray, error) {
+	first := &p.components[0]
 	wide, high := (p.width+8*first.across-1)/(8*first.across), (p.height+8*first.down-1)/(8*first.down) // units
 	stride := wide * first.across * 4
 	shades := make([]byte, stride*high*first.down*4)
 	left := p.restart
 	for y := range high {
-		if err := b.Take(wide*first.across*first.down*64, pixelOfPhoto); err != nil {
+		if err := b.Take(wide*first.across*first.down*64, halfSizeCost); err != nil {
 			return gray{}, err
 		}
 		for x := range wide {
@@ -173,8 +173,8 @@ func (p *photoReader) readScan(b *budget.Budget) (gray, error) {
 				left = p.restart
 			}
 			left--
-			for i := range p.parts {
-				c := &p.parts[i]
+			for i := range p.components {
+				c := &p.components[i]
 				for block := range c.across * c.down {
 					if i > 0 {
 						p.readBlock(c, nil)
@@ -183,7 +183,7 @@ func (p *photoReader) readScan(b *budget.Budget) (gray, error) {
 					var waves [16]int
 					p.readBlock(c, &waves)
 					at := ((y*c.down+block/c.across)*stride + x*c.across + block%c.across) * 4
-					paint(&waves, shades[at:], stride)
+					inverseDCT(&waves, shades[at:], stride)
 				}
 			}
 		}
@@ -191,19 +191,19 @@ func (p *photoReader) readScan(b *budget.Budget) (gray, error) {
 			return gray{}, damaged("it is cut off")
 		}
 	}
-	return gray{shades: shades, width: stride, height: high * first.down * 4}.cut(p.width/2, p.height/2), nil
+	return gray{pixels: shades, width: stride, height: high * first.down * 4}.crop(p.width/2, p.height/2), nil
 }
 
 // cut returns the upper left part of a picture.
-func (g gray) cut(width, height int) gray {
+func (g gray) crop(width, height int) gray {
 	for y := range height {
-		copy(g.shades[y*width:(y+1)*width], g.shades[y*g.width:])
+		copy(g.pixels[y*width:(y+1)*width], g.pixels[y*g.width:])
 	}
-	return gray{shades: g.shades[:width*height], width: width, height: height}
+	return gray{pixels: g.pixels[:width*height], width: width, height: height}
 }
 
 // resume goes on behind the next restart marker.
-func (p *photoReader) resume() {
+func (p *jpegDecoder) resume() {
 	p.bits, p.have = 0, 0
 	for i := 0; i+1 < len(p.data); i++ {
 		if p.data[i] == 0xff && p.data[i+1] >= 0xd0 && p.data[i+1] <= 0xd7 {
@@ -214,24 +214,24 @@ func (p *photoReader) resume() {
 			break // another marker: the end
 		}
 	}
-	for i := range p.parts {
-		p.parts[i].mean = 0
+	for i := range p.components {
+		p.components[i].dc = 0
 	}
 }
 
 // coarse tells of each place in the order of the file where it stands among the 4 × 4 coarsest waves, plus 1; 0: it is finer (T.81, figure 5).
-var coarse = [64]int{
+var lowFrequency = [64]int{
 	0: 1, 1: 2, 2: 5, 3: 9, 4: 6, 5: 3, 6: 4, 7: 7, 8: 10, 9: 13, 11: 14, 12: 11, 13: 8, 17: 12, 18: 15, 24: 16,
 }
 
 // readBlock reads the waves of a block, or only passes over them.
-func (p *photoReader) readBlock(c *component, waves *[16]int) {
-	c.mean += p.value(int(p.code(c.means) & 15))
+func (p *jpegDecoder) readBlock(c *component, waves *[16]int) {
+	c.dc += p.value(int(p.code(c.dcTable) & 15))
 	if waves != nil {
-		waves[0] = c.mean * p.tables[c.table][0]
+		waves[0] = c.dc * p.quantization[c.table][0]
 	}
 	for k := 1; k < 64; k++ {
-		code := p.code(c.waves)
+		code := p.code(c.acTable)
 		skip, size := int(code>>4), int(code&15)
 		if size == 0 {
 			if skip != 15 {
@@ -242,14 +242,14 @@ func (p *photoReader) readBlock(c *component, waves *[16]int) {
 		}
 		k += skip
 		value := p.value(size)
-		if waves != nil && k < 64 && coarse[k] > 0 {
-			waves[coarse[k]-1] = value * p.tables[c.table][k]
+		if waves != nil && k < 64 && lowFrequency[k] > 0 {
+			waves[lowFrequency[k]-1] = value * p.quantization[c.table][k]
 		}
 	}
 }
 
 // fill makes sure that there are 32 bits at least, zeros behind the end.
-func (p *photoReader) fill() {
+func (p *jpegDecoder) fill() {
 	for p.have <= 56 {
 		var next byte
 		switch {
@@ -268,7 +268,7 @@ func (p *photoReader) fill() {
 	}
 }
 
-func (p *photoReader) take(n int) uint64 {
+func (p *jpegDecoder) take(n int) uint64 {
 	taken := p.bits >> (64 - n)
 	p.bits <<= n
 	p.have -= n
@@ -276,7 +276,7 @@ func (p *photoReader) take(n int) uint64 {
 }
 
 // value reads a number of so many bits; its highest tells the sign (T.81, F.2.2.1).
-func (p *photoReader) value(size int) int {
+func (p *jpegDecoder) value(size int) int {
 	if size == 0 {
 		return 0
 	}
@@ -291,17 +291,17 @@ func (p *photoReader) value(size int) int {
 }
 
 // quick is the length of the codes that are looked up in one step.
-const quick = 9
+const lookupBits = 9
 
 // codes is a table of Huffman codes.
-type codes struct {
-	short  [1 << quick]uint16 // by the next bits: the length above 8 bits of value; 0: a longer code
-	most   [17]int            // the highest code of each length, or -1
-	offset [17]int            // from a code to its value's place
-	values []byte
+type huffmanTable struct {
+	short   [1 << lookupBits]uint16 // by the next bits: the length above 8 bits of value; 0: a longer code
+	maxCode [17]int                 // the highest code of each length, or -1
+	offset  [17]int                 // from a code to its value's place
+	values  []byte
 }
 
-func (p *photoReader) readCodes(s []byte) error {
+func (p *jpegDecoder) readHuffman(s []byte) error {
 	for len(s) > 0 {
 		class, id, all := s[0]>>4, s[0]&15, 0
 		if len(s) < 17 || class > 1 || id > 3 {
@@ -313,7 +313,7 @@ func (p *photoReader) readCodes(s []byte) error {
 		if all > 256 || len(s) < 17+all {
 			return damaged("a table of codes is damaged")
 		}
-		c := &codes{values: s[17 : 17+all]}
+		c := &huffmanTable{values: s[17 : 17+all]}
 		code, at := 0, 0
 		for length := 1; length <= 16; length++ {
 			n := int(s[length])
@@ -321,35 +321,35 @@ func (p *photoReader) readCodes(s []byte) error {
 			if code+n > 1<<length {
 				return damaged("a table of codes is damaged")
 			}
-			if length <= quick {
-				for i := range n << (quick - length) {
-					c.short[code<<(quick-length)+i] = uint16(length<<8) | uint16(c.values[at+i>>(quick-length)])
+			if length <= lookupBits {
+				for i := range n << (lookupBits - length) {
+					c.short[code<<(lookupBits-length)+i] = uint16(length<<8) | uint16(c.values[at+i>>(lookupBits-length)])
 				}
 			}
 			code, at = code+n, at+n
-			c.most[length] = code - 1
+			c.maxCode[length] = code - 1
 			if n == 0 {
-				c.most[length] = -1
+				c.maxCode[length] = -1
 			}
 			code <<= 1
 		}
-		p.codes[4*class+id] = c
+		p.huffman[4*class+id] = c
 		s = s[17+all:]
 	}
 	return nil
 }
 
 // code reads the next code's value. What is no code reads as 0, and the picture looks like it.
-func (p *photoReader) code(c *codes) byte {
+func (p *jpegDecoder) code(c *huffmanTable) byte {
 	if p.have < 16 {
 		p.fill()
 	}
-	if found := c.short[p.bits>>(64-quick)]; found != 0 {
+	if found := c.short[p.bits>>(64-lookupBits)]; found != 0 {
 		p.take(int(found >> 8))
 		return byte(found)
 	}
-	for length := quick + 1; length <= 16; length++ {
-		if code := int(p.bits >> (64 - length)); code <= c.most[length] {
+	for length := lookupBits + 1; length <= 16; length++ {
+		if code := int(p.bits >> (64 - length)); code <= c.maxCode[length] {
 			p.take(length)
 			return c.values[code+c.offset[length]]
 		}
@@ -370,7 +370,7 @@ var cosines = func() (t [4][4]int) {
 }()
 
 // paint makes 4 × 4 pixels of the coarsest waves of a block. The transform of 8 points is twice as strong as that of 4.
-func paint(waves *[16]int, to []byte, stride int) {
+func inverseDCT(waves *[16]int, to []byte, stride int) {
 	var rows [16]int
 	for v := range 4 {
 		w := waves[4*v : 4*v+4]

@@ -15,11 +15,11 @@ import (
 const fontFile, photoFile = "Doc_0/Res/font.ttf", "Doc_0/Res/photo.jpg"
 
 // useMemory has the test's packages share a memory of their own.
-func useMemory(t *testing.T, limit int) *memory {
-	before := remembered
-	t.Cleanup(func() { remembered = before })
-	remembered = newMemory(limit)
-	return remembered
+func useMemory(t *testing.T, limit int) *cache {
+	before := sharedCache
+	t.Cleanup(func() { sharedCache = before })
+	sharedCache = newCache(limit)
+	return sharedCache
 }
 
 // filler returns n bytes that do not repeat.
@@ -53,7 +53,7 @@ func readFile(t *testing.T, file []byte) (*credential.Credential, *Package) {
 // known lists the files of a package that came from the memory.
 func knownFiles(p *Package) (paths []string) {
 	for i := range p.entries {
-		if p.entries[i].remembered {
+		if p.entries[i].cached {
 			paths = append(paths, p.entries[i].path)
 		}
 	}
@@ -74,7 +74,7 @@ func TestRemember(t *testing.T) {
 		if n := len(m.certificates); n > 0 {
 			t.Fatalf("document %d: %d certificates are known", i, n)
 		}
-		c.Sealed.Remember()
+		c.Sealed.CacheSharedParts()
 	}
 	for name, file := range map[string][]byte{"as before": next.Zip(t), "packed otherwise": next.ZipWithChecksums(t)} {
 		c, p := readFile(t, file)
@@ -97,7 +97,7 @@ func TestRememberedIsTheSame(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	for holder := range 3 {
 		c, _ := readFile(t, licence(t, a, holder).Zip(t))
-		c.Sealed.Remember()
+		c.Sealed.CacheSharedParts()
 	}
 	files := licence(t, a, 4)
 	other := filler(5000, 9)
@@ -122,16 +122,16 @@ func TestRememberedIsTheSame(t *testing.T) {
 // TestMemoryIsBounded: however much is learnt, both generations stay within the limit, and what is asked for stays longest.
 func TestMemoryIsBounded(t *testing.T) {
 	const size, limit = 2000, 100_000
-	m := newMemory(limit)
+	m := newCache(limit)
 	file := func(n int) *entry {
 		e := &entry{data: filler(size, byte(n)), key: fileKey{size, uint32(n)}, hashed: true}
 		e.digest[0], e.digest[1] = byte(n), byte(n>>8)
 		return e
 	}
-	right := func(*known) bool { return true }
+	right := func(*cachedFile) bool { return true }
 	for n := range maxCertificates + 10 {
 		for holder := range holdersNeeded {
-			m.learnCertificate(&certificate{Certificate: &certs.Certificate{Raw: fmt.Append(nil, n)}}, fmt.Sprint(holder))
+			m.observeCertificate(&certificate{Certificate: &certs.Certificate{Raw: fmt.Append(nil, n)}}, fmt.Sprint(holder))
 		}
 	}
 	if n := len(m.certificates); n == 0 || n > maxCertificates {
@@ -139,7 +139,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 	for n := range 1000 {
 		for holder := range holdersNeeded {
-			m.learn(file(n), fmt.Sprint(holder))
+			m.observe(file(n), fmt.Sprint(holder))
 		}
 		if m.find(fileKey{size, 0}, right) == nil {
 			t.Fatalf("after %d files the first is gone, which was asked for each time", n)
@@ -154,7 +154,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	for n := range maxSightings + 10 {
 		e := file(n)
 		e.digest[2], e.key.crc = byte(n>>16), uint32(n+2000)
-		m.learn(e, "one")
+		m.observe(e, "one")
 	}
 	if len(m.sighted) > maxSightings {
 		t.Errorf("%d files of one holder are counted, want at most %d", len(m.sighted), maxSightings)

@@ -23,7 +23,7 @@ func TestHalf(t *testing.T) {
 		for name, p := range map[string]image.Image{"colours": colours, "gray": shades} {
 			for _, quality := range []int{30, 95} {
 				data := asJPEG(t, p, quality)
-				got, err := half(data, nil)
+				got, err := decodeHalfSize(data, nil)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -36,11 +36,11 @@ func TestHalf(t *testing.T) {
 				for y := range got.height {
 					for x := range got.width {
 						at := 2*y*want.width + 2*x
-						mean := (int(want.shades[at]) + int(want.shades[at+1]) + int(want.shades[at+want.width]) + int(want.shades[at+want.width+1])) / 4
-						off += abs(mean - int(got.shades[y*got.width+x]))
+						mean := (int(want.pixels[at]) + int(want.pixels[at+1]) + int(want.pixels[at+want.width]) + int(want.pixels[at+want.width+1])) / 4
+						off += abs(mean - int(got.pixels[y*got.width+x]))
 					}
 				}
-				if got.width != size.X/2 || got.height != size.Y/2 || off > 4*len(got.shades) {
+				if got.width != size.X/2 || got.height != size.Y/2 || off > 4*len(got.pixels) {
 					t.Errorf("%s of %v at quality %d: %d × %d, off by %d in all", name, size, quality, got.width, got.height, off)
 				}
 			}
@@ -77,18 +77,18 @@ func TestHalfRestarts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := half(data, nil)
+	got, err := decodeHalfSize(data, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := luminance(whole)
 	for x := range got.width {
-		if abs(int(got.shades[x])-int(want.shades[2*x])) > 1 {
-			t.Fatalf("at %d: %d, want %d", x, got.shades[x], want.shades[2*x])
+		if abs(int(got.pixels[x])-int(want.pixels[2*x])) > 1 {
+			t.Fatalf("at %d: %d, want %d", x, got.pixels[x], want.pixels[2*x])
 		}
 	}
 	for _, cut := range [][]byte{data[:len(data)/2], asJPEG(t, code(t, text, 4), 80)[:900]} {
-		if _, err := half(cut, nil); err == nil {
+		if _, err := decodeHalfSize(cut, nil); err == nil {
 			t.Errorf("half of a file that was cut off after %d bytes = no error", len(cut))
 		}
 	}
@@ -102,6 +102,6 @@ func FuzzHalf(f *testing.F) {
 		if size, err := jpeg.DecodeConfig(bytes.NewReader(data)); err != nil || size.Width*size.Height > 1<<20 {
 			return
 		}
-		_, _ = half(data, nil)
+		_, _ = decodeHalfSize(data, nil)
 	})
 }

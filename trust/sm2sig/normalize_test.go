@@ -35,7 +35,7 @@ func TestCarried(t *testing.T) {
 		{"a byte more", append(integers(signed, short), 0), FormNone},
 		{"63 bytes", raw[:63], FormNone},
 	} {
-		got, form := Carried(c.value)
+		got, form := Normalize(c.value)
 		if form != c.want || (form != FormNone) != bytes.Equal(got, raw) {
 			t.Errorf("Carried(%s) = %x, %v, want %v", c.name, got, form, c.want)
 		}
@@ -47,7 +47,7 @@ func TestCarried(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		rs, form := Carried(der)
+		rs, form := Normalize(der)
 		if form != FormDER || !k.Public().VerifyRaw([]byte("message"), rs) || !bytes.Equal(DER(rs), der) {
 			t.Fatalf("Carried(%x) = %x, %v", der, rs, form)
 		}
@@ -58,7 +58,7 @@ func FuzzCarried(f *testing.F) {
 	f.Add([]byte{0x30, 6, 2, 1, 1, 2, 1, 2})
 	f.Add(make([]byte, RawSize))
 	f.Fuzz(func(t *testing.T, value []byte) {
-		rs, form := Carried(value)
+		rs, form := Normalize(value)
 		if (form == FormNone) != (rs == nil) || rs != nil && len(rs) != RawSize {
 			t.Errorf("Carried(%x) = %x, %v", value, rs, form)
 		}

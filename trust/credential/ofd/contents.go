@@ -12,31 +12,31 @@ import (
 
 // A reading is what a package's files say, whatever is trusted: its signatures with their forms, the certificates that they
 // bring, and the digests of what they reference. It is made once and does not change.
-type reading struct {
-	metadata    *Metadata
-	unsupported string
-	signatures  []*judged // before anything was judged that depends on trust
-	lists       map[string]bool
-	roots       map[string]bool // files with which a reader begins
-	shell       map[string]bool // the entry file, the lists and the signatures' own files
-	folders     map[string]bool // that hold files of signatures
+type contents struct {
+	metadata      *Metadata
+	unsupported   string
+	signatures    []*verification // before anything was judged that depends on trust
+	lists         map[string]bool
+	roots         map[string]bool // files with which a reader begins
+	structural    map[string]bool // the entry file, the lists and the signatures' own files
+	signatureDirs map[string]bool // that hold files of signatures
 }
 
 // read returns what the files of the package say. The error is that of Verify.
-func (p *Package) read() (*reading, error) {
-	p.once.Do(func() { p.reading, p.refused = p.readAll() })
-	return p.reading, p.refused
+func (p *Package) read() (*contents, error) {
+	p.once.Do(func() { p.contents, p.readErr = p.readAll() })
+	return p.contents, p.readErr
 }
 
-func (p *Package) readAll() (*reading, error) {
+func (p *Package) readAll() (*contents, error) {
 	documents, items, err := p.readEntry()
 	if err != nil {
 		return nil, err
 	}
-	r := &reading{
+	r := &contents{
 		metadata: p.readMetadata(items), unsupported: p.unsupported(),
-		lists: make(map[string]bool), roots: make(map[string]bool), shell: map[string]bool{entryFile: true},
-		folders: make(map[string]bool),
+		lists: make(map[string]bool), roots: make(map[string]bool), structural: map[string]bool{entryFile: true},
+		signatureDirs: make(map[string]bool),
 	}
 	for _, d := range documents {
 		for _, file := range d.roots {
@@ -45,7 +45,7 @@ func (p *Package) readAll() (*reading, error) {
 		if d.signatures == "" || r.lists[d.signatures] {
 			continue
 		}
-		r.lists[d.signatures], r.shell[d.signatures] = true, true
+		r.lists[d.signatures], r.structural[d.signatures] = true, true
 		entries, err := p.readList(d.signatures)
 		if err != nil {
 			return nil, err
@@ -54,20 +54,20 @@ func (p *Package) readAll() (*reading, error) {
 			return nil, trust.Refuse(trust.TooLarge, "the package has more than %d signatures", maxSignatures)
 		}
 		for _, l := range entries {
-			r.signatures = append(r.signatures, &judged{p: p, listed: l})
+			r.signatures = append(r.signatures, &verification{p: p, listed: l})
 		}
 	}
 	of := &parts{xmls: make(map[string]*signatureXML), values: make(map[string]*signedValue)}
 	for _, j := range r.signatures {
 		j.read(of)
 		for _, file := range j.files {
-			r.shell[file] = true
+			r.structural[file] = true
 		}
 		if j.readable {
 			j.Message, j.Value = j.value.Signed(j.xml.data)
-			j.judgeContent()
-			j.takeCertificates()
-			j.takeReferences()
+			j.checkContent()
+			j.setCertificates()
+			j.setReferences()
 		}
 		if err := p.budget.Err(); err != nil {
 			return nil, err
@@ -75,9 +75,9 @@ func (p *Package) readAll() (*reading, error) {
 		// Whoever judges it appends to a copy of its own.
 		j.Checks, j.Defects = slices.Clip(j.Checks), slices.Clip(j.Defects)
 	}
-	for file := range r.shell {
+	for file := range r.structural {
 		if file != entryFile {
-			r.folders[path.Dir(file)] = true
+			r.signatureDirs[path.Dir(file)] = true
 		}
 	}
 	return r, nil
@@ -86,17 +86,17 @@ func (p *Package) readAll() (*reading, error) {
 // unshown reports whether no page shows a file although it is in the package: the shell, and data that a signing tool left
 // beside a signature, such as signFilePaths.dat. The entry file may itself be covered by nothing, and then anybody can have
 // it name any file as the document: what it names is shown, whatever it is called. From there on covered files say what is.
-func (r *reading) unshown(file string) bool {
+func (r *contents) unshown(file string) bool {
 	if r.roots[file] {
 		return false
 	}
 	ext := strings.ToLower(path.Ext(file))
-	return r.shell[file] || (ext == ".dat" || ext == ".esl") && r.folders[path.Dir(file)]
+	return r.structural[file] || (ext == ".dat" || ext == ".esl") && r.signatureDirs[path.Dir(file)]
 }
 
 // digest names the document: SM3 over the paths and digests of all files, in their order. Almost all of them were hashed for the
 // references, so this spares hashing the package; and it does not change when the same files are packed anew.
-func (r *reading) digest(p *Package) trust.Digest {
+func (r *contents) digest(p *Package) trust.Digest {
 	h := sm3.New()
 	h.Write([]byte("hutong/ofd/v1\x00"))
 	for i := range p.entries {

@@ -96,7 +96,7 @@ func TestHabits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, h := range ofdtest.Habits {
+	for _, h := range ofdtest.Quirks {
 		t.Run(h.Name, func(t *testing.T) {
 			c, err := ofd.Read(h.Document(t, a, "ZZBH", "1"), nil)
 			if err != nil {

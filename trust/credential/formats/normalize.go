@@ -15,15 +15,15 @@ func blank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u
 // tidy takes off what lies around a text, and gives back its form to the text of a code that went through a keyboard: some scanners type
 // what they read, and Caps Lock and input methods change letters' case, and characters, the blank too, into their full-width or Chinese forms.
 // Base45 has neither, so each stands for one character only.
-func tidy(text string) string {
+func normalize(text string) string {
 	text = withoutSymbology(strings.TrimFunc(text, blank))
-	if len(text) > 3*qrcode.MaxText || plain(text) {
+	if len(text) > 3*qrcode.MaxText || isUpperASCII(text) {
 		return text
 	}
-	if prefix := strings.Map(typed, text[:min(len(text), 12)]); len(prefix) < 4 || prefix[3] != ':' {
+	if prefix := strings.Map(toBase45, text[:min(len(text), 12)]); len(prefix) < 4 || prefix[3] != ':' {
 		return text // no code
 	}
-	return strings.Map(typed, text)
+	return strings.Map(toBase45, text)
 }
 
 // withoutSymbology takes off what scanners that are set so send before a text, to say what they read it from (ISO/IEC 15424): ]Q0 to ]Q6 for a QR
@@ -32,7 +32,7 @@ func withoutSymbology(text string) string {
 	rest := text
 	for _, allowed := range []string{"]】", "QD", "0123456"} { // the other bracket is that of a Chinese input method
 		r, size := utf8.DecodeRuneInString(rest)
-		if size == 0 || !strings.ContainsRune(allowed, typed(r)) {
+		if size == 0 || !strings.ContainsRune(allowed, toBase45(r)) {
 			return text
 		}
 		rest = rest[size:]
@@ -41,7 +41,7 @@ func withoutSymbology(text string) string {
 }
 
 // plain reports whether typed would change nothing: most texts come so, and there are many.
-func plain(text string) bool {
+func isUpperASCII(text string) bool {
 	for i := range len(text) {
 		if c := text[i]; c >= 'a' && c <= 'z' || c >= 0x80 {
 			return false
@@ -51,7 +51,7 @@ func plain(text string) bool {
 }
 
 // typed returns the character of base45 that r was typed for.
-func typed(r rune) rune {
+func toBase45(r rune) rune {
 	switch {
 	case r >= '！' && r <= '～': // the full-width forms of ASCII
 		r -= '！' - '!'

@@ -8,20 +8,20 @@ import (
 )
 
 // A Habit is a way in which the software of some makers writes what strict readers refuse, or read otherwise.
-type Habit struct {
+type Quirk struct {
 	Name     string // of its row in docs/conformance.md
 	Reported string // the defect by which an answer names it
 	document func(t T, a *Authority, files Files) []byte
 }
 
 // Document returns a credential with this metadata as such software writes it, sealed by the authority.
-func (h *Habit) Document(t T, a *Authority, metadata ...string) []byte {
+func (h *Quirk) Document(t T, a *Authority, metadata ...string) []byte {
 	t.Helper()
 	return h.document(t, a, Document(metadata...))
 }
 
 // Habits are all that the reader knows and reports.
-var Habits = []Habit{
+var Quirks = []Quirk{
 	{"zero bits left out", "bits-trimmed", sealedBy(func(s *Seal, v *Value) {
 		s.Bits, v.Bits, s.ZeroEnd, v.ZeroEnd = BitsTrimmed, BitsTrimmed, true, true
 	})},

@@ -16,7 +16,7 @@ func numbered(n int) (digest [32]byte) {
 // TestChecks: what held is asked once, what did not is asked again, and keys and digests are told apart.
 func TestChecks(t *testing.T) {
 	maker, other := newRoot(t, caTemplate("Maker", -1)).Certificate, newRoot(t, caTemplate("Maker", -1)).Certificate
-	var k certs.Checks
+	var k certs.SignatureCache
 	asked := 0
 	answer := func(yes bool) func() bool { return func() bool { asked++; return yes } }
 	for i, row := range []struct {
@@ -36,7 +36,7 @@ func TestChecks(t *testing.T) {
 			t.Errorf("row %d: Seal = %v after %d questions, want %v after %d", i, got, asked, row.want, row.asked)
 		}
 	}
-	var none *certs.Checks
+	var none *certs.SignatureCache
 	if !none.Seal(numbered(1), maker, answer(true)) || none.Seal(numbered(1), maker, answer(false)) {
 		t.Error("a nil Checks does not give the answer itself")
 	}
@@ -46,7 +46,7 @@ func TestChecks(t *testing.T) {
 func TestChecksAreBounded(t *testing.T) {
 	const limit, more = 2048, 5000
 	maker := newRoot(t, caTemplate("Maker", -1)).Certificate
-	var k certs.Checks
+	var k certs.SignatureCache
 	yes, no := func() bool { return true }, func() bool { return false }
 	for n := range more {
 		k.Seal(numbered(n), maker, yes)
@@ -65,12 +65,12 @@ func TestPathWithChecks(t *testing.T) {
 	root, other := newRoot(t, caTemplate("Root", -1)), newRoot(t, caTemplate("Root", -1))
 	sub := root.issue(t, caTemplate("Sub", -1))
 	leaf := sub.issue(t, leafTemplate("Leaf"))
-	var k certs.Checks
+	var k certs.SignatureCache
 	for range 2 {
-		if path, err := k.Pool(list(root), list(sub)).Path(leaf.Certificate, certs.Ask{}, nil); err != nil || !slices.Equal(path, list(leaf, sub, root)) {
+		if path, err := k.Pool(list(root), list(sub)).Path(leaf.Certificate, certs.PathOptions{}, nil); err != nil || !slices.Equal(path, list(leaf, sub, root)) {
 			t.Fatalf("Path = %d certificates, %v, want 3", len(path), err)
 		}
-		if _, err := k.Pool(list(other), list(sub)).Path(leaf.Certificate, certs.Ask{}, nil); err == nil {
+		if _, err := k.Pool(list(other), list(sub)).Path(leaf.Certificate, certs.PathOptions{}, nil); err == nil {
 			t.Fatal("a path leads to another root of the same name")
 		}
 	}

@@ -24,7 +24,7 @@ const emptyName Name = "\x30\x00"
 
 // NameOf returns what a name in DER says. One that is malformed says itself.
 func NameOf(raw []byte) Name {
-	parts, ok := contentOf(raw, foldedText)
+	parts, ok := canonicalRDNs(raw, foldedText)
 	if !ok {
 		return Name(raw)
 	}
@@ -34,15 +34,15 @@ func NameOf(raw []byte) Name {
 // SameName reports whether two names in DER have the same parts, whatever their order, also where one of them is in GB 18030. Certificates
 // compare by their Names; this is for structures in which somebody wrote a name anew.
 func SameName(a, b []byte) bool {
-	ours, ok := contentOf(a, anyText)
-	theirs, ok2 := contentOf(b, anyText)
+	ours, ok := canonicalRDNs(a, anyText)
+	theirs, ok2 := canonicalRDNs(b, anyText)
 	slices.SortFunc(ours, bytes.Compare)
 	slices.SortFunc(theirs, bytes.Compare)
 	return ok && ok2 && len(ours) > 0 && slices.EqualFunc(ours, theirs, bytes.Equal)
 }
 
 // contentOf returns the relative names, each written anew, in the order of the name. Empty ones, which occur, are passed over.
-func contentOf(raw []byte, read reader) (parts [][]byte, ok bool) {
+func canonicalRDNs(raw []byte, read stringDecoder) (parts [][]byte, ok bool) {
 	input := cryptobyte.String(raw)
 	var list cryptobyte.String
 	if !input.ReadASN1(&list, asn1.SEQUENCE) || !input.Empty() {
@@ -56,7 +56,7 @@ func contentOf(raw []byte, read reader) (parts [][]byte, ok bool) {
 		if set.Empty() {
 			continue
 		}
-		part, ok := partContent(set, read)
+		part, ok := canonicalRDN(set, read)
 		if !ok {
 			return nil, false
 		}
@@ -66,7 +66,7 @@ func contentOf(raw []byte, read reader) (parts [][]byte, ok bool) {
 }
 
 // partContent writes one relative name anew. Its attributes are in the order of their new bytes, as DER has it.
-func partContent(set cryptobyte.String, read reader) (raw []byte, ok bool) {
+func canonicalRDN(set cryptobyte.String, read stringDecoder) (raw []byte, ok bool) {
 	var attributes [][]byte
 	for !set.Empty() {
 		oid, tag, value, ok := readAttribute(&set)
@@ -100,7 +100,7 @@ const (
 )
 
 // A reader returns a string of a name in UTF-8; ok is false for what it does not read.
-type reader func(tag asn1.Tag, value []byte) (utf []byte, ok bool)
+type stringDecoder func(tag asn1.Tag, value []byte) (utf []byte, ok bool)
 
 // foldedText is how certificates and CRLs compare strings.
 func foldedText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
@@ -110,7 +110,7 @@ func foldedText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 
 // anyText is text, and reads GB 18030 where a string is not in UTF-8.
 func anyText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
-	if utf, ok = text(tag, value); ok || !slices.Contains(stringKinds, tag) || tag == bmpString {
+	if utf, ok = text(tag, value); ok || !slices.Contains(stringTypes, tag) || tag == bmpString {
 		return utf, ok
 	}
 	decoded, ok := charset.Decode(value)

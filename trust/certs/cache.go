@@ -7,7 +7,7 @@ import (
 )
 
 // maxChecks is how many results a Checks holds: about 300 KiB.
-const maxChecks = 2048
+const maxCached = 2048
 
 // Checks remembers signatures that held: of certificates by their issuers, of seals by their makers. The same ones come with
 // every credential of an issuer.
@@ -18,35 +18,35 @@ const maxChecks = 2048
 // remembered: anybody can make those, without end. When it is full the oldest result goes.
 //
 // The zero Checks and nil are ready for use; nil remembers nothing. It may be used by many goroutines at once.
-type Checks struct {
+type SignatureCache struct {
 	mu    sync.Mutex
-	known map[check]bool
-	order []check // of known, a ring once it is full
-	next  int     // the place in order of the oldest
+	known map[cacheKey]bool
+	order []cacheKey // of known, a ring once it is full
+	next  int        // the place in order of the oldest
 }
 
 // A check says that what has this digest is signed by the key with this id.
-type check struct {
-	kind checkKind
-	what [32]byte // a digest that binds message and signature
-	key  trust.KeyID
+type cacheKey struct {
+	kind   signedKind
+	digest [32]byte // a digest that binds message and signature
+	key    trust.KeyID
 }
 
 // A checkKind keeps a certificate from passing for a seal.
-type checkKind byte
+type signedKind byte
 
 const (
-	certificateCheck checkKind = iota
-	sealCheck
+	kindCertificate signedKind = iota
+	kindSeal
 )
 
 // Seal reports whether a seal is signed by the maker's key: verify is asked unless the answer is known to be yes. digest is of
 // the seal's whole DER, under any hash that cannot be made to collide, always the same one.
-func (k *Checks) Seal(digest [32]byte, maker *Certificate, verify func() bool) bool {
-	return k.once(check{sealCheck, digest, maker.keyID}, verify)
+func (k *SignatureCache) Seal(digest [32]byte, maker *Certificate, verify func() bool) bool {
+	return k.once(cacheKey{kindSeal, digest, maker.keyID}, verify)
 }
 
-func (k *Checks) contains(c check) bool {
+func (k *SignatureCache) contains(c cacheKey) bool {
 	if k == nil {
 		return false
 	}
@@ -56,7 +56,7 @@ func (k *Checks) contains(c check) bool {
 }
 
 // once calls verify unless c is cached, and caches a success.
-func (k *Checks) once(c check, verify func() bool) bool {
+func (k *SignatureCache) once(c cacheKey, verify func() bool) bool {
 	if k.contains(c) {
 		return true
 	}
@@ -67,21 +67,21 @@ func (k *Checks) once(c check, verify func() bool) bool {
 	return ok
 }
 
-func (k *Checks) add(c check) {
+func (k *SignatureCache) add(c cacheKey) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch {
 	case k.known[c]:
 		return
 	case k.known == nil:
-		k.known = make(map[check]bool)
+		k.known = make(map[cacheKey]bool)
 	}
 	k.known[c] = true
-	if len(k.order) < maxChecks {
+	if len(k.order) < maxCached {
 		k.order = append(k.order, c)
 		return
 	}
 	delete(k.known, k.order[k.next])
 	k.order[k.next] = c
-	k.next = (k.next + 1) % maxChecks
+	k.next = (k.next + 1) % maxCached
 }

@@ -18,7 +18,7 @@ const (
 
 // Carried returns a signature as certificates, seals and signed messages carry it in the form that VerifyRaw takes, and how
 // it was carried. What is DER is DER; of the rest, what has exactly 64 bytes is r ‖ s.
-func Carried(value []byte) (rs []byte, form Form) {
+func Normalize(value []byte) (rs []byte, form Form) {
 	var r, s, content cryptobyte.String
 	input := cryptobyte.String(value)
 	isSequence := input.ReadASN1(&content, asn1.SEQUENCE) && input.Empty() && content.ReadASN1(&r, asn1.INTEGER) &&

@@ -8,7 +8,7 @@ import (
 )
 
 // kinds are the beginnings of files that people show instead of a credential.
-var kinds = []struct{ begin, what string }{
+var otherFiles = []struct{ begin, what string }{
 	{"%PDF-", "a PDF document (PDF 文档)"},
 	{"\xd0\xcf\x11\xe0", "an Office document (Office 文档)"},
 	{"Rar!", "a RAR archive (RAR 压缩包)"},
@@ -17,9 +17,9 @@ var kinds = []struct{ begin, what string }{
 }
 
 // offices are the folders in which the parts of Office documents lie (ECMA-376), which are zip archives.
-var offices = []struct {
+var officeDirs = []struct {
 	folder string
-	what   credential.Foreign
+	what   credential.NotCredential
 }{
 	{"word/", "a Word document (Word 文档)"},
 	{"xl/", "an Excel document (Excel 表格)"},
@@ -27,9 +27,9 @@ var offices = []struct {
 }
 
 // foreignArchive names an archive without an OFD file.
-func foreignArchive(archive *zip.Reader) credential.Foreign {
+func describeArchive(archive *zip.Reader) credential.NotCredential {
 	for _, entry := range archive.File {
-		for _, o := range offices {
+		for _, o := range officeDirs {
 			if strings.HasPrefix(entry.Name, o.folder) {
 				return o.what
 			}
@@ -39,55 +39,55 @@ func foreignArchive(archive *zip.Reader) credential.Foreign {
 }
 
 // pictures are the beginnings of pictures that are not read.
-var pictures = []struct{ begin, name string }{
+var unsupportedImages = []struct{ begin, name string }{
 	{"GIF8", "GIF"}, {"II*\x00", "TIFF"}, {"MM\x00*", "TIFF"},
 }
 
 // foreignFile returns the error that names the file whose bytes data begins, or nil.
-func foreignFile(data string) error {
-	for _, k := range kinds {
+func describeFile(data string) error {
+	for _, k := range otherFiles {
 		if strings.HasPrefix(data, k.begin) {
-			return credential.Foreign(k.what)
+			return credential.NotCredential(k.what)
 		}
 	}
-	for _, p := range pictures {
+	for _, p := range unsupportedImages {
 		if strings.HasPrefix(data, p.begin) {
-			return credential.UnreadPicture(p.name)
+			return credential.UnsupportedImage(p.name)
 		}
 	}
 	if len(data) >= 10 && data[:2] == "BM" && data[6:10] == "\x00\x00\x00\x00" {
-		return credential.UnreadPicture("BMP")
+		return credential.UnsupportedImage("BMP")
 	}
 	if len(data) >= 12 && data[4:8] == "ftyp" { // ISO/IEC 14496-12
 		switch data[8:12] {
 		case "heic", "heix", "heim", "heis", "hevc", "hevx", "mif1", "msf1":
-			return credential.UnreadPicture("HEIC")
+			return credential.UnsupportedImage("HEIC")
 		case "avif", "avis":
-			return credential.UnreadPicture("AVIF")
+			return credential.UnsupportedImage("AVIF")
 		}
-		return credential.Foreign("a video (视频)")
+		return credential.NotCredential("a video (视频)")
 	}
 	return nil
 }
 
 // foreign returns the error that names what a text, or a file, is that is no credential; nil for what may be one.
-func foreign(text string) error {
+func describeText(text string) error {
 	if len(text) > 3 && text[3] == ':' {
 		return nil
 	}
-	if err := foreignFile(text); err != nil {
+	if err := describeFile(text); err != nil {
 		return err
 	}
 	lower := strings.ToLower(text[:min(len(text), 16)])
 	switch {
 	case text == "":
-		return credential.Foreign("nothing: no text and no file came (没有收到内容)")
+		return credential.NotCredential("nothing: no text and no file came (没有收到内容)")
 	case strings.HasPrefix(lower, "http://"), strings.HasPrefix(lower, "https://"), strings.HasPrefix(lower, "www."):
-		return credential.Foreign("a web address (网址)")
+		return credential.NotCredential("a web address (网址)")
 	case strings.HasPrefix(text, "<"):
-		return credential.Foreign("a web page or XML (网页或 XML)")
+		return credential.NotCredential("a web page or XML (网页或 XML)")
 	case len(text) <= 20 && strings.Trim(text, "0123456789") == "":
-		return credential.Foreign("a number, as the barcodes of goods hold (数字，如商品条码)")
+		return credential.NotCredential("a number, as the barcodes of goods hold (数字，如商品条码)")
 	}
 	return nil
 }
