@@ -259,7 +259,7 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 		if err != nil {
 			t.Fatal(err)
 		}
-		v, err := n.Client.Verify(ctx, httpapi.Verify{Credential: text})
+		v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,7 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
@@ -270,7 +269,7 @@ func judgeDCC(t *testing.T, cases []*dccCase, hostNodes int) {
 // judge asks the node about the code at the case's clock. No zone means UTC; a fraction of a second is dropped.
 func (c *dccCase) judge(t *testing.T, ctx context.Context, n *nodetest.Node) *verdict.Verdict {
 	t.Helper()
-	in := httpapi.Verify{Credential: c.Text}
+	in := verdict.Request{Credential: c.Text}
 	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999Z0700", "2006-01-02T15:04:05.999999999"} {
 		if clock, err := time.Parse(layout, c.Context.Clock); err == nil {
 			in.ValidAt = trust.TimeOf(clock)

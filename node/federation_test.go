@@ -78,7 +78,7 @@ func issue(t *testing.T, a *nodetest.Authority, c qrcode.Claims) string {
 	return text
 }
 
-func judge(t *testing.T, ctx context.Context, n *nodetest.Node, in httpapi.Verify) *verdict.Verdict {
+func judge(t *testing.T, ctx context.Context, n *nodetest.Node, in verdict.Request) *verdict.Verdict {
 	t.Helper()
 	v, err := n.Client.Verify(ctx, in)
 	if err != nil {
@@ -100,7 +100,7 @@ func becomes(t *testing.T, ctx context.Context, n *nodetest.Node, text string, r
 	t.Helper()
 	var last *verdict.Verdict
 	err := nodetest.Until(ctx, "the change has travelled", func() (bool, error) {
-		v, err := n.Client.Verify(ctx, httpapi.Verify{Credential: text})
+		v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 		last = v
 		return err == nil && v.Result == result && (code == "" || v.Has(code)), err
 	})
@@ -125,7 +125,7 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 		name   string
 		signer *nodetest.Authority
 		change func(c *qrcode.Claims)
-		in     httpapi.Verify
+		in     verdict.Request
 		result verdict.Result
 		code   verdict.Code
 	}{
@@ -133,10 +133,10 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 		{name: "one that its authority's operator speaks for", signer: p.hospital, result: verdict.Valid},
 		{name: "for ever", change: func(c *qrcode.Claims) { c.Expires = 0 }, result: verdict.Valid},
 		{name: "a presentation", change: func(c *qrcode.Claims) { c.Presentation, c.Expires = true, c.Issued.Add(2*time.Hour) }, result: verdict.Valid},
-		{name: "in its last second", in: httpapi.Verify{ValidAt: now.Add(-10 * time.Minute)}, change: func(c *qrcode.Claims) { c.Expires = now.Add(-10 * time.Minute) }, result: verdict.Valid},
+		{name: "in its last second", in: verdict.Request{ValidAt: now.Add(-10 * time.Minute)}, change: func(c *qrcode.Claims) { c.Expires = now.Add(-10 * time.Minute) }, result: verdict.Valid},
 		{name: "expired", change: func(c *qrcode.Claims) { c.Expires = now.Add(-time.Minute) }, result: verdict.Invalid, code: verdict.Expired},
 		{name: "not yet valid", change: func(c *qrcode.Claims) { c.NotBefore = now.Add(time.Hour) }, result: verdict.Invalid, code: verdict.NotYetValid},
-		{name: "asked about a time before it was issued", in: httpapi.Verify{ValidAt: now.Add(-2 * time.Hour)}, result: verdict.Invalid, code: verdict.NotYetValid},
+		{name: "asked about a time before it was issued", in: verdict.Request{ValidAt: now.Add(-2 * time.Hour)}, result: verdict.Invalid, code: verdict.NotYetValid},
 		{name: "a type that the authority was not granted", change: func(c *qrcode.Claims) { c.Type = health }, result: verdict.Invalid, code: verdict.TypeNotGranted},
 		{name: "a type that nobody of the province may grant", change: func(c *qrcode.Claims) { c.Type = passport }, result: verdict.Invalid, code: verdict.TypeNotGranted},
 		{name: "another authority's code", change: func(c *qrcode.Claims) { c.Authority = p.hospital.Code }, result: verdict.Invalid, code: verdict.AuthorityMismatch},
@@ -163,7 +163,7 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 			wants(t, test.name+" at "+n.Name, judge(t, ctx, n, test.in), test.result, test.code)
 		}
 	}
-	v := judge(t, ctx, p.there, httpapi.Verify{Credential: issue(t, p.police, p.police.Claims())})
+	v := judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, p.police.Claims())})
 	if v.Credential == nil || len(v.Credential.Face) != 0 || v.Issuer == nil || v.Issuer.Province != home || v.Issuer.Authority != p.police.Code {
 		t.Errorf("Verify() = credential %+v of issuer %+v, want no face claims and the police of %s", v.Credential, v.Issuer, home)
 	}
@@ -191,7 +191,7 @@ func testUnreadable(t *testing.T, ctx context.Context, p *pair) {
 		"a bomb in a bomb":     {qrcodetest.Pack("HT1", bomb(t, 4)), verdict.BadCOSE},
 		"a good one, and more": {good + good, verdict.BadBase45},
 	} {
-		v := judge(t, ctx, p.there, httpapi.Verify{Credential: test.text})
+		v := judge(t, ctx, p.there, verdict.Request{Credential: test.text})
 		wants(t, name, v, verdict.NotRead, test.code)
 	}
 }
@@ -222,11 +222,11 @@ func testTampered(t *testing.T, ctx context.Context, p *pair) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wants(t, "packed again", judge(t, ctx, p.there, httpapi.Verify{Credential: qrcodetest.Pack("HT1", cose)}), verdict.Valid, "")
+	wants(t, "packed again", judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack("HT1", cose)}), verdict.Valid, "")
 	for i := range cose {
 		changed := slices.Clone(cose)
 		changed[i] ^= 1 << (i % 8)
-		if v := judge(t, ctx, p.there, httpapi.Verify{Credential: qrcodetest.Pack("HT1", changed)}); v.Result == verdict.Valid {
+		if v := judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack("HT1", changed)}); v.Result == verdict.Valid {
 			t.Errorf("Verify() with bit %d of byte %d changed = valid, want invalid", i%8, i)
 		}
 	}
@@ -263,11 +263,11 @@ func TestStatusTravels(t *testing.T) {
 	becomes(t, ctx, p.there, text, verdict.Valid, "")
 	last := push(statuslog.StatusRevoked)
 	becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialRevoked)
-	wants(t, "at home", judge(t, ctx, p.here, httpapi.Verify{Credential: text}), verdict.Invalid, verdict.CredentialRevoked)
+	wants(t, "at home", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Invalid, verdict.CredentialRevoked)
 	if first.Number != 1 || first.Position != 0 || last.Number != 3 || last.Position != 2 || last.Index <= first.Index {
 		t.Errorf("receipts = %+v and %+v, want numbers 1 and 3 at positions 0 and 2, and a rising index", first, last)
 	}
-	before := judge(t, ctx, p.there, httpapi.Verify{Credential: text, ValidAt: claims.Issued.Add(time.Minute)})
+	before := judge(t, ctx, p.there, verdict.Request{Credential: text, ValidAt: claims.Issued.Add(time.Minute)})
 	wants(t, "before it was suspended", before, verdict.Valid, "")
 
 	status, err := p.there.Client.Status(ctx, home, hex.EncodeToString(claims.Handle[:]))
@@ -327,13 +327,13 @@ func TestIssuerWithdrawn(t *testing.T) {
 		t.Fatal(err)
 	}
 	becomes(t, ctx, p.there, newText, verdict.Invalid, verdict.AnchorWithdrawn)
-	wants(t, "issued before", judge(t, ctx, p.there, httpapi.Verify{Credential: oldText}), verdict.Valid, verdict.AnchorWithdrawnLater)
+	wants(t, "issued before", judge(t, ctx, p.there, verdict.Request{Credential: oldText}), verdict.Valid, verdict.AnchorWithdrawnLater)
 
 	over := p.police.Claims()
 	over.Anchor, over.Authority = greedy.ID, greedy.Authority
-	wants(t, "under an anchor that asks for too much", judge(t, ctx, p.there, httpapi.Verify{Credential: issue(t, p.police, over)}), verdict.Invalid, verdict.AnchorRefused)
+	wants(t, "under an anchor that asks for too much", judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, over)}), verdict.Invalid, verdict.AnchorRefused)
 	hospital := issue(t, p.hospital, p.hospital.Claims())
-	wants(t, "the rest of that list", judge(t, ctx, p.there, httpapi.Verify{Credential: hospital}), verdict.Valid, "")
+	wants(t, "the rest of that list", judge(t, ctx, p.there, verdict.Request{Credential: hospital}), verdict.Valid, "")
 }
 
 // TestSubjectsDecide: a CA certifies many; only those that its anchor names may issue.
@@ -360,7 +360,7 @@ func TestSubjectsDecide(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wants(t, "a CA with empty subjects", judge(t, ctx, p.there, httpapi.Verify{Credential: text}), verdict.Invalid, verdict.IssuerUnknown)
+	wants(t, "a CA with empty subjects", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Invalid, verdict.IssuerUnknown)
 
 	l := p.lists.Next()
 	l.Anchors[0].CredentialTypes, l.Anchors[0].Formats = []string{licence}, []string{qrcode.FormatHT1}

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -32,7 +31,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 	token := issue(t, p.police, p.police.Claims())
 	judged := func(n *nodetest.Node, want verdict.Result, code verdict.Code) func() (bool, error) {
 		return func() (bool, error) {
-			v, err := n.Client.Verify(ctx, httpapi.Verify{Credential: token})
+			v, err := n.Client.Verify(ctx, verdict.Request{Credential: token})
 			return err == nil && v.Result == want && (code == "" || v.Has(code)), nil
 		}
 	}

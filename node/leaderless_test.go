@@ -47,7 +47,7 @@ func TestWithoutLeader(t *testing.T) {
 		}
 	}
 	waitLeaderless(t, ctx, p.here)
-	wants(t, "without a leader", judge(t, ctx, p.here, httpapi.Verify{Credential: text}), verdict.Valid, "")
+	wants(t, "without a leader", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid, "")
 	if ready, text, err := p.here.Client.Ready(ctx); ready || err != nil {
 		t.Errorf("Ready() = %v, %q, %v, want not ready", ready, text, err)
 	}
@@ -57,7 +57,7 @@ func TestWithoutLeader(t *testing.T) {
 		{"a trust list", func() error { _, err := p.here.Client.PublishList(ctx, raw); return err }, 503, "no-leader"},
 		{"a national list", func() error { _, err := p.here.Client.PublishNational(ctx, following.Raw); return err }, 503, "no-leader"},
 	})
-	wants(t, "elsewhere", judge(t, ctx, p.there, httpapi.Verify{Credential: text}), verdict.Valid, "")
+	wants(t, "elsewhere", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Valid, "")
 
 	if err := nodes[1].Start(); err != nil {
 		t.Fatal(err)

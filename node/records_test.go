@@ -23,8 +23,8 @@ func TestUsesComeHome(t *testing.T) {
 	p := startPair(t, ctx, 3)
 	claims := p.police.Claims()
 	text := issue(t, p.police, claims)
-	wants(t, "abroad", judge(t, ctx, p.there, httpapi.Verify{Credential: text}), verdict.Valid, "")
-	wants(t, "at home", judge(t, ctx, p.here, httpapi.Verify{Credential: text}), verdict.Valid, "")
+	wants(t, "abroad", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Valid, "")
+	wants(t, "at home", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid, "")
 
 	question := httpapi.UsesRequest{Handle: hex.EncodeToString(claims.Handle[:])}
 	for _, n := range p.Clusters[0].Nodes {

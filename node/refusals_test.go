@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // A refusal is one thing that a node must not take, and the answer to it.
@@ -148,7 +149,7 @@ func TestBatchesRefused(t *testing.T) {
 		{"events with an unknown status", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, "revoked", "gone", 1))), 400, "malformed"},
 		{"no events", raw(p.here, p.hospital.Token, "application/json", []byte(`{"authority":"`+p.hospital.Code+`","events":[]}`)), 400, "malformed"},
 	})
-	if v := judge(t, ctx, p.there, httpapi.Verify{Credential: text}); v.Result != "valid" {
+	if v := judge(t, ctx, p.there, verdict.Request{Credential: text}); v.Result != "valid" {
 		t.Errorf("after all refusals: Verify() = %s, want valid", explain(v))
 	}
 }

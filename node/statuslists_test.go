@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
@@ -55,7 +54,7 @@ func TestStatusListReachesTheOtherProvince(t *testing.T) {
 	}
 	judge := func(n *nodetest.Node, place int) *verdict.Verdict {
 		t.Helper()
-		v, err := n.Client.Verify(ctx, httpapi.Verify{Credential: placed(t, p.police, address, place)})
+		v, err := n.Client.Verify(ctx, verdict.Request{Credential: placed(t, p.police, address, place)})
 		if err != nil {
 			t.Fatal(err)
 		}

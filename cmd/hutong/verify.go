@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/offline"
 	"github.com/hutong-project/hutong/trust"
@@ -23,7 +22,7 @@ import (
 
 // verifyFlags are what is asked about each credential, and who is asked.
 type verifyFlags struct {
-	question           httpapi.Verify
+	question           verdict.Request
 	node               string
 	registry, national string // a copy of the registry, and the digest that it is pinned by
 	subjectKeys        []string
@@ -57,7 +56,7 @@ func (a *app) verify() *cobra.Command {
 			about := func(ctx context.Context, argument string) (*verdict.Verdict, error) {
 				text, err := a.credentialText(argument)
 				if _, refused := trust.AsRefusal(err); refused {
-					return verdict.Unreadable(nil, err, verdict.Input{Now: a.now(), ValidAt: flags.question.ValidAt}), nil
+					return verdict.Unreadable(nil, err, verdict.Input{Now: a.now(), Request: verdict.Request{ValidAt: flags.question.ValidAt}}), nil
 				}
 				if err != nil {
 					return nil, err
@@ -104,7 +103,7 @@ func (a *app) judge(flags *verifyFlags) (ask asker, done func(), err error) {
 	ask = func(ctx context.Context, text string) (*verdict.Verdict, error) {
 		if formats.MediaType(text) == formats.UnknownType { // a file without a credential is nobody else's business
 			if _, err := formats.Read(text, budget.New(verdict.MaxWork, ctx.Done())); err != nil {
-				return verdict.Unreadable(nil, err, verdict.Input{Now: a.now(), ValidAt: flags.question.ValidAt}), nil
+				return verdict.Unreadable(nil, err, verdict.Input{Now: a.now(), Request: verdict.Request{ValidAt: flags.question.ValidAt}}), nil
 			}
 		}
 		q := flags.question
@@ -150,7 +149,7 @@ func (a *app) offlineJudge(flags *verifyFlags) (asker, error) {
 	return func(ctx context.Context, credential string) (*verdict.Verdict, error) {
 		v := held.Judge(credential, verdict.Input{
 			Budget: budget.New(verdict.MaxWork, ctx.Done()),
-			Now:    a.now(), ValidAt: in.ValidAt, AcceptStale: in.AcceptStale, Nonce: in.Nonce, Audience: in.Audience, Disclose: in.Disclose,
+			Now:    a.now(), Request: in,
 		})
 		if v.Has(verdict.SubjectKeyMissing) {
 			fmt.Fprintln(a.err, "hutong: a copy of the registry has no subject keys: name that of the province with --subject-key, or ask a node")

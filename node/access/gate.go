@@ -1,10 +1,12 @@
 package access
 
 import (
+	"context"
 	"fmt"
-	"net"
+	"maps"
 	"net/http"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,7 +49,7 @@ func NewGate(allow []string, perSecond float64, burst int) (*Gate, error) {
 // Admit returns 0, or the status with which the request is to be refused: 403 or 429.
 func (g *Gate) Admit(r *http.Request) int {
 	addr, ok := clientOf(r)
-	if !ok || !g.allowed(addr) {
+	if !ok || !slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(addr) }) {
 		return http.StatusForbidden
 	}
 	if g.perSecond > 0 && !g.limiter(addr, time.Now()).Allow() {
@@ -56,23 +58,41 @@ func (g *Gate) Admit(r *http.Request) int {
 	return 0
 }
 
-// clientOf returns the address that r came from.
-func clientOf(r *http.Request) (netip.Addr, bool) {
-	host, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		return netip.Addr{}, false
+// Wait returns when the rate limit lets the client of r, which Admit let in, ask n things more, or with the cause for which
+// ctx ended. Who waits leaves half of the burst to single requests from the same address, which are refused and not kept
+// waiting: a long batch does not shut them out.
+func (g *Gate) Wait(ctx context.Context, r *http.Request, n int) error {
+	if g.perSecond <= 0 {
+		return nil
 	}
-	addr, err := netip.ParseAddr(host)
-	return addr.Unmap().WithZone(""), err == nil
-}
-
-func (g *Gate) allowed(addr netip.Addr) bool {
-	for _, p := range g.allow {
-		if p.Contains(addr) {
-			return true
+	addr, ok := clientOf(r)
+	if !ok {
+		return nil // Admit lets nobody in whose address cannot be read
+	}
+	kept := g.burst / 2
+	for n > 0 {
+		now := time.Now()
+		limiter := g.limiter(addr, now)
+		step := min(n, g.burst-kept)
+		lacking := float64(kept+step) - limiter.TokensAt(now)
+		if lacking <= 0 && limiter.AllowN(now, step) {
+			n -= step
+			continue
+		}
+		pause := max(time.Duration(lacking/float64(g.perSecond)*float64(time.Second)), time.Millisecond)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return context.Cause(ctx)
 		}
 	}
-	return false
+	return nil
+}
+
+// clientOf returns the address that r came from.
+func clientOf(r *http.Request) (netip.Addr, bool) {
+	addr, err := netip.ParseAddrPort(r.RemoteAddr)
+	return addr.Addr().Unmap().WithZone(""), err == nil
 }
 
 func (g *Gate) limiter(addr netip.Addr, now time.Time) *rate.Limiter {
@@ -94,11 +114,7 @@ func (g *Gate) limiter(addr netip.Addr, now time.Time) *rate.Limiter {
 // forget drops who has not been seen for a minute, and everybody when that is nobody: memory stays bounded, and the
 // worst a flood of subscribers gains is a fresh burst. The caller holds mu.
 func (g *Gate) forget(now time.Time) {
-	for from, c := range g.clients {
-		if now.Sub(c.seen) > time.Minute {
-			delete(g.clients, from)
-		}
-	}
+	maps.DeleteFunc(g.clients, func(_ netip.Prefix, c *client) bool { return now.Sub(c.seen) > time.Minute })
 	if len(g.clients) >= maxClients {
 		clear(g.clients)
 	}

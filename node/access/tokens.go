@@ -54,11 +54,9 @@ func (p Principal) Operator() bool { return p.Role == RoleOperator }
 // Holders reports whether the principal asks for holders and has no other right.
 func (p Principal) Holders() bool { return p.Role == RoleHolders }
 
-// MaySeeUse says whose credentials' records of use the principal may see: an authority those that it issued itself, the
-// platform for holders those of every authority (""). Who runs the cluster sees none.
-func (p Principal) MaySeeUse() (issuer string, allowed bool) {
-	return p.Authority, p.Authority != "" || p.Holders()
-}
+// MaySeeUses reports whether the principal may read records of use. An authority reads those of the credentials it issued, the holder
+// platform reads all, and an operator none.
+func (p Principal) MaySeeUses() bool { return p.Authority != "" || p.Holders() }
 
 // complete reports whether what the file says of the principal fits together.
 func (p Principal) complete() bool {

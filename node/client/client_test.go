@@ -45,11 +45,11 @@ func TestClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := c.Verify(ctx, httpapi.Verify{Credential: good})
+	v, err := c.Verify(ctx, verdict.Request{Credential: good})
 	if err != nil || v.Result != verdict.Valid {
 		t.Fatalf("Verify = %+v, %v, want valid", v, err)
 	}
-	if v, err = c.Verify(ctx, httpapi.Verify{Credential: "HT1:"}); err != nil || v.Result != verdict.NotRead {
+	if v, err = c.Verify(ctx, verdict.Request{Credential: "HT1:"}); err != nil || v.Result != verdict.NotRead {
 		t.Errorf("Verify(no credential) = %+v, %v, want the verdict not-read", v, err)
 	}
 
@@ -61,7 +61,7 @@ func TestClient(t *testing.T) {
 	if err != nil || receipt.Number != 1 || receipt.Authority != own.Authority {
 		t.Errorf("PushBatch = %+v, %v, want the receipt of batch 1", receipt, err)
 	}
-	if v, err = c.Verify(ctx, httpapi.Verify{Credential: good}); err != nil || !v.Has(verdict.CredentialRevoked) {
+	if v, err = c.Verify(ctx, verdict.Request{Credential: good}); err != nil || !v.Has(verdict.CredentialRevoked) {
 		t.Errorf("Verify(revoked) = %+v, %v, want the reason", v, err)
 	}
 	events := httpapi.Events{Authority: operated.Authority, Events: []httpapi.Event{{Handle: fmt.Sprintf("%x", handle), Status: "suspended"}}}
@@ -175,7 +175,7 @@ func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client,
 	server := httptest.NewServer(httpapi.New(httpapi.Config{
 		Node: "sample", Province: sample.Code, Reader: p.Registry, Lists: p.Registry, StatusLog: p.Registry,
 		Tokens: tokens, Gate: gate, Logger: slog.New(slog.DiscardHandler), Clock: time.Now,
-	}).Handler())
+	}))
 	t.Cleanup(server.Close)
 	return p, connect(t, server.URL), issued
 }
@@ -211,7 +211,7 @@ func TestStrangers(t *testing.T) {
 				_, _ = w.Write([]byte(s.body))
 			}))
 			t.Cleanup(server.Close)
-			v, err := connect(t, server.URL).Verify(t.Context(), httpapi.Verify{Credential: "HT1:"})
+			v, err := connect(t, server.URL).Verify(t.Context(), verdict.Request{Credential: "HT1:"})
 			if !errors.Is(err, client.ErrResponse) {
 				t.Errorf("Verify = %+v, %v, want ErrAnswer", v, err)
 			}
@@ -232,7 +232,7 @@ func TestReadsAVerdict(t *testing.T) {
 		_, _ = w.Write([]byte(verdictWith("")))
 	}))
 	t.Cleanup(server.Close)
-	v, err := connect(t, server.URL).Verify(t.Context(), httpapi.Verify{Credential: "HT1:"})
+	v, err := connect(t, server.URL).Verify(t.Context(), verdict.Request{Credential: "HT1:"})
 	if err != nil || v.Result != verdict.Valid || v.ValidAt != trust.TimeOf(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)) {
 		t.Errorf("Verify = %+v, %v, want the verdict", v, err)
 	}

@@ -2,8 +2,7 @@ package client
 
 import (
 	"context"
-	"net"
-	"net/http"
+	"maps"
 	"net/url"
 	"strconv"
 
@@ -30,15 +29,7 @@ func AtIndex(index uint64) Freshness {
 // StatusAt is Status with an answer that is as new as f says. Where the node cannot grant that in time the error is a
 // *ProblemError with status 503.
 func (c *Client) StatusAt(ctx context.Context, province trust.Province, handle string, f Freshness) (httpapi.CredentialStatus, error) {
-	var out httpapi.CredentialStatus
 	query := url.Values{"province": {string(province)}, "handle": {handle}}
-	for key, values := range f.query {
-		query[key] = values
-	}
-	return out, c.call(ctx, http.MethodGet, "/v1/credentials/status?"+query.Encode(), "", "", nil, &out)
-}
-
-// DialWith has c reach its node through connections that dial makes. It is called before c is used.
-func (c *Client) DialWith(dial func(ctx context.Context, network, address string) (net.Conn, error)) {
-	c.http.Transport.(*http.Transport).DialContext = dial
+	maps.Copy(query, f.query)
+	return call[httpapi.CredentialStatus](ctx, c, request{path: "/v1/credentials/status?" + query.Encode()})
 }

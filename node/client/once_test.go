@@ -33,7 +33,7 @@ func TestRequestWithAKeyIsSentOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_, _ = c.roundTrip(t.Context(), http.MethodGet, "/livez", "", "", nil) // a connection to be used again
+	_, _ = c.Raw(t.Context(), "/livez") // a connection to be used again
 	if _, err := c.PushEventsOnce(t.Context(), "token", "key", httpapi.Events{Authority: "a"}); err == nil {
 		t.Error("PushEventsOnce() on a connection that ended = nil, want an error")
 	}

@@ -92,7 +92,7 @@ func fillFrom(random *rand.Rand, v reflect.Value, texts []string) {
 func BenchmarkMarshalVerdict(b *testing.B) {
 	w := open(b)
 	good, _ := issue(b, w.own)
-	v, err := w.front(b).judge(httptest.NewRequest(http.MethodPost, verify, nil), Verify{Credential: good})
+	v, err := w.front(b).handlers.verify.judge(&call{r: httptest.NewRequest(http.MethodPost, verify, nil)}, verdict.Request{Credential: good}, nil)
 	if err != nil {
 		b.Fatal(err)
 	}

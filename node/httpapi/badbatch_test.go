@@ -161,12 +161,12 @@ func TestTooMuchAtOnce(t *testing.T) {
 	list := string(must[[]byte](t)(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)))
 	for _, c := range []struct {
 		in    request
-		bound *memory
+		bound *bodyQuota
 	}{
-		{request{path: batches, kind: BatchType, token: authority, body: signed}, f.batches},
-		{request{path: batches, kind: asJSON, token: operated, body: events}, f.batches},
-		{request{path: "/v1/national-list", kind: asJSON, body: national}, f.lists},
-		{request{path: "/v1/trust-lists", kind: asJSON, body: list}, f.lists},
+		{request{path: batches, kind: BatchType, token: authority, body: signed}, f.handlers.events.bodies},
+		{request{path: batches, kind: asJSON, token: operated, body: events}, f.handlers.events.bodies},
+		{request{path: "/v1/national-list", kind: asJSON, body: national}, f.handlers.lists.bodies},
+		{request{path: "/v1/trust-lists", kind: asJSON, body: list}, f.handlers.lists.bodies},
 		{request{path: "/v1/cluster/join-tokens", kind: asJSON, token: operator, body: `{"seconds":60}`}, nil},
 		{request{path: "/v1/cluster/promote", kind: asJSON, token: operator, body: `{"id":"n2"}`}, nil},
 		{request{path: "/v1/cluster/demote", kind: asJSON, token: operator, body: `{"id":"n2"}`}, nil},
@@ -182,7 +182,7 @@ func TestTooMuchAtOnce(t *testing.T) {
 		if held := c.bound.held; held != 0 {
 			t.Errorf("%s: %d bytes are held after the answer, want none", c.in.path, held)
 		}
-		f.cfg.StatusLog, f.cfg.Lists = w.Registry, w.Registry // which would take it, or say why not
+		f.handlers.events.statusLog, f.handlers.lists.lists = w.Registry, w.Registry // which would take it, or say why not
 		c.bound.held = c.bound.most - len(c.in.body) + 1
 		before := w.held()
 		wantProblem(t, f.send(c.in).Result(), http.StatusServiceUnavailable, "busy")
@@ -191,6 +191,6 @@ func TestTooMuchAtOnce(t *testing.T) {
 		}
 		c.bound.held = 0
 		busy := fmt.Errorf("%w: 4096 writes are waiting", consensus.ErrBusy)
-		f.cfg.StatusLog, f.cfg.Lists = writes{busy}, writes{busy}
+		f.handlers.events.statusLog, f.handlers.lists.lists = writes{busy}, writes{busy}
 	}
 }

@@ -48,7 +48,7 @@ func TestUnreadable(t *testing.T) {
 		for _, form := range []string{text, asJSON} {
 			body := c.body
 			if form == asJSON {
-				body = string(must[[]byte](t)(strictjson.Marshal(Verify{Credential: c.body})))
+				body = string(must[[]byte](t)(strictjson.Marshal(verdict.Request{Credential: c.body})))
 			}
 			answer := f.send(request{method: http.MethodPost, path: verify, kind: form, body: body})
 			if strings.Contains(answer.Body.String(), secret) {

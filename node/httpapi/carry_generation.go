@@ -12,10 +12,10 @@ import (
 
 // earlierStatements returns the statements before the one that started a generation, as far back as they are held and fit
 // into a line: a site that missed several follows one after the other.
-func (s *Server) earlierStatements(p trust.Province, generation uint64) (all [][]byte, err error) {
+func (h *bundleHandler) earlierStatements(p trust.Province, generation uint64) (all [][]byte, err error) {
 	for size := 0; generation > 1; {
 		generation--
-		raw, err := s.cfg.Bundles.Compaction(p, generation)
+		raw, err := h.bundles.Compaction(p, generation)
 		if err != nil {
 			return nil, err
 		}
@@ -30,29 +30,29 @@ func (s *Server) earlierStatements(p trust.Province, generation uint64) (all [][
 // followCarried brings what is held of a province into the generation of a line's log. Leaves of the held generation that
 // this site lacks stand in the newest one, as many places lower as leaves were dropped on the way there: the line's part of
 // them is staged as what they were. It returns false when the lines after this one are needed first.
-func (s *Server) followCarried(ctx context.Context, l *bundle.Update, held *registry.Province) (followed bool, err error) {
+func (h *bundleHandler) followCarried(ctx context.Context, l *bundle.Update, held *registry.Province) (followed bool, err error) {
 	next, err := statementsAfter(l, held)
 	if err != nil {
 		return false, err
 	}
 	for u := l.Registry(); len(next) > 0; next = next[1:] {
 		u.Compaction = next[0].Raw
-		err := s.cfg.Bundles.AdoptCompaction(ctx, u)
+		err := h.bundles.AdoptCompaction(ctx, u)
 		if refusal, refused := trust.AsRefusal(err); refused && refusal.Code == trust.Incomplete {
 			if last := next[len(next)-1]; len(next) > 1 && held.Head != nil && held.Head.Issued <= last.HistoryFrom {
 				u.Compaction = last.Raw // away for longer than the retention time: what lacks may have been dropped since
-				return true, s.cfg.Bundles.AdoptCompaction(ctx, u)
+				return true, h.bundles.AdoptCompaction(ctx, u)
 			}
 			var all bool
-			if all, err = s.stageOld(ctx, u, held, next, err); err != nil || !all {
+			if all, err = h.stageOld(ctx, u, held, next, err); err != nil || !all {
 				return false, err
 			}
-			err = s.cfg.Bundles.AdoptCompaction(ctx, u)
+			err = h.bundles.AdoptCompaction(ctx, u)
 		}
 		if err != nil {
 			return false, err
 		}
-		held = s.province(l.Province)
+		held = h.source.view().Provinces[l.Province]
 	}
 	return true, nil
 }
@@ -77,7 +77,7 @@ func statementsAfter(l *bundle.Update, held *registry.Province) (next []*compact
 
 // stageOld stages what the line has of the leaves between those held and those that next[0] compacted, and reports whether
 // that is all of them. lacking is the refusal that says so.
-func (s *Server) stageOld(ctx context.Context, u registry.Update, held *registry.Province, next []*compaction.Document, lacking error) (all bool, err error) {
+func (h *bundleHandler) stageOld(ctx context.Context, u registry.Update, held *registry.Province, next []*compaction.Document, lacking error) (all bool, err error) {
 	have, want, dropped := max(held.Log.Size, held.Staged.Size), next[0].Old.Size, uint64(0)
 	for _, d := range next {
 		dropped += d.Leaves()
@@ -91,5 +91,5 @@ func (s *Server) stageOld(ctx context.Context, u registry.Update, held *registry
 		return false, nil
 	}
 	u.Compaction, u.Generation, u.From, u.Leaves = nil, held.Log.Generation, have, u.Leaves[have-from:end-from]
-	return end == want, s.cfg.Bundles.StageLeaves(ctx, u)
+	return end == want, h.bundles.StageLeaves(ctx, u)
 }

@@ -1,14 +1,16 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -25,90 +27,74 @@ const CompactionTime = 10 * time.Minute
 // DefaultLogShrunk is the share of a log that a compaction may drop without being remarked upon.
 const DefaultLogShrunk = 0.5
 
-// planCompaction answers the statement that drops all that may go, in an envelope without signatures. It reads the whole
-// log, so it is an operator's, and one at a time.
-func (s *Server) planCompaction(w http.ResponseWriter, r *http.Request) {
-	const route = "GET /v1/compaction"
-	err := s.operator(r)
-	var retention uint64
-	if err == nil {
-		if retention, err = strconv.ParseUint(r.URL.Query().Get("retention"), 10, 53); err != nil {
-			err = malformed("retention", fmt.Errorf("%.40q is no number of seconds", r.URL.Query().Get("retention")))
-		}
-	}
-	if err == nil && !s.planning.TryLock() {
-		err = fmt.Errorf("%w: another compaction is being planned", consensus.ErrBusy)
-	} else if err == nil {
-		defer s.planning.Unlock()
-	}
-	if err == nil {
-		err = extend(w)
-	}
-	var plan *compaction.Statement
-	if err == nil {
-		plan, err = s.cfg.Compactor.PlanCompaction(retention)
-	}
+// compactionHandler plans and applies compactions of the province's own log.
+type compactionHandler struct {
+	compactor Compactor
+	bodies    *bodyQuota
+	planning  sync.Mutex // allows one plan at a time, because planning reads the whole log
+}
+
+// plan responds with an unsigned statement that drops everything eligible.
+func (h *compactionHandler) plan(c *call) error {
+	retention, err := strconv.ParseUint(c.r.URL.Query().Get("retention"), 10, 53)
 	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
+		return trust.Refuse(trust.Malformed, "retention: want a number of seconds")
+	}
+	if !h.planning.TryLock() {
+		return fmt.Errorf("%w: another compaction is being planned", consensus.ErrBusy)
+	}
+	defer h.planning.Unlock()
+	if err := allowCompactionTime(c.w); err != nil {
+		return err
+	}
+	plan, err := h.compactor.PlanCompaction(retention)
+	if err != nil {
+		return err
 	}
 	if plan == nil {
-		writeProblem(w, problem(http.StatusNotFound, codeNotFound, "Nothing in the log may be dropped", ""))
-		return
+		return notFound("Nothing in the log may be dropped")
 	}
 	raw, err := plan.Sign()
 	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
+		return err
 	}
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(raw)
+	return c.write(jsonType, raw)
 }
 
 // compact takes a signed statement: like a list, it needs no token, as nobody without the list keys can make one.
-func (s *Server) compact(w http.ResponseWriter, r *http.Request) {
-	const route = "POST /v1/compaction"
-	raw, done, err := s.lists.read(w, r, compaction.MaxBytes)
-	defer done()
-	var doc *compaction.Document
-	if err == nil {
-		doc, err = compaction.Read(raw)
-	}
-	if err == nil {
-		err = extend(w)
-	}
-	index := uint64(0)
-	if err == nil {
-		ctx, cancel := context.WithTimeout(r.Context(), CompactionTime)
-		defer cancel()
-		index, err = s.cfg.Compactor.Compact(ctx, raw)
-	}
+func (h *compactionHandler) compact(c *call) error {
+	raw, err := c.readBody(h.bodies, compaction.MaxBytes)
 	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
+		return err
 	}
-	writeJSON(w, s.cfg.Logger, route, Adopted{Digest: doc.Digest, Number: doc.New.Generation, Index: index})
+	doc, err := compaction.Read(raw)
+	if err != nil {
+		return err
+	}
+	if err := allowCompactionTime(c.w); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.r.Context(), CompactionTime)
+	defer cancel()
+	index, err := h.compactor.Compact(ctx, raw)
+	if err != nil {
+		return err
+	}
+	return c.writeJSON(Adopted{Digest: doc.Digest, Number: doc.New.Generation, Index: index})
 }
 
-// extend gives an answer more time than others have.
-func extend(w http.ResponseWriter) error {
-	err := http.NewResponseController(w).SetWriteDeadline(time.Now().Add(CompactionTime + 10*time.Second))
-	if errors.Is(err, http.ErrNotSupported) {
-		return nil
-	}
-	return err
+// allowCompactionTime extends the write deadline of a response.
+func allowCompactionTime(w http.ResponseWriter) error {
+	return ifSupported(http.NewResponseController(w).SetWriteDeadline(time.Now().Add(CompactionTime + 10*time.Second)))
 }
 
 // logShrunk says that the last compaction dropped more of a log than the configured share: all that was dropped was
 // allowed to go, and somebody should ask why it was so much. Empty: it did not.
-func (s *Server) logShrunk(p *registry.Province) string {
-	most := s.cfg.LogShrunk
-	if most == 0 {
-		most = DefaultLogShrunk
-	}
+func logShrunk(p *registry.Province, limit float64) string {
+	limit = cmp.Or(limit, DefaultLogShrunk)
 	c := p.Compaction
-	if c == nil || c.Share() <= most {
+	if c == nil || c.Share() <= limit {
 		return ""
 	}
-	return fmt.Sprintf("generation %d dropped %d of %d batches, more than %.0f %%", c.New.Generation, c.Leaves(), c.Old.Size, most*100)
+	return fmt.Sprintf("generation %d dropped %d of %d batches, more than %.0f %%", c.New.Generation, c.Leaves(), c.Old.Size, limit*100)
 }

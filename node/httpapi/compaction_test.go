@@ -30,8 +30,7 @@ func TestLogShrunkIsShown(t *testing.T) {
 		{"less than is allowed here", 0.9, dropping(10, 4), ""},
 		{"more than is allowed here", 0.1, dropping(10, 8), "dropped 2 of 10 batches, more than 10 %"},
 	} {
-		s := &Server{cfg: Config{LogShrunk: test.share}}
-		if got := s.logShrunk(test.p); (got == "") != (test.want == "") || !strings.Contains(got, test.want) {
+		if got := logShrunk(test.p, test.share); (got == "") != (test.want == "") || !strings.Contains(got, test.want) {
 			t.Errorf("%s: logShrunk() = %q, want %q", test.name, got, test.want)
 		}
 	}

@@ -3,13 +3,10 @@ package httpapi
 import (
 	"context"
 	"fmt"
-	"mime"
-	"net/http"
 	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/revocation"
@@ -20,12 +17,8 @@ import (
 // CRLType is the media type of a CRL in DER (RFC 5280, section 4.2.1.13; RFC 2585).
 const CRLType = "application/pkix-crl"
 
-const (
-	routeCRLs = "POST /v1/crls"
-	// maxCRLEvents is the most events that one request brings into the log or is given to sign: who imports a large CRL
-	// asks again until it is complete.
-	maxCRLEvents = 4 * statuslog.MaxEvents
-)
+// maxCRLEvents limits the events that one request appends or returns. The client repeats a large import until it is complete.
+const maxCRLEvents = 4 * statuslog.MaxEvents
 
 // A CRLImport is the answer to a CRL: what was appended for it under the operator's key, or, with plan=true, what is to be
 // signed. The same CRL is sent again until Complete.
@@ -50,77 +43,56 @@ type CRLImport struct {
 	Receipts []Receipt `json:"receipts"` // without: of the batches that were appended
 }
 
-// crls answers POST /v1/crls: an authority hands in a CRL of its CA. The CRL certifies itself; the token says whose word
-// the events are to be.
-func (s *Server) crls(w http.ResponseWriter, r *http.Request) {
-	answer, err := s.importCRL(r.Context(), w, r)
-	if err != nil {
-		fail(w, s.cfg.Logger, routeCRLs, err)
-		return
+// importCRL turns a CRL into status events. The CA's signature authenticates the CRL; the token names the authority of the events.
+func (h *eventHandler) importCRL(c *call) error {
+	if c.mediaType() != CRLType {
+		return errMediaType
 	}
-	writeJSON(w, s.cfg.Logger, routeCRLs, answer)
-}
-
-func (s *Server) importCRL(ctx context.Context, w http.ResponseWriter, r *http.Request) (*CRLImport, error) {
-	who, err := s.cfg.Tokens.Principal(access.BearerToken(r.Header.Get("Authorization")))
-	if err != nil {
-		return nil, err
-	}
-	if who.Authority == "" {
-		return nil, errOtherAuth
-	}
-	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != CRLType {
-		return nil, errMediaType
-	}
-	plan := r.URL.Query().Get("plan")
+	plan := c.r.URL.Query().Get("plan")
 	if plan != "" && plan != "true" {
-		return nil, trust.Refuse(trust.Malformed, "plan: want true, or nothing")
+		return trust.Refuse(trust.Malformed, "plan: want true, or nothing")
 	}
-	// One at a time: the comparison with the log is the work, and two at once would say things twice.
-	select {
-	case s.importing <- struct{}{}:
-		defer func() { <-s.importing }()
-	default:
-		return nil, fmt.Errorf("%w: another CRL is being taken in", consensus.ErrBusy)
+	if !h.importing.TryLock() {
+		return fmt.Errorf("%w: another CRL is being imported", consensus.ErrBusy)
 	}
-	body, done, err := s.crl.read(w, r, certs.MaxCRLSize)
-	defer done()
+	defer h.importing.Unlock()
+	body, err := c.readBody(h.crlBodies, certs.MaxCRLSize)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	crl, err := certs.ParseCRL(body)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	reading, err := s.reading(ctx, wish{linearizable: true})
+	reading, err := h.source.readingAt(c.r.Context(), linearizable, 0)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer reading.Close()
-	events, answer, err := s.planCRL(reading, crl, who.Authority)
+	events, answer, err := h.planCRL(reading, crl, c.principal.Authority)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if plan != "" {
 		answer.Events = make([]Event, len(events))
 		for i := range events {
 			answer.Events[i] = eventOf(&events[i])
 		}
-		return answer, nil
+	} else if answer.Receipts, err = h.appendCRL(c.r.Context(), c.principal.Authority, events); err != nil {
+		return err
 	}
-	answer.Receipts, err = s.appendCRL(ctx, who.Authority, events)
-	return answer, err
+	return c.writeJSON(answer)
 }
 
 // planCRL compares the CRL with what the authority has said by this reading.
-func (s *Server) planCRL(reading *consensus.Reading, crl *certs.CRL, authority string) ([]statuslog.Event, *CRLImport, error) {
-	own := reading.View.Provinces[s.cfg.Province]
+func (h *eventHandler) planCRL(reading *consensus.Reading, crl *certs.CRL, authority string) ([]statuslog.Event, *CRLImport, error) {
+	own := reading.View.Provinces[h.province]
 	if reading.View.National == nil || own == nil || own.List == nil {
-		return nil, nil, trust.Refuse(trust.NotReady, "%s has no trust list yet", s.cfg.Province)
+		return nil, nil, trust.Refuse(trust.NotReady, "%s has no trust list yet", h.province)
 	}
-	log := authorityLog{reading, s.cfg.Province, authority}
+	log := authorityLog{reading, h.province, authority}
 	skew := time.Duration(reading.View.National.Policy.Skew) * time.Second
-	in, err := revocation.Check(crl, own.List.Evaluated().Anchors, authority, log, s.now(), skew)
+	in, err := revocation.Check(crl, own.List.Evaluated().Anchors, authority, log, h.now(), skew)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -138,11 +110,11 @@ func (s *Server) planCRL(reading *consensus.Reading, crl *certs.CRL, authority s
 
 // appendCRL has the cluster sign and append the events, in their order, so that the crl event comes last. The keys make
 // a batch whose outcome is unknown count once; what a crash leaves undone the same CRL, sent again, says then.
-func (s *Server) appendCRL(ctx context.Context, authority string, events []statuslog.Event) ([]Receipt, error) {
+func (h *eventHandler) appendCRL(ctx context.Context, authority string, events []statuslog.Event) ([]Receipt, error) {
 	receipts := []Receipt{}
 	for batch := range slices.Chunk(events, statuslog.MaxEvents) {
-		ctx, cancel := context.WithTimeout(ctx, s.times.propose)
-		receipt, err := s.cfg.StatusLog.AppendOnce(ctx, authority, keyOf(batch), batch)
+		ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+		receipt, err := h.statusLog.AppendOnce(ctx, authority, keyOf(batch), batch)
 		cancel()
 		if err != nil {
 			return nil, err

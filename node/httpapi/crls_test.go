@@ -122,10 +122,10 @@ func TestImportCRL(t *testing.T) {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.name, after, before)
 		}
 	}
-	f.importing <- struct{}{}
+	f.handlers.events.importing.Lock()
 	wantProblem(t, f.send(second).Result(), http.StatusServiceUnavailable, "busy")
-	<-f.importing
-	if held := f.crl.held; held != 0 {
+	f.handlers.events.importing.Unlock()
+	if held := f.handlers.events.crlBodies.held; held != 0 {
 		t.Errorf("%d bytes are held after the answers, want none", held)
 	}
 	if f.log.Len() > 0 {

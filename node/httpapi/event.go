@@ -1,19 +1,55 @@
 package httpapi
 
 import (
+	"encoding/hex"
 	"errors"
+	"fmt"
 
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
+// Events is the body with which an authority that cannot sign pushes changes: the cluster signs them with the
+// operator key, marked as such.
+type Events struct {
+	Authority string  `json:"authority"` // 统一社会信用代码
+	Events    []Event `json:"events"`    // 1 to 4,096
+}
+
+// An Event is one change of status. Exactly one of Handle, Identifier and Subject is given.
+type Event struct {
+	Kind        string         `json:"kind,omitzero"`       // credential (default), certificate or crl
+	Handle      string         `json:"handle,omitzero"`     // 32 hexadecimal digits: the credential's random handle
+	Identifier  string         `json:"identifier,omitzero"` // 证照标识, of a credential that has nothing else; made a subject here, kept nowhere
+	Subject     *trust.Subject `json:"subject,omitzero"`    // 64 hexadecimal digits
+	Status      string         `json:"status"`              // English word, Chinese word or certState code
+	Reason      string         `json:"reason,omitzero"`
+	SourceCode  string         `json:"sourceCode,omitzero"`
+	Effective   trust.Time     `json:"effective,omitzero"` // default: when the cluster signs it
+	Expires     trust.Time     `json:"expires,omitzero"`
+	Predecessor *Link          `json:"predecessor,omitzero"`
+	Successor   *Link          `json:"successor,omitzero"`
+	Corrects    *Position      `json:"corrects,omitzero"`
+}
+
+// A Link is the other end of a transfer or of a re-issue.
+type Link struct {
+	Province trust.Province `json:"province"`
+	Subject  trust.Subject  `json:"subject"`
+}
+
+// A Position names one event of a status log.
+type Position struct {
+	Position uint64 `json:"position"`
+	Index    uint32 `json:"index"`
+}
+
 // ReadEvent reads the JSON form of one event, by the rules of a request's. Its errors repeat nothing of it.
 func ReadEvent(line []byte) (in Event, err error) {
-	if err := strictjson.Unmarshal(line, &in); err != nil {
-		return Event{}, malformed("", err)
-	}
-	return in, nil
+	err = strictjson.Unmarshal(line, &in)
+	return in, malformed("", err)
 }
 
 // Read returns the event as it stands in a batch. Effective is zero where none is given. An event by identifier is refused:
@@ -27,8 +63,89 @@ func (in *Event) Read() (statuslog.Event, error) {
 // ReadWith is Read for who knows the subject of an identifier, or puts something in its place for a while.
 func (in *Event) ReadWith(subject func(identifier string) (trust.Subject, error)) (statuslog.Event, error) {
 	e, err := in.read(subject)
-	if err != nil {
-		return e, malformed("", err)
+	return e, malformed("", err)
+}
+
+// read makes events of what the body said; identified makes subjects of identifiers.
+func (in *Events) read(identified func(string) (trust.Subject, error)) ([]statuslog.Event, error) {
+	if len(in.Events) == 0 || len(in.Events) > statuslog.MaxEvents {
+		return nil, trust.Refuse(trust.Malformed, "events: %d, want 1 to %d", len(in.Events), statuslog.MaxEvents)
+	}
+	events := make([]statuslog.Event, len(in.Events))
+	for i := range in.Events {
+		e, err := in.Events[i].read(identified)
+		if errors.Is(err, errNoSubjectKey) || errors.Is(err, errSubjectKeyMissing) || errors.Is(err, consensus.ErrClosed) {
+			return nil, err
+		}
+		if err != nil {
+			return nil, malformed(fmt.Sprintf("events[%d]", i), err)
+		}
+		events[i] = e
+	}
+	return events, nil
+}
+
+// eventOf is the reverse of Read, for events about no credential.
+func eventOf(e *statuslog.Event) Event {
+	out := Event{
+		Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode,
+		Effective: e.Effective, Expires: e.Expires,
+	}
+	if e.Corrects != nil {
+		out.Corrects = &Position{Position: e.Corrects.Position, Index: e.Corrects.Index}
+	}
+	return out
+}
+
+func (in *Event) read(identified func(string) (trust.Subject, error)) (e statuslog.Event, err error) {
+	if in.Kind == "" {
+		in.Kind = statuslog.KindCredential.String()
+	}
+	if e.Kind, err = statuslog.ParseKind(in.Kind); err != nil {
+		return e, err
+	}
+	if e.Subject, err = in.subject(e.Kind, identified); err != nil {
+		return e, err
+	}
+	if e.Status, err = statuslog.ParseStatus(in.Status); err != nil {
+		return e, err
+	}
+	e.Reason, e.SourceCode = in.Reason, in.SourceCode
+	e.Effective, e.Expires = in.Effective, in.Expires
+	e.Predecessor, e.Successor = in.Predecessor.link(), in.Successor.link()
+	if in.Corrects != nil {
+		e.Corrects = &statuslog.EventRef{Position: in.Corrects.Position, Index: in.Corrects.Index}
 	}
 	return e, nil
+}
+
+func (in *Event) subject(kind statuslog.Kind, identified func(string) (trust.Subject, error)) (s trust.Subject, err error) {
+	switch {
+	case in.Subject != nil && in.Handle == "" && in.Identifier == "":
+		return *in.Subject, nil
+	case in.Subject == nil && in.Handle == "" && in.Identifier != "":
+		if kind != statuslog.KindCredential {
+			return s, errors.New("identifier: only a credential has one")
+		}
+		return identified(in.Identifier)
+	case in.Subject == nil && in.Handle != "" && in.Identifier == "":
+		return handleSubject(in.Handle)
+	}
+	return s, errors.New("subject: give exactly one of handle, identifier and subject")
+}
+
+func (l *Link) link() *statuslog.Link {
+	if l == nil {
+		return nil
+	}
+	return &statuslog.Link{Province: l.Province, Subject: l.Subject}
+}
+
+// handleSubject returns the subject for a credential's random handle in hexadecimal. The error does not repeat the handle.
+func handleSubject(text string) (trust.Subject, error) {
+	handle, err := hex.DecodeString(text)
+	if err != nil || len(handle) != statuslog.HandleSize {
+		return trust.Subject{}, trust.Refuse(trust.Malformed, "handle: want 32 hexadecimal digits")
+	}
+	return statuslog.HandleSubject(handle), nil
 }

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"cmp"
-	"net/http"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
@@ -57,6 +56,28 @@ type FederationProvince struct {
 	Peers         []PeerState `json:"peers,omitzero"`
 }
 
+// A ProvinceSync is the state of the exchange with one province.
+type ProvinceSync struct {
+	Province  trust.Province `json:"province"`
+	Source    string         `json:"source,omitzero"` // peer id that the newest data came from
+	LastError string         `json:"lastError,omitzero"`
+	CatchUp   *CatchUp       `json:"catchUp,omitzero"`
+
+	LastErrorAt             trust.Time        `json:"lastErrorAt,omitzero"`
+	HeadLag, LogLag         uint64            `json:"-"` // behind the highest validly signed head seen, in heads and leaves
+	Refusals                map[string]uint64 `json:"-"` // since the node started, by reason
+	LastPush, LastPushError string            `json:"-"`
+	Peers                   []PeerState       `json:"-"`
+}
+
+// A CatchUp tells how far this node is with fetching the leaves that a province's head pins. Nil: it is not at it.
+type CatchUp struct {
+	Have            uint64   `json:"have"` // leaves held, counted or staged
+	Of              uint64   `json:"of"`   // leaves that the head pins
+	LeavesPerSecond uint64   `json:"leavesPerSecond"`
+	Sources         []string `json:"sources"` // peer ids that gave some
+}
+
 // An EndingAnchor is a granted anchor whose certificate, or one above it, ends soon.
 type EndingAnchor struct {
 	ID       string     `json:"id"`
@@ -75,45 +96,22 @@ type PeerState struct {
 	FormatVersion uint64 `json:"formatVersion,omitzero"`
 }
 
-func (s *Server) federation(w http.ResponseWriter, r *http.Request) {
-	const route = "GET /v1/federation"
-	operator := false
-	if r.Header.Get("Authorization") != "" { // a token that is none is told so, instead of being given less
-		if err := s.operator(r); err != nil {
-			fail(w, s.cfg.Logger, route, err)
-			return
-		}
-		operator = true
-	}
-	reading := s.cfg.Reader.Reading()
-	defer reading.Close()
-	writeJSON(w, s.cfg.Logger, route, s.federationState(reading.View, operator))
-}
-
-func (s *Server) federationState(v *registry.View, operator bool) FederationState {
-	now := s.now()
-	state := FederationState{Province: s.cfg.Province, Reads: cmp.Or(v.Reads, national.NewestFormat), Contested: v.Contested, Provinces: []FederationProvince{}}
-	if n := v.National; n != nil {
-		state.National = &NationalState{
-			Sequence: n.List.Sequence, FormatVersion: n.Policy.FormatVersion, Digest: n.Digest, NextUpdate: n.List.NextUpdate, Freshness: v.NationalAge(now).Freshness.String(),
-		}
-	}
-	sync := map[trust.Province]ProvinceSync{}
-	if s.cfg.Peers != nil {
-		for _, p := range s.cfg.Peers.Provinces() {
-			sync[p.Province] = p
-		}
+func (h *nodeHandler) federation(c *call) error {
+	v, now, sync := h.source.view(), h.now(), h.syncStates()
+	state := FederationState{
+		Province: h.province, Reads: cmp.Or(v.Reads, national.NewestFormat), National: nationalState(v, now), Contested: v.Contested,
+		Provinces: []FederationProvince{},
 	}
 	for _, code := range v.Codes() {
 		p := v.Provinces[code]
 		if p.Entry == nil {
 			continue
 		}
-		f := federationProvince(v, p, sync[code], sync[p.Entry.Signer()], now, operator)
-		f.LogShrunk = s.logShrunk(p)
+		f := federationProvince(v, p, sync[code], sync[p.Entry.Signer()], now, c.principal.Operator())
+		f.LogShrunk = logShrunk(p, h.shrinkLimit)
 		state.Provinces = append(state.Provinces, f)
 	}
-	return state
+	return c.writeJSON(state)
 }
 
 func federationProvince(v *registry.View, p *registry.Province, sync, signer ProvinceSync, now trust.Time, operator bool) FederationProvince {
@@ -122,7 +120,9 @@ func federationProvince(v *registry.View, p *registry.Province, sync, signer Pro
 		Province: p.Code, NameZH: known.NameZH, Local: p.Local, Status: known.Status, Standing: v.Standing(p.Code, now),
 		Oldest: known.Oldest, Session: known.Session, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,
 		HeadLag: sync.HeadLag, LogLag: sync.LogLag, Equivocation: known.Evidence, Diverged: p.Diverged, Shrunk: p.Shrunk,
-		FormatVersion: formatVersion(v, p, signer.Peers), Refused: known.Refused, Ending: endingAnchors(p, now), Refusals: sync.Refusals, LastError: sync.LastError, LastErrorAt: sync.LastErrorAt,
+		FormatVersion: formatVersion(v, p, signer.Peers),
+		Refused:       known.Refused, Ending: endingAnchors(p, now),
+		Refusals: sync.Refusals, LastError: sync.LastError, LastErrorAt: sync.LastErrorAt,
 	}
 	if p.List != nil {
 		for _, a := range p.List.Evaluated().Anchors {
@@ -167,14 +167,12 @@ func endingAnchors(p *registry.Province, now trust.Time) []EndingAnchor {
 }
 
 // evidence hands out the proofs of equivocation that are held: docs/formats/evidence.md.
-func (s *Server) evidence(w http.ResponseWriter, r *http.Request) {
-	const route = "GET /v1/federation/evidence"
-	reading := s.cfg.Reader.Reading()
+func (h *nodeHandler) evidence(c *call) error {
+	reading := h.source.Reading()
 	defer reading.Close()
 	f, err := reading.Evidence()
 	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
+		return err
 	}
-	writeJSON(w, s.cfg.Logger, route, f)
+	return c.writeJSON(f)
 }

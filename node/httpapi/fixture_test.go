@@ -153,7 +153,7 @@ func (f *front) send(r request) *httptest.ResponseRecorder {
 		in.Header[name] = values
 	}
 	out := httptest.NewRecorder()
-	f.Handler().ServeHTTP(out, in)
+	f.ServeHTTP(out, in)
 	return out
 }
 

@@ -31,7 +31,7 @@ func TestAddresses(t *testing.T) {
 		r.RemoteAddr = c.from
 		r.Header.Set("X-Forwarded-For", "10.1.2.3") // says nothing
 		answer := httptest.NewRecorder()
-		f.Handler().ServeHTTP(answer, r)
+		f.ServeHTTP(answer, r)
 		if answer.Code != c.want {
 			t.Errorf("from %q: status %d, want %d", c.from, answer.Code, c.want)
 		}
@@ -47,7 +47,7 @@ func TestRateLimit(t *testing.T) {
 		r := httptest.NewRequest(http.MethodGet, "/livez", nil)
 		r.RemoteAddr = address
 		answer := httptest.NewRecorder()
-		f.Handler().ServeHTTP(answer, r)
+		f.ServeHTTP(answer, r)
 		return answer
 	}
 	for i := range 2 {
@@ -92,10 +92,10 @@ func TestPanic(t *testing.T) {
 			t.Errorf("problem %+v, want no detail", p)
 		}
 	}
-	if got := strings.Count(f.log.String(), "answering a request: panic"); got != 2 {
+	if got := strings.Count(f.log.String(), "handling a request: panic"); got != 2 {
 		t.Errorf("%d log lines about a panic, want 2: %s", got, f.log)
 	}
-	if !strings.Contains(f.log.String(), routeVerify) || !strings.Contains(f.log.String(), "guard_test.go") {
+	if !strings.Contains(f.log.String(), "POST /v1/verify") || !strings.Contains(f.log.String(), "guard_test.go") {
 		t.Errorf("the log does not say where: %s", f.log)
 	}
 }

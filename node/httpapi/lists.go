@@ -2,13 +2,19 @@ package httpapi
 
 import (
 	"context"
-	"net/http"
 	"strconv"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 )
+
+// Lists takes signed lists. A nil error means adopted and durable in the cluster; a node that has applied the Raft entry
+// with the index holds the list.
+type Lists interface {
+	Adopt(ctx context.Context, chain [][]byte) (index uint64, err error)
+	Publish(ctx context.Context, raw []byte) (index uint64, err error)
+}
 
 // Adopted is the answer to a list that was taken.
 type Adopted struct {
@@ -17,113 +23,88 @@ type Adopted struct {
 	Index  uint64       `json:"index"` // of the Raft log: a node that has applied it holds the list
 }
 
-func (s *Server) nationalList(w http.ResponseWriter, r *http.Request) {
-	const route = "GET /v1/national-list"
-	reading := s.cfg.Reader.Reading()
-	defer reading.Close()
-	n := reading.View.National
+// listHandler serves and accepts the national list and trust lists.
+type listHandler struct {
+	source source
+	lists  Lists
+	bodies *bodyQuota
+}
+
+func (h *listHandler) nationalList(c *call) error {
+	n := h.source.view().National
 	if n == nil {
-		writeProblem(w, problem(http.StatusNotFound, codeNotFound, "No national list has been adopted yet", ""))
-		return
+		return notFound("No national list has been adopted yet")
 	}
-	number := r.URL.Query().Get("sequence")
+	number := c.r.URL.Query().Get("sequence")
 	if number == "" || number == strconv.FormatUint(n.List.Sequence, 10) {
-		writeEnvelope(w, r, n.Digest, n.Raw)
-		return
+		return writeEnvelope(c, n.Digest, n.Raw)
 	}
 	from, err := strconv.ParseUint(number, 10, 53)
 	if err != nil {
-		fail(w, s.cfg.Logger, route, trust.Refuse(trust.Malformed, "sequence: want a number"))
-		return
+		return trust.Refuse(trust.Malformed, "sequence: want a number")
 	}
-	chain, err := s.cfg.Reader.NationalChain(from, national.MaxBytes)
+	chain, err := h.source.NationalChain(from, national.MaxBytes)
 	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
+		return err
 	}
 	if len(chain) == 0 {
-		writeProblem(w, problem(http.StatusNotFound, codeNotFound, "No such national list is held", ""))
-		return
+		return notFound("No such national list is held")
 	}
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(chain[0])
+	return c.write(jsonType, chain[0])
 }
 
-func (s *Server) trustList(w http.ResponseWriter, r *http.Request) {
-	const route = "GET /v1/trust-lists/{province}"
-	code, err := trust.ParseProvince(r.PathValue("province"))
+func (h *listHandler) trustList(c *call) error {
+	code, err := trust.ParseProvince(c.r.PathValue("province"))
 	if err != nil {
-		fail(w, s.cfg.Logger, route, malformed("", err))
-		return
+		return malformed("", err)
 	}
-	reading := s.cfg.Reader.Reading()
-	defer reading.Close()
-	p := reading.View.Provinces[code]
+	p := h.source.view().Provinces[code]
 	if p == nil || p.List == nil {
-		writeProblem(w, problem(http.StatusNotFound, codeNotFound, "No trust list of this province is held", ""))
-		return
+		return notFound("No trust list of this province is held")
 	}
-	writeEnvelope(w, r, p.List.Digest, p.List.Raw())
+	return writeEnvelope(c, p.List.Digest, p.List.Raw())
 }
 
-func (s *Server) trustLists(w http.ResponseWriter, r *http.Request) {
-	reading := s.cfg.Reader.Reading()
-	defer reading.Close()
-	writeJSON(w, s.cfg.Logger, "GET /v1/trust-lists", s.provinceStates(reading.View))
-}
-
-// writeEnvelope answers a signed document as carried; its digest is the entity tag.
-func writeEnvelope(w http.ResponseWriter, r *http.Request, digest trust.Digest, raw []byte) {
-	tag := `"` + digest.String() + `"`
-	w.Header().Set("ETag", tag)
-	w.Header().Set("Content-Type", "application/json")
-	if r.Header.Get("If-None-Match") == tag {
-		w.WriteHeader(http.StatusNotModified)
-		return
+// writeEnvelope responds with a signed document, byte for byte. Its digest is the entity tag.
+func writeEnvelope(c *call, digest trust.Digest, raw []byte) error {
+	if c.notModified(digest.String()) {
+		return nil
 	}
-	_, _ = w.Write(raw)
+	return c.write(jsonType, raw)
 }
 
-func (s *Server) adoptNational(w http.ResponseWriter, r *http.Request) {
-	const route = "POST /v1/national-list"
-	raw, done, err := s.lists.read(w, r, national.MaxBytes)
-	defer done()
+func (h *listHandler) adoptNational(c *call) error {
+	raw, err := c.readBody(h.bodies, national.MaxBytes)
 	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
+		return err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), s.times.propose)
+	ctx, cancel := c.proposing()
 	defer cancel()
 	doc, err := national.Read(raw)
-	index := uint64(0)
-	if err == nil {
-		index, err = s.cfg.Lists.Adopt(ctx, [][]byte{raw})
-	}
 	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
+		return err
 	}
-	writeJSON(w, s.cfg.Logger, route, Adopted{Digest: doc.Digest, Number: doc.List.Sequence, Index: index})
+	index, err := h.lists.Adopt(ctx, [][]byte{raw})
+	if err != nil {
+		return err
+	}
+	return c.writeJSON(Adopted{Digest: doc.Digest, Number: doc.List.Sequence, Index: index})
 }
 
-func (s *Server) publishList(w http.ResponseWriter, r *http.Request) {
-	const route = "POST /v1/trust-lists"
-	raw, done, err := s.lists.read(w, r, list.MaxBytes)
-	defer done()
+func (h *listHandler) publish(c *call) error {
+	raw, err := c.readBody(h.bodies, list.MaxBytes)
 	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
+		return err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), s.times.propose)
+	ctx, cancel := c.proposing()
 	defer cancel()
 	doc, err := list.Read(raw)
-	index := uint64(0)
-	if err == nil {
-		index, err = s.cfg.Lists.Publish(ctx, raw)
-	}
 	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
+		return err
 	}
-	writeJSON(w, s.cfg.Logger, route, Adopted{Digest: doc.Digest, Number: doc.List.Number, Index: index})
+	index, err := h.lists.Publish(ctx, raw)
+	if err != nil {
+		return err
+	}
+	return c.writeJSON(Adopted{Digest: doc.Digest, Number: doc.List.Number, Index: index})
 }

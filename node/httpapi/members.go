@@ -2,15 +2,14 @@ package httpapi
 
 import (
 	"context"
-	"io"
-	"net/http"
+	"fmt"
+	"path"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
 // Members changes who is in the cluster. A nil error means that the cluster has agreed on it.
@@ -86,95 +85,85 @@ type Done struct {
 
 const maxMemberBody = 4 << 10
 
-func (s *Server) memberRoutes(mux *http.ServeMux) {
-	if s.cfg.Members == nil {
-		return
-	}
-	c := s.cfg.Members
-	s.administer(mux, "GET /v1/cluster/members", func(ctx context.Context, _ []byte) (any, error) {
-		nodes, err := c.Nodes(ctx)
-		return Cluster{nodes}, err
-	})
-	s.administer(mux, "POST /v1/cluster/join-tokens", s.newJoinToken)
-	for name, change := range map[string]func(ctx context.Context, in MemberChange) error{
-		"promote":         func(ctx context.Context, in MemberChange) error { return c.Promote(ctx, in.ID, in.Force) },
-		"demote":          func(ctx context.Context, in MemberChange) error { return c.Demote(ctx, in.ID, in.Force) },
-		"remove":          func(ctx context.Context, in MemberChange) error { return c.Remove(ctx, in.ID, in.Force) },
-		"move":            func(ctx context.Context, in MemberChange) error { return c.Move(ctx, in.ID, in.Address) },
-		"transfer-leader": func(ctx context.Context, in MemberChange) error { return c.TransferLeader(ctx, in.ID) },
-	} {
-		s.administer(mux, "POST /v1/cluster/"+name, func(ctx context.Context, body []byte) (any, error) {
-			var in MemberChange
-			if err := strictjson.Unmarshal(body, &in); err != nil {
-				return nil, malformed("", err)
-			}
-			s.cfg.Logger.Info("changing the members", "change", name, "member", in.ID, "force", in.Force)
-			return Done{true}, change(ctx, in)
-		})
-	}
-	mux.HandleFunc("POST /v1/cluster/join", s.join)
+// clusterHandler lists and changes the members of the cluster.
+type clusterHandler struct {
+	members Members
+	now     func() trust.Time
 }
 
-// administer serves a route that takes an operator's token, which is looked at before the body.
-func (s *Server) administer(mux *http.ServeMux, route string, do func(ctx context.Context, body []byte) (any, error)) {
-	mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
-		err := s.operator(r)
-		if err != nil {
-			fail(w, s.cfg.Logger, route, err)
-			return
-		}
-		s.carryOut(w, r, route, do)
-	})
-}
-
-func (s *Server) carryOut(w http.ResponseWriter, r *http.Request, route string, do func(ctx context.Context, body []byte) (any, error)) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxMemberBody))
-	if err != nil {
-		fail(w, s.cfg.Logger, route, readError(err))
-		return
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), s.times.propose)
+func (h *clusterHandler) list(c *call) error {
+	ctx, cancel := c.proposing()
 	defer cancel()
-	out, err := do(ctx, body)
+	nodes, err := h.members.Nodes(ctx)
 	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
+		return err
 	}
-	writeJSON(w, s.cfg.Logger, route, out)
+	return c.writeJSON(Cluster{nodes})
 }
 
-func (s *Server) newJoinToken(ctx context.Context, body []byte) (any, error) {
+// change applies the membership change that the last element of the route names.
+func (h *clusterHandler) change(c *call) (err error) {
+	var in MemberChange
+	if err := c.readJSON(nil, maxMemberBody, &in); err != nil {
+		return err
+	}
+	ctx, cancel := c.proposing()
+	defer cancel()
+	name := path.Base(c.r.Pattern)
+	c.log.Info("changing the members", "change", name, "member", in.ID, "force", in.Force)
+	switch name {
+	case "promote":
+		err = h.members.Promote(ctx, in.ID, in.Force)
+	case "demote":
+		err = h.members.Demote(ctx, in.ID, in.Force)
+	case "remove":
+		err = h.members.Remove(ctx, in.ID, in.Force)
+	case "move":
+		err = h.members.Move(ctx, in.ID, in.Address)
+	case "transfer-leader":
+		err = h.members.TransferLeader(ctx, in.ID)
+	default:
+		err = fmt.Errorf("unknown membership change %q", name)
+	}
+	if err != nil {
+		return err
+	}
+	return c.writeJSON(Done{true})
+}
+
+func (h *clusterHandler) newJoinToken(c *call) error {
 	var in TokenRequest
-	if err := strictjson.Unmarshal(body, &in); err != nil {
-		return nil, malformed("", err)
+	if err := c.readJSON(nil, maxMemberBody, &in); err != nil {
+		return err
 	}
-	if in.Seconds < 1 || in.Seconds > int64(consensus.MaxTokenLife/time.Second) {
-		return nil, trust.Refuse(trust.Malformed, "seconds: want 1 to %d", int64(consensus.MaxTokenLife/time.Second))
+	if limit := int64(consensus.MaxTokenLife / time.Second); in.Seconds < 1 || in.Seconds > limit {
+		return trust.Refuse(trust.Malformed, "seconds: want 1 to %d", limit)
 	}
+	ctx, cancel := c.proposing()
+	defer cancel()
 	token, digest := access.NewToken()
-	out := JoinToken{Token: token, Expires: s.now().Add(time.Duration(in.Seconds) * time.Second)}
-	return out, s.cfg.Members.AddJoinToken(ctx, digest, out.Expires)
+	out := JoinToken{Token: token, Expires: h.now().Add(time.Duration(in.Seconds) * time.Second)}
+	if err := h.members.AddJoinToken(ctx, digest, out.Expires); err != nil {
+		return err
+	}
+	return c.writeJSON(out)
 }
 
-// join lets a node in. Its token is not one of those in the file of access tokens: the cluster knows it.
-func (s *Server) join(w http.ResponseWriter, r *http.Request) {
-	const route = "POST /v1/cluster/join"
-	token := access.BearerToken(r.Header.Get("Authorization"))
+// join adds a node. Its bearer token is a join token, which is in the cluster's state and not in the file of access tokens.
+func (h *clusterHandler) join(c *call) error {
+	token := bearerToken(c.r)
 	if token == "" {
-		fail(w, s.cfg.Logger, route, access.ErrUnknownToken)
-		return
+		return access.ErrUnknownToken
 	}
-	s.carryOut(w, r, route, func(ctx context.Context, body []byte) (any, error) {
-		var in Join
-		if err := strictjson.Unmarshal(body, &in); err != nil {
-			return nil, malformed("", err)
-		}
-		err := s.cfg.Members.Join(ctx, sm3.Sum([]byte(token)), consensus.NewMember(in))
-		if err != nil {
-			return nil, err
-		}
-		s.cfg.Logger.Info("a node joined", "member", in.ID, "address", in.Address)
-		nodes, err := s.cfg.Members.Nodes(ctx)
-		return Cluster{nodes}, err
-	})
+	var in Join
+	if err := c.readJSON(nil, maxMemberBody, &in); err != nil {
+		return err
+	}
+	ctx, cancel := c.proposing()
+	defer cancel()
+	if err := h.members.Join(ctx, sm3.Sum([]byte(token)), consensus.NewMember(in)); err != nil {
+		return err
+	}
+	c.log.Info("a node joined", "member", in.ID, "address", in.Address)
+	return h.list(c)
 }

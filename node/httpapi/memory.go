@@ -14,9 +14,9 @@ import (
 // and what else comes with a token; lists, which need none; questions, of which those that are files are large. One address may
 // have a quarter, in which the largest body of the kind has room while it grows.
 const (
-	maxBatchBodies    = 64 << 20
-	maxListBodies     = 128 << 20
-	maxQuestionBodies = 160 << 20
+	maxTokenBodies  = 64 << 20
+	maxListBodies   = 128 << 20
+	maxVerifyBodies = 160 << 20
 )
 
 // firstRoom is what a body gets before its first byte is there, or less than twice as much where that is all of it.
@@ -24,7 +24,7 @@ const firstRoom = 4 << 10
 
 // A memory bounds the room that bodies under way take, all together and of one address. What is allocated counts, less
 // than four times what has arrived, and not what is announced: who announces much and sends little keeps nobody out.
-type memory struct {
+type bodyQuota struct {
 	most, mostPerAddress int
 
 	mu     sync.Mutex
@@ -32,26 +32,18 @@ type memory struct {
 	shares map[netip.Prefix]int
 }
 
-func newMemory(most, mostPerAddress int) *memory {
-	return &memory{most: most, mostPerAddress: mostPerAddress, shares: map[netip.Prefix]int{}}
-}
-
-// read reads a body of at most limit bytes. done is to be called when the request is answered, whatever err is. Where there is
-// no room for what arrives the error is consensus.ErrBusy.
-func (b *memory) read(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, done func(), err error) {
-	c := b.claim(r)
-	body, err = c.read(w, r, limit)
-	return body, c.release, err
+func newBodyQuota(most, mostPerAddress int) *bodyQuota {
+	return &bodyQuota{most: most, mostPerAddress: mostPerAddress, shares: map[netip.Prefix]int{}}
 }
 
 // claim returns what r holds of it: nothing yet. Who asks for it releases it.
-func (b *memory) claim(r *http.Request) *claim {
+func (b *bodyQuota) claim(r *http.Request) *claim {
 	return &claim{memory: b, from: callerOf(r.RemoteAddr)}
 }
 
 // A claim is what one request holds of a memory. It is for one goroutine.
 type claim struct {
-	memory *memory
+	memory *bodyQuota
 	from   netip.Prefix
 	held   int
 }

@@ -53,7 +53,7 @@ func (f *front) flood(t *testing.T, n int, r request, announced, sent int) (busy
 		in.Header.Set("Authorization", "Bearer "+r.token)
 		answered.Go(func() {
 			out := httptest.NewRecorder()
-			f.Handler().ServeHTTP(out, in)
+			f.ServeHTTP(out, in)
 			if out.Code == http.StatusServiceUnavailable {
 				mu.Lock()
 				busy++
@@ -77,11 +77,11 @@ func TestFloodOfBodies(t *testing.T) {
 	kinds := []struct {
 		request
 		size int
-		in   *memory
+		in   *bodyQuota
 	}{
-		{request{path: verify, kind: formats.OFDType}, MaxFile, f.questions},
-		{request{path: "/v1/trust-lists", kind: asJSON}, list.MaxBytes, f.lists},
-		{request{path: batches, kind: BatchType, token: w.ownToken}, statuslog.MaxBatchBytes, f.batches},
+		{request{path: verify, kind: formats.OFDType}, MaxFile, f.handlers.verify.bodies},
+		{request{path: "/v1/trust-lists", kind: asJSON}, list.MaxBytes, f.handlers.lists.bodies},
+		{request{path: batches, kind: BatchType, token: w.ownToken}, statuslog.MaxBatchBytes, f.handlers.events.bodies},
 	}
 	others := func(t *testing.T) {
 		var v verdict.Verdict
@@ -123,7 +123,7 @@ func TestFloodOfBodies(t *testing.T) {
 // A watched body checks at each read that the budget holds all that is there, and the room that is read into.
 type watched struct {
 	t    *testing.T
-	in   *memory
+	in   *bodyQuota
 	body *bytes.Reader
 	read int
 }
@@ -142,13 +142,15 @@ func TestBudgetHolds(t *testing.T) {
 	const limit = 1 << 20
 	for _, size := range []int{0, 1, firstRoom - 1, firstRoom, firstRoom + 1, 3 * firstRoom, limit - 1, limit, limit + 1} {
 		for _, announced := range []bool{true, false} {
-			b := newMemory(4*limit, limit+limit/2+1) // one body and the half that it outgrew
+			b := newBodyQuota(4*limit, limit+limit/2+1) // one body and the half that it outgrew
 			want := bytes.Repeat([]byte("x"), size)
 			r := httptest.NewRequest(http.MethodPost, "/", &watched{t: t, in: b, body: bytes.NewReader(want)})
 			if announced {
 				r.ContentLength = int64(size)
 			}
-			got, done, err := b.read(httptest.NewRecorder(), r, limit)
+			claim := b.claim(r)
+			done := claim.release
+			got, err := claim.read(httptest.NewRecorder(), r, limit)
 			var tooLarge *http.MaxBytesError
 			if size > limit {
 				if !errors.As(err, &tooLarge) || tooLarge.Limit != limit {
@@ -166,7 +168,7 @@ func TestBudgetHolds(t *testing.T) {
 
 // TestBudgetShares: one address has its share, all have the whole.
 func TestBudgetShares(t *testing.T) {
-	b := newMemory(10, 4)
+	b := newBodyQuota(10, 4)
 	claims := map[string]*claim{}
 	for i, c := range []struct {
 		from string

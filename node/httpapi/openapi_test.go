@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -27,8 +28,8 @@ var writeOpenAPI = flag.Bool("openapi", false, "write docs/openapi.json anew, af
 
 const openAPIFile = "../../docs/openapi.json"
 
-// A route is what docs/openapi.json says of one method and path.
-type route struct {
+// A routeDoc describes one route for docs/openapi.json.
+type routeDoc struct {
 	pattern string // as the server has it
 	zh, en  string
 	query   string // parameters, with spaces between
@@ -38,15 +39,17 @@ type route struct {
 	token   string // whose access token it needs; empty: none
 }
 
-var routes = []route{
-	{pattern: "POST /v1/verify", zh: "核验一份证照", en: "Judge one credential", query: "validAt acceptStale disclose nonce audience consistency index",
+var verifyParameters = strings.Trim(fmt.Sprint(allParameters), "[]")
+
+var routeDocs = []routeDoc{
+	{pattern: "POST /v1/verify", zh: "核验一份证照", en: "Judge one credential", query: verifyParameters,
 		media: "text/plain application/dc+sd-jwt application/ofd image/png image/jpeg image/webp multipart/form-data", out: verdict.Verdict{}},
-	{pattern: "POST /v1/verify/batch", zh: "核验多份证照,一行一份", en: "Judge many credentials, one a line", query: "validAt acceptStale disclose nonce audience consistency index", media: "application/x-ndjson", out: LineResponse{}},
+	{pattern: "POST /v1/verify/batch", zh: "核验多份证照,一行一份", en: "Judge many credentials, one a line", query: verifyParameters, media: "application/x-ndjson", out: LineResponse{}},
 	{pattern: "POST /v1/status-batches", zh: "提交状态变更", en: "Push changes of status", query: "wait", in: Events{}, out: Receipt{}, token: "authority"},
 	{pattern: "POST /v1/crls", zh: "导入证书吊销列表", en: "Import a CRL of the authority's CA", query: "plan", media: "application/pkix-crl", out: CRLImport{}, token: "authority"},
 	{pattern: "GET /v1/credentials/status", zh: "查询证照状态", en: "Look up a credential's status", query: "province handle consistency index", out: CredentialStatus{}},
 	{pattern: "POST /v1/credentials/status", zh: "查询证照状态(可用证照标识)", en: "Look up a credential's status, by identifier too", in: StatusRequest{}, out: CredentialStatus{}, token: "authority or operator, by identifier"},
-	{pattern: "POST /v1/credentials/uses", zh: "查询用证记录", en: "Look up where a credential was judged", in: UsesRequest{}, out: Uses{}, token: "authority, operator or platform for holders"},
+	{pattern: "POST /v1/credentials/uses", zh: "查询用证记录", en: "Look up where a credential was judged", in: UsesRequest{}, out: Uses{}, token: "authority or holder platform"},
 	{pattern: "POST /v1/status-places", zh: "申请状态列表中的位置", en: "Get places in the status lists that the province publishes", in: PlacesRequest{}, out: Places{}, token: "authority"},
 	{pattern: "GET /v1/status-lists/{number}", zh: "读取状态列表(Token Status List)", en: "Read a Token Status List", answer: "application/statuslist+jwt"},
 	{pattern: "GET /v1/subject-keys", zh: "读取主体密钥", en: "Read the province's subject keys", out: SubjectKeys{}, token: "authority or operator"},
@@ -66,7 +69,11 @@ var routes = []route{
 	{pattern: "GET /v1/snapshot", zh: "备份", en: "Take a backup", answer: "application/octet-stream", token: "operator"},
 	{pattern: "GET /v1/cluster/members", zh: "集群成员", en: "The nodes of the cluster", out: Cluster{}, token: "operator"},
 	{pattern: "POST /v1/cluster/join-tokens", zh: "签发入群令牌", en: "Make a join token", in: TokenRequest{}, out: JoinToken{}, token: "operator"},
-	{pattern: "POST /v1/cluster/{change}", zh: "变更成员: promote、demote、remove、move 或 transfer-leader", en: "Change a member: promote, demote, remove, move or transfer-leader", in: MemberChange{}, out: Done{}, token: "operator"},
+	{pattern: "POST /v1/cluster/promote", zh: "授予成员投票权", en: "Make a member a voter", in: MemberChange{}, out: Done{}, token: "operator"},
+	{pattern: "POST /v1/cluster/demote", zh: "取消成员投票权", en: "Make a member a non-voter", in: MemberChange{}, out: Done{}, token: "operator"},
+	{pattern: "POST /v1/cluster/remove", zh: "移除成员", en: "Remove a member", in: MemberChange{}, out: Done{}, token: "operator"},
+	{pattern: "POST /v1/cluster/move", zh: "变更成员地址", en: "Change a member's address", in: MemberChange{}, out: Done{}, token: "operator"},
+	{pattern: "POST /v1/cluster/transfer-leader", zh: "移交领导权", en: "Transfer leadership", in: MemberChange{}, out: Done{}, token: "operator"},
 	{pattern: "POST /v1/cluster/join", zh: "加入集群", en: "Join the cluster", in: Join{}, out: Cluster{}, token: "join token"},
 	{pattern: "GET /livez", zh: "进程存活", en: "The process answers", answer: "text/plain"},
 	{pattern: "GET /readyz", zh: "是否可依赖本节点的结论", en: "Whether this node's verdicts can be relied on", query: "verbose", answer: "text/plain"},
@@ -234,7 +241,7 @@ type object = map[string]any
 func openAPI(t *testing.T) []byte {
 	roots := []reflect.Type{reflect.TypeFor[Problem]()}
 	paths := object{}
-	for _, r := range routes {
+	for _, r := range routeDocs {
 		method, path, _ := strings.Cut(r.pattern, " ")
 		operation := object{"summary": r.zh + " " + r.en}
 		var parameters []object
@@ -317,27 +324,10 @@ func TestOpenAPI(t *testing.T) {
 		t.Errorf("docs/openapi.json is not what the code says (%v); write it anew: go test ./node/httpapi -run TestOpenAPI -openapi", err)
 	}
 	served := map[string]bool{}
-	entries, err := os.ReadDir(".")
-	if err != nil {
-		t.Fatal(err)
+	for _, r := range newHandlers(t.Context(), Config{}).routes() {
+		served[r.pattern] = true
 	}
-	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), "_test.go") {
-			continue
-		}
-		code, err := os.ReadFile(e.Name())
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range regexp.MustCompile(`"((?:GET|POST) /[^"]*)"`).FindAllSubmatch(code, -1) {
-			pattern := string(m[1])
-			if pattern == "POST /v1/cluster/" {
-				pattern += "{change}"
-			}
-			served[pattern] = true
-		}
-	}
-	for _, r := range routes {
+	for _, r := range routeDocs {
 		if !served[r.pattern] {
 			t.Errorf("%s is not served", r.pattern)
 		}
@@ -353,7 +343,7 @@ func TestAnswersFitOpenAPI(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
 	var roots []reflect.Type
-	for _, r := range routes {
+	for _, r := range routeDocs {
 		if r.out != nil {
 			roots = append(roots, reflect.TypeOf(r.out))
 		}

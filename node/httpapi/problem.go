@@ -1,12 +1,13 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"regexp"
-	"strconv"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
@@ -25,22 +26,26 @@ type Problem struct {
 	Receipt  *Receipt `json:"receipt,omitzero"`  // with not-published: where the batch stands
 }
 
-// Codes of problems that are no refusal of a document.
-const (
-	codeForbidden    = "forbidden"
-	codeUnauthorized = "unauthorized"
-	codeTooFast      = "too-many-requests"
-	codeNotFound     = "not-found"
-	codeMethod       = "method-not-allowed"
-	codeMediaType    = "unsupported-media-type"
-	codeNoLeader     = "no-leader"
-	codeBusy         = "busy"
-	codeUnknown      = "unknown-outcome"
-	codeStopping     = "stopping"
-	codeInternal     = "internal"
+// A problemError is an error that carries its own response.
+type problemError struct{ Problem }
 
-	codeNoSubjectKey      = "no-subject-key"
-	codeSubjectKeyMissing = "subject-key-missing"
+func (e *problemError) Error() string { return e.Title }
+
+// The errors of this package.
+var (
+	errAddressForbidden  = problem(http.StatusForbidden, "forbidden", "This address is not allowed", "see api.allow in the node's configuration")
+	errNotOperator       = forbidden("This requires an operator's access token")
+	errOtherAuthority    = forbidden("The access token belongs to another authority")
+	errOnlyUses          = forbidden("This access token can only read records of use")
+	errUsesForbidden     = forbidden("This requires the access token of an authority or of the holder platform")
+	errRateLimited       = problem(http.StatusTooManyRequests, "too-many-requests", "Too many requests from this address", "")
+	errMethod            = problem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")
+	errMediaType         = unsupported("Unsupported media type")
+	errFileInBatch       = unsupported("A batch has one credential per line, as text; send a file or image to POST /v1/verify")
+	errNoSubjectKey      = problem(http.StatusConflict, "no-subject-key", "The province keeps no statuses by identifier: its trust list names no subject key", "")
+	errSubjectKeyMissing = unavailable("subject-key-missing", "This node does not have the province's subject keys yet")
+	errUnknownOutcome    = unavailable("unknown-outcome", "The request may or may not have taken effect; send it again unchanged")
+	errInternal          = problem(http.StatusInternalServerError, "internal", "Internal error; see the node's log", "")
 )
 
 // refusalStatus is the one table from refusal codes to HTTP statuses; what is not in it is a 422.
@@ -71,66 +76,61 @@ var refusalStatus = map[trust.RefusalCode]int{
 	trust.Baseless:         http.StatusConflict,
 }
 
-// A mapped error is one that is no refusal.
-type mapped struct {
-	err    error
-	status int
-	code   string
-	title  string
+// errorTable maps errors of other packages to responses. The first match wins. ErrUnknownOutcome is first because it wraps its cause,
+// and the response for the cause would claim that the request had no effect.
+var errorTable = []struct {
+	err      error
+	response *problemError
+}{
+	{consensus.ErrUnknownOutcome, errUnknownOutcome},
+	{consensus.ErrNoLeader, unavailable("no-leader", "The cluster has no leader; try again")},
+	{consensus.ErrBusy, unavailable("busy", "Too much is in flight; try again")},
+	{consensus.ErrClosed, unavailable("stopping", "The node is stopping")},
+	{consensus.ErrStopped, unavailable("stopping", "The node has stopped itself")},
+	{context.Canceled, errUnknownOutcome}, // the client has disconnected
+	{context.DeadlineExceeded, errUnknownOutcome},
+	{access.ErrUnknownToken, problem(http.StatusUnauthorized, "unauthorized", "The access token is not known", "")},
 }
 
-// errorTable is the one table from the other errors to answers; what is not in it is a 500 and a log line. The first that
-// matches counts: an unknown outcome comes first, since its error also wraps why it is unknown, and none of those
-// reasons may be answered as if nothing had happened.
-var errorTable = []mapped{
-	{consensus.ErrUnknownOutcome, http.StatusServiceUnavailable, codeUnknown, "It may or may not have taken effect; send the same again"},
-	{consensus.ErrNoLeader, http.StatusServiceUnavailable, codeNoLeader, "The cluster has no leader; try again"},
-	{consensus.ErrBusy, http.StatusServiceUnavailable, codeBusy, "Too much is in flight; try again"},
-	{consensus.ErrClosed, http.StatusServiceUnavailable, codeStopping, "The node is stopping"},
-	{consensus.ErrStopped, http.StatusServiceUnavailable, codeStopping, "The node has stopped itself"},
-	{context.Canceled, http.StatusServiceUnavailable, codeUnknown, "It may or may not have taken effect; send the same again"}, // who asked has gone
-	{context.DeadlineExceeded, http.StatusServiceUnavailable, codeUnknown, "It may or may not have taken effect; send the same again"},
-	{errNoSubjectKey, http.StatusConflict, codeNoSubjectKey, "The province keeps no statuses by identifier: its trust list names no subject key"},
-	{errSubjectKeyMissing, http.StatusServiceUnavailable, codeSubjectKeyMissing, "This node does not hold the province's subject keys yet"},
-	{errMediaType, http.StatusUnsupportedMediaType, codeMediaType, "This is not a media type that is read here"},
-	{errFile, http.StatusUnsupportedMediaType, codeMediaType, "A batch has one credential a line, as text; a file or picture is asked about alone, with POST /v1/verify"},
-	{errNotOperator, http.StatusForbidden, codeForbidden, "This takes an operator's access token"},
-	{errOtherAuth, http.StatusForbidden, codeForbidden, "The access token belongs to another authority"},
-	{errOnlyUses, http.StatusForbidden, codeForbidden, "This access token shows records of use only"},
-	{errNoUseForYou, http.StatusForbidden, codeForbidden, "This takes the access token of an authority, or of the platform that asks for holders"},
-	{access.ErrUnknownToken, http.StatusUnauthorized, codeUnauthorized, "The access token is not known"},
-}
-
-// problemOf returns the answer for err, and whether the error is one to log.
-func problemOf(err error) (p Problem, log bool) {
-	var number *consensus.NumberError
-	if errors.As(err, &number) {
-		p = problem(http.StatusConflict, string(trust.WrongNumber), "Not the number expected", err.Error())
+// problemOf returns the response for err. An unexpected error becomes a plain 500.
+func problemOf(err error) (p Problem, unexpected bool) {
+	if number, ok := errors.AsType[*consensus.NumberError](err); ok {
+		p = problem(http.StatusConflict, string(trust.WrongNumber), "Unexpected batch number", err.Error()).Problem
 		p.Expected = number.Expected
 		return p, false
 	}
 	if r, ok := trust.AsRefusal(err); ok {
-		status := refusalStatus[r.Code]
-		if status == 0 {
-			status = http.StatusUnprocessableEntity
-		}
-		return problem(status, string(r.Code), "Refused", r.Detail), false
+		return problem(cmp.Or(refusalStatus[r.Code], http.StatusUnprocessableEntity), string(r.Code), "Refused", r.Detail).Problem, false
 	}
-	var tooLarge *http.MaxBytesError
-	if errors.As(err, &tooLarge) {
-		return problem(http.StatusRequestEntityTooLarge, string(trust.TooLarge), "The body is too large",
-			"at most "+strconv.FormatInt(tooLarge.Limit, 10)+" bytes"), false
+	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		detail := fmt.Sprintf("at most %d bytes", tooLarge.Limit)
+		return problem(http.StatusRequestEntityTooLarge, string(trust.TooLarge), "The body is too large", detail).Problem, false
 	}
-	for _, m := range errorTable {
-		if errors.Is(err, m.err) {
-			return problem(m.status, m.code, m.title, ""), false
+	for _, row := range errorTable {
+		if errors.Is(err, row.err) {
+			return row.response.Problem, false
 		}
 	}
-	return problem(http.StatusInternalServerError, codeInternal, "Something is wrong with this node", ""), true
+	if own, ok := errors.AsType[*problemError](err); ok {
+		return own.Problem, false
+	}
+	return errInternal.Problem, true
 }
 
-func problem(status int, code, title, detail string) Problem {
-	return Problem{Type: "urn:hutong:problem:" + code, Title: title, Status: status, Detail: detail, Code: code}
+func problem(status int, code, title, detail string) *problemError {
+	return &problemError{Problem{Type: "urn:hutong:problem:" + code, Title: title, Status: status, Detail: detail, Code: code}}
+}
+
+func notFound(title string) error { return problem(http.StatusNotFound, "not-found", title, "") }
+
+func forbidden(title string) error { return problem(http.StatusForbidden, "forbidden", title, "") }
+
+func unsupported(title string) error {
+	return problem(http.StatusUnsupportedMediaType, "unsupported-media-type", title, "")
+}
+
+func unavailable(code, title string) *problemError {
+	return problem(http.StatusServiceUnavailable, code, title, "")
 }
 
 // quoted is a part of a parser's message that repeats what was read.
@@ -139,6 +139,9 @@ var quoted = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 // malformed refuses what a body or a query held, without repeating it: it may be personal data, or a credential.
 // where names the member, or is empty where err's text does.
 func malformed(where string, err error) error {
+	if err == nil {
+		return nil
+	}
 	text := err.Error()
 	if r, ok := trust.AsRefusal(err); ok {
 		text = r.Detail
@@ -166,21 +169,11 @@ func writeProblem(w http.ResponseWriter, p Problem) {
 	_, _ = w.Write(body)
 }
 
-// fail answers err, and logs it when nobody else would learn of it. The log line names the route, never the body.
-func fail(w http.ResponseWriter, log *slog.Logger, route string, err error) {
+// loggedProblem returns the response for err and logs an unexpected error. The log line names the route, never the body.
+func loggedProblem(log *slog.Logger, route string, err error) Problem {
 	p, unexpected := problemOf(err)
 	if unexpected {
-		log.Error("answering a request", "route", route, "error", err)
+		log.Error("handling a request", "route", route, "error", err)
 	}
-	writeProblem(w, p)
-}
-
-func writeJSON(w http.ResponseWriter, log *slog.Logger, route string, v any) {
-	body, err := strictjson.Marshal(v)
-	if err != nil {
-		fail(w, log, route, err)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(body)
+	return p
 }

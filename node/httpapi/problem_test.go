@@ -14,8 +14,8 @@ func TestUnknownOutcomeStaysUnknown(t *testing.T) {
 		consensus.ErrStopped, consensus.ErrClosed, consensus.ErrNoLeader, consensus.ErrBusy, context.DeadlineExceeded,
 	} {
 		err := fmt.Errorf("appending: %w: %w", consensus.ErrUnknownOutcome, why)
-		if p, log := problemOf(err); p.Code != codeUnknown || p.Status != 503 || log {
-			t.Errorf("problemOf(%v) = %d %s, logged %v, want 503 %s", err, p.Status, p.Code, log, codeUnknown)
+		if p, log := problemOf(err); p.Code != "unknown-outcome" || p.Status != 503 || log {
+			t.Errorf("problemOf(%v) = %d %s, logged %v, want 503 %s", err, p.Status, p.Code, log, "unknown-outcome")
 		}
 	}
 }

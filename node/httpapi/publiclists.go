@@ -9,11 +9,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/ownlists"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
@@ -46,94 +44,75 @@ type StatusPlace struct {
 	Address string `json:"uri"` // of the list
 }
 
-// statusPlaces answers POST /v1/status-places.
-func (s *Server) statusPlaces(w http.ResponseWriter, r *http.Request) {
-	const route = "POST /v1/status-places"
-	places, err := s.givePlaces(w, r)
-	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
-	}
-	answer := Places{Places: make([]StatusPlace, len(places))}
-	for i, p := range places {
-		answer.Places[i] = StatusPlace{Index: p.Index, Address: p.Address}
-	}
-	writeJSON(w, s.cfg.Logger, route, answer)
+// publicListHandler serves the Token Status Lists that the province publishes.
+type publicListHandler struct {
+	lists  PublicLists
+	bodies *bodyQuota
 }
 
-func (s *Server) givePlaces(w http.ResponseWriter, r *http.Request) ([]consensus.Place, error) {
-	who, err := s.cfg.Tokens.Principal(access.BearerToken(r.Header.Get("Authorization")))
-	if err != nil {
-		return nil, err
-	}
-	body, done, err := s.batches.read(w, r, statuslog.MaxBatchBytes)
-	defer done()
-	if err != nil {
-		return nil, err
-	}
+func (h *publicListHandler) assign(c *call) (err error) {
 	var in PlacesRequest
-	if err := strictjson.Unmarshal(body, &in); err != nil {
-		return nil, malformed("", err)
+	if err := c.readJSON(h.bodies, statuslog.MaxBatchBytes, &in); err != nil {
+		return err
 	}
-	if who.Authority == "" || in.Authority != who.Authority {
-		return nil, errOtherAuth
+	if in.Authority != c.principal.Authority {
+		return errOtherAuthority
 	}
 	if n := len(in.Credentials); n < 1 || n > consensus.MaxPlaces {
-		return nil, trust.Refuse(trust.Malformed, "credentials: %d, want 1 to %d", n, consensus.MaxPlaces)
+		return trust.Refuse(trust.Malformed, "credentials: %d, want 1 to %d", n, consensus.MaxPlaces)
 	}
 	subjects := make([]trust.Subject, len(in.Credentials))
-	for i, c := range in.Credentials {
-		e := Event{Handle: c.Handle, Subject: c.Subject}
+	for i, issued := range in.Credentials {
+		e := Event{Handle: issued.Handle, Subject: issued.Subject}
 		if subjects[i], err = e.subject(statuslog.KindCredential, nil); err != nil {
-			return nil, malformed(fmt.Sprintf("credentials[%d]", i), err)
+			return malformed(fmt.Sprintf("credentials[%d]", i), err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), s.times.propose)
+	ctx, cancel := c.proposing()
 	defer cancel()
-	return s.cfg.PublicLists.GivePlaces(ctx, in.Authority, subjects)
+	places, err := h.lists.GivePlaces(ctx, in.Authority, subjects)
+	if err != nil {
+		return err
+	}
+	out := Places{Places: make([]StatusPlace, len(places))}
+	for i, p := range places {
+		out.Places[i] = StatusPlace{Index: p.Index, Address: p.Address}
+	}
+	return c.writeJSON(out)
 }
 
 // publicList answers GET /v1/status-lists/{number}, where everybody reads the statuses of half a million credentials and nobody learns whose one is.
-func (s *Server) publicList(w http.ResponseWriter, r *http.Request) {
-	const route = "GET /v1/status-lists/{number}"
-	if r.URL.Query().Has("time") { // section 8.4 of the draft: how a list was at another time
-		writeProblem(w, problem(http.StatusNotImplemented, "not-implemented", "Only the present list is to be had", ""))
-		return
+func (h *publicListHandler) list(c *call) error {
+	if c.r.URL.Query().Has("time") { // section 8.4 of the draft: how a list was at another time
+		return problem(http.StatusNotImplemented, "not-implemented", "Only the present list is to be had", "")
 	}
-	text := r.PathValue("number")
+	text := c.r.PathValue("number")
 	number, err := strconv.ParseUint(text, 16, 64)
 	var list *ownlists.Issued
 	if err == nil && text == fmt.Sprintf("%016x", number) {
-		ctx, cancel := context.WithTimeout(r.Context(), s.times.propose)
+		ctx, cancel := c.proposing()
 		defer cancel()
-		if list, err = s.cfg.PublicLists.List(ctx, number); err != nil {
-			fail(w, s.cfg.Logger, route, err)
-			return
+		if list, err = h.lists.List(ctx, number); err != nil {
+			return err
 		}
 	}
 	if list == nil {
-		writeProblem(w, problem(http.StatusNotFound, codeNotFound, "The province has no such status list", ""))
-		return
+		return notFound("The province has no such status list")
 	}
 	kind, sign := tokenstatus.TypeJWT, list.JWT
-	if accept := r.Header.Get("Accept"); strings.Contains(accept, tokenstatus.TypeCWT) && !strings.Contains(accept, tokenstatus.TypeJWT) {
+	if accept := c.r.Header.Get("Accept"); strings.Contains(accept, tokenstatus.TypeCWT) && !strings.Contains(accept, tokenstatus.TypeJWT) {
 		kind, sign = tokenstatus.TypeCWT, list.CWT
 	}
-	tag := fmt.Sprintf(`"%s-%s"`, list.Digest, kind[len(kind)-3:])
-	h := w.Header()
-	h.Set("ETag", tag)
-	h.Set("Vary", "Accept")
-	h.Set("Cache-Control", fmt.Sprintf("public, max-age=%d", list.MaxAge/time.Second))
-	h.Set("Access-Control-Allow-Origin", "*") // section 8.1: wallets in browsers read it, too
-	if r.Header.Get("If-None-Match") == tag {
-		w.WriteHeader(http.StatusNotModified)
-		return
+	header := c.w.Header()
+	header.Set("Vary", "Accept")
+	header.Set("Cache-Control", fmt.Sprintf("public, max-age=%d", list.MaxAge/time.Second))
+	header.Set("Access-Control-Allow-Origin", "*") // section 8.1: wallets in browsers read it, too
+	if c.notModified(list.Digest.String() + "-" + kind[len(kind)-3:]) {
+		return nil
 	}
 	token, err := sign()
 	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
+		return err
 	}
-	h.Set("Content-Type", kind)
-	_, _ = w.Write(token)
+	return c.write(kind, token)
 }

@@ -42,7 +42,7 @@ func TestWaitPublished(t *testing.T) {
 	nobody := w.frontWith(t, func(c *Config) {
 		c.Publication = confirmations(func(ctx context.Context, _ consensus.Receipt) error { <-ctx.Done(); return ctx.Err() })
 	})
-	nobody.times.publish = 10 * time.Millisecond
+	nobody.handlers.events.publishTimeout = 10 * time.Millisecond
 	alone := w.front(t)
 	for _, f := range []*front{nobody, alone} {
 		p := wantProblem(t, f.send(push).Result(), http.StatusGatewayTimeout, "not-published")

@@ -1,9 +1,12 @@
 package httpapi
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"io"
 	"net/http"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
@@ -17,92 +20,93 @@ type check struct {
 	bad  string // empty: passed
 }
 
-// readyz answers 200 when verdicts of this node can be relied on, else 503. With ?verbose it names each check; what runs out,
-// with [!] from the last third of its life on; and one line a province that is for information only: one stale province takes no counter down.
-func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
-	reading := s.cfg.Reader.Reading()
-	defer reading.Close()
-	var text strings.Builder
-	status := http.StatusOK
-	for _, c := range s.checks(reading.View) {
-		if c.bad == "" {
-			fmt.Fprintf(&text, "[+] %s ok\n", c.name)
-			continue
-		}
-		fmt.Fprintf(&text, "[-] %s: %s\n", c.name, c.bad)
-		status = http.StatusServiceUnavailable
+// livez responds with 200 as long as the process serves requests.
+func livez(c *call) error { return c.write(plainText, []byte("ok\n")) }
+
+const plainText = "text/plain; charset=utf-8"
+
+// readyz responds with 200 if this node's verdicts are reliable, and with 503 otherwise. With ?verbose it lists every check.
+func (h *nodeHandler) readyz(c *call) error {
+	v := h.source.view()
+	checks := h.checks(v)
+	c.w.Header().Set("Content-Type", plainText)
+	result := "ready"
+	if slices.ContainsFunc(checks, func(c check) bool { return c.bad != "" }) {
+		result = "not ready"
+		c.w.Header().Set("Retry-After", "1")
+		c.w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	if _, verbose := r.URL.Query()["verbose"]; verbose {
-		for _, d := range s.deadlines(reading.View) {
-			sign := "i"
-			if d.Due {
-				sign = "!"
-			}
-			fmt.Fprintf(&text, "[%s] %s\n", sign, d.Detail)
-		}
-		for _, m := range s.missing(r.Context()) {
-			fmt.Fprintf(&text, "[!] %s\n", m)
-		}
-		if s.cfg.Health != nil {
-			if h := s.cfg.Health.Health(); h.Against != "" && h.Apart == "" {
-				fmt.Fprintf(&text, "[i] excluded by another node, against a majority: %s\n", h.Against)
-			}
-		}
-		if i := s.installing(); i != nil {
-			fmt.Fprintf(&text, "[i] a snapshot up to entry %d is on its way, %s: %d of %d bytes\n", i.Entry, i.Phase, i.Received, i.Expected)
-		}
-		for _, p := range s.provinceStates(reading.View) {
-			fmt.Fprintf(&text, "[i] province %s %s\n", p.Province, reading.View.Standing(p.Province, s.now()))
-		}
-	} else {
-		text.Reset()
+	if c.r.URL.Query().Has("verbose") {
+		h.writeDetails(c.r.Context(), c.w, v, checks)
 	}
-	if status == http.StatusOK {
-		text.WriteString("ready\n")
-	} else {
-		text.WriteString("not ready\n")
-		w.Header().Set("Retry-After", "1")
-	}
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.WriteHeader(status)
-	_, _ = w.Write([]byte(text.String()))
+	fmt.Fprintln(c.w, result)
+	return nil
 }
 
-func (s *Server) checks(v *registry.View) []check {
-	now := s.now()
+// writeDetails writes the checks, then warnings [!] and information [i]. Only the checks affect readiness: one stale province must not
+// stop a counter.
+func (h *nodeHandler) writeDetails(ctx context.Context, w io.Writer, v *registry.View, checks []check) {
+	for _, c := range checks {
+		if c.bad == "" {
+			fmt.Fprintf(w, "[+] %s ok\n", c.name)
+		} else {
+			fmt.Fprintf(w, "[-] %s: %s\n", c.name, c.bad)
+		}
+	}
+	for _, d := range h.deadlines(v) {
+		sign := "i"
+		if d.Due {
+			sign = "!"
+		}
+		fmt.Fprintf(w, "[%s] %s\n", sign, d.Detail)
+	}
+	for _, m := range h.missing(ctx) {
+		fmt.Fprintf(w, "[!] %s\n", m)
+	}
+	if h.health != nil {
+		if health := h.health.Health(); health.Against != "" && health.Apart == "" {
+			fmt.Fprintf(w, "[i] excluded by another node, against a majority: %s\n", health.Against)
+		}
+	}
+	if i := h.installing(); i != nil {
+		fmt.Fprintf(w, "[i] a snapshot up to entry %d is on its way, %s: %d of %d bytes\n", i.Entry, i.Phase, i.Received, i.Expected)
+	}
+	for _, p := range h.provinceStates(v) {
+		fmt.Fprintf(w, "[i] province %s %s\n", p.Province, v.Standing(p.Province, h.now()))
+	}
+}
+
+func (h *nodeHandler) checks(v *registry.View) []check {
+	now := h.now()
 	leader := check{name: "leader"}
-	if id, _, _ := s.cfg.Reader.Leader(); id == "" {
+	if id, _, _ := h.source.Leader(); id == "" {
 		leader.bad = "the cluster has no leader"
 	}
 	caughtUp := check{name: "caught-up"}
-	if !s.cfg.Reader.CaughtUp() {
+	if !h.source.CaughtUp() {
 		caughtUp.bad = "since its start this node has not yet had all that the cluster agreed on"
 	}
 	clock := check{name: "clock"}
 	if behind(v, now) {
 		clock.bad = fmt.Sprintf("this node's clock is behind the newest committed time %s", v.Newest)
 	}
-	all := []check{leader, caughtUp, settledCheck(v), clock, {name: "agreement", bad: v.Split}, nationalCheck(v, now), othersCheck(v, now), s.listsCheck()}
-	if s.cfg.Health != nil {
-		health := s.cfg.Health.Health()
-		if all[3].bad == "" {
-			all[3].bad = health.Clock
-		}
+	lists := check{name: "trust-lists"} // fails while the first requests would wait for trust lists to load
+	if h.prepared != nil && !h.prepared() {
+		lists.bad = "this node is still loading its trust lists"
+	}
+	all := []check{
+		leader, caughtUp, {name: "recovery", bad: unsettled(v)}, clock, {name: "agreement", bad: v.Split},
+		nationalCheck(v, now), othersCheck(v, now), lists,
+	}
+	if h.health != nil {
+		health := h.health.Health()
+		all[3].bad = cmp.Or(clock.bad, health.Clock)
 		if i := health.Installing; i != nil && all[1].bad == "" {
 			all[1].bad = fmt.Sprintf("this node is far behind and takes in a snapshot: %s, %d of %d bytes", i.Phase, i.Received, i.Expected)
 		}
 		all = append(all, check{name: "disk", bad: health.Disk}, check{name: "membership", bad: health.Apart})
 	}
 	return all
-}
-
-// settledCheck fails while the cluster may lack what it published.
-func settledCheck(v *registry.View) check {
-	c := check{name: "recovery"}
-	if v.Recovering != nil {
-		c.bad = unsettled(v)
-	}
-	return c
 }
 
 // unsettled says why the cluster is so and what it waits for; empty: it is not.
@@ -115,15 +119,6 @@ func unsettled(v *registry.View) string {
 	default:
 		return u.Why + "; " + u.Trouble
 	}
-}
-
-// listsCheck fails while the first questions would wait for trust lists to be read.
-func (s *Server) listsCheck() check {
-	c := check{name: "trust-lists"}
-	if s.cfg.Prepared != nil && !s.cfg.Prepared() {
-		c.bad = "this node is still reading those that it holds"
-	}
-	return c
 }
 
 func nationalCheck(v *registry.View, now trust.Time) check {

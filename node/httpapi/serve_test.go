@@ -37,9 +37,9 @@ func TestVerifyForms(t *testing.T) {
 		{"disclose", request{path: verify + "?disclose=true", kind: text, body: good}, true, verdict.Valid},
 		{"do not disclose", request{path: verify + "?disclose=false&acceptStale=true", kind: text, body: good}, false, verdict.Valid},
 		{"before it was issued", request{path: verify + "?validAt=" + yesterday.String(), kind: text, body: good}, false, verdict.Invalid},
-		{"JSON", request{path: verify, kind: asJSON, body: question(t, Verify{Credential: good})}, false, verdict.Valid},
-		{"JSON, disclose", request{path: verify, kind: asJSON, body: question(t, Verify{Credential: good, Disclose: true})}, true, verdict.Valid},
-		{"JSON, before it was issued", request{path: verify, kind: asJSON, body: question(t, Verify{Credential: good, ValidAt: yesterday})}, false, verdict.Invalid},
+		{"JSON", request{path: verify, kind: asJSON, body: question(t, verdict.Request{Credential: good})}, false, verdict.Valid},
+		{"JSON, disclose", request{path: verify, kind: asJSON, body: question(t, verdict.Request{Credential: good, Disclose: true})}, true, verdict.Valid},
+		{"JSON, before it was issued", request{path: verify, kind: asJSON, body: question(t, verdict.Request{Credential: good, ValidAt: yesterday})}, false, verdict.Invalid},
 		{"a blank more", request{path: verify, kind: text, body: good + " "}, false, verdict.Valid},
 		{"another media type", request{path: verify, kind: "application/octet-stream", body: good}, false, verdict.Valid},
 		{"a sharing interface's answer", request{path: verify, kind: asJSON, body: shared}, false, verdict.Valid},
@@ -61,7 +61,7 @@ func TestVerifyForms(t *testing.T) {
 	}
 }
 
-func question(t testing.TB, in Verify) string {
+func question(t testing.TB, in verdict.Request) string {
 	t.Helper()
 	return string(must[[]byte](t)(strictjson.Marshal(in)))
 }

@@ -1,14 +1,9 @@
 package httpapi
 
 import (
-	"context"
 	"encoding/json"
-	"net/http"
 
-	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // A NodeState is what one node believes and how current that is: the answer of GET /v1/node.
@@ -43,23 +38,6 @@ type DeadlineState struct {
 	Detail   string         `json:"detail"`
 }
 
-// deadlines returns what runs out, in the order of its kinds.
-func (s *Server) deadlines(v *registry.View) []DeadlineState {
-	now := s.now()
-	all := expiry.Of(v, now)
-	if c := s.cfg.Certificate; c != nil {
-		all = append(all, c.Deadlines()...)
-	}
-	if l := s.cfg.StatusLists; l != nil {
-		all = append(all, l.Deadlines()...)
-	}
-	states := make([]DeadlineState, 0, len(all))
-	for _, d := range all {
-		states = append(states, DeadlineState{What: string(d.Kind), Province: d.Province, Until: d.Until, Due: d.Due(now), Detail: d.Text(now)})
-	}
-	return states
-}
-
 // An InstallingState tells how far a snapshot has come that a node takes in which was too far behind for the Raft log.
 type InstallingState struct {
 	Phase    string     `json:"phase"` // receiving, verifying or installing
@@ -67,18 +45,6 @@ type InstallingState struct {
 	Expected uint64     `json:"expectedBytes"` // 0: not known yet
 	Entry    uint64     `json:"entry"`         // that the node stands at afterwards
 	Since    trust.Time `json:"since"`
-}
-
-// installing returns the snapshot that is on its way; nil: none.
-func (s *Server) installing() *InstallingState {
-	if s.cfg.Health == nil {
-		return nil
-	}
-	i := s.cfg.Health.Health().Installing
-	if i == nil {
-		return nil
-	}
-	return &InstallingState{Phase: i.Phase, Received: i.Received, Expected: i.Expected, Entry: i.Entry, Since: trust.TimeOf(i.Since)}
 }
 
 // A NationalState tells which national list is in force.
@@ -143,118 +109,11 @@ func (m MissingNode) String() string {
 	return text
 }
 
-func (s *Server) missing(ctx context.Context) []MissingNode {
-	if s.cfg.Health == nil {
-		return nil
-	}
-	var all []MissingNode
-	for _, h := range s.cfg.Health.Missing(ctx) {
-		m := MissingNode{ID: h.ID}
-		if !h.Since.IsZero() {
-			m.Since = trust.TimeOf(h.Since)
-		}
-		all = append(all, m)
-	}
-	return all
-}
-
 // A RefusedAnchor does not count, and this is why.
 type RefusedAnchor struct {
 	ID     string `json:"id"`
 	Code   string `json:"code"`
 	Detail string `json:"detail"`
-}
-
-func (s *Server) node(w http.ResponseWriter, r *http.Request) {
-	reading := s.cfg.Reader.Reading()
-	defer reading.Close()
-	v := reading.View
-	leader, _, leading := s.cfg.Reader.Leader()
-	state := NodeState{
-		Node: s.cfg.Node, Province: s.cfg.Province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: unsettled(v), Split: v.Split,
-		Installing: s.installing(), Provinces: s.provinceStates(v), Deadlines: s.deadlines(v),
-	}
-	if s.cfg.Health != nil {
-		state.Excluded, state.Missing = s.cfg.Health.Health().Against, s.missing(r.Context())
-	}
-	if s.cfg.Peers != nil {
-		state.Connected = s.cfg.Peers.Connected()
-	}
-	if c := s.cfg.Certificate; c != nil {
-		state.CertificateExpires = trust.TimeOf(c.Expires())
-	}
-	if n := v.National; n != nil {
-		state.National = &NationalState{
-			FormatVersion: v.National.Policy.FormatVersion,
-			Sequence:      n.List.Sequence, Digest: n.Digest, NextUpdate: n.List.NextUpdate,
-			Freshness: v.NationalAge(s.now()).Freshness.String(),
-		}
-	}
-	writeJSON(w, s.cfg.Logger, "GET /v1/node", state)
-}
-
-func (s *Server) provinceStates(v *registry.View) []ProvinceState {
-	sync := map[trust.Province]ProvinceSync{}
-	if s.cfg.Peers != nil {
-		for _, p := range s.cfg.Peers.Provinces() {
-			sync[p.Province] = p
-		}
-	}
-	now := s.now()
-	states := []ProvinceState{}
-	for _, code := range v.Codes() {
-		p := v.Provinces[code]
-		if p.Entry == nil {
-			continue
-		}
-		state := provinceState(p, v.Age(code, now), now)
-		state.LogShrunk = s.logShrunk(p)
-		state.Source, state.LastError, state.CatchUp = sync[code].Source, sync[code].LastError, sync[code].CatchUp
-		states = append(states, state)
-	}
-	return states
-}
-
-func logState(p *registry.Province) LogState {
-	return LogState{
-		Generation: p.Log.Generation, Size: p.Log.Size, Root: p.Log.Root, Next: p.Log.End,
-		NotCounting: len(p.NotCounting), HistoryFrom: p.Log.HistoryFrom,
-	}
-}
-
-func provinceState(p *registry.Province, age registry.Age, now trust.Time) ProvinceState {
-	state := ProvinceState{
-		Province: p.Code, NameZH: p.Entry.NameZH, NameEN: p.Entry.NameEN, Status: string(p.Entry.Status),
-		Local: p.Local, Freshness: age.Freshness.String(), Session: p.Entry.Session,
-		Log: logState(p),
-	}
-	if age.Freshness != registry.Fresh {
-		state.Oldest = age.Part.String()
-	}
-	if h := p.Head; h != nil {
-		state.Sequence, state.Issued = h.Head.Sequence, h.Head.Issued
-		state.AgeSeconds = max(0, int64(now-h.Head.Issued))
-	}
-	if l := p.List; l != nil {
-		state.List, state.ListDigest, state.Anchors = l.Number, l.Digest, int(l.Counting)
-		state.Refused = refusedOf(l)
-	}
-	state.Diverged, state.Shrunk = p.Diverged, p.Shrunk
-	if p.Equivocation != nil {
-		state.Evidence = p.Equivocation.Why
-	}
-	return state
-}
-
-// refusedOf looks at the anchors only where some are refused: reading them takes time.
-func refusedOf(l *list.Held) (refused []RefusedAnchor) {
-	if l.Refused == 0 {
-		return nil
-	}
-	for _, a := range l.Evaluated().Refused {
-		refused = append(refused, RefusedAnchor{ID: a.ID, Code: string(a.Code), Detail: a.Detail})
-	}
-	return refused
 }
 
 // A HeadState is one province's head, as carried, with its age here.
@@ -263,23 +122,4 @@ type HeadState struct {
 	AgeSeconds int64           `json:"ageSeconds"`
 	Freshness  string          `json:"freshness"`
 	Envelope   json.RawMessage `json:"envelope"`
-}
-
-func (s *Server) heads(w http.ResponseWriter, r *http.Request) {
-	reading := s.cfg.Reader.Reading()
-	defer reading.Close()
-	now := s.now()
-	heads := []HeadState{}
-	view := reading.Published()
-	for _, code := range view.Codes() {
-		p := view.Provinces[code]
-		if p.Head == nil {
-			continue
-		}
-		heads = append(heads, HeadState{
-			Province: code, AgeSeconds: max(0, int64(now-p.Head.Head.Issued)),
-			Freshness: view.Age(code, now).Freshness.String(), Envelope: p.Head.Raw,
-		})
-	}
-	writeJSON(w, s.cfg.Logger, "GET /v1/heads", heads)
 }

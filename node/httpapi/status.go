@@ -1,11 +1,12 @@
 package httpapi
 
 import (
-	"net/http"
+	"cmp"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // A CredentialStatus is what the status log says about one random handle: one entry for each authority that spoke of
@@ -34,47 +35,92 @@ type AuthorityStatus struct {
 	Operator  bool             `json:"operator"` // signed by the operator in the authority's name
 }
 
-// credentialStatus answers GET /v1/credentials/status?province=310000&handle=<32 hexadecimal digits>, with
-// consistency=linearizable or index=<a receipt's> where the answer must not be older than that.
-func (s *Server) credentialStatus(w http.ResponseWriter, r *http.Request) {
-	const route = "GET /v1/credentials/status"
-	query := r.URL.Query()
-	code, err := trust.ParseProvince(query.Get("province"))
-	if err != nil {
-		fail(w, s.cfg.Logger, route, malformed("", err))
-		return
-	}
-	handle, err := parseHandle(query.Get("handle"))
-	if err != nil {
-		fail(w, s.cfg.Logger, route, malformed("", err))
-		return
-	}
-	wish, err := readWish(query.Get("consistency"), query.Get("index"))
-	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
-	}
-	reading, err := s.reading(r.Context(), wish)
-	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
-	}
-	defer reading.Close()
-	p := reading.View.Provinces[code]
-	if p == nil || p.Entry == nil {
-		writeProblem(w, problem(http.StatusNotFound, codeNotFound, "The national list has no such province", ""))
-		return
-	}
-	entries, err := reading.Events(code, "", statuslog.KindCredential, statuslog.HandleSubject(handle))
-	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
-	}
-	writeJSON(w, s.cfg.Logger, route, s.statusOf(reading.View, p, entries))
+// StatusRequest asks for the status of one credential, in a body: an identifier in an address would stand in logs.
+// Exactly one of Handle and Identifier is given.
+type StatusRequest struct {
+	Province    trust.Province `json:"province"`
+	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits
+	Identifier  string         `json:"identifier,omitzero"`  // 证照标识, root and check character included; needs an access token
+	Consistency string         `json:"consistency,omitzero"` // local (default) or linearizable
+	Index       uint64         `json:"index,omitzero"`       // of a receipt that the registry must hold
 }
 
-func (s *Server) statusOf(v *registry.View, p *registry.Province, entries []statuslog.Entry) CredentialStatus {
-	now := s.now()
+// statusHandler looks up credentials in the status logs.
+type statusHandler struct {
+	province trust.Province
+	source   source
+	keys     keyring
+	now      func() trust.Time
+	bodies   *bodyQuota
+}
+
+func (h *statusHandler) byQuery(c *call) (err error) {
+	query := c.r.URL.Query()
+	in := StatusRequest{Handle: query.Get("handle"), Consistency: query.Get("consistency")}
+	if in.Province, err = trust.ParseProvince(query.Get("province")); err != nil {
+		return malformed("", err)
+	}
+	if in.Index, err = parseIndex(query.Get("index")); err != nil {
+		return err
+	}
+	return h.lookUp(c, in, notFound("The national list has no such province"))
+}
+
+func (h *statusHandler) byBody(c *call) error {
+	var in StatusRequest
+	if err := c.readJSON(h.bodies, maxCredential, &in); err != nil {
+		return err
+	}
+	if (in.Handle == "") == (in.Identifier == "") {
+		return trust.Refuse(trust.Malformed, "give exactly one of handle and identifier")
+	}
+	// Without a token any client could enumerate identifiers, which subject keys exist to prevent.
+	if in.Identifier != "" {
+		if err := authorityOrOperator(c); err != nil {
+			return err
+		}
+	}
+	c.w.Header().Set("Cache-Control", "no-store")
+	return h.lookUp(c, in, trust.Refuse(trust.UnknownProvince, "the national list has no such province"))
+}
+
+// lookUp responds with the status of a credential. It returns unknownProvince if the national list lacks the province.
+func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error) (err error) {
+	subjects := make([]trust.Subject, 1)
+	if in.Identifier == "" {
+		subjects[0], err = handleSubject(in.Handle)
+	}
+	if err := cmp.Or(err, checkConsistency(in.Consistency)); err != nil {
+		return err
+	}
+	reading, err := h.source.readingAt(c.r.Context(), in.Consistency, in.Index)
+	if err != nil {
+		return err
+	}
+	defer reading.Close()
+	p := reading.View.Provinces[in.Province]
+	if p == nil || p.Entry == nil {
+		return unknownProvince
+	}
+	if in.Identifier != "" {
+		if subjects, err = h.keys.subjects(reading.View, in.Province, in.Identifier); err != nil {
+			return err
+		}
+	}
+	entries, err := verdict.CredentialEvents(reading, in.Province, "", subjects)
+	if err != nil {
+		return err
+	}
+	out := statusOf(reading.View, p, entries, h.now())
+	if in.Identifier != "" && in.Province == h.province && c.principal.Authority != "" {
+		if out.Subject, err = subjectInUse(reading, in.Province, c.principal.Authority, subjects); err != nil {
+			return err
+		}
+	}
+	return c.writeJSON(out)
+}
+
+func statusOf(v *registry.View, p *registry.Province, entries []statuslog.Entry, now trust.Time) CredentialStatus {
 	answer := CredentialStatus{
 		Province: p.Code, Freshness: v.Age(p.Code, now).Freshness.String(),
 		Log:      logState(p),

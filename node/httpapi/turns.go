@@ -9,19 +9,19 @@ import (
 
 // turns gives a few places to those who wait for one, by address: whoever asks much keeps only himself waiting, as each
 // address that waits gets a place before another gets its next.
-type turns struct {
+type fairQueue struct {
 	mu      sync.Mutex
 	free    int
 	waiting map[netip.Prefix][]chan struct{} // each closed when its place is there
 	order   []netip.Prefix                   // the addresses that wait, the next one first
 }
 
-func newTurns(places int) *turns {
-	return &turns{free: places, waiting: map[netip.Prefix][]chan struct{}{}}
+func newFairQueue(places int) *fairQueue {
+	return &fairQueue{free: places, waiting: map[netip.Prefix][]chan struct{}{}}
 }
 
 // enter returns when the caller has a place, which he leaves, or with ctx's error.
-func (t *turns) enter(ctx context.Context, from netip.Prefix) error {
+func (t *fairQueue) enter(ctx context.Context, from netip.Prefix) error {
 	t.mu.Lock()
 	if t.free > 0 {
 		t.free--
@@ -53,7 +53,7 @@ func (t *turns) enter(ctx context.Context, from netip.Prefix) error {
 }
 
 // forget takes an address of which nobody waits out of the order. The caller holds mu.
-func (t *turns) forget(from netip.Prefix) {
+func (t *fairQueue) forget(from netip.Prefix) {
 	if len(t.waiting[from]) == 0 {
 		delete(t.waiting, from)
 		t.order = slices.DeleteFunc(t.order, func(a netip.Prefix) bool { return a == from })
@@ -61,7 +61,7 @@ func (t *turns) forget(from netip.Prefix) {
 }
 
 // leave gives the place to the next one.
-func (t *turns) leave() {
+func (t *fairQueue) leave() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.order) == 0 {

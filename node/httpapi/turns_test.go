@@ -19,7 +19,7 @@ import (
 func TestTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		crowd, counter := netip.MustParsePrefix("198.51.100.7/32"), netip.MustParsePrefix("203.0.113.9/32")
-		turns := newTurns(1)
+		turns := newFairQueue(1)
 		if err := turns.enter(t.Context(), crowd); err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +59,7 @@ func TestCodesPassFiles(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
 	for range maxFiles {
-		if err := f.files.enter(t.Context(), netip.Prefix{}); err != nil {
+		if err := f.handlers.verify.files.enter(t.Context(), netip.Prefix{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -79,7 +79,7 @@ func TestCodesPassFiles(t *testing.T) {
 		t.Error("a third file was judged, with two under way")
 	default:
 	}
-	f.files.leave()
+	f.handlers.verify.files.leave()
 	read(t, <-waiting, &v)
 }
 
@@ -95,7 +95,7 @@ func TestCostlyFile(t *testing.T) {
 	ctx, hangUp := context.WithCancel(t.Context())
 	hangUp()
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, verify, strings.NewReader(""))
-	got, err := f.judge(r, Verify{Credential: string(costly.OFD(t, 1, 100))})
+	got, err := f.handlers.verify.judge(&call{r: r}, verdict.Request{Credential: string(costly.OFD(t, 1, 100))}, nil)
 	if err == nil && !got.Has(verdict.TooCostly) {
 		t.Errorf("a file of somebody who has gone is %s %v", got.Result, got.Reasons)
 	}

@@ -4,16 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
-	"errors"
-	"net/http"
 
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation"
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -26,9 +21,6 @@ type Records interface {
 	// Since returns from when on records are shown.
 	Since() trust.Time
 }
-
-// errNoUseForYou is returned for a token that gives no sight of records of use.
-var errNoUseForYou = errors.New("no token of an authority or of the platform for holders")
 
 // usualUses is how many records an answer has unless asked for otherwise.
 const usualUses = 100
@@ -76,68 +68,32 @@ var useResults = map[federation.UseResult]verdict.Result{
 	federation.UseValid: verdict.Valid, federation.UseInvalid: verdict.Invalid, federation.UseIndeterminate: verdict.Indeterminate,
 }
 
-// asker returns the authority whose token came with a request, or "". Judging needs no token, so a wrong one is no fault.
-func (s *Server) asker(r *http.Request) string {
-	token := access.BearerToken(r.Header.Get("Authorization"))
-	if s.cfg.Records == nil || token == "" {
-		return ""
-	}
-	who, err := s.cfg.Tokens.Principal(token)
-	if err != nil {
-		return ""
-	}
-	return who.Authority
+// usesHandler looks up records of use.
+type usesHandler struct {
+	province trust.Province
+	source   source
+	keys     keyring
+	records  Records
+	now      func() trust.Time
+	bodies   *bodyQuota
 }
 
-// noted leaves a record of a verdict, and returns it.
-func (s *Server) noted(v *verdict.Verdict, asker string) *verdict.Verdict {
-	if s.cfg.Records != nil {
-		s.cfg.Records.Judged(v, asker)
-	}
-	return v
-}
-
-// credentialUses answers POST /v1/credentials/uses.
-func (s *Server) credentialUses(w http.ResponseWriter, r *http.Request) {
-	const route = "POST /v1/credentials/uses"
-	answer, err := s.usesAnswer(w, r)
-	if err != nil {
-		fail(w, s.cfg.Logger, route, err)
-		return
-	}
-	w.Header().Set("Cache-Control", "no-store")
-	writeJSON(w, s.cfg.Logger, route, answer)
-}
-
-func (s *Server) usesAnswer(w http.ResponseWriter, r *http.Request) (none Uses, err error) {
-	who, err := s.cfg.Tokens.Principal(access.BearerToken(r.Header.Get("Authorization")))
-	if err != nil {
-		return none, err
-	}
-	issuer, allowed := who.MaySeeUse()
-	if !allowed {
-		return none, errNoUseForYou
-	}
-	body, done, err := s.batches.read(w, r, maxCredential)
-	defer done()
-	if err != nil {
-		return none, err
-	}
+func (h *usesHandler) find(c *call) error {
 	var in UsesRequest
-	if err := strictjson.Unmarshal(body, &in); err != nil {
-		return none, malformed("", err)
+	if err := c.readJSON(h.bodies, maxCredential, &in); err != nil {
+		return err
 	}
-	q, err := s.useQuestion(&in, issuer)
+	q, err := h.query(&in, c.principal.Authority)
 	if err != nil {
-		return none, err
+		return err
 	}
 	// Whoever looks leaves a trace, too: the token's name, and not whose records they were.
-	s.cfg.Logger.Info("records of use are looked up", "token", who.Name)
-	found, missing, err := s.cfg.Records.Find(r.Context(), q)
+	c.log.Info("records of use are looked up", "token", c.principal.Name)
+	found, missing, err := h.records.Find(c.r.Context(), q)
 	if err != nil {
-		return none, err
+		return err
 	}
-	answer := Uses{Province: q.Home, Since: s.cfg.Records.Since(), Missing: missing, Uses: make([]Use, len(found))}
+	answer := Uses{Province: q.Home, Since: h.records.Since(), Missing: missing, Uses: make([]Use, len(found))}
 	for i := range found {
 		answer.Uses[i] = showUse(&found[i])
 	}
@@ -145,7 +101,7 @@ func (s *Server) usesAnswer(w http.ResponseWriter, r *http.Request) (none Uses, 
 		last := found[len(found)-1].Position()
 		answer.Next = hex.EncodeToString(last[:])
 	}
-	return answer, nil
+	return c.writePrivateJSON(answer)
 }
 
 func showUse(u *federation.Use) Use {
@@ -158,27 +114,23 @@ func showUse(u *federation.Use) Use {
 }
 
 // useQuestion checks what is asked. Its errors repeat nothing of it.
-func (s *Server) useQuestion(in *UsesRequest, issuer string) (q federation.UseQuestion, err error) {
-	q = federation.UseQuestion{Home: in.Province, Authority: issuer, From: max(in.From, 0)}
-	if q.Home == "" {
-		q.Home = s.cfg.Province
-	}
-	if q.Before, q.Limit, err = in.page(s.now()); err != nil {
+func (h *usesHandler) query(in *UsesRequest, issuer string) (q federation.UseQuestion, err error) {
+	q = federation.UseQuestion{Home: cmp.Or(in.Province, h.province), Authority: issuer, From: max(in.From, 0)}
+	if q.Before, q.Limit, err = in.page(h.now()); err != nil {
 		return q, err
 	}
-	reading := s.cfg.Reader.Reading()
-	defer reading.Close()
+	view := h.source.view()
 	var entry *national.Province
-	if reading.View.National != nil {
-		entry, _ = reading.View.National.Province(q.Home)
+	if view.National != nil {
+		entry, _ = view.National.Province(q.Home)
 	}
-	if entry == nil || entry.Signer() != s.cfg.Province {
+	if entry == nil || entry.Signer() != h.province {
 		return q, trust.Refuse(trust.ForeignProvince, "records of use lie with the province of the credential: ask a node there")
 	}
 	if issuer == "" && !in.Subject.IsZero() { // the status log shows subjects: whoever asks for a holder has the credential
 		return q, trust.Refuse(trust.Malformed, "subject: only an authority asks by it; give handle or identifier")
 	}
-	q.Subjects, err = s.useSubjects(reading, q.Home, in)
+	q.Subjects, err = h.subjects(view, q.Home, in)
 	return q, err
 }
 
@@ -202,7 +154,7 @@ func (in *UsesRequest) page(now trust.Time) (before federation.UsePosition, limi
 }
 
 // useSubjects returns the subjects that the credential asked about may have.
-func (s *Server) useSubjects(reading *consensus.Reading, home trust.Province, in *UsesRequest) ([]trust.Subject, error) {
+func (h *usesHandler) subjects(view *registry.View, home trust.Province, in *UsesRequest) ([]trust.Subject, error) {
 	given := 0
 	for _, is := range []bool{in.Handle != "", in.Identifier != "", !in.Subject.IsZero()} {
 		if is {
@@ -213,13 +165,10 @@ func (s *Server) useSubjects(reading *consensus.Reading, home trust.Province, in
 	case given != 1:
 		return nil, trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and subject")
 	case in.Identifier != "":
-		return s.subjectsOf(reading, home, in.Identifier)
+		return h.keys.subjects(view, home, in.Identifier)
 	case in.Handle != "":
-		handle, err := parseHandle(in.Handle)
-		if err != nil {
-			return nil, malformed("", err)
-		}
-		return []trust.Subject{statuslog.HandleSubject(handle)}, nil
+		subject, err := handleSubject(in.Handle)
+		return []trust.Subject{subject}, err
 	}
 	return []trust.Subject{in.Subject}, nil
 }

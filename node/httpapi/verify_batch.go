@@ -3,22 +3,19 @@ package httpapi
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/ndjson"
 	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // LinesType is the media type of questions and answers of which one stands on each line.
 const LinesType = "application/x-ndjson"
-
-const routeBatch = "POST /v1/verify/batch"
 
 // maxBatches is how many batches of credentials are answered at a time, a quarter of them to one address: each holds up to
 // two megabytes.
@@ -27,65 +24,55 @@ const maxBatches = 64
 // lastWord is how long a client has to take what is still said to it when the node ends the batch.
 const lastWord = time.Second
 
-// verifyBatch answers one credential a line, in order, while they come.
-func (s *Server) verifyBatch(w http.ResponseWriter, r *http.Request) {
-	asked, err := readBatch(r)
+// batch verifies one credential per line and streams the responses in order.
+func (h *verifyHandler) batch(c *call) error {
+	switch c.mediaType() {
+	case "", LinesType, BundleType, jsonType, formats.TextType, "application/x-www-form-urlencoded": // the last is curl's default
+	default:
+		return errFileInBatch
+	}
+	defaults, err := withQuery(verdict.Request{}, c.r.URL.RawQuery)
 	if err != nil {
-		fail(w, s.cfg.Logger, routeBatch, err)
-		return
+		return err
 	}
-	ctx, cancel := context.WithCancelCause(r.Context())
+	ctx, cancel := context.WithCancelCause(c.r.Context())
 	defer cancel(nil)
-	place := s.verifying.acquire(r.RemoteAddr, func() { cancel(consensus.ErrBusy) })
-	if place == nil {
-		fail(w, s.cfg.Logger, routeBatch, fmt.Errorf("%w: other batches of credentials are being answered", consensus.ErrBusy))
-		return
+	slot := h.batches.acquire(c.r.RemoteAddr, func() { cancel(consensus.ErrBusy) })
+	if slot == nil {
+		return fmt.Errorf("%w: all slots for batches are in use", consensus.ErrBusy)
 	}
-	defer s.verifying.release(place)
-	asked.asker = s.asker(r)
-	d := &dialogue{w: w, body: r.Body, control: http.NewResponseController(w), times: s.times, ctx: ctx, cancel: cancel}
-	d.delivered = func(lines int) { s.verifying.delivered(place, lines) }
+	defer h.batches.release(slot)
+
+	d := &dialogue{w: c.w, body: c.r.Body, control: http.NewResponseController(c.w), ctx: ctx, cancel: cancel}
+	d.delivered = func(lines int) { h.batches.delivered(slot, lines) }
 	stop := context.AfterFunc(ctx, d.hurry)
-	defer stop() // before cancel: a connection whose dialogue ended well goes on
-	unwatch := context.AfterFunc(s.stopping, func() { cancel(consensus.ErrClosed) })
+	defer stop() // runs before cancel, so that the connection stays usable after a complete batch
+	unwatch := context.AfterFunc(h.stopping, func() { cancel(consensus.ErrClosed) })
 	defer unwatch()
-	_ = d.control.EnableFullDuplex() // answers go out while questions come in; where that is not to be had, a test has both whole
-	w.Header().Set("Content-Type", LinesType)
-	if err := ndjson.Process(ctx, d, d, s.lineJudge(asked, r)); err != nil {
-		s.cfg.Logger.Debug("a batch broke off", "route", routeBatch, "error", err)
+	_ = d.control.EnableFullDuplex() // fails only without a real connection
+
+	c.w.Header().Set("Content-Type", LinesType)
+	if err := ndjson.Process(ctx, d, d, h.lineHandler(c, defaults)); err != nil {
+		c.log.Debug("a batch was interrupted", "route", c.r.Pattern, "error", err)
 	}
+	return nil
 }
 
-// lineJudge judges the lines that come with r by this node's registry: no more parts at a time than there are cores, whoever
-// sent them, so that single questions find one free soon.
-func (s *Server) lineJudge(asked Verify, r *http.Request) *LineJudge {
-	return &LineJudge{
-		Asked: asked, Conclude: s.conclude, Logger: s.cfg.Logger,
-		Leave: func(ctx context.Context, n int) error { return s.cfg.Gate.Wait(ctx, r, n) },
-		Moment: func(ctx context.Context) Moment {
-			err := s.await(ctx, asked.wish) // before the turn: others judge meanwhile
-			s.judging <- struct{}{}
+func (h *verifyHandler) lineHandler(c *call, defaults verdict.Request) *lineHandler {
+	authority := requester(c)
+	return &lineHandler{
+		defaults: defaults, log: c.log, route: c.r.Pattern,
+		admit: func(ctx context.Context, lines int) error { return h.gate.Wait(ctx, c.r, lines) },
+		open: func(ctx context.Context) (Verifier, func(), error) {
+			err := h.source.await(ctx, defaults.Consistency, defaults.Index) // may take seconds, so it must not occupy a core
+			h.cores <- struct{}{}
 			if err != nil {
-				return Moment{Err: err, Close: func() { <-s.judging }}
+				return Verifier{}, func() { <-h.cores }, err
 			}
-			reading := s.cfg.Reader.Reading()
-			return Moment{View: reading.View, Status: reading, Close: func() { _ = reading.Close(); <-s.judging }}
+			reading := h.source.Reading()
+			return h.verifier(reading, authority), func() { _ = reading.Close(); <-h.cores }, nil
 		},
 	}
-}
-
-// errFile is returned for a body that is no text of lines.
-var errFile = errors.New("a file in place of lines")
-
-// readBatch reads what is asked about all lines.
-func readBatch(r *http.Request) (asked Verify, err error) {
-	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	switch kind {
-	case "", LinesType, BundleType, "application/json", formats.TextType, "application/x-www-form-urlencoded": // the last is what curl says when nobody tells it
-	default:
-		return asked, errFile
-	}
-	return asked, asked.readQuery(r.URL.RawQuery)
 }
 
 // A dialogue is the body of a request that is read while it is answered. It may last for as long as both sides go on: the
@@ -95,7 +82,6 @@ type dialogue struct {
 	w         http.ResponseWriter
 	body      io.Reader
 	control   *http.ResponseController
-	times     times
 	ctx       context.Context
 	cancel    context.CancelCauseFunc
 	delivered func(lines int) // called after each successful write
@@ -111,9 +97,9 @@ func (d *dialogue) hurry() {
 }
 
 func (d *dialogue) Read(b []byte) (int, error) {
-	left := d.times.write
+	left := writeTimeout
 	if d.within {
-		left = d.times.read - d.spent
+		left = readTimeout - d.spent
 	}
 	begin := time.Now()
 	_ = d.control.SetReadDeadline(begin.Add(left))
@@ -136,15 +122,13 @@ func (d *dialogue) Read(b []byte) (int, error) {
 }
 
 func (d *dialogue) Write(b []byte) (int, error) {
-	_ = d.control.SetWriteDeadline(time.Now().Add(d.times.write))
+	_ = d.control.SetWriteDeadline(time.Now().Add(writeTimeout))
 	if d.ctx.Err() != nil {
 		_ = d.control.SetWriteDeadline(time.Now().Add(lastWord))
 	}
 	n, err := d.w.Write(b)
 	if err == nil {
-		if err = d.control.Flush(); errors.Is(err, http.ErrNotSupported) {
-			err = nil
-		}
+		err = ifSupported(d.control.Flush())
 	}
 	if err != nil {
 		d.cancel(err)

@@ -123,15 +123,15 @@ func TestPanicInALine(t *testing.T) {
 	f := w.frontWith(t, func(c *Config) { c.SubjectKeys = nil })
 	good, _ := issue(t, w.own)
 	calls := 0
-	j := f.lineJudge(Verify{}, nil)
-	conclude := j.Conclude
-	j.Conclude = func(a *Asked) *verdict.Verdict {
+	h := f.handlers.verify.lineHandler(&call{r: &http.Request{}, log: f.Server.log}, verdict.Request{})
+	now := f.handlers.verify.base.Now
+	f.handlers.verify.base.Now = func() trust.Time {
 		if calls++; calls == 2 {
 			panic("test")
 		}
-		return conclude(a)
+		return now()
 	}
-	out := j.Judge(t.Context(), []ndjson.Line{{Number: 1, Text: []byte(good)}, {Number: 2, Text: []byte(good)}, {Number: 3, Text: []byte(good)}}, nil)
+	out := h.Handle(t.Context(), []ndjson.Line{{Number: 1, Text: []byte(good)}, {Number: 2, Text: []byte(good)}, {Number: 3, Text: []byte(good)}}, nil)
 	all := answers(t, out)
 	if len(all) != 3 || short(&all[0]) != "valid" || short(&all[1]) != "internal" || short(&all[2]) != "valid" {
 		t.Errorf("answers %s", out)
@@ -224,14 +224,14 @@ func FuzzReadLine(f *testing.F) {
 		f.Add([]byte(line))
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {
-		in, id, err := readLine(line, Verify{Audience: "a"})
+		in, id, err := readLine(line, verdict.Request{Audience: "a"})
 		if err != nil {
-			if p, log := problemOf(err); log || p.Status != 400 || in != (Verify{}) {
+			if p, log := problemOf(err); log || p.Status != 400 || in != (verdict.Request{}) {
 				t.Errorf("readLine(%q) = %+v, %v", line, in, err)
 			}
 		}
 		var text []byte
-		text = appendAnswer(text, 1, &id, nil, problemInside)
+		text = appendAnswer(text, 1, &id, nil, errInternal.Problem)
 		var a LineResponse
 		if err := strictjson.Unmarshal(bytes.TrimSuffix(text, []byte("\n")), &a); err != nil || bytes.Count(text, []byte("\n")) != 1 {
 			t.Errorf("the answer to %q is %q: %v", line, text, err)

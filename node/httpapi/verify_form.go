@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/photo"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // MaxFile is the largest file that a question may hold, in bytes, or text around one; the OFD format itself allows more.
@@ -32,7 +33,7 @@ const (
 )
 
 // readForm reads a question out of a form. Names of parts are not repeated: they may come from anywhere.
-func readForm(body []byte, boundary string) (in Verify, err error) {
+func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 	if boundary == "" {
 		return in, trust.Refuse(trust.Malformed, "the form has no boundary")
 	}
@@ -46,13 +47,13 @@ func readForm(body []byte, boundary string) (in Verify, err error) {
 		}
 		switch {
 		case err != nil:
-			return Verify{}, trust.Refuse(trust.Malformed, "the form cannot be read")
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form cannot be read")
 		case parts == maxFormParts:
-			return Verify{}, trust.Refuse(trust.Malformed, "the form has more than %d parts", maxFormParts)
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has more than %d parts", maxFormParts)
 		case found && part.FormName() == "credential":
-			return Verify{}, trust.Refuse(trust.Malformed, "the form has two credentials; ask for one at a time")
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has two credentials; ask for one at a time")
 		case !plainEncoding(part.Header.Get("Content-Transfer-Encoding")):
-			return Verify{}, trust.Refuse(trust.Malformed, "a part of the form has a transfer encoding; parts are sent as they are")
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "a part of the form has a transfer encoding; parts are sent as they are")
 		}
 		limit := int64(maxFormValue)
 		var value strings.Builder
@@ -63,11 +64,11 @@ func readForm(body []byte, boundary string) (in Verify, err error) {
 		size, err := io.Copy(&value, io.LimitReader(part, limit+1))
 		switch {
 		case err != nil:
-			return Verify{}, trust.Refuse(trust.Malformed, "the form cannot be read")
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form cannot be read")
 		case size > limit && part.FormName() == "credential":
-			return Verify{}, &http.MaxBytesError{Limit: limit}
+			return verdict.Request{}, &http.MaxBytesError{Limit: limit}
 		case size > limit:
-			return Verify{}, trust.Refuse(trust.TooLarge, "a part of the form has more than %d bytes", limit)
+			return verdict.Request{}, trust.Refuse(trust.TooLarge, "a part of the form has more than %d bytes", limit)
 		case part.FormName() != "credential":
 			rest.Add(part.FormName(), value.String())
 			continue
@@ -76,12 +77,9 @@ func readForm(body []byte, boundary string) (in Verify, err error) {
 		in.Credential = value.String()
 	}
 	if !found {
-		return Verify{}, trust.Refuse(trust.Malformed, "the form has no part named credential")
+		return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has no part named credential")
 	}
-	if err := in.readParameters(rest); err != nil {
-		return Verify{}, err
-	}
-	return in, nil
+	return withParameters(in, rest)
 }
 
 // plainEncoding reports whether a part is sent as it is.

@@ -36,7 +36,7 @@ func TestVerifyPicture(t *testing.T) {
 		{"a picture of another kind", "image/gif", "GIF89a", verdict.NotRead, verdict.PictureFormat},
 		{"a PDF", "application/pdf", "%PDF-1.7\n", verdict.NotRead, verdict.NotACredential},
 		{"a picture in base64", text, base64.StdEncoding.EncodeToString([]byte(drawn)), verdict.Valid, ""},
-		{"a picture in base64 in JSON", asJSON, question(t, Verify{Credential: base64.StdEncoding.EncodeToString([]byte(drawn))}), verdict.Valid, ""},
+		{"a picture in base64 in JSON", asJSON, question(t, verdict.Request{Credential: base64.StdEncoding.EncodeToString([]byte(drawn))}), verdict.Valid, ""},
 		{"the answer of a sharing interface", text, `{"head":{"status":"0"},"data":{"contentType":"base64","content":"` + base64.StdEncoding.EncodeToString([]byte(drawn)) + `"}}`, verdict.Valid, ""},
 		{"cut off", photo.PNG, drawn[:len(drawn)/2], verdict.NotRead, verdict.Malformed},
 		{"only its beginning", photo.PNG, drawn[:8], verdict.NotRead, verdict.Malformed},

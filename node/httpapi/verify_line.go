@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"reflect"
 	"strconv"
 
 	"github.com/hutong-project/hutong/trust"
@@ -34,10 +35,10 @@ func (id *LineID) UnmarshalJSON(text []byte) error {
 
 // readLine reads one line of a batch: an object, or the credential's text alone, which never begins with a brace. asked is
 // what the request asks about all of them. id is a string or a number, or nothing; it is told with an error, too.
-func readLine(text []byte, asked Verify) (in Verify, id strictjson.Value, err error) {
-	in = asked
+func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id strictjson.Value, err error) {
+	in = defaults
 	if len(text) == 0 {
-		return Verify{}, id, trust.Refuse(trust.Malformed, "the line is empty")
+		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "the line is empty")
 	}
 	if text[0] != '{' {
 		in.Credential = string(text)
@@ -46,7 +47,7 @@ func readLine(text []byte, asked Verify) (in Verify, id strictjson.Value, err er
 	var room [8]strictjson.Member
 	members, err := strictjson.ReadFlat(text, room[:0])
 	if err != nil {
-		return Verify{}, id, malformed("", err)
+		return verdict.Request{}, id, malformed("", err)
 	}
 	found := false
 	for i := range members {
@@ -54,16 +55,16 @@ func readLine(text []byte, asked Verify) (in Verify, id strictjson.Value, err er
 		found = found || m.Name == "credential"
 		if m.Name == "id" {
 			if id, err = m.Value, checkID(&m.Value); err != nil {
-				return Verify{}, strictjson.Value{}, err
+				return verdict.Request{}, strictjson.Value{}, err
 			}
 		}
 	}
 	if !found {
-		return Verify{}, id, trust.Refuse(trust.Malformed, "credential: is missing")
+		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: is missing")
 	}
 	for i := range members {
-		if err := in.readMember(&members[i]); err != nil {
-			return Verify{}, id, err
+		if in, err = withField(in, &members[i]); err != nil {
+			return verdict.Request{}, id, err
 		}
 	}
 	return in, id, onlyText(in.Credential)
@@ -76,38 +77,29 @@ func checkID(v *strictjson.Value) error {
 	return nil
 }
 
-// readMember reads one member of a line. It repeats nothing of it.
-func (in *Verify) readMember(m *strictjson.Member) (err error) {
+// withField returns in with one JSON field of a line applied. The error does not repeat the field.
+func withField(in verdict.Request, m *strictjson.Member) (verdict.Request, error) {
+	switch {
+	case m.Name == "id":
+		return in, nil
+	case m.Name == "credential" && m.Value.Kind == strictjson.String:
+		in.Credential = m.Value.Text
+		return in, nil
+	case m.Name == "credential":
+		return in, trust.Refuse(trust.Malformed, "credential: wrong JSON type")
+	}
+	p, err := lineParameters.find(m.Name)
+	if err != nil {
+		return in, err
+	}
 	want := strictjson.String
-	switch m.Name {
-	case "id":
-		return nil
-	case "acceptStale", "disclose":
+	if p.kind == reflect.Bool {
 		want = strictjson.Boolean
-	case "credential", "validAt", "nonce", "audience":
-	default:
-		return trust.Refuse(trust.Malformed, "unknown member; a line has credential, id, validAt, acceptStale, disclose, nonce and audience")
 	}
 	if m.Value.Kind != want {
-		return trust.Refuse(trust.Malformed, "%s: is of another kind", m.Name)
+		return in, trust.Refuse(trust.Malformed, "%s: wrong JSON type", p.name)
 	}
-	switch m.Name {
-	case "credential":
-		in.Credential = m.Value.Text
-	case "validAt":
-		if in.ValidAt, err = trust.ParseTime(m.Value.Text); err != nil {
-			return trust.Refuse(trust.Malformed, "validAt: want a time such as 2026-01-31T08:00:00Z")
-		}
-	case "acceptStale":
-		in.AcceptStale = m.Value.Text == "true"
-	case "disclose":
-		in.Disclose = m.Value.Text == "true"
-	case "nonce":
-		in.Nonce = m.Value.Text
-	case "audience":
-		in.Audience = m.Value.Text
-	}
-	return nil
+	return p.set(in, m.Value.Text)
 }
 
 // onlyText refuses files: they take their room and their time one by one.
@@ -131,7 +123,7 @@ func appendAnswer(dst []byte, number uint64, id *strictjson.Value, v *verdict.Ve
 		if err == nil {
 			return append(out, "}\n"...)
 		}
-		p = problemInside
+		p = errInternal.Problem
 	}
 	text, err := strictjson.Marshal(p)
 	if err != nil {
@@ -139,6 +131,3 @@ func appendAnswer(dst []byte, number uint64, id *strictjson.Value, v *verdict.Ve
 	}
 	return append(append(append(dst, `,"error":`...), text...), "}\n"...)
 }
-
-// problemInside is the answer to what should not be.
-var problemInside = problem(500, codeInternal, "Something is wrong with this node", "")

@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"runtime/debug"
 
@@ -12,117 +14,93 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A LineJudge judges the lines of a batch together: against one moment of the registry, their signatures verified in
-// batches. It is a ndjson.Judge for a node, and for who has a copy of the registry only. All fields are needed.
-type LineJudge struct {
-	Asked  Verify                                           // about every line that does not say otherwise
-	Leave  func(ctx context.Context, credentials int) error // returns when so many more may be asked about
-	Moment func(ctx context.Context) Moment
-	// Conclude reaches the verdict on one credential, or on what could not be read as one.
-	Conclude func(*Asked) *verdict.Verdict
-	Logger   *slog.Logger
+// VerifyLines does the work of POST /v1/verify/batch without a server: it reads one credential per line from in and writes one
+// LineResponse per line to out. defaults applies to lines that do not override it. The error is that of writing to out.
+func (v Verifier) VerifyLines(ctx context.Context, defaults verdict.Request, in io.Reader, out io.Writer) error {
+	return ndjson.Process(ctx, in, out, &lineHandler{
+		defaults: defaults, log: slog.New(slog.DiscardHandler),
+		admit: func(context.Context, int) error { return nil },
+		open:  func(context.Context) (Verifier, func(), error) { return v, func() {}, nil },
+	})
 }
 
-// A Moment is one state of a registry, or says why there is none. Close is called once in either case, when the lines are
-// answered.
-type Moment struct {
-	Err    error
-	View   *registry.View
-	Status registry.StatusReader
-	Close  func()
+// A lineHandler is the ndjson.Handler of one batch.
+type lineHandler struct {
+	defaults verdict.Request
+	log      *slog.Logger
+	route    string
+	admit    func(ctx context.Context, lines int) error
+	// open returns the Verifier for one chunk of lines. done must be called afterwards, even after an error.
+	open func(ctx context.Context) (v Verifier, done func(), err error)
 }
 
-var _ ndjson.Handler = (*LineJudge)(nil)
+func (h *lineHandler) Admit(ctx context.Context, lines int) error { return h.admit(ctx, lines) }
 
-// Admit is ndjson.Judge.Admit.
-func (j *LineJudge) Admit(ctx context.Context, n int) error { return j.Leave(ctx, n) }
-
-// errBrokeOff is the answer to a line that came in part, or not in time.
-var errBrokeOff = trust.Refuse(trust.Malformed, "the body broke off, or paused for too long")
-
-// End is ndjson.Judge.End.
-func (j *LineJudge) End(number uint64, err error, answers []byte) []byte {
+func (h *lineHandler) End(number uint64, err error, out []byte) []byte {
 	switch {
-	case errors.Is(err, consensus.ErrClosed), errors.Is(err, consensus.ErrBusy): // the node stops; the place is another's
+	case errors.Is(err, consensus.ErrClosed), errors.Is(err, consensus.ErrBusy): // the node is stopping, or the batch was evicted
 	case errors.Is(err, ndjson.ErrEndless):
-		err = trust.Refuse(trust.TooLarge, "the line has more than %d bytes, and no end", ndjson.MaxSkipped)
+		err = trust.Refuse(trust.TooLarge, "the line does not end within %d bytes", ndjson.MaxSkipped)
 	default:
-		err = errBrokeOff
+		err = trust.Refuse(trust.Malformed, "the body was truncated or paused for too long")
 	}
-	return appendAnswer(answers, number, &strictjson.Value{}, nil, j.problem(err))
+	return appendAnswer(out, number, &strictjson.Value{}, nil, loggedProblem(h.log, h.route, err))
 }
 
-// Judge is ndjson.Judge.Judge.
-func (j *LineJudge) Judge(ctx context.Context, asked []ndjson.Line, answers []byte) []byte {
-	moment := j.Moment(ctx)
-	defer moment.Close()
-	questions := make([]asking, len(asked))
-	credentials, signatures := make([]*credential.Credential, len(asked)), make([]verdict.Signature, len(asked))
-	for i := range asked {
-		q := &questions[i]
-		q.Budget = budget.New(verdict.MaxWork, nil) // a text costs little: what was begun is answered
-		j.guard(func() { q.read(&asked[i], j.Asked) })
-		if q.err == nil {
-			q.err = moment.Err
-		}
-		credentials[i] = q.Credential
+// Handle judges a chunk of lines against one state of the registry and verifies their signatures together.
+func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byte) []byte {
+	verifier, done, openErr := h.open(ctx)
+	defer done()
+	parsed := make([]parsedLine, len(lines))
+	credentials, signatures := make([]*credential.Credential, len(lines)), make([]verdict.Signature, len(lines))
+	for i := range lines {
+		l := &parsed[i]
+		l.err = errInternal // remains if parse panics
+		h.guard(func() { credentials[i], l.err = l.parse(&lines[i], h.defaults) })
 	}
-	j.guard(func() { verdict.VerifyTogether(moment.View, credentials, signatures) })
-	for i := range questions {
-		q := &questions[i]
-		q.Question, q.View, q.Status, q.Signature = &q.in, moment.View, moment.Status, signatures[i]
+	h.guard(func() { verdict.VerifyTogether(verifier.View, credentials, signatures) })
+	for i := range parsed {
+		l := &parsed[i]
+		l.in.Signature = signatures[i]
 		var v *verdict.Verdict
-		p := problemInside
-		if q.err != nil {
-			p = j.problem(q.err)
-		} else if q.whole {
-			j.guard(func() { v = j.Conclude(&q.Asked) })
+		p := errInternal.Problem
+		if err := cmp.Or(l.err, openErr); err != nil {
+			p = loggedProblem(h.log, h.route, err)
+		} else {
+			h.guard(func() { v = verifier.conclude(l.in, credentials[i], l.parseErr) })
 		}
-		answers = appendAnswer(answers, asked[i].Number, &q.id, v, p)
+		out = appendAnswer(out, lines[i].Number, &l.id, v, p)
 	}
-	return answers
+	return out
 }
 
-// An asking is one line while it is judged.
-type asking struct {
-	Asked
-	in    Verify
-	id    strictjson.Value
-	err   error // why there is no question
-	whole bool  // it was read to the end
-}
-
-func (q *asking) read(line *ndjson.Line, asked Verify) {
-	if line.TooLong {
-		q.in, q.Unread, q.whole = asked, trust.Refuse(trust.TooLarge, "the line has more than %d bytes", ndjson.MaxLine), true
-		return
-	}
-	if q.in, q.id, q.err = readLine(line.Text, asked); q.err == nil {
-		q.Credential, q.Unread = formats.Read(q.in.Credential, q.Budget)
-	}
-	q.whole = true
-}
-
-// guard runs f. A panic is logged, and costs the one line: these goroutines are not the server's, which would see to that.
-func (j *LineJudge) guard(f func()) {
+// guard runs f and logs a panic, which then fails only one line. net/http does not recover panics in these goroutines.
+func (h *lineHandler) guard(f func()) {
 	defer func() {
 		if v := recover(); v != nil {
-			j.Logger.Error("judging a line: panic", "panic", v, "stack", string(debug.Stack()))
+			h.log.Error("judging a line: panic", "panic", v, "stack", string(debug.Stack()))
 		}
 	}()
 	f()
 }
 
-// problem returns the answer for err, and logs it when nobody else would learn of it.
-func (j *LineJudge) problem(err error) Problem {
-	p, unexpected := problemOf(err)
-	if unexpected {
-		j.Logger.Error("answering a line", "route", routeBatch, "error", err)
+type parsedLine struct {
+	in       verdict.Input
+	id       strictjson.Value
+	err      error // the line is not a valid request; the response is a problem
+	parseErr error // its credential is unreadable; the response is a verdict
+}
+
+func (l *parsedLine) parse(line *ndjson.Line, defaults verdict.Request) (c *credential.Credential, err error) {
+	l.in.Budget = budget.New(verdict.MaxWork, nil) // text is cheap, so a line is never cancelled
+	if line.TooLong {
+		l.in.Request, l.parseErr = defaults, trust.Refuse(trust.TooLarge, "the line has more than %d bytes", ndjson.MaxLine)
+	} else if l.in.Request, l.id, err = readLine(line.Text, defaults); err == nil {
+		c, l.parseErr = formats.Read(l.in.Credential, l.in.Budget)
 	}
-	return p
+	return c, err
 }

@@ -54,7 +54,7 @@ func TestVerifySDJWT(t *testing.T) {
 	if !v.Has(verdict.HolderProofAbsent) {
 		t.Errorf("a code with a nonce asked for: %v, want %s", v.Reasons, verdict.HolderProofAbsent)
 	}
-	read(t, f.send(request{method: http.MethodPost, path: verify, kind: asJSON, body: question(t, Verify{Credential: good, Nonce: "n-1"})}), &v)
+	read(t, f.send(request{method: http.MethodPost, path: verify, kind: asJSON, body: question(t, verdict.Request{Credential: good, Nonce: "n-1"})}), &v)
 	if !v.Has(verdict.HolderProofAbsent) {
 		t.Errorf("a code with a nonce asked for in JSON: %v, want %s", v.Reasons, verdict.HolderProofAbsent)
 	}

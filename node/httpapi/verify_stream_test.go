@@ -34,7 +34,7 @@ func streaming(t *testing.T, g func(t testing.TB) *access.Gate, f func(t *testin
 		front := w.frontWith(t, func(c *Config) {
 			c.Reader, c.Gate, c.Consistency = picture{view: registry.New(registry.View{})}, g(t), never{}
 		})
-		front.judging = make(chan struct{}, 1) // whoever keeps the turn keeps out all others, on any machine
+		front.handlers.verify.cores = make(chan struct{}, 1) // whoever keeps the turn keeps out all others, on any machine
 		l := &pipes{conns: make(chan net.Conn), done: make(chan struct{})}
 		s := &stream{Server: front.Server, listener: l, ended: make(chan error, 1)}
 		go func() { s.ended <- s.Serve(l) }()
@@ -49,8 +49,8 @@ func streaming(t *testing.T, g func(t testing.TB) *access.Gate, f func(t *testin
 		if err := errors.Join(s.Shutdown(t.Context()), <-s.ended); err != nil {
 			t.Errorf("ending the server: %v", err)
 		}
-		if len(s.verifying.used) != 0 || len(s.judging) != 0 {
-			t.Errorf("%d batches and %d parts are still counted", len(s.verifying.used), len(s.judging))
+		if len(s.handlers.verify.batches.used) != 0 || len(s.handlers.verify.cores) != 0 {
+			t.Errorf("%d batches and %d parts are still counted", len(s.handlers.verify.batches.used), len(s.handlers.verify.cores))
 		}
 	})
 }
@@ -120,7 +120,7 @@ func TestSlowLines(t *testing.T) {
 	for _, c := range []struct {
 		name, piece string
 		within      time.Duration
-	}{{"byte by byte", "x", usualTimes.read}, {"nothing", "", usualTimes.write}} {
+	}{{"byte by byte", "x", readTimeout}, {"nothing", "", writeTimeout}} {
 		t.Run(c.name, func(t *testing.T) {
 			streaming(t, admitAll, func(t *testing.T, s *stream) {
 				s.begin(t, "a\n"+c.piece)
@@ -140,7 +140,7 @@ func TestSlowLines(t *testing.T) {
 						}
 					}
 				}()
-				s.expect(t, 2, "the body broke off, or paused for too long")
+				s.expect(t, 2, "the body was truncated or paused for too long")
 				if took := time.Since(begun); took < c.within-2*time.Second || took > c.within+2*time.Second {
 					t.Errorf("it ended after %s, want about %s", took, c.within)
 				}
@@ -163,8 +163,8 @@ func TestNeverReads(t *testing.T) {
 		for s.say(piece) == nil {
 			sent += len(piece)
 		}
-		if took := time.Since(begun); took < usualTimes.write-time.Second || took > usualTimes.write+2*time.Second {
-			t.Errorf("the connection ended after %s, want %s", took, usualTimes.write)
+		if took := time.Since(begun); took < writeTimeout-time.Second || took > writeTimeout+2*time.Second {
+			t.Errorf("the connection ended after %s, want %s", took, writeTimeout)
 		}
 		if sent > 256<<10 {
 			t.Errorf("%d bytes were read of a client that takes no answers", sent)
@@ -219,7 +219,7 @@ func TestBatchRate(t *testing.T) {
 					t.Fatal(err)
 				}
 				r.RemoteAddr = "127.0.0.1:7"
-				if status := s.cfg.Gate.Admit(r); status != 0 {
+				if status := s.gate.Admit(r); status != 0 {
 					t.Errorf("a single question beside the batch is refused with %d", status)
 				}
 			}
@@ -234,11 +234,11 @@ func TestBatchRate(t *testing.T) {
 // with most, whose last answer says so.
 func TestBatchGivesWay(t *testing.T) {
 	streaming(t, admitAll, func(t *testing.T, s *stream) {
-		s.verifying = newSlots(2, 2)
+		s.handlers.verify.batches = newSlots(2, 2)
 		s.begin(t, "a\n")
 		s.expect(t, 1, `"result":"not-read"`)
-		same := s.verifying.acquire("127.0.0.1:2", func() { t.Error("the later batch of the address was ended, want the longest") })
-		other := s.verifying.acquire("192.0.2.9:1", func() {})
+		same := s.handlers.verify.batches.acquire("127.0.0.1:2", func() { t.Error("the later batch of the address was ended, want the longest") })
+		other := s.handlers.verify.batches.acquire("192.0.2.9:1", func() {})
 		if same == nil || other == nil {
 			t.Fatalf("enter() = %v for the same address, %v for another one, want a place for both", same, other)
 		}
@@ -246,8 +246,8 @@ func TestBatchGivesWay(t *testing.T) {
 		if rest, err := io.ReadAll(s.answer); len(rest) > 0 {
 			t.Errorf("after the last answer came %q, %v", rest, err)
 		}
-		s.verifying.release(same)
-		s.verifying.release(other)
+		s.handlers.verify.batches.release(same)
+		s.handlers.verify.batches.release(other)
 	})
 }
 
@@ -255,7 +255,7 @@ func TestBatchGivesWay(t *testing.T) {
 func TestManyBatches(t *testing.T) {
 	synctest.Test(t, testFairShares) // the clock is stopped, so no batch is slow
 	f := open(t).front(t)
-	f.verifying = newSlots(0, 0)
+	f.handlers.verify.batches = newSlots(0, 0)
 	wantProblem(t, f.send(request{method: http.MethodPost, path: verifyLines, body: "a"}).Result(), http.StatusServiceUnavailable, "busy")
 }
 

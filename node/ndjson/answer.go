@@ -15,7 +15,7 @@ type Handler interface {
 	// does what was not read yet.
 	Admit(ctx context.Context, lines int) error
 	// Judge appends the answers to all lines, in their order. It is called by several goroutines at a time.
-	Judge(ctx context.Context, lines []Line, answers []byte) []byte
+	Handle(ctx context.Context, lines []Line, answers []byte) []byte
 	// End appends the answer to the line with that number, which was not judged, nor any after it: err says why.
 	End(number uint64, err error, answers []byte) []byte
 }
@@ -51,7 +51,7 @@ func Process(ctx context.Context, in io.Reader, out io.Writer, j Handler) error 
 		go func() {
 			if len(p.ends) > 0 {
 				p.split()
-				p.answers = j.Judge(ctx, p.lines, p.answers)
+				p.answers = j.Handle(ctx, p.lines, p.answers)
 			}
 			if ended != nil && ended != io.EOF {
 				p.answers = j.End(p.first+uint64(len(p.ends)), ended, p.answers)

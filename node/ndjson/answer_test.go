@@ -27,7 +27,7 @@ func (e *echo) Admit(_ context.Context, n int) error {
 	return nil
 }
 
-func (e *echo) Judge(_ context.Context, lines []Line, answers []byte) []byte {
+func (e *echo) Handle(_ context.Context, lines []Line, answers []byte) []byte {
 	if held := e.held.Add(int64(len(lines))); held > e.most.Load() {
 		e.most.Store(held)
 	}

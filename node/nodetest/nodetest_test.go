@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -38,7 +37,7 @@ func TestTwoProvinces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := there.Client.Verify(ctx, httpapi.Verify{Credential: text})
+	v, err := there.Client.Verify(ctx, verdict.Request{Credential: text})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -205,8 +205,8 @@ func TestJudge(t *testing.T) {
 		{"revoked in a status list, two days later", shared.placed[1], verdict.Input{Now: now() + 48*hour}, verdict.Invalid, verdict.CredentialRevoked},
 		{"no credential", "HT1:ABC", verdict.Input{Now: now()}, verdict.NotRead, verdict.BadCompression},
 		{"an hour later", shared.good, verdict.Input{Now: now() + hour}, verdict.Indeterminate, verdict.StaleHead},
-		{"an hour later, accepted", shared.good, verdict.Input{Now: now() + hour, AcceptStale: true}, verdict.Valid, verdict.StaleAccepted},
-		{"two days later, accepted", shared.good, verdict.Input{Now: now() + 48*hour, AcceptStale: true}, verdict.Indeterminate, verdict.PastGrace},
+		{"an hour later, accepted", shared.good, verdict.Input{Now: now() + hour, Request: verdict.Request{AcceptStale: true}}, verdict.Valid, verdict.StaleAccepted},
+		{"two days later, accepted", shared.good, verdict.Input{Now: now() + 48*hour, Request: verdict.Request{AcceptStale: true}}, verdict.Indeterminate, verdict.PastGrace},
 		{"revoked, two days later", shared.revoked, verdict.Input{Now: now() + 48*hour}, verdict.Invalid, verdict.CredentialRevoked},
 		{"a clock that is behind", shared.good, verdict.Input{Now: now() - hour}, verdict.Indeterminate, verdict.ClockInDoubt},
 	} {

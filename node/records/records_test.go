@@ -209,7 +209,8 @@ func TestOddRecord(t *testing.T) {
 
 // TestCodesFit: every reason that a verdict can have fits into a record.
 func TestCodesFit(t *testing.T) {
-	for _, code := range verdict.Codes() {
+	for _, reason := range verdict.Table() {
+		code := reason.Code
 		u := told(zj, one, 1, 1)
 		u.Reasons = []string{string(code)}
 		if err := u.Check(); err != nil {

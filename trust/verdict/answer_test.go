@@ -180,7 +180,7 @@ func FuzzJudge(f *testing.F) {
 			KID: kid, KIDRule: credential.KIDRule(rule), Issued: trust.Time(from), Expires: trust.Time(until), Algorithm: "SM2",
 			Chain: [][]byte{chain}, Message: message, Signature: signature,
 		}
-		v := verdict.Judge(view, &w.log, c, verdict.Input{Now: now, ValidAt: trust.Time(validAt)})
+		v := verdict.Judge(view, &w.log, c, verdict.Input{Now: now, Request: verdict.Request{ValidAt: trust.Time(validAt)}})
 		checkConsistent(t, v)
 		if v.Result == verdict.Valid && !(bytes.Equal(message, good.Message) && bytes.Equal(signature, good.Signature)) {
 			t.Errorf("Judge of another message = valid")
@@ -190,9 +190,10 @@ func FuzzJudge(f *testing.F) {
 
 // TestCodes: the table is whole and its words are fit for programs and people.
 func TestCodes(t *testing.T) {
-	all := verdict.Codes()
+	all := verdict.Table()
 	zhSeen, enSeen := map[string]bool{}, map[string]bool{}
-	for _, code := range all {
+	for _, reason := range all {
+		code := reason.Code
 		zh, en, ok := verdict.Message(code)
 		switch {
 		case !ok || zh == "" || en == "":
@@ -205,7 +206,7 @@ func TestCodes(t *testing.T) {
 		zhSeen[zh], enSeen[en] = true, true
 	}
 	if len(slices.Compact(slices.Clone(all))) != len(all) || len(all) != len(maps.Collect(maps.All(zhSeen))) {
-		t.Errorf("Codes() has %d codes with %d messages, want each once", len(all), len(zhSeen))
+		t.Errorf("Table() has %d codes with %d messages, want each once", len(all), len(zhSeen))
 	}
 	if _, _, ok := verdict.Message("nobody"); ok {
 		t.Error("Message of an unknown code is there")

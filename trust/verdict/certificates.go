@@ -3,11 +3,10 @@ package verdict
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -39,20 +38,19 @@ func (j *judgement) judgeCertificates(v *Verdict, s *signer, f *statusFacts) {
 		default:
 			b.subject = subjects[i]
 		}
-		b.speakers = j.speakers(s, b.issuer)
+		b.speakers = speakersOf(s.province, s.anchor, s.path, at)
 		j.judgeCertificate(v, s, f, &b)
 	}
 }
 
-// speakers returns who may speak about a certificate of this issuer: the anchor's own authority, and where the issuer is
-// an anchor of the same list, the authority of that, since it is its CA.
-func (j *judgement) speakers(s *signer, issuer *certs.Certificate) []string {
-	all := []string{s.anchor.Authority}
-	if issuer == nil {
+// responsibleFor returns the authorities whose events about path[i] count: the anchor's own, and those that list the issuing CA.
+func speakersOf(p *registry.Province, a *list.Anchored, path []*certs.Certificate, i int) []string {
+	all := []string{a.Authority}
+	if i+1 == len(path) {
 		return all
 	}
-	for _, authority := range s.province.Speakers(issuer) {
-		if authority != s.anchor.Authority {
+	for _, authority := range p.Speakers(path[i+1]) {
+		if authority != a.Authority {
 			all = append(all, authority)
 		}
 	}
@@ -78,12 +76,27 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *b
 	if b.issuer == nil {
 		return
 	}
-	newest, err := j.newestCRL(s.province, b.issuer.Subject(), b.speakers)
+	// Once a CRL of a CA has been imported, each further one must arrive in time. Without any, only the authority's events count.
+	log := j.certificateLog(s)
+	newest, err := log.newestCRL(b.issuer.Subject(), b.speakers)
 	if err != nil {
 		v.find(StatusUnavailable, "")
 		return
 	}
-	j.judgeCRL(v, s.province, b, newest)
+	if newest == nil {
+		return
+	}
+	detail := fmt.Sprintf("certificate %d of the path: the last CRL of its CA was good until %s", b.at+1, newest.Expires)
+	switch stale, lapsed := log.crlAge(newest, b.notAfter); {
+	case lapsed:
+		v.find(CRLPastGrace, detail)
+	case stale:
+		v.find(CRLStale, detail)
+	}
+}
+
+func (j *judgement) certificateLog(s *signer) certificateLog {
+	return certificateLog{status: j.s, province: s.province, policy: &j.v.National.Policy, now: j.q.Now, validAt: j.validAt, budget: j.q.Budget}
 }
 
 // judgeCertificateState judges a word about a certificate. One that was ended after the signing leaves what it signed
@@ -122,49 +135,4 @@ func (j *judgement) judgeCertificateState(v *Verdict, s *signer, f *statusFacts,
 // recordedBefore reports whether the issuer's authority spoke about the credential before t, by the log's time.
 func (f *statusFacts) recordedBefore(t trust.Time) bool {
 	return slices.ContainsFunc(f.entries, func(e statuslog.Entry) bool { return e.Recorded < t })
-}
-
-// newestCRL returns the event of the newest CRL of a CA that one of these authorities of a province took in, or nil. It may be under
-// another key than the certificate asked about: many CAs that change their key sign all their lists with the new one.
-func (j *judgement) newestCRL(p *registry.Province, ca certs.Name, authorities []string) (newest *statuslog.Entry, err error) {
-	for _, crl := range p.CRLs(ca) {
-		for _, authority := range authorities {
-			entries, err := j.s.Events(p.Code, authority, statuslog.KindCRL, crl)
-			if err != nil {
-				return nil, err
-			}
-			for i := range entries {
-				if e := &entries[i]; newest == nil || e.Effective >= newest.Effective {
-					newest = e
-				}
-			}
-		}
-	}
-	return newest, nil
-}
-
-// judgeCRL says what it means that a CA's lists stopped coming. From the first that was taken in on, the log covers what
-// the CA revokes, as long as the next one comes in time. Where none was ever taken in, the authority's own word is all there is.
-func (j *judgement) judgeCRL(v *Verdict, p *registry.Province, b *behind, newest *statuslog.Entry) {
-	if newest == nil {
-		return
-	}
-	detail := fmt.Sprintf("certificate %d of the path: the last CRL of its CA was good until %s", b.at+1, newest.Expires)
-	switch stale, lapsed := j.crlAge(p, newest, b.notAfter); {
-	case lapsed:
-		v.find(CRLPastGrace, detail)
-	case stale:
-		v.find(CRLStale, detail)
-	}
-}
-
-// crlAge reports whether the newest list of a CA is past its next update, and past grace too, for a certificate that ends at
-// notAfter: one that has ended needs no further list. What a withdrawn province said last does not age.
-func (j *judgement) crlAge(p *registry.Province, newest *statuslog.Entry, notAfter trust.Time) (stale, lapsed bool) {
-	if p.Entry.Status == national.Withdrawn {
-		return false, false
-	}
-	grace := time.Duration(p.Entry.ClocksOf(j.v.National.Policy).Grace) * time.Second
-	moment := min(j.validAt, notAfter)
-	return moment > newest.Expires, moment > newest.Expires.Add(grace)
 }

@@ -37,9 +37,9 @@ func TestConcludeFailsClosed(t *testing.T) {
 
 // TestInvalidIsJudged: what was not read as a credential is never called invalid.
 func TestInvalidIsJudged(t *testing.T) {
-	for code, m := range messages {
-		if m.step == StepStructure && m.outcome == Failed || m.step != StepStructure && m.outcome == Unread {
-			t.Errorf("%s ends step %s %s", code, m.step, m.outcome)
+	for code, m := range reasons {
+		if m.Step == StepStructure && m.Outcome == Failed || m.Step != StepStructure && m.Outcome == Unread {
+			t.Errorf("%s ends step %s %s", code, m.Step, m.Outcome)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func TestConformanceDCC(t *testing.T) {
 			t.Logf("%s: left out: the data's own notes say that it is not as expected", c.name)
 			continue
 		}
-		v := verdict.Judge(c.view(t), &logs{}, c.credential, verdict.Input{Now: now, ValidAt: c.clock})
+		v := verdict.Judge(c.view(t), &logs{}, c.credential, verdict.Input{Now: now, Request: verdict.Request{ValidAt: c.clock}})
 		checkConsistent(t, v)
 		signed := v.Outcome(verdict.StepSignature) == verdict.Passed
 		if want, ok := c.Expected["EXPECTEDVERIFY"]; ok {

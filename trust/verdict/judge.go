@@ -55,7 +55,8 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	if v != nil && v.Split != "" {
 		return j.withoutSigner(ClusterDisagrees, v.Split)
 	}
-	signers, why, detail := j.findSigners()
+	search := signerSearch{view: v, cred: c, now: q.Now, clockInDoubt: j.clockInDoubt, budget: q.Budget, verified: q.Signature}
+	signers, why, detail := search.run()
 	switch len(signers) {
 	case 0:
 		return j.withoutSigner(why, detail)
@@ -89,11 +90,11 @@ func (j *judgement) withoutSigner(why Code, detail string) *Verdict {
 	v := newVerdict(j.q)
 	v.Credential = describe(j.c)
 	v.pass(StepStructure)
-	if messages[why].step == StepChain {
+	if reasons[why].Step == StepChain {
 		v.pass(StepSignature) // it verifies under the certificate that the credential carries
 	}
 	v.find(why, detail)
-	if p := j.province(j.c.Province); p != nil {
+	if p := listedProvince(j.v, j.c.Province); p != nil {
 		j.cite(v, p)
 		j.judgeFreshness(v, j.c.Province)
 	}
@@ -198,16 +199,15 @@ func (j *judgement) granting(signers []signer) []signer {
 	return granted
 }
 
-// province returns what is held of a province of the national list, or nil.
-func (j *judgement) province(code trust.Province) *registry.Province {
-	if j.v == nil || j.v.National == nil || code == "" {
+// listedProvince returns the data of a province of the national list, or nil.
+func listedProvince(view *registry.View, code trust.Province) *registry.Province {
+	if view == nil || view.National == nil || code == "" {
 		return nil
 	}
-	p := j.v.Provinces[code]
-	if p == nil || p.Entry == nil {
-		return nil
+	if p := view.Provinces[code]; p != nil && p.Entry != nil {
+		return p
 	}
-	return p
+	return nil
 }
 
 // cite writes down which evidence the verdict rests on.

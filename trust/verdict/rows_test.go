@@ -113,7 +113,8 @@ func TestEveryCodeHasARow(t *testing.T) {
 	for _, r := range unreadableRows {
 		seen[r.code] = true
 	}
-	for _, code := range verdict.Codes() {
+	for _, reason := range verdict.Table() {
+		code := reason.Code
 		if !seen[code] {
 			t.Errorf("no row brings about %s", code)
 		}

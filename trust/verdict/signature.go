@@ -9,7 +9,9 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -56,23 +58,33 @@ var (
 	errWrongSignature = errors.New("signature does not verify")
 )
 
+// A signerSearch finds the anchors under which the signature of one credential verifies.
+type signerSearch struct {
+	view         *registry.View // may be nil
+	cred         *credential.Credential
+	now          trust.Time
+	clockInDoubt bool
+	budget       *budget.Budget
+	verified     Signature // the result of VerifyTogether, if any
+}
+
 // findSigners is step 2, with that part of step 3 that finds the anchor above a carried certificate. It tries every
 // anchor that fits. Without a signer it says why.
-func (j *judgement) findSigners() (found []signer, why Code, detail string) {
-	if code, detail := j.cannotSearch(); code != "" {
+func (s *signerSearch) run() (found []signer, why Code, detail string) {
+	if code, detail := s.cannotSearch(); code != "" {
 		return nil, code, detail
 	}
-	chain := readCarried(j.c.Chain, j.c.Signer)
-	candidates, unrelated := j.related(j.v.Candidates(j.c), &chain)
+	chain := readCarried(s.cred.Chain, s.cred.Signer)
+	candidates, unrelated := s.related(s.view.Candidates(s.cred), &chain)
 	all := len(candidates)
 	candidates, dropped := withinBound(candidates)
 	var wrongAlgorithm, wrongSignature, notListed, notAnchored bool
 	var ca *certs.Certificate
 	var path []*certs.Certificate // from the carried signer to ca; nil: there is none
 	for _, a := range candidates {
-		p := j.v.Provinces[a.Province]
-		if p.Signs(a, j.c) {
-			switch err := j.verifyUnder(a.Certificate); err {
+		p := s.view.Provinces[a.Province]
+		if p.Signs(a, s.cred) {
+			switch err := s.verifyUnder(a.Certificate); err {
 			case nil:
 				found = append(found, signer{anchor: a, province: p, path: a.Path})
 				continue
@@ -82,16 +94,16 @@ func (j *judgement) findSigners() (found []signer, why Code, detail string) {
 				wrongSignature = true
 			}
 		}
-		if len(chain.certificates) == 0 || !registry.HintFits(j.c, chain.certificates[0]) {
+		if len(chain.certificates) == 0 || !registry.HintFits(s.cred, chain.certificates[0]) {
 			continue
 		}
-		if j.verifyCarried(&chain) != nil {
+		if s.verifyCarried(&chain) != nil {
 			continue
 		}
 		leaf := chain.certificates[0]
 		if ca == nil || ca.Digest() != a.Certificate.Digest() { // authorities under one CA have an anchor each
 			ca = a.Certificate
-			path, _ = p.Checks().Pool([]*certs.Certificate{ca}, chain.certificates[1:]).Path(leaf, certs.PathOptions{}, j.q.Budget)
+			path, _ = p.Checks().Pool([]*certs.Certificate{ca}, chain.certificates[1:]).Path(leaf, certs.PathOptions{}, s.budget)
 		}
 		switch {
 		case len(path) < 2:
@@ -109,40 +121,40 @@ func (j *judgement) findSigners() (found []signer, why Code, detail string) {
 		}
 	}
 	if len(found) > 0 {
-		return j.fromHome(found, dropped)
+		return s.fromHome(found, dropped)
 	}
-	if unrelated && registry.HintFits(j.c, chain.certificates[0]) && j.verifyCarried(&chain) == nil {
+	if unrelated && registry.HintFits(s.cred, chain.certificates[0]) && s.verifyCarried(&chain) == nil {
 		notAnchored = true
 	}
 	switch {
 	case len(dropped) > 0:
 		return nil, TooManyCandidates, fmt.Sprintf("%d candidates, at most %d are tried", all, maxCandidates)
 	case notListed:
-		return nil, j.unlessOld(SubjectNotListed), "anchor and carried certificate fit, the subject is not listed"
+		return nil, s.unlessOld(SubjectNotListed), "anchor and carried certificate fit, the subject is not listed"
 	case chain.checked && chain.signed != nil:
 		// The credential's own certificate contradicts it: no list could make that good.
 		return nil, codeOf(chain.signed), "under the certificate that the credential carries"
 	case notAnchored:
-		return nil, j.unlessOld(ChainNotAnchored), "no listed authority issued the carried certificate"
-	case wrongSignature && j.identified():
+		return nil, s.unlessOld(ChainNotAnchored), "no listed authority issued the carried certificate"
+	case wrongSignature && s.identified():
 		return nil, SignatureInvalid, ""
 	case wrongSignature:
-		return nil, j.unlessOld(SignatureInvalid), "under no anchor of the list"
-	case wrongAlgorithm && j.identified():
-		return nil, AlgorithmMismatch, "the credential claims " + quote(j.c.Algorithm)
+		return nil, s.unlessOld(SignatureInvalid), "under no anchor of the list"
+	case wrongAlgorithm && s.identified():
+		return nil, AlgorithmMismatch, "the credential claims " + quote(s.cred.Algorithm)
 	case wrongAlgorithm:
-		return nil, j.unlessOld(AlgorithmMismatch), "the credential claims " + quote(j.c.Algorithm)
+		return nil, s.unlessOld(AlgorithmMismatch), "the credential claims " + quote(s.cred.Algorithm)
 	case chain.err != nil:
 		return nil, ChainUnreadable, chain.err.Error()
 	}
-	return j.noCandidate()
+	return s.noCandidate()
 }
 
 // related keeps the anchors whose own key may have signed, and the CAs that a carried certificate names as its issuer. It
 // reports whether there were other CAs.
-func (j *judgement) related(candidates []*list.Anchored, chain *carriedChain) (kept []*list.Anchored, unrelated bool) {
+func (s *signerSearch) related(candidates []*list.Anchored, chain *carriedChain) (kept []*list.Anchored, unrelated bool) {
 	kept = slices.DeleteFunc(candidates, func(a *list.Anchored) bool {
-		return !j.v.Provinces[a.Province].Signs(a, j.c) && !slices.ContainsFunc(chain.certificates, func(c *certs.Certificate) bool {
+		return !s.view.Provinces[a.Province].Signs(a, s.cred) && !slices.ContainsFunc(chain.certificates, func(c *certs.Certificate) bool {
 			return c.Issuer() == a.Certificate.Subject()
 		})
 	})
@@ -178,11 +190,11 @@ func codeOf(err error) Code {
 
 // identified reports whether the credential says which key signed it, so that another version of the list could not
 // bring in another candidate: an anchor keeps its certificate for ever, a hint means one key.
-func (j *judgement) identified() bool { return j.c.Anchor != "" || len(j.c.KID) > 0 }
+func (s *signerSearch) identified() bool { return s.cred.Anchor != "" || len(s.cred.KID) > 0 }
 
 // unlessOld is code, or, where the list is not current, that nothing in it fits.
-func (j *judgement) unlessOld(code Code) Code {
-	if j.current() {
+func (s *signerSearch) unlessOld(code Code) Code {
+	if s.current() {
 		return code
 	}
 	return IssuerUnknownInOldList
@@ -190,17 +202,17 @@ func (j *judgement) unlessOld(code Code) Code {
 
 // verifyUnder verifies the credential's signature under a certificate's key. The key says which algorithm is used; the
 // token's own word must be the same and is not relied on.
-func (j *judgement) verifyUnder(c *certs.Certificate) error {
+func (s *signerSearch) verifyUnder(c *certs.Certificate) error {
 	algorithm, ok := c.Algorithm()
-	if !ok || string(algorithm) != j.c.Algorithm {
+	if !ok || string(algorithm) != s.cred.Algorithm {
 		return errWrongAlgorithm
 	}
-	good := j.q.Signature.good
-	if known := j.q.Signature; known.of != j.c || known.under != c {
-		if j.q.Budget.Verify(len(j.c.Message)) != nil {
+	good := s.verified.good
+	if known := s.verified; known.of != s.cred || known.under != c {
+		if s.budget.Verify(len(s.cred.Message)) != nil {
 			return errWrongSignature // Judge sees that the budget is spent
 		}
-		good = c.Verify(algorithm, j.c.Message, j.c.Signature)
+		good = c.Verify(algorithm, s.cred.Message, s.cred.Signature)
 	}
 	if !good {
 		return errWrongSignature
@@ -209,10 +221,10 @@ func (j *judgement) verifyUnder(c *certs.Certificate) error {
 }
 
 // verifyCarried verifies the signature under the carried signer certificate, once.
-func (j *judgement) verifyCarried(chain *carriedChain) error {
+func (s *signerSearch) verifyCarried(chain *carriedChain) error {
 	if !chain.checked {
 		chain.checked = true
-		chain.signed = j.verifyUnder(chain.certificates[0])
+		chain.signed = s.verifyUnder(chain.certificates[0])
 	}
 	return chain.signed
 }
@@ -238,50 +250,50 @@ func readCarried(chain [][]byte, leaf *certs.Certificate) carriedChain {
 }
 
 // cannotSearch says why there is nothing to search in, or "".
-func (j *judgement) cannotSearch() (Code, string) {
-	if j.v == nil || j.v.National == nil {
+func (s *signerSearch) cannotSearch() (Code, string) {
+	if s.view == nil || s.view.National == nil {
 		return NotConfigured, ""
 	}
-	code := j.c.Province
+	code := s.cred.Province
 	if code == "" {
 		return "", ""
 	}
-	if _, ok := j.v.National.Province(code); !ok {
+	if _, ok := s.view.National.Province(code); !ok {
 		return ProvinceUnknown, "province " + quote(string(code))
 	}
-	if !j.province(code).Counts() {
+	if !listedProvince(s.view, code).Counts() {
 		return TrustListUnavailable, "province " + string(code)
 	}
 	return "", ""
 }
 
 // noCandidate is the answer where no anchor fits.
-func (j *judgement) noCandidate() ([]signer, Code, string) {
-	if j.c.Province == "" {
-		return nil, j.unlessOld(IssuerUnknown), "the credential names no province"
+func (s *signerSearch) noCandidate() ([]signer, Code, string) {
+	if s.cred.Province == "" {
+		return nil, s.unlessOld(IssuerUnknown), "the credential names no province"
 	}
-	p := j.province(j.c.Province)
-	if refused, ok := p.Refused(j.c, func(c *certs.Certificate) bool { return j.verifyUnder(c) == nil }); ok {
-		return nil, j.unlessOld(AnchorRefused), fmt.Sprintf("anchor %s: %s", refused.ID, refused.Code)
+	p := listedProvince(s.view, s.cred.Province)
+	if refused, ok := p.Refused(s.cred, func(c *certs.Certificate) bool { return s.verifyUnder(c) == nil }); ok {
+		return nil, s.unlessOld(AnchorRefused), fmt.Sprintf("anchor %s: %s", refused.ID, refused.Code)
 	}
 	detail := "no anchor of " + string(p.Code) + " fits the key hint"
-	if j.c.Anchor != "" {
-		detail = "anchor " + quote(j.c.Anchor) + " of " + string(p.Code) + " is not listed or has another key"
+	if s.cred.Anchor != "" {
+		detail = "anchor " + quote(s.cred.Anchor) + " of " + string(p.Code) + " is not listed or has another key"
 	}
-	return nil, j.unlessOld(IssuerUnknown), detail
+	return nil, s.unlessOld(IssuerUnknown), detail
 }
 
 // current reports whether the lists that were searched are the newest there are: only then does absence prove
 // anything.
-func (j *judgement) current() bool {
-	if j.clockInDoubt {
+func (s *signerSearch) current() bool {
+	if s.clockInDoubt {
 		return false
 	}
-	if j.c.Province != "" {
-		return j.v.Age(j.c.Province, j.q.Now).Freshness == registry.Fresh
+	if s.cred.Province != "" {
+		return s.view.Age(s.cred.Province, s.now).Freshness == registry.Fresh
 	}
-	for i := range j.v.National.Provinces {
-		if j.v.Age(j.v.National.Provinces[i].Code, j.q.Now).Freshness != registry.Fresh {
+	for i := range s.view.National.Provinces {
+		if s.view.Age(s.view.National.Provinces[i].Code, s.now).Freshness != registry.Fresh {
 			return false
 		}
 	}

@@ -30,16 +30,8 @@ func (j *judgement) readStatus(s *signer) *statusFacts {
 	case j.c.Identifier != "":
 		j.readIdentifier(s, f)
 	}
-	if j.s == nil {
-		return f
-	}
-	for _, subject := range f.subjects {
-		entries, err := j.s.Events(s.anchor.Province, s.anchor.Authority, statuslog.KindCredential, subject)
-		if err != nil {
-			f.err = err
-			return f
-		}
-		f.add(entries)
+	if j.s != nil {
+		f.entries, f.err = CredentialEvents(j.s, s.anchor.Province, s.anchor.Authority, f.subjects)
 	}
 	return f
 }
@@ -62,39 +54,24 @@ func (j *judgement) readIdentifier(s *signer, f *statusFacts) {
 	}
 }
 
-// add takes in the entries of one more subject, in log order. The reader's own slice is not written to.
-func (f *statusFacts) add(entries []statuslog.Entry) {
-	switch {
-	case len(entries) == 0:
-		return
-	case len(f.entries) == 0:
-		f.entries = entries
-		return
-	}
-	f.entries = slices.Concat(f.entries, entries)
-	slices.SortStableFunc(f.entries, func(a, b statuslog.Entry) int {
-		return cmp.Or(cmp.Compare(a.Ref.Position, b.Ref.Position), cmp.Compare(a.Ref.Index, b.Ref.Index))
-	})
-}
-
-// ofAuthority returns the entries of one authority, without copying where all are.
-func ofAuthority(all []statuslog.Entry, authority string) []statuslog.Entry {
-	others := 0
-	for i := range all {
-		if all[i].Authority != authority {
-			others++
+// CredentialEvents returns the events about all subjects of one credential, in log order. An empty authority selects all authorities.
+// After an error it returns the events read so far. The result may be shared with r and must not be modified.
+func CredentialEvents(r registry.StatusReader, p trust.Province, authority string, subjects []trust.Subject) (all []statuslog.Entry, _ error) {
+	for _, subject := range subjects {
+		entries, err := r.Events(p, authority, statuslog.KindCredential, subject)
+		switch {
+		case err != nil:
+			return all, err
+		case len(all) == 0:
+			all = entries
+		case len(entries) > 0:
+			all = slices.Concat(all, entries)
+			slices.SortStableFunc(all, func(a, b statuslog.Entry) int {
+				return cmp.Or(cmp.Compare(a.Ref.Position, b.Ref.Position), cmp.Compare(a.Ref.Index, b.Ref.Index))
+			})
 		}
 	}
-	if others == 0 {
-		return all
-	}
-	own := make([]statuslog.Entry, 0, len(all)-others)
-	for i := range all {
-		if all[i].Authority == authority {
-			own = append(own, all[i])
-		}
-	}
-	return own
+	return all, nil
 }
 
 // judgeStatus is step 8: the status, at the moment asked about, of the credential and of each certificate that the
@@ -201,26 +178,17 @@ func (j *judgement) transferStands(s *signer, f *statusFacts, to *statuslog.Link
 	if err != nil {
 		return false
 	}
-	for i := range all {
-		// Each authority is folded once, at its first entry.
-		if firstOf(all, all[i].Authority) != i {
-			continue
-		}
-		state := statuslog.Fold(ofAuthority(all, all[i].Authority), j.validAt)
+	byAuthority := map[string][]statuslog.Entry{}
+	for _, e := range all {
+		byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
+	}
+	for _, entries := range byAuthority {
+		state := statuslog.Fold(entries, j.validAt)
 		if from := state.Predecessor; from != nil && from.Province == s.anchor.Province && slices.Contains(f.subjects, from.Subject) {
 			return true
 		}
 	}
 	return false
-}
-
-func firstOf(entries []statuslog.Entry, authority string) int {
-	for i := range entries {
-		if entries[i].Authority == authority {
-			return i
-		}
-	}
-	return -1
 }
 
 // pastGrace reports whether the evidence is so old that what can be lifted may have been lifted since.

@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
@@ -30,7 +31,7 @@ func structureCode(err error) (code Code, detail string) {
 	var coded *qrcode.Error
 	if errors.As(err, &coded) {
 		code := Code(coded.Stage)
-		if m, ok := messages[code]; !ok || m.step != StepStructure {
+		if reasons[code].Step != StepStructure {
 			code = Malformed
 		}
 		return code, coded.Detail
@@ -60,4 +61,17 @@ func structureCode(err error) (code Code, detail string) {
 		return NotACredential, ""
 	}
 	return ReadingFailed, ""
+}
+
+// outdated returns the answer to every question at a node that does not know the rules which the national list has put in force; nil: it
+// knows them.
+func outdated(view *registry.View, q Input) *Verdict {
+	version := view.UnreadFormat()
+	if version == 0 {
+		return nil
+	}
+	v := newVerdict(q)
+	v.Evidence.NationalList = view.National.Sequence
+	v.find(FormatNotRead, fmt.Sprintf("national list %d asks for format version %d", view.National.Sequence, version))
+	return v.conclude()
 }

@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -81,22 +82,29 @@ func (s Step) String() string {
 // same answer. Real files cost a tenth of it at most.
 const MaxWork = budget.Second
 
-// A Question is what is asked about a credential.
+// A Request is what a client asks to have verified. It travels unchanged from the command line or the HTTP API to Judge.
+// The JSON tags are the only list of parameters: queries, forms and batch lines use the same names.
+type Request struct {
+	Credential  string     `json:"credential"`           // the text of a QR code, an SD-JWT, or a file (base64 in JSON); Judge gets it parsed
+	ValidAt     trust.Time `json:"validAt,omitzero"`     // the time to judge at; default: now, or the newest committed time if that is later
+	AcceptStale bool       `json:"acceptStale,omitzero"` // accept stale evidence within its grace period; the verdict notes it
+	Disclose    bool       `json:"disclose,omitzero"`    // include the face claims (personal data) if the signature is good
+	Nonce       string     `json:"nonce,omitzero"`       // demands a holder's proof that names this nonce
+	Audience    string     `json:"audience,omitzero"`    // demands a holder's proof that names this verifier
+
+	// These select the View that the caller passes to Judge. All lines of a batch share them.
+	Consistency string `json:"consistency,omitzero" batch:"shared"` // local (default) or linearizable
+	Index       uint64 `json:"index,omitzero" batch:"shared"`       // of a receipt whose write the View must include
+}
+
+// An Input is a Request together with the values that the verifier supplies and a client must not control.
 type Input struct {
-	Now          trust.Time // the clock of whoever judges
-	ValidAt      trust.Time // the moment asked about; zero: Now, or the latest time that the cluster has agreed on
-	AcceptStale  bool       // stale evidence, within grace, is good enough; the answer says so
-	ClockInDoubt bool       // Now is not to be relied on
-	Nonce        string     // what the holder was asked to sign; with Audience "" and this "" no proof is demanded
-	Audience     string     // who asks, as the holder was told
-	Disclose     bool       // put what the credential shows into the answer, if the signature is good: personal data
-
-	// SubjectKeys are those that whoever judges holds, for credentials that have an identifier only. Nil: none.
-	SubjectKeys registry.SubjectKeys
-
-	Budget *budget.Budget // of the work for this question, with that of reading the credential; nil: no bound
-
-	Signature Signature // what VerifyTogether found out about this credential's; zero: Judge verifies it
+	Request
+	Now          trust.Time           // the verifier's clock
+	ClockInDoubt bool                 // Now is unreliable
+	SubjectKeys  registry.SubjectKeys // for credentials that have only an identifier; may be nil
+	Budget       *budget.Budget       // shared with parsing the credential; nil means unlimited
+	Signature    Signature            // the result of VerifyTogether; if zero, Judge verifies the signature itself
 }
 
 // A Verdict is the answer. Its JSON form is part of the HTTP interface.
@@ -235,15 +243,16 @@ func (v *Verdict) pass(step Step) {
 }
 
 // find records a finding in the step that the table names for it.
-func (v *Verdict) find(code Code, detail string) { v.findIn(messages[code].step, code, detail) }
+func (v *Verdict) find(code Code, detail string) { v.findIn(reasons[code].Step, code, detail) }
 
 // findIn records a finding in a step. The worst finding decides how the step ends; of equally bad ones the first.
 func (v *Verdict) findIn(step Step, code Code, detail string) {
-	m := messages[code]
-	if c := &v.Checks[step-1]; m.outcome.worseThan(c.Outcome) || m.outcome == c.Outcome && c.Code == "" {
-		c.Outcome, c.Code, c.Detail = m.outcome, code, detail
+	r := reasons[code]
+	r.Step, r.Detail = step, detail
+	if c := &v.Checks[step-1]; r.Outcome.worseThan(c.Outcome) || r.Outcome == c.Outcome && c.Code == "" {
+		c.Outcome, c.Code, c.Detail = r.Outcome, code, detail
 	}
-	v.Reasons = append(v.Reasons, Reason{Code: code, Step: step, Outcome: m.outcome, ZH: m.zh, EN: m.en, Detail: detail, Advice: m.advice})
+	v.Reasons = append(v.Reasons, r)
 }
 
 // conclude draws the result from the steps and puts the decisive reasons first.
@@ -260,10 +269,7 @@ func (v *Verdict) conclude() *Verdict {
 		}
 	}
 	slices.SortStableFunc(v.Reasons, func(a, b Reason) int {
-		if byOutcome := b.Outcome.rank() - a.Outcome.rank(); byOutcome != 0 {
-			return byOutcome
-		}
-		return int(a.Step) - int(b.Step)
+		return cmp.Or(b.Outcome.rank()-a.Outcome.rank(), cmp.Compare(a.Step, b.Step))
 	})
 	return v
 }

@@ -14,10 +14,10 @@ import (
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // documents: what people hold beside a code's text, judged in another province.
@@ -31,10 +31,10 @@ func (s *story) documents(ctx context.Context) error {
 	if err := s.keepDocument("photo.jpg", photo); err != nil {
 		return err
 	}
-	if err := s.ask(ctx, "拍照亮证码 photo of a code", from, httpapi.Verify{Credential: photo}, at, expect{"valid", ""}); err != nil {
+	if err := s.ask(ctx, "拍照亮证码 photo of a code", from, verdict.Request{Credential: photo}, at, expect{"valid", ""}); err != nil {
 		return err
 	}
-	if err := s.ask(ctx, "只拍到网址 a link, no credential", from, httpapi.Verify{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {
+	if err := s.ask(ctx, "只拍到网址 a link, no credential", from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {
 		return err
 	}
 	if err := s.presented(ctx, from, at); err != nil {
@@ -47,10 +47,10 @@ func (s *story) documents(ctx context.Context) error {
 	if err := errors.Join(s.keepDocument("sealed.ofd", good), s.keepDocument("altered.ofd", altered)); err != nil {
 		return err
 	}
-	if err := s.ask(ctx, "电子印章 OFD sealed OFD", from, httpapi.Verify{Credential: good}, at, expect{"valid", "coverage-none"}); err != nil {
+	if err := s.ask(ctx, "电子印章 OFD sealed OFD", from, verdict.Request{Credential: good}, at, expect{"valid", "coverage-none"}); err != nil {
 		return err
 	}
-	return s.ask(ctx, "版面被改 OFD, page altered", from, httpapi.Verify{Credential: altered}, at, expect{"invalid", "content-altered"})
+	return s.ask(ctx, "版面被改 OFD, page altered", from, verdict.Request{Credential: altered}, at, expect{"invalid", "content-altered"})
 }
 
 // keepDocument writes a document of the story for who wants to try with it.
@@ -98,7 +98,7 @@ func (s *story) presented(ctx context.Context, from, at *member) error {
 		{"转给他人 shown to another", string(shown), other, expect{"invalid", "holder-proof-for-other"}},
 		{"无持有证明 without a proof", p.text, hall, expect{"invalid", "holder-proof-absent"}},
 	} {
-		q := httpapi.Verify{Credential: c.text, Nonce: nonce, Audience: c.audience}
+		q := verdict.Request{Credential: c.text, Nonce: nonce, Audience: c.audience}
 		if err := s.ask(ctx, c.step, from, q, at, c.expected); err != nil {
 			return err
 		}

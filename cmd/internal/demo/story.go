@@ -11,7 +11,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cluster"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/list"
@@ -75,11 +74,11 @@ func (s *story) issue(m *member, c authority.Claims) (paper, error) {
 
 // judge asks at a counter of a province and adds the line.
 func (s *story) judge(ctx context.Context, step string, p paper, at *member, expected expect) error {
-	return s.ask(ctx, step, p.from, httpapi.Verify{Credential: p.text}, at, expected)
+	return s.ask(ctx, step, p.from, verdict.Request{Credential: p.text}, at, expected)
 }
 
 // ask is judge with a question of one's own.
-func (s *story) ask(ctx context.Context, step string, from *member, q httpapi.Verify, at *member, expected expect) error {
+func (s *story) ask(ctx context.Context, step string, from *member, q verdict.Request, at *member, expected expect) error {
 	counter := at.counter(ctx)
 	begun := time.Now()
 	v, err := counter.Verify(ctx, q)
@@ -217,7 +216,7 @@ func (s *story) await(ctx context.Context, p paper, at *member, expected expect)
 	line := Line{Step: "  → " + at.short, From: string(p.from.Code), At: string(at.Code), Expected: expected.verdict, ExpectedReason: expected.reason}
 	counter := at.counter(ctx)
 	err := s.Until(ctx, "the verdict at "+string(at.Code), spreadWithin, func(ctx context.Context) error {
-		v, err := counter.Verify(ctx, httpapi.Verify{Credential: p.text})
+		v, err := counter.Verify(ctx, verdict.Request{Credential: p.text})
 		if err != nil {
 			return err
 		}

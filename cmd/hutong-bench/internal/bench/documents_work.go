@@ -93,7 +93,7 @@ func (s *subject) judgeDocument(d *document) (*verdict.Verdict, error) {
 	if err != nil {
 		return nil, err
 	}
-	q := verdict.Input{Now: trust.TimeOf(time.Now()), Nonce: d.nonce, Audience: d.audience}
+	q := verdict.Input{Now: trust.TimeOf(time.Now()), Request: verdict.Request{Nonce: d.nonce, Audience: d.audience}}
 	return verdict.Judge(reading.View, reading, c, q), nil
 }
 
@@ -107,7 +107,7 @@ func (s *subject) seeDocumentFail(d *document) error {
 	}
 	c.Signature = bytes.Clone(c.Signature)
 	c.Signature[len(c.Signature)-1] ^= 1
-	v := verdict.Judge(reading.View, reading, c, verdict.Input{Now: trust.TimeOf(time.Now()), Nonce: d.nonce, Audience: d.audience})
+	v := verdict.Judge(reading.View, reading, c, verdict.Input{Now: trust.TimeOf(time.Now()), Request: verdict.Request{Nonce: d.nonce, Audience: d.audience}})
 	if v.Result != verdict.Invalid || !v.Has(verdict.SignatureInvalid) {
 		return fmt.Errorf("%w: %s for a signature with a flipped bit", errWrongAnswer, v.Result)
 	}

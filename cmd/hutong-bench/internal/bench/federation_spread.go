@@ -15,7 +15,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -134,7 +133,7 @@ func revoke(ctx context.Context, f *nodetest.Federation, home *nodetest.Cluster,
 	if err != nil {
 		return 0, err
 	}
-	v, err := home.Nodes[0].Client.Verify(ctx, httpapi.Verify{Credential: text})
+	v, err := home.Nodes[0].Client.Verify(ctx, verdict.Request{Credential: text})
 	if err != nil {
 		return 0, err
 	}
@@ -173,7 +172,7 @@ func untilInvalid(ctx context.Context, n *nodetest.Node, a *nodetest.Authority, 
 			return err
 		}
 		if len(s.Statuses) > 0 {
-			v, err := n.Client.Verify(ctx, httpapi.Verify{Credential: text})
+			v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
 			if err == nil && v.Result != verdict.Invalid {
 				err = fmt.Errorf("%w: a revoked credential is %s at %s", errWrongAnswer, v.Result, n.Name)
 			}

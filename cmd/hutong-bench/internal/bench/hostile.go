@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -167,7 +166,7 @@ func (h *hostileRun) meanwhile(ctx context.Context, work func() error) (HostileW
 	for i, ask := range []func() error{
 		func() error { _, err := h.operated.pushOne(ctx, h.at, h.handles.at(h.handles.take(1))); return err },
 		func() error {
-			v, err := h.at.Verify(ctx, httpapi.Verify{Credential: h.code})
+			v, err := h.at.Verify(ctx, verdict.Request{Credential: h.code})
 			if err == nil && v.Has(verdict.TooCostly) {
 				err = fmt.Errorf("%w: a code is too costly", errWrongAnswer)
 			}

@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // A hostileKind makes things of one kind, each good for one sending, which returns what was answered.
@@ -64,7 +65,7 @@ func credentialOf(text func() (string, error)) func(*hostileRun) (int, func(cont
 	return func(h *hostileRun) (int, func(context.Context) (string, error), error) {
 		shown, err := text()
 		return len(shown), func(ctx context.Context) (string, error) {
-			v, err := h.at.Verify(ctx, httpapi.Verify{Credential: shown})
+			v, err := h.at.Verify(ctx, verdict.Request{Credential: shown})
 			if err != nil {
 				return "", err
 			}

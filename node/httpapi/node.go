@@ -1,0 +1,212 @@
+package httpapi
+
+import (
+	"context"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/expiry"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// Health tells how the node itself does.
+type Health interface {
+	Health() consensus.Health
+	Missing(ctx context.Context) []consensus.NodeHealth // nodes of the cluster that are down or far behind
+}
+
+// Peers tells how the exchange with the other provinces goes.
+type Peers interface {
+	Provinces() []ProvinceSync
+	Connected() int // peers of which an answered stream proves that they are there
+}
+
+// Certificate is what protects the traffic between the nodes of the cluster.
+type Certificate interface {
+	Expires() time.Time
+	Deadlines() []expiry.Deadline
+}
+
+// StatusLists tells which status lists are missing or run out.
+type StatusLists interface{ Deadlines() []expiry.Deadline }
+
+// nodeHandler reports the state of the node and the federation. peers, health, certificate, statusLists and prepared may be nil.
+type nodeHandler struct {
+	id          string
+	province    trust.Province
+	source      source
+	peers       Peers
+	health      Health
+	certificate Certificate
+	statusLists StatusLists
+	prepared    func() bool
+	shrinkLimit float64 // see Config.LogShrunk
+	now         func() trust.Time
+}
+
+func (h *nodeHandler) state(c *call) error {
+	v := h.source.view()
+	leader, _, leading := h.source.Leader()
+	state := NodeState{
+		Node: h.id, Province: h.province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: unsettled(v), Split: v.Split,
+		National: nationalState(v, h.now()), Installing: h.installing(), Provinces: h.provinceStates(v), Deadlines: h.deadlines(v),
+	}
+	if h.health != nil {
+		state.Excluded, state.Missing = h.health.Health().Against, h.missing(c.r.Context())
+	}
+	if h.peers != nil {
+		state.Connected = h.peers.Connected()
+	}
+	if h.certificate != nil {
+		state.CertificateExpires = trust.TimeOf(h.certificate.Expires())
+	}
+	return c.writeJSON(state)
+}
+
+// nationalState returns nil if no national list has been adopted.
+func nationalState(v *registry.View, now trust.Time) *NationalState {
+	n := v.National
+	if n == nil {
+		return nil
+	}
+	return &NationalState{
+		Sequence: n.List.Sequence, FormatVersion: n.Policy.FormatVersion, Digest: n.Digest, NextUpdate: n.List.NextUpdate,
+		Freshness: v.NationalAge(now).Freshness.String(),
+	}
+}
+
+func (h *nodeHandler) syncStates() map[trust.Province]ProvinceSync {
+	states := map[trust.Province]ProvinceSync{}
+	if h.peers != nil {
+		for _, p := range h.peers.Provinces() {
+			states[p.Province] = p
+		}
+	}
+	return states
+}
+
+func (h *nodeHandler) provinces(c *call) error { return c.writeJSON(h.provinceStates(h.source.view())) }
+
+func (h *nodeHandler) provinceStates(v *registry.View) []ProvinceState {
+	sync := h.syncStates()
+	now := h.now()
+	states := []ProvinceState{}
+	for _, code := range v.Codes() {
+		p := v.Provinces[code]
+		if p.Entry == nil {
+			continue
+		}
+		state := provinceState(p, v.Age(code, now), now)
+		state.LogShrunk = logShrunk(p, h.shrinkLimit)
+		state.Source, state.LastError, state.CatchUp = sync[code].Source, sync[code].LastError, sync[code].CatchUp
+		states = append(states, state)
+	}
+	return states
+}
+
+// deadlines returns what runs out, in the order of its kinds.
+func (h *nodeHandler) deadlines(v *registry.View) []DeadlineState {
+	now := h.now()
+	all := expiry.Of(v, now)
+	if h.certificate != nil {
+		all = append(all, h.certificate.Deadlines()...)
+	}
+	if l := h.statusLists; l != nil {
+		all = append(all, l.Deadlines()...)
+	}
+	states := make([]DeadlineState, 0, len(all))
+	for _, d := range all {
+		states = append(states, DeadlineState{What: string(d.Kind), Province: d.Province, Until: d.Until, Due: d.Due(now), Detail: d.Text(now)})
+	}
+	return states
+}
+
+// installing returns the snapshot that is on its way; nil: none.
+func (h *nodeHandler) installing() *InstallingState {
+	if h.health == nil {
+		return nil
+	}
+	i := h.health.Health().Installing
+	if i == nil {
+		return nil
+	}
+	return &InstallingState{Phase: i.Phase, Received: i.Received, Expected: i.Expected, Entry: i.Entry, Since: trust.TimeOf(i.Since)}
+}
+
+func (h *nodeHandler) missing(ctx context.Context) []MissingNode {
+	if h.health == nil {
+		return nil
+	}
+	var all []MissingNode
+	for _, node := range h.health.Missing(ctx) {
+		m := MissingNode{ID: node.ID}
+		if !node.Since.IsZero() {
+			m.Since = trust.TimeOf(node.Since)
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+func logState(p *registry.Province) LogState {
+	return LogState{
+		Generation: p.Log.Generation, Size: p.Log.Size, Root: p.Log.Root, Next: p.Log.End,
+		NotCounting: len(p.NotCounting), HistoryFrom: p.Log.HistoryFrom,
+	}
+}
+
+func provinceState(p *registry.Province, age registry.Age, now trust.Time) ProvinceState {
+	state := ProvinceState{
+		Province: p.Code, NameZH: p.Entry.NameZH, NameEN: p.Entry.NameEN, Status: string(p.Entry.Status),
+		Local: p.Local, Freshness: age.Freshness.String(), Session: p.Entry.Session,
+		Log: logState(p),
+	}
+	if age.Freshness != registry.Fresh {
+		state.Oldest = age.Part.String()
+	}
+	if h := p.Head; h != nil {
+		state.Sequence, state.Issued = h.Head.Sequence, h.Head.Issued
+		state.AgeSeconds = max(0, int64(now-h.Head.Issued))
+	}
+	if l := p.List; l != nil {
+		state.List, state.ListDigest, state.Anchors = l.Number, l.Digest, int(l.Counting)
+		state.Refused = refusedOf(l)
+	}
+	state.Diverged, state.Shrunk = p.Diverged, p.Shrunk
+	if p.Equivocation != nil {
+		state.Evidence = p.Equivocation.Why
+	}
+	return state
+}
+
+// refusedOf looks at the anchors only where some are refused: reading them takes time.
+func refusedOf(l *list.Held) (refused []RefusedAnchor) {
+	if l.Refused == 0 {
+		return nil
+	}
+	for _, a := range l.Evaluated().Refused {
+		refused = append(refused, RefusedAnchor{ID: a.ID, Code: string(a.Code), Detail: a.Detail})
+	}
+	return refused
+}
+
+func (h *nodeHandler) heads(c *call) error {
+	reading := h.source.Reading()
+	defer reading.Close()
+	now := h.now()
+	heads := []HeadState{}
+	view := reading.Published()
+	for _, code := range view.Codes() {
+		p := view.Provinces[code]
+		if p.Head == nil {
+			continue
+		}
+		heads = append(heads, HeadState{
+			Province: code, AgeSeconds: max(0, int64(now-p.Head.Head.Issued)),
+			Freshness: view.Age(code, now).Freshness.String(), Envelope: p.Head.Raw,
+		})
+	}
+	return c.writeJSON(heads)
+}

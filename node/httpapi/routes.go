@@ -1,0 +1,127 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"runtime"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/certs"
+)
+
+// A route is one endpoint of the API.
+type route struct {
+	pattern string            // as for http.ServeMux
+	auth    policy            // checked before the body is read
+	handle  func(*call) error // writes the response, or returns an error that becomes a problem response
+	enabled bool              // false if the node lacks what the route needs; the response is then 404
+}
+
+// handlers lists the handler groups. Each group owns its dependencies and knows neither the Server nor another group.
+type handlers struct {
+	verify      *verifyHandler
+	events      *eventHandler
+	status      *statusHandler
+	uses        *usesHandler
+	publicLists *publicListHandler
+	lists       *listHandler
+	compaction  *compactionHandler
+	bundles     *bundleHandler
+	snapshots   *snapshotHandler
+	cluster     *clusterHandler
+	node        *nodeHandler
+	metrics     http.Handler
+}
+
+// routes returns the table of all routes. To add one, write a method on a handler group, add a row here, and describe the route in
+// openapi_test.go and docs/http-api.md.
+func (h *handlers) routes() []route {
+	const always = true
+	publicLists, compaction := h.publicLists.lists != nil, h.compaction.compactor != nil
+	bundles, cluster := h.bundles.bundles != nil, h.cluster.members != nil
+	return []route{
+		{"POST /v1/verify", anyone, h.verify.single, always},
+		{"POST /v1/verify/batch", anyone, h.verify.batch, always},
+		{"GET /v1/credentials/status", anyone, h.status.byQuery, always},
+		{"POST /v1/credentials/status", anyone, h.status.byBody, always}, // a lookup by identifier needs a token
+		{"POST /v1/credentials/uses", authorityOrHolders, h.uses.find, h.uses.records != nil},
+		{"GET /v1/subject-keys", authorityOrOperator, h.status.subjectKeys, always},
+
+		{"POST /v1/status-batches", authorityOnly, h.events.push, always},
+		{"POST /v1/crls", authorityOnly, h.events.importCRL, always},
+		{"POST /v1/status-places", authorityOnly, h.publicLists.assign, publicLists},
+		{"GET /v1/status-lists/{number}", anyone, h.publicLists.list, publicLists},
+
+		// Lists and compaction statements need no token: their signatures authorize them.
+		{"GET /v1/national-list", anyone, h.lists.nationalList, always},
+		{"POST /v1/national-list", anyone, h.lists.adoptNational, always},
+		{"GET /v1/trust-lists", anyone, h.node.provinces, always},
+		{"POST /v1/trust-lists", anyone, h.lists.publish, always},
+		{"GET /v1/trust-lists/{province}", anyone, h.lists.trustList, always},
+		{"GET /v1/compaction", operatorOnly, h.compaction.plan, compaction},
+		{"POST /v1/compaction", anyone, h.compaction.compact, compaction},
+
+		{"GET /v1/heads", anyone, h.node.heads, always},
+		{"GET /v1/federation", anonymousOrOperator, h.node.federation, always},
+		{"GET /v1/federation/evidence", anyone, h.node.evidence, always},
+		{"GET /v1/federation/export", operatorOnly, h.bundles.export, bundles},
+		{"POST /v1/federation/import", operatorOnly, h.bundles.importLine, bundles},
+
+		{"GET /v1/snapshot", operatorOnly, h.snapshots.stream, h.snapshots.backups != nil},
+		{"GET /v1/cluster/members", operatorOnly, h.cluster.list, cluster},
+		{"POST /v1/cluster/join-tokens", operatorOnly, h.cluster.newJoinToken, cluster},
+		{"POST /v1/cluster/promote", operatorOnly, h.cluster.change, cluster},
+		{"POST /v1/cluster/demote", operatorOnly, h.cluster.change, cluster},
+		{"POST /v1/cluster/remove", operatorOnly, h.cluster.change, cluster},
+		{"POST /v1/cluster/move", operatorOnly, h.cluster.change, cluster},
+		{"POST /v1/cluster/transfer-leader", operatorOnly, h.cluster.change, cluster},
+		{"POST /v1/cluster/join", anyone, h.cluster.join, cluster}, // the cluster checks the join token
+
+		{"GET /v1/node", anyone, h.node.state, always},
+		{"GET /livez", anyone, livez, always},
+		{"GET /readyz", anyone, h.node.readyz, always},
+		{"GET /metrics", anyone, mount(h.metrics), h.metrics != nil},
+	}
+}
+
+// newHandlers gives each group its dependencies. stopping is cancelled when the server begins to shut down.
+func newHandlers(stopping context.Context, cfg Config) *handlers {
+	now := func() trust.Time { return trust.TimeOf(cfg.Clock()) }
+	src, keys := source{cfg.Reader, cfg.Consistency}, keyring{cfg.SubjectKeys}
+	tokenBodies := newBodyQuota(maxTokenBodies, maxTokenBodies/4)
+	listBodies := newBodyQuota(maxListBodies, maxListBodies/4)
+	verifyBodies := newBodyQuota(maxVerifyBodies, maxVerifyBodies/4)
+	return &handlers{
+		verify: &verifyHandler{
+			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies,
+			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, records: cfg.Records, verdicts: cfg.Verdicts},
+			files: newFairQueue(maxFiles), batches: newSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
+		},
+		events: &eventHandler{
+			province: cfg.Province, source: src, keys: keys, statusLog: cfg.StatusLog, now: now,
+			publication: cfg.Publication, publishTimeout: publishTimeout, stopping: stopping,
+			bodies: tokenBodies, crlBodies: newBodyQuota(2*certs.MaxCRLSize, 2*certs.MaxCRLSize),
+		},
+		status:      &statusHandler{province: cfg.Province, source: src, keys: keys, now: now, bodies: verifyBodies},
+		uses:        &usesHandler{province: cfg.Province, source: src, keys: keys, records: cfg.Records, now: now, bodies: tokenBodies},
+		publicLists: &publicListHandler{lists: cfg.PublicLists, bodies: tokenBodies},
+		lists:       &listHandler{source: src, lists: cfg.Lists, bodies: listBodies},
+		compaction:  &compactionHandler{compactor: cfg.Compactor, bodies: listBodies},
+		bundles:     &bundleHandler{province: cfg.Province, source: src, bundles: cfg.Bundles, now: now},
+		snapshots:   &snapshotHandler{backups: cfg.Backups},
+		cluster:     &clusterHandler{members: cfg.Members, now: now},
+		node: &nodeHandler{
+			id: cfg.Node, province: cfg.Province, source: src, peers: cfg.Peers, health: cfg.Health, certificate: cfg.Certificate,
+			statusLists: cfg.StatusLists, prepared: cfg.Prepared, shrinkLimit: cfg.LogShrunk, now: now,
+		},
+		metrics: cfg.Metrics,
+	}
+}
+
+// mount adapts a plain http.Handler to the table of routes.
+func mount(h http.Handler) func(*call) error {
+	return func(c *call) error {
+		h.ServeHTTP(c.w, c.r)
+		return nil
+	}
+}

@@ -1,0 +1,133 @@
+package verdict
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// A certificateLog looks up revocations and CRLs of certificates in one province's status log.
+type certificateLog struct {
+	status       registry.StatusReader // may be nil
+	province     *registry.Province
+	policy       *national.Policy
+	now, validAt trust.Time
+	budget       *budget.Budget
+}
+
+// The reasons for which it is not settled whether a certificate was revoked.
+var (
+	errUnreadable = errors.New("the status log cannot be read")
+	errSuspended  = errors.New("the certificate is suspended, or of another status")
+	errCRLLapsed  = errors.New("the last CRL of the certificate's CA is past its period of grace")
+)
+
+// revoked returns since when any of these authorities of a province has ended a certificate, by its own word or by a CRL of the
+// CA. Where their lists of that CA stopped coming, that it was not ended is not known.
+func (l certificateLog) revoked(c *certs.Certificate, authorities []string) (since trust.Time, err error) {
+	if l.status == nil {
+		return 0, errors.New("no status logs are configured")
+	}
+	subject := statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
+	authorities = slices.Compact(slices.Sorted(slices.Values(authorities)))
+	for _, authority := range authorities {
+		if err := l.budget.Take(2, budget.Lookup); err != nil {
+			return 0, err
+		}
+		entries, e := l.status.Events(l.province.Code, authority, statuslog.KindCertificate, subject)
+		if e != nil {
+			return 0, errUnreadable
+		}
+		state := statuslog.Fold(entries, l.validAt)
+		if now := statuslog.Fold(entries, l.now); now.Status.Final() && !state.Status.Final() {
+			state = now // who has the key since then writes whatever date is asked about
+		}
+		switch {
+		case state.Status == 0 || state.Status == statuslog.StatusValid:
+		case !state.Status.Final():
+			err = errSuspended
+		case since == 0 || state.Since < since:
+			since = state.Since
+		}
+	}
+	if since != 0 || err != nil {
+		return since, err
+	}
+	newest, err := l.newestCRL(c.Issuer(), authorities)
+	if err != nil {
+		return 0, errUnreadable
+	}
+	if newest != nil {
+		if _, lapsed := l.crlAge(newest, c.NotAfter); lapsed {
+			return 0, errCRLLapsed
+		}
+	}
+	return 0, nil
+}
+
+// newestCRL returns the event of the newest CRL of a CA that one of these authorities of a province took in, or nil. It may be under
+// another key than the certificate asked about: many CAs that change their key sign all their lists with the new one.
+func (l certificateLog) newestCRL(ca certs.Name, authorities []string) (newest *statuslog.Entry, err error) {
+	for _, crl := range l.province.CRLs(ca) {
+		for _, authority := range authorities {
+			entries, err := l.status.Events(l.province.Code, authority, statuslog.KindCRL, crl)
+			if err != nil {
+				return nil, err
+			}
+			for i := range entries {
+				if e := &entries[i]; newest == nil || e.Effective >= newest.Effective {
+					newest = e
+				}
+			}
+		}
+	}
+	return newest, nil
+}
+
+// crlAge reports whether the newest list of a CA is past its next update, and past grace too, for a certificate that ends at
+// notAfter: one that has ended needs no further list. What a withdrawn province said last does not age.
+func (l certificateLog) crlAge(newest *statuslog.Entry, notAfter trust.Time) (stale, lapsed bool) {
+	if l.province.Entry.Status == national.Withdrawn {
+		return false, false
+	}
+	grace := time.Duration(l.province.Entry.ClocksOf(*l.policy).Grace) * time.Second
+	moment := min(l.validAt, notAfter)
+	return moment > newest.Expires, moment > newest.Expires.Add(grace)
+}
+
+// timeStampers returns the certificates of the province's anchors with that role that were granted and in force at a
+// moment, and neither compromised nor revoked since: why a certificate was revoked is not known. A CA's anchor stamps nothing by those below it.
+func (l certificateLog) timeStampers(at trust.Time) (found []*certs.Certificate) {
+	for _, a := range l.province.List.Evaluated().Anchors {
+		if !a.HasRole(list.RoleTimeStamp) || a.Certificate.CA || !a.CompromisedSince.IsZero() {
+			continue // who has its key can write any time
+		}
+		if then, _, _ := a.StatusAt(at); then != list.Granted {
+			continue
+		}
+		path := a.PathAt(at, false)
+		if certs.CheckPath(path, certs.PathOptions{At: at, Use: certs.StampTime}) != nil || a.Certificate.CanSign(certs.StampTime) != nil {
+			continue
+		}
+		good := true
+		for i, c := range path {
+			if i > 0 && i == len(path)-1 {
+				break // the national root
+			}
+			since, err := l.revoked(c, speakersOf(l.province, a, path, i))
+			good = good && err == nil && since == 0
+		}
+		if good {
+			found = append(found, a.Certificate)
+		}
+	}
+	return found
+}
