@@ -48,7 +48,6 @@ var instead = map[string]string{
 
 // harmless are functions that do what is not allowed elsewhere, and why their result does not show it.
 var harmless = map[string]string{
-	"(*consensus/state.Machine).codes":       "sorts",
 	"trust/strictjson.appendMap":             "sorts",
 	"(*trust/statuslog.Kind).UnmarshalText":  "each name stands once",
 	"consensus/state.byKey":                  "no two are equal",

@@ -134,7 +134,11 @@ func (d *driver) stagedUnder() trust.Digest {
 		d.t.Fatalf("looking at a replica: %v", err)
 	}
 	defer v.Close()
-	return consensustest.Must(state.StageOf(v, foreign)).List
+	log, _, err := state.LogOf(v, foreign)
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	return log.StagedList
 }
 
 // stageLeaves stores what no head pins yet, or pieces that do not fit.

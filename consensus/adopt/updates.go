@@ -99,7 +99,7 @@ func (a *Adopter) verifyUpdate(ctx context.Context, d *reading.Reading, u *parse
 	verified = append(verified, staged...)
 	c := &state.AdoptUpdate{
 		Now: a.cfg.Now(), Basis: basis, Province: u.Province, Head: u.Head,
-		Generation: u.Generation, From: t.from, Leaves: t.leaves, Unverified: unverified, StagedList: t.stage.List,
+		Generation: u.Generation, From: t.from, Leaves: t.leaves, Unverified: unverified, StagedList: t.stage.StagedList,
 	}
 	if l != nil {
 		c.List = state.CompressList(u.List)
@@ -176,7 +176,7 @@ func (a *Adopter) verifyList(d *reading.Reading, p *registry.Province, h *head.D
 
 // A tail is what an update adds to what is held.
 type tail struct {
-	stage  *state.Stage
+	stage  state.Log
 	from   uint64 // how much of the log that the head pins is held, staged leaves included
 	leaves [][]byte
 	// other: what is staged is of another log, and goes before anything else.
@@ -189,17 +189,17 @@ func tailOf(d *reading.Reading, u registry.Update, h *head.Document) (*tail, err
 	if err != nil {
 		return nil, err
 	}
-	stage, err := state.StageOf(v, u.Province)
+	stage, _, err := state.LogOf(v, u.Province)
 	if err != nil {
 		return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
 	}
-	if any := stage.Staged != nil || stage.Log.Size() > 0; any && stage.Generation != h.Log.Generation {
+	if any := stage.Staged != nil || stage.Tree.Size() > 0; any && stage.Generation != h.Log.Generation {
 		return nil, trust.Refuse(trust.Incomplete, "the log of %s is held in generation %d, the head pins %d", u.Province, stage.Generation, h.Log.Generation)
 	}
-	base := stage.Log
+	base := stage.Tree
 	if stage.Staged != nil {
 		base = stage.Staged
-		if size := h.Log.Size; size < base.Size() && size >= stage.Log.Size() {
+		if size := h.Log.Size; size < base.Size() && size >= stage.Tree.Size() {
 			if base, err = stage.At(v, size); err != nil {
 				return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
 			}
@@ -209,23 +209,23 @@ func tailOf(d *reading.Reading, u registry.Update, h *head.Document) (*tail, err
 		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is held up to %d", u.Province, u.From, base.Size())
 	}
 	t := &tail{stage: stage, from: base.Size(), leaves: after(u, base)}
-	if _, err = base.Extend(t.leaves, h.Log.Size, h.Log.Root); err != nil && stage.Staged != nil && u.From <= stage.Log.Size() {
-		t.from, t.leaves, t.other = stage.Log.Size(), after(u, stage.Log), true
-		_, err = stage.Log.Extend(t.leaves, h.Log.Size, h.Log.Root)
+	if _, err = base.Extend(t.leaves, h.Log.Size, h.Log.Root); err != nil && stage.Staged != nil && u.From <= stage.Tree.Size() {
+		t.from, t.leaves, t.other = stage.Tree.Size(), after(u, stage.Tree), true
+		_, err = stage.Tree.Extend(t.leaves, h.Log.Size, h.Log.Root)
 	}
 	return t, err
 }
 
 // nowVerifiable returns the positions of staged leaves whose signatures verify only under the list that the head pins.
 func (t *tail) nowVerifiable(d *reading.Reading, pinned *list.Document, bad *state.BadLeaves) ([]uint64, error) {
-	if t.stage.Staged == nil || t.other || t.stage.List == pinned.Digest {
+	if t.stage.Staged == nil || t.other || t.stage.StagedList == pinned.Digest {
 		return nil, nil
 	}
 	v, err := d.Database()
 	if err != nil {
 		return nil, err
 	}
-	return t.stage.StagedVerifiable(v, statuslog.NewCounter(&pinned.List), t.stage.Log.Size(), t.from, bad)
+	return t.stage.StagedVerifiable(v, statuslog.NewCounter(&pinned.List), t.from, bad)
 }
 
 // after returns the leaves of u that stand beyond the tree.

@@ -10,29 +10,30 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A Log is how far a province's log reaches in the database: what a pass over its leaves must come to.
+// A Log describes the extent of a province's log in the database.
 type Log struct {
-	Session    uint64 // when it was last changed; another one may hold other leaves at the same positions
+	Session    uint64 // another session may have other leaves at the same indexes
 	Generation uint64
 	Tree       *statuslog.Tree
+	Staged     *statuslog.Tree // Tree plus the staged leaves; nil: none are staged
+	StagedList trust.Digest    // the trust list under which they were verified; zero: several
+
+	db logStore
 }
 
-// LogOf returns a province's log; ok is false where the database has no such province.
+// LogOf returns a province's log. For an unknown province the log is empty and ok is false.
 func LogOf(v *store.View, p trust.Province) (l Log, ok bool, err error) {
-	raw, err := v.Load(store.ProvinceKey(p))
-	if err != nil || raw == nil {
-		return l, false, err
-	}
 	var r record
-	if err := decode(raw, &r); err != nil {
-		return l, false, fault(err)
+	if found, err := loadOptional(v, store.ProvinceKey(p), &r); err != nil || !found {
+		return Log{Tree: statuslog.NewTree()}, false, fault(err)
 	}
-	if l.Tree, err = statuslog.UnmarshalTree(r.Tree); err != nil {
-		return l, false, fault(err)
-	}
-	l.Session, l.Generation = r.Session, r.Generation
-	return l, true, nil
+	l = Log{Session: r.Session, Generation: r.Generation, StagedList: r.StagedList, db: logStore{p, r.Generation}}
+	l.Tree, l.Staged, err = r.trees()
+	return l, err == nil, fault(err)
 }
+
+// At returns the tree of the first size leaves, which may include staged ones. The leaves must be stored.
+func (l Log) At(v *store.View, size uint64) (*statuslog.Tree, error) { return l.db.tree(v, size) }
 
 // CheckStored compares a stored leaf with all that the database derived from it: its mark and its events, which are
 // what verdicts read. It returns the leaf's batch and whether the mark says that its signature was verified. The
@@ -53,11 +54,12 @@ func CheckStored(v *store.View, p trust.Province, generation, index uint64, raw 
 		return nil, false, fmt.Errorf("its mark says batch %d of %s, the leaf holds %d of %s", k.Number, k.Authority, s.Number, s.Authority)
 	}
 	for _, e := range s.Entries(leaf.Position, leaf.Recorded) {
-		held, err := v.Load(store.EventKey(p, uint8(e.Kind), e.Subject, e.Authority, e.Ref.Position, e.Ref.Index))
+		key, want := StoredEvent(p, &e)
+		held, err := v.Load(key)
 		if err != nil {
 			return nil, false, fmt.Errorf("reading event %d: %w", e.Ref.Index, err)
 		}
-		if !bytes.Equal(held, encode(valueOf(&e))) {
+		if !bytes.Equal(held, want) {
 			return nil, false, fmt.Errorf("event %d is stored as another one than the leaf holds", e.Ref.Index)
 		}
 	}
@@ -70,7 +72,7 @@ func CheckStoredNode(v *store.View, p trust.Province, generation uint64, want st
 	if want.Level < leastStored {
 		return nil
 	}
-	got, err := nodesOf(v, p, generation)(want.Level, want.Index)
+	got, err := logStore{p, generation}.nodes(v)(want.Level, want.Index)
 	if err == nil && got != want.Hash {
 		err = fmt.Errorf("it is stored as %s, the leaves below come to %s", got.Short(), want.Hash.Short())
 	}

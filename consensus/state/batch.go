@@ -5,44 +5,36 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 // appendBatches appends the batches one after the other until one is refused; those before it stay.
-func (m *Machine) appendBatches(b *store.Batch, c *AppendBatches) ([]Receipt, error) {
-	if len(c.Batches) > MaxBatches {
-		return nil, trust.Refuse(trust.TooLarge, "%d batches in a command, want at most %d", len(c.Batches), MaxBatches)
-	}
+func (m *Machine) appendBatches(b *store.Batch, c *AppendBatches) error {
 	p, err := m.appendable()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	var receipts []Receipt
 	for _, signed := range c.Batches {
 		s, err := statuslog.ReadBatch(signed)
 		if err != nil {
-			return receipts, err
+			return err
 		}
-		r, err := m.appendBatch(b, p, s, c.Now)
+		r, err := p.appendBatch(b, s, c.Now, m.national.skew())
 		if err != nil {
-			return receipts, err
+			return err
 		}
-		receipts = append(receipts, r)
+		m.receipts = append(m.receipts, r)
 	}
-	return receipts, nil
+	return nil
 }
 
 // appendable returns the own province, whose log takes batches now.
 func (m *Machine) appendable() (*province, error) {
-	if err := m.checkSettled(); err != nil {
-		return nil, err
-	}
-	_, p, err := m.local(m.own)
+	p, err := m.local(m.own)
 	if err != nil {
 		return nil, err
 	}
-	if p.diverged {
+	if p.log.diverged {
 		return nil, trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for session %d", m.own, p.session)
 	}
 	if p.list == nil {
@@ -51,41 +43,37 @@ func (m *Machine) appendable() (*province, error) {
 	return p, nil
 }
 
-func (m *Machine) appendBatch(b *store.Batch, p *province, s *statuslog.SignedBatch, now trust.Time) (Receipt, error) {
-	if held, ok, err := p.receiptOf(b, s); err != nil || ok {
-		return held, err
+// appendBatch appends s to the province's own log. A batch that the log already contains gets its earlier receipt.
+func (p *province) appendBatch(b *store.Batch, s *statuslog.SignedBatch, now trust.Time, skew time.Duration) (Receipt, error) {
+	if earlier, found, err := p.log.db().receipt(b, s.Digest); err != nil || found {
+		return earlier, err
 	}
-	position := p.nextPosition()
-	if err := m.checkBatch(p, s, position, now); err != nil {
+	if err := p.checkBatch(s, now, skew); err != nil {
 		return Receipt{}, err
 	}
 	if err := p.checkCRLs(b, s); err != nil {
 		return Receipt{}, err
 	}
-	leaf := statuslog.Leaf{Position: position, Recorded: max(now, p.end.Recorded, p.lastIssued()), Signed: s.Raw}
-	r := receipt(p.code, p.tree.Size(), leaf, s)
-	if err := p.appendLeaf(b, leaf, s, true); err != nil {
-		return Receipt{}, err
-	}
-	p.save(b)
-	p.keepCount(b)
-	return r, nil
+	r, err := p.log.append(b, s, max(now, p.lastIssued()), true)
+	p.log.keepCount(b)
+	return r, err
 }
 
 // checkBatch asks whether the batch would count at this position. The order is that of what a stranger may learn:
 // only a listed key is told the expected number.
-func (m *Machine) checkBatch(p *province, s *statuslog.SignedBatch, position uint64, now trust.Time) error {
-	if s.Province != m.own {
-		return trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s", s.Province, m.own)
+func (p *province) checkBatch(s *statuslog.SignedBatch, now trust.Time, skew time.Duration) error {
+	position := p.log.nextPosition()
+	if s.Province != p.code {
+		return trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s", s.Province, p.code)
 	}
-	counter, err := p.counting()
+	counter, err := p.log.tally.counting()
 	if err != nil {
 		return err
 	}
 	if err := counter.CheckSigner(s.Meta(position)); err != nil {
 		return err
 	}
-	if err := s.CheckTime(now, time.Duration(m.national.Policy.Skew)*time.Second); err != nil {
+	if err := s.CheckTime(now, skew); err != nil {
 		return err
 	}
 	if err := s.CheckPosition(position); err != nil {
@@ -129,7 +117,7 @@ func (p *province) lastCRL(b *store.Batch, subject trust.Subject, authority stri
 	lower, upper := store.Spoken(p.code, uint8(statuslog.KindCRL), subject, authority)
 	err = b.ScanBack(lower, upper, func(key, value []byte) error {
 		e, err := readEvent(key, value, statuslog.KindCRL, subject)
-		if err != nil || e.Authority != authority || p.notCounting.Has(e.Ref.Position) || p.compaction != nil && p.compaction.Drops(e.Ref.Position) {
+		if err != nil || e.Authority != authority || p.log.tally.notCounting.Has(e.Ref.Position) || p.log.compaction != nil && p.log.compaction.Drops(e.Ref.Position) {
 			return err
 		}
 		last = &e.Event
@@ -141,40 +129,11 @@ func (p *province) lastCRL(b *store.Batch, subject trust.Subject, authority stri
 	return last, err
 }
 
-// receiptOf returns the receipt of a batch that the log already holds, byte for byte.
-func (p *province) receiptOf(r store.Reader, s *statuslog.SignedBatch) (Receipt, bool, error) {
-	return receiptOfDigest(r, p.code, p.generation, s.Digest)
-}
-
 // PositionOf returns where a batch stands in a province's log, staged leaves included, and whether it does. One that the last compaction
 // dropped may still be told.
-func PositionOf(r store.Reader, code trust.Province, digest trust.Digest) (position uint64, held bool, err error) {
-	raw, err := r.Load(store.BatchKey(code, digest))
-	if err != nil || raw == nil {
-		return 0, false, err
-	}
-	err = decode(raw, &position)
-	return position, err == nil, err
-}
-
-func receiptOfDigest(r store.Reader, code trust.Province, generation uint64, digest trust.Digest) (Receipt, bool, error) {
-	position, held, err := PositionOf(r, code, digest)
-	if err != nil || !held {
-		return Receipt{}, false, err
-	}
-	index, held, err := indexOf(r, code, generation, position)
-	if err != nil || !held { // a compaction dropped it
-		return Receipt{}, false, err
-	}
-	raw, err := r.Load(store.LeafKey(code, generation, index))
-	if err != nil {
-		return Receipt{}, false, err
-	}
-	leaf, s, err := readLeaf(raw)
-	if err != nil {
-		return Receipt{}, false, fault(err)
-	}
-	return receipt(code, index, leaf, s), true, nil
+func PositionOf(r store.Reader, code trust.Province, digest trust.Digest) (position uint64, found bool, err error) {
+	found, err = loadOptional(r, store.BatchKey(code, digest), &position)
+	return position, found, err
 }
 
 func receipt(p trust.Province, index uint64, leaf statuslog.Leaf, s *statuslog.SignedBatch) Receipt {
@@ -182,18 +141,4 @@ func receipt(p trust.Province, index uint64, leaf statuslog.Leaf, s *statuslog.S
 		Province: p, Authority: s.Authority, Number: s.Number,
 		Position: leaf.Position, Recorded: leaf.Recorded, Digest: s.Digest, Leaf: index, Count: uint32(len(s.Events)),
 	}
-}
-
-// lastIssued returns the time of the last head, signed or agreed. A leaf that it lacks must not seem older.
-func (p *province) lastIssued() trust.Time {
-	var t trust.Time
-	if p.head != nil {
-		t = p.head.Issued
-	}
-	if p.pending != nil {
-		if h, err := head.ReadPayload(p.pending); err == nil {
-			t = max(t, h.Issued)
-		}
-	}
-	return t
 }

@@ -2,10 +2,6 @@ package state
 
 import (
 	"errors"
-	"fmt"
-	"reflect"
-
-	"github.com/fxamacker/cbor/v2"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/evidence"
@@ -26,39 +22,6 @@ const (
 // ErrUnknown is returned when a command is of a version or kind that this program does not know: another node
 // runs a newer one. Skipping it would make the replicas differ, so the node must stop.
 var ErrUnknown = errors.New("unknown command: this node runs an older version than the one that wrote it")
-
-// Kind says what a command does.
-type Kind uint64
-
-// The kinds, as encoded.
-const (
-	KindAdoptNational      Kind = 1
-	KindPublishList        Kind = 2
-	KindAppendBatches      Kind = 3
-	KindCutHead            Kind = 4
-	KindSignHead           Kind = 5
-	KindAdoptUpdate        Kind = 6
-	KindStageLeaves        Kind = 7
-	KindRecordEquivocation Kind = 8
-	KindAppendEvents       Kind = 9
-	KindRecordProof        Kind = 10
-	KindCompact            Kind = 11
-	KindChangeGeneration   Kind = 12
-	KindSweepLog           Kind = 13
-	KindPiece              Kind = 14
-	KindMarkLeaves         Kind = 15
-	KindUnsettle           Kind = 16
-	KindSettle             Kind = 17
-	KindKeepStatusList     Kind = 18
-	KindGivePlaces         Kind = 19
-	KindAddToken           Kind = 24
-	KindEnroll             Kind = 25
-	KindRetire             Kind = 26
-	KindRegister           Kind = 27
-	KindSetReader          Kind = 28
-	KindResetTime          Kind = 29
-	KindRelocate           Kind = 30
-)
 
 // AdoptNational continues the chain of national lists. The first one of a cluster is the one with digest Pin.
 type AdoptNational struct {
@@ -240,181 +203,9 @@ type FinishRecovery struct {
 	Floors [][]byte // the highest heads that others hold, validly signed: of own provinces taken back, of others floors
 }
 
-type command struct {
-	_       struct{} `cbor:",toarray"`
-	Version uint64
-	Kind    Kind
-	Body    cbor.RawMessage
-}
-
-// Encode returns the bytes of a command, which is a pointer to or a value of one of the types above.
-func Encode(body any) ([]byte, error) {
-	kind := kindOf(body)
-	if kind == 0 {
-		return nil, fmt.Errorf("encoding a command: %T is none", body)
-	}
-	b := encode(command{Version: Version, Kind: kind, Body: encode(body)})
-	if len(b) > MaxCommandBytes {
-		return nil, trust.Refuse(trust.TooLarge, "a command of %d bytes, want at most %d", len(b), MaxCommandBytes)
-	}
-	return b, nil
-}
-
-func kindOf(body any) Kind {
-	switch body.(type) {
-	case *AdoptNational:
-		return KindAdoptNational
-	case *PublishList:
-		return KindPublishList
-	case *AppendBatches:
-		return KindAppendBatches
-	case *AppendEvents:
-		return KindAppendEvents
-	case *CutHead:
-		return KindCutHead
-	case *SignHead:
-		return KindSignHead
-	case *AdoptUpdate:
-		return KindAdoptUpdate
-	case *StageLeaves:
-		return KindStageLeaves
-	case *RecordEquivocation:
-		return KindRecordEquivocation
-	case *RecordProof:
-		return KindRecordProof
-	case *Compact:
-		return KindCompact
-	case *ChangeGeneration:
-		return KindChangeGeneration
-	case *SweepLog:
-		return KindSweepLog
-	case *MarkLeaves:
-		return KindMarkLeaves
-	case *Piece:
-		return KindPiece
-	case *StartRecovery:
-		return KindUnsettle
-	case *FinishRecovery:
-		return KindSettle
-	case *KeepStatusList:
-		return KindKeepStatusList
-	case *GivePlaces:
-		return KindGivePlaces
-	case *AddToken:
-		return KindAddToken
-	case *Enroll:
-		return KindEnroll
-	case *Retire:
-		return KindRetire
-	case *Register:
-		return KindRegister
-	case *SetReader:
-		return KindSetReader
-	case *ResetTime:
-		return KindResetTime
-	case *Relocate:
-		return KindRelocate
-	}
-	return 0
-}
-
-// TimeOf returns the time that a command carries, which is what its proposer's clock showed; 0: it carries none.
-func TimeOf(body any) trust.Time {
-	f := reflect.Indirect(reflect.ValueOf(body)).FieldByName("Now")
-	if !f.IsValid() {
-		return 0
-	}
-	return f.Interface().(trust.Time)
-}
-
-// Decode reads a command and returns a pointer to one of the types above. The error is ErrUnknown for a version or
-// kind that is not known; any other means that the bytes are no command.
-func Decode(b []byte) (any, error) {
-	if len(b) > MaxCommandBytes {
-		return nil, fmt.Errorf("reading a command: %d bytes, want at most %d", len(b), MaxCommandBytes)
-	}
-	var c command
-	if kind := kindAt(b); kind != 0 {
-		c.Version, c.Kind, c.Body = Version, kind, b[3:] // a trust list in it is copied once less
-	} else if err := decode(b, &c); err != nil {
-		return nil, fmt.Errorf("reading a command: %w", err)
-	}
-	if c.Version != Version {
-		return nil, fmt.Errorf("reading a command of version %d, want %d: %w", c.Version, Version, ErrUnknown)
-	}
-	body := bodyOf(c.Kind)
-	if body == nil {
-		return nil, fmt.Errorf("reading a command of kind %d: %w", c.Kind, ErrUnknown)
-	}
-	if err := decode(c.Body, body); err != nil {
-		return nil, fmt.Errorf("reading a command of kind %d: %w", c.Kind, err)
-	}
-	return body, nil
-}
-
-// kindAt returns the kind of a command below 24, as CBOR has it in one byte, or 0.
-func kindAt(b []byte) Kind {
-	const array3 = 0x83
-	if len(b) > 3 && b[0] == array3 && b[1] == Version && b[2] < 24 {
-		return Kind(b[2])
-	}
-	return 0
-}
-
-func bodyOf(k Kind) any {
-	switch k {
-	case KindAdoptNational:
-		return new(AdoptNational)
-	case KindPublishList:
-		return new(PublishList)
-	case KindAppendBatches:
-		return new(AppendBatches)
-	case KindAppendEvents:
-		return new(AppendEvents)
-	case KindCutHead:
-		return new(CutHead)
-	case KindSignHead:
-		return new(SignHead)
-	case KindAdoptUpdate:
-		return new(AdoptUpdate)
-	case KindStageLeaves:
-		return new(StageLeaves)
-	case KindRecordEquivocation:
-		return new(RecordEquivocation)
-	case KindRecordProof:
-		return new(RecordProof)
-	case KindCompact:
-		return new(Compact)
-	case KindChangeGeneration:
-		return new(ChangeGeneration)
-	case KindSweepLog:
-		return new(SweepLog)
-	case KindMarkLeaves:
-		return new(MarkLeaves)
-	case KindPiece:
-		return new(Piece)
-	case KindUnsettle:
-		return new(StartRecovery)
-	case KindSettle:
-		return new(FinishRecovery)
-	case KindKeepStatusList:
-		return new(KeepStatusList)
-	case KindGivePlaces:
-		return new(GivePlaces)
-	case KindAddToken:
-		return new(AddToken)
-	case KindEnroll:
-		return new(Enroll)
-	case KindRetire:
-		return new(Retire)
-	case KindRegister:
-		return new(Register)
-	case KindSetReader:
-		return new(SetReader)
-	case KindResetTime:
-		return new(ResetTime)
-	case KindRelocate:
-		return new(Relocate)
-	}
-	return nil
+// ResetTime puts the latest time of the registry back to Now. Leaders whose clocks were wrong left one that is still to come: all nodes
+// would doubt their own clocks until then. Heads and leaves that carry such a time stay as they are: others may hold them.
+type ResetTime struct {
+	_   struct{} `cbor:",toarray"`
+	Now trust.Time
 }

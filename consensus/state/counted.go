@@ -9,8 +9,71 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
 )
+
+// badSignature is why a leaf does not count whose signature does not verify, or was not verified because its key
+// was not listed when the leaf came. The other reasons are statuslog's.
+const badSignature statuslog.Why = "not-verified"
+
+// A tally tracks which leaves of a log count under one trust list.
+type tally struct {
+	facts       *Facts             // of the trust list; nil: there is none, and the tally stays empty
+	counter     *statuslog.Counter // created on first use, because many logs are empty and lists are long
+	last        map[string]uint64  // initial state of counter
+	notCounting registry.Uncounted // append-only: views share its prefixes
+	sum         Digest             // of notCounting
+	saved       uint64             // log size at the last checkpoint; 0: none
+}
+
+// counting returns the counter. facts must be set.
+func (t *tally) counting() (*statuslog.Counter, error) {
+	if t.counter == nil {
+		s := new(list.Signers)
+		if err := decode(t.facts.Signers, s); err != nil {
+			return nil, fmt.Errorf("reading the status signers of %s: %w", t.facts.Summary.Province, err)
+		}
+		t.counter = statuslog.CounterOf(s, t.last)
+	}
+	return t.counter, nil
+}
+
+// add counts the next leaf of the log.
+func (t *tally) add(k *mark) error {
+	if t.facts == nil {
+		return nil
+	}
+	counter, err := t.counting()
+	if err != nil {
+		return err
+	}
+	var why statuslog.Why
+	if k.Verified {
+		_, why = counter.Next(k.meta())
+	} else if _, why = counter.Key(k.meta()); why == statuslog.Counts {
+		why = badSignature
+	}
+	if why != statuslog.Counts {
+		t.notCounting = append(t.notCounting, registry.UncountedLeaf{Position: k.Position, Why: string(why)})
+		t.sum = canon(nil).digest(t.sum).number(k.Position).text(string(why)).sum()
+	}
+	return nil
+}
+
+// addStored counts the stored leaves at [from, to).
+func (t *tally) addStored(r store.Reader, db logStore, from, to uint64) error {
+	if t.facts == nil {
+		return nil
+	}
+	return db.eachMark(r, from, to, func(_ uint64, k *mark) error { return t.add(k) })
+}
+
+// under reports whether t counts under the trust list with this digest.
+func (t *tally) under(list trust.Digest) bool {
+	return t.facts != nil && t.facts.Summary.Digest == list
+}
 
 // Counted is how the leaves of a log count under a new trust list. The leader passes over the log before it proposes the list, so that
 // applying looks at none of them again.
@@ -41,34 +104,33 @@ func Count(v *store.View, p *registry.Province, f *Facts, verified []uint64) (*C
 	if p.Log.Size == 0 {
 		return nil, nil
 	}
-	q := newProvince(p.Code)
-	q.generation, q.list = p.Log.Generation, &heldList{facts: f}
+	t := tally{facts: f}
 	news := make(map[uint64]bool, len(verified))
 	for _, index := range verified {
 		news[index] = true
 	}
-	err := q.eachMark(v, 0, p.Log.Size, func(index uint64, k *mark) error {
+	err := logStore{p.Code, p.Log.Generation}.eachMark(v, 0, p.Log.Size, func(index uint64, k *mark) error {
 		k.Verified = k.Verified || news[index]
-		return q.countLeaf(k)
+		return t.add(k)
 	})
 	if err != nil {
 		return nil, err
 	}
-	return q.countOf(p.Log.Size, p.Log.Root), nil
+	return t.export(p.Log.Size, p.Log.Root), nil
 }
 
 // countOf returns how the first size leaves count, all of which p has counted. Nil: too many do not.
-func (p *province) countOf(size uint64, root trust.Digest) *Counted {
-	c := &Counted{Size: size, Root: root, Sum: p.uncounted, Count: uint64(len(p.notCounting))}
-	numbers := p.last
-	if p.counter != nil {
-		numbers = p.counter.Last()
+func (t *tally) export(size uint64, root trust.Digest) *Counted {
+	c := &Counted{Size: size, Root: root, Sum: t.sum, Count: uint64(len(t.notCounting))}
+	numbers := t.last
+	if t.counter != nil {
+		numbers = t.counter.Last()
 	}
 	for _, authority := range slices.Sorted(maps.Keys(numbers)) {
 		c.Last = append(c.Last, lastNumber{Authority: authority, Number: numbers[authority]})
 	}
 	last := uint64(0)
-	for _, leaf := range p.notCounting {
+	for _, leaf := range t.notCounting {
 		at := slices.Index(c.Whys, leaf.Why)
 		if at < 0 {
 			at, c.Whys = len(c.Whys), append(c.Whys, leaf.Why)
@@ -100,17 +162,17 @@ func (c *Counted) uncounted() (registry.Uncounted, error) {
 }
 
 // check refuses as moved what was counted of another log than the one held. That may have grown since.
-func (c *Counted) check(r store.Reader, p *province) error {
+func (l *statusLog) checkCounted(r store.Reader, c *Counted) error {
 	if c == nil {
 		return nil
 	}
-	if c.Size > p.tree.Size() {
+	if c.Size > l.tree.Size() {
 		return errMoved
 	}
-	counted := p.tree
-	if c.Size < p.tree.Size() {
+	counted := l.tree
+	if c.Size < l.tree.Size() {
 		var err error
-		if counted, err = treeAt(r, p.code, p.generation, c.Size); err != nil {
+		if counted, err = l.db().tree(r, c.Size); err != nil {
 			return err
 		}
 	}
@@ -121,20 +183,19 @@ func (c *Counted) check(r store.Reader, p *province) error {
 }
 
 // takeCount puts in force how the leaves count under a new list: those that the leader has looked at as it said, the others by looking.
-func (p *province) takeCount(r store.Reader, c *Counted) error {
+func (l *statusLog) takeCount(r store.Reader, c *Counted) error {
 	if c == nil {
-		return p.recount(r)
+		return l.recount(r)
 	}
 	not, err := c.uncounted()
 	if err != nil {
 		return err
 	}
-	p.counter, p.notCounting, p.uncounted, p.kept, p.dirty = nil, not, c.Sum, 0, true
-	p.last = make(map[string]uint64, len(c.Last))
-	for _, l := range c.Last {
-		p.last[l.Authority] = l.Number
+	l.tally = tally{facts: l.tally.facts, notCounting: not, sum: c.Sum, last: make(map[string]uint64, len(c.Last))}
+	for _, n := range c.Last {
+		l.tally.last[n.Authority] = n.Number
 	}
-	return p.countFrom(r, c.Size)
+	return l.countFrom(r, c.Size)
 }
 
 // countStep is by how many leaves a log grows until it is kept again how they count. A start passes over fewer than that, in some 15 ms.
@@ -149,33 +210,44 @@ type keptCount struct {
 }
 
 // keepCount keeps how the leaves count, when it is due. All of them must be counted.
-func (p *province) keepCount(b *store.Batch) {
-	if p.list == nil || p.tree.Size() < p.kept+countStep {
+func (l *statusLog) keepCount(b *store.Batch) {
+	if l.tally.facts == nil || l.tree.Size() < l.tally.saved+countStep {
 		return
 	}
-	p.kept = p.tree.Size()
-	if c := p.countOf(p.kept, p.tree.Root()); c != nil {
-		value := encode(keptCount{List: p.list.Digest, Generation: p.generation, Counted: *c})
+	l.tally.saved = l.tree.Size()
+	if c := l.tally.export(l.tally.saved, l.tree.Root()); c != nil {
+		value := encode(keptCount{List: l.tally.facts.Summary.Digest, Generation: l.generation, Counted: *c})
 		sum := sha256.Sum256(value)
-		b.Set(store.CountKey(p.code), append(value, sum[:]...))
+		b.Set(store.CountKey(l.code), append(value, sum[:]...))
 	}
 }
 
 // loadCount finds out how the leaves count after a start: from what was kept, if that is of this log under this list, and whole.
-func (p *province) loadCount(v *store.View) error {
-	raw, err := v.Load(store.CountKey(p.code))
+func (l *statusLog) loadCount(v *store.View) error {
+	raw, err := v.Load(store.CountKey(l.code))
 	if err != nil {
 		return err
 	}
 	var k keptCount
 	at := len(raw) - sha256.Size
-	if p.list == nil || at < 0 || sha256.Sum256(raw[:at]) != [sha256.Size]byte(raw[at:]) || decode(raw[:at], &k) != nil ||
-		k.List != p.list.Digest || k.Generation != p.generation || k.Counted.check(v, p) != nil {
-		return p.recount(v)
+	if at < 0 || sha256.Sum256(raw[:at]) != [sha256.Size]byte(raw[at:]) || decode(raw[:at], &k) != nil ||
+		!l.tally.under(k.List) || k.Generation != l.generation || l.checkCounted(v, &k.Counted) != nil {
+		return l.recount(v)
 	}
-	if err := p.takeCount(v, &k.Counted); err != nil {
+	if err := l.takeCount(v, &k.Counted); err != nil {
 		return err
 	}
-	p.kept = k.Counted.Size
+	l.tally.saved = k.Counted.Size
 	return nil
+}
+
+// recount counts all leaves again from their marks.
+func (l *statusLog) recount(r store.Reader) error {
+	l.tally = tally{facts: l.tally.facts}
+	return l.countFrom(r, 0)
+}
+
+func (l *statusLog) countFrom(r store.Reader, from uint64) error {
+	l.dirty = true
+	return l.tally.addStored(r, l.db(), from, l.tree.Size())
 }

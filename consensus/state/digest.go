@@ -3,8 +3,6 @@ package state
 import (
 	"crypto/sha256"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
@@ -45,15 +43,6 @@ func DecidedAt(r store.Reader, index uint64) (d Decided, ok bool, err error) {
 	return Decided{}, false, nil
 }
 
-// String returns the name of the command.
-func (k Kind) String() string {
-	body := bodyOf(k)
-	if body == nil {
-		return "configuration"
-	}
-	return strings.TrimPrefix(fmt.Sprintf("%T", body), "*state.")
-}
-
 // A covering says how the digest has what a table of the database holds.
 type covering uint8
 
@@ -81,94 +70,71 @@ var covered = [256]covering{
 	'e': byDecision, 'k': byDecision, 'o': byDecision,
 }
 
-// inForce is what the machine keeps to make the next digest.
-type inForce struct {
-	last    Digest // of the entry applied last
-	members Digest
-	order   []trust.Province // the provinces, sorted
+// A digestChain computes the digest of each entry from the previous one.
+type digestChain struct {
+	last    Digest // of the last applied entry
+	members Digest // of the records of nodes and join tokens
+	noted   canon  // decisions of the current entry that the summary does not contain
 	buffer  canon
-	noted   canon // what the entry being applied decided and does not keep in force
 }
 
-// loadDigest brings the machine to where the database stands.
-func (m *Machine) loadDigest(v *store.View) error {
-	if m.applied > 0 {
-		d, ok, err := DecidedAt(v, m.applied)
+func (f *digestChain) load(v *store.View, applied uint64) error {
+	if applied > 0 {
+		d, ok, err := DecidedAt(v, applied)
 		if err != nil {
 			return err
 		}
-		if !ok || d.Index != m.applied {
-			return fmt.Errorf("the database lacks the digest of entry %d", m.applied)
+		if !ok || d.Index != applied {
+			return fmt.Errorf("the database lacks the digest of entry %d", applied)
 		}
-		m.inForce.last = d.Digest
+		f.last = d.Digest
 	}
-	m.summarize()
-	return m.summarizeMembers(v)
+	return f.summarizeMembers(v)
 }
 
-// Digest returns the digest of all that was decided up to AppliedIndex.
-func (m *Machine) Digest() Digest { return m.inForce.last }
-
-// conclude makes the digest of an entry that has been applied and stores it.
-func (m *Machine) conclude(b *store.Batch, index uint64, kind Kind, command []byte, reply *Reply) error {
+// append computes and stores the digest of an applied entry. summary appends the state after the entry.
+func (f *digestChain) append(b *store.Batch, entry Decided, command []byte, reply *Reply, summary func(canon) canon) error {
 	for _, table := range b.Tables() {
 		switch covered[table] {
 		case byNothing:
-			return fmt.Errorf("%s writes to table %q, which the digest of decisions does not cover", kind, table)
+			return fmt.Errorf("%s writes to table %q, which the digest of decisions does not cover", entry.Kind, table)
 		case byMembers:
-			if err := m.summarizeMembers(b); err != nil {
+			if err := f.summarizeMembers(b); err != nil {
 				return err
 			}
 		}
 	}
-	f, codes := &m.inForce, m.summarize()
-	c := f.buffer[:0].number(digestForm).digest(f.last).number(index).number(uint64(kind)).digest(sha256.Sum256(command)).reply(reply)
-	c = c.number(uint64(len(f.noted)))
-	c = append(c, f.noted...)
-	f.noted = f.noted[:0]
-	for _, code := range codes {
-		p := m.provinces[code]
-		if p.read != (Digest{}) {
-			c = c.text(string(code)).digest(p.read)
-			p.read = Digest{}
-		}
-	}
-	c = m.summary(c)
-	f.buffer, f.last = c, c.sum()
-	b.Set(store.DecidedKey(index%DigestsKept), encode(Decided{Index: index, Kind: kind, Digest: f.last}))
+	c := f.buffer[:0].number(digestForm).digest(f.last).number(entry.Index).number(uint64(entry.Kind)).digest(sha256.Sum256(command)).reply(reply)
+	c = summary(append(c.number(uint64(len(f.noted))), f.noted...))
+	entry.Digest = c.sum()
+	f.buffer, f.noted, f.last = c, f.noted[:0], entry.Digest
+	b.Set(store.DecidedKey(entry.Index%DigestsKept), encode(entry))
 	return nil
 }
 
-// summarize brings the summaries of all provinces up to date and returns their codes in ascending order.
-func (m *Machine) summarize() []trust.Province {
-	f := &m.inForce
-	if len(f.order) != len(m.provinces) { // none ever vanishes
-		f.order = m.codes()
-	}
-	for _, code := range f.order {
-		if p := m.provinces[code]; p.dirty {
-			p.dirty, p.unseen = false, true
-			f.buffer = p.summary(f.buffer[:0])
-			p.sum = f.buffer.sum()
-		}
-	}
-	return f.order
-}
+// Digest returns the digest of all that was decided up to AppliedIndex.
+func (m *Machine) Digest() Digest { return m.digests.last }
 
 // summary appends what is in force in the whole registry.
 func (m *Machine) summary(c canon) canon {
-	c = c.time(m.newest).flag(m.contested).flag(m.national != nil)
-	if m.national != nil {
-		c = c.digest(m.national.Digest)
+	for _, p := range m.order {
+		if p.log.read != (Digest{}) {
+			c = c.text(string(p.code)).digest(p.log.read)
+			p.log.read = Digest{}
+		}
 	}
-	if u := m.unsettled; u == nil {
+	c = c.time(m.newest).flag(m.national.contested).flag(m.national.list != nil)
+	if m.national.list != nil {
+		c = c.digest(m.national.list.Digest)
+	}
+	if u := m.recovery.status; u == nil {
 		c = c.flag(false)
 	} else {
 		c = c.flag(true).time(u.Since).flag(u.NoOtherProvince).flag(u.Stuck)
 	}
-	c = c.digest(m.inForce.members).number(uint64(len(m.inForce.order)))
-	for _, code := range m.inForce.order {
-		c = c.digest(m.provinces[code].sum)
+	c = c.digest(m.digests.members).number(uint64(len(m.order)))
+	for _, p := range m.order {
+		c = c.digest(p.sum)
 	}
 	return c
 }
@@ -178,8 +144,8 @@ func (p *province) summary(c canon) canon {
 	if p.anchors.of != p.list {
 		p.anchors.of, p.anchors.sum = p.list, canon(nil).anchors(p.list).sum()
 	}
-	c = c.text(string(p.code)).flag(p.entry != nil).number(p.session).number(p.generation).number(p.given).flag(p.diverged)
-	c = c.log(p.tree, p.end).digest(p.uncounted).log(p.staged, p.stagedEnd).digest(p.stagedList)
+	c = c.text(string(p.code)).flag(p.entry != nil).number(p.session).number(p.log.generation).number(p.log.given).flag(p.log.diverged)
+	c = c.log(p.log.tree, p.log.end).digest(p.log.tally.sum).log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
 	c = c.digest(p.anchors.sum).flag(p.shrunk != "").digest(p.keeper).digest(sha256.Sum256(p.pending))
 	var documents [6]trust.Digest // zero: there is none
 	if p.list != nil {
@@ -191,8 +157,8 @@ func (p *province) summary(c canon) canon {
 	if p.floor != nil {
 		documents[2] = p.floor.Digest
 	}
-	if p.compaction != nil {
-		documents[3] = p.compaction.Digest
+	if p.log.compaction != nil {
+		documents[3] = p.log.compaction.Digest
 	}
 	if p.evidence != nil {
 		documents[4], documents[5] = p.evidence.A.Digest, p.evidence.B.Digest
@@ -200,7 +166,13 @@ func (p *province) summary(c canon) canon {
 	for _, d := range documents {
 		c = c.digest(d)
 	}
-	return c.next(p.next)
+	return c.next(p.log.next)
+}
+
+// summarize updates sum after a change.
+func (p *province) summarize() {
+	p.dirty, p.log.dirty, p.unseen = false, false, true
+	p.sum = p.summary(make(canon, 0, 1024)).sum()
 }
 
 // anchorsOf remembers the sum of which anchors count: a list may have thousands.
@@ -210,7 +182,7 @@ type anchorsOf struct {
 }
 
 // summarizeMembers sums up the records of nodes and join tokens, which are few.
-func (m *Machine) summarizeMembers(r store.Reader) error {
+func (f *digestChain) summarizeMembers(r store.Reader) error {
 	members, err := Members(r)
 	if err != nil {
 		return err
@@ -229,20 +201,13 @@ func (m *Machine) summarizeMembers(r store.Reader) error {
 		c = append(c.text(s.ID), s.Incarnation[:]...).flag(s.Reader)
 	}
 	lower, upper := store.AllTokens()
-	err = r.Scan(lower, upper, func(key, value []byte) error {
-		var t token
-		if err := decode(value, &t); err != nil {
-			return err
-		}
+	err = scan(r, lower, upper, func(key []byte, t *token) error {
 		c = append(c, key[1:]...).time(t.Expires).flag(t.UsedBy != nil)
 		if t.UsedBy != nil {
 			c = c.member(t.UsedBy)
 		}
 		return nil
 	})
-	m.inForce.members = c.sum()
+	f.members = c.sum()
 	return err
 }
-
-// note adds a decision to the digest of the entry being applied.
-func (m *Machine) note(c canon) { m.inForce.noted = append(m.inForce.noted, slices.Clip(c)...) }

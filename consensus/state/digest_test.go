@@ -28,14 +28,14 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"code":       func(p *province) { p.code = "330000" },
 		"entry":      func(p *province) { p.entry = &national.Province{} },
 		"session":    func(p *province) { p.session++ },
-		"generation": func(p *province) { p.generation++ },
-		"tree":       func(p *province) { p.tree = longer() },
-		"end":        func(p *province) { p.end.Recorded++ },
-		"staged":     func(p *province) { p.staged.Append([]byte{2}) },
-		"stagedEnd":  func(p *province) { p.stagedEnd.Position++ },
-		"stagedList": func(p *province) { p.stagedList = digest },
-		"diverged":   func(p *province) { p.diverged = true },
-		"given":      func(p *province) { p.given++ },
+		"generation": func(p *province) { p.log.generation++ },
+		"tree":       func(p *province) { p.log.tree = longer() },
+		"end":        func(p *province) { p.log.end.Recorded++ },
+		"staged":     func(p *province) { p.log.staged.Append([]byte{2}) },
+		"stagedEnd":  func(p *province) { p.log.stagedEnd.Position++ },
+		"stagedList": func(p *province) { p.log.stagedList = digest },
+		"diverged":   func(p *province) { p.log.diverged = true },
+		"given":      func(p *province) { p.log.given++ },
 		"list":       func(p *province) { p.list = hold(nil, &Facts{Summary: list.Summary{Digest: digest}}, nil) },
 		"shrunk":     func(p *province) { p.shrunk = "an anchor" },
 		"keeper":     func(p *province) { p.keeper = digest },
@@ -45,21 +45,26 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"evidence": func(p *province) {
 			p.evidence = &registry.Evidence{A: &head.Document{Digest: digest}, B: &head.Document{}}
 		},
-		"compaction": func(p *province) { p.compaction = &compaction.Document{Digest: digest} },
-		"next":       func(p *province) { p.next = &next{since: 7} },
-		"uncounted":  func(p *province) { p.uncounted = Digest{7} },
+		"compaction": func(p *province) { p.log.compaction = &compaction.Document{Digest: digest} },
+		"next":       func(p *province) { p.log.next = &transition{since: 7} },
+		"tally":      func(p *province) { p.log.tally.sum = Digest{7} },
 	}
 	other := map[string]string{
-		"counter":     "it follows from the list, the log and uncounted",
+		"log": "its fields are listed here", "local": "it follows from the entry", "facts": "those of the list",
+		"counter":     "it follows from the list, the log and the tally's sum",
 		"last":        "the same",
-		"notCounting": "uncounted sums it up", "kept": "when to keep the counter for the next start",
+		"notCounting": "the tally's sum covers it", "saved": "when to keep the counter for the next start",
 		"headEntry": "which entry that was is no decision", "pendingEntry": "the same",
 		"dirty": "when to make the summary", "unseen": "when to make a view",
 		"sum": "the summary", "anchors": "remembers the sum of what was found out about the list", "read": "goes into the digest of one entry",
 	}
-	before := func() *province { p := newProvince("310000"); p.staged = longer(); return p }
+	before := func() *province { p := newProvince("310000"); p.log.staged = longer(); return p }
 	plain := before().summary(nil).sum()
-	for _, f := range reflect.VisibleFields(reflect.TypeFor[province]()) {
+	var fields []reflect.StructField
+	for _, part := range []any{province{}, statusLog{}, tally{}} {
+		fields = append(fields, reflect.VisibleFields(reflect.TypeOf(part))...)
+	}
+	for _, f := range fields {
 		change := changes[f.Name]
 		if change == nil {
 			if other[f.Name] == "" {

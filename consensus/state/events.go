@@ -1,17 +1,14 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -136,124 +133,86 @@ func countedEvent(p *registry.Province, kind statuslog.Kind, key, value []byte) 
 	return e, err == nil, err
 }
 
-// Pending returns the payload of a province's head that is agreed and not signed, or nil.
-func Pending(v *store.View, p trust.Province) ([]byte, error) { return v.Load(store.PendingKey(p)) }
-
-// NowVerifiable returns the indexes of stored leaves of p whose signatures were not verified when they came and
-// verify now, under keys that l lists.
-func NowVerifiable(v *store.View, p *registry.Province, l *list.List, bad *BadLeaves) ([]uint64, error) {
-	counter := statuslog.NewCounter(l)
-	var indexes []uint64
-	for _, leaf := range p.NotCounting {
-		index, k, err := leafAt(v, p, leaf.Position)
-		if err != nil {
-			return nil, err
-		}
-		key, _ := counter.Key(k.meta())
-		if k.Verified || key == nil {
-			continue
-		}
-		raw, err := v.Load(store.LeafKey(p.Code, p.Log.Generation, index))
-		if err != nil {
-			return nil, err
-		}
-		good, err := bad.verify(raw, key)
-		if err != nil {
-			return nil, err
-		}
-		if good {
-			indexes = append(indexes, index)
-		}
-	}
-	return indexes, nil
+// eventValue is one event as it is stored: a subject's events are read without their batches.
+type eventValue struct {
+	_           struct{} `cbor:",toarray"`
+	Authority   string
+	Recorded    trust.Time
+	Number      uint64
+	Operator    bool
+	Status      statuslog.Status
+	Reason      string
+	SourceCode  string
+	Effective   trust.Time
+	Expires     trust.Time
+	Predecessor *linkValue
+	Successor   *linkValue
+	Corrects    *refValue
 }
 
-// BadLeaves remembers leaves whose signature does not verify under the key that they name. A province may publish many of them, and
-// a new trust list as often as it likes: each is verified once and not again for each list. The zero value is ready; it may be used by
-// many goroutines.
-type BadLeaves struct {
-	mu       sync.Mutex
-	known    map[Digest]struct{} // by SHA-256 of the leaf, which names the key
-	verified int                 // how many signatures were looked at
+type linkValue struct {
+	_        struct{} `cbor:",toarray"`
+	Province trust.Province
+	Subject  trust.Subject
 }
 
-// maxBadLeaves bounds what is remembered. Then it begins anew.
-const maxBadLeaves = 1 << 19
-
-// verify reports whether the signature of a leaf verifies under key.
-func (b *BadLeaves) verify(raw []byte, key *sm2sig.PublicKey) (bool, error) {
-	leaf := Digest(sha256.Sum256(raw))
-	b.mu.Lock()
-	_, known := b.known[leaf]
-	b.mu.Unlock()
-	if known {
-		return false, nil
-	}
-	_, s, err := readLeaf(raw)
-	if err != nil {
-		return false, fault(err)
-	}
-	good := s.Verify(key)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.verified++
-	if good || s.KeyID != key.ID() {
-		return good, nil
-	}
-	if b.known == nil || len(b.known) == maxBadLeaves {
-		b.known = map[Digest]struct{}{}
-	}
-	b.known[leaf] = struct{}{}
-	return false, nil
+type refValue struct {
+	_        struct{} `cbor:",toarray"`
+	Position uint64
+	Index    uint32
 }
 
-// indexOf finds the index of the leaf with a position. held is false where the log has none.
-func indexOf(r store.Reader, code trust.Province, generation, position uint64) (index uint64, held bool, err error) {
-	low, high := uint64(0), position+1
-	for low < high {
-		index := low + (high-low)/2
-		raw, err := r.Load(store.MarkKey(code, generation, index))
-		if err != nil {
-			return 0, false, err
-		}
-		if raw == nil { // the log ends before
-			high = index
-			continue
-		}
-		var k mark
-		if err := decode(raw, &k); err != nil {
-			return 0, false, err
-		}
-		switch {
-		case k.Position == position:
-			return index, true, nil
-		case k.Position < position:
-			low = index + 1
-		default:
-			high = index
-		}
-	}
-	return 0, false, nil
+// StoredEvent returns the key and the value as which the state holds one event of a province's log.
+func StoredEvent(p trust.Province, e *statuslog.Entry) (key, value []byte) {
+	return store.EventKey(p, uint8(e.Kind), e.Subject, e.Authority, e.Ref.Position, e.Ref.Index), encode(valueOf(e))
 }
 
-// leafAt finds the leaf with a position, by its mark. Positions rise with the index and are never below it, and as
-// many are missing in front of a leaf as it stands above its index.
-func leafAt(v *store.View, p *registry.Province, position uint64) (index uint64, k mark, err error) {
-	gaps := p.Log.End - p.Log.Size
-	low, high := position-min(position, gaps), min(position+1, p.Log.Size)
-	for low < high {
-		index = low + (high-low)/2
-		if err := loadInto(v, store.MarkKey(p.Code, p.Log.Generation, index), &k); err != nil {
-			return 0, k, err
-		}
-		switch {
-		case k.Position == position:
-			return index, k, nil
-		case k.Position < position:
-			low = index + 1
-		default:
-			high = index
-		}
+// byKey returns the places of the entries of one leaf in the order of their keys.
+func byKey(entries []statuslog.Entry) []int32 {
+	order := make([]int32, len(entries))
+	for i := range order {
+		order[i] = int32(i)
 	}
-	return 0, k, fmt.Errorf("the log of %s has no leaf at position %d", p.Code, position)
+	slices.SortFunc(order, func(i, j int32) int {
+		x, y := &entries[i], &entries[j]
+		return cmp.Or(cmp.Compare(x.Kind, y.Kind), bytes.Compare(x.Subject[:], y.Subject[:]), cmp.Compare(i, j))
+	})
+	return order
+}
+
+func valueOf(e *statuslog.Entry) eventValue {
+	v := eventValue{
+		Authority: e.Authority, Recorded: e.Recorded, Number: e.Number, Operator: e.Operator,
+		Status: e.Status, Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective, Expires: e.Expires,
+	}
+	if e.Predecessor != nil {
+		v.Predecessor = &linkValue{Province: e.Predecessor.Province, Subject: e.Predecessor.Subject}
+	}
+	if e.Successor != nil {
+		v.Successor = &linkValue{Province: e.Successor.Province, Subject: e.Successor.Subject}
+	}
+	if e.Corrects != nil {
+		v.Corrects = &refValue{Position: e.Corrects.Position, Index: e.Corrects.Index}
+	}
+	return v
+}
+
+func (v *eventValue) entry(ref statuslog.EventRef, kind statuslog.Kind, subject trust.Subject) statuslog.Entry {
+	e := statuslog.Entry{
+		Ref: ref, Authority: v.Authority, Recorded: v.Recorded, Number: v.Number, Operator: v.Operator,
+		Event: statuslog.Event{
+			Kind: kind, Subject: subject, Status: v.Status, Reason: v.Reason, SourceCode: v.SourceCode,
+			Effective: v.Effective, Expires: v.Expires,
+		},
+	}
+	if v.Predecessor != nil {
+		e.Predecessor = &statuslog.Link{Province: v.Predecessor.Province, Subject: v.Predecessor.Subject}
+	}
+	if v.Successor != nil {
+		e.Successor = &statuslog.Link{Province: v.Successor.Province, Subject: v.Successor.Subject}
+	}
+	if v.Corrects != nil {
+		e.Corrects = &statuslog.EventRef{Position: v.Corrects.Position, Index: v.Corrects.Index}
+	}
+	return e
 }

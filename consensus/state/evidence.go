@@ -2,13 +2,11 @@ package state
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/evidence"
 	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -66,42 +64,28 @@ func contradicts(a, b *head.Document) (why string, yes bool) {
 
 // recordEquivocation keeps two heads that the province signed and that cannot both stand. From then on, until the
 // coordinator names a new session, no head of the province is adopted: it is judged by the last one that was.
-func (m *Machine) recordEquivocation(b *store.Batch, c *RecordEquivocation) error {
-	if err := m.checkBasis(c.Basis); err != nil {
-		return err
-	}
-	entry, p, err := m.member(c.Province)
-	if err != nil {
-		return err
-	}
-	return m.record(b, p, entry, &proof{A: c.A, B: c.B})
+func (p *province) recordEquivocation(b *store.Batch, c *RecordEquivocation) error {
+	return p.record(b, &proof{A: c.A, B: c.B})
 }
 
 // recordProof is recordEquivocation for any proof, of a foreign province. It needs a head that the province can be judged by.
-func (m *Machine) recordProof(b *store.Batch, c *RecordProof) error {
-	if err := m.checkBasis(c.Basis); err != nil {
-		return err
-	}
-	entry, p, err := m.foreign(c.Province)
-	if err != nil {
-		return err
-	}
+func (p *province) recordProof(b *store.Batch, c *RecordProof) error {
 	if p.head == nil {
 		return trust.Refuse(trust.Incomplete, "no head of %s is held", c.Province)
 	}
-	return m.record(b, p, entry, &proof{A: c.A, B: c.B, Fork: c.Fork})
+	return p.record(b, &proof{A: c.A, B: c.B, Fork: c.Fork})
 }
 
 // record keeps a proof whose signatures were verified.
-func (m *Machine) record(b *store.Batch, p *province, entry *national.Province, proven *proof) error {
+func (p *province) record(b *store.Batch, proven *proof) error {
 	e, err := proven.read()
 	switch {
 	case err != nil:
 		return err
 	case e.A.Province != p.code:
 		return trust.Refuse(trust.Malformed, "two heads that do not prove that %s contradicted itself", p.code)
-	case e.A.Session != entry.Session:
-		return trust.Refuse(trust.WrongSession, "heads of session %d of %s, which is in %d", e.A.Session, p.code, entry.Session)
+	case e.A.Session != p.entry.Session:
+		return trust.Refuse(trust.WrongSession, "heads of session %d of %s, which is in %d", e.A.Session, p.code, p.entry.Session)
 	}
 	p.keepEvidence(b, e)
 	return nil
@@ -123,11 +107,7 @@ func (p *province) keepEvidence(b *store.Batch, e *registry.Evidence) {
 func Proofs(v *store.View, code trust.Province) ([]*registry.Evidence, error) {
 	var all []*registry.Evidence
 	lower, upper := store.PastEvidence(code)
-	err := v.Scan(lower, upper, func(_, raw []byte) error {
-		var stored proof
-		if err := decode(raw, &stored); err != nil {
-			return err
-		}
+	err := scan(v, lower, upper, func(_ []byte, stored *proof) error {
 		e, err := stored.read()
 		all = append(all, e)
 		return err
@@ -140,6 +120,3 @@ func Proofs(v *store.View, code trust.Province) ([]*registry.Evidence, error) {
 
 // Rival returns the national list that contests the one in force, as carried; nil where there is none.
 func Rival(v *store.View) ([]byte, error) { return v.Load(store.RivalKey()) }
-
-// maxSkew is how far ahead a signed time may be.
-func maxSkew(m *Machine) time.Duration { return time.Duration(m.national.Policy.Skew) * time.Second }

@@ -1,9 +1,6 @@
 package state
 
 import (
-	"errors"
-	"fmt"
-
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
@@ -14,29 +11,26 @@ import (
 // cutHead makes the payload of the next head. All nodes make the same bytes, and only these are ever signed, by
 // whoever leads then: two leaders cannot pin two different states under one sequence.
 func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
-	if err := m.checkSettled(); err != nil {
-		return err
-	}
-	entry, p, err := m.local(c.Province)
+	p, err := m.local(c.Province)
 	if err != nil {
 		return err
 	}
-	if err := p.mayCut(entry); err != nil {
+	if err := p.mayCut(); err != nil {
 		return err
 	}
 	h := head.Head{
 		Version:      head.FormatVersion,
 		Province:     c.Province,
-		Session:      entry.Session,
+		Session:      p.entry.Session,
 		Sequence:     1,
-		Issued:       max(c.Now, p.end.Recorded),
+		Issued:       max(c.Now, p.log.end.Recorded),
 		TrustList:    head.ListRef{Number: p.list.Number, Digest: p.list.Digest},
-		Log:          p.logState(),
-		NationalList: head.NationalRef{Sequence: m.national.Sequence, Digest: m.national.Digest},
+		Log:          p.log.state(),
+		NationalList: head.NationalRef{Sequence: m.national.list.Sequence, Digest: m.national.list.Digest},
 	}
 	if p.head != nil {
 		h.Issued = max(h.Issued, p.head.Issued)
-		if p.head.Session == entry.Session {
+		if p.head.Session == p.entry.Session {
 			h.Sequence = p.head.Sequence + 1
 		}
 	}
@@ -51,15 +45,15 @@ func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
 }
 
 // mayCut says why there can be no head at the moment.
-func (p *province) mayCut(entry *national.Province) error {
+func (p *province) mayCut() error {
 	switch {
-	case entry.Status == national.Withdrawn:
+	case p.entry.Status == national.Withdrawn:
 		return trust.Refuse(trust.NotReady, "%s is withdrawn", p.code)
 	case p.list == nil:
 		return trust.Refuse(trust.NotReady, "%s has not published a trust list", p.code)
-	case p.list.Session != entry.Session:
-		return trust.Refuse(trust.NotReady, "%s has not published a trust list in session %d", p.code, entry.Session)
-	case p.diverged:
+	case p.list.Session != p.entry.Session:
+		return trust.Refuse(trust.NotReady, "%s has not published a trust list in session %d", p.code, p.entry.Session)
+	case p.log.diverged:
 		return trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for session %d", p.code, p.session)
 	case p.pending != nil:
 		return trust.Refuse(trust.NotReady, "a head of %s waits for its signature", p.code)
@@ -67,17 +61,7 @@ func (p *province) mayCut(entry *national.Province) error {
 	return nil
 }
 
-func (m *Machine) signHead(b *store.Batch, c *SignHead) error {
-	if err := m.checkSettled(); err != nil {
-		return err
-	}
-	if err := m.checkBasis(c.Basis); err != nil {
-		return err
-	}
-	_, p, err := m.local(c.Province)
-	if err != nil {
-		return err
-	}
+func (p *province) signHead(b *store.Batch, c *SignHead) error {
 	d, err := head.Read(c.Raw)
 	if err != nil {
 		return err
@@ -102,10 +86,79 @@ func (p *province) setHead(b *store.Batch, d *head.Document) {
 	b.Set(store.HeadKey(p.code), d.Raw)
 }
 
-// fault makes a refusal of what the own database holds what it is: a reason to stop.
-func fault(err error) error {
-	if _, ok := trust.AsRefusal(err); ok {
-		return errors.New("the database holds what cannot be read: " + err.Error())
+// Pending returns the payload of a province's head that is agreed and not signed, or nil.
+func Pending(v *store.View, p trust.Province) ([]byte, error) { return v.Load(store.PendingKey(p)) }
+
+// headSize returns how much of the log the last head pins, or the session started with; all of it where less is held.
+func (p *province) headSize() uint64 {
+	switch {
+	case p.head != nil && p.head.Session == p.session:
+		return p.sizeOf(p.head)
+	case p.entry != nil && p.entry.LogState != nil:
+		if s := p.entry.LogState; s.Generation == p.log.generation {
+			return min(s.Size, p.log.tree.Size())
+		}
+		return p.log.tree.Size()
+	case p.head != nil:
+		return p.sizeOf(p.head)
 	}
-	return fmt.Errorf("reading the database: %w", err)
+	return 0
+}
+
+// sizeOf returns how many leaves of the log a head pins, also one of the generation before.
+func (p *province) sizeOf(h *head.Document) uint64 {
+	switch s := p.log.compaction; {
+	case s == nil || h.Log.Generation == p.log.generation:
+		return h.Log.Size
+	case h.Log.Generation == s.Old.Generation && h.Log.Size >= s.Old.Size:
+		return h.Log.Size - s.Leaves()
+	}
+	return p.log.tree.Size()
+}
+
+// publishedUntil returns the time of the last signed head of the session. One that is agreed and not signed is made of
+// the very leaves that are appended again, so it does not count; heads of an earlier session pinned them, too.
+func (p *province) publishedUntil() (issued trust.Time) {
+	if p.head != nil && p.head.Session == p.session {
+		issued = p.head.Issued
+	}
+	return issued
+}
+
+// forgetPending drops a head that was agreed and not signed when one with its number or a higher one was taken back.
+func (p *province) forgetPending(b *store.Batch, h *head.Document) error {
+	if p.pending == nil {
+		return nil
+	}
+	agreed, err := head.ReadPayload(p.pending)
+	if err != nil {
+		return fault(err)
+	}
+	if agreed.Session == h.Session && agreed.Sequence <= h.Sequence {
+		p.pending = nil
+		b.Delete(store.PendingKey(p.code))
+	}
+	return nil
+}
+
+// lastIssued returns the time of the last head, signed or agreed. A leaf that it lacks must not seem older.
+func (p *province) lastIssued() trust.Time {
+	var t trust.Time
+	if p.head != nil {
+		t = p.head.Issued
+	}
+	if p.pending != nil {
+		if h, err := head.ReadPayload(p.pending); err == nil {
+			t = max(t, h.Issued)
+		}
+	}
+	return t
+}
+
+// earliestLeaf returns the earliest time at which a received leaf may be recorded: a leaf must not predate a head that lacks it.
+func (p *province) earliestLeaf() trust.Time {
+	if p.log.tree.Size() == 0 && p.head != nil && p.head.Log.Size > 0 { // the log is fetched again from the start
+		return 0
+	}
+	return p.publishedUntil()
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
@@ -22,34 +22,30 @@ var (
 // A Machine applies commands. What it holds in memory follows from the database alone, so a machine loaded from a
 // database equals the one that wrote it. It is used by one goroutine.
 type Machine struct {
-	own trust.Province
+	own     trust.Province
+	applied uint64
+	newest  trust.Time // the latest time that any command carried
 
-	national  *national.Document
-	contested bool
-	provinces map[trust.Province]*province
-	newest    trust.Time // the latest time that a command carried
-	applied   uint64
-	entry     uint64 // being applied, or applied last
+	national  nationalChain
+	recovery  recovery
+	provinces map[trust.Province]*province // never shrinks
+	order     []*province                  // sorted by code: writes must not depend on map order
+	digests   digestChain
 
-	unsettled *registry.Recovering // replaced, not written to; nil: settled
+	entry    uint64    // index of the current entry
+	receipts []Receipt // of the current entry
 
-	maxKeys uint64 // of one authority, as in maxKeys
-
-	view *registry.View // as of the last call of View
-
-	inForce inForce // what the digest of the next entry is made of
-
+	view  *registry.View          // last result of View
 	judge func(command any) error // see Judge
 }
 
 // Load reads the state of the cluster of a province from a view of its database.
 func Load(own trust.Province, v *store.View) (*Machine, error) {
-	m := &Machine{own: own, provinces: map[trust.Province]*province{}, maxKeys: maxKeys}
+	m := &Machine{own: own, provinces: map[trust.Province]*province{}}
 	var err error
 	if m.applied, _, err = v.Applied(); err != nil {
 		return nil, fmt.Errorf("loading the registry: %w", err)
 	}
-	m.entry = m.applied
 	clock, err := v.Load(clockKey)
 	if err != nil {
 		return nil, fmt.Errorf("loading the registry: %w", err)
@@ -57,28 +53,29 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 	if len(clock) == 8 {
 		m.newest = trust.Time(binary.BigEndian.Uint64(clock))
 	}
-	if err := m.loadNational(v); err != nil {
+	if err := m.national.load(v); err != nil {
 		return nil, fmt.Errorf("loading the national list: %w", err)
 	}
-	if err := m.loadUnsettled(v); err != nil {
+	if err := m.recovery.load(v); err != nil {
 		return nil, fmt.Errorf("loading whether the cluster is settled: %w", err)
 	}
 	lower, upper := store.AllProvinces()
-	var codes []trust.Province
-	err = v.Scan(lower, upper, func(key, _ []byte) error {
-		codes = append(codes, store.ProvinceOf(key))
+	err = scan(v, lower, upper, func(key []byte, r *record) error {
+		p := m.addProvince(store.ProvinceOf(key))
+		p.headEntry, p.pendingEntry = m.applied, m.applied
+		if err := p.load(v, r, m.national.list); err != nil {
+			return fmt.Errorf("loading province %s: %w", p.code, err)
+		}
+		if m.national.list != nil {
+			p.setEntry(m.national.list, own)
+		}
+		p.summarize()
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("loading the provinces: %w", err)
 	}
-	for _, code := range codes {
-		if err := m.loadProvince(v, code); err != nil {
-			return nil, fmt.Errorf("loading province %s: %w", code, err)
-		}
-	}
-	m.fillEntries()
-	if err := m.loadDigest(v); err != nil {
+	if err := m.digests.load(v, m.applied); err != nil {
 		return nil, fmt.Errorf("loading the digest of decisions: %w", err)
 	}
 	return m, nil
@@ -90,10 +87,10 @@ func (m *Machine) Judge(judge func(command any) error) { m.judge = judge }
 // FormatVersion returns the version whose rules decide about the next entry: that of the national list in force. It is 1 before there
 // is a list.
 func (m *Machine) FormatVersion() int {
-	if m.national == nil {
+	if m.national.list == nil {
 		return 1
 	}
-	return m.national.Policy.FormatVersion
+	return m.national.list.Policy.FormatVersion
 }
 
 // AppliedIndex returns the index of the last entry that was applied.
@@ -109,12 +106,13 @@ func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply,
 	if err != nil {
 		return Reply{}, fmt.Errorf("applying entry %d: %w", index, err)
 	}
-	m.entry = index
-	reply, err := m.apply(b, body)
+	m.entry, m.receipts = index, nil
+	reply, err := replyTo(m.apply(b, body))
 	if err != nil {
 		return Reply{}, fmt.Errorf("applying entry %d, a %T: %w", index, body, err)
 	}
-	if err := m.finish(b, index, term, kindOf(body), data, &reply); err != nil {
+	reply.Receipts = m.receipts
+	if err := m.finish(b, index, term, definitionOf(body).kind, data, &reply); err != nil {
 		return Reply{}, err
 	}
 	reply.Index = index
@@ -130,7 +128,13 @@ func (m *Machine) Skip(b *store.Batch, index, term uint64, data []byte) error {
 }
 
 func (m *Machine) finish(b *store.Batch, index, term uint64, kind Kind, data []byte, reply *Reply) error {
-	if err := m.conclude(b, index, kind, data, reply); err != nil {
+	for _, p := range m.order {
+		if p.dirty || p.log.dirty {
+			p.save(b)
+			p.summarize()
+		}
+	}
+	if err := m.digests.append(b, Decided{Index: index, Kind: kind}, data, reply, m.summary); err != nil {
 		return fmt.Errorf("summing up entry %d: %w", index, err)
 	}
 	m.applied = index
@@ -138,150 +142,79 @@ func (m *Machine) finish(b *store.Batch, index, term uint64, kind Kind, data []b
 	return nil
 }
 
-func (m *Machine) apply(b *store.Batch, body any) (Reply, error) {
+// apply runs a command's row of the table. It returns a refusal, errMoved, or a fatal error.
+func (m *Machine) apply(b *store.Batch, body any) error {
 	if m.judge != nil {
 		if err := m.judge(body); err != nil {
-			return replyTo(err)
+			return err
 		}
 	}
-	switch c := body.(type) {
-	case *AdoptNational:
-		m.stamp(b, c.Now)
-		return replyTo(m.adoptNational(b, c))
-	case *PublishList:
-		m.stamp(b, c.Now)
-		return replyTo(m.publishList(b, c))
-	case *AppendBatches:
-		m.stamp(b, c.Now)
-		receipts, err := m.appendBatches(b, c)
-		reply, err := replyTo(err)
-		reply.Receipts = receipts
-		return reply, err
-	case *AppendEvents:
-		m.stamp(b, c.Now)
-		receipts, err := m.appendEvents(b, c)
-		reply, err := replyTo(err)
-		reply.Receipts = receipts
-		return reply, err
-	case *CutHead:
-		m.stamp(b, c.Now)
-		return replyTo(m.cutHead(b, c))
-	case *SignHead:
-		return replyTo(m.signHead(b, c))
-	case *AdoptUpdate:
-		m.stamp(b, c.Now)
-		return replyTo(m.adoptUpdate(b, c))
-	case *StageLeaves:
-		m.stamp(b, c.Now)
-		return replyTo(m.stageLeaves(b, c))
-	case *RecordEquivocation:
-		m.stamp(b, c.Now)
-		return replyTo(m.recordEquivocation(b, c))
-	case *RecordProof:
-		m.stamp(b, c.Now)
-		return replyTo(m.recordProof(b, c))
-	case *Compact:
-		m.stamp(b, c.Now)
-		return replyTo(m.compact(b, c))
-	case *ChangeGeneration:
-		return replyTo(m.changeGeneration(b, c))
-	case *MarkLeaves:
-		return replyTo(m.markLeaves(b, c))
-	case *SweepLog:
-		return replyTo(m.sweepLog(b, c))
-	case *Piece:
-		return m.takePiece(b, c)
-	case *StartRecovery:
-		m.stamp(b, c.Now)
-		return replyTo(m.unsettle(b, c))
-	case *FinishRecovery:
-		m.stamp(b, c.Now)
-		return replyTo(m.settle(b, c))
-	case *KeepStatusList:
-		return replyTo(m.keepStatusList(b, c))
-	case *GivePlaces:
-		m.stamp(b, c.Now)
-		return replyTo(m.givePlaces(b, c))
-	case *AddToken:
-		m.stamp(b, c.Now)
-		return replyTo(m.addToken(b, c))
-	case *Enroll:
-		m.stamp(b, c.Now)
-		return replyTo(m.enroll(b, c))
-	case *Retire:
-		m.stamp(b, c.Now)
-		return replyTo(retire(b, c))
-	case *Register:
-		m.stamp(b, c.Now)
-		return replyTo(m.register(b, c))
-	case *SetReader:
-		m.stamp(b, c.Now)
-		return replyTo(m.setReader(b, c))
-	case *ResetTime:
-		m.resetTime(b, c)
-		return replyTo(nil)
-	case *Relocate:
-		m.stamp(b, c.Now)
-		return replyTo(relocate(b, c))
+	if piece, ok := body.(*Piece); ok {
+		whole, err := addPiece(b, piece)
+		if err != nil || whole == nil {
+			return err
+		}
+		return m.apply(b, whole)
 	}
-	return Reply{}, fmt.Errorf("%T has no effect: %w", body, ErrUnknown)
+	if _, resets := body.(*ResetTime); !resets {
+		m.setTime(b, max(m.newest, TimeOf(body))) // even if the command is rejected
+	}
+	def := definitionOf(body)
+	for _, check := range def.checks {
+		if err := check(m, b, body); err != nil {
+			return err
+		}
+	}
+	return def.apply(m, b, body)
 }
 
-// stamp remembers the latest time that a command carried, refused or not.
-func (m *Machine) stamp(b *store.Batch, now trust.Time) {
-	if now > m.newest {
-		m.newest = now
-		b.Set(clockKey, binary.BigEndian.AppendUint64(nil, uint64(now)))
+// setTime sets the registry's clock.
+func (m *Machine) setTime(b *store.Batch, t trust.Time) {
+	if t != m.newest {
+		m.newest = t
+		b.Set(clockKey, binary.BigEndian.AppendUint64(nil, uint64(t)))
 	}
 }
 
-// checkBasis refuses as moved what was verified against another national list than the one in force.
-func (m *Machine) checkBasis(b Basis) error {
-	if m.national == nil {
-		return trust.Refuse(trust.NotReady, "no national list has been adopted")
-	}
-	if b.National != m.national.Digest {
-		return errMoved
-	}
+func (m *Machine) resetTime(b *store.Batch, c *ResetTime) error {
+	m.setTime(b, min(m.newest, c.Now))
 	return nil
 }
 
 // member returns the entry and the record of a province of the national list.
-func (m *Machine) member(code trust.Province) (*national.Province, *province, error) {
-	if m.national == nil {
-		return nil, nil, trust.Refuse(trust.NotReady, "no national list has been adopted")
+func (m *Machine) member(code trust.Province) (*province, error) {
+	if m.national.list == nil {
+		return nil, trust.Refuse(trust.NotReady, "no national list has been adopted")
 	}
-	entry, ok := m.national.Province(code)
-	if !ok {
-		return nil, nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", code, m.national.Sequence)
+	p := m.provinces[code]
+	if p == nil || p.entry == nil {
+		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", code, m.national.list.Sequence)
 	}
-	return entry, m.provinces[code], nil
+	return p, nil
 }
 
 // local is member for a province whose heads this cluster signs.
-func (m *Machine) local(code trust.Province) (*national.Province, *province, error) {
-	entry, p, err := m.member(code)
-	if err == nil && entry.Signer() != m.own {
-		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed by the cluster of %s, this is the one of %s", code, entry.Signer(), m.own)
+func (m *Machine) local(code trust.Province) (*province, error) {
+	p, err := m.member(code)
+	if err == nil && !p.local {
+		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed by the cluster of %s, this is the one of %s", code, p.entry.Signer(), m.own)
 	}
-	return entry, p, err
+	return p, err
 }
 
 // foreign is member for a province whose heads come from elsewhere.
-func (m *Machine) foreign(code trust.Province) (*national.Province, *province, error) {
-	entry, p, err := m.member(code)
-	if err == nil && entry.Signer() == m.own {
+func (m *Machine) foreign(code trust.Province) (*province, error) {
+	p, err := m.member(code)
+	if err == nil && p.local {
 		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not taken from outside", code)
 	}
-	return entry, p, err
+	return p, err
 }
 
-// codes returns the known provinces in ascending order: nothing that writes may follow the order of a map.
-func (m *Machine) codes() []trust.Province {
-	codes := make([]trust.Province, 0, len(m.provinces))
-	for code := range m.provinces {
-		codes = append(codes, code)
-	}
-	slices.Sort(codes)
-	return codes
+// addProvince adds an empty province.
+func (m *Machine) addProvince(code trust.Province) *province {
+	p := newProvince(code)
+	at, _ := slices.BinarySearchFunc(m.order, code, func(p *province, code trust.Province) int { return cmp.Compare(p.code, code) })
+	m.provinces[code], m.order = p, slices.Insert(m.order, at, p)
+	return p
 }

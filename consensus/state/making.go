@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"math"
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/store"
@@ -24,30 +23,31 @@ type Builder struct {
 	before *compaction.Document // that started the old generation; nil: none did
 	piece  int                  // bytes of leaves that are looked at at a time
 
-	mu      sync.Mutex
-	ended   bool // given up, or in force: nothing more is written
-	judged  bool
-	refusal *trust.Refusal
-	copied  uint64          // leaves of the old generation that were looked at
-	tree    *statuslog.Tree // of what was copied
-	root    trust.Digest    // of the first Statement.New.Size leaves
-	counted *province       // which of them count, as far as they did; nil: not known
+	mu          sync.Mutex
+	ended       bool // given up, or in force: nothing more is written
+	judged      bool
+	refusal     *trust.Refusal
+	copied      uint64          // leaves of the old generation that were looked at
+	tree        *statuslog.Tree // of what was copied
+	root        trust.Digest    // of the first Statement.New.Size leaves
+	counted     *tally          // of the first countedSize copied leaves; nil: not counted yet
+	countedSize uint64
 }
 
-func newMaking(p *province, d *compaction.Document, since uint64, lists []trust.Digest) *Builder {
-	return &Builder{Province: p.code, Since: since, Statement: d, lists: lists, before: p.compaction, piece: pieceBytes, tree: statuslog.NewTree()}
+func newMaking(before, d *compaction.Document, since uint64, lists []trust.Digest) *Builder {
+	return &Builder{Province: d.Province, Since: since, Statement: d, lists: lists, before: before, piece: pieceBytes, tree: statuslog.NewTree()}
 }
 
 // Makings returns the generations that are being made, for the goroutine that makes them, and the provinces whose logs are
 // still to be swept.
 func (m *Machine) Builders() (all []*Builder, sweep []trust.Province) {
-	for _, code := range m.inForce.order {
-		switch n := m.provinces[code].next; {
+	for _, p := range m.order {
+		switch n := p.log.next; {
 		case n == nil:
 		case n.making != nil:
 			all = append(all, n.making)
 		case n.sweep > 0:
-			sweep = append(sweep, code)
+			sweep = append(sweep, p.code)
 		}
 	}
 	return all, sweep
@@ -85,16 +85,10 @@ func (g *Builder) Advance(s *store.Store, stop func() error) (more bool, err err
 	if g.ended || g.refusal != nil {
 		return false, nil
 	}
-	out := s.Apart()
-	if more, err = g.copyPiece(v, out); err != nil {
-		out.Drop()
-		return false, err
-	}
-	if err := out.Commit(); err != nil {
-		return false, err
-	}
-	return more, nil
+	return g.copyPiece(v, s.Apart())
 }
+
+func (g *Builder) target() logStore { return logStore{g.Province, g.Statement.New.Generation} }
 
 func (g *Builder) hasEnded() bool {
 	g.mu.Lock()
@@ -119,7 +113,7 @@ func (g *Builder) End() {
 
 // judge asks whether the log may become what the statement says.
 func (g *Builder) judge(r store.Reader, stop func() error) (refusal *trust.Refusal, err error) {
-	log := &storedLog{r: r, code: g.Province, generation: g.Statement.Old.Generation, size: math.MaxUint64, before: g.before, stop: stop}
+	log := &storedLog{r: r, db: logStore{g.Province, g.Statement.Old.Generation}, size: anySize, before: g.before, stop: stop}
 	for _, digest := range g.lists {
 		raw, err := r.Load(store.ListKey(g.Province, digest))
 		if err != nil {
@@ -147,11 +141,9 @@ func (g *Builder) judge(r store.Reader, stop func() error) (refusal *trust.Refus
 // copyPiece writes the next leaves of the old generation that stay to out, and reports whether there are more.
 func (g *Builder) copyPiece(r store.Reader, out *store.Batch) (more bool, err error) {
 	d := g.Statement
-	old, made := d.Old.Generation, province{code: g.Province, generation: d.New.Generation}
+	old, made := d.Old.Generation, g.target()
 	if g.copied == 0 { // a restart may have left a part of it
-		for _, bounds := range store.Generation(g.Province, made.generation) {
-			out.DeleteRange(bounds[0], bounds[1])
-		}
+		made.dropAll(out)
 	}
 	read := 0
 	err = r.Scan(store.LeafKey(g.Province, old, g.copied), store.LeafKey(g.Province, old+1, 0), func(_, raw []byte) error {
@@ -168,26 +160,26 @@ func (g *Builder) copyPiece(r store.Reader, out *store.Batch) (more bool, err er
 			if err != nil {
 				return err
 			}
-			out.Set(store.LeafKey(g.Province, made.generation, g.tree.Size()), raw)
-			out.Set(store.MarkKey(g.Province, made.generation, g.tree.Size()), mark)
-			g.tree.AppendNoting(raw, made.noting(out))
+			out.Set(made.leafKey(g.tree.Size()), raw)
+			out.Set(made.markKey(g.tree.Size()), mark)
+			g.tree.AppendNoting(raw, made.putNodes(out))
 		}
 		if g.copied++; g.copied == d.Old.Size {
 			g.root = g.tree.Root()
 		}
 		return nil
 	})
-	if err == errEnough {
-		return true, nil
+	if err != nil && err != errEnough {
+		out.Drop()
+		return false, err
 	}
-	return false, err
+	return err == errEnough, out.Commit()
 }
 
 // Count decides which of the copied leaves count, so that it need not be done when the generation is put in force. held is the
 // province as it is now, in a view that has all that was copied.
 func (g *Builder) Count(v *store.View, held *registry.Province) error {
-	q := newProvince(g.Province)
-	q.generation = g.Statement.New.Generation
+	t, size := new(tally), held.Log.Size-g.Statement.DropsBelow(held.Log.End)
 	facts, err := StoredFacts(v, g.Province)
 	if err != nil {
 		return err
@@ -196,11 +188,9 @@ func (g *Builder) Count(v *store.View, held *registry.Province) error {
 		if facts == nil || facts.Summary.Digest != held.List.Digest {
 			return nil // another list is in force by now
 		}
-		q.list = &heldList{Held: held.List, facts: facts}
+		t.facts = facts
 	}
-	if q.tree, err = treeAt(v, g.Province, q.generation, held.Log.Size-g.Statement.DropsBelow(held.Log.End)); err == nil {
-		err = q.recount(v)
-	}
+	err = t.addStored(v, g.target(), 0, size)
 	if err != nil && g.hasEnded() { // what was copied is gone
 		return nil
 	}
@@ -209,7 +199,7 @@ func (g *Builder) Count(v *store.View, held *registry.Province) error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.counted = q
+	g.counted, g.countedSize = t, size
 	return nil
 }
 
@@ -217,7 +207,7 @@ func (g *Builder) Count(v *store.View, held *registry.Province) error {
 func (g *Builder) Counted(held *registry.Province) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.counted != nil && (held.List == nil || g.counted.list != nil && g.counted.list.Digest == held.List.Digest)
+	return g.counted != nil && (held.List == nil || g.counted.under(held.List.Digest))
 }
 
 // finish copies what is left, for the goroutine that applies. Whether the statement may drop what it drops most nodes have found out: a
@@ -230,13 +220,8 @@ func (g *Builder) finish(b *store.Batch) error {
 		return fmt.Errorf("most nodes have made generation %d of the log of %s, this one refuses it: %v", g.Statement.New.Generation, g.Province, g.refusal)
 	}
 	for more := true; more; {
-		out := b.Apart()
 		var err error
-		if more, err = g.copyPiece(b, out); err != nil {
-			out.Drop()
-			return err
-		}
-		if err := out.Commit(); err != nil {
+		if more, err = g.copyPiece(b, b.Apart()); err != nil {
 			return err
 		}
 	}
@@ -248,12 +233,11 @@ func (g *Builder) finish(b *store.Batch) error {
 	return nil
 }
 
-// recount is province.recount for p, which has just got this generation: what was counted before is not counted again.
-func (g *Builder) recount(b *store.Batch, p *province) error {
-	q := g.counted
-	if q == nil || q.list == nil || p.list == nil || q.list.Digest != p.list.Digest || q.tree.Size() > p.tree.Size() {
-		return p.recount(b)
+// recount counts the leaves of l, which has just switched to this generation. It reuses the result of Count if possible.
+func (g *Builder) recount(b *store.Batch, l *statusLog) error {
+	if g.counted == nil || l.tally.facts == nil || !g.counted.under(l.tally.facts.Summary.Digest) || g.countedSize > l.tree.Size() {
+		return l.recount(b)
 	}
-	p.counter, p.last, p.notCounting, p.uncounted, p.kept, p.dirty = q.counter, q.last, q.notCounting, q.uncounted, 0, true
-	return p.countFrom(b, q.tree.Size())
+	l.tally = *g.counted
+	return l.countFrom(b, g.countedSize)
 }

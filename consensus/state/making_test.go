@@ -44,7 +44,7 @@ func (r *replica) advance(pieces int) (made bool) {
 	for _, g := range all {
 		g.piece = 400
 		for ; pieces > 0; pieces-- {
-			more, err := g.Advance(r.store, nil)
+			more, err := g.Advance(r.store, func() error { return nil })
 			if err != nil {
 				r.t.Fatal(err)
 			}
@@ -175,8 +175,8 @@ func (r *replicas) plan(change func(*compaction.Statement)) *Compact {
 // change puts what was made in force, and sweeps.
 func (r *replicas) change() {
 	r.t.Helper()
-	r.apply(&ChangeGeneration{Province: consensustest.Own, Since: r.all[0].provinces[consensustest.Own].next.since})
-	for r.all[0].provinces[consensustest.Own].next != nil {
+	r.apply(&ChangeGeneration{Province: consensustest.Own, Since: r.all[0].provinces[consensustest.Own].log.next.since})
+	for r.all[0].provinces[consensustest.Own].log.next != nil {
 		r.apply(&SweepLog{Province: consensustest.Own})
 	}
 }

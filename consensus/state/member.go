@@ -1,6 +1,9 @@
 package state
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -72,80 +75,72 @@ type Relocate struct {
 }
 
 // Members returns the records of all nodes that joined or were removed, in the order of their ids.
-func Members(v store.Reader) ([]Member, error) {
-	var all []Member
+func Members(r store.Reader) ([]Member, error) {
 	lower, upper := store.AllMembers()
-	err := v.Scan(lower, upper, func(_, value []byte) error {
-		var m Member
-		err := decode(value, &m)
-		all = append(all, m)
-		return err
-	})
-	return all, err
+	return loadAll[Member](r, lower, upper)
 }
 
-func (m *Machine) addToken(b *store.Batch, c *AddToken) error {
-	held, err := m.forgetTokens(b)
+// A roster changes the records of nodes and join tokens, which exist only in the database.
+type roster struct {
+	batch *store.Batch
+	now   trust.Time // the registry's clock
+}
+
+func (r roster) addToken(c *AddToken) error {
+	held, err := r.forgetTokens()
 	if err != nil {
 		return err
 	}
 	// A command whose answer was lost is handed in again: by then a node may have used the token.
-	if raw, err := b.Load(store.TokenKey(c.Token)); err != nil || raw != nil {
+	if raw, err := r.batch.Load(store.TokenKey(c.Token)); err != nil || raw != nil {
 		return err
 	}
 	if held >= maxTokens {
 		return trust.Refuse(trust.BadToken, "%d join tokens wait to be used or forgotten, at most %d may", held, maxTokens)
 	}
-	b.Set(store.TokenKey(c.Token), encode(token{Expires: c.Expires}))
+	r.batch.Set(store.TokenKey(c.Token), encode(token{Expires: c.Expires}))
 	return nil
 }
 
 // forgetTokens drops tokens that expired long ago and returns how many are left.
-func (m *Machine) forgetTokens(b *store.Batch) (held int, err error) {
+func (r roster) forgetTokens() (held int, err error) {
 	var old [][]byte
 	lower, upper := store.AllTokens()
-	err = b.Scan(lower, upper, func(key, value []byte) error {
-		var t token
-		if err := decode(value, &t); err != nil {
-			return err
-		}
-		if t.Expires+remembered < m.newest {
+	err = scan(r.batch, lower, upper, func(key []byte, t *token) error {
+		if t.Expires+remembered < r.now {
 			old = append(old, append([]byte{}, key...))
-		} else if t.Expires >= m.newest && t.UsedBy == nil {
+		} else if t.Expires >= r.now && t.UsedBy == nil {
 			held++
 		}
 		return nil
 	})
 	for _, key := range old {
-		b.Delete(key)
+		r.batch.Delete(key)
 	}
 	return held, err
 }
 
-func (m *Machine) enroll(b *store.Batch, c *Enroll) error {
+func (r roster) enroll(c *Enroll) error {
 	key := store.TokenKey(c.Token)
-	raw, err := b.Load(key)
+	var t token
+	found, err := loadOptional(r.batch, key, &t)
 	if err != nil {
 		return err
 	}
-	if raw == nil {
+	if !found {
 		return trust.Refuse(trust.BadToken, "this cluster made no such join token")
 	}
-	var t token
-	if err := decode(raw, &t); err != nil {
-		return err
-	}
-	all, err := Members(b)
+	all, err := Members(r.batch)
 	if err != nil {
 		return err
 	}
 	if t.UsedBy != nil {
-		if *t.UsedBy == c.Member && has(all, c.Member) {
+		if *t.UsedBy == c.Member && slices.Contains(all, c.Member) {
 			return nil // the same node, whose answer was lost
 		}
 		return trust.Refuse(trust.BadToken, "the join token was used by %s; each is good for one node", t.UsedBy.ID)
 	}
-	if t.Expires < m.newest {
+	if t.Expires < r.now {
 		return trust.Refuse(trust.BadToken, "the join token expired %s", t.Expires)
 	}
 	for _, other := range all {
@@ -157,55 +152,28 @@ func (m *Machine) enroll(b *store.Batch, c *Enroll) error {
 		}
 	}
 	t.UsedBy = &c.Member
-	b.Set(key, encode(t))
-	b.Set(store.MemberKey(c.Member.ID), encode(c.Member))
-	setStanding(b, Registration{ID: c.Member.ID, Reader: c.Reader})
+	r.batch.Set(key, encode(t))
+	r.batch.Set(store.MemberKey(c.Member.ID), encode(c.Member))
+	setStanding(r.batch, Registration{ID: c.Member.ID, Reader: c.Reader})
 	return nil
 }
 
-func has(all []Member, want Member) bool {
-	for _, m := range all {
-		if m == want {
-			return true
-		}
-	}
-	return false
-}
-
-func relocate(b *store.Batch, c *Relocate) error {
-	if err := checkStays(b, c.ID); err != nil {
-		return err
-	}
-	key := store.MemberKey(c.ID)
-	raw, err := b.Load(key)
-	if err != nil || raw == nil {
-		return err
-	}
+func (r roster) relocate(c *Relocate) error {
 	var m Member
-	if err := decode(raw, &m); err != nil {
+	if found, err := loadOptional(r.batch, store.MemberKey(c.ID), &m); err != nil || !found {
 		return err
 	}
-	m.Address = c.Address
-	if c.P2P != "" {
-		m.P2P = c.P2P
-	}
-	b.Set(key, encode(m))
+	m.Address, m.P2P = c.Address, cmp.Or(c.P2P, m.P2P)
+	r.batch.Set(store.MemberKey(c.ID), encode(m))
 	return nil
 }
 
-func retire(b *store.Batch, c *Retire) error {
-	key := store.MemberKey(c.ID)
-	raw, err := b.Load(key)
-	if err != nil {
+func (r roster) retire(c *Retire) error {
+	m := Member{ID: c.ID, Address: c.Address, Peer: c.Peer, P2P: c.P2P}
+	if _, err := loadOptional(r.batch, store.MemberKey(c.ID), &m); err != nil {
 		return err
 	}
-	gone := Member{ID: c.ID, Address: c.Address, Peer: c.Peer, P2P: c.P2P}
-	if raw != nil {
-		if err := decode(raw, &gone); err != nil {
-			return err
-		}
-	}
-	gone.Removed = true
-	b.Set(key, encode(gone))
+	m.Removed = true
+	r.batch.Set(store.MemberKey(c.ID), encode(m))
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 
 // next is how far a log has come on the way to another generation. First every node makes the generation beside applying (Making).
 // Then one command puts it in force, or notes why it is refused. What was dropped is removed afterwards, little by little.
-type next struct {
+type transition struct {
 	since   uint64 // index of the entry that took the statement
 	digest  trust.Digest
 	lists   []trust.Digest // under which what may go is judged: the first that lets it is enough
@@ -34,8 +34,8 @@ type nextRecord struct {
 	Sweep      uint64
 }
 
-func (p *province) saveNext(b *store.Batch) {
-	n := p.next
+func (l *statusLog) saveNext(b *store.Batch) {
+	n := l.next
 	r := nextRecord{Since: n.since, Digest: n.digest, Lists: n.lists, Local: n.local, Sweep: n.sweep}
 	if n.making != nil {
 		r.Generation = n.making.Statement.New.Generation
@@ -43,22 +43,22 @@ func (p *province) saveNext(b *store.Batch) {
 	if n.refusal != nil {
 		r.Code, r.Detail = n.refusal.Code, n.refusal.Detail
 	}
-	b.Set(store.NextKey(p.code), encode(r))
-	p.dirty = true
+	b.Set(store.NextKey(l.code), encode(r))
+	l.dirty = true
 }
 
-func (p *province) loadNext(v *store.View) error {
+func (l *statusLog) loadNext(v *store.View) error {
 	var r nextRecord
-	found, err := loadOptional(v, store.NextKey(p.code), &r)
+	found, err := loadOptional(v, store.NextKey(l.code), &r)
 	if err != nil || !found {
 		return err
 	}
-	p.next = &next{since: r.Since, digest: r.Digest, lists: r.Lists, local: r.Local, sweep: r.Sweep}
+	l.next = &transition{since: r.Since, digest: r.Digest, lists: r.Lists, local: r.Local, sweep: r.Sweep}
 	switch {
 	case r.Code != "":
-		p.next.refusal = &trust.Refusal{Code: r.Code, Detail: r.Detail}
+		l.next.refusal = &trust.Refusal{Code: r.Code, Detail: r.Detail}
 	case r.Sweep == 0:
-		raw, err := v.Load(store.CompactionKey(p.code, r.Generation))
+		raw, err := v.Load(store.CompactionKey(l.code, r.Generation))
 		if err != nil {
 			return err
 		}
@@ -66,13 +66,13 @@ func (p *province) loadNext(v *store.View) error {
 		if err != nil {
 			return fault(err)
 		}
-		p.next.making = newMaking(p, d, r.Since, r.Lists)
+		l.next.making = newMaking(l.compaction, d, r.Since, r.Lists)
 	}
 	return nil
 }
 
 // next appends how far a log has come on the way to another generation. It stands last in a summary, and mostly there is nothing.
-func (c canon) next(n *next) canon {
+func (c canon) next(n *transition) canon {
 	if n == nil {
 		return c
 	}
@@ -84,7 +84,7 @@ func (c canon) next(n *next) canon {
 }
 
 // picture returns it as others see it.
-func (n *next) picture() *registry.NextGeneration {
+func (n *transition) picture() *registry.NextGeneration {
 	if n == nil {
 		return nil
 	}
@@ -92,15 +92,15 @@ func (n *next) picture() *registry.NextGeneration {
 }
 
 // startMaking takes a statement that every cheap check has passed.
-func (m *Machine) startMaking(b *store.Batch, p *province, c *Compact, d *compaction.Document, l *list.Summary, local bool) error {
-	switch n := p.next; {
-	case n == nil, n.refusal != nil, n.local && m.unsettled != nil: // the last was taken before the cluster lost what it had published
+func (m *Machine) startMaking(b *store.Batch, p *province, c *Compact, d *compaction.Document, l *list.Summary) error {
+	switch n := p.log.next; {
+	case n == nil, n.refusal != nil, n.local && m.recovery.active(): // the last was taken before the cluster lost what it had published
 	case n.sweep > 0:
-		return trust.Refuse(trust.NotReady, "what generation %d of the log of %s dropped is still being removed", p.generation, p.code)
+		return trust.Refuse(trust.NotReady, "what generation %d of the log of %s dropped is still being removed", p.log.generation, p.code)
 	default:
 		return trust.Refuse(trust.NotReady, "generation %d of the log of %s is being made by another statement", d.New.Generation, p.code)
 	}
-	p.stopMaking(b)
+	p.log.stopMaking(b)
 	lists := []trust.Digest{l.Digest}
 	if c.List != nil {
 		b.Set(store.ListKey(p.code, l.Digest), c.List)
@@ -109,78 +109,76 @@ func (m *Machine) startMaking(b *store.Batch, p *province, c *Compact, d *compac
 		lists = append(lists, p.list.Digest) // a later list may have closed the span of a key that signed what was dropped
 	}
 	b.Set(store.CompactionKey(p.code, d.New.Generation), d.Raw)
-	p.next = &next{since: m.entry, digest: d.Digest, lists: lists, local: local, making: newMaking(p, d, m.entry, lists)}
-	p.saveNext(b)
+	p.log.next = &transition{since: m.entry, digest: d.Digest, lists: lists, local: p.local && !m.recovery.active(), making: newMaking(p.log.compaction, d, m.entry, lists)}
+	p.log.saveNext(b)
 	return nil
 }
 
 // stopMaking gives up a generation that is being made: the log is no longer the one that it is made of, or what may go is
 // judged otherwise now. Whoever wants it proposes the statement again.
-func (p *province) stopMaking(b *store.Batch) {
-	if p.next == nil || p.next.making == nil {
+func (l *statusLog) stopMaking(b *store.Batch) {
+	if l.next == nil || l.next.making == nil {
 		return
 	}
-	p.dropMade(b)
-	b.Delete(store.NextKey(p.code))
-	p.next, p.dirty = nil, true
+	l.next.discard(b)
+	b.Delete(store.NextKey(l.code))
+	l.next, l.dirty = nil, true
 }
 
-func (p *province) dropMade(b *store.Batch) {
-	generation := p.next.making.Statement.New.Generation
-	p.next.making.End()
-	p.next.making = nil
-	b.Delete(store.CompactionKey(p.code, generation))
-	for _, bounds := range store.Generation(p.code, generation) {
-		b.DeleteRange(bounds[0], bounds[1])
-	}
+// discard stops the builder and deletes its output.
+func (n *transition) discard(b *store.Batch) {
+	built := n.making.target()
+	n.making.End()
+	n.making = nil
+	b.Delete(store.CompactionKey(built.code, built.generation))
+	built.dropAll(b)
 }
 
 // changeGeneration puts the generation in force that most nodes have made. A node that has not finished finishes here, by
 // itself: the others do not wait for it. One that comes to something else stops.
 func (m *Machine) changeGeneration(b *store.Batch, c *ChangeGeneration) error {
 	p := m.provinces[c.Province]
-	if p == nil || p.next == nil || p.next.since != c.Since || p.next.making == nil {
+	if p == nil || p.log.next == nil || p.log.next.since != c.Since || p.log.next.making == nil {
 		return nil // it was changed, or given up
 	}
-	if p.next.local && m.unsettled != nil { // others may hold heads of the old generation that this cluster lacks
-		p.stopMaking(b)
+	if p.log.next.local && m.recovery.active() { // others may hold heads of the old generation that this cluster lacks
+		p.log.stopMaking(b)
 		return nil
 	}
 	if c.Code != "" {
-		p.dropMade(b)
-		p.next.refusal = &trust.Refusal{Code: c.Code, Detail: c.Detail}
-		p.saveNext(b)
+		p.log.next.discard(b)
+		p.log.next.refusal = &trust.Refusal{Code: c.Code, Detail: c.Detail}
+		p.log.saveNext(b)
 		return nil
 	}
 	if p.pending != nil {
 		return trust.Refuse(trust.NotReady, "a head of %s waits for its signature", p.code)
 	}
-	made := p.next.making
+	made := p.log.next.making
 	if err := made.finish(b); err != nil {
 		return err
 	}
-	return p.putInForce(b, made)
+	return p.log.putInForce(b, made)
 }
 
-func (p *province) putInForce(b *store.Batch, made *Builder) error {
+func (l *statusLog) putInForce(b *store.Batch, made *Builder) error {
 	d := made.Statement
-	staged := p.staged != nil
-	size := p.tree.Size() - d.DropsBelow(p.end.Position)
-	p.generation, p.compaction, p.tree = d.New.Generation, d, made.tree
+	staged := l.staged != nil
+	size := l.tree.Size() - d.DropsBelow(l.end.Position)
+	l.generation, l.compaction, l.tree = d.New.Generation, d, made.tree
 	if staged {
 		var err error
-		if p.tree, err = treeAt(b, p.code, p.generation, size); err != nil {
+		if l.tree, err = l.db().tree(b, size); err != nil {
 			return err
 		}
-		p.staged = made.tree
+		l.staged = made.tree
 	}
-	p.next = &next{since: p.next.since, digest: d.Digest, lists: p.next.lists, local: p.next.local, sweep: 1}
-	p.saveNext(b)
-	p.save(b)
-	if err := made.recount(b, p); err != nil {
+	l.next = &transition{since: l.next.since, digest: d.Digest, lists: l.next.lists, local: l.next.local, sweep: 1}
+	l.saveNext(b)
+	if err := made.recount(b, l); err != nil {
 		return err
 	}
-	p.keepCount(b)
+	l.keepCount(b)
 	return nil
 }
 
@@ -190,59 +188,39 @@ const sweepSteps = 4096
 // sweepLog removes a part of what the last compaction dropped, and in the end the old generation.
 func (m *Machine) sweepLog(b *store.Batch, c *SweepLog) error {
 	p := m.provinces[c.Province]
-	if p == nil || p.next == nil || p.next.sweep == 0 {
+	if p == nil || p.log.next == nil || p.log.next.sweep == 0 {
 		return nil
 	}
-	old, from, steps := p.compaction.Old.Generation, p.next.sweep-1, 0
-	for _, r := range p.compaction.Dropped {
+	return p.log.sweep(b)
+}
+
+func (l *statusLog) sweep(b *store.Batch) error {
+	old, from, steps := logStore{l.code, l.compaction.Old.Generation}, l.next.sweep-1, 0
+	for _, r := range l.compaction.Dropped {
 		if r.Until <= from {
 			continue
 		}
 		position := max(r.From, from)
-		index, held, err := indexOf(b, p.code, old, position)
+		index, k, err := old.find(b, position, 0, anySize)
 		if err != nil {
 			return err
 		}
 		steps += 16
-		for ; held && position < r.Until; position, index = position+1, index+1 {
+		for ; k != nil && position < r.Until; position, index = position+1, index+1 {
 			if steps >= sweepSteps {
-				p.next.sweep = 1 + position
-				p.saveNext(b)
+				l.next.sweep = 1 + position
+				l.saveNext(b)
 				return nil
 			}
-			n, err := p.sweepLeaf(b, old, index)
+			n, err := old.sweepLeaf(b, index)
 			if err != nil {
 				return err
 			}
 			steps += n
 		}
 	}
-	for _, bounds := range store.Generation(p.code, old) {
-		b.DeleteRange(bounds[0], bounds[1])
-	}
-	b.Delete(store.NextKey(p.code))
-	p.next, p.dirty = nil, true
+	old.dropAll(b)
+	b.Delete(store.NextKey(l.code))
+	l.next, l.dirty = nil, true
 	return nil
-}
-
-func (p *province) sweepLeaf(b *store.Batch, generation, index uint64) (steps int, err error) {
-	raw, err := b.Load(store.LeafKey(p.code, generation, index))
-	if err != nil {
-		return 0, err
-	}
-	leaf, s, err := readLeaf(raw)
-	if err != nil {
-		return 0, fault(err)
-	}
-	position, held, err := PositionOf(b, p.code, s.Digest)
-	if err != nil {
-		return 0, err
-	}
-	if held && position == leaf.Position { // the same batch may stand in the log once more
-		b.Delete(store.BatchKey(p.code, s.Digest))
-	}
-	for _, e := range s.Entries(leaf.Position, leaf.Recorded) {
-		b.Delete(store.EventKey(p.code, uint8(e.Kind), e.Subject, e.Authority, e.Ref.Position, e.Ref.Index))
-	}
-	return 1 + len(s.Events), nil
 }

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"fmt"
-
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
@@ -79,7 +77,7 @@ func PriorResultOf(r store.Reader, p trust.Province, generation uint64, authorit
 	if err != nil || !found {
 		return nil, err
 	}
-	receipt, held, err := receiptOfDigest(r, p, generation, u.Batch)
+	receipt, held, err := logStore{p, generation}.receipt(r, u.Batch)
 	if err != nil || !held {
 		return nil, err
 	}
@@ -94,33 +92,33 @@ func keyDigest(authority, key string) trust.Digest {
 
 // appendEvents appends a batch under several requests' keys and returns a receipt a part. When one of the keys was
 // used meanwhile the proposer looks again.
-func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) ([]Receipt, error) {
+func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) error {
 	p, err := m.appendable()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	s, err := statuslog.ReadBatch(c.Signed)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if err := m.checkParts(b, p, s, c.Parts); err != nil {
-		return nil, err
+	if err := checkParts(b, p.log.db(), s, c.Parts); err != nil {
+		return err
 	}
-	whole, err := m.appendBatch(b, p, s, c.Now)
+	r, err := p.appendBatch(b, s, c.Now, m.national.skew())
 	if err != nil {
-		return nil, err
+		return err
 	}
-	receipts := make([]Receipt, len(c.Parts))
-	first := uint32(0)
-	for i, part := range c.Parts {
-		receipts[i] = whole
-		receipts[i].First, receipts[i].Count = first, part.Count
-		first += part.Count
+	for _, part := range c.Parts {
+		r.Count = part.Count
+		m.receipts = append(m.receipts, r)
+		r.First += part.Count
 	}
-	return receipts, m.remember(b, s, c.Parts)
+	kept, err := keyRetention{maxKeys, m.newest}.record(b, s, c.Parts)
+	m.digests.noted = m.digests.noted.text(s.Authority).number(kept)
+	return err
 }
 
-func (m *Machine) checkParts(b *store.Batch, p *province, s *statuslog.SignedBatch, parts []Part) error {
+func checkParts(b *store.Batch, db logStore, s *statuslog.SignedBatch, parts []Part) error {
 	total := uint64(0)
 	keys := map[string]bool{}
 	for _, part := range parts {
@@ -135,7 +133,7 @@ func (m *Machine) checkParts(b *store.Batch, p *province, s *statuslog.SignedBat
 			return trust.Refuse(trust.Malformed, "one idempotency key stands twice in a batch")
 		}
 		keys[part.Key] = true
-		before, err := PriorResultOf(b, p.code, p.generation, s.Authority, part.Key)
+		before, err := PriorResultOf(b, db.code, db.generation, s.Authority, part.Key)
 		if err != nil {
 			return err
 		}
@@ -149,14 +147,20 @@ func (m *Machine) checkParts(b *store.Batch, p *province, s *statuslog.SignedBat
 	return nil
 }
 
+// keyRetention records idempotency keys and expires them.
+type keyRetention struct {
+	limit uint64     // keys per authority
+	now   trust.Time // the registry's clock
+}
+
 // remember notes the keys of a batch that was appended, and forgets those that are due.
-func (m *Machine) remember(b *store.Batch, s *statuslog.SignedBatch, parts []Part) error {
+func (k keyRetention) record(b *store.Batch, s *statuslog.SignedBatch, parts []Part) (kept uint64, err error) {
 	authority := sm3.Sum([]byte(s.Authority))
 	var q keyQueue
 	if _, err := loadOptional(b, store.KeyQueueKey(authority), &q); err != nil {
-		return err
+		return 0, err
 	}
-	news := usedKeys{At: m.newest}
+	news := usedKeys{At: k.now}
 	first := uint32(0)
 	for _, part := range parts {
 		if part.Key != "" {
@@ -170,29 +174,24 @@ func (m *Machine) remember(b *store.Batch, s *statuslog.SignedBatch, parts []Par
 		b.Set(store.KeyQueueEntry(authority, q.Next), encode(news))
 		q.Next, q.Held = q.Next+1, q.Held+uint64(len(news.Keys))
 	}
-	if err := m.forgetKeys(b, authority, &q); err != nil {
-		return err
+	if err := k.expire(b, authority, &q); err != nil {
+		return 0, err
 	}
-	m.note(canon(nil).text(s.Authority).number(q.Held))
 	if q.Next > 0 {
 		b.Set(store.KeyQueueKey(authority), encode(q))
 	}
-	return nil
+	return q.Held, nil
 }
 
-func (m *Machine) forgetKeys(b *store.Batch, authority trust.Digest, q *keyQueue) error {
+func (k keyRetention) expire(b *store.Batch, authority trust.Digest, q *keyQueue) error {
 	for expired := 0; q.Oldest < q.Next; {
 		entry := store.KeyQueueEntry(authority, q.Oldest)
 		var old usedKeys
-		found, err := loadOptional(b, entry, &old)
-		if err != nil {
+		if err := loadInto(b, entry, &old); err != nil {
 			return err
 		}
-		if !found {
-			return fmt.Errorf("the database lacks keys %d of %d to %d of an authority", q.Oldest, q.Oldest, q.Next)
-		}
-		if q.Held <= m.maxKeys {
-			if expired == expireAtOnce || old.At+keysKept >= m.newest {
+		if q.Held <= k.limit {
+			if expired == expireAtOnce || old.At+keysKept >= k.now {
 				return nil
 			}
 			expired++
@@ -219,13 +218,4 @@ func forgetUses(b *store.Batch, serial uint64, keys []trust.Digest) error {
 		}
 	}
 	return nil
-}
-
-// loadOptional decodes a key's value into v, where there is one.
-func loadOptional(r store.Reader, key []byte, v any) (bool, error) {
-	raw, err := r.Load(key)
-	if err != nil || raw == nil {
-		return false, err
-	}
-	return true, decode(raw, v)
 }

@@ -20,7 +20,7 @@ func TestKeysAreBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	m := &Machine{maxKeys: 10, newest: 1000}
+	m := keyRetention{limit: 10, now: 1000}
 	used := func(authority, key string) (found bool) {
 		t.Helper()
 		b := s.NewBatch()
@@ -50,7 +50,7 @@ func TestKeysAreBounded(t *testing.T) {
 		}
 		b := s.NewBatch()
 		signed := &statuslog.SignedBatch{Batch: statuslog.Batch{Authority: authority}, Digest: trust.Digest{byte(next)}}
-		if err := m.remember(b, signed, parts); err != nil {
+		if _, err := m.record(b, signed, parts); err != nil {
 			t.Fatal(err)
 		}
 		if err := b.Commit(); err != nil {
@@ -76,7 +76,7 @@ func TestKeysAreBounded(t *testing.T) {
 	if !used("B", "key-0") || !used("B", "key-1") {
 		t.Errorf("keys of B are gone, want them kept")
 	}
-	m.newest += keysKept + 1
+	m.now += keysKept + 1
 	write("B", 0) // a batch without keys forgets, too
 	if rows('k') != 0 || rows('o') != 2 {
 		t.Errorf("%d keys in %d rows a day later, want none in two", rows('k'), rows('o'))

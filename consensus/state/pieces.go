@@ -41,41 +41,39 @@ type keptPiece struct {
 }
 
 // takePiece keeps a piece. With the last one it applies the whole command.
-func (m *Machine) takePiece(b *store.Batch, c *Piece) (Reply, error) {
+func addPiece(b *store.Batch, c *Piece) (any, error) {
 	if c.Index == 0 {
 		b.DeleteRange(store.AllPieces())
 	} else {
 		var before keptPiece
 		found, err := loadOptional(b, store.PieceKey(c.Index-1), &before)
 		if err != nil {
-			return Reply{}, err
+			return nil, err
 		}
 		if !found || before.Of != c.Of {
-			return replyTo(errMoved)
+			return nil, errMoved
 		}
 	}
 	if c.Index+1 < c.Count {
 		b.Set(store.PieceKey(c.Index), encode(keptPiece{Of: c.Of, Data: c.Data}))
-		return Reply{}, nil
+		return nil, nil
 	}
 	var command []byte
 	lower, upper := store.AllPieces()
-	err := b.Scan(lower, upper, func(_, value []byte) error {
-		var p keptPiece
-		err := decode(value, &p)
+	err := scan(b, lower, upper, func(_ []byte, p *keptPiece) error {
 		command = append(command, p.Data...)
-		return err
+		return nil
 	})
 	if err != nil {
-		return Reply{}, err
+		return nil, err
 	}
 	b.DeleteRange(lower, upper)
 	body, err := Decode(append(command, c.Data...))
 	if err != nil {
-		return Reply{}, err
+		return nil, fault(err)
 	}
 	if _, nested := body.(*Piece); nested {
-		return Reply{}, fmt.Errorf("a piece that is made of pieces: %w", ErrUnknown)
+		return nil, fmt.Errorf("a piece that is made of pieces: %w", ErrUnknown)
 	}
-	return m.apply(b, body)
+	return body, nil
 }

@@ -64,10 +64,7 @@ type Placed struct {
 func (p *Placed) digest() trust.Digest { return sm3.Sum([]byte(p.Authority), []byte{0}, p.Subject[:]) }
 
 // givePlaces gives all of the places or none. When one of them is taken, or a subject has one, the leader draws again.
-func (m *Machine) givePlaces(b *store.Batch, c *GivePlaces) error {
-	if err := m.checkSettled(); err != nil {
-		return err
-	}
+func givePlaces(b *store.Batch, c *GivePlaces) error {
 	if n := len(c.Places); n < 1 || n > MaxPlaces {
 		return trust.Refuse(trust.Malformed, "%d places, want 1 to %d", n, MaxPlaces)
 	}
@@ -131,10 +128,9 @@ type NumberedList struct {
 // PublicLists returns all lists that the province publishes, by number.
 func PublicLists(r store.Reader) (all []NumberedList, err error) {
 	lower, upper := store.AllPublicLists()
-	err = r.Scan(lower, upper, func(key, value []byte) error {
-		l := NumberedList{Number: store.PublicListNumber(key)}
-		all = append(all, l)
-		return decode(value, &all[len(all)-1].PublicList)
+	err = scan(r, lower, upper, func(key []byte, l *PublicList) error {
+		all = append(all, NumberedList{store.PublicListNumber(key), *l})
+		return nil
 	})
 	return all, err
 }
@@ -168,11 +164,5 @@ func Taken(r store.Reader, p Place) (bool, error) {
 // Places calls f with each place of a list that is somebody's, in the order of their indexes, until f returns an error.
 func Places(r store.Reader, number uint64, f func(index uint32, of Placed) error) error {
 	lower, upper := store.Places(number)
-	return r.Scan(lower, upper, func(key, value []byte) error {
-		var of Placed
-		if err := decode(value, &of); err != nil {
-			return err
-		}
-		return f(store.PlaceIndex(key), of)
-	})
+	return scan(r, lower, upper, func(key []byte, of *Placed) error { return f(store.PlaceIndex(key), *of) })
 }

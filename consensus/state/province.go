@@ -5,7 +5,6 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -29,128 +28,83 @@ type record struct {
 	Keeper     trust.Digest // with Shrunk: that list
 }
 
-// logEnd is where the next leaf of a log may stand: not below a position, not before a time.
-type logEnd struct {
-	_        struct{} `cbor:",toarray"`
-	Position uint64
-	Recorded trust.Time
+func (r *record) trees() (tree, staged *statuslog.Tree, err error) {
+	if tree, err = statuslog.UnmarshalTree(r.Tree); err == nil && len(r.Staged) > 0 {
+		staged, err = statuslog.UnmarshalTree(r.Staged)
+	}
+	return tree, staged, err
 }
 
-// endAfter returns where the leaf after this one may stand.
-func endAfter(leaf statuslog.Leaf) logEnd {
-	return logEnd{Position: leaf.Position + 1, Recorded: leaf.Recorded}
-}
-
-// province is what the machine holds of one province. Fields are replaced, not written to, once a view has them.
+// A province is the in-memory state of one province: its trust list, heads and log. Views share the values behind its pointers, so
+// these are replaced and never modified.
 type province struct {
-	code  trust.Province
-	entry *national.Province
+	code    trust.Province
+	entry   *national.Province // nil: no longer in the national list
+	local   bool               // this cluster signs its heads
+	session uint64
+	log     statusLog
 
-	session    uint64
-	generation uint64
-	tree       *statuslog.Tree
-	end        logEnd          // of tree
-	staged     *statuslog.Tree // nil: none
-	stagedEnd  logEnd
-	stagedList trust.Digest // under which the staged leaves were verified; zero: under several
-	diverged   bool
-	given      uint64 // no position below it is ever given again; the end of the tree may be higher
+	list   *heldList    // in force; nil: none yet
+	shrunk string       // describes the entries of an earlier list that list omits; empty: none
+	keeper trust.Digest // that earlier list
 
-	list     *heldList    // in force; nil: never had one
-	shrunk   string       // what list forgot of an earlier one; empty: nothing
-	keeper   trust.Digest // with shrunk: that list
 	head     *head.Document
-	floor    *head.Document // none below it is adopted; nil: none
-	pending  []byte         // payload of the head that is agreed and not signed; nil: none
+	floor    *head.Document // lower heads are rejected; may be nil
+	pending  []byte         // payload of the agreed head that awaits its signature; may be nil
 	evidence *registry.Evidence
-
-	// The entries that made the payloads of head and pending; after a start, the last one applied before.
+	// The Raft entries that created the payloads of head and pending. After a restart, both are the last applied entry.
 	headEntry, pendingEntry uint64
 
-	counter     *statuslog.Counter // of the list in force; nil before the first leaf: see counting
-	last        map[string]uint64  // where counter begins: see statuslog.CounterOf
-	notCounting registry.Uncounted // appended to, or made anew: views have its beginnings
-	kept        uint64             // size of the log when it was last kept how it counts under the list; 0: not yet
-
-	compaction *compaction.Document // that started the generation; nil: none did
-	next       *next                // the way to another generation; nil: there is none
-
-	dirty  bool // changed since the summary was made
-	unseen bool // changed since the last view was made
-
-	// What the digest of decisions has of the province.
-	sum       Digest // summary of what is in force
-	anchors   anchorsOf
-	uncounted Digest // of notCounting
-	read      Digest // of the events in the leaves that the entry being applied has stored; zero: none
+	dirty   bool   // changed by the current entry; Machine.finish then saves the record and updates sum
+	unseen  bool   // changed since the last view
+	sum     Digest // of summary
+	anchors anchorsOf
 }
 
 func newProvince(code trust.Province) *province {
-	return &province{code: code, tree: statuslog.NewTree(), dirty: true}
+	return &province{code: code, log: statusLog{code: code, tree: statuslog.NewTree()}, dirty: true}
 }
 
-// save writes the record.
 func (p *province) save(b *store.Batch) {
+	l := &p.log
 	r := record{
-		Session: p.session, Generation: p.generation, Tree: treeBytes(p.tree), End: p.end,
-		StagedEnd: p.stagedEnd, StagedList: p.stagedList, Diverged: p.diverged, Given: p.given, Shrunk: p.shrunk, Keeper: p.keeper,
+		Session: p.session, Shrunk: p.shrunk, Keeper: p.keeper,
+		Generation: l.generation, End: l.end, StagedEnd: l.stagedEnd, StagedList: l.stagedList, Diverged: l.diverged, Given: l.given,
+	}
+	r.Tree, _ = l.tree.MarshalBinary() // never fails
+	if l.staged != nil {
+		r.Staged, _ = l.staged.MarshalBinary()
 	}
 	if p.list != nil {
 		r.List = p.list.Digest
 	}
-	if p.staged != nil {
-		r.Staged = treeBytes(p.staged)
-	}
 	b.Set(store.ProvinceKey(p.code), encode(r))
-	p.dirty = true
 }
 
-func treeBytes(t *statuslog.Tree) []byte {
-	b, err := t.MarshalBinary()
-	if err != nil {
-		panic(fmt.Sprintf("state: storing a tree: %v", err)) // documented not to happen
+// load fills a new province from its record and the database. n is the national list in force.
+func (p *province) load(v *store.View, r *record, n *national.Document) (err error) {
+	p.session, p.shrunk, p.keeper = r.Session, r.Shrunk, r.Keeper
+	p.log = statusLog{
+		code: p.code, generation: r.Generation, end: r.End, stagedEnd: r.StagedEnd, stagedList: r.StagedList, diverged: r.Diverged, given: r.Given,
 	}
-	return b
-}
-
-// logState returns how far the log reaches.
-func (p *province) logState() national.LogState {
-	return national.LogState{Generation: p.generation, Size: p.tree.Size(), Root: p.tree.Root()}
-}
-
-func (m *Machine) loadProvince(v *store.View, code trust.Province) error {
-	p := newProvince(code)
-	p.headEntry, p.pendingEntry = m.applied, m.applied
-	var r record
-	if err := loadInto(v, store.ProvinceKey(code), &r); err != nil {
+	if p.log.tree, p.log.staged, err = r.trees(); err != nil {
 		return err
 	}
-	p.session, p.generation, p.end = r.Session, r.Generation, r.End
-	p.stagedEnd, p.stagedList, p.diverged = r.StagedEnd, r.StagedList, r.Diverged
-	p.given, p.shrunk, p.keeper = r.Given, r.Shrunk, r.Keeper
-	var err error
-	if p.tree, err = statuslog.UnmarshalTree(r.Tree); err != nil {
+	if err := p.log.loadCompaction(v); err != nil {
 		return err
 	}
-	if len(r.Staged) > 0 {
-		if p.staged, err = statuslog.UnmarshalTree(r.Staged); err != nil {
+	if err := p.log.loadNext(v); err != nil {
+		return err
+	}
+	if !r.List.IsZero() {
+		if err := p.loadList(v, r.List, n); err != nil {
 			return err
 		}
 	}
-	if err := p.loadCompaction(v); err != nil {
+	if err := p.loadHeads(v); err != nil {
 		return err
 	}
-	if err := p.loadNext(v); err != nil {
-		return err
-	}
-	if err := p.loadDocuments(v, r.List, m.national); err != nil {
-		return err
-	}
-	if err := p.loadCount(v); err != nil {
-		return err
-	}
-	m.provinces[code] = p
-	return nil
+	return p.log.loadCount(v)
 }
 
 // loadList takes the list as it is stored: what is known of it was found out before it was adopted.
@@ -166,53 +120,24 @@ func (p *province) loadList(v *store.View, digest trust.Digest, n *national.Docu
 	if raw == nil || facts == nil || facts.Summary.Digest != digest || n == nil {
 		return fmt.Errorf("the database lacks trust list %s, or what is known of it", digest.Short())
 	}
-	p.list = hold(raw, facts, n.Roots)
+	p.list, p.log.tally.facts = hold(raw, facts, n.Roots), facts
 	return nil
 }
 
-func (p *province) loadDocuments(v *store.View, listDigest trust.Digest, n *national.Document) error {
-	if !listDigest.IsZero() {
-		if err := p.loadList(v, listDigest, n); err != nil {
-			return err
-		}
-	}
-	var err error
-	if p.head, err = loadHead(v, store.HeadKey(p.code)); err != nil {
+func (p *province) loadHeads(v *store.View) (err error) {
+	if p.head, err = loadDocument(v, store.HeadKey(p.code), head.Read); err != nil {
 		return fmt.Errorf("reading the head: %w", err)
 	}
-	if p.floor, err = loadHead(v, store.FloorKey(p.code)); err != nil {
+	if p.floor, err = loadDocument(v, store.FloorKey(p.code), head.Read); err != nil {
 		return fmt.Errorf("reading the floor: %w", err)
 	}
-	if p.pending, err = v.Load(store.PendingKey(p.code)); err != nil {
+	if p.pending, err = Pending(v, p.code); err != nil {
 		return fmt.Errorf("reading the pending head: %w", err)
 	}
 	var e proof
-	raw, err := v.Load(store.EvidenceKey(p.code))
-	if err != nil || raw == nil {
-		return err
-	}
-	if err := decode(raw, &e); err != nil {
+	if found, err := loadOptional(v, store.EvidenceKey(p.code), &e); err != nil || !found {
 		return err
 	}
 	p.evidence, err = e.read()
 	return err
-}
-
-func loadHead(v *store.View, key []byte) (*head.Document, error) {
-	raw, err := v.Load(key)
-	if err != nil || raw == nil {
-		return nil, err
-	}
-	return head.Read(raw)
-}
-
-func loadInto(r store.Reader, key []byte, into any) error {
-	raw, err := r.Load(key)
-	if err != nil {
-		return err
-	}
-	if raw == nil {
-		return fmt.Errorf("the database lacks key %q", key)
-	}
-	return decode(raw, into)
 }

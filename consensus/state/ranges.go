@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -8,35 +9,88 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// errEnough ends a scan early.
 var errEnough = errors.New("enough")
 
-// collector gathers values until they are more than a number of bytes. The first one is always taken.
-type collector struct {
-	left   int
-	values [][]byte
-}
-
-func (c *collector) add(_, value []byte) error {
-	if len(c.values) > 0 && len(value) > c.left {
-		return errEnough
+// loadOptional decodes a key's value into v, where there is one.
+func loadOptional(r store.Reader, key []byte, v any) (bool, error) {
+	raw, err := r.Load(key)
+	if err != nil || raw == nil {
+		return false, err
 	}
-	c.left -= len(value)
-	c.values = append(c.values, append([]byte(nil), value...))
-	return nil
+	return true, decode(raw, v)
 }
 
-func (c *collector) scan(v *store.View, lower, upper []byte) ([][]byte, error) {
-	if err := v.Scan(lower, upper, c.add); err != nil && err != errEnough {
+// loadInto is loadOptional for a key that must exist.
+func loadInto(r store.Reader, key []byte, v any) error {
+	found, err := loadOptional(r, key, v)
+	if err == nil && !found {
+		err = fmt.Errorf("the database lacks key %q", key)
+	}
+	return err
+}
+
+// loadDocument parses the value of key with read. It returns nil if the key is absent.
+func loadDocument[D any](r store.Reader, key []byte, read func([]byte) (*D, error)) (*D, error) {
+	raw, err := r.Load(key)
+	if err != nil || raw == nil {
 		return nil, err
 	}
-	return c.values, nil
+	d, err := read(raw)
+	return d, fault(err)
+}
+
+// scan calls f with each key in [lower, upper) and its decoded value.
+func scan[T any](r store.Reader, lower, upper []byte, f func(key []byte, v *T) error) error {
+	return r.Scan(lower, upper, func(key, value []byte) error {
+		var v T
+		if err := decode(value, &v); err != nil {
+			return err
+		}
+		return f(key, &v)
+	})
+}
+
+// loadAll returns the decoded values in [lower, upper).
+func loadAll[T any](r store.Reader, lower, upper []byte) (all []T, err error) {
+	err = scan(r, lower, upper, func(_ []byte, v *T) error {
+		all = append(all, *v)
+		return nil
+	})
+	return all, err
+}
+
+// fault turns an error about stored data into a fatal one. A refusal would merely reject the command, and only on this node.
+func fault(err error) error {
+	if err == nil {
+		return nil
+	}
+	if _, ok := trust.AsRefusal(err); ok {
+		return errors.New("the database holds what cannot be read: " + err.Error())
+	}
+	return fmt.Errorf("reading the database: %w", err)
+}
+
+// collect returns the leading values in [lower, upper) that fit into maxBytes. It always includes the first one.
+func collect(v *store.View, lower, upper []byte, maxBytes int) (values [][]byte, err error) {
+	err = v.Scan(lower, upper, func(_, value []byte) error {
+		if len(values) > 0 && len(value) > maxBytes {
+			return errEnough
+		}
+		maxBytes -= len(value)
+		values = append(values, bytes.Clone(value))
+		return nil
+	})
+	if err == errEnough {
+		err = nil
+	}
+	return values, err
 }
 
 // NationalChain returns the national lists from a sequence on, as carried, as many as fit into maxBytes but at least
 // one.
 func NationalChain(v *store.View, from uint64, maxBytes int) ([][]byte, error) {
-	c := collector{left: maxBytes}
-	lists, err := c.scan(v, store.NationalKey(from), store.NationalEnd())
+	lists, err := collect(v, store.NationalKey(from), store.NationalEnd(), maxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("reading the national lists from %d: %w", from, err)
 	}
@@ -48,8 +102,7 @@ func Leaves(v *store.View, p trust.Province, generation, from, to uint64, maxByt
 	if from >= to {
 		return nil, nil
 	}
-	c := collector{left: maxBytes}
-	leaves, err := c.scan(v, store.LeafKey(p, generation, from), store.LeafKey(p, generation, to))
+	leaves, err := collect(v, store.LeafKey(p, generation, from), store.LeafKey(p, generation, to), maxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("reading leaves %d to %d of %s: %w", from, to, p, err)
 	}

@@ -85,19 +85,13 @@ func (r Reply) Err() error {
 
 // replyTo turns the outcome of applying into a reply. What is no refusal is a fault and ends the node.
 func replyTo(err error) (Reply, error) {
-	if err == nil {
-		return Reply{}, nil
-	}
 	if number, ok := err.(*NumberError); ok {
 		return Reply{Outcome: NumberWrong, Detail: number.Authority, Got: number.Got, Expected: number.Expected}, nil
 	}
 	if err == errMoved {
 		return Reply{Outcome: Moved}, nil
 	}
-	if refusal, ok := trust.AsRefusal(err); ok {
-		return Reply{Outcome: Refused, Code: refusal.Code, Detail: refusal.Detail}, nil
-	}
-	return Reply{}, err
+	return Refusal(err)
 }
 
 // Refusal returns the reply that carries a refusal to the node that asked. Other errors stay errors.

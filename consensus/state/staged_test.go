@@ -62,7 +62,7 @@ func TestStagedLeavesGoInParts(t *testing.T) {
 					t.Errorf("command %d writes %d bytes, want at most %d", commands, r.last, most)
 				}
 				r.all[1].reload() // what is left stands on the disk
-				done = r.all[0].provinces[p.Code].staged == nil
+				done = r.all[0].provinces[p.Code].log.staged == nil
 				if want := map[bool]Outcome{true: Applied, false: Moved}[done || !c.adopts]; reply.Outcome != want {
 					t.Fatalf("command %d = %+v, want outcome %d", commands, reply, want)
 				}

@@ -53,34 +53,21 @@ type SetReader struct {
 }
 
 // Standings returns what is kept of all nodes, in the order of their ids.
-func Registrations(v store.Reader) ([]Registration, error) {
-	var all []Registration
+func Registrations(r store.Reader) ([]Registration, error) {
 	lower, upper := store.AllStandings()
-	err := v.Scan(lower, upper, func(_, value []byte) error {
-		var s Registration
-		err := decode(value, &s)
-		all = append(all, s)
-		return err
-	})
-	return all, err
+	return loadAll[Registration](r, lower, upper)
 }
 
 func standing(b *store.Batch, id string) (Registration, error) {
 	s := Registration{ID: id}
-	raw, err := b.Load(store.StandingKey(id))
-	if err == nil && raw != nil {
-		err = decode(raw, &s)
-	}
+	_, err := loadOptional(b, store.StandingKey(id), &s)
 	return s, err
 }
 
 func setStanding(b *store.Batch, s Registration) { b.Set(store.StandingKey(s.ID), encode(s)) }
 
-func (m *Machine) register(b *store.Batch, c *Register) error {
-	if err := checkStays(b, c.ID); err != nil {
-		return err
-	}
-	s, err := standing(b, c.ID)
+func (r roster) register(c *Register) error {
+	s, err := standing(r.batch, c.ID)
 	if err != nil {
 		return err
 	}
@@ -88,36 +75,17 @@ func (m *Machine) register(b *store.Batch, c *Register) error {
 		return trust.Refuse(trust.MemberExists, "%s took part with another data directory", c.ID)
 	}
 	s.Incarnation = c.Incarnation
-	setStanding(b, s)
+	setStanding(r.batch, s)
 	return nil
 }
 
-func (m *Machine) setReader(b *store.Batch, c *SetReader) error {
-	if err := checkStays(b, c.ID); err != nil {
-		return err
-	}
-	s, err := standing(b, c.ID)
+func (r roster) setReader(c *SetReader) error {
+	s, err := standing(r.batch, c.ID)
 	if err != nil {
 		return err
 	}
 	s.Reader = c.Reader
-	setStanding(b, s)
-	return nil
-}
-
-// checkStays refuses the id of a node that was removed.
-func checkStays(b *store.Batch, id string) error {
-	raw, err := b.Load(store.MemberKey(id))
-	if err != nil || raw == nil {
-		return err
-	}
-	var m Member
-	if err := decode(raw, &m); err != nil {
-		return err
-	}
-	if m.Removed {
-		return trust.Refuse(trust.UnknownMember, "%s was removed", id)
-	}
+	setStanding(r.batch, s)
 	return nil
 }
 
@@ -135,19 +103,16 @@ func ForgetIncarnations(b *store.Batch) error {
 // MarkAlone records that a node goes on without others, in a database that is brought back before its cluster starts:
 // they count as removed, and the node is meant to have a vote.
 func MarkAlone(b *store.Batch, id string, gone []string) error {
-	s, err := standing(b, id)
-	if err != nil {
+	if err := (roster{batch: b}).setReader(&SetReader{ID: id}); err != nil {
 		return err
 	}
-	s.Reader = false
-	setStanding(b, s)
 	return MarkGone(b, gone)
 }
 
 // MarkGone records that nodes do not come back, in a database that is brought back before its cluster starts.
 func MarkGone(b *store.Batch, gone []string) error {
 	for _, id := range gone {
-		if err := retire(b, &Retire{ID: id}); err != nil {
+		if err := (roster{batch: b}).retire(&Retire{ID: id}); err != nil {
 			return err
 		}
 	}

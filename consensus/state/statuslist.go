@@ -26,11 +26,7 @@ type StatusList struct {
 }
 
 // keepStatusList compares and stores. The digest stands before the copy, so that nothing is summed up here.
-func (m *Machine) keepStatusList(b *store.Batch, c *KeepStatusList) error {
-	_, p, err := m.member(c.Province)
-	if err != nil {
-		return err
-	}
+func (p *province) keepStatusList(b *store.Batch, c *KeepStatusList) error {
 	held, err := StatusListAt(b, c.Province, c.Address)
 	if err != nil {
 		return err

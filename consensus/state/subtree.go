@@ -13,44 +13,41 @@ import (
 // at most four leaves; storing them too would cost each single event two more keys.
 const leastStored = 3
 
-// putNode stores the root of a perfect subtree that a leaf has completed.
-func (p *province) putNode(b *store.Batch, n statuslog.Node) {
-	if n.Level >= leastStored {
-		b.Set(store.NodeKey(p.code, p.generation, n.Level, n.Index), n.Hash[:])
+// putNodes returns a function that stores the roots of completed perfect subtrees.
+func (s logStore) putNodes(b *store.Batch) func(statuslog.Node) {
+	return func(n statuslog.Node) {
+		if n.Level >= leastStored {
+			b.Set(store.NodeKey(s.code, s.generation, n.Level, n.Index), n.Hash[:])
+		}
 	}
 }
 
-// noting puts the roots of perfect subtrees into b.
-func (p *province) noting(b *store.Batch) func(statuslog.Node) {
-	return func(n statuslog.Node) { p.putNode(b, n) }
-}
-
 // dropNodes removes the roots over leaves at [from, to), the last of the log.
-func (p *province) dropNodes(b *store.Batch, from, to uint64) {
+func (s logStore) dropNodes(b *store.Batch, from, to uint64) {
 	for level := uint(leastStored); to>>level > 0; level++ {
 		for index := from >> level; index < to>>level; index++ {
-			b.Delete(store.NodeKey(p.code, p.generation, level, index))
+			b.Delete(store.NodeKey(s.code, s.generation, level, index))
 		}
 	}
 }
 
 // nodesOf reads the roots of perfect subtrees.
-func nodesOf(r store.Reader, p trust.Province, generation uint64) statuslog.Nodes {
+func (s logStore) nodes(r store.Reader) statuslog.Nodes {
 	return func(level uint, index uint64) (trust.Digest, error) {
 		if level < leastStored {
 			tree := statuslog.NewTree()
-			err := r.Scan(store.LeafKey(p, generation, index<<level), store.LeafKey(p, generation, (index+1)<<level), func(_, raw []byte) error {
+			err := r.Scan(s.leafKey(index<<level), s.leafKey((index+1)<<level), func(_, raw []byte) error {
 				tree.Append(raw)
 				return nil
 			})
 			if err == nil && tree.Size() != 1<<level {
-				err = fmt.Errorf("the database holds %d leaves of %s from %d on, want %d", tree.Size(), p, index<<level, 1<<level)
+				err = fmt.Errorf("the database holds %d leaves of %s from %d on, want %d", tree.Size(), s.code, index<<level, 1<<level)
 			}
 			return tree.Root(), err
 		}
-		raw, err := r.Load(store.NodeKey(p, generation, level, index))
+		raw, err := r.Load(store.NodeKey(s.code, s.generation, level, index))
 		if err == nil && len(raw) != trust.HashSize {
-			err = fmt.Errorf("the database lacks root %d of level %d of %s", index, level, p)
+			err = fmt.Errorf("the database lacks root %d of level %d of %s", index, level, s.code)
 		}
 		if err != nil {
 			return trust.Digest{}, err
@@ -60,8 +57,8 @@ func nodesOf(r store.Reader, p trust.Province, generation uint64) statuslog.Node
 }
 
 // treeAt returns the tree of the first size leaves of a log, all of which are held.
-func treeAt(r store.Reader, p trust.Province, generation, size uint64) (*statuslog.Tree, error) {
-	nodes := nodesOf(r, p, generation)
+func (s logStore) tree(r store.Reader, size uint64) (*statuslog.Tree, error) {
+	nodes := s.nodes(r)
 	var roots []statuslog.Node
 	for at := uint64(0); at < size; {
 		level := uint(bits.Len64(size-at) - 1)
@@ -89,7 +86,7 @@ func Subtree(v *store.View, p trust.Province, generation, size uint64, level uin
 	}
 	l := statuslog.Largest(from, from+uint64(len(leaves)), level)
 	s := &statuslog.Subtree{Level: l, Index: from >> l, Leaves: leaves[:1<<l]}
-	if s.Path, err = statuslog.SubtreePath(s.Level, s.Index, size, nodesOf(v, p, generation)); err != nil {
+	if s.Path, err = statuslog.SubtreePath(s.Level, s.Index, size, logStore{p, generation}.nodes(v)); err != nil {
 		return nil, fmt.Errorf("reading the path of leaves %d to %d of %s: %w", s.Start(), s.End(), p, err)
 	}
 	return s, nil

@@ -6,7 +6,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
@@ -31,44 +30,47 @@ func MarkRecovering(b *store.Batch, since trust.Time, why string, noPeers bool) 
 	b.Set(unsettledKey, encode(unsettledRecord{Since: since, Why: why, NoOtherProvince: noPeers}))
 }
 
-func (m *Machine) loadUnsettled(v *store.View) error {
-	raw, err := v.Load(unsettledKey)
-	if err != nil || raw == nil {
-		return err
-	}
-	var r unsettledRecord
-	if err := decode(raw, &r); err != nil {
-		return err
-	}
-	m.unsettled = &registry.Recovering{Since: r.Since, Why: r.Why, NoOtherProvince: r.NoOtherProvince, Trouble: r.Trouble, Stuck: r.Stuck}
-	return nil
+// recovery tracks whether the cluster is recovering.
+type recovery struct {
+	status *registry.Recovering // nil: not recovering. Views share it, so it is never modified
 }
 
+func (r *recovery) load(v *store.View) error {
+	var u unsettledRecord
+	found, err := loadOptional(v, unsettledKey, &u)
+	if found {
+		r.status = &registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Trouble: u.Trouble, Stuck: u.Stuck}
+	}
+	return err
+}
+
+func (r *recovery) active() bool { return r.status != nil }
+
 // setUnsettled replaces what the machine holds: a view may have the old value.
-func (m *Machine) setUnsettled(b *store.Batch, u registry.Recovering) {
-	m.unsettled = &u
+func (r *recovery) set(b *store.Batch, u registry.Recovering) {
+	r.status = &u
 	b.Set(unsettledKey, encode(unsettledRecord{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Trouble: u.Trouble, Stuck: u.Stuck}))
 }
 
 // checkSettled refuses what an unsettled cluster does not do.
-func (m *Machine) checkSettled() error {
-	if m.unsettled == nil {
+func (r *recovery) check() error {
+	if !r.active() {
 		return nil
 	}
-	return trust.Refuse(trust.NotReady, "the cluster is unsettled: %s", m.unsettled.Why)
+	return trust.Refuse(trust.NotReady, "the cluster is unsettled: %s", r.status.Why)
 }
 
 // adoptable is member for a province whose heads are taken from outside: a foreign one, or, while the cluster is
 // unsettled, an own or hosted one, once what stood beyond its last head has been set aside.
-func (m *Machine) adoptable(code trust.Province) (*national.Province, *province, error) {
-	if m.unsettled == nil {
+func (m *Machine) adoptable(code trust.Province) (*province, error) {
+	if !m.recovery.active() {
 		return m.foreign(code)
 	}
-	entry, p, err := m.member(code)
-	if err == nil && entry.Signer() == m.own && p.tree.Size() != p.headSize() {
+	p, err := m.member(code)
+	if err == nil && p.local && p.log.tree.Size() != p.headSize() {
 		err = trust.Refuse(trust.NotReady, "what the log of %s holds beyond its last head has not been set aside yet", code)
 	}
-	return entry, p, err
+	return p, err
 }
 
 // checkFloor refuses heads below the one that settling found to exist. A head from the floor on has passed it.
@@ -87,25 +89,24 @@ func (p *province) checkFloor(h *head.Document) error {
 
 // unsettle ends the cluster's own voice because of a head that it signed and does not hold; without a head it notes
 // how far settling has come. While the cluster is unsettled, it sets aside what no head has published.
-func (m *Machine) unsettle(b *store.Batch, c *StartRecovery) error {
-	if c.Head != nil && m.unsettled == nil {
+func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
+	if c.Head != nil && !m.recovery.active() {
 		if err := m.checkLost(b, c); err != nil {
 			return err
 		}
 	}
-	if m.unsettled == nil {
+	if !m.recovery.active() {
 		return nil
 	}
-	if u := *m.unsettled; !u.Stuck && (u.Trouble != c.Trouble || c.Stuck) {
+	if u := *m.recovery.status; !u.Stuck && (u.Trouble != c.Trouble || c.Stuck) {
 		u.Trouble, u.Stuck = c.Trouble, c.Stuck
-		m.setUnsettled(b, u)
+		m.recovery.set(b, u)
 	}
-	for _, code := range m.codes() {
-		p := m.provinces[code]
-		if p.entry == nil || p.entry.Signer() != m.own {
+	for _, p := range m.order {
+		if !p.local {
 			continue
 		}
-		if err := p.setAside(b, p.headSize()); err != nil {
+		if err := p.log.setAside(b, p.headSize()); err != nil {
 			return err
 		}
 	}
@@ -114,76 +115,75 @@ func (m *Machine) unsettle(b *store.Batch, c *StartRecovery) error {
 
 // checkLost looks at a validly signed own head that a peer showed, and marks the state when it does not hold it.
 func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
-	if err := m.checkBasis(c.Basis); err != nil {
+	if err := m.national.checkBasis(c.Basis); err != nil {
 		return err
 	}
 	h, err := head.Read(c.Head)
 	if err != nil {
 		return err
 	}
-	entry, p, err := m.local(h.Province)
+	p, err := m.local(h.Province)
 	if err != nil {
 		return err
 	}
-	if h.Session != entry.Session {
-		return trust.Refuse(trust.WrongSession, "head of %s in session %d, want %d", h.Province, h.Session, entry.Session)
+	if h.Session != p.entry.Session {
+		return trust.Refuse(trust.WrongSession, "head of %s in session %d, want %d", h.Province, h.Session, p.entry.Session)
 	}
 	if p.head != nil && p.head.Session == h.Session && p.head.Sequence >= h.Sequence {
 		if _, conflict := head.Contradicts(p.head, h); !conflict {
 			return nil // held meanwhile, or overtaken
 		}
 	}
-	m.setUnsettled(b, registry.Recovering{
+	m.recovery.set(b, registry.Recovering{
 		Since: c.Now, Why: fmt.Sprintf("a peer holds head %d of %s, which this cluster signed and does not hold", h.Sequence, h.Province),
 	})
 	return nil
 }
 
 // settle ends the unsettled state: floors are raised to the heads that others hold, and what was set aside is appended.
-func (m *Machine) settle(b *store.Batch, c *FinishRecovery) error {
-	if m.unsettled == nil {
+func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
+	if !m.recovery.active() {
 		return nil
 	}
-	if err := m.checkBasis(c.Basis); err != nil {
+	if err := m.national.checkBasis(c.Basis); err != nil {
 		return err
 	}
-	if m.unsettled.Stuck {
-		return trust.Refuse(trust.NotReady, "%s", m.unsettled.Trouble)
+	if m.recovery.status.Stuck {
+		return trust.Refuse(trust.NotReady, "%s", m.recovery.status.Trouble)
 	}
 	for _, raw := range c.Floors {
 		h, err := head.Read(raw)
 		if err != nil {
 			return err
 		}
-		if err := m.raiseFloor(b, h); err != nil {
+		p, err := m.member(h.Province)
+		if err != nil {
+			return err
+		}
+		if err := p.raiseFloor(b, h); err != nil {
 			return err
 		}
 	}
-	for _, code := range m.codes() {
-		p := m.provinces[code]
-		if p.entry == nil || p.entry.Signer() != m.own {
+	for _, p := range m.order {
+		if !p.local {
 			continue
 		}
-		if err := p.appendAside(b); err != nil {
+		if err := p.log.appendAside(b, p.publishedUntil()); err != nil {
 			return err
 		}
 	}
-	m.unsettled = nil
+	m.recovery.status = nil
 	b.Delete(unsettledKey)
 	return closeLists(b)
 }
 
 // raiseFloor makes h a floor. An own head that is above what is held stops settling: it is to be taken back first.
-func (m *Machine) raiseFloor(b *store.Batch, h *head.Document) error {
-	entry, p, err := m.member(h.Province)
-	if err != nil {
-		return err
-	}
-	if h.Session != entry.Session {
+func (p *province) raiseFloor(b *store.Batch, h *head.Document) error {
+	if h.Session != p.entry.Session {
 		return nil
 	}
 	held := p.head != nil && p.head.Session == h.Session && p.head.Sequence >= h.Sequence
-	if entry.Signer() == m.own {
+	if p.local {
 		if _, conflict := contradicts(p.head, h); !held || conflict {
 			return trust.Refuse(trust.NotReady, "head %d of %s has not been taken back", h.Sequence, h.Province)
 		}

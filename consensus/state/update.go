@@ -5,6 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -13,10 +14,7 @@ import (
 
 // adoptUpdate checks in the order of trust: head, list, leaves. Nothing is written before all have passed.
 func (m *Machine) adoptUpdate(b *store.Batch, c *AdoptUpdate) error {
-	if err := m.checkBasis(c.Basis); err != nil {
-		return err
-	}
-	entry, p, err := m.adoptable(c.Province)
+	p, err := m.adoptable(c.Province)
 	if err != nil {
 		return err
 	}
@@ -24,9 +22,8 @@ func (m *Machine) adoptUpdate(b *store.Batch, c *AdoptUpdate) error {
 	if err != nil {
 		return err
 	}
-	own := entry.Signer() == m.own
-	if err := h.CheckFollows(p.head, entry, c.Now, m.national.Policy); err != nil {
-		if why, yes := contradicts(p.head, h); yes && !own {
+	if err := h.CheckFollows(p.head, p.entry, c.Now, m.national.list.Policy); err != nil {
+		if why, yes := contradicts(p.head, h); yes && !p.local {
 			p.keepEvidence(b, &registry.Evidence{A: p.head, B: h, Why: why})
 		}
 		return err
@@ -51,53 +48,43 @@ func (m *Machine) adoptUpdate(b *store.Batch, c *AdoptUpdate) error {
 	if err != nil {
 		return err
 	}
-	if err := d.CheckTime(c.Now, m.national.Policy.Skew); err != nil {
+	if err := d.CheckTime(c.Now, m.national.list.Policy.Skew); err != nil {
 		return err
 	}
-	tail, err := p.pinnedLeaves(b, c, h)
+	tail, err := p.log.pinnedLeaves(b, c, h, p.earliestLeaf())
 	if err != nil {
 		return err
 	}
 	if err := checkVerified(c.Basis, tail.base, c.Verified); err != nil {
 		return err
 	}
-	if p.staged != nil && c.StagedList != p.stagedList {
+	if p.log.staged != nil && c.StagedList != p.log.stagedList {
 		return errMoved
 	}
-	return m.take(b, c, p, h, tail)
+	return p.take(b, c, h, tail, m.national.list.Roots)
 }
 
 // take puts an update in force that every check has passed.
-func (m *Machine) take(b *store.Batch, c *AdoptUpdate, p *province, h *head.Document, tail *tail) error {
-	if err := p.setVerified(b, c.Verified); err != nil {
+func (p *province) take(b *store.Batch, c *AdoptUpdate, h *head.Document, tail *tail, roots []*certs.Certificate) error {
+	if err := p.log.setVerified(b, c.Verified); err != nil {
 		return err
 	}
-	from := p.tree.Size()
-	p.generation = h.Log.Generation
-	p.putLeaves(b, tail.store, c.Unverified)
-	for _, n := range tail.nodes {
-		p.putNode(b, n)
-	}
-	p.tree, p.end = tail.tree, tail.end
-	p.diverged = false // an own log that was taken back is the one that others hold
-	if !tail.stays {
-		p.staged, p.stagedEnd, p.stagedList = nil, logEnd{}, trust.Digest{}
-	}
+	from := p.log.tree.Size()
+	p.log.extend(b, h.Log.Generation, tail, c.Unverified)
 	p.setHead(b, h)
 	if err := p.forgetPending(b, h); err != nil {
 		return err
 	}
 	if c.List != nil && (p.list == nil || p.list.Digest != c.New.Facts.Summary.Digest) {
-		return m.takeList(b, p, c.List, c.New)
+		return p.takeList(b, c.List, c.New, roots)
 	}
 	if c.List != nil {
-		m.keepSigned(b, p, c.List, c.New)
+		p.keepSigned(b, c.List, c.New, roots)
 	}
-	p.save(b)
-	if err := p.countFrom(b, from); err != nil {
+	if err := p.log.countFrom(b, from); err != nil {
 		return err
 	}
-	p.keepCount(b)
+	p.log.keepCount(b)
 	return nil
 }
 
@@ -136,55 +123,46 @@ type tail struct {
 	stays bool // what is staged beyond the tree stays so; else it is dropped
 }
 
-type newLeaf struct {
-	statuslog.Leaf
-	index  uint64
-	raw    []byte
-	signed *statuslog.SignedBatch
-}
-
 // pinnedLeaves returns the log with what is staged and the leaves of the update, whose root must be the head's.
-func (p *province) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Document) (*tail, error) {
+func (l *statusLog) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Document, notBefore trust.Time) (*tail, error) {
 	if c.Generation != h.Log.Generation {
-		return nil, trust.Refuse(trust.Incomplete, "leaves of generation %d, the head of %s pins %d", c.Generation, p.code, h.Log.Generation)
+		return nil, trust.Refuse(trust.Incomplete, "leaves of generation %d, the head of %s pins %d", c.Generation, l.code, h.Log.Generation)
 	}
-	base, end := p.stagedTree()
-	if h.Log.Generation != p.generation {
-		if base.Size() > 0 {
-			return nil, trust.Refuse(trust.Incomplete, "the log of %s went from generation %d to %d, whose compaction was not followed", p.code, p.generation, h.Log.Generation)
-		}
+	base, end := l.stagedTree()
+	if h.Log.Generation != l.generation && base.Size() > 0 {
+		return nil, trust.Refuse(trust.Incomplete, "the log of %s went from generation %d to %d, whose compaction was not followed", l.code, l.generation, h.Log.Generation)
 	}
-	if p.staged != nil && h.Log.Size < p.staged.Size() {
-		t, err := p.withinStaged(b, h)
+	if l.staged != nil && h.Log.Size < l.staged.Size() {
+		t, err := l.withinStaged(b, h)
 		if t != nil && err == nil {
-			err = p.checkBeginning(b, h.Log.Generation, h.Log.Size, nil)
+			err = l.checkBeginning(b, h.Log.Generation, h.Log.Size, nil)
 		}
 		if t != nil || err != nil {
 			return t, err
 		}
 	}
-	if p.staged != nil && (h.Log.Size < p.staged.Size() || h.Log.Size == base.Size() && base.Root() != h.Log.Root || end.Recorded > h.Issued) {
+	if l.staged != nil && (h.Log.Size < l.staged.Size() || h.Log.Size == base.Size() && base.Root() != h.Log.Root || end.Recorded > h.Issued) {
 		// What was staged belongs to no log that this head pins.
-		if done, err := p.dropStaged(b); err != nil || !done {
+		if done, err := l.dropStaged(b); err != nil || !done {
 			return nil, cmp.Or(err, errMoved)
 		}
-		base, end = p.tree, p.end
+		base, end = l.tree, l.end
 	}
 	if c.From > base.Size() {
-		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is held up to %d", p.code, c.From, base.Size())
+		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is held up to %d", l.code, c.From, base.Size())
 	}
 	raws := c.Leaves[min(uint64(len(c.Leaves)), base.Size()-c.From):]
-	leaves, end, err := p.readLeaves(raws, base.Size(), end, h.Issued)
+	leaves, end, err := l.readLeaves(raws, base.Size(), end, notBefore, h.Issued)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.checkBeginning(b, h.Log.Generation, base.Size(), raws); err != nil {
+	if err := l.checkBeginning(b, h.Log.Generation, base.Size(), raws); err != nil {
 		return nil, err
 	}
 	var nodes []statuslog.Node
 	tree, err := base.ExtendNoting(raws, h.Log.Size, h.Log.Root, func(n statuslog.Node) { nodes = append(nodes, n) })
 	if err != nil {
-		if _, e := p.dropStaged(b); e != nil {
+		if _, e := l.dropStaged(b); e != nil {
 			return nil, e
 		}
 		return nil, err
@@ -195,12 +173,9 @@ func (p *province) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Document
 // readLeaves parses leaves that are to stand from an index on, after the end of what is held. Their positions rise, by
 // more than one where positions were given to leaves that a new session forgot. Their times do not fall, do not pass
 // the head that pins them, and do not lie before the head that lacked them.
-func (p *province) readLeaves(raws [][]byte, from uint64, end logEnd, until trust.Time) ([]newLeaf, logEnd, error) {
+func (l *statusLog) readLeaves(raws [][]byte, from uint64, end logEnd, notBefore, until trust.Time) ([]newLeaf, logEnd, error) {
 	last := end
-	startedOver := p.tree.Size() == 0 && p.head != nil && p.head.Log.Size > 0
-	if p.head != nil && p.head.Session == p.session && !startedOver {
-		end.Recorded = max(end.Recorded, p.head.Issued)
-	}
+	end.Recorded = max(end.Recorded, notBefore)
 	var leaves []newLeaf
 	for i, raw := range raws {
 		leaf, s, err := readLeaf(raw)
@@ -210,11 +185,11 @@ func (p *province) readLeaves(raws [][]byte, from uint64, end logEnd, until trus
 		index := from + uint64(i)
 		switch {
 		case leaf.Position < end.Position:
-			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s says position %d, want at least %d", index, p.code, leaf.Position, end.Position)
+			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s says position %d, want at least %d", index, l.code, leaf.Position, end.Position)
 		case leaf.Recorded < end.Recorded:
-			return nil, end, trust.Refuse(trust.Rollback, "leaf %d of %s recorded %s, want not before %s", index, p.code, leaf.Recorded, end.Recorded)
+			return nil, end, trust.Refuse(trust.Rollback, "leaf %d of %s recorded %s, want not before %s", index, l.code, leaf.Recorded, end.Recorded)
 		case leaf.Recorded > until:
-			return nil, end, trust.Refuse(trust.FromFuture, "leaf %d of %s recorded %s, after its head (%s)", index, p.code, leaf.Recorded, until)
+			return nil, end, trust.Refuse(trust.FromFuture, "leaf %d of %s recorded %s, after its head (%s)", index, l.code, leaf.Recorded, until)
 		}
 		end = endAfter(leaf)
 		last = end
@@ -223,13 +198,16 @@ func (p *province) readLeaves(raws [][]byte, from uint64, end logEnd, until trus
 	return leaves, last, nil
 }
 
-func (p *province) putLeaves(b *store.Batch, leaves []newLeaf, unverified []uint64) {
-	not := make(map[uint64]bool, len(unverified))
-	for _, index := range unverified {
-		not[index] = true
+// extend stores a checked tail. The caller counts the new leaves.
+func (l *statusLog) extend(b *store.Batch, generation uint64, tail *tail, unverified []uint64) {
+	l.generation = generation
+	l.putLeaves(b, tail.store, unverified)
+	for _, n := range tail.nodes {
+		l.db().putNodes(b)(n)
 	}
-	for i := range leaves {
-		l := &leaves[i]
-		p.putLeaf(b, l.index, l.Leaf, l.raw, l.signed, !not[l.index])
+	l.tree, l.end = tail.tree, tail.end
+	l.diverged = false // an own log that was taken back is the one that others hold
+	if !tail.stays {
+		l.staged, l.stagedEnd, l.stagedList = nil, logEnd{}, trust.Digest{}
 	}
 }

@@ -10,22 +10,21 @@ import (
 // View returns what the cluster believes now. Provinces that did not change since the last call are shared with it.
 func (m *Machine) View() *registry.View {
 	v := registry.View{
-		Own: m.own, National: m.national, Contested: m.contested, Newest: m.newest, Applied: m.applied, Recovering: m.unsettled,
+		Own: m.own, National: m.national.list, Contested: m.national.contested, Newest: m.newest, Applied: m.applied, Recovering: m.recovery.status,
 		Provinces: map[trust.Province]*registry.Province{},
 	}
 	if m.view != nil {
 		v.Provinces = maps.Clone(m.view.Provinces)
 	}
-	for _, code := range m.codes() {
-		p := m.provinces[code]
+	for _, p := range m.order {
 		if p.entry == nil {
-			delete(v.Provinces, code)
+			delete(v.Provinces, p.code)
 			continue
 		}
-		if !p.unseen && v.Provinces[code] != nil {
+		if !p.unseen && v.Provinces[p.code] != nil {
 			continue
 		}
-		v.Provinces[code] = p.picture(v.Provinces[code], m.own)
+		v.Provinces[p.code] = p.picture(v.Provinces[p.code])
 		p.unseen = false
 	}
 	m.view = registry.New(v)
@@ -33,27 +32,27 @@ func (m *Machine) View() *registry.View {
 }
 
 // picture returns the province as others see it; before, which may be nil, lends its search index.
-func (p *province) picture(before *registry.Province, own trust.Province) *registry.Province {
+func (p *province) picture(before *registry.Province) *registry.Province {
 	var q registry.Province
 	if before != nil {
 		q = *before
 	}
-	state := p.logState()
+	state := p.log.state()
 	q.Code, q.Entry, q.Head = p.code, p.entry, p.head
 	if p.list != nil {
 		q.List, q.ListKeysRevoked = p.list.Held, p.list.ListKeysRevoked
 	}
-	q.Local = p.entry.Signer() == own
-	q.Log = registry.LogInfo{Generation: state.Generation, Size: state.Size, Root: state.Root, End: p.nextPosition()}
+	q.Local = p.local
+	q.Log = registry.LogInfo{Generation: state.Generation, Size: state.Size, Root: state.Root, End: p.log.nextPosition()}
 	q.Staged = registry.LogInfo{}
-	if p.staged != nil {
-		q.Staged = registry.LogInfo{Generation: p.generation, Size: p.staged.Size(), Root: p.staged.Root()}
+	if p.log.staged != nil {
+		q.Staged = registry.LogInfo{Generation: p.log.generation, Size: p.log.staged.Size(), Root: p.log.staged.Root()}
 	}
-	q.Equivocation, q.NotCounting = p.evidence, p.notCounting
-	if q.Compaction = p.compaction; q.Compaction != nil {
+	q.Equivocation, q.NotCounting = p.evidence, p.log.tally.notCounting
+	if q.Compaction = p.log.compaction; q.Compaction != nil {
 		q.Log.HistoryFrom = q.Compaction.HistoryFrom
 	}
-	q.Next = p.next.picture()
-	q.Diverged, q.Shrunk, q.HeadEntry = p.diverged, p.shrunk, p.headEntry
+	q.Next = p.log.next.picture()
+	q.Diverged, q.Shrunk, q.HeadEntry = p.log.diverged, p.shrunk, p.headEntry
 	return &q
 }

@@ -1,0 +1,146 @@
+package state
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"sync"
+
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// NowVerifiable returns the indexes of p's leaves that were stored unverified and that verify under the keys of l.
+func NowVerifiable(v *store.View, p *registry.Province, l *list.List, bad *BadLeaves) (indexes []uint64, err error) {
+	db, counter := logStore{p.Code, p.Log.Generation}, statuslog.NewCounter(l)
+	gaps := p.Log.End - p.Log.Size // a position exceeds its index by at most this
+	for _, leaf := range p.NotCounting {
+		index, k, err := db.find(v, leaf.Position, leaf.Position-min(leaf.Position, gaps), p.Log.Size)
+		if err != nil {
+			return nil, err
+		}
+		if k == nil {
+			return nil, fmt.Errorf("the log of %s has no leaf at position %d", p.Code, leaf.Position)
+		}
+		good, err := bad.verify(v, db.leafKey(index), k, counter)
+		if err != nil {
+			return nil, err
+		}
+		if good {
+			indexes = append(indexes, index)
+		}
+	}
+	return indexes, nil
+}
+
+// StagedVerifiable is NowVerifiable for the staged leaves below index to.
+func (l Log) StagedVerifiable(v *store.View, c *statuslog.Counter, to uint64, bad *BadLeaves) (indexes []uint64, err error) {
+	err = l.db.eachMark(v, l.Tree.Size(), to, func(index uint64, k *mark) error {
+		good, err := bad.verify(v, l.db.leafKey(index), k, c)
+		if good {
+			indexes = append(indexes, index)
+		}
+		return err
+	})
+	return indexes, err
+}
+
+// BadLeaves remembers leaves whose signature does not verify under the key that they name. A province may publish many of them, and
+// a new trust list as often as it likes: each is verified once and not again for each list. The zero value is ready; it may be used by
+// many goroutines.
+type BadLeaves struct {
+	mu       sync.Mutex
+	known    map[Digest]struct{} // by SHA-256 of the leaf, which names the key
+	verified int                 // how many signatures were looked at
+}
+
+// maxBadLeaves bounds what is remembered. Then it begins anew.
+const maxBadLeaves = 1 << 19
+
+// verify reports whether the signature of a leaf verifies under key.
+func (b *BadLeaves) verify(v *store.View, leafKey []byte, k *mark, c *statuslog.Counter) (bool, error) {
+	key, _ := c.Key(k.meta())
+	if k.Verified || key == nil {
+		return false, nil
+	}
+	raw, err := v.Load(leafKey)
+	if err != nil {
+		return false, err
+	}
+	leaf := Digest(sha256.Sum256(raw))
+	b.mu.Lock()
+	_, known := b.known[leaf]
+	b.mu.Unlock()
+	if known {
+		return false, nil
+	}
+	_, s, err := readLeaf(raw)
+	if err != nil {
+		return false, fault(err)
+	}
+	good := s.Verify(key)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.verified++
+	if good || s.KeyID != key.ID() {
+		return good, nil
+	}
+	if b.known == nil || len(b.known) == maxBadLeaves {
+		b.known = map[Digest]struct{}{}
+	}
+	b.known[leaf] = struct{}{}
+	return false, nil
+}
+
+func (m *Machine) markLeaves(b *store.Batch, c *MarkLeaves) error {
+	p := m.provinces[c.Province]
+	if p == nil || p.log.generation != c.Generation {
+		return errMoved
+	}
+	stored, _ := p.log.stagedTree()
+	if err := checkIndexes(c.Verified, max(p.log.tree.Size(), stored.Size())); err != nil {
+		return err
+	}
+	return p.log.setVerified(b, c.Verified)
+}
+
+// checkIndexes refuses more marks than a command may make, and those of leaves that are not there.
+func checkIndexes(indexes []uint64, size uint64) error {
+	if len(indexes) > MaxMarks {
+		return trust.Refuse(trust.Malformed, "%d leaves verified with one command, want at most %d", len(indexes), MaxMarks)
+	}
+	for _, index := range indexes {
+		if index >= size {
+			return trust.Refuse(trust.Malformed, "leaf %d verified of a log of %d", index, size)
+		}
+	}
+	return nil
+}
+
+// setVerified notes which stored leaves verify under keys that a new list brings. The indexes were checked.
+func (l *statusLog) setVerified(b *store.Batch, indexes []uint64) error {
+	if len(indexes) > 0 {
+		l.stopMaking(b)
+	}
+	for _, index := range indexes {
+		var k mark
+		key := l.db().markKey(index)
+		if err := loadInto(b, key, &k); err != nil {
+			return err
+		}
+		k.Verified = true
+		b.Set(key, encode(k))
+	}
+	return nil
+}
+
+// checkVerified refuses as moved when the leaves among which the proposer looked for those that a new list makes
+// verifiable are not the first size leaves.
+func checkVerified(basis Basis, size uint64, indexes []uint64) error {
+	if basis.Size != size {
+		return errMoved
+	}
+	return checkIndexes(indexes, basis.Size)
+}

@@ -1,0 +1,197 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// A logStore reads and writes the keys of one generation of a province's log. Staged leaves are stored like all others.
+type logStore struct {
+	code       trust.Province
+	generation uint64
+}
+
+func (s logStore) leafKey(index uint64) []byte { return store.LeafKey(s.code, s.generation, index) }
+func (s logStore) markKey(index uint64) []byte { return store.MarkKey(s.code, s.generation, index) }
+
+// mark is what counting a leaf needs, so that a changed list does not mean reading all leaves.
+type mark struct {
+	_         struct{} `cbor:",toarray"`
+	Province  trust.Province
+	Authority string
+	Number    uint64
+	KeyID     trust.KeyID
+	Operator  bool
+	Verified  bool   // the signature verifies under the key with this id
+	Position  uint64 // of the leaf; at least its index in the log, which is what the mark's own key holds
+}
+
+func markOf(s *statuslog.SignedBatch, position uint64, verified bool) mark {
+	return mark{
+		Province: s.Province, Authority: s.Authority, Number: s.Number, KeyID: s.KeyID, Operator: s.Operator,
+		Verified: verified, Position: position,
+	}
+}
+
+func (k *mark) meta() statuslog.LeafMeta {
+	return statuslog.LeafMeta{
+		Position: k.Position, Province: k.Province, Authority: k.Authority, Number: k.Number,
+		KeyID: k.KeyID, Operator: k.Operator,
+	}
+}
+
+func readLeaf(raw []byte) (statuslog.Leaf, *statuslog.SignedBatch, error) {
+	leaf, err := statuslog.ReadLeaf(raw)
+	if err != nil {
+		return leaf, nil, err
+	}
+	s, err := statuslog.ReadBatch(leaf.Signed)
+	return leaf, s, err
+}
+
+// leaf returns the leaf at index, which must exist.
+func (s logStore) leaf(r store.Reader, index uint64) (statuslog.Leaf, error) {
+	raw, err := r.Load(s.leafKey(index))
+	if err != nil {
+		return statuslog.Leaf{}, err
+	}
+	leaf, err := statuslog.ReadLeaf(raw)
+	return leaf, fault(err)
+}
+
+// batch returns the leaf at index and its parsed batch.
+func (s logStore) batch(r store.Reader, index uint64) (statuslog.Leaf, *statuslog.SignedBatch, error) {
+	leaf, err := s.leaf(r, index)
+	if err != nil {
+		return leaf, nil, err
+	}
+	signed, err := statuslog.ReadBatch(leaf.Signed)
+	return leaf, signed, fault(err)
+}
+
+// prefix returns the tree and the end of the first size leaves. It costs a few look-ups, however long the log is.
+func (s logStore) prefix(r store.Reader, size uint64) (*statuslog.Tree, logEnd, error) {
+	tree, err := s.tree(r, size)
+	if err != nil || size == 0 {
+		return tree, logEnd{}, err
+	}
+	last, err := s.leaf(r, size-1)
+	return tree, endAfter(last), err
+}
+
+// eachMark calls f with the marks at [from, to), all of which must exist.
+func (s logStore) eachMark(r store.Reader, from, to uint64, f func(index uint64, k *mark) error) error {
+	if from == to {
+		return nil
+	}
+	index := from
+	err := scan(r, s.markKey(from), s.markKey(to), func(_ []byte, k *mark) error {
+		index++
+		return f(index-1, k)
+	})
+	if err == nil && index != to {
+		err = fmt.Errorf("the database holds marks of %s up to %d, want %d", s.code, index, to)
+	}
+	return err
+}
+
+// find returns the index and mark of the leaf with a position. The mark is nil if there is no such leaf. The search covers the indexes
+// from low to position, because positions rise with the index and are never below it.
+func (s logStore) find(r store.Reader, position, low, size uint64) (uint64, *mark, error) {
+	for high := min(position+1, size); low < high; {
+		index := low + (high-low)/2
+		var k mark
+		switch found, err := loadOptional(r, s.markKey(index), &k); {
+		case err != nil:
+			return 0, nil, err
+		case !found || k.Position > position:
+			high = index
+		case k.Position < position:
+			low = index + 1
+		default:
+			return index, &k, nil
+		}
+	}
+	return 0, nil, nil
+}
+
+// anySize is the size argument for a log whose size is unknown.
+const anySize = 1<<64 - 1
+
+// receipt returns the receipt of the batch with a digest, and whether the log contains that batch.
+func (s logStore) receipt(r store.Reader, digest trust.Digest) (Receipt, bool, error) {
+	position, found, err := PositionOf(r, s.code, digest)
+	if err != nil || !found {
+		return Receipt{}, false, err
+	}
+	index, k, err := s.find(r, position, 0, anySize)
+	if err != nil || k == nil { // a compaction dropped it
+		return Receipt{}, false, err
+	}
+	leaf, signed, err := s.batch(r, index)
+	if err != nil {
+		return Receipt{}, false, err
+	}
+	return receipt(s.code, index, leaf, signed), true, nil
+}
+
+// dropLeaf deletes a leaf with its mark, batch key and events, and returns the number of keys. It leaves the tree nodes.
+func (s logStore) dropLeaf(b *store.Batch, index uint64) (keys int, err error) {
+	leaf, signed, err := s.batch(b, index)
+	if err != nil {
+		return 0, err
+	}
+	b.Delete(s.leafKey(index))
+	b.Delete(s.markKey(index))
+	b.Delete(store.BatchKey(s.code, signed.Digest))
+	s.dropEvents(b, leaf, signed)
+	return 3 + len(signed.Events), nil
+}
+
+// sweepLeaf deletes the batch key and the events of a leaf that a compaction dropped. All generations share these keys.
+func (s logStore) sweepLeaf(b *store.Batch, index uint64) (keys int, err error) {
+	leaf, signed, err := s.batch(b, index)
+	if err != nil {
+		return 0, err
+	}
+	position, found, err := PositionOf(b, s.code, signed.Digest)
+	if err != nil {
+		return 0, err
+	}
+	if found && position == leaf.Position { // the log may contain the same batch twice
+		b.Delete(store.BatchKey(s.code, signed.Digest))
+	}
+	s.dropEvents(b, leaf, signed)
+	return 1 + len(signed.Events), nil
+}
+
+func (s logStore) dropEvents(b *store.Batch, leaf statuslog.Leaf, signed *statuslog.SignedBatch) {
+	for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
+		b.Delete(store.EventKey(s.code, uint8(e.Kind), e.Subject, e.Authority, e.Ref.Position, e.Ref.Index))
+	}
+}
+
+// dropAll deletes the generation's leaves, marks and tree nodes.
+func (s logStore) dropAll(b *store.Batch) {
+	for _, bounds := range store.Generation(s.code, s.generation) {
+		b.DeleteRange(bounds[0], bounds[1])
+	}
+}
+
+// checkHeld refuses leaves that are not those held from an index on: two nodes of a cluster may fetch the same ones.
+func (s logStore) checkHeld(r store.Reader, from uint64, raws [][]byte) error {
+	for i, raw := range raws {
+		held, err := r.Load(s.leafKey(from + uint64(i)))
+		if err != nil {
+			return err
+		}
+		if !bytes.Equal(held, raw) {
+			return trust.Refuse(trust.RootMismatch, "leaf %d of %s is not the one that is staged", from+uint64(i), s.code)
+		}
+	}
+	return nil
+}
