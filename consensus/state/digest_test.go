@@ -176,3 +176,27 @@ func TestDigestCoversTables(t *testing.T) {
 		t.Errorf("after an entry that wrote to a table that is not covered: %v, want an error", err)
 	}
 }
+
+// TestFloorSurvivesRestart: a floor enters the digest with the entry that sets it. Otherwise a restarted node would disagree with the others.
+func TestFloorSurvivesRestart(t *testing.T) {
+	w, p := consensustest.New(), newPair(t)
+	for i, s := range p.stores {
+		b := s.Apart()
+		MarkRecovering(b, consensustest.Start, "restored", false)
+		if err := b.Commit(); err != nil {
+			t.Fatal(err)
+		}
+		p.load(i)
+	}
+	basis, foreign := Basis{National: w.Chain[0].Digest}, w.Provinces[consensustest.Foreign]
+	foreign.NextList(nil)
+	p.apply(&AdoptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.Raws()})
+	p.apply(&FinishRecovery{Now: consensustest.Start, Basis: basis, Floors: [][]byte{foreign.NextHead(consensustest.Start, nil).Raw}})
+	if p.nodes[0].provinces[foreign.Code].floor == nil {
+		t.Fatal("recovery has set no floor")
+	}
+	p.load(1)
+	if !p.apply(&ResetTime{Now: consensustest.Start}) {
+		t.Error("the restarted node has a different digest")
+	}
+}

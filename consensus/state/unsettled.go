@@ -192,7 +192,7 @@ func (p *province) raiseFloor(b *store.Batch, h *head.Document) error {
 	if held || p.floor != nil && p.floor.Session == h.Session && p.floor.Sequence >= h.Sequence {
 		return nil
 	}
-	p.floor = h
+	p.floor, p.dirty = h, true
 	b.Set(store.FloorKey(p.code), h.Raw)
 	return nil
 }
