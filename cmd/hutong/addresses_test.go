@@ -17,7 +17,7 @@ import (
 func expire(ts *testscript.TestScript, _ bool, args []string) {
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)
-	_, err = p.Renew([]byte(ts.Getenv("HUTONG_PASSPHRASE")), time.Now().AddDate(0, 0, -clustertls.DefaultDays).Add(-time.Minute))
+	_, err = p.Cluster.Renew([]byte(ts.Getenv("HUTONG_PASSPHRASE")), time.Now().AddDate(0, 0, -clustertls.DefaultDays).Add(-time.Minute))
 	ts.Check(err)
 }
 

@@ -3,13 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"strings"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/ceremony/coordinator"
-	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -60,8 +60,8 @@ func exitCode(err error) int {
 			return exitCouldNotRun
 		}
 		return exitRefused
-	case errors.Is(err, consensus.ErrNotBackup), errors.Is(err, consensus.ErrRestore), errors.Is(err, consensus.ErrRecover), errors.Is(err, consensus.ErrResync), errors.Is(err, coordinator.ErrPending), errors.Is(err, coordinator.ErrComplete),
-		errors.Is(err, province.ErrPending), errors.Is(err, province.ErrComplete):
+	case errors.Is(err, consensus.ErrNotBackup), errors.Is(err, consensus.ErrRestore), errors.Is(err, consensus.ErrRecover), errors.Is(err, consensus.ErrResync),
+		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete):
 		return exitRefused
 	}
 	if _, ok := trust.AsRefusal(err); ok {
@@ -89,10 +89,18 @@ func message(err error) string {
 	case errors.As(err, &network) && network.Op == "dial":
 		return text + "; is a node running there? `hutong node --config FILE` starts one"
 	case errors.As(err, &problem) && problem.Status == http.StatusUnauthorized,
-		errors.As(err, &refusal) && refusal.Code == "unauthorized": // an answer to a batch: see authority.Answer
+		errors.As(err, &refusal) && refusal.Code == "unauthorized": // an answer to a batch: see authority.Outcome
 		return text + "; the province's operator makes a token with `hutong province token add`"
 	case strings.HasPrefix(text, "unknown flag"), strings.HasPrefix(text, "required flag"), strings.HasPrefix(text, "unknown shorthand"):
 		return text + "; --help lists them"
 	}
 	return text
+}
+
+// usage turns a refusal of what stands on the command line into an error of usage.
+func usage(err error, code trust.RefusalCode) error {
+	if r, ok := trust.AsRefusal(err); ok && r.Code == code {
+		return fmt.Errorf("%s", r.Detail)
+	}
+	return err
 }

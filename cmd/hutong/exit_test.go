@@ -10,8 +10,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/ceremony/coordinator"
-	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
@@ -40,8 +39,8 @@ func TestExitCodes(t *testing.T) {
 		{problem(429), 3, "Refused"},
 		{problem(500), 3, "Refused"},
 		{problem(503), 3, "Refused"},
-		{coordinator.ErrPending, 1, "publish it"},
-		{fmt.Errorf("x: %w", province.ErrComplete), 1, "equivocation"},
+		{signing.ErrPending, 1, "publish it"},
+		{fmt.Errorf("x: %w", signing.ErrComplete), 1, "equivocation"},
 		{&net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}, 3, "is a node running there?"},
 		{fmt.Errorf("opening: %w", &consensus.StopError{Code: consensus.ExitDiskFull, Err: errors.New("full"), Remedy: "make room"}), 75, "full; make room"},
 		{context.Canceled, 3, "interrupted"},

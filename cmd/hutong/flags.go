@@ -1,20 +1,97 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"os"
+	"slices"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/trust"
 )
 
-// optionalTime reads a flag's time: RFC 3339 in any zone, whole seconds. Empty gives zero.
-func optionalTime(flag, value string) (trust.Time, error) {
-	if value == "" {
-		return 0, nil
+// require marks flags without which the command cannot run.
+func require(c *cobra.Command, flags ...string) {
+	for _, f := range flags {
+		if err := c.MarkFlagRequired(f); err != nil {
+			panic(err) // a flag that does not exist: a fault of this program
+		}
 	}
-	t, err := time.Parse(time.RFC3339, value)
-	if err != nil || t.Nanosecond() != 0 {
-		return 0, fmt.Errorf("--%s %.40q, want a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00", flag, value)
+}
+
+func requiredFlag(c *cobra.Command, name, usage string) *string {
+	value := c.Flags().String(name, "", usage)
+	require(c, name)
+	return value
+}
+
+// exactlyOne requires exactly one of the flags.
+func exactlyOne(c *cobra.Command, flags ...string) {
+	c.MarkFlagsOneRequired(flags...)
+	c.MarkFlagsMutuallyExclusive(flags...)
+}
+
+func nodeFlag(c *cobra.Command) *string {
+	return requiredFlag(c, "node", "address of a node, such as http://127.0.0.1:8101")
+}
+
+const operatorToken = "an operator's access token"
+
+func tokenFlag(c *cobra.Command, kind string) *string {
+	return c.Flags().String("token-file", "", "file with "+kind+" (default: $"+tokenVariable+")")
+}
+
+// parsedFlag adds a flag whose text is parsed into *p. If the text is empty, the default applies; if that is empty too, *p stays zero.
+func parsedFlag[T any](c *cobra.Command, p *T, parse func(string) (T, error), name, defaultText, usage string) {
+	set := func(text string) (err error) {
+		if text = cmp.Or(text, defaultText); text != "" {
+			*p, err = parse(text)
+		}
+		return err
 	}
-	return trust.TimeOf(t), nil
+	if err := set(""); err != nil {
+		panic(err) // the default is invalid: a bug in this program
+	}
+	c.Flags().Func(name, usage, set)
+	c.Flag(name).DefValue = defaultText
+}
+
+// timeFlag adds a flag for an RFC 3339 time in any zone, in whole seconds.
+func timeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
+	parsedFlag(c, p, func(text string) (trust.Time, error) {
+		t, err := time.Parse(time.RFC3339, text)
+		if err != nil || t.Nanosecond() != 0 {
+			return 0, errors.New("want a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00")
+		}
+		return trust.TimeOf(t), nil
+	}, name, "", usage)
+}
+
+// oneOf returns a parser that accepts only the given words.
+func oneOf[T ~string](words ...T) func(string) (T, error) {
+	return func(text string) (T, error) {
+		if !slices.Contains(words, T(text)) {
+			return "", fmt.Errorf("want one of %v", words)
+		}
+		return T(text), nil
+	}
+}
+
+// nodeVariable names the node that is asked where a command needs one and --node does not say which.
+const nodeVariable = "HUTONG_NODE"
+
+// usualNode sets --node from the environment where the command cannot run without: not where a node is only one of several sources.
+func defaultNode(c *cobra.Command) error {
+	usual, node := os.Getenv(nodeVariable), c.Flags().Lookup("node")
+	if usual == "" || node == nil || node.Changed {
+		return nil
+	}
+	registry := c.Flags().Lookup("registry")
+	if node.Annotations[cobra.BashCompOneRequiredFlag] == nil && (registry == nil || registry.Changed) {
+		return nil
+	}
+	return c.Flags().Set("node", usual)
 }

@@ -1,30 +1,25 @@
 package main
 
 import (
-	"context"
-	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 // issuer is what an issuing authority does.
-func (a *app) issuer() *cobra.Command {
+func issuerCommand() *cobra.Command {
 	return group("issuer", "For an issuing authority: credentials and their statuses",
-		a.issuerInit(), a.issuerIssue(), a.issuerRevoke(), a.issuerSuspend(), a.issuerReinstate(), a.issuerImportCRL(), a.issuerBulk(), a.issuerUses(), a.issuerNewStatusKey())
+		issuerInit(), issuerIssue(),
+		issuerChange("revoke", "Revoke a credential for good (吊销), or end it otherwise (--status)", statuslog.StatusRevoked,
+			"revoked (吊销), rescinded (撤销), cancelled (注销) or lapsed (失效)"),
+		issuerChange("suspend", "Suspend a credential (暂扣) until it is reinstated", statuslog.StatusSuspended, ""),
+		issuerChange("reinstate", "Lift a suspension; with --corrects, take back a final status", statuslog.StatusValid, ""),
+		issuerImportCRL(), issuerStatus(), issuerUses(), issuerNewStatusKey())
 }
 
 type issuerInitOutput struct {
@@ -35,231 +30,53 @@ type issuerInitOutput struct {
 	Request   trust.Digest   `json:"request"`
 }
 
-func (a *app) issuerInit() *cobra.Command {
+func issuerInit() *cobra.Command {
 	var dir, code, name, id, province string
-	c := &cobra.Command{
-		Use: "init --dir DIR --authority USCC --name NAME --province 310000 --id ID", Args: cobra.NoArgs,
-		Short: "Make an authority's folder: its keys and the request to be listed",
-		RunE: func(*cobra.Command, []string) error {
-			passphrase, err := a.newPassphrase()
-			if err != nil {
-				return err
-			}
-			made, err := authority.Create(dir, passphrase, trust.Province(province), code, name, id)
-			if err != nil {
-				return usage(err, trust.Malformed)
-			}
-			out := issuerInitOutput{dir, made.Province, made.Authority, made.ID, made.Digest}
-			return a.emit(out, func(w io.Writer) {
-				fmt.Fprintf(w, "%s (%s), request digest\n  %s\n", name, code, out.Request)
-				fmt.Fprintf(w, "Send %s/%s to the operator of province %s.\n", dir, authority.RequestFile, province)
-			})
-		},
-	}
+	c := command("init --dir DIR --authority USCC --name NAME --province 310000 --id ID", cobra.NoArgs,
+		"Make an authority's folder: its keys and the request to be listed")
 	c.Flags().StringVar(&dir, "dir", "", "folder to make")
 	c.Flags().StringVar(&code, "authority", "", "统一社会信用代码 of the authority")
 	c.Flags().StringVar(&name, "name", "", "name of the authority, for people")
 	c.Flags().StringVar(&province, "province", "", "code of its province, such as 310000")
 	c.Flags().StringVar(&id, "id", "", "id that it is to have in the province's trust list: a-z, 0-9, point and hyphen")
-	return require(c, "dir", "authority", "name", "province", "id")
+	require(c, "dir", "authority", "name", "province", "id")
+	return does(c, func([]string) error {
+		passphrase, err := newPassphrase(c)
+		if err != nil {
+			return err
+		}
+		made, err := authority.Create(dir, passphrase, trust.Province(province), code, name, id)
+		if err != nil {
+			return usage(err, trust.Malformed)
+		}
+		out := issuerInitOutput{dir, made.Province, made.Authority, made.ID, made.Digest}
+		return emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "%s (%s), request digest\n  %s\n", name, code, out.Request)
+			fmt.Fprintf(w, "Send %s/%s to the operator of province %s.\n", dir, authority.RequestFile, province)
+		})
+	})
 }
 
 // issuerNewStatusKey is for when the status key was stolen, or has had its time.
-func (a *app) issuerNewStatusKey() *cobra.Command {
+func issuerNewStatusKey() *cobra.Command {
 	var dir string
-	c := &cobra.Command{
-		Use: "new-status-key --dir DIR", Args: cobra.NoArgs,
-		Short: "Make another key for status changes, and the request that names it",
-		RunE: func(*cobra.Command, []string) error {
-			passphrase, err := a.passphrase()
-			if err != nil {
-				return err
-			}
-			made, err := authority.NewStatusKey(dir, passphrase)
-			if err != nil {
-				return err
-			}
-			out := issuerInitOutput{dir, made.Province, made.Authority, made.ID, made.Digest}
-			return a.emit(out, func(w io.Writer) {
-				fmt.Fprintf(w, "status key %s, request digest\n  %s\n", made.StatusKey.ID().Short(), out.Request)
-				fmt.Fprintf(w, "Send %s/%s to the operator of province %s, who lists it with `hutong province status-key add`.\n", dir, authority.RequestFile, made.Province)
-				fmt.Fprintln(w, "Changes of status are refused until that trust list is published.")
-			})
-		},
-	}
+	c := command("new-status-key --dir DIR", cobra.NoArgs, "Make another key for status changes, and the request that names it")
 	c.Flags().StringVar(&dir, "dir", "", "the authority's folder")
-	return require(c, "dir")
-}
-
-type issueOutput struct {
-	Code         string     `json:"code"`
-	Handle       string     `json:"handle"`
-	Presentation bool       `json:"presentation"`
-	Issued       trust.Time `json:"issued"`
-	Expires      trust.Time `json:"expires,omitzero"` // none: 长期
-
-	Status *httpapi.StatusPlace `json:"status,omitzero"` // its place in a Token Status List
-}
-
-func (a *app) issuerIssue() *cobra.Command {
-	var dir, handle, holder, picture, statusNode, tokenFile string
-	var days int
-	var presentation time.Duration
-	var face []string
-	var claims authority.Claims
-	c := &cobra.Command{
-		Use: "issue --dir DIR --type CODE", Args: cobra.NoArgs,
-		Short: "Sign a credential and print its text: a QR code's, or an SD-JWT",
-		RunE: func(c *cobra.Command, _ []string) error {
-			passphrase, err := a.passphrase()
-			if err != nil {
-				return err
-			}
-			if claims.Face, err = faceClaims(face); err != nil {
-				return err
-			}
-			if handle != "" {
-				if claims.Handle, err = parseHandle(handle); err != nil {
-					return err
-				}
-			}
-			if err := format(&claims, holder, picture); err != nil {
-				return err
-			}
-			claims.Issued = a.now()
-			if err := lifetime(&claims, days, presentation); err != nil {
-				return err
-			}
-			f, err := authority.Load(dir, passphrase)
-			if err != nil {
-				return err
-			}
-			if statusNode != "" {
-				if err := place(c.Context(), f, &claims, statusNode, tokenFile); err != nil {
-					return err
-				}
-			}
-			text, given, err := f.Issue(claims)
-			if err != nil {
-				return err
-			}
-			if picture != "" {
-				if err := drawCode(picture, text); err != nil {
-					return err
-				}
-			}
-			out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, claims.Place}
-			return a.emit(out, func(w io.Writer) { fmt.Fprintln(w, text) })
-		},
-	}
-	c.Flags().StringVar(&dir, "dir", "", "the authority's folder")
-	c.Flags().StringVar(&claims.Type, "type", "", "证照类型代码")
-	c.Flags().StringVar(&claims.Format, "format", "qr", "qr (or HT1), the text of a QR code, or sd-jwt (or dc+sd-jwt), of which the holder shows what he chooses")
-	c.Flags().StringVar(&holder, "holder", "", "of an SD-JWT: the holder's public key, or a file with it; hutong holder init makes one")
-	c.Flags().StringVar(&statusNode, "status-node", "", "of an SD-JWT: a node of the own province, which gives it a place in a Token Status List for software that knows no status log")
-	c.Flags().StringVar(&tokenFile, "token-file", "", "with --status-node: file with the access token (else the environment's "+tokenVariable+")")
-	c.Flags().StringVar(&picture, "png", "", "of a code: file to draw it into as well; it must not be there yet")
-	c.Flags().IntVar(&days, "days", 365, "how many days it is valid; 0: for ever (长期)")
-	c.Flags().DurationVar(&presentation, "presentation", 0, "make a presentation code that lives this long, such as 5m, instead of a credential")
-	c.Flags().StringVar(&handle, "handle", "", "32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)")
-	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
-	return require(c, "dir", "type")
-}
-
-// place asks a node for the credential's place in a Token Status List, which it has before it is signed.
-func place(ctx context.Context, f *authority.Authority, claims *authority.Claims, url, tokenFile string) error {
-	if claims.Format != authority.FormatSDJWT {
-		return errors.New("--status-node: only an SD-JWT names a status list; --format sd-jwt makes one")
-	}
-	access, err := token(tokenFile)
-	if err != nil {
-		return err
-	}
-	node, err := client.New(url)
-	if err != nil {
-		return err
-	}
-	defer node.Close()
-	if claims.Handle == [qrcode.HandleSize]byte{} {
-		claims.Handle = authority.NewHandle()
-	}
-	// The subject says less than the handle, and is all that the node needs.
-	subject := statuslog.HandleSubject(claims.Handle[:])
-	given, err := node.Places(ctx, access, httpapi.PlacesRequest{Authority: f.Authority, Credentials: []httpapi.NewlyIssued{{Subject: &subject}}})
-	if err == nil {
-		claims.Place = &given.Places[0]
-	}
-	return err
-}
-
-// format settles the format and what only one of them has.
-func format(claims *authority.Claims, holder, picture string) (err error) {
-	switch claims.Format {
-	case "qr", authority.FormatCode:
-		claims.Format = authority.FormatCode
-		if holder != "" {
-			return errors.New("--holder: a QR code is bound to nobody; --format sd-jwt is")
+	require(c, "dir")
+	return does(c, func([]string) error {
+		passphrase, err := readPassphrase(c)
+		if err != nil {
+			return err
 		}
-	case "sd-jwt", authority.FormatSDJWT:
-		claims.Format = authority.FormatSDJWT
-		if picture != "" {
-			return errors.New("--png: an SD-JWT is too long for a QR code")
+		made, err := authority.NewStatusKey(dir, passphrase)
+		if err != nil {
+			return err
 		}
-		if holder != "" {
-			claims.Holder, err = holderKey(holder)
-		}
-	default:
-		return fmt.Errorf("--format %.20q, want qr or sd-jwt", claims.Format)
-	}
-	return err
-}
-
-// drawCode writes a code as a picture.
-func drawCode(file, text string) error {
-	picture, err := qrcode.PNG(text)
-	if err != nil {
-		return err
-	}
-	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(picture)
-	return errors.Join(err, f.Close())
-}
-
-func lifetime(claims *authority.Claims, days int, presentation time.Duration) error {
-	switch {
-	case days < 0 || days > 100*366:
-		return fmt.Errorf("--days %d, want 0 (for ever) to %d", days, 100*366)
-	case presentation < 0 || presentation > qrcode.MaxPresentation:
-		return fmt.Errorf("--presentation %v, want at most %v", presentation, qrcode.MaxPresentation)
-	case presentation > 0:
-		claims.Presentation, claims.Expires = true, claims.Issued.Add(max(presentation, time.Second))
-	case days > 0:
-		claims.Expires = claims.Issued.Add(time.Duration(days) * 24 * time.Hour)
-	}
-	return nil
-}
-
-func faceClaims(pairs []string) ([]credential.Claim, error) {
-	var face []credential.Claim
-	for i, pair := range pairs {
-		name, value, ok := strings.Cut(pair, "=")
-		if !ok || name == "" || value == "" {
-			return nil, fmt.Errorf("--claim number %d is not NAME=VALUE", i+1)
-		}
-		face = append(face, credential.Claim{Name: name, Value: value})
-	}
-	return face, nil
-}
-
-// parseHandle reads a status handle. Its errors do not repeat it.
-func parseHandle(s string) (handle [qrcode.HandleSize]byte, err error) {
-	raw, err := hex.DecodeString(s)
-	if err != nil || len(raw) != len(handle) {
-		return handle, errors.New("--handle: want 32 hexadecimal digits")
-	}
-	copy(handle[:], raw)
-	return handle, nil
+		out := issuerInitOutput{dir, made.Province, made.Authority, made.ID, made.Digest}
+		return emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "status key %s, request digest\n  %s\n", made.StatusKey.ID().Short(), out.Request)
+			fmt.Fprintf(w, "Send %s/%s to the operator of province %s, who lists it with `hutong province status-key add`.\n", dir, authority.RequestFile, made.Province)
+			fmt.Fprintln(w, "Changes of status are refused until that trust list is published.")
+		})
+	})
 }

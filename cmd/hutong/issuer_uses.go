@@ -1,9 +1,6 @@
 package main
 
 import (
-	"context"
-	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -12,89 +9,28 @@ import (
 
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/formats"
-	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-func (a *app) issuerUses() *cobra.Command {
-	var node, tokenFile, code, from, until string
+func issuerUses() *cobra.Command {
 	var q httpapi.UsesRequest
-	c := &cobra.Command{
-		Use: "uses --node URL (--handle HEX | --identifier ID | --code TEXT|FILE)", Args: cobra.NoArgs,
-		Short: "Show where and when a credential was judged, for the authority that issued it or for its holder",
-		RunE: func(c *cobra.Command, _ []string) error {
-			if err := a.readUseQuestion(&q, code, from, until); err != nil {
-				return err
-			}
-			return a.showUses(c.Context(), node, tokenFile, q)
-		},
-	}
-	flags := c.Flags()
-	flags.StringVar(&node, "node", "", "address of a node of the credential's province, such as http://127.0.0.1:8101")
-	flags.StringVar(&tokenFile, "token-file", "", "file with the access token (else the environment's "+tokenVariable+")")
-	flags.StringVar(&q.Handle, "handle", "", "the credential's status handle, 32 hexadecimal digits")
-	flags.StringVar(&q.Identifier, "identifier", "", "the 证照标识 of a credential without a handle")
-	flags.StringVar(&code, "code", "", "the credential itself: its text, or a file that holds it")
-	flags.StringVar(&from, "from", "", "earliest time, such as 2026-11-22T08:00:00Z (default: all that are kept)")
-	flags.StringVar(&until, "until", "", "latest time (default: now)")
-	flags.Uint64Var(&q.Limit, "limit", 100, "how many at most, the newest first: 1 to 1024")
-	flags.StringVar(&q.Before, "before", "", "go on after an earlier answer: what it gave as next")
-	c.MarkFlagsOneRequired("handle", "identifier", "code")
-	c.MarkFlagsMutuallyExclusive("handle", "identifier", "code")
-	return require(c, "node")
-}
-
-// readUseQuestion reads the times, and what the credential is known by.
-func (a *app) readUseQuestion(q *httpapi.UsesRequest, code, from, until string) (err error) {
-	for _, t := range []struct {
-		flag, text string
-		to         *trust.Time
-	}{{"from", from, &q.From}, {"until", until, &q.Until}} {
-		if t.text == "" {
-			continue
+	c := command("uses --node URL (--handle HEX | --identifier ID | --code TEXT|FILE)", cobra.NoArgs,
+		"Show the issuer or holder where and when a credential was verified; ask a node of its province")
+	which := addCredentialFlags(c)
+	timeFlag(c, &q.From, "from", "earliest time, such as 2026-11-22T08:00:00Z (default: the oldest record)")
+	timeFlag(c, &q.Until, "until", "latest time (default: now)")
+	c.Flags().Uint64Var(&q.Limit, "limit", 100, "maximum number of records, newest first: 1 to 1024")
+	c.Flags().StringVar(&q.Before, "before", "", "continue from the cursor that an earlier call printed")
+	return withNode(c, "the access token", func(n *client.Client, token string, _ []string) (err error) {
+		if q.Province, err = which.resolve(c, nil); err != nil {
+			return err
 		}
-		if *t.to, err = trust.ParseTime(t.text); err != nil {
-			return fmt.Errorf("--%s: %w", t.flag, err)
+		q.Handle, q.Identifier = which.handle, which.identifier
+		uses, err := n.Uses(c.Context(), token, q)
+		if err != nil {
+			return err
 		}
-	}
-	if code == "" {
-		return nil
-	}
-	text, err := a.credentialText(code)
-	if err != nil {
-		return err
-	}
-	read, err := formats.Read(text, nil)
-	switch {
-	case err != nil:
-		return err
-	case len(read.Handle) == statuslog.HandleSize:
-		q.Handle = hex.EncodeToString(read.Handle)
-	case read.Identifier != "":
-		q.Identifier = read.Identifier
-	default:
-		return errors.New("the credential carries neither a status handle nor an identifier")
-	}
-	q.Province = read.Province
-	return nil
-}
-
-func (a *app) showUses(ctx context.Context, url, tokenFile string, q httpapi.UsesRequest) error {
-	access, err := token(tokenFile)
-	if err != nil {
-		return err
-	}
-	node, err := client.New(url)
-	if err != nil {
-		return err
-	}
-	defer node.Close()
-	uses, err := node.Uses(ctx, access, q)
-	if err != nil {
-		return err
-	}
-	return a.emit(uses, func(w io.Writer) { printUses(w, uses) })
+		return emit(c, uses, func(w io.Writer) { printUses(w, uses) })
+	})
 }
 
 func printUses(w io.Writer, uses httpapi.Uses) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 
@@ -20,44 +19,33 @@ type formatOutput struct {
 	Behind        []trust.Province `json:"behind"`
 }
 
-func (a *app) nationalFormat() *cobra.Command {
-	var dir, node string
+func nationalFormat() *cobra.Command {
+	var node string
 	var leave []string
-	c := &cobra.Command{
-		Use: "format --dir DIR --node URL VERSION", Args: cobra.ExactArgs(1),
-		Short: "Have the next list put a format version in force for all provinces, once all of them read it",
-		RunE: func(c *cobra.Command, args []string) error {
-			version, err := strconv.Atoi(args[0])
-			if err != nil {
-				return fmt.Errorf("format: %.20q is no version", args[0])
-			}
-			n, err := client.New(node)
-			if err != nil {
-				return err
-			}
-			defer n.Close()
-			state, err := n.Federation(c.Context(), "")
-			if err != nil {
-				return err
-			}
-			behind, err := behindFormat(&state, uint64(version), leave)
-			if err != nil {
-				return err
-			}
-			return changing(dir, coordinator.Load, func(f *coordinator.Coordinator) error {
-				if err := f.RaiseFormat(version, behind, a.now()); err != nil {
-					return err
-				}
-				return a.emit(formatOutput{version, append([]trust.Province{}, behind...)}, func(w io.Writer) {
-					fmt.Fprintf(w, "format version %d is in the draft; sign and publish it\n", version)
-				})
-			})
-		},
-	}
-	c.Flags().StringVar(&dir, "dir", "", "the coordinator's folder")
+	c := command("format --dir DIR --node URL VERSION", cobra.ExactArgs(1),
+		"Have the next list put a format version in force for all provinces, once all of them read it")
 	c.Flags().StringVar(&node, "node", "", "address of a node, which tells what the nodes of all provinces read")
 	c.Flags().StringArrayVar(&leave, "leave-behind", nil, "province that does not read it yet: nothing of it can be decided until it does; may be repeated")
-	return require(c, "dir", "node")
+	require(c, "node")
+	return coordinatorDir.with(c, func(f *coordinator.Coordinator, args []string) error {
+		version, err := strconv.Atoi(args[0])
+		if err != nil {
+			return fmt.Errorf("format: %.20q is no version", args[0])
+		}
+		state, err := callNode(node, func(n *client.Client) (httpapi.FederationState, error) { return n.Federation(c.Context(), "") })
+		if err != nil {
+			return err
+		}
+		behind, err := behindFormat(&state, uint64(version), leave)
+		if err != nil {
+			return err
+		}
+		if err := f.RaiseFormat(version, behind, now()); err != nil {
+			return err
+		}
+		return emitf(c, formatOutput{version, append([]trust.Province{}, behind...)},
+			"format version %d is in the draft; sign and publish it\n", version)
+	})
 }
 
 // behindFormat returns the provinces that do not all read a version, or have not said so. Each must be among those to be left behind.

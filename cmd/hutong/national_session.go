@@ -20,56 +20,50 @@ type sessionOutput struct {
 }
 
 // nationalNewSession is the way out of equivocation, and of a stolen head key that jumped ahead.
-func (a *app) nationalNewSession() *cobra.Command {
-	var dir, root string
+func nationalNewSession() *cobra.Command {
+	var root string
 	var nodes []string
 	var stands national.LogState
-	c := &cobra.Command{
-		Use: "new-session --dir DIR CODE (--node URL | --size N --root DIGEST)", Args: cobra.ExactArgs(1),
-		Short: "Begin all numbers of a province anew, from the status log that stands; after two tongues, or a stolen head key",
-		RunE: func(c *cobra.Command, args []string) error {
-			code, err := trust.ParseProvince(args[0])
-			if err != nil {
-				return err
-			}
-			named := c.Flags().Changed("size") || c.Flags().Changed("root") || c.Flags().Changed("generation")
-			if named == (len(nodes) > 0) {
-				return errors.New("new-session: name nodes whose head of the province tells the log that stands, or --size and --root")
-			}
-			if named {
-				if stands.Root, err = trust.ParseDigest(root); err != nil {
-					return fmt.Errorf("--root: %w", err)
-				}
-			}
-			return changing(dir, coordinator.Load, func(f *coordinator.Coordinator) error {
-				if !named {
-					if stands, err = logThatStands(c.Context(), f, nodes, code); err != nil {
-						return err
-					}
-				}
-				e, err := f.NewSession(code, stands, a.now())
-				if err != nil {
-					return err
-				}
-				out := sessionOutput{e.Code, e.Session, *e.LogState}
-				return a.emit(out, func(w io.Writer) {
-					fmt.Fprintf(w, "%s begins session %d in the draft, with the status log of\n", out.Province, out.Session)
-					fmt.Fprintf(w, "  %d leaves in generation %d, root %s\n", out.Log.Size, out.Log.Generation, out.Log.Root)
-					fmt.Fprintln(w, "Sign and publish it; then the province signs and publishes a trust list of that session.")
-				})
-			})
-		},
-	}
-	c.Flags().StringVar(&dir, "dir", "", "the coordinator's folder")
+	c := command("new-session --dir DIR CODE (--node URL | --size N --root DIGEST)", cobra.ExactArgs(1),
+		"Begin all numbers of a province anew, from the status log that stands; after two tongues, or a stolen head key")
 	c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node that holds the last head of the province that stands; all that are named must agree; may be repeated")
 	c.Flags().Uint64Var(&stands.Generation, "generation", 0, "of the log that stands")
 	c.Flags().Uint64Var(&stands.Size, "size", 0, "how many leaves of it stand")
 	c.Flags().StringVar(&root, "root", "", "the root of so many leaves")
-	return require(c, "dir")
+	return coordinatorDir.with(c, func(f *coordinator.Coordinator, args []string) error {
+		code, err := trust.ParseProvince(args[0])
+		if err != nil {
+			return err
+		}
+		named := c.Flags().Changed("size") || c.Flags().Changed("root") || c.Flags().Changed("generation")
+		if named == (len(nodes) > 0) {
+			return errors.New("new-session: name nodes whose head of the province tells the log that stands, or --size and --root")
+		}
+		if named {
+			if stands.Root, err = trust.ParseDigest(root); err != nil {
+				return fmt.Errorf("--root: %w", err)
+			}
+		}
+		if !named {
+			if stands, err = agreedLog(c.Context(), f, nodes, code); err != nil {
+				return err
+			}
+		}
+		e, err := f.NewSession(code, stands, now())
+		if err != nil {
+			return err
+		}
+		out := sessionOutput{e.Code, e.Session, *e.LogState}
+		return emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "%s begins session %d in the draft, with the status log of\n", out.Province, out.Session)
+			fmt.Fprintf(w, "  %d leaves in generation %d, root %s\n", out.Log.Size, out.Log.Generation, out.Log.Root)
+			fmt.Fprintln(w, "Sign and publish it; then the province signs and publishes a trust list of that session.")
+		})
+	})
 }
 
 // logThatStands returns the log that the province's head pins at every one of the nodes.
-func logThatStands(ctx context.Context, f *coordinator.Coordinator, nodes []string, code trust.Province) (state national.LogState, err error) {
+func agreedLog(ctx context.Context, f *coordinator.Coordinator, nodes []string, code trust.Province) (state national.LogState, err error) {
 	for i, node := range nodes {
 		d, err := headAt(ctx, f.CheckHead, node, code)
 		if err != nil {
@@ -82,51 +76,4 @@ func logThatStands(ctx context.Context, f *coordinator.Coordinator, nodes []stri
 		state = d.Log
 	}
 	return state, nil
-}
-
-type rotateOutput struct {
-	Added     []string      `json:"added"`
-	Dropped   []trust.KeyID `json:"dropped"`
-	Keys      []trust.KeyID `json:"keys"`
-	Threshold int           `json:"threshold"`
-}
-
-// nationalRotate changes the coordinator's own keys.
-func (a *app) nationalRotate() *cobra.Command {
-	var dir string
-	var r coordinator.Rotation
-	c := &cobra.Command{
-		Use: "rotate --dir DIR [--add N] [--drop KEYID] [--threshold K]", Args: cobra.NoArgs,
-		Short: "Change the coordinator's own keys; the keys before and the new ones must both sign",
-		RunE: func(*cobra.Command, []string) error {
-			passphrase, err := a.passphrase()
-			if err != nil {
-				return err
-			}
-			return changing(dir, coordinator.Load, func(f *coordinator.Coordinator) error {
-				done, err := f.Rotate(r, passphrase, a.now())
-				if err != nil {
-					return err
-				}
-				out := rotateOutput{done.Added, done.Dropped, done.Keys, done.Threshold}
-				return a.emit(out, func(w io.Writer) {
-					fmt.Fprintf(w, "%d of %d keys sign national lists from the next one on\n", out.Threshold, len(out.Keys))
-					var t table
-					for _, file := range out.Added {
-						t.row("  new", file)
-					}
-					for _, id := range out.Dropped {
-						t.row("  gone", id.String())
-					}
-					t.print(w)
-					fmt.Fprintln(w, "Enough keys of the list before and enough of the new ones must sign it; nobody needs to be told but the signers.")
-				})
-			})
-		},
-	}
-	c.Flags().StringVar(&dir, "dir", "", "the coordinator's folder")
-	c.Flags().IntVar(&r.Add, "add", 0, "how many new keys to make")
-	c.Flags().StringArrayVar(&r.Drop, "drop", nil, "id of a key that goes, or its first 8 digits or more; may be repeated")
-	c.Flags().IntVar(&r.Threshold, "threshold", 0, "how many keys must sign from then on (default: as it is)")
-	return require(c, "dir")
 }

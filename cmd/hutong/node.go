@@ -28,58 +28,54 @@ type nodeCheckOutput struct {
 }
 
 // node runs one node of a province's cluster.
-func (a *app) node() *cobra.Command {
+func nodeCommand() *cobra.Command {
 	var file string
 	var check, free bool
-	c := &cobra.Command{
-		Use:   "node --config FILE",
-		Short: "Run one node of a province's cluster",
-		Long: `Runs one node until it gets SIGINT or SIGTERM. Its log goes to standard error, one JSON object a line.
+	c := command("node --config FILE", cobra.NoArgs, "Run one node of a province's cluster")
+	c.Long = `Runs one node until it gets SIGINT or SIGTERM. Its log goes to standard error, one JSON object a line.
 At SIGHUP it reads the configuration again and takes over verify.tablesMiB and log.level; all else needs a restart.
 With --check it only says whether the configuration and the files that it names can be used. With --free-reserve it only removes the file that holds room
-on the disk, for a node that stopped because the disk was full; a node makes it again once there is room.`,
-		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			hangup := make(chan os.Signal, 1)
-			signal.Notify(hangup, syscall.SIGHUP) // first of all: one that comes while the node opens must not end it
-			defer signal.Stop(hangup)
-			cfg, err := config.Load(file)
-			if err != nil {
-				return err
-			}
-			if a.passphraseFile != "" {
-				cfg.Keys.PassphraseFile = a.passphraseFile
-			}
-			if check {
-				opened, err := node.Check(cfg)
-				if err != nil {
-					return fmt.Errorf("checking the files that %s names: %w", file, err)
-				}
-				return a.emit(nodeCheckOutput{file, cfg.Node, cfg.Code(), opened}, func(w io.Writer) {
-					fmt.Fprintf(w, "%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
-					if !opened {
-						fmt.Fprintf(w, "not checked, since neither keys.passphraseFile nor %s gives a passphrase: what the key files hold\n", keyfile.PassphraseVariable)
-					}
-				})
-			}
-			if free {
-				return a.freeReserve(cfg)
-			}
-			var level slog.LevelVar
-			if err := level.UnmarshalText([]byte(cfg.Log.Level)); err != nil {
-				return err
-			}
-			log := slog.New(loglimit.New(slog.NewJSONHandler(a.err, &slog.HandlerOptions{Level: &level}))).With("node", cfg.Node)
-			ctx, stop := context.WithCancel(c.Context())
-			defer stop()
-			return node.Run(ctx, cfg, log, reload(ctx, file, hangup, &level, log))
-		},
-	}
+on the disk, for a node that stopped because the disk was full; a node makes it again once there is room.`
 	c.Flags().StringVar(&file, "config", "", "the node's configuration (YAML)")
 	c.Flags().BoolVar(&check, "check", false, "check the configuration and the files that it names, and end")
 	c.Flags().BoolVar(&free, "free-reserve", false, "remove the reserve file, to make room on a full disk, and end")
-	c.AddCommand(a.nodeCompactLog())
-	return require(c, "config")
+	c.AddCommand(nodeCompactLog())
+	require(c, "config")
+	return does(c, func([]string) error {
+		hangup := make(chan os.Signal, 1)
+		signal.Notify(hangup, syscall.SIGHUP) // first of all: one that comes while the node opens must not end it
+		defer signal.Stop(hangup)
+		cfg, err := config.Load(file)
+		if err != nil {
+			return err
+		}
+		if passphraseFile(c) != "" {
+			cfg.Keys.PassphraseFile = passphraseFile(c)
+		}
+		if check {
+			opened, err := node.Check(cfg)
+			if err != nil {
+				return fmt.Errorf("checking the files that %s names: %w", file, err)
+			}
+			return emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened}, func(w io.Writer) {
+				fmt.Fprintf(w, "%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
+				if !opened {
+					fmt.Fprintf(w, "not checked, since neither keys.passphraseFile nor %s gives a passphrase: what the key files hold\n", keyfile.PassphraseVariable)
+				}
+			})
+		}
+		if free {
+			return freeReserve(c, cfg)
+		}
+		var level slog.LevelVar
+		if err := level.UnmarshalText([]byte(cfg.Log.Level)); err != nil {
+			return err
+		}
+		log := slog.New(loglimit.New(slog.NewJSONHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: &level}))).With("node", cfg.Node)
+		ctx, stop := context.WithCancel(c.Context())
+		defer stop()
+		return node.Run(ctx, cfg, log, reload(ctx, file, hangup, &level, log))
+	})
 }
 
 // reload reads the configuration again at each signal, until ctx ends. One that cannot be used changes nothing.
@@ -119,31 +115,20 @@ type compactLogOutput struct {
 }
 
 // nodeCompactLog gives back the free room in a stopped node's Raft log.
-func (a *app) nodeCompactLog() *cobra.Command {
-	var file string
-	c := &cobra.Command{
-		Use: "compact-log --config FILE", Args: cobra.NoArgs,
-		Short: "Give back the free room in the Raft log of a stopped node",
-		Long: `Writes the Raft log of a stopped node (raft/log.db, which never shrinks by itself) into a file without free pages, compares
+func nodeCompactLog() *cobra.Command {
+	c := command("compact-log --config FILE", cobra.NoArgs, "Give back the free room in the Raft log of a stopped node")
+	c.Long = `Writes the Raft log of a stopped node (raft/log.db, which never shrinks by itself) into a file without free pages, compares
 the two entry by entry, and puts the new one in the place of the old one. It needs as much room as the entries take. When it is
-cut off, the old log or the new one is there, whole.`,
-		RunE: func(_ *cobra.Command, _ []string) error {
-			cfg, err := loadStopped(file)
-			if err != nil {
-				return err
-			}
-			s, err := consensus.CompactLog(cfg.DataDir)
-			if err != nil {
-				return err
-			}
-			out := compactLogOutput{cfg.DataDir, s.Before, s.After, s.Content.First, s.Content.Last, s.Content.Digest.String()}
-			return a.emit(out, func(w io.Writer) {
-				fmt.Fprintf(w, "raft/log.db in %s: %d bytes before, %d after; entries %d to %d, checked one by one\n", out.DataDir, out.Before, out.After, out.First, out.Last)
-			})
-		},
-	}
-	c.Flags().StringVar(&file, "config", "", "the node's configuration (YAML)")
-	return require(c, "config")
+cut off, the old log or the new one is there, whole.`
+	return withStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
+		s, err := consensus.CompactLog(cfg.DataDir)
+		if err != nil {
+			return err
+		}
+		out := compactLogOutput{cfg.DataDir, s.Before, s.After, s.Content.First, s.Content.Last, s.Content.Digest.String()}
+		return emitf(c, out,
+			"raft/log.db in %s: %d bytes before, %d after; entries %d to %d, checked one by one\n", out.DataDir, out.Before, out.After, out.First, out.Last)
+	})
 }
 
 type freeReserveOutput struct {
@@ -151,12 +136,12 @@ type freeReserveOutput struct {
 	Freed   int64  `json:"freedBytes"`
 }
 
-func (a *app) freeReserve(cfg *config.Config) error {
+func freeReserve(c *cobra.Command, cfg *config.Config) error {
 	freed, err := disk.FreeReserve(cfg.DataDir)
 	if err != nil {
 		return err
 	}
-	return a.emit(freeReserveOutput{cfg.DataDir, freed}, func(w io.Writer) {
+	return emit(c, freeReserveOutput{cfg.DataDir, freed}, func(w io.Writer) {
 		if freed == 0 {
 			fmt.Fprintf(w, "%s holds no reserve; make room on its disk in another way\n", cfg.DataDir)
 			return

@@ -1,14 +1,13 @@
 package main
 
 import (
-	"bufio"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
@@ -17,16 +16,16 @@ import (
 const screen = 80
 
 // emit prints v as one JSON object, or calls table, as -o says.
-func (a *app) emit(v any, table func(w io.Writer)) error {
-	if !a.json() {
-		table(localTimes{a.out})
+func emit(c *cobra.Command, v any, table func(w io.Writer)) error {
+	if !wantsJSON(c) {
+		table(localTimes{c.OutOrStdout()})
 		return nil
 	}
 	text, err := strictjson.Marshal(v)
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(a.out, "%s\n", text)
+	_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n", text)
 	return err
 }
 
@@ -81,38 +80,12 @@ func hanging(w io.Writer, spaces int, text string) {
 	}
 }
 
-// errUnconfirmed is returned when nobody is there to ask.
-var errUnconfirmed = errors.New("nobody confirmed this: standard input is no terminal; read what would change and repeat with --yes")
-
-// confirm asks on the terminal whether to go on, unless yes says so already. What the question is about has been
-// shown before, on standard error when standard output is for a JSON object.
-func (a *app) confirm(yes bool, question string) error {
-	if yes {
-		return nil
-	}
-	if f, ok := a.in.(*os.File); ok {
-		if info, err := f.Stat(); err != nil || info.Mode()&os.ModeCharDevice == 0 {
-			return errUnconfirmed
-		}
-	}
-	fmt.Fprintf(a.err, "%s [y/N] ", question)
-	answer, err := bufio.NewReader(io.LimitReader(a.in, 100)).ReadString('\n')
-	if err != nil { // the null device looks like a terminal
-		fmt.Fprintln(a.err)
-		return errUnconfirmed
-	}
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
-		return errors.New("not confirmed; nothing was changed")
-	}
-	return nil
-}
-
 // shown returns where to print what a question is about.
-func (a *app) shown() io.Writer {
-	if a.json() {
-		return localTimes{a.err}
+func previewWriter(c *cobra.Command) io.Writer {
+	if wantsJSON(c) {
+		return localTimes{c.ErrOrStderr()}
 	}
-	return localTimes{a.out}
+	return localTimes{c.OutOrStdout()}
 }
 
 // localTimes writes text for people: times in UTC become those of the machine's time zone, with their offset. Each stands in one Write.
@@ -130,4 +103,11 @@ func (l localTimes) Write(text []byte) (int, error) {
 		return t.Local().AppendFormat(nil, time.RFC3339)
 	}))
 	return len(text), err
+}
+
+func wantsJSON(c *cobra.Command) bool { return c.Flag("output").Value.String() == "json" }
+
+// emitf is emit for a result whose text is one format string.
+func emitf(c *cobra.Command, v any, format string, args ...any) error {
+	return emit(c, v, func(w io.Writer) { fmt.Fprintf(w, format, args...) })
 }

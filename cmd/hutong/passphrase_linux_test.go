@@ -63,7 +63,10 @@ func TestPassphraseIsAsked(t *testing.T) {
 	} {
 		keyboard, program := terminal(t)
 		p := &typist{keyboard, c.typed}
-		got, err := (&app{in: program, err: p}).askPassphrase(c.isNew)
+		root := rootCommand()
+		root.SetIn(program)
+		root.SetErr(p)
+		got, err := askPassphrase(root, c.isNew)
 		if string(got) != c.want || (err == nil) != (c.want != "") || len(p.lines) > 0 {
 			t.Errorf("%s: askPassphrase = %q, %v with %d lines not asked for, want %q", c.name, got, err, len(p.lines), c.want)
 		}

@@ -3,28 +3,32 @@ package main
 import (
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/list"
 )
 
 // province is what the operator of a province's cluster does.
-func (a *app) province() *cobra.Command {
+func provinceCommand() *cobra.Command {
 	return group("province", "For a province's operator: its nodes, its trust list, its access tokens",
-		a.provinceInit(), a.provinceNodes(), a.provinceAddNode(), a.provinceRemoveNode(), a.provinceMoveNode(), a.provinceRenew(), a.provinceRotatePeer(),
-		group("key", "The keys that the national list names for the province", a.keyAdd(), a.keyDrop()),
-		group("subject-key", "The key that makes subjects of identifiers", a.subjectKeyAdd()),
-		group("status-key", "The keys that sign changes of status: authorities' and the operator's", a.statusKeyList(), a.statusKeyAdd(), a.statusKeyClose()),
-		group("anchor", "Who may issue what", a.anchorAdd(), a.anchorImport(), a.anchorTerms(), a.anchorWithdraw(), a.anchorSuspend(), a.anchorGrant()),
-		group("list", "The trust list", a.listSign(), a.listPublish(), a.listDiscard()),
-		group("compact", "Make the status log shorter", a.compactPlan(), a.compactSign(), a.compactApply()),
-		group("token", "Who may push status changes", a.tokenAdd()))
+		provinceInit(), provinceNodes(), provinceAddNode(), provinceRemoveNode(), provinceMoveNode(), provinceRenew(), provinceRotatePeer(),
+		group("key", "The keys that the national list names for the province",
+			provinceKeyChange("add --dir DIR --role list|head", "Make one more list key or head key, and the request that names it beside the others", true),
+			provinceKeyChange("drop --dir DIR --role list|head --id KEYID", "Make the request without a key, once a newer one has signed; its file stays", false)),
+		group("subject-key", "The key that makes subjects of identifiers", provinceSubjectKeyAdd()),
+		group("status-key", "The keys that sign changes of status: authorities' and the operator's", provinceStatusKeyList(), provinceStatusKeyAdd(), provinceStatusKeyClose()),
+		group("anchor", "Who may issue what", provinceAnchorAdd(), provinceAnchorImport(), provinceAnchorChange(),
+			provinceAnchorStatus("withdraw", "Withdraw an anchor; what was issued before keeps its answer", list.Withdrawn),
+			provinceAnchorStatus("suspend", "Suspend an anchor: what it issues from then on cannot be decided", list.Suspended),
+			provinceAnchorStatus("grant", "End the suspension or withdrawal of an anchor", list.Granted)),
+		group("list", "The trust list", provinceListSign(), provinceListPublish(), provinceListDiscard()),
+		group("compact", "Make the status log shorter", provinceCompactPlan(), provinceCompactSign(), provinceCompactApply()),
+		group("token", "Who may push status changes", provinceTokenAdd()))
 }
 
 type provinceInitOutput struct {
@@ -35,34 +39,12 @@ type provinceInitOutput struct {
 	Nodes   []province.Node `json:"nodes"`
 }
 
-func (a *app) provinceInit() *cobra.Command {
+func provinceInit() *cobra.Command {
 	var dir, code string
 	var hosts, listen []string
 	var n, base int
 	var o province.Options
-	c := &cobra.Command{
-		Use: "init --dir DIR --code 310000", Args: cobra.NoArgs,
-		Short: "Make a province's folder: its keys, its nodes and the request to be admitted",
-		RunE: func(*cobra.Command, []string) error {
-			passphrase, err := a.newPassphrase()
-			if err != nil {
-				return err
-			}
-			o.Code = trust.Province(code)
-			if o.Nodes, err = province.Layout(hosts, base, n); err != nil {
-				return err
-			}
-			if err := province.ListenOn(o.Nodes, listen); err != nil {
-				return err
-			}
-			p, err := province.Create(dir, passphrase, o)
-			if err != nil {
-				return usage(err, trust.UnknownProvince)
-			}
-			out := provinceInitOutput{dir, p.Code, p.NameZH, p.Digest, p.State.Nodes}
-			return a.emit(out, func(w io.Writer) { printProvince(w, out) })
-		},
-	}
+	c := command("init --dir DIR --code 310000", cobra.NoArgs, "Make a province's folder: its keys, its nodes and the request to be admitted")
 	c.Flags().StringVar(&dir, "dir", "", "folder to make")
 	c.Flags().StringVar(&code, "code", "", "GB/T 2260 code, such as 310000, or a partner's ISO 3166 code, such as AT")
 	c.Flags().StringVar(&o.NameZH, "name-zh", "", "of a partner: its name in Chinese")
@@ -74,7 +56,26 @@ func (a *app) provinceInit() *cobra.Command {
 	c.Flags().IntVar(&o.ListKeys, "list-keys", 1, "how many keys for trust lists")
 	c.Flags().IntVar(&o.ListThreshold, "list-threshold", 1, "how many of them must sign a trust list")
 	c.Flags().StringVar(&o.Authority, "authority", "", "the operator's 统一社会信用代码, under which its CA stands in the trust list (default: the province's code)")
-	return require(c, "dir", "code")
+	require(c, "dir", "code")
+	return does(c, func([]string) error {
+		passphrase, err := newPassphrase(c)
+		if err != nil {
+			return err
+		}
+		o.Code = trust.Province(code)
+		if o.Nodes, err = province.Layout(hosts, base, n); err != nil {
+			return err
+		}
+		if err := province.ListenOn(o.Nodes, listen); err != nil {
+			return err
+		}
+		p, err := province.Create(dir, passphrase, o)
+		if err != nil {
+			return usage(err, trust.UnknownProvince)
+		}
+		out := provinceInitOutput{dir, p.Code, p.NameZH, p.Digest, p.State.Nodes}
+		return emit(c, out, func(w io.Writer) { printProvince(w, out) })
+	})
 }
 
 func printProvince(w io.Writer, out provinceInitOutput) {
@@ -85,136 +86,39 @@ func printProvince(w io.Writer, out provinceInitOutput) {
 	fmt.Fprintf(w, "Send %s/%s to the national coordinator.\n", out.Dir, province.RequestFile)
 }
 
-// usage turns a refusal of what stands on the command line into an error of usage.
-func usage(err error, code trust.RefusalCode) error {
-	if r, ok := trust.AsRefusal(err); ok && r.Code == code {
-		return fmt.Errorf("%s", r.Detail)
-	}
-	return err
-}
-
-type nodesOutput struct {
-	National uint64       `json:"nationalList"`
-	Digest   trust.Digest `json:"digest"` // of that list
-	Pin      trust.Digest `json:"pin"`    // of the list that the cluster starts from
-	Written  []string     `json:"written"`
-	Repinned []string     `json:"repinned,omitzero"`    // configurations that pinned a list that was dropped
-	Lists    []string     `json:"statusLists,omitzero"` // configurations that were told about status lists
-}
-
-func (a *app) provinceNodes() *cobra.Command {
-	var dir, nationalFile, caFile, lists string
-	var listsFrom []string
-	var repin bool
-	c := &cobra.Command{
-		Use: "nodes --dir DIR --national LIST.json --ca CERT.pem", Args: cobra.NoArgs,
-		Short: "Take in the national list and the CA certificate, and write the nodes' configurations",
-		RunE: func(*cobra.Command, []string) error {
-			list, err := keydir.Read(nationalFile)
-			if err != nil {
-				return err
-			}
-			var ca []byte
-			if caFile != "" {
-				if ca, err = keydir.Read(caFile); err != nil {
-					return err
-				}
-			}
-			return changing(dir, province.Load, func(p *province.Province) error {
-				var repinned []string
-				if repin {
-					var err error
-					if repinned, err = p.Repin(list); err != nil {
-						return err
-					}
-				}
-				written, err := p.Nodes(list, ca)
-				if err != nil {
-					return err
-				}
-				told, err := p.SetStatusLists(lists, listsFrom)
-				if err != nil {
-					return err
-				}
-				out := nodesOutput{p.National.Sequence, p.National.Digest, p.Pin, written, repinned, told}
-				return a.emit(out, func(w io.Writer) {
-					fmt.Fprintf(w, "national list %d, digest\n  %s\n", out.National, out.Digest)
-					for _, file := range written {
-						fmt.Fprintf(w, "wrote %s; start it with `hutong node --config %s`\n", file, file)
-					}
-					for _, file := range repinned {
-						fmt.Fprintf(w, "%s pins this list now; nothing else in it changed\n", file)
-					}
-					for _, file := range told {
-						fmt.Fprintf(w, "%s says where status lists are; a node that runs takes it up when it is started again\n", file)
-					}
-					if len(written)+len(repinned)+len(told) == 0 {
-						fmt.Fprintln(w, "the nodes' configurations stay as they are; delete one to have it written anew")
-					}
-				})
-			})
-		},
-	}
-	c.Flags().StringVar(&dir, "dir", "", "the province's folder")
-	c.Flags().StringVar(&nationalFile, "national", "", "the signed national list")
-	c.Flags().StringVar(&caFile, "ca", "", "the province's CA certificate, from the coordinator; a partner has none")
-	c.Flags().BoolVar(&repin, "repin", false, "the coordinator dropped the list that the configurations pin, and no node ever had it: pin this one")
-	c.Flags().StringVar(&lists, "status-lists", "", "https address at which everybody reaches GET /v1/status-lists of the nodes: publish the status log as status lists, too")
-	c.Flags().StringSliceVar(&listsFrom, "status-lists-from", nil, "address range, such as 10.0.0.0/8, in which servers of issuers are called for status lists, beside the public addresses")
-	return require(c, "dir", "national")
-}
-
 type tokenOutput struct {
 	Name      string `json:"name"`
 	Authority string `json:"authority,omitzero"` // none: an operator's, or the platform's
 	Token     string `json:"token"`
 }
 
-func (a *app) tokenAdd() *cobra.Command {
-	var dir string
+func provinceTokenAdd() *cobra.Command {
 	var out tokenOutput
 	var operator, holders bool
-	c := &cobra.Command{
-		Use: "add --dir DIR (--authority USCC | --operator | --holders) --name NAME", Args: cobra.NoArgs,
-		Short: "Make an access token for an authority, an operator or the platform for holders, and print it once; only its digest is kept",
-		RunE: func(*cobra.Command, []string) error {
-			return changing(dir, province.Load, func(p *province.Province) error {
-				if operator || holders {
-					add := access.AddOperatorToken
-					if holders {
-						add = access.AddHoldersToken
-					}
-					var err error
-					if out.Token, err = add(p.TokensFile(), out.Name); err != nil {
-						return err
-					}
-					return a.emit(out, func(w io.Writer) { fmt.Fprintln(w, out.Token) })
-				}
-				if _, err := identifier.ParseUSCC(out.Authority); err != nil {
-					return fmt.Errorf("--authority %.40q is no 统一社会信用代码: %w", out.Authority, err)
-				}
-				var err error
-				if out.Token, err = access.AddToken(p.TokensFile(), out.Name, out.Authority); err != nil {
-					return err
-				}
-				return a.emit(out, func(w io.Writer) { fmt.Fprintln(w, out.Token) })
-			})
-		},
-	}
-	c.Flags().StringVar(&dir, "dir", "", "the province's folder")
+	c := command("add --dir DIR (--authority USCC | --operator | --holders) --name NAME", cobra.NoArgs,
+		"Make an access token for an authority, an operator or the platform for holders, and print it once; only its digest is kept")
 	c.Flags().StringVar(&out.Authority, "authority", "", "统一社会信用代码 of the authority")
 	c.Flags().BoolVar(&operator, "operator", false, "for an operator of the cluster, who takes snapshots and pushes no status changes")
 	c.Flags().StringVar(&out.Name, "name", "", "name of the token, for logs")
 	c.Flags().BoolVar(&holders, "holders", false, "for the platform that shows holders the uses of their credentials, and may do nothing else")
-	c.MarkFlagsOneRequired("authority", "operator", "holders")
-	c.MarkFlagsMutuallyExclusive("authority", "operator", "holders")
-	return require(c, "dir", "name")
-}
-
-// oneOf refuses a flag's value that is none of some words.
-func oneOf(flag, value string, words ...string) error {
-	if slices.Contains(words, value) {
-		return nil
-	}
-	return fmt.Errorf("--%s %.20q, want %v", flag, value, words)
+	exactlyOne(c, "authority", "operator", "holders")
+	require(c, "name")
+	return provinceDir.with(c, func(p *province.Province, _ []string) error {
+		var err error
+		switch {
+		case holders:
+			out.Token, err = access.AddHoldersToken(p.TokensFile(), out.Name)
+		case operator:
+			out.Token, err = access.AddOperatorToken(p.TokensFile(), out.Name)
+		default:
+			if _, err := identifier.ParseUSCC(out.Authority); err != nil {
+				return fmt.Errorf("--authority %.40q is not a 统一社会信用代码: %w", out.Authority, err)
+			}
+			out.Token, err = access.AddToken(p.TokensFile(), out.Name, out.Authority)
+		}
+		if err != nil {
+			return err
+		}
+		return emit(c, out, func(w io.Writer) { fmt.Fprintln(w, out.Token) })
+	})
 }

@@ -1,25 +1,28 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-func (a *app) snapshot() *cobra.Command {
+func snapshotCommand() *cobra.Command {
 	return group("snapshot", "Save, inspect and restore the state of a province's cluster",
-		a.snapshotSave(), a.snapshotInspect(), a.snapshotRestore())
+		snapshotSave(), snapshotInspect(), snapshotRestore())
 }
 
 type savedOutput struct {
@@ -28,38 +31,16 @@ type savedOutput struct {
 	consensus.Label
 }
 
-func (a *app) snapshotSave() *cobra.Command {
-	var address, tokenFile string
-	c := &cobra.Command{
-		Use: "save --node URL FILE", Args: cobra.ExactArgs(1),
-		Short: "Save the whole state of a node into a new file; an operator's token is needed",
-		RunE: func(c *cobra.Command, args []string) error {
-			access, err := token(tokenFile)
-			if err != nil {
-				return err
-			}
-			node, err := client.New(address)
-			if err != nil {
-				return err
-			}
-			defer node.Close()
-			out := savedOutput{File: args[0]}
-			if out.Label, out.Bytes, err = saveSnapshot(c.Context(), node, access, args[0]); err != nil {
-				return err
-			}
-			return a.emit(out, func(w io.Writer) {
-				fmt.Fprintf(w, "%s: %d bytes, the state of %s at entry %d\n", out.File, out.Bytes, out.Province, out.Index)
-			})
-		},
-	}
-	c.Flags().StringVar(&address, "node", "", "address of a node, such as http://127.0.0.1:8101")
-	c.Flags().StringVar(&tokenFile, "token-file", "", "file with an operator's access token (else the environment's "+tokenVariable+")")
-	return require(c, "node")
-}
-
-// saveSnapshot asks a node for its state. It replaces no file.
-func saveSnapshot(ctx context.Context, node *client.Client, access, path string) (consensus.Label, int64, error) {
-	return consensus.SaveBackup(store.Disk, path, func(w io.Writer) (int64, error) { return node.Snapshot(ctx, access, w) })
+func snapshotSave() *cobra.Command {
+	c := command("save --node URL FILE", cobra.ExactArgs(1), "Save the whole state of a node into a new file; an operator's token is needed")
+	return withNode(c, operatorToken, func(node *client.Client, token string, args []string) error {
+		label, size, err := consensus.SaveBackup(store.Disk, args[0], func(w io.Writer) (int64, error) { return node.Snapshot(c.Context(), token, w) })
+		if err != nil {
+			return err
+		}
+		out := savedOutput{args[0], size, label}
+		return emitf(c, out, "%s: %d bytes, the state of %s at entry %d\n", out.File, out.Bytes, out.Province, out.Index)
+	})
 }
 
 type inspectOutput struct {
@@ -79,29 +60,27 @@ type inspectedProvince struct {
 	Log      uint64         `json:"log"` // leaves
 }
 
-func (a *app) snapshotInspect() *cobra.Command {
-	return &cobra.Command{
-		Use: "inspect FILE", Args: cobra.ExactArgs(1),
-		Short: "Check a snapshot's digests and say what it holds; needs no node, and its size in the folder for temporary files",
-		RunE: func(_ *cobra.Command, args []string) error {
-			out, err := inspectSnapshot(args[0])
-			if err != nil {
-				return err
+func snapshotInspect() *cobra.Command {
+	c := command("inspect FILE", cobra.ExactArgs(1),
+		"Check a snapshot's digests and say what it holds; needs no node, and its size in the folder for temporary files")
+	return does(c, func(args []string) error {
+		out, err := inspectSnapshot(args[0])
+		if err != nil {
+			return err
+		}
+		return emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "%s: format %d, undamaged\n", out.File, out.FormatVersion)
+			fmt.Fprintf(w, "cluster %s of province %s, by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
+			fmt.Fprintf(w, "applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
+			var t table
+			t.row("province", "session", "head", "list", "log")
+			for _, p := range out.Provinces {
+				t.row(string(p.Province), strconv.FormatUint(p.Session, 10), strconv.FormatUint(p.Sequence, 10),
+					strconv.FormatUint(p.List, 10), strconv.FormatUint(p.Log, 10))
 			}
-			return a.emit(out, func(w io.Writer) {
-				fmt.Fprintf(w, "%s: format %d, undamaged\n", out.File, out.FormatVersion)
-				fmt.Fprintf(w, "cluster %s of province %s, by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
-				fmt.Fprintf(w, "applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
-				var t table
-				t.row("province", "session", "head", "list", "log")
-				for _, p := range out.Provinces {
-					t.row(string(p.Province), strconv.FormatUint(p.Session, 10), strconv.FormatUint(p.Sequence, 10),
-						strconv.FormatUint(p.List, 10), strconv.FormatUint(p.Log, 10))
-				}
-				t.print(w)
-			})
-		},
-	}
+			t.print(w)
+		})
+	})
 }
 
 func inspectSnapshot(path string) (out inspectOutput, err error) {
@@ -140,4 +119,58 @@ func inspected(v *registry.View) []inspectedProvince {
 		all = append(all, line)
 	}
 	return all
+}
+
+type restoredOutput struct {
+	File    string `json:"file"`
+	DataDir string `json:"dataDir"`
+	consensus.Label
+}
+
+func snapshotRestore() *cobra.Command {
+	var how consensus.Restoring
+	var members []string
+	c := command("restore --config FILE SNAPSHOT", cobra.ExactArgs(1),
+		"Make the data folder of a stopped node from a snapshot; do it for every member of the lost cluster")
+	c.Long = `Makes the data folder of a stopped node from a snapshot. After the loss of a whole cluster: restore every node that it had
+when the snapshot was taken from the same file, then start them; docs/backup.md has the procedure. Where some of them are gone, or
+have new addresses, name all nodes that make up the restored cluster with --members, the same on each of them. The cluster starts
+unsettled: it takes no events and signs nothing before it has taken back from the other provinces what it had published.`
+	c.Flags().StringSliceVar(&members, "members", nil, "the nodes of the restored cluster, ID=HOST:PORT of the cluster's traffic with commas between; ID alone: where the snapshot has it")
+	c.Flags().BoolVar(&how.Force, "force", false, "take a backup of another cluster of the same province, or lower numbers of the state that is there")
+	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "state that no other province holds anything of this one: nobody is asked")
+	return withStoppedNode(c, func(cfg *config.Config, args []string) (err error) {
+		if how.Members, err = readMembers(members); err != nil {
+			return err
+		}
+		snapshot, err := os.Open(args[0])
+		if err != nil {
+			return fmt.Errorf("restoring a snapshot: %w", err)
+		}
+		defer snapshot.Close()
+		out := restoredOutput{File: args[0], DataDir: cfg.DataDir}
+		log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+		if out.Label, err = node.Restore(cfg, snapshot, how, log); err != nil {
+			return err
+		}
+		return emitf(c, out, "%s holds the state of %s of %s, at entry %d; it is unsettled until the other provinces have been asked\n",
+			out.DataDir, out.Province, out.Made, out.Index)
+	})
+}
+
+// readMembers reads what --members names.
+func readMembers(texts []string) (members []consensus.Member, err error) {
+	for _, text := range texts {
+		id, address, named := strings.Cut(text, "=")
+		if id == "" || named && address == "" {
+			return nil, fmt.Errorf("--members %.100q, want ID=HOST:PORT or ID", text)
+		}
+		if named {
+			if err := config.CheckAddress(address); err != nil {
+				return nil, fmt.Errorf("--members %.100q: %w", text, err)
+			}
+		}
+		members = append(members, consensus.Member{ID: id, Address: address})
+	}
+	return members, nil
 }

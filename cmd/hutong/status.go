@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,74 +26,33 @@ type nodeStatus struct {
 	State   *httpapi.NodeState `json:"state,omitzero"`
 }
 
-func (a *app) status() *cobra.Command {
+func statusCommand() *cobra.Command {
 	var nodes []string
 	var wait time.Duration
 	var ready bool
-	c := &cobra.Command{
-		Use: "status --node URL", Args: cobra.NoArgs,
-		Short: "Show what nodes believe of each province and how current that is",
-		RunE: func(c *cobra.Command, _ []string) error {
-			if ready {
-				return a.showReady(c.Context(), nodes, wait)
-			}
-			out, failed := askAll(c.Context(), nodes, wait)
-			err := a.emit(out, func(w io.Writer) {
-				for _, n := range out.Nodes {
-					if n.State != nil {
-						printNode(w, n)
-					}
-				}
-			})
-			if err == nil {
-				err = failed
-			}
-			return err
-		},
-	}
+	c := command("status --node URL", cobra.NoArgs, "Show what nodes believe of each province and how current that is")
 	c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node, such as http://127.0.0.1:8101; may be repeated")
 	c.Flags().DurationVar(&wait, "wait", 0, "wait at most this long until each node answers and knows its leader, with --ready until it is ready")
 	c.Flags().BoolVar(&ready, "ready", false, "show only each node's own checks, and end with 3 unless verdicts of all of them can be relied on")
-	return require(c, "node")
+	require(c, "node")
+	return does(c, func([]string) error {
+		if ready {
+			return showReady(c, nodes, wait)
+		}
+		all, failed := pollNodes(c.Context(), nodes, wait, askStatus)
+		err := emit(c, statusOutput{all}, func(w io.Writer) {
+			for _, n := range all {
+				if n.State != nil {
+					printNode(w, n)
+				}
+			}
+		})
+		return cmp.Or(err, failed)
+	})
 }
 
-// askAll asks each node, and again until it has a leader while wait lasts. The error is that of the first node that
-// did not answer.
-func askAll(ctx context.Context, nodes []string, wait time.Duration) (out statusOutput, failed error) {
-	ctx, cancel := context.WithTimeout(ctx, wait+30*time.Second)
-	defer cancel()
-	deadline := time.Now().Add(wait)
-	for _, address := range nodes {
-		status := nodeStatus{Address: address}
-		state, err := askOne(ctx, address)
-		for (err != nil || state.Leader == "") && time.Now().Before(deadline) && ctx.Err() == nil {
-			select {
-			case <-ctx.Done():
-			case <-time.After(100 * time.Millisecond):
-			}
-			state, err = askOne(ctx, address)
-		}
-		if err != nil {
-			status.Error = err.Error()
-			if failed == nil {
-				failed = err
-			}
-		} else {
-			status.State = state
-		}
-		out.Nodes = append(out.Nodes, status)
-	}
-	return out, failed
-}
-
-func askOne(ctx context.Context, address string) (*httpapi.NodeState, error) {
-	n, err := client.New(address)
-	if err != nil {
-		return nil, err
-	}
-	defer n.Close()
-	state, err := n.Node(ctx)
-	return &state, err
+func nodeState(ctx context.Context, address string) (httpapi.NodeState, error) {
+	return callNode(address, func(n *client.Client) (httpapi.NodeState, error) { return n.Node(ctx) })
 }
 
 func printNode(w io.Writer, n nodeStatus) {
@@ -129,8 +90,8 @@ func printNode(w io.Writer, n nodeStatus) {
 	var t table
 	t.row("  province", "state", "head", "age", "list", "anch", "log", "from")
 	for _, p := range s.Provinces {
-		t.row("  "+string(p.Province)+" "+cut(p.NameZH, 12), stateOf(&p), strconv.FormatUint(p.Sequence, 10), ageOf(&p),
-			strconv.FormatUint(p.List, 10), strconv.Itoa(p.Anchors), strconv.FormatUint(p.Log.Size, 10), sourceOf(&p))
+		t.row("  "+string(p.Province)+" "+cut(p.NameZH, 12), stateOf(&p), strconv.FormatUint(p.Sequence, 10), ageText(p.Sequence, p.AgeSeconds),
+			strconv.FormatUint(p.List, 10), strconv.Itoa(p.Anchors), strconv.FormatUint(p.Log.Size, 10), sourceOf(p.Local, p.Source))
 	}
 	t.print(w)
 	for _, p := range s.Provinces {
@@ -163,18 +124,83 @@ func stateOf(p *httpapi.ProvinceState) string {
 	return p.Freshness
 }
 
-// ageOf is the age of the head, in seconds below an hour, else in minutes.
-func ageOf(p *httpapi.ProvinceState) string {
-	return ageText(p.Sequence, p.AgeSeconds)
-}
-
 // sourceOf is the end of the peer id that the newest data came from.
-func sourceOf(p *httpapi.ProvinceState) string {
+func sourceOf(local bool, source string) string {
 	switch {
-	case p.Local:
+	case local:
 		return "own"
-	case p.Source == "":
+	case source == "":
 		return "-"
 	}
-	return "…" + p.Source[max(0, len(p.Source)-5):]
+	return "…" + source[max(0, len(source)-5):]
+}
+
+// pollNodes calls ask for each node. It repeats the call every 100 ms until ask reports done or wait has elapsed for all nodes together.
+// It returns each node's last result and the first of their errors.
+func pollNodes[T any](ctx context.Context, nodes []string, wait time.Duration, ask func(context.Context, string) (T, bool, error)) (all []T, failed error) {
+	ctx, cancel := context.WithTimeout(ctx, wait+30*time.Second)
+	defer cancel()
+	deadline := time.Now().Add(wait)
+	for _, address := range nodes {
+		result, done, err := ask(ctx, address)
+		for !done && time.Now().Before(deadline) && ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-time.After(100 * time.Millisecond):
+			}
+			result, done, err = ask(ctx, address)
+		}
+		all, failed = append(all, result), cmp.Or(failed, err)
+	}
+	return all, failed
+}
+
+func askStatus(ctx context.Context, address string) (status nodeStatus, hasLeader bool, err error) {
+	state, err := nodeState(ctx, address)
+	if err != nil {
+		return nodeStatus{Address: address, Error: err.Error()}, false, err
+	}
+	return nodeStatus{Address: address, State: &state}, state.Leader != "", nil
+}
+
+type readyOutput struct {
+	Nodes []nodeReady `json:"nodes"`
+}
+
+type nodeReady struct {
+	Address string   `json:"address"`
+	Ready   bool     `json:"ready"`
+	Checks  []string `json:"checks,omitzero"` // a line each, as the node gives them
+	Error   string   `json:"error,omitzero"`  // the node did not answer
+}
+
+// showReady prints what each node says of its readiness. It is what a health check runs: the exit code is 0 only when
+// all are ready.
+func showReady(c *cobra.Command, nodes []string, wait time.Duration) error {
+	all, failed := pollNodes(c.Context(), nodes, wait, askReady)
+	err := emit(c, readyOutput{all}, func(w io.Writer) {
+		for _, n := range all {
+			if n.Error == "" {
+				fmt.Fprintf(w, "%s\n  %s\n", n.Address, strings.Join(n.Checks, "\n  "))
+			}
+		}
+	})
+	return cmp.Or(err, failed)
+}
+
+func askReady(ctx context.Context, address string) (nodeReady, bool, error) {
+	out := nodeReady{Address: address}
+	text, err := callNode(address, func(n *client.Client) (text string, err error) {
+		out.Ready, text, err = n.Ready(ctx)
+		return strings.TrimSpace(text), err
+	})
+	if text != "" {
+		out.Checks = strings.Split(text, "\n")
+	}
+	if err != nil {
+		out.Ready, out.Error = false, err.Error()
+	} else if !out.Ready {
+		err = fmt.Errorf("a node is not ready: %s", address)
+	}
+	return out, out.Ready, err
 }

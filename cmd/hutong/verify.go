@@ -28,72 +28,64 @@ type verifyFlags struct {
 	subjectKeys        []string
 }
 
-func (a *app) verify() *cobra.Command {
+func verifyCommand() *cobra.Command {
 	var flags verifyFlags
-	var at, batch string
-	c := &cobra.Command{
-		Use: "verify FILE|TEXT|-…|--batch FILE (--node URL | --registry FILE --national DIGEST)",
-		Args: func(c *cobra.Command, args []string) error {
-			if batch != "" {
-				return cobra.NoArgs(c, args)
-			}
-			return cobra.MinimumNArgs(1)(c, args)
-		},
-		Short: "Say whether credentials are good: OFD, SD-JWT, a code's text, or its picture; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read",
-		RunE: func(c *cobra.Command, args []string) error {
-			var err error
-			if flags.question.ValidAt, err = optionalTime("at", at); err != nil {
-				return err
-			}
-			if batch != "" {
-				return a.verifyBatch(c.Context(), batch, &flags)
-			}
-			ask, done, err := a.judge(&flags)
-			if err != nil {
-				return err
-			}
-			defer done()
-			about := func(ctx context.Context, argument string) (*verdict.Verdict, error) {
-				text, err := a.credentialText(argument)
-				if _, refused := trust.AsRefusal(err); refused {
-					return verdict.Unreadable(nil, err, verdict.Input{Now: a.now(), Request: verdict.Request{ValidAt: flags.question.ValidAt}}), nil
-				}
-				if err != nil {
-					return nil, err
-				}
-				return ask(ctx, text)
-			}
-			if len(args) == 1 {
-				return a.verifyOne(c.Context(), args[0], about)
-			}
-			return a.verifyAll(c.Context(), args, about)
-		},
+	var batch string
+	arity := func(c *cobra.Command, args []string) error {
+		if batch != "" {
+			return cobra.NoArgs(c, args)
+		}
+		return cobra.MinimumNArgs(1)(c, args)
 	}
+	c := command("verify FILE|TEXT|-…|--batch FILE (--node URL | --registry FILE --national DIGEST)", arity,
+		"Say whether credentials are good: OFD, SD-JWT, a code's text, or its picture; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
 	f := c.Flags()
 	f.StringVar(&flags.node, "node", "", "address of a node, such as http://127.0.0.1:8101")
 	f.StringVar(&flags.registry, "registry", "", "judge without a node, by a file that hutong federation export wrote")
 	f.StringVar(&flags.national, "national", "", "with --registry: the digest of a national list that you know by another way, 64 hexadecimal digits")
 	f.StringArrayVar(&flags.subjectKeys, "subject-key", nil, "with --registry: file of a province's subject key, for the status of what has only an identifier; may be repeated")
 	f.StringVar(&batch, "batch", "", "a file with one credential a line, its text or {\"credential\", \"id\", …}; - for standard input")
-	f.StringVar(&at, "at", "", "ask for this moment, such as 2026-11-22T08:00:00Z (default: now)")
+	timeFlag(c, &flags.question.ValidAt, "at", "ask for this moment, such as 2026-11-22T08:00:00Z (default: now)")
 	f.BoolVar(&flags.question.AcceptStale, "accept-stale", false, "let data pass that is out of date, but within grace")
 	f.StringVar(&flags.question.Nonce, "nonce", "", "demand a holder's proof that names this nonce")
 	f.StringVar(&flags.question.Audience, "audience", "", "demand a holder's proof that was made for this verifier")
 	f.BoolVar(&flags.question.Disclose, "disclose", false, "show the face claims too: personal data")
-	c.MarkFlagsOneRequired("node", "registry")
-	c.MarkFlagsMutuallyExclusive("node", "registry")
+	exactlyOne(c, "node", "registry")
 	c.MarkFlagsRequiredTogether("registry", "national")
 	c.MarkFlagsMutuallyExclusive("node", "subject-key")
-	return c
+	return does(c, func(args []string) error {
+		if batch != "" {
+			return verifyBatch(c, batch, &flags)
+		}
+		ask, done, err := flags.judge(c)
+		if err != nil {
+			return err
+		}
+		defer done()
+		about := func(ctx context.Context, argument string) (*verdict.Verdict, error) {
+			text, err := credentialText(c, argument)
+			if _, refused := trust.AsRefusal(err); refused {
+				return verdict.Unreadable(nil, err, verdict.Input{Now: now(), Request: verdict.Request{ValidAt: flags.question.ValidAt}}), nil
+			}
+			if err != nil {
+				return nil, err
+			}
+			return ask(ctx, text)
+		}
+		if len(args) == 1 {
+			return verifyOne(c, args[0], about)
+		}
+		return verifyAll(c, args, about)
+	})
 }
 
 // An asker gets a verdict on one credential: its text, or the bytes of a file; of verifyOne and verifyAll an argument that names it.
 type asker func(ctx context.Context, credential string) (*verdict.Verdict, error)
 
 // judge returns who is to be asked. done is to be called in the end.
-func (a *app) judge(flags *verifyFlags) (ask asker, done func(), err error) {
+func (flags *verifyFlags) judge(c *cobra.Command) (ask asker, done func(), err error) {
 	if flags.registry != "" {
-		ask, err = a.offlineJudge(flags)
+		ask, err = flags.offlineJudge(c)
 		return ask, func() {}, err
 	}
 	n, err := client.New(flags.node)
@@ -103,7 +95,7 @@ func (a *app) judge(flags *verifyFlags) (ask asker, done func(), err error) {
 	ask = func(ctx context.Context, text string) (*verdict.Verdict, error) {
 		if formats.MediaType(text) == formats.UnknownType { // a file without a credential is nobody else's business
 			if _, err := formats.Read(text, budget.New(verdict.MaxWork, ctx.Done())); err != nil {
-				return verdict.Unreadable(nil, err, verdict.Input{Now: a.now(), Request: verdict.Request{ValidAt: flags.question.ValidAt}}), nil
+				return verdict.Unreadable(nil, err, verdict.Input{Now: now(), Request: verdict.Request{ValidAt: flags.question.ValidAt}}), nil
 			}
 		}
 		q := flags.question
@@ -115,7 +107,7 @@ func (a *app) judge(flags *verifyFlags) (ask asker, done func(), err error) {
 
 // openCopy reads a copy of the registry. A copy that cannot be used is a reason not to run, whatever it was refused for:
 // it says nothing about the credential.
-func (a *app) openCopy(flags *verifyFlags) (*offline.Copy, error) {
+func (flags *verifyFlags) openCopy(c *cobra.Command) (*offline.Copy, error) {
 	pin, err := trust.ParseDigest(flags.national)
 	if err != nil {
 		return nil, fmt.Errorf("--national: want the digest of a national list, 64 hexadecimal digits; `hutong national sign` prints it")
@@ -125,23 +117,23 @@ func (a *app) openCopy(flags *verifyFlags) (*offline.Copy, error) {
 		return nil, err
 	}
 	defer f.Close()
-	held, err := offline.Read(f, pin, a.now())
+	held, err := offline.Read(f, pin, now())
 	if err != nil {
 		return nil, fmt.Errorf("reading the registry from %s: %v", flags.registry, err) // not %w: see above
 	}
 	for _, why := range held.Refused {
-		fmt.Fprintf(a.err, "hutong: left out of %s: %s\n", flags.registry, why)
+		fmt.Fprintf(c.ErrOrStderr(), "hutong: left out of %s: %s\n", flags.registry, why)
 	}
 	if !held.Whole {
-		fmt.Fprintf(a.err, "hutong: %s was cut off: provinces may lack in it; export it again\n", flags.registry)
+		fmt.Fprintf(c.ErrOrStderr(), "hutong: %s was cut off: provinces may lack in it; export it again\n", flags.registry)
 	}
-	held.SubjectKeys, err = a.loadSubjectKeys(flags.subjectKeys)
+	held.SubjectKeys, err = loadSubjectKeys(c, flags.subjectKeys)
 	return held, err
 }
 
 // offlineJudge judges by a copy of the registry.
-func (a *app) offlineJudge(flags *verifyFlags) (asker, error) {
-	held, err := a.openCopy(flags)
+func (flags *verifyFlags) offlineJudge(c *cobra.Command) (asker, error) {
+	held, err := flags.openCopy(c)
 	if err != nil {
 		return nil, err
 	}
@@ -149,10 +141,10 @@ func (a *app) offlineJudge(flags *verifyFlags) (asker, error) {
 	return func(ctx context.Context, credential string) (*verdict.Verdict, error) {
 		v := held.Judge(credential, verdict.Input{
 			Budget: budget.New(verdict.MaxWork, ctx.Done()),
-			Now:    a.now(), Request: in,
+			Now:    now(), Request: in,
 		})
 		if v.Has(verdict.SubjectKeyMissing) {
-			fmt.Fprintln(a.err, "hutong: a copy of the registry has no subject keys: name that of the province with --subject-key, or ask a node")
+			fmt.Fprintln(c.ErrOrStderr(), "hutong: a copy of the registry has no subject keys: name that of the province with --subject-key, or ask a node")
 		}
 		return v, nil
 	}, nil
@@ -164,12 +156,12 @@ type keyring map[trust.Digest]*statuslog.SubjectKey
 // SubjectKey implements registry.SubjectKeys.
 func (k keyring) SubjectKey(digest trust.Digest) *statuslog.SubjectKey { return k[digest] }
 
-func (a *app) loadSubjectKeys(files []string) (keyring, error) {
+func loadSubjectKeys(c *cobra.Command, files []string) (keyring, error) {
 	keys := keyring{}
 	if len(files) == 0 {
 		return keys, nil
 	}
-	passphrase, err := a.passphrase()
+	passphrase, err := readPassphrase(c)
 	if err != nil {
 		return nil, err
 	}
@@ -183,19 +175,19 @@ func (a *app) loadSubjectKeys(files []string) (keyring, error) {
 	return keys, nil
 }
 
-func (a *app) verifyOne(ctx context.Context, argument string, ask asker) error {
-	v, err := ask(ctx, argument)
+func verifyOne(c *cobra.Command, argument string, ask asker) error {
+	v, err := ask(c.Context(), argument)
 	if err != nil {
-		return notAsked(err)
+		return notVerified(err)
 	}
-	if err := a.emit(v, func(w io.Writer) { printVerdict(w, v) }); err != nil {
+	if err := emit(c, v, func(w io.Writer) { printVerdict(w, v) }); err != nil {
 		return err
 	}
 	return resultOf(v.Result)
 }
 
 // notAsked keeps what went wrong on the way to a verdict from looking like one: a refusal by the node has the exit code of a command that could not run.
-func notAsked(err error) error {
+func notVerified(err error) error {
 	if err != nil && exitCode(err) == exitRefused {
 		return errors.New(message(err))
 	}
@@ -215,15 +207,15 @@ type verifyOutput struct {
 }
 
 // verifyAll judges several credentials; what is wrong with one file holds up no other. The exit code is the worst one's.
-func (a *app) verifyAll(ctx context.Context, arguments []string, ask asker) error {
+func verifyAll(c *cobra.Command, arguments []string, ask asker) error {
 	out := verifyOutput{Worst: string(verdict.Valid), Answers: make([]judged, 0, len(arguments))}
 	worst := exitDone
 	for i, argument := range arguments {
 		answer := judged{File: shownName(argument, i)}
 		var err error
-		answer.Verdict, err = ask(ctx, argument)
-		if ctx.Err() != nil {
-			return ctx.Err()
+		answer.Verdict, err = ask(c.Context(), argument)
+		if c.Context().Err() != nil {
+			return c.Context().Err()
 		}
 		code := exitCouldNotRun
 		if err == nil {
@@ -239,7 +231,7 @@ func (a *app) verifyAll(ctx context.Context, arguments []string, ask asker) erro
 		}
 		out.Answers = append(out.Answers, answer)
 	}
-	err := a.emit(out, func(w io.Writer) {
+	err := emit(c, out, func(w io.Writer) {
 		for i, answer := range out.Answers {
 			if i > 0 {
 				fmt.Fprintln(w)

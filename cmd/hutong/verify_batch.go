@@ -2,13 +2,14 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
 	"sync/atomic"
+
+	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
@@ -31,8 +32,8 @@ type batchSummary struct {
 }
 
 // verifyBatch judges one credential a line, in their order, and prints what is not valid, or with -o json every answer as it is.
-func (a *app) verifyBatch(ctx context.Context, file string, flags *verifyFlags) (err error) {
-	questions, size := a.in, int64(0)
+func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) {
+	questions, size := c.InOrStdin(), int64(0)
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
@@ -46,14 +47,14 @@ func (a *app) verifyBatch(ctx context.Context, file string, flags *verifyFlags) 
 		questions, size = f, info.Size()
 	}
 	counted := &countingReader{in: questions}
-	answers, err := a.askLines(ctx, flags, counted)
+	answers, err := judgeLines(c, flags, counted)
 	if err != nil {
-		return notAsked(err)
+		return notVerified(err)
 	}
 	defer answers.Close()
 	var sum batchSummary
-	progress := newProgress(a.err, size)
-	out := bufio.NewWriter(a.out)
+	progress := newProgress(c.ErrOrStderr(), size)
+	out := bufio.NewWriter(c.OutOrStdout())
 	scan := bufio.NewScanner(answers)
 	scan.Buffer(make([]byte, 64<<10), maxAnswerLine)
 	for scan.Scan() {
@@ -62,7 +63,7 @@ func (a *app) verifyBatch(ctx context.Context, file string, flags *verifyFlags) 
 			return fmt.Errorf("reading answer %d: %w: %v", sum.Lines+1, client.ErrResponse, err)
 		}
 		sum.add(&answer)
-		if a.json() {
+		if wantsJSON(c) {
 			_, err = fmt.Fprintf(out, "%s\n", scan.Bytes())
 		} else {
 			err = printLine(out, &answer)
@@ -73,10 +74,10 @@ func (a *app) verifyBatch(ctx context.Context, file string, flags *verifyFlags) 
 		progress.show(counted.read.Load(), &sum)
 	}
 	progress.end()
-	if err := errors.Join(out.Flush(), ctx.Err()); err != nil {
+	if err := errors.Join(out.Flush(), c.Context().Err()); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.err, "%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not asked\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
+	fmt.Fprintf(c.ErrOrStderr(), "%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not asked\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
 	if err := scan.Err(); err != nil {
 		return fmt.Errorf("the answers broke off after line %d: %v", sum.Lines, err)
 	}
@@ -87,20 +88,20 @@ func (a *app) verifyBatch(ctx context.Context, file string, flags *verifyFlags) 
 }
 
 // askLines has a node judge the lines, or a copy of the registry.
-func (a *app) askLines(ctx context.Context, flags *verifyFlags, questions io.Reader) (io.ReadCloser, error) {
+func judgeLines(c *cobra.Command, flags *verifyFlags, questions io.Reader) (io.ReadCloser, error) {
 	if flags.registry == "" {
 		n, err := client.New(flags.node)
 		if err != nil {
 			return nil, err
 		}
-		return n.VerifyBatch(ctx, flags.question, questions)
+		return n.VerifyBatch(c.Context(), flags.question, questions)
 	}
-	held, err := a.openCopy(flags)
+	held, err := flags.openCopy(c)
 	if err != nil {
 		return nil, err
 	}
 	answers, out := io.Pipe()
-	go func() { _ = out.CloseWithError(held.JudgeLines(ctx, flags.question, questions, out, a.now)) }()
+	go func() { _ = out.CloseWithError(held.JudgeLines(c.Context(), flags.question, questions, out, now)) }()
 	return answers, nil
 }
 

@@ -3,35 +3,15 @@ package main
 import (
 	"strings"
 	"unicode"
+
+	"golang.org/x/text/width"
 )
 
-// wideRanges are the characters that take two columns on a terminal: East Asian Wide and Fullwidth of UAX #11, in
-// blocks.
-var wideRanges = &unicode.RangeTable{
-	R16: []unicode.Range16{
-		{Lo: 0x1100, Hi: 0x115f, Stride: 1}, // Hangul Jamo
-		{Lo: 0x2e80, Hi: 0x303e, Stride: 1}, // CJK radicals, punctuation
-		{Lo: 0x3041, Hi: 0xa4cf, Stride: 1}, // kana, ideographs, Yi
-		{Lo: 0xa960, Hi: 0xa97f, Stride: 1},
-		{Lo: 0xac00, Hi: 0xd7a3, Stride: 1}, // Hangul
-		{Lo: 0xf900, Hi: 0xfaff, Stride: 1}, // compatibility ideographs
-		{Lo: 0xfe10, Hi: 0xfe19, Stride: 1},
-		{Lo: 0xfe30, Hi: 0xfe6f, Stride: 1},
-		{Lo: 0xff01, Hi: 0xff60, Stride: 1}, // full-width forms
-		{Lo: 0xffe0, Hi: 0xffe6, Stride: 1},
-	},
-	R32: []unicode.Range32{
-		{Lo: 0x1f300, Hi: 0x1f64f, Stride: 1},
-		{Lo: 0x1f900, Hi: 0x1f9ff, Stride: 1},
-		{Lo: 0x20000, Hi: 0x3fffd, Stride: 1}, // further ideographs
-	},
-}
-
 func runeWidth(r rune) int {
-	switch {
+	switch kind := width.LookupRune(r).Kind(); {
 	case unicode.Is(unicode.Mn, r) || unicode.Is(unicode.Me, r) || unicode.Is(unicode.Cf, r):
 		return 0
-	case unicode.Is(wideRanges, r):
+	case kind == width.EastAsianWide || kind == width.EastAsianFullwidth: // UAX #11
 		return 2
 	}
 	return 1

@@ -36,7 +36,7 @@ func (p *Province) Launch(adjust func(*config.Config)) (err error) {
 	}
 	p.Processes = make([]*Process, len(p.Files))
 	for i, file := range p.Files {
-		cfg := p.NodeConfig(i)
+		cfg := p.Cluster.NodeConfig(i)
 		adjust(&cfg)
 		text, err := yaml.Marshal(cfg)
 		if err != nil {

@@ -83,7 +83,7 @@ func (w *World) Province(code trust.Province, nodes []province.Addresses) (*Prov
 
 // Admit puts p, whose authorities may issue these types, into the next national list.
 func (p *Province) Admit(types ...string) error {
-	request, err := os.ReadFile(filepath.Join(p.Folder(), province.RequestFile))
+	request, err := os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (p *Province) Inform() (files []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.Nodes(p.world.National.Raw, ca)
+	return p.ImportNational(p.world.National.Raw, ca)
 }
 
 // An Authority issues credentials and says what becomes of them.
@@ -114,7 +114,7 @@ func (p *Province) Establish(number int, id, name string) (*Authority, error) {
 		return nil, err
 	}
 	a := new(Authority)
-	if a.Authority, err = authority.Create(filepath.Join(p.Folder(), id), p.world.Pass(), p.Code, string(code), name, id); err != nil {
+	if a.Authority, err = authority.Create(filepath.Join(p.Dir(), id), p.world.Pass(), p.Code, string(code), name, id); err != nil {
 		return nil, err
 	}
 	a.Token, err = access.AddToken(p.TokensFile(), id, string(code))
@@ -123,12 +123,12 @@ func (p *Province) Establish(number int, id, name string) (*Authority, error) {
 
 // Grant puts a into the next trust list of p, which must be informed. Without g.Since it was granted ten minutes ago.
 func (p *Province) Grant(a *Authority, g province.AnchorGrant) error {
-	request, err := os.ReadFile(filepath.Join(p.Folder(), a.ID, authority.RequestFile))
+	request, err := os.ReadFile(filepath.Join(p.Dir(), a.ID, authority.RequestFile))
 	if err != nil {
 		return err
 	}
 	g.Since = cmp.Or(g.Since, now().Add(-grantedBefore))
-	anchor, err := p.AnchorAdd(request, g, p.world.Pass(), now())
+	anchor, err := p.List.AddAnchor(request, g, p.world.Pass(), now())
 	if err == nil {
 		a.Certificate = anchor.Certificate
 	}
@@ -145,10 +145,14 @@ func (p *Province) PublishNational(ctx context.Context) error {
 
 // SignList signs the next trust list of p.
 func (p *Province) SignList() ([]byte, error) {
-	if _, err := p.ListSign(p.ListKeyFile(0), p.world.Pass(), now(), listDays); err != nil {
+	if _, err := p.List.Sign(p.ListKeyFile(0), p.world.Pass(), now(), listDays); err != nil {
 		return nil, err
 	}
-	return p.ToPublish()
+	d, err := p.List.ToPublish()
+	if err != nil {
+		return nil, err
+	}
+	return d.Raw, nil
 }
 
 // PublishList signs the next trust list of p and has its cluster take it.
@@ -163,7 +167,7 @@ func (p *Province) PublishList(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return p.Published()
+	return p.List.Published()
 }
 
 // offer hands something to the leader of p, again while there is none.
@@ -173,7 +177,7 @@ func (p *Province) offer(ctx context.Context, what string, hand func(context.Con
 		if err != nil {
 			return err
 		}
-		err = authority.Answer(hand(ctx, p.Clients[i]))
+		err = authority.Outcome(hand(ctx, p.Clients[i]))
 		if r, refused := trust.AsRefusal(err); refused && r.Code != trust.NotReady {
 			return Final(err)
 		}

@@ -237,7 +237,7 @@ func (s *story) push(ctx context.Context, m *member, event statuslog.Event) erro
 		counter := m.counter(ctx)
 		_, err := m.authority.Push([]statuslog.Event{event}, now(), func(signed []byte) error {
 			_, err := counter.PushBatch(ctx, m.authority.Token, signed)
-			return authority.Answer(err)
+			return authority.Outcome(err)
 		})
 		if _, refused := trust.AsRefusal(err); refused {
 			return cluster.Final(err)
@@ -308,7 +308,7 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 	since := now()
 	begun := time.Now()
 	change := province.AnchorChange{Status: list.Withdrawn, Since: since, Reason: "demo"}
-	if _, err := m.AnchorChange(m.authority.ID, change, since); err != nil {
+	if _, err := m.List.ChangeAnchor(m.authority.ID, change, since); err != nil {
 		return err
 	}
 	if err := m.PublishList(ctx); err != nil {

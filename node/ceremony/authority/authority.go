@@ -56,26 +56,15 @@ func Create(dir string, passphrase []byte, province trust.Province, authority, n
 	if err := keydir.Create(dir, "keys", "outbox", "batches"); err != nil {
 		return nil, err
 	}
-	var keys [2]*sm2sig.PrivateKey
-	for i, file := range []string{credentialKey, statusKey} {
-		key, err := sm2sig.Generate(nil)
-		if err != nil {
-			return nil, err
-		}
-		if err := keyfile.SaveSM2(filepath.Join(dir, file), key, passphrase); err != nil {
-			return nil, err
-		}
-		keys[i] = key
-	}
-	r.CredentialKey, r.StatusKey = keys[0].Public(), keys[1].Public()
-	raw, err := keydir.SignRequest(RequestType, r, keys[:]...)
+	credential, err := keydir.NewKey(filepath.Join(dir, credentialKey), passphrase)
 	if err != nil {
 		return nil, err
 	}
-	if err := keydir.Write(filepath.Join(dir, RequestFile), raw); err != nil {
+	status, err := keydir.NewKey(filepath.Join(dir, statusKey), passphrase)
+	if err != nil {
 		return nil, err
 	}
-	return Load(dir, passphrase)
+	return r.save(dir, passphrase, credential, status)
 }
 
 // Load reads the folder dir. A key is opened with passphrase when it is first needed.

@@ -16,12 +16,6 @@ const (
 	outboxFile = "outbox/batch.cose"
 )
 
-// An ExpectedError is what send returns when the cluster expects another number.
-type ExpectedError struct{ Number uint64 }
-
-// Error names the number.
-func (e *ExpectedError) Error() string { return fmt.Sprintf("the cluster expects number %d", e.Number) }
-
 // A Pushed tells what became of a Push.
 type Pushed struct {
 	Number   uint64   // of the batch
@@ -239,16 +233,4 @@ func (a *Authority) drop(outcome error) error {
 		return errors.Join(outcome, err)
 	}
 	return outcome
-}
-
-// definite reports whether an outcome says that the cluster did not take a batch.
-func definite(outcome error) bool {
-	var expected *ExpectedError
-	_, refused := trust.AsRefusal(outcome)
-	return refused || errors.As(outcome, &expected)
-}
-
-func keyRefused(outcome error) bool {
-	refusal, refused := trust.AsRefusal(outcome)
-	return refused && refusal.Code == trust.UnknownKey
 }

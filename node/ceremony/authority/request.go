@@ -1,6 +1,9 @@
 package authority
 
 import (
+	"path/filepath"
+	"regexp"
+
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
@@ -57,11 +60,17 @@ func (r *Request) check() error {
 	return nil
 }
 
-func validID(s string) bool {
-	for _, c := range []byte(s) {
-		if (c < '0' || c > '9') && (c < 'a' || c > 'z') && c != '.' && c != '-' {
-			return false
-		}
+var validID = regexp.MustCompile(`^[a-z0-9.-]{1,64}$`).MatchString
+
+// save signs the request with both keys, writes it to dir and loads dir.
+func (r Request) save(dir string, passphrase []byte, credential, status *sm2sig.PrivateKey) (*Authority, error) {
+	r.CredentialKey, r.StatusKey = credential.Public(), status.Public()
+	raw, err := keydir.SignRequest(RequestType, r, credential, status)
+	if err != nil {
+		return nil, err
 	}
-	return len(s) >= 1 && len(s) <= 64
+	if err := keydir.Write(filepath.Join(dir, RequestFile), raw); err != nil {
+		return nil, err
+	}
+	return Load(dir, passphrase)
 }

@@ -31,16 +31,7 @@ func NewStatusKey(dir string, passphrase []byte) (*Authority, error) {
 	if err := keyfile.SaveSM2(laterStatusKey(dir, key.Public()), key, passphrase); err != nil {
 		return nil, err
 	}
-	r := a.Request
-	r.StatusKey = key.Public()
-	raw, err := keydir.SignRequest(RequestType, r, credential, key)
-	if err != nil {
-		return nil, err
-	}
-	if err := keydir.Write(filepath.Join(dir, RequestFile), raw); err != nil {
-		return nil, err
-	}
-	return Load(dir, passphrase)
+	return a.Request.save(dir, passphrase, credential, key)
 }
 
 func laterStatusKey(dir string, key *sm2sig.PublicKey) string {

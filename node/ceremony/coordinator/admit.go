@@ -4,21 +4,19 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // Terms are what a province is admitted to.
@@ -52,26 +50,23 @@ type Admission struct {
 // (UnknownProvince), peers that nobody could dial (Malformed), a partner without types (Contradiction), and keys that
 // share none with the present ones (WrongSuccession) unless they are being replaced.
 func (c *Coordinator) Admit(request []byte, t Terms, passphrase []byte, now trust.Time) (*Admission, error) {
-	if c.pending != nil {
-		return nil, ErrPending
+	if err := c.CheckEditable(); err != nil {
+		return nil, err
 	}
 	r, digest, err := province.ReadRequest(request)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.admissible(r, t); err != nil {
+	if err := admissible(r, c.entry(r.Code), t); err != nil {
 		return nil, err
 	}
-	if t.Since.IsZero() {
-		t.Since = now
-	}
+	t.Since = cmp.Or(t.Since, now)
 	a := &Admission{Digest: digest, CertificateFile: c.CertificateFile(r.Code)}
 	old := c.entry(r.Code)
 	a.Replaced = old != nil
 	a.Entry = entryOf(r, old, t)
-	draft := c.Draft
-	draft.Provinces = put(draft.Provinces, a.Entry)
-	if err := c.check(draft, now); err != nil {
+	draft := c.Draft.with(a.Entry)
+	if _, err := c.next(draft, now, signing.DefaultDays); err != nil {
 		return nil, err
 	}
 	if r.CAKey == nil {
@@ -85,8 +80,7 @@ func (c *Coordinator) Admit(request []byte, t Terms, passphrase []byte, now trus
 }
 
 // admissible asks of a request what no rule of the list asks.
-func (c *Coordinator) admissible(r *province.Request, t Terms) error {
-	old := c.entry(r.Code)
+func admissible(r *province.Request, old *national.Province, t Terms) error {
 	_, _, known := identifier.ProvinceName(r.Code)
 	switch partner := len(t.Partner) > 0 || old != nil && old.Anchoring == national.Pinned; {
 	case !known && !r.Code.Partner():
@@ -107,9 +101,7 @@ func (c *Coordinator) admissible(r *province.Request, t Terms) error {
 		return nil
 	}
 	for what, keys := range map[string][2][]national.Key{"list": {old.ListKeys, r.ListKeys}, "head": {old.HeadKeys, r.HeadKeys}} {
-		if !slices.ContainsFunc(keys[0], func(k national.Key) bool {
-			return slices.ContainsFunc(keys[1], func(n national.Key) bool { return n.Key.Equal(k.Key) })
-		}) {
+		if !province.SharesKey(keys[0], keys[1]) {
 			return trust.Refuse(trust.WrongSuccession, "the request of %s keeps none of its %s keys: what they signed would count no longer at once; keep one until the new one has signed, or say that they are replaced", r.Code, what)
 		}
 	}
@@ -141,38 +133,13 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 	return e
 }
 
-// entry returns the province's entry in the draft, nil when it has none.
-func (c *Coordinator) entry(code trust.Province) *national.Province {
-	for i := range c.Draft.Provinces {
-		if c.Draft.Provinces[i].Code == code {
-			return &c.Draft.Provinces[i]
-		}
-	}
-	return nil
-}
-
-// put returns provinces with e in its place; provinces itself stays as it is.
-func put(provinces []national.Province, e national.Province) []national.Province {
-	provinces = slices.Clone(provinces)
-	at, found := slices.BinarySearchFunc(provinces, e.Code, func(p national.Province, code trust.Province) int { return cmp.Compare(p.Code, code) })
-	if found {
-		provinces[at] = e
-		return provinces
-	}
-	return slices.Insert(provinces, at, e)
-}
-
 // caCertificate returns the certificate of the province's CA key, which it issues unless there is one.
 func (c *Coordinator) caCertificate(r *province.Request, passphrase []byte, from trust.Time) ([]byte, error) {
 	path := c.CertificateFile(r.Code)
 	if keydir.Exists(path) {
-		data, err := keydir.Read(path)
+		held, err := keydir.Parse(path, certs.ParsePEM)
 		if err != nil {
 			return nil, err
-		}
-		held, err := certs.ParsePEM(data)
-		if err != nil {
-			return nil, fmt.Errorf("reading %s: %w", path, err)
 		}
 		if bytes.Equal(held[0].RawSPKI, r.CAKey.Bytes()) {
 			return held[0].Raw, nil
@@ -183,7 +150,7 @@ func (c *Coordinator) caCertificate(r *province.Request, passphrase []byte, from
 			return nil, err
 		}
 	}
-	key, err := c.openRoot(passphrase)
+	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), passphrase)
 	if err != nil {
 		return nil, err
 	}
@@ -194,51 +161,5 @@ func (c *Coordinator) caCertificate(r *province.Request, passphrase []byte, from
 	if err != nil {
 		return nil, err
 	}
-	return der, keydir.Write(path, encodePEM(der))
-}
-
-func (c *Coordinator) openRoot(passphrase []byte) (*sm2sig.PrivateKey, error) {
-	return keyfile.LoadSM2(filepath.Join(c.dir, rootKey), passphrase)
-}
-
-// A Change says where a province is to stand.
-type Change struct {
-	Status   national.Status
-	Reason   string
-	LastHead *national.HeadRef // of a withdrawn province: the last head that still counts
-}
-
-// Change gives a province of the draft another status; the one before goes into its history. A withdrawal is for
-// ever, and refused as NotReady unless the last published list has the province suspended: until then its heads go on, and
-// by the time the list is signed nobody would hold the one that it names. It returns the entry as it stands now.
-func (c *Coordinator) Change(code trust.Province, change Change, now trust.Time) (*national.Province, error) {
-	if c.pending != nil {
-		return nil, ErrPending
-	}
-	old := c.entry(code)
-	switch {
-	case old == nil:
-		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", code)
-	case old.Status == national.Withdrawn:
-		return nil, trust.Refuse(trust.WrongSuccession, "%s is withdrawn since %s, and a withdrawal is for ever", code, old.Since)
-	case old.Status == change.Status:
-		return nil, fmt.Errorf("changing %s: it is %s already, since %s", code, old.Status, old.Since)
-	case change.Status == national.Withdrawn && change.LastHead == nil:
-		return nil, errors.New("withdrawing a province: the last head that still counts is needed")
-	case change.Status == national.Withdrawn && !c.suspended(code):
-		return nil, trust.Refuse(trust.NotReady, "%s goes on signing heads: suspend it and publish that list, then withdraw it", code)
-	}
-	e := *old
-	e.History = append(slices.Clone(old.History), national.Period{Status: old.Status, Since: old.Since, Reason: old.Reason})
-	e.Status, e.Reason, e.LastHead = change.Status, change.Reason, change.LastHead
-	e.Since = max(now, old.Since+1) // two changes within one second
-	draft := c.Draft
-	draft.Provinces = put(draft.Provinces, e)
-	return &e, c.saveDraft(draft, now)
-}
-
-// suspended reports whether the province is so in the last published list.
-func (c *Coordinator) suspended(code trust.Province) bool {
-	published := c.published(code)
-	return published != nil && published.Status == national.Suspended
+	return der, keydir.WriteCertificate(path, der)
 }

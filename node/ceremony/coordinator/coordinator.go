@@ -15,28 +15,25 @@
 package coordinator
 
 import (
+	"cmp"
 	"crypto/rand"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 const (
 	draftFile       = "draft.json"
-	pendingFile     = "pending.json"
 	newestFile      = "national.json"
 	rootCertificate = "root.pem"
+	keyFile         = "keys/national-%d.pem"
 	rootKey         = "keys/root.pem"
 
 	year       = 365 * 24 * time.Hour
@@ -66,14 +63,13 @@ type Draft struct {
 	Behind []trust.Province `json:"behind,omitzero"`
 }
 
-// A Coordinator is a loaded folder. It is used by one goroutine at a time.
+// A Coordinator is a loaded key directory. It is not safe for concurrent use.
 type Coordinator struct {
+	*signing.Lifecycle[national.Document]
 	Draft Draft
 
-	dir     string
-	root    *certs.Certificate
-	last    *national.Document // the last published list; nil: none
-	pending *national.Document // nil: none
+	dir  string
+	root *certs.Certificate
 }
 
 // Create makes the folder dir with new keys, encrypted under passphrase, and a national root.
@@ -87,35 +83,25 @@ func Create(dir string, passphrase []byte, o Options, now trust.Time) (*Coordina
 	if err := national.CheckText("operator", o.Operator); err != nil {
 		return nil, err
 	}
-	if o.Policy == (national.Policy{}) {
-		o.Policy = national.DefaultPolicy()
-	}
-	if o.Since.IsZero() {
-		o.Since = now
-	}
+	o.Policy = cmp.Or(o.Policy, national.DefaultPolicy())
+	o.Since = cmp.Or(o.Since, now)
 	if err := keydir.Create(dir, "keys", "published", "certificates"); err != nil {
 		return nil, err
 	}
-	if err := makeFolder(dir, passphrase, o); err != nil {
+	if err := populate(dir, passphrase, o); err != nil {
 		return nil, fmt.Errorf("creating %s: %w", dir, err)
 	}
 	return Load(dir)
 }
 
-func makeFolder(dir string, passphrase []byte, o Options) error {
+func populate(dir string, passphrase []byte, o Options) error {
 	draft := Draft{Operator: o.Operator, Threshold: o.Threshold, Policy: o.Policy, Provinces: []national.Province{}}
-	for i := range o.Keys {
-		private, err := newKey(filepath.Join(dir, keyFile(i)), passphrase)
-		if err != nil {
+	for range o.Keys {
+		if _, err := draft.addKey(dir, passphrase); err != nil {
 			return err
 		}
-		key, err := national.NewKey(private, national.RoleNational, "")
-		if err != nil {
-			return err
-		}
-		draft.Keys = append(draft.Keys, key)
 	}
-	root, err := newKey(filepath.Join(dir, rootKey), passphrase)
+	root, err := keydir.NewKey(filepath.Join(dir, rootKey), passphrase)
 	if err != nil {
 		return err
 	}
@@ -128,31 +114,17 @@ func makeFolder(dir string, passphrase []byte, o Options) error {
 	}
 	draft.Roots = [][]byte{der}
 	return errors.Join(
-		keydir.Write(filepath.Join(dir, rootCertificate), encodePEM(der)),
+		keydir.WriteCertificate(filepath.Join(dir, rootCertificate), der),
 		keydir.WriteJSON(filepath.Join(dir, draftFile), draft), // last: without it the folder is not loaded
 	)
 }
 
-func newKey(path string, passphrase []byte) (*sm2sig.PrivateKey, error) {
-	key, err := sm2sig.Generate(nil)
-	if err != nil {
-		return nil, err
-	}
-	return key, keyfile.SaveSM2(path, key, passphrase)
-}
-
-func keyFile(i int) string { return fmt.Sprintf("keys/national-%d.pem", i+1) }
-
 // KeyFile returns the path of the i-th key of the national list, counted from 0.
-func (c *Coordinator) KeyFile(i int) string { return filepath.Join(c.dir, keyFile(i)) }
+func (c *Coordinator) KeyFile(i int) string { return filepath.Join(c.dir, fmt.Sprintf(keyFile, i+1)) }
 
 // CertificateFile returns the path of a province's CA certificate.
 func (c *Coordinator) CertificateFile(code trust.Province) string {
 	return filepath.Join(c.dir, "certificates", string(code)+"-ca.pem")
-}
-
-func encodePEM(der []byte) []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
 // Load reads the folder dir. It opens no key.
@@ -168,61 +140,28 @@ func Load(dir string) (*Coordinator, error) {
 }
 
 func (c *Coordinator) load() error {
-	data, err := keydir.Read(filepath.Join(c.dir, rootCertificate))
+	chain, err := keydir.Parse(filepath.Join(c.dir, rootCertificate), certs.ParsePEM)
 	if err != nil {
 		return err
-	}
-	chain, err := certs.ParsePEM(data)
-	if err != nil {
-		return fmt.Errorf("reading %s: %w", rootCertificate, err)
 	}
 	c.root = chain[0]
-	if c.last, err = c.lastPublished(); err != nil {
-		return err
-	}
-	if !keydir.Exists(filepath.Join(c.dir, pendingFile)) {
-		return nil
-	}
-	if c.pending, err = c.readList(pendingFile); err != nil {
-		return err
-	}
-	if c.last != nil && c.pending.Digest == c.last.Digest { // Published was cut off between its two writes
-		c.pending = nil
-		return keydir.Remove(filepath.Join(c.dir, pendingFile))
-	}
-	return nil
+	c.Lifecycle, err = signing.Load(c.dir, signing.Rules[national.Document]{
+		Name: "national list", Command: "hutong national", Export: c.NewestFile(),
+		Read: national.Read, Header: header, Quorum: c.quorum,
+		Next:   func(now trust.Time, days int) (*national.Document, error) { return c.next(c.Draft, now, days) },
+		Review: func(d *national.Document, _ trust.Time) *signing.Preview { return review(c.Last(), d, c.Draft.Behind) },
+	})
+	return err
 }
 
-func (c *Coordinator) readList(file string) (*national.Document, error) {
-	path := filepath.Join(c.dir, file)
-	raw, err := keydir.Read(path)
+// addKey generates a national key in dir, adds it to the draft and returns its path.
+func (d *Draft) addKey(dir string, passphrase []byte) (string, error) {
+	path := filepath.Join(dir, keydir.UnusedName(dir, keyFile, 1))
+	private, err := keydir.NewKey(path, passphrase)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	d, err := national.Read(raw)
-	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", path, err)
-	}
-	return d, nil
-}
-
-func publishedFile(sequence uint64) string { return fmt.Sprintf("published/%06d.json", sequence) }
-
-// lastPublished returns the published list with the highest number, nil when there is none.
-func (c *Coordinator) lastPublished() (*national.Document, error) {
-	entries, err := os.ReadDir(filepath.Join(c.dir, "published"))
-	if err != nil {
-		return nil, err
-	}
-	highest := uint64(0)
-	for _, e := range entries {
-		var sequence uint64
-		if _, err := fmt.Sscanf(e.Name(), "%d.json", &sequence); err == nil && strings.HasSuffix(e.Name(), ".json") {
-			highest = max(highest, sequence)
-		}
-	}
-	if highest == 0 {
-		return nil, nil
-	}
-	return c.readList(publishedFile(highest))
+	key, err := national.NewKey(private, national.RoleNational, "")
+	d.Keys = append(d.Keys, key)
+	return path, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
@@ -67,12 +68,12 @@ func admit(t *testing.T, c *coordinator.Coordinator, request []byte, types ...st
 }
 
 // sign signs with the first n keys.
-func sign(t *testing.T, c *coordinator.Coordinator, n int, at trust.Time) *coordinator.Signing {
+func sign(t *testing.T, c *coordinator.Coordinator, n int, at trust.Time) *signing.Progress {
 	t.Helper()
-	var s *coordinator.Signing
+	var s *signing.Progress
 	for i := range n {
 		var err error
-		if s, err = c.Sign(c.KeyFile(i), passphrase, at, coordinator.DefaultDays); err != nil {
+		if s, err = c.Sign(c.KeyFile(i), passphrase, at, signing.DefaultDays); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -108,7 +109,7 @@ func TestFromAnEmptyFolderToAList(t *testing.T) {
 	if _, err := c.ToPublish(); codeOf(err) != trust.ThresholdMissed {
 		t.Errorf("ToPublish with 1 of 2 signatures = %v, want %s", err, trust.ThresholdMissed)
 	}
-	again, err := c.Sign(c.KeyFile(0), passphrase, now+5, coordinator.DefaultDays)
+	again, err := c.Sign(c.KeyFile(0), passphrase, now+5, signing.DefaultDays)
 	if err != nil || again.Signatures != 1 || !again.Again || again.Digest != s.Digest {
 		t.Errorf("Sign(key 1) again = %+v, %v, want still 1 of 2", again, err)
 	}
@@ -117,7 +118,7 @@ func TestFromAnEmptyFolderToAList(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err = c.Sign(c.KeyFile(2), passphrase, now+86400, coordinator.DefaultDays)
+	s, err = c.Sign(c.KeyFile(2), passphrase, now+86400, signing.DefaultDays)
 	if err != nil || !s.Complete {
 		t.Fatalf("Sign(key 3) = %+v, %v, want complete", s, err)
 	}
@@ -131,7 +132,7 @@ func TestFromAnEmptyFolderToAList(t *testing.T) {
 	if err := d.CheckPinned(s.Digest); err != nil {
 		t.Errorf("CheckPinned(digest of Sign) = %v", err)
 	}
-	if d.Issued != now || d.NextUpdate != now+coordinator.DefaultDays*86400 {
+	if d.Issued != now || d.NextUpdate != now+signing.DefaultDays*86400 {
 		t.Errorf("issued %v, next update %v, want those of the first signature", d.Issued, d.NextUpdate)
 	}
 	zhejiang, _ := d.Province("330000")
@@ -145,10 +146,10 @@ func TestSuccession(t *testing.T) {
 	c, dir := create(t)
 	admit(t, c, request(t, "310000"))
 	sign(t, c, 2, now)
-	if _, err := c.Admit(request(t, "330000"), coordinator.Terms{}, passphrase, now); !errors.Is(err, coordinator.ErrPending) {
+	if _, err := c.Admit(request(t, "330000"), coordinator.Terms{}, passphrase, now); !errors.Is(err, signing.ErrPending) {
 		t.Errorf("Admit while a list is being signed = %v, want ErrPending", err)
 	}
-	if err := c.Discard(false); !errors.Is(err, coordinator.ErrComplete) {
+	if err := c.Discard(false); !errors.Is(err, signing.ErrComplete) {
 		t.Errorf("Discard of a complete list = %v, want ErrComplete", err)
 	}
 	first, err := c.ToPublish()
@@ -161,7 +162,7 @@ func TestSuccession(t *testing.T) {
 
 	// The clock of the second machine is behind: issued must not fall.
 	admit(t, c, request(t, "330000"))
-	if s := sign(t, c, 2, now-100); s.Sequence != 2 {
+	if s := sign(t, c, 2, now-100); s.Number != 2 {
 		t.Errorf("Sign() = %+v, want number 2", s)
 	}
 	second, err := c.ToPublish()
@@ -296,7 +297,7 @@ func TestSignRefuses(t *testing.T) {
 	if _, err := c.Sign(c.KeyFile(1), passphrase, now, 0); err == nil {
 		t.Error("Sign(good for 0 days) = nil, want an error")
 	}
-	if s, err := c.Pending(); s != nil || err != nil {
+	if s, err := c.Pending(); s != nil || !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("Pending() after refusals = %+v, %v, want none", s, err)
 	}
 	if _, err := coordinator.Create(dir, passphrase, coordinator.Options{Operator: "x"}, now); !errors.Is(err, keydir.ErrNotEmpty) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -39,7 +40,7 @@ func TestPublishedCutOff(t *testing.T) {
 	if d, err := c.ToPublish(); err != nil || d.Sequence != 1 {
 		t.Errorf("ToPublish() = %v, want list 1 as published", err)
 	}
-	if s := sign(t, c, 2, now+1); s.Sequence != 2 || !s.Complete {
+	if s := sign(t, c, 2, now+1); s.Number != 2 || !s.Complete {
 		t.Errorf("Sign() = %+v, want list 2 complete", s)
 	}
 }
@@ -94,7 +95,7 @@ func TestDiscardDraft(t *testing.T) {
 	}
 	changes := func() []string {
 		t.Helper()
-		p, err := c.Preview(now, coordinator.DefaultDays)
+		p, err := c.Preview(now, signing.DefaultDays)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -133,7 +134,7 @@ func TestDiscardDraft(t *testing.T) {
 		t.Errorf("changes after DiscardDraft() = %q, want none", got)
 	}
 	sign(t, c, 1, now+3)
-	if err := c.DiscardDraft(now + 3); !errors.Is(err, coordinator.ErrPending) {
+	if err := c.DiscardDraft(now + 3); !errors.Is(err, signing.ErrPending) {
 		t.Errorf("DiscardDraft() while a list is signed = %v, want ErrPending", err)
 	}
 }

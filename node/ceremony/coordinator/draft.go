@@ -1,8 +1,12 @@
 package coordinator
 
 import (
+	"cmp"
+	"path/filepath"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/national"
@@ -11,12 +15,12 @@ import (
 // DiscardDraft takes the draft back to the last published list. Where none was published, the provinces leave it and the
 // coordinator's own keys stay. Key files and certificates that were made for the draft stay, too.
 func (c *Coordinator) DiscardDraft(now trust.Time) error {
-	if c.pending != nil {
-		return ErrPending
+	if err := c.CheckEditable(); err != nil {
+		return err
 	}
 	draft := c.Draft
 	draft.Provinces = []national.Province{}
-	if l := c.last; l != nil {
+	if l := c.Last(); l != nil {
 		draft = Draft{Operator: l.Operator, Keys: l.Keys, Threshold: l.Threshold, Roots: l.List.Roots, Provinces: l.Provinces, Policy: l.Policy}
 	}
 	return c.saveDraft(draft, now)
@@ -25,28 +29,24 @@ func (c *Coordinator) DiscardDraft(now trust.Time) error {
 // DiscardChanges takes one province of the draft back to how the last published list has it; one that was never published
 // leaves the draft, and the entry returned is nil.
 func (c *Coordinator) DiscardChanges(code trust.Province, now trust.Time) (*national.Province, error) {
-	if c.pending != nil {
-		return nil, ErrPending
+	if err := c.CheckEditable(); err != nil {
+		return nil, err
 	}
 	if c.entry(code) == nil { // the draft has every province that was published
 		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the draft", code)
 	}
-	draft := c.Draft
-	published := c.published(code)
-	if published == nil {
-		draft.Provinces = slices.DeleteFunc(slices.Clone(draft.Provinces), func(p national.Province) bool { return p.Code == code })
-	} else {
-		draft.Provinces = put(draft.Provinces, *published)
+	if published := c.published(code); published != nil {
+		return published, c.saveDraft(c.Draft.with(*published), now)
 	}
-	return published, c.saveDraft(draft, now)
+	return nil, c.saveDraft(c.Draft.without(code), now)
 }
 
 // published returns the province's entry in the last published list, nil when it has none.
 func (c *Coordinator) published(code trust.Province) *national.Province {
-	if c.last == nil {
+	if c.Last() == nil {
 		return nil
 	}
-	entry, _ := c.last.Province(code)
+	entry, _ := c.Last().Province(code)
 	return entry
 }
 
@@ -68,4 +68,39 @@ func (c *Coordinator) CheckHead(code trust.Province, h *head.Document) error {
 		return nil
 	}
 	return err
+}
+
+// entry returns the province's entry in the draft, nil when it has none.
+func (c *Coordinator) entry(code trust.Province) *national.Province {
+	for i := range c.Draft.Provinces {
+		if c.Draft.Provinces[i].Code == code {
+			return &c.Draft.Provinces[i]
+		}
+	}
+	return nil
+}
+
+// saveDraft stores d if it yields a well-formed list.
+func (c *Coordinator) saveDraft(d Draft, now trust.Time) error {
+	if _, err := c.next(d, now, signing.DefaultDays); err != nil {
+		return err
+	}
+	if err := keydir.WriteJSON(filepath.Join(c.dir, draftFile), d); err != nil {
+		return err
+	}
+	c.Draft = d
+	return nil
+}
+
+// without returns a copy of d that lacks the province.
+func (d Draft) without(code trust.Province) Draft {
+	d.Provinces = slices.DeleteFunc(slices.Clone(d.Provinces), func(p national.Province) bool { return p.Code == code })
+	return d
+}
+
+// with returns a copy of d in which e is added or replaced.
+func (d Draft) with(e national.Province) Draft {
+	d.Provinces = append(d.without(e.Code).Provinces, e)
+	slices.SortFunc(d.Provinces, func(a, b national.Province) int { return cmp.Compare(a.Code, b.Code) })
+	return d
 }

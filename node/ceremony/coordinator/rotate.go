@@ -2,13 +2,10 @@ package coordinator
 
 import (
 	"errors"
-	"path/filepath"
 	"slices"
 
-	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
 )
 
 // A Rotation says how the coordinator's own keys change. The list that brings it needs the signatures of both: the
@@ -21,18 +18,18 @@ type Rotation struct {
 
 // A Rotated tells what Rotate did.
 type Rotated struct {
-	Added     []string // key files
-	Dropped   []trust.KeyID
-	Keys      []trust.KeyID // of the draft now
-	Threshold int
+	Added     []string      `json:"added"` // key files
+	Dropped   []trust.KeyID `json:"dropped"`
+	Keys      []trust.KeyID `json:"keys"` // all keys of the draft
+	Threshold int           `json:"threshold"`
 }
 
 // Rotate changes the coordinator's keys in the draft. A threshold that the keys could not reach is refused with
 // Contradiction, an id that no key of the draft has with UnknownKey; nothing is changed then. Files of dropped keys stay:
 // the old threshold still needs them.
 func (c *Coordinator) Rotate(r Rotation, passphrase []byte, now trust.Time) (*Rotated, error) {
-	if c.pending != nil {
-		return nil, ErrPending
+	if err := c.CheckEditable(); err != nil {
+		return nil, err
 	}
 	if r.Add == 0 && len(r.Drop) == 0 && r.Threshold == 0 {
 		return nil, errors.New("rotating keys: nothing to do; add keys, drop keys or change the threshold")
@@ -54,21 +51,12 @@ func (c *Coordinator) Rotate(r Rotation, passphrase []byte, now trust.Time) (*Ro
 	if n := len(draft.Keys) + r.Add; r.Add < 0 || n > 9 || draft.Threshold < 1 || draft.Threshold > n {
 		return nil, trust.Refuse(trust.Contradiction, "threshold %d of %d keys, want at most 9 keys and a threshold that they can reach", draft.Threshold, n)
 	}
-	next := 0
 	for range r.Add {
-		for keydir.Exists(filepath.Join(c.dir, keyFile(next))) {
-			next++
-		}
-		private, err := newKey(filepath.Join(c.dir, keyFile(next)), passphrase)
+		path, err := draft.addKey(c.dir, passphrase)
 		if err != nil {
 			return nil, err
 		}
-		key, err := national.NewKey(private, national.RoleNational, "")
-		if err != nil {
-			return nil, err
-		}
-		draft.Keys = append(draft.Keys, key)
-		done.Added = append(done.Added, filepath.Join(c.dir, keyFile(next)))
+		done.Added = append(done.Added, path)
 	}
 	for _, k := range draft.Keys {
 		done.Keys = append(done.Keys, k.Key.ID())

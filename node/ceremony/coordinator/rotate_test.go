@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
@@ -40,7 +41,7 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 		{filepath.Join(dir, "keys/national-1.pem"), 2, 2, true, ""},
 	}
 	for _, step := range steps {
-		s, err := c.Sign(step.file, passphrase, now+1, coordinator.DefaultDays)
+		s, err := c.Sign(step.file, passphrase, now+1, signing.DefaultDays)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ package keydir
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,8 @@ import (
 	"reflect"
 
 	"github.com/hutong-project/hutong/node/atomicfile"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -78,14 +81,8 @@ func Write(path string, data []byte) error {
 
 // ReadJSON reads the file at path into v, strictly.
 func ReadJSON(path string, v any) error {
-	data, err := Read(path)
-	if err != nil {
-		return err
-	}
-	if err := strictjson.Unmarshal(data, v); err != nil {
-		return fmt.Errorf("reading %s: %w", path, err)
-	}
-	return nil
+	_, err := Parse(path, func(data []byte) (any, error) { return nil, strictjson.Unmarshal(data, v) })
+	return err
 }
 
 // WriteJSON writes v, which points to a struct, to the file at path, one member a line. What ReadJSON would refuse is refused.
@@ -122,4 +119,39 @@ func Remove(path string) error {
 		return err
 	}
 	return atomicfile.SyncFolder(filepath.Dir(path))
+}
+
+// Parse reads the file at path and parses it. An error names the file.
+func Parse[T any](path string, parse func([]byte) (T, error)) (v T, err error) {
+	data, err := Read(path)
+	if err != nil {
+		return v, err
+	}
+	if v, err = parse(data); err != nil {
+		return v, fmt.Errorf("reading %s: %w", path, err)
+	}
+	return v, nil
+}
+
+// WriteCertificate writes a DER certificate to path as PEM.
+func WriteCertificate(path string, der []byte) error {
+	return Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+}
+
+// NewKey generates an SM2 key and saves it at path, encrypted with passphrase. It fails if the file exists.
+func NewKey(path string, passphrase []byte) (*sm2sig.PrivateKey, error) {
+	key, err := sm2sig.Generate(nil)
+	if err != nil {
+		return nil, err
+	}
+	return key, keyfile.SaveSM2(path, key, passphrase)
+}
+
+// UnusedName returns the first name that does not exist in dir. It formats the numbers from, from+1, … with format.
+func UnusedName(dir, format string, from int) string {
+	for i := from; ; i++ {
+		if name := fmt.Sprintf(format, i); !Exists(filepath.Join(dir, name)) {
+			return name
+		}
+	}
 }

@@ -2,8 +2,7 @@ package province
 
 import (
 	"bytes"
-	"crypto/rand"
-	"encoding/pem"
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -13,9 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/list"
 )
 
@@ -31,9 +28,6 @@ const (
 	// backdating lets a certificate begin before now, for signers whose clock is behind this one's.
 	backdating = time.Hour
 )
-
-// ErrNoNational is returned when something needs the national list, which has not been taken in.
-var ErrNoNational = errors.New("the folder has no national list yet; take it in with `hutong province nodes`")
 
 // An AnchorGrant says what an authority is granted.
 type AnchorGrant struct {
@@ -57,22 +51,19 @@ func rolesOr(roles []list.Role) []list.Role {
 // AnchorAdd issues a certificate for the credential key of an authority's request and puts an anchor with it into the
 // draft, and the province's CA where it is missing (with empty subjects: it speaks for nobody, but chains lead over
 // it). A type that the national list does not grant the province is refused with OverClaim, unless Force is set.
-func (p *Province) AnchorAdd(request []byte, g AnchorGrant, passphrase []byte, now trust.Time) (*list.Anchor, error) {
+func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, passphrase []byte, now trust.Time) (*list.Anchor, error) {
 	r, _, err := authority.ReadRequest(request)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.mayAdd(r, g); err != nil {
+	if err := l.mayAdd(r, g); err != nil {
 		return nil, err
 	}
 	if g.Formats, err = formatNames(g.Formats); err != nil {
 		return nil, err
 	}
-	since := g.Since
-	if since.IsZero() {
-		since = now
-	}
-	der, err := p.issueCertificate(r, g.Roles, passphrase, min(now, since))
+	since := cmp.Or(g.Since, now)
+	der, err := l.enrollment.issueCertificate(r, g.Roles, passphrase, min(now, since))
 	if err != nil {
 		return nil, err
 	}
@@ -92,25 +83,22 @@ func (p *Province) AnchorAdd(request []byte, g AnchorGrant, passphrase []byte, n
 	} else {
 		a.StatusKeys = []list.StatusKey{{Key: r.StatusKey}}
 	}
-	draft := p.Draft.clone()
-	p.addCA(&draft, since)
+	draft := l.Draft.clone()
+	l.addCA(&draft, since)
 	draft.insert(a)
-	if err := p.saveDraft(draft, now); err != nil {
+	if err := l.saveDraft(draft, now); err != nil {
 		return nil, err
 	}
-	block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	return &a, keydir.Write(filepath.Join(p.dir, "certificates", r.ID+".pem"), block)
+	return &a, keydir.WriteCertificate(filepath.Join(l.dir, "certificates", r.ID+".pem"), der)
 }
 
-func (p *Province) mayAdd(r *authority.Request, g AnchorGrant) error {
-	switch {
-	case p.National == nil:
-		return ErrNoNational
-	case p.pending != nil:
-		return ErrPending
-	case r.Province != p.Code:
-		return trust.Refuse(trust.ForeignProvince, "the request is for province %s, this folder is of %s", r.Province, p.Code)
-	case p.Draft.find(r.ID) != nil:
+func (l *TrustList) mayAdd(r *authority.Request, g AnchorGrant) error {
+	switch err := l.checkGrantable(); {
+	case err != nil:
+		return err
+	case r.Province != l.enrollment.Request.Code:
+		return trust.Refuse(trust.ForeignProvince, "the request is for province %s, this folder is of %s", r.Province, l.enrollment.Request.Code)
+	case l.Draft.find(r.ID) != nil:
 		return fmt.Errorf("adding an anchor: there is one with id %s; a renewed certificate is a new anchor, so ask for another id", r.ID)
 	case len(g.Types) == 0 && slices.Contains(rolesOr(g.Roles), list.RoleIssuer):
 		return errors.New("adding an anchor: no credential type; name at least one")
@@ -119,41 +107,20 @@ func (p *Province) mayAdd(r *authority.Request, g AnchorGrant) error {
 	case g.Coverage != "" && g.Coverage != list.CoverageLog && g.Coverage != list.CoverageNone:
 		return fmt.Errorf("adding an anchor: coverage %.20q, want %s or %s", g.Coverage, list.CoverageLog, list.CoverageNone)
 	}
-	return p.checkTypes(g.Types, g.Force)
-}
-
-// issueCertificate makes the end-entity certificate of an authority under the province's CA.
-func (p *Province) issueCertificate(r *authority.Request, roles []list.Role, passphrase []byte, from trust.Time) ([]byte, error) {
-	key, err := keyfile.LoadSM2(filepath.Join(p.dir, caKey), passphrase)
-	if err != nil {
-		return nil, err
-	}
-	t := certs.Template{
-		CommonName: r.Name, Organization: r.Name, NotBefore: from.Add(-backdating), NotAfter: from.Add(certificateYears * year),
-	}
-	if !r.Province.Partner() {
-		t.OrganizationCode = r.Authority
-	}
-	if slices.Contains(roles, list.RoleTimeStamp) {
-		t.ExtendedKeyUsage = []string{certs.TimeStamping}
-		if len(roles) > 1 {
-			t.ExtendedKeyUsage = append(t.ExtendedKeyUsage, certs.DocumentSigning)
-		}
-	}
-	return certs.Issue(rand.Reader, t, r.CredentialKey, p.ca, key)
+	return l.enrollment.checkTypes(g.Types, g.Force)
 }
 
 // addCA puts the province's CA certificate into the draft, once.
-func (p *Province) addCA(d *Draft, since trust.Time) {
-	if slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool { return bytes.Equal(a.Certificate, p.ca.Raw) }) {
+func (l *TrustList) addCA(d *Draft, since trust.Time) {
+	if slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool { return bytes.Equal(a.Certificate, l.enrollment.ca.Raw) }) {
 		return
 	}
-	id := string(p.Code) + "-ca"
+	id := string(l.enrollment.Request.Code) + "-ca"
 	for n := 2; d.find(id) != nil; n++ { // a renewed CA certificate: the old one stays
-		id = fmt.Sprintf("%s-ca-%d", p.Code, n)
+		id = fmt.Sprintf("%s-ca-%d", l.enrollment.Request.Code, n)
 	}
 	d.insert(list.Anchor{
-		ID: id, Name: p.NameZH + "证照签发机构认证中心", Authority: p.Authority, Roles: []list.Role{list.RoleIssuer}, Certificate: p.ca.Raw,
+		ID: id, Name: l.enrollment.Request.NameZH + "证照签发机构认证中心", Authority: l.enrollment.Request.Authority, Roles: []list.Role{list.RoleIssuer}, Certificate: l.enrollment.ca.Raw,
 		Status: list.Granted, Since: since, StatusSigner: list.SignerSelf, StatusCoverage: list.Coverage{Kind: list.CoverageNone},
 	})
 }
@@ -169,11 +136,11 @@ type AnchorChange struct {
 
 // AnchorChange gives the anchor id of the draft another status; the one before goes into its history. Nothing is
 // ever taken out of the list: what was issued before keeps its answer.
-func (p *Province) AnchorChange(id string, c AnchorChange, now trust.Time) (*list.Anchor, error) {
-	if p.pending != nil {
-		return nil, ErrPending
+func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*list.Anchor, error) {
+	if err := l.CheckEditable(); err != nil {
+		return nil, err
 	}
-	draft := p.Draft.clone()
+	draft := l.Draft.clone()
 	a := draft.find(id)
 	switch {
 	case a == nil:
@@ -182,10 +149,7 @@ func (p *Province) AnchorChange(id string, c AnchorChange, now trust.Time) (*lis
 		return nil, fmt.Errorf("changing anchor %s: it is %s already, since %s", id, a.Status, a.Since)
 	}
 	if a.Status != c.Status {
-		since := c.Since
-		if since.IsZero() {
-			since = max(now, a.Since+1) // two changes within one second
-		}
+		since := cmp.Or(c.Since, max(now, a.Since+1)) // two changes within one second
 		if since <= a.Since {
 			return nil, fmt.Errorf("changing anchor %s: since %s is not after %s, since when it is %s", id, since, a.Since, a.Status)
 		}
@@ -195,6 +159,5 @@ func (p *Province) AnchorChange(id string, c AnchorChange, now trust.Time) (*lis
 	if !c.CompromisedSince.IsZero() {
 		a.CompromisedSince, a.LastTrustedIndex = c.CompromisedSince, &c.LastTrustedIndex
 	}
-	changed := *a
-	return &changed, p.saveDraft(draft, now)
+	return a, l.saveDraft(draft, now)
 }

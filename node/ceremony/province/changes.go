@@ -5,15 +5,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/sm3"
 )
 
 // Changes returns what changes from one trust list to the next, one line a change, for people to read before they
 // sign. A nil old stands for no list.
-func Changes(old, new *list.List) []string {
-	if old == nil {
-		old = &list.List{}
-	}
+func diff(old, new *list.List) []string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	was := map[string]*list.Anchor{}
@@ -129,4 +128,30 @@ func keyIDs(keys []list.StatusKey) []string {
 		}
 	}
 	return ids
+}
+
+func subjectKeyChanges(old, new *list.List) []string {
+	short := func(l *list.List) (digests []string) {
+		for _, d := range l.SubjectKeys() {
+			digests = append(digests, d.Short())
+		}
+		return digests
+	}
+	lines := setChanges("subject key", short(old), short(new))
+	if len(lines) > 0 && len(new.SubjectKeys()) > 1 {
+		lines = append(lines, "subject key "+old.SubjectKeyDigest.Short()+" is an earlier one from now on")
+	}
+	return lines
+}
+
+// listNames names status lists with who signs them, so that another key shows.
+func listNames(lists []list.StatusList) []string {
+	names := make([]string, len(lists))
+	for i, l := range lists {
+		names[i] = l.URI
+		for _, key := range l.Keys {
+			names[i] += " signed by " + trust.KeyID(sm3.Sum(key)).Short()
+		}
+	}
+	return names
 }

@@ -7,10 +7,9 @@ import (
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/compaction"
-	"github.com/hutong-project/hutong/trust/dsse"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
@@ -19,145 +18,109 @@ const compactionFile = "compaction.json"
 // ErrNoCompaction is returned when there is no statement to be signed or handed over.
 var ErrNoCompaction = errors.New("no compaction is waiting; plan one with `hutong province compact plan`")
 
-// KeepCompaction keeps a plan that a node made, to be signed, in the place of any before.
-func (p *Province) KeepCompaction(raw []byte) (*compaction.Document, error) {
+// A Compaction holds the statement that shortens the status log. The statement stays after publication, because a province that
+// joins later needs it signed by the current list keys.
+type Compaction struct {
+	dir        string
+	enrollment *Enrollment
+}
+
+func (c *Compaction) file() string { return filepath.Join(c.dir, compactionFile) }
+
+func (c *Compaction) publishedFile(d *compaction.Document) string {
+	return filepath.Join(c.dir, "published", fmt.Sprintf("compaction-%06d.json", d.New.Generation))
+}
+
+// Save stores a node's plan for signing. It replaces any earlier statement.
+func (c *Compaction) Save(raw []byte) (*compaction.Document, error) {
 	d, err := compaction.Read(raw)
 	if err != nil {
 		return nil, err
 	}
-	if d.Province != p.Code {
-		return nil, trust.Refuse(trust.ForeignProvince, "compaction of the log of %s, want of %s", d.Province, p.Code)
+	if code := c.enrollment.Request.Code; d.Province != code {
+		return nil, trust.Refuse(trust.ForeignProvince, "the compaction is for the log of %s, want %s", d.Province, code)
 	}
-	return d, keydir.Write(filepath.Join(p.dir, compactionFile), raw)
+	return d, keydir.Write(c.file(), raw)
 }
 
-// Compaction returns the statement that waits, and how far it is signed.
-func (p *Province) Compaction() (*compaction.Document, *Signing, error) {
-	path := filepath.Join(p.dir, compactionFile)
-	if p.National == nil {
-		return nil, nil, ErrNoNational
+// Pending returns the stored statement and its progress, or ErrNoCompaction.
+func (c *Compaction) Pending() (*compaction.Document, *signing.Progress, error) {
+	q, err := c.enrollment.quorum()
+	if err != nil {
+		return nil, nil, err
 	}
-	if !keydir.Exists(path) {
+	if !keydir.Exists(c.file()) {
 		return nil, nil, ErrNoCompaction
 	}
-	raw, err := keydir.Read(path)
+	d, err := keydir.Parse(c.file(), compaction.Read)
 	if err != nil {
 		return nil, nil, err
 	}
-	d, err := compaction.Read(raw)
-	if err != nil {
-		return nil, nil, fmt.Errorf("reading %s: %w", path, err)
-	}
-	envelope, err := dsse.Parse(raw, compaction.MaxBytes)
-	if err != nil {
-		return nil, nil, err
-	}
-	entry := p.Entry()
-	signers, err := envelope.Verify(compaction.PayloadType, national.PublicKeys(entry.ListKeys), entry.ListThreshold)
-	var missed *dsse.ThresholdError
-	if errors.As(err, &missed) {
-		signers, err = missed.Signers, nil
-	}
-	return d, &Signing{
-		Session: d.Session, Number: d.New.Generation, Digest: d.Digest, Signatures: len(signers), Threshold: entry.ListThreshold,
-	}, err
+	progress, err := q.Count(signing.Header{Session: d.Session, Number: d.New.Generation, Digest: d.Digest, Raw: d.Raw})
+	return d, progress, err
 }
 
-// SignCompaction adds the signature of the list key in keyFile. A key that does not stand in the national list is refused
-// with UnknownKey.
-func (p *Province) SignCompaction(keyFile string, passphrase []byte) (*Signing, error) {
-	d, _, err := p.Compaction()
+// Sign adds the signature of the list key in keyFile. A key that the national list does not name is rejected with UnknownKey.
+func (c *Compaction) Sign(keyFile string, passphrase []byte) (*signing.Progress, error) {
+	d, _, err := c.Pending()
 	if err != nil {
 		return nil, err
 	}
-	key, err := p.openListKey(keyFile, passphrase)
+	q, _ := c.enrollment.quorum() // Pending has checked it
+	key, err := q.OpenKey(keyFile, passphrase)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.addSignature(d, key); err != nil {
+	if err := c.addSignature(d, key); err != nil {
 		return nil, err
 	}
-	_, s, err := p.Compaction()
-	return s, err
+	_, progress, err := c.Pending()
+	return progress, err
 }
 
-func (p *Province) addSignature(d *compaction.Document, key *sm2sig.PrivateKey) error {
-	envelope, err := dsse.Parse(d.Raw, compaction.MaxBytes)
+func (c *Compaction) addSignature(d *compaction.Document, key *sm2sig.PrivateKey) error {
+	raw, err := signing.AddSignature(d.Raw, key)
 	if err != nil {
 		return err
 	}
-	if err := envelope.Sign(key); err != nil {
-		return err
-	}
-	raw, err := envelope.Marshal()
-	if err != nil {
-		return err
-	}
-	return keydir.Write(filepath.Join(p.dir, compactionFile), raw)
+	return keydir.Write(c.file(), raw)
 }
 
-// countersign adds the signature of a key that signs a trust list to the last compaction that a node took, too: who joins
-// needs it under the list keys of the day.
-func (p *Province) countersign(key *sm2sig.PrivateKey) error {
-	d, taken, err := p.lastCompaction()
-	if taken == nil || err != nil {
-		return err
-	}
-	envelope, err := dsse.Parse(d.Raw, compaction.MaxBytes)
-	if err != nil {
-		return err
-	}
-	if _, err := envelope.Verify(compaction.PayloadType, []*sm2sig.PublicKey{key.Public()}, 1); err == nil {
-		return nil // it has signed
-	}
-	return p.addSignature(d, key)
+// Published records that a node has accepted the statement.
+func (c *Compaction) Published(d *compaction.Document) error {
+	return keydir.Write(c.publishedFile(d), d.Raw)
 }
 
-// RenewedCompaction returns the last compaction that a node took, when it is complete and has got signatures since: nodes are
-// to be given it again. nil: there is none.
-func (p *Province) RenewedCompaction() (*compaction.Document, error) {
-	d, taken, err := p.lastCompaction()
-	if taken == nil || err != nil || bytes.Equal(d.Raw, taken) {
-		return nil, err
+// countersign signs the stored statement if it has been published. Every key that signs a trust list passes through here.
+func (c *Compaction) countersign(key *sm2sig.PrivateKey) error {
+	d, _, err := c.last()
+	if d == nil {
+		return err
 	}
-	if _, s, err := p.Compaction(); err != nil || !s.Complete() {
+	return c.addSignature(d, key)
+}
+
+// Renewed returns the published statement if it has gained signatures and is complete, or else nil. Publish the result again.
+func (c *Compaction) Renewed() (*compaction.Document, error) {
+	d, renewed, err := c.last()
+	if !renewed {
 		return nil, err
 	}
 	return d, nil
 }
 
-// lastCompaction returns the statement that is kept, and its bytes when a node took it; nil where none did.
-func (p *Province) lastCompaction() (d *compaction.Document, taken []byte, err error) {
-	d, _, err = p.Compaction()
+// last returns the stored statement if it has been published, or else nil.
+func (c *Compaction) last() (d *compaction.Document, renewed bool, err error) {
+	d, progress, err := c.Pending()
 	if errors.Is(err, ErrNoCompaction) {
-		return nil, nil, nil
+		return nil, false, nil
 	}
-	if err != nil {
-		return nil, nil, err
+	if err != nil || !keydir.Exists(c.publishedFile(d)) {
+		return nil, false, err
 	}
-	path := p.takenFile(d)
-	if !keydir.Exists(path) {
-		return d, nil, nil
+	published, err := keydir.Parse(c.publishedFile(d), compaction.Read)
+	if err != nil || published.Digest != d.Digest {
+		return nil, false, err
 	}
-	raw, err := keydir.Read(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	before, err := compaction.Read(raw)
-	if err != nil {
-		return nil, nil, fmt.Errorf("reading %s: %w", path, err)
-	}
-	if before.Digest != d.Digest {
-		return d, nil, nil
-	}
-	return d, raw, nil
-}
-
-func (p *Province) takenFile(d *compaction.Document) string {
-	return filepath.Join(p.dir, "published", fmt.Sprintf("compaction-%06d.json", d.New.Generation))
-}
-
-// Compacted notes that a node has taken the statement. It is kept: after a change of list keys the new ones sign it, too.
-func (p *Province) Compacted(d *compaction.Document) error {
-	return keydir.Write(p.takenFile(d), d.Raw)
+	return d, progress.Complete && !bytes.Equal(d.Raw, published.Raw), nil
 }

@@ -16,7 +16,7 @@ func TestCompactionOnItsWay(t *testing.T) {
 	w := newWorld(t, province.Options{ListKeys: 2, ListThreshold: 2}, licence+"*")
 	w.join()
 	p := w.province
-	if _, _, err := p.Compaction(); !errors.Is(err, province.ErrNoCompaction) {
+	if _, _, err := p.Compaction.Pending(); !errors.Is(err, province.ErrNoCompaction) {
 		t.Errorf("Compaction() = %v, want %v", err, province.ErrNoCompaction)
 	}
 	s := compaction.Statement{
@@ -26,56 +26,56 @@ func TestCompactionOnItsWay(t *testing.T) {
 	}
 	foreign := s
 	foreign.Province = "330000"
-	if _, err := p.KeepCompaction(unsigned(t, foreign.Sign)); codeOf(err) != trust.ForeignProvince {
-		t.Errorf("KeepCompaction(another province's) = %v, want %s", err, trust.ForeignProvince)
+	if _, err := p.Compaction.Save(unsigned(t, foreign.Sign)); codeOf(err) != trust.ForeignProvince {
+		t.Errorf("Compaction.Save(another province's) = %v, want %s", err, trust.ForeignProvince)
 	}
-	if _, err := p.KeepCompaction(unsigned(t, s.Sign)); err != nil {
+	if _, err := p.Compaction.Save(unsigned(t, s.Sign)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.SignCompaction(filepath.Join(p.Folder(), "keys", "head.pem"), passphrase); codeOf(err) != trust.UnknownKey {
-		t.Errorf("SignCompaction(the head key) = %v, want %s", err, trust.UnknownKey)
+	if _, err := p.Compaction.Sign(filepath.Join(p.Dir(), "keys", "head.pem"), passphrase); codeOf(err) != trust.UnknownKey {
+		t.Errorf("Compaction.Sign(the head key) = %v, want %s", err, trust.UnknownKey)
 	}
 	for i, want := range []int{1, 1, 2} {
-		signing, err := p.SignCompaction(p.ListKeyFile(i/2), passphrase)
-		if err != nil || signing.Signatures != want || signing.Complete() != (want == 2) {
-			t.Fatalf("SignCompaction(%d) = %+v, %v, want %d signatures of 2", i, signing, err, want)
+		signing, err := p.Compaction.Sign(p.ListKeyFile(i/2), passphrase)
+		if err != nil || signing.Signatures != want || signing.Complete != (want == 2) {
+			t.Fatalf("Compaction.Sign(%d) = %+v, %v, want %d signatures of 2", i, signing, err, want)
 		}
 	}
-	d, signing, err := p.Compaction()
-	if err != nil || !signing.Complete() || d.CheckSigned(p.Entry()) != nil {
+	d, signing, err := p.Compaction.Pending()
+	if err != nil || !signing.Complete || d.CheckSigned(p.Entry()) != nil {
 		t.Fatalf("Compaction() = %+v, %v, want it complete", signing, err)
 	}
-	if err := p.Compacted(d); err != nil {
-		t.Errorf("Compacted() = %v, want no error", err)
+	if err := p.Compaction.Published(d); err != nil {
+		t.Errorf("Compaction.Published() = %v, want no error", err)
 	}
-	if again, err := p.RenewedCompaction(); again != nil || err != nil {
-		t.Errorf("RenewedCompaction() = %v, %v, want none: nothing was signed since", again, err)
+	if again, err := p.Compaction.Renewed(); again != nil || err != nil {
+		t.Errorf("Compaction.Renewed() = %v, %v, want none: nothing was signed since", again, err)
 	}
 
 	// Whoever signs the next trust list signs the compaction as well: the keys may be others by then.
-	if _, err := p.KeepCompaction(unsigned(t, s.Sign)); err != nil {
+	if _, err := p.Compaction.Save(unsigned(t, s.Sign)); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 2 {
-		if again, err := p.RenewedCompaction(); again != nil || err != nil {
-			t.Errorf("RenewedCompaction() after %d of 2 signatures = %v, %v, want none", i, again, err)
+		if again, err := p.Compaction.Renewed(); again != nil || err != nil {
+			t.Errorf("Compaction.Renewed() after %d of 2 signatures = %v, %v, want none", i, again, err)
 		}
-		if _, err := p.ListSign(p.ListKeyFile(i), passphrase, now, 7); err != nil {
+		if _, err := p.List.Sign(p.ListKeyFile(i), passphrase, now, 7); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if again, err := p.RenewedCompaction(); err != nil || again == nil || again.Digest != d.Digest || again.CheckSigned(p.Entry()) != nil {
-		t.Errorf("RenewedCompaction() = %+v, %v, want the statement, complete", again, err)
+	if again, err := p.Compaction.Renewed(); err != nil || again == nil || again.Digest != d.Digest || again.CheckSigned(p.Entry()) != nil {
+		t.Errorf("Compaction.Renewed() = %+v, %v, want the statement, complete", again, err)
 	}
 	other := s
 	other.Issued, other.HistoryFrom = other.Issued+1, other.HistoryFrom+1
-	if _, err := p.KeepCompaction(unsigned(t, other.Sign)); err != nil {
+	if _, err := p.Compaction.Save(unsigned(t, other.Sign)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.ListSign(p.ListKeyFile(0), passphrase, now, 7); err != nil {
+	if _, err := p.List.Sign(p.ListKeyFile(0), passphrase, now, 7); err != nil {
 		t.Fatal(err)
 	}
-	if _, signing, err := p.Compaction(); err != nil || signing.Signatures != 0 {
+	if _, signing, err := p.Compaction.Pending(); err != nil || signing.Signatures != 0 {
 		t.Errorf("a plan that no node took has %+v, %v, want no signature: nobody agreed to it", signing, err)
 	}
 }

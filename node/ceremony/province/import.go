@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/list"
@@ -59,20 +60,16 @@ func (i *ImportedAnchor) typesOf(c *certs.Certificate) ([]string, error) {
 
 // AnchorImport puts an anchor with a certificate that is there already (PEM) into the draft. It refuses what every node would refuse, with the
 // same code, unless Force is set.
-func (p *Province) AnchorImport(certificate []byte, i ImportedAnchor, now trust.Time) (*list.Anchor, error) {
-	keys, err := i.statusKeys(p.Code)
-	switch {
+func (l *TrustList) ImportAnchor(certificate []byte, i ImportedAnchor, now trust.Time) (*list.Anchor, error) {
+	keys, err := i.statusKeys(l.enrollment.Request.Code)
+	switch err := cmp.Or(err, l.checkGrantable()); {
 	case err != nil:
 		return nil, err
-	case p.National == nil:
-		return nil, ErrNoNational
-	case p.pending != nil:
-		return nil, ErrPending
 	case i.ID == "" || i.Name == "" || i.Authority == "":
 		return nil, errors.New("importing an anchor: name its id, name and authority, or the request that has them")
 	case i.Coverage == list.CoverageLog && keys == nil && i.Signer != list.SignerOperator:
 		return nil, errors.New("importing an anchor: coverage log wants a status key, in the authority's request, or operator as its signer")
-	case p.Draft.find(i.ID) != nil:
+	case l.Draft.find(i.ID) != nil:
 		return nil, fmt.Errorf("importing an anchor: there is one with id %s; a renewed certificate is a new anchor", i.ID)
 	case len(i.Formats) == 0:
 		return nil, errors.New("importing an anchor: name at least one format")
@@ -87,10 +84,7 @@ func (p *Province) AnchorImport(certificate []byte, i ImportedAnchor, now trust.
 	if i.Formats, err = formatNames(i.Formats); err != nil {
 		return nil, err
 	}
-	since := i.Since
-	if since.IsZero() {
-		since = now
-	}
+	since := cmp.Or(i.Since, now)
 	a := list.Anchor{
 		ID: i.ID, Name: i.Name, Authority: i.Authority, Roles: rolesOr(i.Roles), Certificate: chain[0].Raw,
 		Subjects: i.Subjects, CredentialTypes: slices.Clone(i.Types), Formats: i.Formats,
@@ -100,22 +94,18 @@ func (p *Province) AnchorImport(certificate []byte, i ImportedAnchor, now trust.
 	if i.Coverage == list.CoverageLog {
 		a.StatusCoverage.Since = since
 	}
-	draft := p.Draft.clone()
+	draft := l.Draft.clone()
 	draft.insert(a)
 	if !i.Force {
-		raw, err := p.next(draft, now, DefaultDays).Sign()
+		d, err := l.build(draft, now, signing.DefaultDays)
 		if err != nil {
 			return nil, err
 		}
-		d, err := list.Read(raw)
-		if err != nil {
-			return nil, err
-		}
-		for _, r := range list.Evaluate(d, p.Entry(), p.National.Roots).Refused {
+		for _, r := range list.Evaluate(d, l.enrollment.Entry(), l.enrollment.National.Roots).Refused {
 			if r.ID == i.ID {
 				return nil, trust.Refuse(r.Code, "%s", r.Detail)
 			}
 		}
 	}
-	return &a, p.saveDraft(draft, now)
+	return &a, l.saveDraft(draft, now)
 }

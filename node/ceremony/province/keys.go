@@ -1,7 +1,6 @@
 package province
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -10,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // minKeyPrefix is how much of a key's id, in hexadecimal digits, must be given to name it.
@@ -69,15 +68,12 @@ func (p *Province) ChangeKeys(c KeyChange, passphrase []byte) (*KeyChanged, erro
 		return nil, err
 	}
 	if c.Add {
-		file := p.freeFile("keys/list-%d.pem", 1)
+		file := keydir.UnusedName(p.dir, "keys/list-%d.pem", 1)
 		if c.Role == national.RoleHead {
-			file = p.freeFile("keys/head-%d.pem", 2)
+			file = keydir.UnusedName(p.dir, "keys/head-%d.pem", 2)
 		}
-		private, err := sm2sig.Generate(nil)
+		private, err := keydir.NewKey(filepath.Join(p.dir, file), passphrase)
 		if err != nil {
-			return nil, err
-		}
-		if err := keyfile.SaveSM2(filepath.Join(p.dir, file), private, passphrase); err != nil {
 			return nil, err
 		}
 		key, err := national.NewKey(private, c.Role, p.Code)
@@ -92,7 +88,7 @@ func (p *Province) ChangeKeys(c KeyChange, passphrase []byte) (*KeyChanged, erro
 		return nil, err
 	}
 	p.State.HeadFiles = files
-	if err := keydir.WriteJSON(filepath.Join(p.dir, stateFile), p.State); err != nil {
+	if err := p.State.save(p.dir); err != nil {
 		return nil, err
 	}
 	done.Digest = p.Digest
@@ -102,120 +98,20 @@ func (p *Province) ChangeKeys(c KeyChange, passphrase []byte) (*KeyChanged, erro
 // keepsList refuses keys under which the published trust list would count no longer once the coordinator lists them: until the
 // next one had reached every node, nothing of the province could be verified.
 func (p *Province) keepsList(c KeyChange, r *Request) error {
-	if p.last == nil || c.Stolen || c.Role != national.RoleList && c.ListThreshold == 0 {
+	if p.List.Last() == nil || c.Stolen || c.Role != national.RoleList && c.ListThreshold == 0 {
 		return nil
 	}
-	if err := p.last.CheckKeys(&national.Province{Code: p.Code, ListKeys: r.ListKeys, ListThreshold: r.ListThreshold}); err != nil {
-		return trust.Refuse(trust.WrongSuccession, "trust list %d would count no longer: publish one that keys which stay have signed before this (%v)", p.last.Number, err)
+	if err := p.List.Last().CheckKeys(&national.Province{Code: p.Code, ListKeys: r.ListKeys, ListThreshold: r.ListThreshold}); err != nil {
+		return trust.Refuse(trust.WrongSuccession, "trust list %d would count no longer: publish one that keys which stay have signed before this (%v)", p.List.Last().Number, err)
 	}
 	return nil
 }
 
-// errKeyAway is returned when a key that a request names is not in the folder.
-var errKeyAway = errors.New("bring it back for this")
-
-// signRequest signs a request with every key that it names, writes it and returns the files of its head keys. It returns
-// errKeyAway, and has changed nothing, when one of them lies elsewhere.
-func (p *Province) signRequest(r Request, passphrase []byte) (headFiles []string, err error) {
-	held, err := p.openKeys(passphrase)
-	if err != nil {
-		return nil, err
-	}
-	var signers []*sm2sig.PrivateKey
-	named := append(national.PublicKeys(r.ListKeys), national.PublicKeys(r.HeadKeys)...)
-	if r.CAKey != nil {
-		named = append(named, r.CAKey)
-	}
-	for _, public := range named {
-		at := slices.IndexFunc(held, func(k heldKey) bool { return k.private.Public().Equal(public) })
-		if at < 0 {
-			return nil, fmt.Errorf("signing the request: the file of key %s is not in %s; %w", public.ID().Short(), filepath.Join(p.dir, "keys"), errKeyAway)
-		}
-		signers = append(signers, held[at].private)
-		if slices.ContainsFunc(r.HeadKeys, func(k national.Key) bool { return k.Key.Equal(public) }) {
-			headFiles = append(headFiles, held[at].file)
-		}
-	}
-	raw, err := keydir.SignRequest(RequestType, r, signers...)
-	if err != nil {
-		return nil, err
-	}
-	read, digest, err := ReadRequest(raw)
-	if err != nil {
-		return nil, err
-	}
-	p.Request, p.Digest = *read, digest
-	return headFiles, keydir.Write(filepath.Join(p.dir, RequestFile), raw)
-}
-
-type heldKey struct {
-	file    string // relative to the folder
-	private *sm2sig.PrivateKey
-}
-
-// openKeys opens the keys of the folder that a request may name.
-func (p *Province) openKeys(passphrase []byte) ([]heldKey, error) {
-	var files []string
-	for _, pattern := range []string{"list-*.pem", "head*.pem", "ca.pem"} {
-		found, err := filepath.Glob(filepath.Join(p.dir, "keys", pattern))
-		if err != nil {
-			return nil, err
-		}
-		files = append(files, found...)
-	}
-	var held []heldKey
-	for _, path := range files {
-		private, err := keyfile.LoadSM2(path, passphrase)
-		if err != nil {
-			return nil, err
-		}
-		held = append(held, heldKey{"keys/" + filepath.Base(path), private})
-	}
-	return held, nil
-}
-
-// openListKey opens a key that is to sign for the province. One that is no list key in the national list that the folder has
-// is refused with UnknownKey.
-func (p *Province) openListKey(file string, passphrase []byte) (*sm2sig.PrivateKey, error) {
-	key, err := keyfile.LoadSM2(file, passphrase)
-	if err != nil {
-		return nil, err
-	}
-	if !sharesKey(p.Entry().ListKeys, []national.Key{{Key: key.Public()}}) {
-		return nil, trust.Refuse(trust.UnknownKey, "%s holds key %s, which is no list key of %s in national list %d, the newest that this folder has; take in the one that names the key with `hutong province nodes`",
-			file, key.Public().ID().Short(), p.Code, p.National.Sequence)
-	}
-	return key, nil
-}
-
-// checkKeys refuses a national list in which the province has none of its list keys or none of its head keys. Its keys are those
-// of the request and those of the national list that the folder has: the request is ahead of the lists while keys change, by
-// all keys after a theft.
-func (p *Province) checkKeys(d *national.Document) error {
-	entry, _ := d.Province(p.Code)
-	listKeys, headKeys := p.Request.ListKeys, p.Request.HeadKeys
-	if held := p.Entry(); held != nil {
-		listKeys, headKeys = slices.Concat(listKeys, held.ListKeys), slices.Concat(headKeys, held.HeadKeys)
-	}
-	if !sharesKey(entry.ListKeys, listKeys) || !sharesKey(entry.HeadKeys, headKeys) {
-		return trust.Refuse(trust.UnknownKey, "national list %d has other keys for %s than %s; was another request admitted?", d.Sequence, p.Code, RequestFile)
-	}
-	return nil
-}
-
-func sharesKey(a, b []national.Key) bool {
+// SharesKey reports whether a and b have a key in common.
+func SharesKey(a, b []national.Key) bool {
 	return slices.ContainsFunc(a, func(x national.Key) bool {
 		return slices.ContainsFunc(b, func(y national.Key) bool { return x.Key.Equal(y.Key) })
 	})
-}
-
-// freeFile returns the first file name, counted from so much on, that no key has. No key is ever overwritten.
-func (p *Province) freeFile(format string, from int) string {
-	for i := from; ; i++ {
-		if file := fmt.Sprintf(format, i); !keydir.Exists(filepath.Join(p.dir, file)) {
-			return file
-		}
-	}
 }
 
 // headFiles returns the files of the head keys, relative to the folder.
@@ -253,4 +149,63 @@ func keyWith(ids []trust.KeyID, prefix, of string) (int, error) {
 		return 0, trust.Refuse(trust.UnknownKey, "no key of the %s has an id that begins with %.70s", of, prefix)
 	}
 	return found, nil
+}
+
+// AddOperatorKey makes one more key with which the cluster signs for authorities that cannot, and lists it beside the others.
+// Nodes sign with the one that their configuration names.
+func (p *Province) AddOperatorKey(passphrase []byte, now trust.Time) (*StatusKey, error) {
+	if err := p.List.CheckEditable(); err != nil {
+		return nil, err
+	}
+	file := keydir.UnusedName(p.dir, "keys/operator-%d.pem", 2)
+	private, err := keydir.NewKey(filepath.Join(p.dir, file), passphrase)
+	if err != nil {
+		return nil, err
+	}
+	key := list.StatusKey{Key: private.Public()}
+	draft := p.List.Draft.clone()
+	draft.OperatorStatusKeys = append(draft.OperatorStatusKeys, key)
+	if err := p.List.saveDraft(draft, now); err != nil {
+		return nil, err
+	}
+	p.Operator, p.OperatorFile = append(p.Operator, key.Key), file
+	return &StatusKey{StatusKey: &key, File: filepath.Join(p.dir, file)}, p.State.save(p.dir)
+}
+
+// A SubjectKeyMade tells what AddSubjectKey did.
+type SubjectKeyMade struct {
+	File    string       `json:"file"`
+	Digest  trust.Digest `json:"digest"`  // SM3 of the key, which the next trust list names
+	Earlier int          `json:"earlier"` // number of earlier keys in that list
+}
+
+// AddSubjectKey makes the province's subject key, or the next one: the draft names it as the present one and the one
+// before as an earlier one, under which what was said stays to be found. Its file must stand under keys.subject of a node
+// before a list that names it is published. A key is never taken out.
+func (p *Province) AddSubjectKey(passphrase []byte, now trust.Time) (*SubjectKeyMade, error) {
+	if err := p.List.CheckEditable(); err != nil {
+		return nil, err
+	}
+	d := p.List.Draft.clone()
+	if len(d.EarlierSubjectKeys) == list.MaxEarlierSubjectKeys {
+		return nil, trust.Refuse(trust.TooLarge, "the trust list names %d earlier subject keys already, which is all it can", list.MaxEarlierSubjectKeys)
+	}
+	file := keydir.UnusedName(p.dir, "keys/subject-%d.pem", 1)
+	path := filepath.Join(p.dir, file)
+	key, err := keyfile.NewSubjectKey(path, passphrase)
+	if err != nil {
+		return nil, err
+	}
+	if !d.SubjectKeyDigest.IsZero() {
+		d.EarlierSubjectKeys = append(slices.Clone(d.EarlierSubjectKeys), d.SubjectKeyDigest)
+	}
+	d.SubjectKeyDigest = key.Digest()
+	p.State.SubjectFiles = append(p.State.SubjectFiles, file)
+	if err := p.State.save(p.dir); err != nil {
+		return nil, err
+	}
+	if err := p.List.saveDraft(d, now); err != nil {
+		return nil, err
+	}
+	return &SubjectKeyMade{File: path, Digest: d.SubjectKeyDigest, Earlier: len(d.EarlierSubjectKeys)}, nil
 }

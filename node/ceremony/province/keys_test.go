@@ -23,7 +23,7 @@ func TestFolderGoesOnWhileKeysChange(t *testing.T) {
 			}
 			w.change(province.KeyChange{Role: role, Add: true})
 			w.change(province.KeyChange{Role: role, Drop: old.String()})
-			p, err := province.Load(w.province.Folder())
+			p, err := province.Load(w.province.Dir())
 			if err != nil {
 				t.Fatalf("Load after the key of the national list was dropped = %v, want no error", err)
 			}
@@ -32,7 +32,7 @@ func TestFolderGoesOnWhileKeysChange(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := p.Nodes(p.National.Raw, ca); err != nil {
+			if _, err := p.ImportNational(p.National.Raw, ca); err != nil {
 				t.Errorf("Nodes with the list of before the change = %v, want no error", err)
 			}
 		})
@@ -50,13 +50,13 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	if err := os.Chmod(key, 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.province.RotatePeer("310000-1", passphrase); err == nil {
+	if _, err := w.province.Cluster.RotatePeer("310000-1", passphrase); err == nil {
 		t.Fatal("RotatePeer with a list key that others can read = nil, want an error")
 	}
 	if err := os.Chmod(key, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, err := w.province.RotatePeer("310000-1", passphrase)
+	r, err := w.province.Cluster.RotatePeer("310000-1", passphrase)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	if err := os.Rename(key, filepath.Join(t.TempDir(), "list-2.pem")); err != nil {
 		t.Fatal(err)
 	}
-	if r, err = w.province.RotatePeer("310000-2", passphrase); err != nil || !r.Request.IsZero() {
+	if r, err = w.province.Cluster.RotatePeer("310000-2", passphrase); err != nil || !r.Request.IsZero() {
 		t.Errorf("RotatePeer without a list key = request %s, %v, want none and no error", r.Request, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
@@ -94,7 +95,7 @@ func TestRepin(t *testing.T) {
 	}
 	w.admit("a*")
 	list, ca := w.signed()
-	if _, err := w.province.Nodes(list, ca); codeOf(err) != trust.NotPinned {
+	if _, err := w.province.ImportNational(list, ca); codeOf(err) != trust.NotPinned {
 		t.Errorf("Nodes(a list in place of the pinned one) = %v, want %s", err, trust.NotPinned)
 	}
 	edit := func(old, new string) {
@@ -109,20 +110,20 @@ func TestRepin(t *testing.T) {
 	}
 	edit("level: info", "level: debug")
 
-	data := filepath.Join(w.province.Folder(), "node-2", "data")
+	data := filepath.Join(w.province.Dir(), "node-2", "data")
 	if err := os.MkdirAll(filepath.Join(data, "raft"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.province.Repin(list); codeOf(err) != trust.NotReady {
+	if _, err := w.province.Cluster.Repin(list); codeOf(err) != trust.NotReady {
 		t.Errorf("Repin() with data of a node = %v, want %s", err, trust.NotReady)
 	}
 	if err := os.Remove(filepath.Join(data, "raft")); err != nil {
 		t.Fatal(err)
 	}
-	if changed, err := w.province.Repin(list); err != nil || !slices.Equal(changed, configs) {
+	if changed, err := w.province.Cluster.Repin(list); err != nil || !slices.Equal(changed, configs) {
 		t.Fatalf("Repin() = %q, %v, want %q", changed, err, configs)
 	}
-	if written, err := w.province.Nodes(list, ca); err != nil || len(written) > 0 {
+	if written, err := w.province.ImportNational(list, ca); err != nil || len(written) > 0 {
 		t.Errorf("Nodes() after Repin() = %q, %v, want no file and no error", written, err)
 	}
 	for i, file := range configs {
@@ -141,7 +142,7 @@ func TestRepin(t *testing.T) {
 	}
 	w.admit("b*")
 	list, _ = w.signed()
-	if changed, err := w.province.Repin(list); err != nil || len(changed) > 0 {
+	if changed, err := w.province.Cluster.Repin(list); err != nil || len(changed) > 0 {
 		t.Errorf("Repin(the next list) = %q, %v, want no change", changed, err)
 	}
 }
@@ -149,11 +150,11 @@ func TestRepin(t *testing.T) {
 // addNode adds a node and returns the file of its configuration.
 func (w *world) addNode() string {
 	w.t.Helper()
-	addresses, err := w.province.NextAddresses("", 0)
+	addresses, err := w.province.Cluster.NextAddresses("", 0)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	file, err := w.province.AddNode(addresses, passphrase, time.Now())
+	file, err := w.province.Cluster.AddNode(addresses, passphrase, time.Now())
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -163,7 +164,7 @@ func (w *world) addNode() string {
 // edit changes province.json and loads the folder again.
 func (w *world) edit(change func(state map[string]any)) {
 	w.t.Helper()
-	path := filepath.Join(w.province.Folder(), "province.json")
+	path := filepath.Join(w.province.Dir(), "province.json")
 	raw, err := os.ReadFile(path)
 	if err != nil {
 		w.t.Fatal(err)
@@ -179,7 +180,7 @@ func (w *world) edit(change func(state map[string]any)) {
 	if err := os.WriteFile(path, raw, 0o600); err != nil {
 		w.t.Fatal(err)
 	}
-	if w.province, err = province.Load(w.province.Folder()); err != nil {
+	if w.province, err = province.Load(w.province.Dir()); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -190,10 +191,10 @@ func TestRemoveNode(t *testing.T) {
 	configs := w.join()
 	p := w.province
 	gone := p.State.Nodes[1]
-	if _, err := p.RemoveNode(gone.ID, []byte("another")); err == nil || p.State.Nodes[1].Gone {
+	if _, err := p.Cluster.RemoveNode(gone.ID, []byte("another")); err == nil || p.State.Nodes[1].Gone {
 		t.Errorf("RemoveNode() with a wrong passphrase = %v, the node gone: %v; want an error and no change", err, p.State.Nodes[1].Gone)
 	}
-	request, err := p.RemoveNode(gone.ID, passphrase)
+	request, err := p.Cluster.RemoveNode(gone.ID, passphrase)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +207,7 @@ func TestRemoveNode(t *testing.T) {
 	if l := w.sign(1, now); names(l.Peers) || len(l.Peers) != 2 {
 		t.Errorf("the next trust list names %v, want the two that are left", l.Peers)
 	}
-	if _, err := p.RotatePeer(gone.ID, passphrase); err == nil {
+	if _, err := p.Cluster.RotatePeer(gone.ID, passphrase); err == nil {
 		t.Error("RotatePeer() of the node that is gone = nil, want an error")
 	}
 	for _, file := range configs {
@@ -227,14 +228,14 @@ func TestRemoveNode(t *testing.T) {
 	}
 
 	// Its addresses are free, its id is not.
-	if _, err := p.AddNode(gone.Addresses, passphrase, time.Now()); err != nil {
+	if _, err := p.Cluster.AddNode(gone.Addresses, passphrase, time.Now()); err != nil {
 		t.Errorf("AddNode() at the addresses of the node that is gone = %v, want nil", err)
 	}
 	if added := p.State.Nodes[3]; added.ID == gone.ID {
 		t.Errorf("the node that was added has the id %s of the one that is gone", added.ID)
 	}
 	for i, test := range []struct{ id, want string }{{p.State.Nodes[0].ID, ""}, {p.State.Nodes[2].ID, ""}, {p.State.Nodes[3].ID, "only node"}, {"310000-9", "no node"}} {
-		_, err := p.RemoveNode(test.id, passphrase)
+		_, err := p.Cluster.RemoveNode(test.id, passphrase)
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%d: RemoveNode(%s) = %v, want an error with %q", i, test.id, err, test.want)
 		}
@@ -267,12 +268,12 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	same("at first", one, two, three)
 	files = append(files, w.addNode())
 	same("after one was added", one, two, three, four)
-	if _, err := p.RemoveNode("310000-2", passphrase); err != nil {
+	if _, err := p.Cluster.RemoveNode("310000-2", passphrase); err != nil {
 		t.Fatal(err)
 	}
 	files = slices.Delete(files, 1, 2)
 	same("after one was removed", one, three, four)
-	if _, _, err := p.MoveNode("310000-1", "10.9.0.1", "192.168.0.1", passphrase); err != nil {
+	if _, _, err := p.Cluster.MoveNode("310000-1", "10.9.0.1", "192.168.0.1", passphrase); err != nil {
 		t.Fatal(err)
 	}
 	same("after one moved", "310000-1 10.9.0.1:7101", three, four)
@@ -284,7 +285,7 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 		t.Errorf("the node that moved listens on %s, %s and %s, want 192.168.0.1 and its ports", cfg.Cluster.Listen, cfg.Federation.Listen, cfg.API.Listen)
 	}
 	for _, host := range []string{"0.0.0.0", "[::1]", "10.0.0.1:7000"} {
-		if _, _, err := p.MoveNode("310000-1", host, "", passphrase); err == nil {
+		if _, _, err := p.Cluster.MoveNode("310000-1", host, "", passphrase); err == nil {
 			t.Errorf("MoveNode(%s) = nil, want an error", host)
 		}
 		if _, err := province.Layout([]string{host}, 7100, 1); err == nil {
@@ -296,10 +297,10 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 func TestRemoveNodeWhileAListIsSigned(t *testing.T) {
 	w := newWorld(t, province.Options{ListKeys: 2, ListThreshold: 2})
 	w.join()
-	if _, err := w.province.ListSign(w.province.ListKeyFile(0), passphrase, now, province.DefaultDays); err != nil {
+	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), passphrase, now, signing.DefaultDays); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.province.RemoveNode("310000-2", passphrase); !errors.Is(err, province.ErrPending) {
+	if _, err := w.province.Cluster.RemoveNode("310000-2", passphrase); !errors.Is(err, signing.ErrPending) {
 		t.Errorf("RemoveNode() while a list is signed = %v, want ErrPending: that list names the node", err)
 	}
 }
@@ -321,7 +322,7 @@ func TestNodesMayAskEachOther(t *testing.T) {
 		w := newWorld(t, province.Options{Nodes: nodes})
 		w.join()
 		want := append([]string{"127.0.0.0/8", "::1/128"}, test.want...)
-		if got := w.province.NodeConfig(1).API.Allow; !slices.Equal(got, want) {
+		if got := w.province.Cluster.NodeConfig(1).API.Allow; !slices.Equal(got, want) {
 			t.Errorf("api.allow with hosts %q = %q, want %q", test.hosts, got, want)
 		}
 	}
@@ -347,18 +348,18 @@ func TestWhoMayAskFollowsTheNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a, err := p.NextAddresses("10.44.0.4", 0)
+	a, err := p.Cluster.NextAddresses("10.44.0.4", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	added, err := p.AddNode(a, passphrase, time.Now())
+	added, err := p.Cluster.AddNode(a, passphrase, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := p.MoveNode("310000-1", "10.55.0.1", "", passphrase); err != nil {
+	if _, _, err := p.Cluster.MoveNode("310000-1", "10.55.0.1", "", passphrase); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.RemoveNode("310000-2", passphrase); err != nil {
+	if _, err := p.Cluster.RemoveNode("310000-2", passphrase); err != nil {
 		t.Fatal(err)
 	}
 	want := append(slices.Clone(always), "10.9.0.0/16", "10.44.0.3/32", "10.44.0.4/32", "10.55.0.1/32")
@@ -383,7 +384,7 @@ func TestNewNodesAreLikeTheOthers(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	files := w.join()
 	const public = "https://status.example/v1/status-lists"
-	if changed, err := w.province.SetStatusLists(public, []string{"10.0.0.0/8"}); err != nil || !slices.Equal(changed, files) {
+	if changed, err := w.province.Cluster.SetStatusLists(public, []string{"10.0.0.0/8"}); err != nil || !slices.Equal(changed, files) {
 		t.Fatalf("SetStatusLists() = %q, %v, want %q", changed, err, files)
 	}
 	for i, file := range files {

@@ -14,9 +14,6 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// errNoNodes is returned for a partner that has no cluster of its own.
-var errNoNodes = errors.New("this folder has no nodes; another cluster hosts the jurisdiction")
-
 // A Rotation tells how far the replacement of a node's peer key has come.
 type Rotation struct {
 	Node    Node
@@ -27,15 +24,12 @@ type Rotation struct {
 
 // RotatePeer makes a new peer key for a node. From then on the lists that are made name the old and the new one, at the
 // same address; the node is switched over once the others hold such a list, and FinishPeer ends it.
-func (p *Province) RotatePeer(node string, passphrase []byte) (*Rotation, error) {
-	if p.pending != nil {
-		return nil, ErrPending
-	}
-	i, err := p.node(node)
+func (c *Cluster) RotatePeer(node string, passphrase []byte) (*Rotation, error) {
+	i, err := c.node(node)
 	if err != nil {
 		return nil, err
 	}
-	n := p.State.Nodes[i]
+	n := c.state.Nodes[i]
 	if n.Gone {
 		return nil, fmt.Errorf("rotating the peer key of %s: it was removed", node)
 	}
@@ -43,48 +37,45 @@ func (p *Province) RotatePeer(node string, passphrase []byte) (*Rotation, error)
 	if n.NextPeer != "" {
 		return nil, fmt.Errorf("rotating the peer key of %s: %s is to replace %s already; when the node runs with it: --finish", node, file, n.Peer)
 	}
-	if err := p.tryPassphrase(peerFileOf(i, n.PeerKeys), passphrase); err != nil {
+	if err := c.tryPassphrase(peerFileOf(i, n.PeerKeys), passphrase); err != nil {
 		return nil, err
 	}
 	open := keyfile.NewIdentity
-	if keydir.Exists(filepath.Join(p.dir, file)) { // a rotation made it that was broken off before it began
+	if keydir.Exists(filepath.Join(c.dir, file)) { // a rotation made it that was broken off before it began
 		open = keyfile.PeerID
 	}
-	id, err := open(filepath.Join(p.dir, file), passphrase)
+	id, err := open(filepath.Join(c.dir, file), passphrase)
 	if err != nil {
 		return nil, err
 	}
 	n.NextPeer = id.String()
-	return p.savePeer(i, n, file, passphrase)
+	return c.savePeer(i, n, file, passphrase)
 }
 
 // FinishPeer lets the new peer key of a node take the place of the old one, in the folder's configurations too: a copy of them must not bring
 // the old one back. Refused unless the last published list names the new one: who does not know it would lose the node.
-func (p *Province) FinishPeer(node string, passphrase []byte) (*Rotation, error) {
-	if p.pending != nil {
-		return nil, ErrPending
-	}
-	i, err := p.node(node)
+func (c *Cluster) FinishPeer(node string, passphrase []byte) (*Rotation, error) {
+	i, err := c.node(node)
 	if err != nil {
 		return nil, err
 	}
-	n := p.State.Nodes[i]
+	n := c.state.Nodes[i]
 	if n.NextPeer == "" {
 		return nil, fmt.Errorf("finishing the rotation of %s: none was begun", node)
 	}
-	if p.last == nil || !slices.ContainsFunc(p.last.Peers, func(l national.Peer) bool { return l.ID == n.NextPeer }) {
+	if c.lists.Last() == nil || !slices.ContainsFunc(c.lists.Last().Peers, func(l national.Peer) bool { return l.ID == n.NextPeer }) {
 		return nil, fmt.Errorf("finishing the rotation of %s: no published trust list names its new peer; sign and publish one first", node)
 	}
-	if err := p.tryPassphrase(peerFileOf(i, n.PeerKeys+1), passphrase); err != nil {
+	if err := c.tryPassphrase(peerFileOf(i, n.PeerKeys+1), passphrase); err != nil {
 		return nil, err
 	}
 	n.Peer, n.NextPeer, n.PeerKeys = n.NextPeer, "", n.PeerKeys+1
 	file := peerFileOf(i, n.PeerKeys)
-	r, err := p.savePeer(i, n, file, passphrase)
+	r, err := c.savePeer(i, n, file, passphrase)
 	if err != nil {
 		return nil, err
 	}
-	if path := filepath.Join(p.dir, yamlFile(i)); keydir.Exists(path) {
+	if path := filepath.Join(c.dir, yamlFile(i)); keydir.Exists(path) {
 		if err := config.SetIdentity(path, file); err != nil {
 			return nil, err
 		}
@@ -93,44 +84,32 @@ func (p *Province) FinishPeer(node string, passphrase []byte) (*Rotation, error)
 }
 
 // tryPassphrase opens a peer key of the folder, if it is there: a wrong passphrase must show before anything is changed.
-func (p *Province) tryPassphrase(file string, passphrase []byte) error {
-	_, err := keyfile.LoadIdentity(filepath.Join(p.dir, file), passphrase)
+func (c *Cluster) tryPassphrase(file string, passphrase []byte) error {
+	_, err := keyfile.LoadIdentity(filepath.Join(c.dir, file), passphrase)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err
 }
 
-// node returns the place of a node in the folder's list.
-func (p *Province) node(id string) (int, error) {
-	if len(p.State.Nodes) == 0 {
-		return 0, errNoNodes
-	}
-	i := slices.IndexFunc(p.State.Nodes, func(n Node) bool { return n.ID == id })
-	if i < 0 {
-		return 0, fmt.Errorf("the folder has no node %.80q; its nodes are named like %s", id, p.State.Nodes[0].ID)
-	}
-	return i, nil
-}
-
 // savePeer signs the request for the peers as they are with n, then makes n the folder's i-th node: where a key cannot be
 // opened nothing has changed.
-func (p *Province) savePeer(i int, n Node, file string, passphrase []byte) (*Rotation, error) {
-	s := p.State
+func (c *Cluster) savePeer(i int, n Node, file string, passphrase []byte) (*Rotation, error) {
+	s := *c.state
 	s.Nodes = slices.Clone(s.Nodes)
 	s.Nodes[i] = n
-	request := p.Request
+	request := c.enrollment.Request
 	request.Peers = s.peers()
-	r := &Rotation{Node: n, KeyFile: filepath.Join(p.dir, file)}
-	switch _, err := p.signRequest(request, passphrase); {
+	r := &Rotation{Node: n, KeyFile: filepath.Join(c.dir, file)}
+	switch _, err := c.enrollment.signRequest(request, passphrase); {
 	case err == nil:
-		r.Request = p.Digest
+		r.Request = c.enrollment.Digest
 	case !errors.Is(err, errKeyAway): // offline, as they may be
 		return nil, err
 	}
-	if err := keydir.WriteJSON(filepath.Join(p.dir, stateFile), &s); err != nil {
+	if err := s.save(c.dir); err != nil {
 		return nil, err
 	}
-	p.State = s
+	*c.state = s
 	return r, nil
 }

@@ -24,21 +24,11 @@
 package province
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"time"
 
-	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/identifier"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
@@ -50,23 +40,11 @@ const (
 	caCertificate = "ca.pem"
 	stateFile     = "province.json"
 	draftFile     = "draft.json"
-	pendingFile   = "pending.json"
 
 	headKey     = "keys/head.pem"
 	operatorKey = "keys/operator.pem"
 	caKey       = "keys/ca.pem"
 )
-
-// Options say what province a new folder is for. Zero ListKeys and ListThreshold mean 1.
-type Options struct {
-	Code          trust.Province // of GB/T 2260, or of a partner jurisdiction
-	NameZH        string         // of a partner; a province's names are known
-	NameEN        string
-	Nodes         []Addresses // 1 to 9: see Layout; none for a partner that is hosted
-	ListKeys      int
-	ListThreshold int
-	Authority     string // 统一社会信用代码 of the operator, under which its CA stands in the list; empty: the code
-}
 
 // A State is what a folder is; all of it may be shown.
 type State struct {
@@ -89,136 +67,14 @@ type State struct {
 	Pin trust.Digest `json:"pin,omitzero"`
 }
 
-// A Province is a loaded folder. It is used by one goroutine at a time.
+// A Province is a loaded key directory. Its own methods are those that affect several parts. Neither it nor its parts are safe
+// for concurrent use.
 type Province struct {
 	State
-	Request  Request
-	Digest   trust.Digest       // of the request, to compare by another way than the file's
-	National *national.Document // nil until Nodes has taken one in
-	Draft    Draft
-
-	dir     string
-	ca      *certs.Certificate // nil until Nodes has taken it in
-	last    *list.Document     // the last published list; nil: none
-	pending *list.Document     // nil: none
-}
-
-// Create makes the folder dir with new keys, encrypted under passphrase. A code that GB/T 2260 does not have is
-// refused with trust.UnknownProvince.
-func Create(dir string, passphrase []byte, o Options) (*Province, error) {
-	s, err := o.state()
-	if err != nil {
-		return nil, err
-	}
-	o.ListKeys, o.ListThreshold = max(o.ListKeys, 1), max(o.ListThreshold, 1)
-	if o.ListThreshold > o.ListKeys || o.ListKeys > 9 {
-		return nil, fmt.Errorf("creating a province: list threshold %d of %d keys, want at most 9 keys and a threshold they can reach", o.ListThreshold, o.ListKeys)
-	}
-	subfolders := []string{"keys", "published", "certificates"}
-	for i := range s.Nodes {
-		subfolders = append(subfolders, nodeName(i))
-	}
-	if err := keydir.Create(dir, subfolders...); err != nil {
-		return nil, err
-	}
-	if err := makeFolder(dir, passphrase, s, o); err != nil {
-		return nil, fmt.Errorf("creating %s: %w", dir, err)
-	}
-	return Load(dir)
-}
-
-func (o Options) state() (*State, error) {
-	zh, en, ok := identifier.ProvinceName(o.Code)
-	if o.Code.Valid() && o.Code.Partner() {
-		if zh, en, ok = o.NameZH, o.NameEN, true; zh == "" || en == "" {
-			return nil, fmt.Errorf("creating a province: %s: a partner jurisdiction needs names in both languages", o.Code)
-		}
-	}
-	if !ok {
-		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is no province of GB/T 2260; codes look like 310000", o.Code)
-	}
-	s := &State{Version: 1, Code: o.Code, NameZH: zh, NameEN: en, Authority: o.Authority, ListKeys: max(o.ListKeys, 1),
-		ClusterID: newClusterID(), Founding: len(o.Nodes)}
-	if s.Authority == "" {
-		s.Authority = string(o.Code)
-	} else if _, err := identifier.ParseUSCC(s.Authority); err != nil {
-		return nil, fmt.Errorf("creating a province: authority %.40q is no 统一社会信用代码: %w", s.Authority, err)
-	}
-	if n := len(o.Nodes); n > 9 || n < 1 && !o.Code.Partner() {
-		return nil, fmt.Errorf("creating a province: %d nodes, want 1 to 9 (3 or 5 survive a loss)", n)
-	}
-	for i, a := range o.Nodes {
-		s.Nodes = append(s.Nodes, Node{ID: fmt.Sprintf("%s-%d", o.Code, i+1), Addresses: a})
-	}
-	return s, nil
-}
-
-// makeFolder makes the keys and writes what names them.
-func makeFolder(dir string, passphrase []byte, s *State, o Options) error {
-	newKey := func(file string) (*sm2sig.PrivateKey, error) {
-		key, err := sm2sig.Generate(nil)
-		if err != nil {
-			return nil, err
-		}
-		return key, keyfile.SaveSM2(filepath.Join(dir, file), key, passphrase)
-	}
-	r := Request{Version: 1, Code: s.Code, NameZH: s.NameZH, NameEN: s.NameEN, Authority: s.Authority, ListThreshold: o.ListThreshold}
-	var signers []*sm2sig.PrivateKey
-	proved := func(file string, role national.Role) (national.Key, error) {
-		key, err := newKey(file)
-		if err != nil {
-			return national.Key{}, err
-		}
-		signers = append(signers, key)
-		return national.NewKey(key, role, s.Code)
-	}
-	for i := range o.ListKeys {
-		key, err := proved(listKeyFile(i), national.RoleList)
-		if err != nil {
-			return err
-		}
-		r.ListKeys = append(r.ListKeys, key)
-	}
-	head, err := proved(headKey, national.RoleHead)
-	if err != nil {
-		return err
-	}
-	r.HeadKeys = []national.Key{head}
-	if !s.Code.Partner() {
-		ca, err := newKey(caKey)
-		if err != nil {
-			return err
-		}
-		r.CAKey, signers = ca.Public(), append(signers, ca)
-	}
-	operator, err := newKey(operatorKey)
-	if err != nil {
-		return err
-	}
-	s.Operator = []*sm2sig.PublicKey{operator.Public()}
-	for i := range s.Nodes {
-		id, err := keyfile.NewIdentity(filepath.Join(dir, peerFile(i)), passphrase)
-		if err != nil {
-			return err
-		}
-		s.Nodes[i].Peer = id.String()
-	}
-	if len(s.Nodes) > 0 {
-		if err := makeCertificates(dir, passphrase, s, time.Now()); err != nil {
-			return err
-		}
-	}
-	r.Peers = s.peers()
-	raw, err := keydir.SignRequest(RequestType, r, signers...)
-	if err != nil {
-		return err
-	}
-	return errors.Join(
-		keydir.Write(filepath.Join(dir, RequestFile), raw),
-		access.Create(filepath.Join(dir, TokensFile)),
-		keydir.WriteJSON(filepath.Join(dir, draftFile), s.firstDraft()),
-		keydir.WriteJSON(filepath.Join(dir, stateFile), s), // last: without it the folder is not loaded
-	)
+	*Enrollment
+	List       *TrustList
+	Cluster    *Cluster
+	Compaction *Compaction
 }
 
 func listKeyFile(i int) string { return fmt.Sprintf("keys/list-%d.pem", i+1) }
@@ -231,97 +87,59 @@ func (p *Province) TokensFile() string { return filepath.Join(p.dir, TokensFile)
 
 // Load reads the folder dir. It opens no key.
 func Load(dir string) (*Province, error) {
-	p := &Province{dir: dir}
+	p := &Province{Enrollment: &Enrollment{dir: dir}}
 	if err := keydir.ReadJSON(filepath.Join(dir, stateFile), &p.State); err != nil {
-		return nil, fmt.Errorf("loading a province's folder: %w", keydir.Remedy(err, "hutong province init"))
+		return nil, fmt.Errorf("loading a province's key directory: %w", keydir.Remedy(err, "hutong province init"))
 	}
-	if err := p.load(); err != nil {
+	p.Compaction = &Compaction{dir: dir, enrollment: p.Enrollment}
+	err := p.loadRequest(p.Code)
+	if err == nil {
+		p.List, err = loadTrustList(dir, p.Enrollment, p.State.peers, p.Compaction.countersign)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))
 	}
 	if err := p.loadNational(); err != nil {
-		return nil, fmt.Errorf("loading %s: %v; delete %s and take both in again: `hutong province nodes --national LIST --ca CERT`", dir, err, NationalFile)
+		return nil, fmt.Errorf("loading %s: %v; delete %s and import both again: `hutong province nodes --national LIST --ca CERT`", dir, err, NationalFile)
 	}
+	p.Cluster = &Cluster{dir: dir, state: &p.State, enrollment: p.Enrollment, lists: p.List.Lifecycle}
 	return p, nil
 }
 
-func (p *Province) load() error {
-	raw, err := keydir.Read(filepath.Join(p.dir, RequestFile))
-	if err != nil {
-		return err
-	}
-	r, digest, err := ReadRequest(raw)
-	if err != nil {
-		return fmt.Errorf("reading %s: %w", RequestFile, err)
-	}
-	if r.Code != p.Code {
-		return fmt.Errorf("%s is of %s, %s of %s", RequestFile, r.Code, stateFile, p.Code)
-	}
-	p.Request, p.Digest = *r, digest
-	if err := keydir.ReadJSON(filepath.Join(p.dir, draftFile), &p.Draft); err != nil {
-		return err
-	}
-	if p.last, err = p.lastPublished(); err != nil {
-		return err
-	}
-	p.pending, err = p.readList(pendingFile)
-	return err
-}
+// Dir returns the key directory. The paths in a node's configuration are relative to it.
+func (p *Province) Dir() string { return p.dir }
 
-// loadNational reads what came back from the coordinator, once it has.
-func (p *Province) loadNational() error {
-	path := filepath.Join(p.dir, NationalFile)
-	if !keydir.Exists(path) {
-		return nil
-	}
-	raw, err := keydir.Read(path)
-	if err != nil {
-		return err
-	}
-	if p.National, err = p.readNational(raw); err != nil {
-		return fmt.Errorf("reading %s: %w", path, err)
-	}
-	if p.Request.CAKey != nil { // else a partner, whose anchors stand for themselves
-		p.ca, err = p.readCertificate()
-	}
-	return err
-}
+func (s *State) save(dir string) error { return keydir.WriteJSON(filepath.Join(dir, stateFile), s) }
 
-// readList returns the list in a file of the folder, nil when there is none.
-func (p *Province) readList(file string) (*list.Document, error) {
-	path := filepath.Join(p.dir, file)
-	if !keydir.Exists(path) {
-		return nil, nil
-	}
-	raw, err := keydir.Read(path)
+// Nodes takes in the national list and the CA certificate (PEM) that the coordinator gave, and writes the nodes'
+// configurations, all of which pin the first list that was taken in. A partner has no certificate, and none is asked for.
+// A configuration that is there stays as it is. It may be called again with a newer list. It returns the files that it wrote.
+//
+// Refused are: a list that its own keys did not sign, that lacks this province or has none of its keys, one in whose place
+// another stands in the configurations (NotPinned, see Repin), and a certificate of another key or under another root.
+func (p *Province) ImportNational(nationalList, caPEM []byte) (written []string, err error) {
+	d, err := p.following(nationalList)
 	if err != nil {
 		return nil, err
 	}
-	d, err := list.Read(raw)
-	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", path, err)
-	}
-	return d, nil
-}
-
-func (p *Province) readCertificate() (*certs.Certificate, error) {
-	data, err := os.ReadFile(filepath.Join(p.dir, caCertificate))
-	if err != nil {
+	if err := p.Cluster.checkPin(d); err != nil {
 		return nil, err
 	}
-	chain, err := certs.ParsePEM(data)
-	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", caCertificate, err)
+	if err := p.saveNational(d, caPEM); err != nil {
+		return nil, err
 	}
-	return chain[0], p.checkCertificate(chain[0])
-}
-
-// checkCertificate: the CA certificate is of the folder's CA key and chains to a national root.
-func (p *Province) checkCertificate(c *certs.Certificate) error {
-	if !bytes.Equal(c.RawSPKI, p.Request.CAKey.Bytes()) {
-		return fmt.Errorf("the CA certificate is for key %s, want %s of %s", c.KeyID().Short(), p.Request.CAKey.ID().Short(), caKey)
+	if err := p.State.save(p.dir); err != nil {
+		return nil, err
 	}
-	if _, err := certs.NewPool(p.National.Roots, nil).Path(c, certs.PathOptions{Issuer: true}, nil); err != nil {
-		return trust.Refuse(trust.NotChained, "the CA certificate: %v of the national list", err)
+	for i, n := range p.State.Nodes {
+		path := filepath.Join(p.dir, yamlFile(i))
+		if n.Gone || keydir.Exists(path) {
+			continue
+		}
+		if err := p.Cluster.writeConfig(i); err != nil {
+			return written, err
+		}
+		written = append(written, path)
 	}
-	return nil
+	return written, nil
 }

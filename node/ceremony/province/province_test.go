@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/clustertls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
@@ -97,11 +98,11 @@ func TestNodesRefuses(t *testing.T) {
 		{"another province's certificate", w.province.National.Raw, foreign, "is for key"},
 		{"no certificate", w.province.National.Raw, []byte("x"), "no certificate"},
 	} {
-		p, err := province.Load(w.province.Folder())
+		p, err := province.Load(w.province.Dir())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := p.Nodes(test.national, test.ca); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := p.ImportNational(test.national, test.ca); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("Nodes(%s) = %v, want an error with %q", test.name, err, test.want)
 		}
 	}
@@ -111,23 +112,23 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	w := newWorld(t, province.Options{ListKeys: 3, ListThreshold: 2}, licence)
 	w.join()
 	raw, a := w.issuer("310000-police-1")
-	if _, err := w.province.AnchorAdd(raw, province.AnchorGrant{Types: []string{licence}}, passphrase, now); err != nil {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, passphrase, now); err != nil {
 		t.Fatal(err)
 	}
-	preview, err := w.province.Preview(now, 7)
+	preview, err := w.province.List.Preview(now, 7)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(preview.Refused) != 0 || !slices.ContainsFunc(preview.Changes, func(s string) bool { return strings.HasPrefix(s, "+ anchor 310000-police-1: 上海市公安局") }) {
+	if len(preview.Warnings) != 0 || !slices.ContainsFunc(preview.Changes, func(s string) bool { return strings.HasPrefix(s, "+ anchor 310000-police-1: 上海市公安局") }) {
 		t.Errorf("Preview() = %+v, want the anchor added and nothing refused", preview)
 	}
-	if s, err := w.province.ListSign(w.province.ListKeyFile(2), passphrase, now, 7); err != nil || s.Complete() {
+	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), passphrase, now, 7); err != nil || s.Complete {
 		t.Fatalf("ListSign(key 3) = %+v, %v, want 1 of 2", s, err)
 	}
-	if s, err := w.province.ListSign(w.province.ListKeyFile(2), passphrase, now, 7); err != nil || s.Signatures != 1 || !s.Again {
+	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), passphrase, now, 7); err != nil || s.Signatures != 1 || !s.Again {
 		t.Errorf("ListSign(key 3) again = %+v, %v, want still 1 of 2", s, err)
 	}
-	if _, err := w.province.ToPublish(); codeOf(err) != trust.ThresholdMissed {
+	if _, err := w.province.List.ToPublish(); codeOf(err) != trust.ThresholdMissed {
 		t.Errorf("ToPublish with 1 of 2 = %v, want %s", err, trust.ThresholdMissed)
 	}
 	d := w.sign(1, now)
@@ -156,7 +157,7 @@ func TestAnAnchorThatCounts(t *testing.T) {
 func TestAnchorAddWarnsEarly(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	raw, _ := w.issuer("police")
-	if _, err := w.province.AnchorAdd(raw, province.AnchorGrant{Types: []string{licence}}, passphrase, now); !errors.Is(err, province.ErrNoNational) {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, passphrase, now); !errors.Is(err, province.ErrNoNational) {
 		t.Errorf("AnchorAdd without a national list = %v, want ErrNoNational", err)
 	}
 	w.join()
@@ -171,21 +172,21 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		{"an unknown coverage", province.AnchorGrant{Types: []string{licence}, Coverage: "some"}, "coverage"},
 		{"an unknown format", province.AnchorGrant{Types: []string{licence}, Formats: []string{"PDF"}}, "want HT1"},
 	} {
-		if _, err := w.province.AnchorAdd(raw, test.grant, passphrase, now); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := w.province.List.AddAnchor(raw, test.grant, passphrase, now); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("AnchorAdd(%s) = %v, want an error with %q", test.name, err, test.want)
 		}
 	}
-	if len(w.province.Draft.Anchors) != 0 {
-		t.Errorf("refused anchors left %d in the draft", len(w.province.Draft.Anchors))
+	if len(w.province.List.Draft.Anchors) != 0 {
+		t.Errorf("refused anchors left %d in the draft", len(w.province.List.Draft.Anchors))
 	}
-	if _, err := w.province.AnchorAdd(raw, province.AnchorGrant{Types: []string{"other"}, Force: true}, passphrase, now); err != nil {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{"other"}, Force: true}, passphrase, now); err != nil {
 		t.Fatalf("AnchorAdd(forced) = %v", err)
 	}
-	preview, err := w.province.Preview(now, 7)
-	if err != nil || len(preview.Refused) != 1 || preview.Refused[0].Code != trust.OverClaim {
+	preview, err := w.province.List.Preview(now, 7)
+	if err != nil || len(preview.Warnings) != 1 || !strings.Contains(preview.Warnings[0], ": "+string(trust.OverClaim)+": ") {
 		t.Errorf("Preview(forced) = %+v, %v, want the anchor among the refused", preview, err)
 	}
-	if _, err := w.province.AnchorAdd(raw, province.AnchorGrant{Types: []string{licence}}, passphrase, now); err == nil || !strings.Contains(err.Error(), "another id") {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, passphrase, now); err == nil || !strings.Contains(err.Error(), "another id") {
 		t.Errorf("AnchorAdd(same id) = %v, want an error with the remedy", err)
 	}
 }
@@ -194,28 +195,28 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, _ := w.issuer("police")
-	if _, err := w.province.AnchorAdd(raw, province.AnchorGrant{Types: []string{licence}, Since: now - 1000}, passphrase, now); err != nil {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Since: now - 1000}, passphrase, now); err != nil {
 		t.Fatal(err)
 	}
 	first := w.sign(1, now)
-	if _, err := w.province.AnchorChange("nobody", province.AnchorChange{Status: list.Withdrawn}, now); err == nil || !strings.Contains(err.Error(), "police") {
+	if _, err := w.province.List.ChangeAnchor("nobody", province.AnchorChange{Status: list.Withdrawn}, now); err == nil || !strings.Contains(err.Error(), "police") {
 		t.Errorf("AnchorChange(nobody) = %v, want an error that names the ids there are", err)
 	}
-	if _, err := w.province.AnchorChange("police", province.AnchorChange{Status: list.Granted}, now); err == nil {
+	if _, err := w.province.List.ChangeAnchor("police", province.AnchorChange{Status: list.Granted}, now); err == nil {
 		t.Error("AnchorChange(granted → granted) = nil, want an error")
 	}
-	if _, err := w.province.AnchorChange("police", province.AnchorChange{Status: list.Withdrawn, Since: now - 1000}, now); err == nil {
+	if _, err := w.province.List.ChangeAnchor("police", province.AnchorChange{Status: list.Withdrawn, Since: now - 1000}, now); err == nil {
 		t.Error("AnchorChange(since the grant itself) = nil, want an error")
 	}
 	for _, c := range []province.AnchorChange{
 		{Status: list.Suspended, Reason: "审查"}, {Status: list.Granted},
 		{Status: list.Withdrawn, Reason: "机构合并", CompromisedSince: now - 10, LastTrustedIndex: 4},
 	} {
-		if _, err := w.province.AnchorChange("police", c, now); err != nil {
+		if _, err := w.province.List.ChangeAnchor("police", c, now); err != nil {
 			t.Fatal(err)
 		}
 	}
-	preview, err := w.province.Preview(now, 7)
+	preview, err := w.province.List.Preview(now, 7)
 	if err != nil || !slices.ContainsFunc(preview.Changes, func(s string) bool {
 		return strings.Contains(s, "granted → withdrawn") && strings.Contains(s, "机构合并")
 	}) {
@@ -239,37 +240,37 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 
 func TestListOnItsWay(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	if _, err := w.province.ListSign(w.province.ListKeyFile(0), passphrase, now, 7); !errors.Is(err, province.ErrNoNational) {
+	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), passphrase, now, 7); !errors.Is(err, province.ErrNoNational) {
 		t.Errorf("ListSign without a national list = %v, want ErrNoNational", err)
 	}
 	w.join()
-	if _, err := w.province.ToPublish(); !errors.Is(err, province.ErrNothingPending) {
+	if _, err := w.province.List.ToPublish(); !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("ToPublish of nothing = %v, want ErrNothingPending", err)
 	}
-	if _, err := w.province.ListSign(filepath.Join(w.province.Folder(), "keys/head.pem"), passphrase, now, 7); codeOf(err) != trust.UnknownKey {
+	if _, err := w.province.List.Sign(filepath.Join(w.province.Dir(), "keys/head.pem"), passphrase, now, 7); codeOf(err) != trust.UnknownKey {
 		t.Errorf("ListSign(head key) = %v, want %s", err, trust.UnknownKey)
 	}
-	if _, err := w.province.ListSign(w.province.ListKeyFile(0), passphrase, now, 7); err != nil {
+	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), passphrase, now, 7); err != nil {
 		t.Fatal(err)
 	}
-	p, err := province.Load(w.province.Folder())
+	p, err := province.Load(w.province.Dir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, s, err := p.Pending(); err != nil || s == nil || !s.Complete() {
+	if s, err := p.List.Pending(); err != nil || s == nil || !s.Complete {
 		t.Errorf("Pending() after a new start = %+v, %v, want a complete list", s, err)
 	}
 	raw, _ := w.issuer("police")
-	if _, err := p.AnchorAdd(raw, province.AnchorGrant{Types: []string{licence}}, passphrase, now); !errors.Is(err, province.ErrPending) {
+	if _, err := p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, passphrase, now); !errors.Is(err, signing.ErrPending) {
 		t.Errorf("AnchorAdd while a list is being signed = %v, want ErrPending", err)
 	}
-	if err := p.Discard(false); !errors.Is(err, province.ErrComplete) {
+	if err := p.List.Discard(false); !errors.Is(err, signing.ErrComplete) {
 		t.Errorf("Discard(complete) = %v, want ErrComplete", err)
 	}
-	if err := p.Discard(true); err != nil {
+	if err := p.List.Discard(true); err != nil {
 		t.Errorf("Discard(never published) = %v", err)
 	}
-	if _, err := p.AnchorAdd(raw, province.AnchorGrant{Types: []string{licence}}, passphrase, now); err != nil {
+	if _, err := p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, passphrase, now); err != nil {
 		t.Errorf("AnchorAdd after Discard = %v", err)
 	}
 }
@@ -278,7 +279,7 @@ func TestOperatorSigns(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, a := w.issuer("police")
-	anchor, err := w.province.AnchorAdd(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator, Coverage: list.CoverageNone}, passphrase, now)
+	anchor, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator, Coverage: list.CoverageNone}, passphrase, now)
 	if err != nil || len(anchor.StatusKeys) != 0 || anchor.StatusCoverage.Kind != list.CoverageNone {
 		t.Fatalf("AnchorAdd(operator) = %+v, %v, want no status key and no coverage", anchor, err)
 	}
@@ -321,7 +322,7 @@ func TestCreateRefuses(t *testing.T) {
 
 func TestRequestNeedsEveryProof(t *testing.T) {
 	w := newWorld(t, province.Options{ListKeys: 2, ListThreshold: 2})
-	raw, err := os.ReadFile(filepath.Join(w.province.Folder(), province.RequestFile))
+	raw, err := os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -359,13 +360,13 @@ func TestNodesHaveCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := opened.Expires()
-		if _, err := w.province.Renew(passphrase, time.Now().Add(24*time.Hour)); err != nil {
+		if _, err := w.province.Cluster.Renew(passphrase, time.Now().Add(24*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
 		if early, err := open(); err != nil || early.Ended() == nil {
 			t.Errorf("Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so", err)
 		}
-		if _, err := w.province.Renew(passphrase, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
+		if _, err := w.province.Cluster.Renew(passphrase, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 		after, err := open()

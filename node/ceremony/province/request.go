@@ -1,6 +1,8 @@
 package province
 
 import (
+	"slices"
+
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
@@ -28,13 +30,7 @@ type Request struct {
 // the digest with the one that the province sees before you believe that the request is its own.
 func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 	r := new(Request)
-	digest, err := keydir.ReadRequest(raw, RequestType, r, func() []*sm2sig.PublicKey {
-		keys := append(national.PublicKeys(r.ListKeys), national.PublicKeys(r.HeadKeys)...)
-		if r.CAKey != nil {
-			keys = append(keys, r.CAKey)
-		}
-		return keys
-	})
+	digest, err := keydir.ReadRequest(raw, RequestType, r, r.keys)
 	if err != nil {
 		return nil, digest, err
 	}
@@ -67,4 +63,12 @@ func (r *Request) check() error {
 		}
 	}
 	return national.CheckPeers("request: peers", r.Peers)
+}
+
+func (r *Request) keys() []*sm2sig.PublicKey {
+	keys := national.PublicKeys(slices.Concat(r.ListKeys, r.HeadKeys))
+	if r.CAKey != nil {
+		keys = append(keys, r.CAKey)
+	}
+	return keys
 }

@@ -16,7 +16,7 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	listed, _ := w.issuer("police")
-	if _, err := w.province.AnchorAdd(listed, province.AnchorGrant{Types: []string{licence}}, passphrase, now); err != nil {
+	if _, err := w.province.List.AddAnchor(listed, province.AnchorGrant{Types: []string{licence}}, passphrase, now); err != nil {
 		t.Fatal(err)
 	}
 	unlisted, _ := w.issuer("police-2")
@@ -37,11 +37,11 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 		{"another credential key", other, trust.UnknownKey},
 		{"the key that is listed", listed, trust.Contradiction},
 	} {
-		if _, err := w.province.AddStatusKey(test.request, now); codeOf(err) != test.want {
+		if _, err := w.province.List.AddStatusKey(test.request, now); codeOf(err) != test.want {
 			t.Errorf("%s: AddStatusKey = %v, want %s", test.name, err, test.want)
 		}
 	}
-	if n := len(w.province.Draft.StatusKeys()); n != 2 {
+	if n := len(w.province.List.Draft.StatusKeys()); n != 2 {
 		t.Errorf("the draft has %d status keys after what was refused, want 2", n)
 	}
 }
@@ -56,7 +56,7 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := before.OperatorStatusKeys[0].Key.ID()
-	if _, err := w.province.CloseStatusKey(old.String(), 7, now); err != nil {
+	if _, err := w.province.List.CloseStatusKey(old.String(), 7, now); err != nil {
 		t.Fatal(err)
 	}
 	after := w.sign(1, now+1)
@@ -66,7 +66,7 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 	if got := after.OperatorStatusKeys; len(got) != 2 || got[0].Holds(7) || !got[0].Holds(6) || !holds(got[1], k) {
 		t.Errorf("operatorStatusKeys = %+v, want the old one until 7 and the new one", got)
 	}
-	if got, want := w.province.NodeConfig(0).Keys.Operator, "keys/operator-2.pem"; got != want {
+	if got, want := w.province.Cluster.NodeConfig(0).Keys.Operator, "keys/operator-2.pem"; got != want {
 		t.Errorf("NodeConfig(0).Keys.Operator = %s, want %s", got, want)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 )
@@ -56,7 +57,7 @@ func newWorld(t *testing.T, o province.Options, types ...string) *world {
 
 func (w *world) admit(types ...string) *coordinator.Admission {
 	w.t.Helper()
-	raw, err := os.ReadFile(filepath.Join(w.province.Folder(), province.RequestFile))
+	raw, err := os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile))
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -80,7 +81,7 @@ func (w *world) join() []string {
 // take signs the national list and takes it into the province's folder.
 func (w *world) take() []string {
 	w.t.Helper()
-	written, err := w.province.Nodes(w.signed())
+	written, err := w.province.ImportNational(w.signed())
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -123,19 +124,15 @@ func (w *world) issuer(id string) ([]byte, *authority.Authority) {
 func (w *world) sign(n int, at trust.Time) *list.Document {
 	w.t.Helper()
 	for i := range n {
-		if _, err := w.province.ListSign(w.province.ListKeyFile(i), passphrase, at, province.DefaultDays); err != nil {
+		if _, err := w.province.List.Sign(w.province.ListKeyFile(i), passphrase, at, signing.DefaultDays); err != nil {
 			w.t.Fatal(err)
 		}
 	}
-	raw, err := w.province.ToPublish()
+	d, err := w.province.List.ToPublish()
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	d, err := list.Read(raw)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	if err := w.province.Published(); err != nil {
+	if err := w.province.List.Published(); err != nil {
 		w.t.Fatal(err)
 	}
 	return d

@@ -158,7 +158,7 @@ func fullBatch(h *hostileRun) (int, func(context.Context) (string, error), error
 
 // longCRL is a list of the province's own CA.
 func longCRL(h *hostileRun) (int, func(context.Context) (string, error), error) {
-	text, err := os.ReadFile(filepath.Join(h.province.Folder(), "ca.pem"))
+	text, err := os.ReadFile(filepath.Join(h.province.Dir(), "ca.pem"))
 	if err != nil {
 		return 0, nil, err
 	}
@@ -166,7 +166,7 @@ func longCRL(h *hostileRun) (int, func(context.Context) (string, error), error) 
 	if err != nil {
 		return 0, nil, err
 	}
-	key, err := keyfile.LoadSM2(filepath.Join(h.province.Folder(), "keys", "ca.pem"), h.Pass())
+	key, err := keyfile.LoadSM2(filepath.Join(h.province.Dir(), "keys", "ca.pem"), h.Pass())
 	if err != nil {
 		return 0, nil, err
 	}
@@ -196,7 +196,7 @@ func longList(h *hostileRun) (int, func(context.Context) (string, error), error)
 	return len(raw), func(ctx context.Context) (string, error) {
 		_, err := h.at.PublishList(ctx, raw)
 		return "taken", err
-	}, h.province.Published()
+	}, h.province.List.Published()
 }
 
 // caughtUp returns when all nodes have applied what the leader has.

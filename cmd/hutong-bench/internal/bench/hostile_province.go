@@ -70,7 +70,7 @@ func (h *hostileRun) admitAttacker(ctx context.Context) (*attacker, error) {
 		return nil, err
 	}
 	for file, key := range map[string]**sm2sig.PrivateKey{"list-1": &a.keys.list, "head": &a.keys.head, "ca": &a.keys.ca} {
-		if *key, err = keyfile.LoadSM2(filepath.Join(p.Folder(), "keys", file+".pem"), h.Pass()); err != nil {
+		if *key, err = keyfile.LoadSM2(filepath.Join(p.Dir(), "keys", file+".pem"), h.Pass()); err != nil {
 			return nil, err
 		}
 	}

@@ -136,7 +136,7 @@ func (m *registryRun) leading(ctx context.Context) (*client.Client, string, erro
 }
 
 func (m *registryRun) dataDir(i int) string {
-	return filepath.Join(m.province.Folder(), m.province.NodeConfig(i).DataDir)
+	return filepath.Join(m.province.Dir(), m.province.Cluster.NodeConfig(i).DataDir)
 }
 
 // writeBulk sends half of the events in large batches and half in small ones, piece by piece: signing a piece is not in

@@ -80,7 +80,7 @@ func (t *trio) apply(i int, kind list.SignerKind) (*signer, error) {
 		return nil, err
 	}
 	grant := province.AnchorGrant{Types: []string{titleType}, Signer: kind, Since: now() - grantedSince}
-	_, err = t.province.AnchorAdd(request, grant, t.Pass(), now())
+	_, err = t.province.List.AddAnchor(request, grant, t.Pass(), now())
 	return s, err
 }
 

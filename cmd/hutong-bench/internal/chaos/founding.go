@@ -133,7 +133,7 @@ func (c *cluster) start(o Options) error {
 
 // configure writes the configuration of a node for where it is now, and finds a way for its clients.
 func (c *cluster) configure(n *node) error {
-	cfg := c.province.NodeConfig(n.number)
+	cfg := c.province.Cluster.NodeConfig(n.number)
 	cfg.Cluster.Heartbeat = config.Duration(heartbeat)
 	cfg.Disk.ReserveMiB = new(reserveMiB)
 	cfg.API.Listen = net.JoinHostPort("127.0.0.1", strconv.Itoa(c.province.State.Nodes[n.number].API)) // clients have a way of their own
@@ -147,7 +147,7 @@ func (c *cluster) configure(n *node) error {
 	if err := keydir.Write(n.config, text); err != nil {
 		return err
 	}
-	n.data = filepath.Join(c.province.Folder(), cfg.DataDir)
+	n.data = filepath.Join(c.province.Dir(), cfg.DataDir)
 	if n.client, err = client.New("http://" + cfg.API.Listen); err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (c *cluster) configure(n *node) error {
 
 // announced returns the address at which the other nodes look for one.
 func (c *cluster) announced(number int) string {
-	return c.province.NodeConfig(number).Cluster.Members[number].Address
+	return c.province.Cluster.NodeConfig(number).Cluster.Members[number].Address
 }
 
 func (c *cluster) publish(ctx context.Context) error {

@@ -56,8 +56,8 @@ const (
 func newLiar(c *cluster, n *node) (*liar, error) {
 	l := &liar{cluster: c, node: n, names: map[string]*tls.Certificate{}}
 	for i := range c.configs {
-		cfg := c.province.NodeConfig(i)
-		in := func(file string) string { return filepath.Join(c.province.Folder(), file) }
+		cfg := c.province.Cluster.NodeConfig(i)
+		in := func(file string) string { return filepath.Join(c.province.Dir(), file) }
 		files, err := clustertls.Open(clustertls.Config{
 			Province: code, Node: cfg.Node, Certificate: in(cfg.Cluster.TLS.Certificate), Key: in(cfg.Cluster.TLS.Key), CA: in(cfg.Cluster.TLS.CA),
 			Passphrase: []byte(passphrase), Logger: slog.New(slog.DiscardHandler),

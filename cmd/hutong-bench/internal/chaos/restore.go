@@ -38,7 +38,7 @@ func (t *tormentor) save(ctx context.Context, half time.Duration) error {
 	}
 	for tries := 0; ctx.Err() == nil; tries++ {
 		n := t.nodes[t.rng.IntN(len(t.nodes))]
-		b := backup{file: filepath.Join(t.province.Folder(), fmt.Sprint(tries, ".", backupFile))}
+		b := backup{file: filepath.Join(t.province.Dir(), fmt.Sprint(tries, ".", backupFile))}
 		_, log, err := n.log(ctx)
 		if err == nil {
 			b.least = log.Size
@@ -82,7 +82,7 @@ func (c *cluster) restore(ctx context.Context, h *history, e end) (*history, err
 			n.host = c.mesh.hosts[nodes+n.number]
 			host = n.host.address.String()
 		}
-		if _, _, err := c.province.MoveNode(n.id, host, "", []byte(passphrase)); err != nil {
+		if _, _, err := c.province.Cluster.MoveNode(n.id, host, "", []byte(passphrase)); err != nil {
 			return nil, err
 		}
 		members = append(members, n.id+"="+c.announced(n.number))

@@ -2,15 +2,22 @@ package authority
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/trust"
 )
 
+// An ExpectedError is what send returns when the cluster expects another number.
+type ExpectedError struct{ Number uint64 }
+
+// Error names the number.
+func (e *ExpectedError) Error() string { return fmt.Sprintf("the cluster expects number %d", e.Number) }
+
 // Answer turns what a node answered to a batch into what Push goes by: nil, an *ExpectedError, a *trust.Refusal, or an
 // error after which the batch may or may not have been taken.
-func Answer(err error) error {
+func Outcome(err error) error {
 	var problem *client.ProblemError
 	if !errors.As(err, &problem) {
 		return err
@@ -37,4 +44,16 @@ func ofSender(outcome error) bool {
 		return true
 	}
 	return false
+}
+
+// definite reports whether an outcome says that the cluster did not take a batch.
+func definite(outcome error) bool {
+	var expected *ExpectedError
+	_, refused := trust.AsRefusal(outcome)
+	return refused || errors.As(outcome, &expected)
+}
+
+func keyRefused(outcome error) bool {
+	refusal, refused := trust.AsRefusal(outcome)
+	return refused && refusal.Code == trust.UnknownKey
 }

@@ -24,7 +24,7 @@ func TestWrongSender(t *testing.T) {
 		{415, "unsupported-media-type"}, {429, "too-many-requests"},
 	} {
 		a, _ := create(t)
-		answer := authority.Answer(&client.ProblemError{Problem: httpapi.Problem{Status: test.status, Code: test.code}})
+		answer := authority.Outcome(&client.ProblemError{Problem: httpapi.Problem{Status: test.status, Code: test.code}})
 		c := &cluster{t: t, a: a, fault: errors.New("connection reset")}
 		if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
@@ -50,7 +50,7 @@ func TestRefusedStatementIsKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.fault = authority.Answer(&client.ProblemError{Problem: httpapi.Problem{Status: 422, Code: "from-future"}})
+	c.fault = authority.Outcome(&client.ProblemError{Problem: httpapi.Problem{Status: 422, Code: "from-future"}})
 	if _, err := a.Push(revocation(2, now), now, c.send); err == nil || !strings.Contains(err.Error(), "refused-000001.cose") {
 		t.Errorf("Push of a batch from the future = %v, want an error that names the file", err)
 	}
@@ -64,7 +64,7 @@ func TestRefusedStatementIsKept(t *testing.T) {
 
 func TestWrongSenderOfSomethingNew(t *testing.T) {
 	a, _ := create(t)
-	c := &cluster{t: t, a: a, fault: authority.Answer(&client.ProblemError{Problem: httpapi.Problem{Status: 401, Code: "unauthorized"}})}
+	c := &cluster{t: t, a: a, fault: authority.Outcome(&client.ProblemError{Problem: httpapi.Problem{Status: 401, Code: "unauthorized"}})}
 	if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push with a wrong token = nil, want the refusal")
 	}

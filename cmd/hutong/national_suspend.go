@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
@@ -24,60 +23,39 @@ type changeOutput struct {
 	LastHead *national.HeadRef `json:"lastHead,omitzero"`
 }
 
-func (a *app) nationalSuspend() *cobra.Command {
-	return a.nationalChange("suspend", "Suspend a province: what it issues from now on cannot be decided", national.Suspended)
-}
-
-func (a *app) nationalReadmit() *cobra.Command {
-	return a.nationalChange("readmit", "End the suspension of a province", national.Admitted)
-}
-
-func (a *app) nationalWithdraw() *cobra.Command {
-	return a.nationalChange("withdraw", "Withdraw a suspended province for ever; what it issued before keeps its answer", national.Withdrawn)
-}
-
-func (a *app) nationalChange(verb, short string, status national.Status) *cobra.Command {
-	var dir string
+func nationalChange(verb, short string, status national.Status) *cobra.Command {
 	var nodes []string
 	change := coordinator.Change{Status: status}
-	c := &cobra.Command{
-		Use: verb + " --dir DIR CODE", Short: short, Args: cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			code, err := trust.ParseProvince(args[0])
-			if err != nil {
-				return err
-			}
-			return changing(dir, coordinator.Load, func(f *coordinator.Coordinator) error {
-				if status == national.Withdrawn {
-					if change.LastHead, err = lastHead(c.Context(), f, nodes, code); err != nil {
-						return err
-					}
-				}
-				e, err := f.Change(code, change, a.now())
-				if err != nil {
-					return err
-				}
-				out := changeOutput{e.Code, e.Status, e.Since, e.Reason, e.LastHead}
-				return a.emit(out, func(w io.Writer) {
-					fmt.Fprintf(w, "%s is %s since %s in the draft; sign and publish it\n", out.Province, out.Status, out.Since)
-				})
-			})
-		},
-	}
-	c.Flags().StringVar(&dir, "dir", "", "the coordinator's folder")
+	c := command(verb+" --dir DIR CODE", cobra.ExactArgs(1), short)
 	c.Flags().StringVar(&change.Reason, "reason", "", "why, for people")
-	require(c, "dir", "reason")
+	require(c, "reason")
 	if status == national.Withdrawn {
 		c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node of another province, which tells the last head; all that are named must agree; may be repeated")
 		require(c, "node")
 	}
-	return c
+	return coordinatorDir.with(c, func(f *coordinator.Coordinator, args []string) error {
+		code, err := trust.ParseProvince(args[0])
+		if err != nil {
+			return err
+		}
+		if status == national.Withdrawn {
+			if change.LastHead, err = lastHead(c.Context(), f, nodes, code); err != nil {
+				return err
+			}
+		}
+		e, err := f.Change(code, change, now())
+		if err != nil {
+			return err
+		}
+		out := changeOutput{e.Code, e.Status, e.Since, e.Reason, e.LastHead}
+		return emitf(c, out, "%s is %s since %s in the draft; sign and publish it\n", out.Province, out.Status, out.Since)
+	})
 }
 
 // lastHead names the head of a suspended province at which every one of the nodes stands.
 func lastHead(ctx context.Context, f *coordinator.Coordinator, nodes []string, code trust.Province) (last *national.HeadRef, err error) {
 	for _, node := range nodes {
-		if err := standsStill(ctx, node, code); err != nil {
+		if err := checkSuspended(ctx, node, code); err != nil {
 			return nil, err
 		}
 		d, err := headAt(ctx, f.CheckLastHead, node, code)
@@ -96,13 +74,8 @@ func lastHead(ctx context.Context, f *coordinator.Coordinator, nodes []string, c
 
 // standsStill refuses a node that may still take in heads of the province: who withdraws it names a head that all will hold
 // when the list is signed, days later.
-func standsStill(ctx context.Context, node string, code trust.Province) error {
-	n, err := client.New(node)
-	if err != nil {
-		return err
-	}
-	defer n.Close()
-	state, err := n.Node(ctx)
+func checkSuspended(ctx context.Context, node string, code trust.Province) error {
+	state, err := nodeState(ctx, node)
 	if err != nil {
 		return err
 	}
@@ -119,12 +92,7 @@ func standsStill(ctx context.Context, node string, code trust.Province) error {
 
 // headAt asks a node for the head of a province, which signed must accept.
 func headAt(ctx context.Context, signed func(trust.Province, *head.Document) error, node string, code trust.Province) (*head.Document, error) {
-	n, err := client.New(node)
-	if err != nil {
-		return nil, err
-	}
-	defer n.Close()
-	answer, err := n.Raw(ctx, "/v1/heads")
+	answer, err := callNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, "/v1/heads") })
 	if err != nil {
 		return nil, err
 	}

@@ -24,10 +24,8 @@ type asked struct {
 // error when they may or may not have been taken. In the last case they stay in the outbox with their key, and the next
 // Ask sends them first: the cluster counts them once. resent reports that it did; when they are the very events that are
 // asked for now, nothing else is sent.
-func (a *Authority) Ask(events []httpapi.Event, send func(key string, in httpapi.Events) error) (resent bool, err error) {
-	a.pushing.Lock()
-	defer a.pushing.Unlock()
-	unlock, err := keydir.Lock(a.dir)
+func (a *Authority) PushEvents(events []httpapi.Event, send func(key string, in httpapi.Events) error) (resent bool, err error) {
+	unlock, err := a.lock()
 	if err != nil {
 		return false, err
 	}

@@ -23,7 +23,7 @@ func TestAsk(t *testing.T) {
 	var all []sent
 	var outcomes []error
 	ask := func(a *authority.Authority, status string) (bool, error) {
-		return a.Ask([]httpapi.Event{{Handle: "ab", Status: status}}, func(key string, in httpapi.Events) error {
+		return a.PushEvents([]httpapi.Event{{Handle: "ab", Status: status}}, func(key string, in httpapi.Events) error {
 			if in.Authority != a.Authority || len(in.Events) != 1 {
 				t.Errorf("sent %+v, want one event of %s", in, a.Authority)
 			}

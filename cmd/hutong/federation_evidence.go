@@ -1,0 +1,134 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/trust"
+	proof "github.com/hutong-project/hutong/trust/evidence"
+	"github.com/hutong-project/hutong/trust/national"
+)
+
+func federationEvidence() *cobra.Command {
+	var node, out string
+	c := command("evidence --node URL [--out FILE]", cobra.NoArgs, "Export the proofs that a province, or the coordinator, contradicted itself")
+	c.Flags().StringVar(&node, "node", "", "address of a node, such as http://127.0.0.1:8101")
+	c.Flags().StringVar(&out, "out", "", "file to write (default: standard output)")
+	c.AddCommand(federationEvidenceVerify())
+	require(c, "node")
+	return does(c, func([]string) error {
+		raw, err := callNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(c.Context(), "/v1/federation/evidence") })
+		if err != nil {
+			return err
+		}
+		f, err := proof.Read(raw)
+		if err != nil {
+			return err
+		}
+		if out == "" {
+			_, err := fmt.Fprintf(c.OutOrStdout(), "%s\n", strings.TrimSpace(string(raw)))
+			return err
+		}
+		if err := keydir.Write(out, raw); err != nil {
+			return err
+		}
+		return emitf(c, evidenceOutput{File: out, Proofs: len(f.Proofs)},
+			"wrote %d proofs to %s; `hutong federation evidence verify` checks them with a national list alone\n", len(f.Proofs), out)
+	})
+}
+
+type evidenceOutput struct {
+	File   string `json:"file"`
+	Proofs int    `json:"proofs"`
+}
+
+type verifiedProof struct {
+	Kind     proof.Kind        `json:"kind"`
+	Province trust.Province    `json:"province,omitzero"`
+	Proved   bool              `json:"proved"`
+	Why      string            `json:"why,omitzero"`
+	Code     trust.RefusalCode `json:"code,omitzero"` // why it does not hold
+	Detail   string            `json:"detail,omitzero"`
+}
+
+type verifiedEvidence struct {
+	NationalList uint64          `json:"nationalList"`
+	Digest       trust.Digest    `json:"digest"`
+	Proofs       []verifiedProof `json:"proofs"`
+}
+
+// evidenceVerify is for a third party: it needs two files and nothing else.
+func federationEvidenceVerify() *cobra.Command {
+	var list, pin string
+	c := command("verify FILE --national-list LIST.json", cobra.ExactArgs(1),
+		"Check proofs of contradiction offline, under the keys that a national list names")
+	c.Flags().StringVar(&list, "national-list", "", "a national list that names the keys which signed")
+	c.Flags().StringVar(&pin, "pin", "", "digest that this list must have (default: the digest is printed, for you to compare)")
+	require(c, "national-list")
+	return does(c, func(args []string) error {
+		f, err := keydir.Parse(args[0], proof.Read)
+		if err != nil {
+			return err
+		}
+		n, err := pinnedList(list, pin)
+		if err != nil {
+			return err
+		}
+		out := verifiedEvidence{NationalList: n.Sequence, Digest: n.Digest, Proofs: []verifiedProof{}}
+		var failed error
+		for _, p := range f.Proofs {
+			v := verifiedProof{Kind: p.Kind, Province: p.Province}
+			why, err := p.Check(n)
+			if r, refused := trust.AsRefusal(err); refused {
+				v.Code, v.Detail = r.Code, r.Detail
+				failed = resultError(exitRefused)
+			} else if err != nil {
+				return err
+			} else {
+				v.Proved, v.Why = true, why
+			}
+			out.Proofs = append(out.Proofs, v)
+		}
+		err = emit(c, out, func(w io.Writer) { printProofs(w, &out) })
+		return cmp.Or(err, failed)
+	})
+}
+
+// pinnedList reads a national list that enough of its own keys signed.
+func pinnedList(file, pin string) (*national.Document, error) {
+	n, err := keydir.Parse(file, national.Read)
+	if err != nil {
+		return nil, err
+	}
+	want := n.Digest
+	if pin != "" {
+		if want, err = trust.ParseDigest(pin); err != nil {
+			return nil, fmt.Errorf("--pin: %w", err)
+		}
+	}
+	return n, n.CheckPinned(want)
+}
+
+func printProofs(w io.Writer, out *verifiedEvidence) {
+	fmt.Fprintf(w, "under national list %d, digest\n  %s\n", out.NationalList, out.Digest)
+	for i, p := range out.Proofs {
+		who := string(p.Province)
+		if who == "" {
+			who = "the coordinator"
+		}
+		if p.Proved {
+			hanging(w, 0, fmt.Sprintf("%d: PROVED, %s: %s", i+1, who, p.Why))
+		} else {
+			hanging(w, 0, fmt.Sprintf("%d: NOT PROVED, %s: %s: %s", i+1, who, p.Code, p.Detail))
+		}
+	}
+	if len(out.Proofs) == 0 {
+		fmt.Fprintln(w, "the file holds no proof")
+	}
+}

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+)
+
+// tokenVariable is the environment variable with the access token when no file is named.
+const tokenVariable = "HUTONG_TOKEN"
+
+// maxCredential is the largest credential, text or file. A node has limits of its own.
+const maxCredential = formats.MaxFile
+
+// token returns the access token from a file that its owner alone can read, or from the environment.
+func readToken(file string) (string, error) {
+	text := os.Getenv(tokenVariable)
+	if file != "" {
+		data, err := keyfile.Read(file)
+		if err != nil {
+			return "", err
+		}
+		text = string(data)
+	}
+	if text = strings.TrimSpace(text); text == "" {
+		return "", errors.New("no access token: set " + tokenVariable + " or name a --token-file; `hutong province token add` makes one")
+	}
+	return text, nil
+}
+
+// credentialText returns the credential that an argument names: its text, a file that holds it, or - for standard
+// input. Spaces are part of some codes; only line ends at the end are dropped.
+func credentialText(c *cobra.Command, argument string) (string, error) {
+	if argument == "-" {
+		return readCredential(c.InOrStdin())
+	}
+	f, err := os.Open(argument)
+	if err == nil {
+		defer f.Close()
+		return readCredential(f)
+	}
+	if isText(argument) {
+		return argument, nil
+	}
+	return "", fmt.Errorf("%.60q is neither a file nor the text of a credential, such as HT1:…; - reads standard input", argument)
+}
+
+// isText reports whether an argument looks like a credential's text: a code's prefix, or an SD-JWT.
+func isText(argument string) bool {
+	return len(argument) > 3 && (argument[3] == ':' || strings.HasPrefix(argument[3:], "：")) || strings.Contains(argument, "~")
+}
+
+func readCredential(r io.Reader) (string, error) {
+	data, err := io.ReadAll(io.LimitReader(r, maxCredential+1))
+	if err != nil {
+		return "", fmt.Errorf("reading the credential: %w", err)
+	}
+	if len(data) > maxCredential {
+		return "", trust.Refuse(trust.TooLarge, "the credential has more than %d bytes", maxCredential)
+	}
+	if formats.IsFile(string(data)) {
+		return string(data), nil
+	}
+	return strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r\n"), nil // as editors write text
+}
+
+func passphraseFile(c *cobra.Command) string { return c.Flag("passphrase-file").Value.String() }
+
+// readPassphrase returns the passphrase of the keys from the file, the environment or the terminal, in that order.
+func readPassphrase(c *cobra.Command) ([]byte, error) { return askPassphrase(c, false) }
+
+// newPassphrase is readPassphrase for new keys. On a terminal it asks twice.
+func newPassphrase(c *cobra.Command) ([]byte, error) { return askPassphrase(c, true) }
+
+func askPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
+	given, missing := keyfile.Passphrase(passphraseFile(c))
+	terminal, ok := c.InOrStdin().(*os.File)
+	if missing == nil || passphraseFile(c) != "" || !ok || !term.IsTerminal(int(terminal.Fd())) {
+		return given, missing
+	}
+	ask := func(question string) ([]byte, error) {
+		fmt.Fprint(c.ErrOrStderr(), question)
+		defer fmt.Fprintln(c.ErrOrStderr())
+		return term.ReadPassword(int(terminal.Fd()))
+	}
+	typed, err := ask("Passphrase of the keys 密钥口令: ")
+	if err != nil || len(typed) == 0 {
+		return nil, errors.Join(missing, err)
+	}
+	if twice {
+		again, err := ask("Once more 再次输入: ")
+		if err != nil || !bytes.Equal(typed, again) {
+			return nil, errors.Join(errors.New("the two passphrases differ; nothing was made"), err)
+		}
+	}
+	return typed, nil
+}
+
+// errUnconfirmed is returned when nobody is there to ask.
+var errUnconfirmed = errors.New("nobody confirmed this: standard input is no terminal; read what would change and repeat with --yes")
+
+// confirm asks on the terminal whether to go on, unless yes says so already. What the question is about has been
+// shown before, on standard error when standard output is for a JSON object.
+func confirm(c *cobra.Command, yes bool, question string) error {
+	if yes {
+		return nil
+	}
+	if f, ok := c.InOrStdin().(*os.File); ok {
+		if info, err := f.Stat(); err != nil || info.Mode()&os.ModeCharDevice == 0 {
+			return errUnconfirmed
+		}
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "%s [y/N] ", question)
+	answer, err := bufio.NewReader(io.LimitReader(c.InOrStdin(), 100)).ReadString('\n')
+	if err != nil { // the null device looks like a terminal
+		fmt.Fprintln(c.ErrOrStderr())
+		return errUnconfirmed
+	}
+	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+		return errors.New("not confirmed; nothing was changed")
+	}
+	return nil
+}

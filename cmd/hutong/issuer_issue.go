@@ -1,0 +1,192 @@
+package main
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+type issueOutput struct {
+	Code         string     `json:"code"`
+	Handle       string     `json:"handle"`
+	Presentation bool       `json:"presentation"`
+	Issued       trust.Time `json:"issued"`
+	Expires      trust.Time `json:"expires,omitzero"` // none: 长期
+
+	Status *httpapi.StatusPlace `json:"status,omitzero"` // its place in a Token Status List
+}
+
+func issuerIssue() *cobra.Command {
+	var dir, handle, holder, picture, statusNode, tokenFile string
+	var days int
+	var presentation time.Duration
+	var face []string
+	var claims authority.Claims
+	c := command("issue --dir DIR --type CODE", cobra.NoArgs, "Sign a credential and print its text: a QR code's, or an SD-JWT")
+	c.Flags().StringVar(&dir, "dir", "", "the authority's folder")
+	c.Flags().StringVar(&claims.Type, "type", "", "证照类型代码")
+	c.Flags().StringVar(&claims.Format, "format", "qr", "qr (or HT1), the text of a QR code, or sd-jwt (or dc+sd-jwt), of which the holder shows what he chooses")
+	c.Flags().StringVar(&holder, "holder", "", "of an SD-JWT: the holder's public key, or a file with it; hutong holder init makes one")
+	c.Flags().StringVar(&statusNode, "status-node", "", "of an SD-JWT: a node of the own province, which gives it a place in a Token Status List for software that knows no status log")
+	c.Flags().StringVar(&tokenFile, "token-file", "", "with --status-node: file with the access token (else the environment's "+tokenVariable+")")
+	c.Flags().StringVar(&picture, "png", "", "of a code: file to draw it into as well; it must not be there yet")
+	c.Flags().IntVar(&days, "days", 365, "how many days it is valid; 0: for ever (长期)")
+	c.Flags().DurationVar(&presentation, "presentation", 0, "make a presentation code that lives this long, such as 5m, instead of a credential")
+	c.Flags().StringVar(&handle, "handle", "", "32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)")
+	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
+	require(c, "dir", "type")
+	return does(c, func([]string) error {
+		passphrase, err := readPassphrase(c)
+		if err != nil {
+			return err
+		}
+		if claims.Face, err = faceClaims(face); err != nil {
+			return err
+		}
+		if handle != "" {
+			if claims.Handle, err = parseHandle(handle); err != nil {
+				return err
+			}
+		}
+		if err := format(&claims, holder, picture); err != nil {
+			return err
+		}
+		claims.Issued = now()
+		if err := lifetime(&claims, days, presentation); err != nil {
+			return err
+		}
+		f, err := authority.Load(dir, passphrase)
+		if err != nil {
+			return err
+		}
+		if statusNode != "" {
+			if err := place(c.Context(), f, &claims, statusNode, tokenFile); err != nil {
+				return err
+			}
+		}
+		text, given, err := f.Issue(claims)
+		if err != nil {
+			return err
+		}
+		if picture != "" {
+			if err := writePNG(picture, text); err != nil {
+				return err
+			}
+		}
+		out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, claims.Place}
+		return emit(c, out, func(w io.Writer) { fmt.Fprintln(w, text) })
+	})
+}
+
+// place asks a node for the credential's place in a Token Status List, which it has before it is signed.
+func place(ctx context.Context, f *authority.Authority, claims *authority.Claims, url, tokenFile string) error {
+	if claims.Format != authority.FormatSDJWT {
+		return errors.New("--status-node: only an SD-JWT names a status list; --format sd-jwt makes one")
+	}
+	access, err := readToken(tokenFile)
+	if err != nil {
+		return err
+	}
+	node, err := client.New(url)
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	if claims.Handle == [qrcode.HandleSize]byte{} {
+		claims.Handle = authority.NewHandle()
+	}
+	// The subject says less than the handle, and is all that the node needs.
+	subject := statuslog.HandleSubject(claims.Handle[:])
+	given, err := node.Places(ctx, access, httpapi.PlacesRequest{Authority: f.Authority, Credentials: []httpapi.NewlyIssued{{Subject: &subject}}})
+	if err == nil {
+		claims.Place = &given.Places[0]
+	}
+	return err
+}
+
+// format settles the format and what only one of them has.
+func format(claims *authority.Claims, holder, picture string) (err error) {
+	switch claims.Format {
+	case "qr", authority.FormatCode:
+		claims.Format = authority.FormatCode
+		if holder != "" {
+			return errors.New("--holder: a QR code is bound to nobody; --format sd-jwt is")
+		}
+	case "sd-jwt", authority.FormatSDJWT:
+		claims.Format = authority.FormatSDJWT
+		if picture != "" {
+			return errors.New("--png: an SD-JWT is too long for a QR code")
+		}
+		if holder != "" {
+			claims.Holder, err = holderKey(holder)
+		}
+	default:
+		return fmt.Errorf("--format %.20q, want qr or sd-jwt", claims.Format)
+	}
+	return err
+}
+
+// drawCode writes a code as a picture.
+func writePNG(file, text string) error {
+	picture, err := qrcode.PNG(text)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(picture)
+	return errors.Join(err, f.Close())
+}
+
+func lifetime(claims *authority.Claims, days int, presentation time.Duration) error {
+	switch {
+	case days < 0 || days > 100*366:
+		return fmt.Errorf("--days %d, want 0 (for ever) to %d", days, 100*366)
+	case presentation < 0 || presentation > qrcode.MaxPresentation:
+		return fmt.Errorf("--presentation %v, want at most %v", presentation, qrcode.MaxPresentation)
+	case presentation > 0:
+		claims.Presentation, claims.Expires = true, claims.Issued.Add(max(presentation, time.Second))
+	case days > 0:
+		claims.Expires = claims.Issued.Add(time.Duration(days) * 24 * time.Hour)
+	}
+	return nil
+}
+
+func faceClaims(pairs []string) ([]credential.Claim, error) {
+	var face []credential.Claim
+	for i, pair := range pairs {
+		name, value, ok := strings.Cut(pair, "=")
+		if !ok || name == "" || value == "" {
+			return nil, fmt.Errorf("--claim number %d is not NAME=VALUE", i+1)
+		}
+		face = append(face, credential.Claim{Name: name, Value: value})
+	}
+	return face, nil
+}
+
+// parseHandle reads a status handle. Its errors do not repeat it.
+func parseHandle(s string) (handle [qrcode.HandleSize]byte, err error) {
+	raw, err := hex.DecodeString(s)
+	if err != nil || len(raw) != len(handle) {
+		return handle, errors.New("--handle: want 32 hexadecimal digits")
+	}
+	copy(handle[:], raw)
+	return handle, nil
+}

@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// A sender submits an authority's status changes to a node of its province.
+type sender struct {
+	authority *authority.Authority
+	node      *client.Client
+	token     string
+	operator  bool // the cluster signs, and the authority's keys stay closed
+	notices   io.Writer
+}
+
+// withSender adds --dir, --operator and the flags of withNode.
+func withSender(c *cobra.Command, action func(s *sender, args []string) error) *cobra.Command {
+	dir := requiredFlag(c, "dir", "the authority's key directory")
+	operator := c.Flags().Bool("operator", false, "let the cluster sign with its operator key, for an authority that cannot sign")
+	return withNode(c, "the authority's access token for its province's nodes", func(n *client.Client, token string, args []string) (err error) {
+		var passphrase []byte
+		if !*operator {
+			if passphrase, err = readPassphrase(c); err != nil {
+				return err
+			}
+		}
+		a, err := authority.Load(*dir, passphrase)
+		if err != nil {
+			return err
+		}
+		return action(&sender{authority: a, node: n, token: token, operator: *operator, notices: c.ErrOrStderr()}, args)
+	})
+}
+
+// push signs events as the authority's next batch and sends it.
+func (s *sender) push(events []statuslog.Event, send func([]byte) error) (authority.Pushed, error) {
+	done, err := s.authority.Push(events, now(), send)
+	s.reportRestored(done)
+	return done, err
+}
+
+// post returns a send function that posts a signed batch and stores the receipt.
+func (s *sender) post(ctx context.Context, receipt *httpapi.Receipt) func([]byte) error {
+	return func(signed []byte) (err error) {
+		*receipt, err = s.node.PushBatch(ctx, s.token, signed)
+		return authority.Outcome(err)
+	}
+}
+
+func (s *sender) reportRestored(done authority.Pushed) {
+	for _, number := range done.Restored {
+		fmt.Fprintf(s.notices, "the cluster had lost batch %d after accepting it; it was sent again\n", number)
+	}
+}
+
+// Subject asks the node, which has the subject key, for the subject of an identifier. The key directory never stores identifiers.
+func (s *sender) Subject(ctx context.Context, identifier string) (trust.Subject, error) {
+	status, err := s.node.LookupStatus(ctx, s.token, httpapi.StatusRequest{Province: s.authority.Province, Identifier: identifier})
+	if err != nil {
+		return trust.Subject{}, err
+	}
+	if status.Subject.IsZero() {
+		return trust.Subject{}, fmt.Errorf("the node at %s returned no subject: the token is not an authority's, or the node is in another province", s.node.Base())
+	}
+	return status.Subject, nil
+}
+
+// credentialFlags select one credential.
+type credentialFlags struct{ handle, identifier, code string }
+
+func addCredentialFlags(c *cobra.Command) *credentialFlags {
+	f := new(credentialFlags)
+	c.Flags().StringVar(&f.handle, "handle", "", "the credential's status handle, 32 hexadecimal digits")
+	c.Flags().StringVar(&f.identifier, "identifier", "", "the 证照标识 of a credential without a handle; it is sent only to the node")
+	c.Flags().StringVar(&f.code, "code", "", "the credential itself, as text or as a file")
+	exactlyOne(c, "handle", "identifier", "code")
+	return f
+}
+
+// resolve sets the handle or the identifier from --code and returns that credential's province, if it names one. If owner is not nil,
+// resolve rejects the credential of another authority.
+func (f *credentialFlags) resolve(c *cobra.Command, owner *authority.Authority) (trust.Province, error) {
+	if f.handle != "" || f.identifier != "" {
+		return "", nil
+	}
+	text, err := credentialText(c, f.code)
+	if err != nil {
+		return "", err
+	}
+	read, err := formats.Read(text, nil)
+	switch {
+	case err != nil:
+		return "", err
+	case owner != nil && (read.Province != "" && read.Province != owner.Province || read.Authority != owner.Authority):
+		return "", trust.Refuse(trust.UnknownAuthority, "the credential belongs to authority %s in %s, but the key directory to %s in %s; only the issuer may change a status",
+			read.Authority, read.Province, owner.Authority, owner.Province)
+	case len(read.Handle) == statuslog.HandleSize:
+		f.handle = hex.EncodeToString(read.Handle)
+	case read.Identifier != "":
+		f.identifier = read.Identifier
+	default:
+		return "", errors.New("the credential has neither a status handle nor an identifier")
+	}
+	return read.Province, nil
+}

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/trust"
+)
+
+type admitOutput struct {
+	Province    trust.Province `json:"province"`
+	NameZH      string         `json:"nameZh"`
+	NameEN      string         `json:"nameEn"`
+	Request     trust.Digest   `json:"request"` // digest: the province's `init` printed the same one
+	Replaced    bool           `json:"replaced"`
+	Types       []string       `json:"types"`
+	Peers       int            `json:"peers"`
+	Host        trust.Province `json:"host,omitzero"`
+	Certificate string         `json:"certificate,omitzero"` // a partner has none
+}
+
+func nationalAdmit() *cobra.Command {
+	var terms coordinator.Terms
+	var host trust.Province
+	c := command("admit --dir DIR REQUEST.json", cobra.ExactArgs(1),
+		"Put a province into the draft, or replace its keys, and issue its CA certificate")
+	c.Flags().StringArrayVar(&terms.Types, "type", nil, "credential type that the province may grant, or a beginning with * (default: all); may be repeated")
+	c.Flags().StringArrayVar(&terms.Authorities, "authority", nil, "code of an issuer of another province or of a ministry that the province may list, or at least its first 8 characters with * (default: none); may be repeated")
+	c.Flags().StringArrayVar(&terms.Partner, "partner", nil, "it is a partner jurisdiction, whose anchors stand for themselves, with keys of this algorithm: SM2, ES256 or PS256; may be repeated")
+	parsedFlag(c, &host, trust.ParseProvince, "host", "", "province whose cluster signs its heads and serves its list: it has no nodes of its own; \"\" once it has")
+	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "none of its list keys or head keys stays: they were stolen or lost")
+	return coordinatorDir.withKeys(c, func(f *coordinator.Coordinator, passphrase []byte, args []string) error {
+		request, err := keydir.Read(args[0])
+		if err != nil {
+			return err
+		}
+		if c.Flags().Changed("host") {
+			terms.Host = &host
+		}
+		done, err := f.Admit(request, terms, passphrase, now())
+		if err != nil {
+			return err
+		}
+		e := &done.Entry
+		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, len(e.Peers), e.Host, done.CertificateFile}
+		return emit(c, out, func(w io.Writer) { printAdmitted(w, out) })
+	})
+}
+
+func printAdmitted(w io.Writer, out admitOutput) {
+	verb := "admitted"
+	if out.Replaced {
+		verb = "replaced"
+	}
+	fmt.Fprintf(w, "%s %s %s in the draft, with %d peers\n", verb, out.Province, out.NameZH, out.Peers)
+	var t table
+	t.row("request", out.Request.String())
+	for _, pattern := range out.Types {
+		t.row("may grant", pattern)
+	}
+	if out.Host != "" {
+		t.row("hosted by", string(out.Host))
+	}
+	if out.Certificate != "" {
+		t.row("certificate", out.Certificate)
+	}
+	t.print(w)
+	fmt.Fprintln(w, "Have the province read out its request's digest before anyone signs.")
+}

@@ -1,0 +1,230 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/trust"
+)
+
+type nodesOutput struct {
+	National uint64       `json:"nationalList"`
+	Digest   trust.Digest `json:"digest"` // of that list
+	Pin      trust.Digest `json:"pin"`    // of the list that the cluster starts from
+	Written  []string     `json:"written"`
+	Repinned []string     `json:"repinned,omitzero"`    // configurations that pinned a list that was dropped
+	Lists    []string     `json:"statusLists,omitzero"` // configurations that were told about status lists
+}
+
+func provinceNodes() *cobra.Command {
+	var nationalFile, lists string
+	var ca []byte
+	var listsFrom []string
+	var repin bool
+	c := command("nodes --dir DIR --national LIST.json --ca CERT.pem", cobra.NoArgs,
+		"Take in the national list and the CA certificate, and write the nodes' configurations")
+	c.Flags().StringVar(&nationalFile, "national", "", "the signed national list")
+	parsedFlag(c, &ca, keydir.Read, "ca", "", "the province's CA certificate, from the coordinator; a partner has none")
+	c.Flags().BoolVar(&repin, "repin", false, "the coordinator dropped the list that the configurations pin, and no node ever had it: pin this one")
+	c.Flags().StringVar(&lists, "status-lists", "", "https address at which everybody reaches GET /v1/status-lists of the nodes: publish the status log as status lists, too")
+	c.Flags().StringSliceVar(&listsFrom, "status-lists-from", nil, "address range, such as 10.0.0.0/8, in which servers of issuers are called for status lists, beside the public addresses")
+	require(c, "national")
+	return provinceDir.with(c, func(p *province.Province, _ []string) error {
+		list, err := keydir.Read(nationalFile)
+		if err != nil {
+			return err
+		}
+		var repinned []string
+		if repin {
+			if repinned, err = p.Cluster.Repin(list); err != nil {
+				return err
+			}
+		}
+		written, err := p.ImportNational(list, ca)
+		if err != nil {
+			return err
+		}
+		told, err := p.Cluster.SetStatusLists(lists, listsFrom)
+		if err != nil {
+			return err
+		}
+		out := nodesOutput{p.National.Sequence, p.National.Digest, p.Pin, written, repinned, told}
+		return emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "national list %d, digest\n  %s\n", out.National, out.Digest)
+			for _, file := range written {
+				fmt.Fprintf(w, "wrote %s; start it with `hutong node --config %s`\n", file, file)
+			}
+			for _, file := range repinned {
+				fmt.Fprintf(w, "%s pins this list now; nothing else in it changed\n", file)
+			}
+			for _, file := range told {
+				fmt.Fprintf(w, "%s says where status lists are; a node that runs takes it up when it is started again\n", file)
+			}
+			if len(written)+len(repinned)+len(told) == 0 {
+				fmt.Fprintln(w, "the nodes' configurations stay as they are; delete one to have it written anew")
+			}
+		})
+	})
+}
+
+type renewOutput struct {
+	Written []string `json:"written"`
+}
+
+// provinceRenew gives the nodes new certificates.
+func provinceRenew() *cobra.Command {
+	c := command("renew --dir DIR", cobra.NoArgs, "Make new certificates, good for two years, with which the nodes know each other")
+	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
+		written, err := p.Cluster.Renew(passphrase, time.Now())
+		if err != nil {
+			return err
+		}
+		return emit(c, renewOutput{written}, func(w io.Writer) {
+			for _, file := range written {
+				fmt.Fprintf(w, "wrote %s; copy it to its node, which takes it up by itself\n", file)
+			}
+		})
+	})
+}
+
+type addNodeOutput struct {
+	Node   province.Node `json:"node"`
+	Config string        `json:"config"`
+}
+
+type removeNodeOutput struct {
+	Node    string       `json:"node"`
+	Request trust.Digest `json:"request,omitzero"` // of the new request; absent: its keys are not in the folder
+}
+
+// provinceRemoveNode takes a node out of what the federation is told.
+func provinceRemoveNode() *cobra.Command {
+	c := command("remove-node --dir DIR NODE", cobra.ExactArgs(1),
+		"Note that a node left the cluster for good, so that the lists no longer admit it to the federation")
+	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, args []string) error {
+		request, err := p.Cluster.RemoveNode(args[0], passphrase)
+		if err != nil {
+			return err
+		}
+		return emit(c, removeNodeOutput{args[0], request}, func(w io.Writer) {
+			fmt.Fprintf(w, "node %s is gone; sign and publish a trust list, which no longer names its peer\n", args[0])
+			printRequest(w, request)
+		})
+	})
+}
+
+// provinceAddNode makes what a node needs that is to join the running cluster.
+func provinceAddNode() *cobra.Command {
+	var host string
+	var listen []string
+	var base int
+	c := command("add-node --dir DIR", cobra.NoArgs,
+		"Make the keys, the certificate and the configuration of a node that is to join the running cluster")
+	c.Flags().StringVar(&host, "host", "", "IP address or name at which others reach the node's machine (default: that of the first node)")
+	c.Flags().StringSliceVar(&listen, "listen", nil, "the machine's own IP address, where it is another one")
+	c.Flags().IntVar(&base, "base-port", 0, "as of hutong province init (default: that of the first node)")
+	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
+		addresses, err := p.Cluster.NextAddresses(host, base)
+		if err != nil {
+			return err
+		}
+		next := []province.Addresses{addresses}
+		if err := province.ListenOn(next, listen); err != nil {
+			return err
+		}
+		file, err := p.Cluster.AddNode(next[0], passphrase, time.Now())
+		if err != nil {
+			return err
+		}
+		out := addNodeOutput{p.State.Nodes[len(p.State.Nodes)-1], file}
+		return emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "node %s at %s, peer\n  %s\n", out.Node.ID, out.Node.URL(), out.Node.Peer)
+			fmt.Fprintf(w, "wrote %s; let it in with `hutong cluster join --config %s`\n", file, file)
+			fmt.Fprintln(w, "Other provinces let it in once a trust list that names it is published.")
+		})
+	})
+}
+
+type moveNodeOutput struct {
+	Node    string       `json:"node"`
+	Written []string     `json:"written"`
+	Request trust.Digest `json:"request,omitzero"` // of the new request; absent: its keys are not in the folder
+}
+
+// provinceMoveNode writes a node's new address into all configurations.
+func provinceMoveNode() *cobra.Command {
+	var host, listen string
+	c := command("move-node --dir DIR --host HOST NODE", cobra.ExactArgs(1),
+		"Write the new address of a node into the configurations of all nodes, and into the next lists")
+	c.Long = `Writes the new address of a node into the configurations of all nodes, and into the next lists. Copy the configurations to the
+nodes. Where one node moves, hutong cluster move tells the others while they run. Where so many have moved that there is no leader, start
+all nodes with the new configurations: the cluster agrees on the addresses by itself.`
+	c.Flags().StringVar(&host, "host", "", "IP address or name at which others reach the node's machine")
+	c.Flags().StringVar(&listen, "listen", "", "the machine's own IP address, where it is another one")
+	require(c, "host")
+	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, args []string) error {
+		written, request, err := p.Cluster.MoveNode(args[0], host, listen, passphrase)
+		if err != nil {
+			return err
+		}
+		return emit(c, moveNodeOutput{args[0], written, request}, func(w io.Writer) {
+			for _, file := range written {
+				fmt.Fprintf(w, "%s says that %s is at %s\n", file, args[0], host)
+			}
+			fmt.Fprintln(w, "Sign and publish a trust list: it tells the other provinces.")
+			printRequest(w, request)
+		})
+	})
+}
+
+type rotatePeerOutput struct {
+	Node    province.Node `json:"node"`
+	Key     string        `json:"key"`
+	Request trust.Digest  `json:"request,omitzero"` // of the new request; absent: its keys are not in the folder
+}
+
+// provinceRotatePeer replaces the key under which the federation knows a node.
+func provinceRotatePeer() *cobra.Command {
+	var finish bool
+	c := command("rotate-peer --dir DIR NODE", cobra.ExactArgs(1),
+		"Replace a node's peer key: the lists name the old and the new one until --finish")
+	c.Flags().BoolVar(&finish, "finish", false, "the node runs with the new key: the next lists name it alone")
+	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, args []string) error {
+		rotate := p.Cluster.RotatePeer
+		if finish {
+			rotate = p.Cluster.FinishPeer
+		}
+		r, err := rotate(args[0], passphrase)
+		if err != nil {
+			return err
+		}
+		out := rotatePeerOutput{r.Node, r.KeyFile, r.Request}
+		return emit(c, out, func(w io.Writer) { printRotated(w, out, finish) })
+	})
+}
+
+func printRotated(w io.Writer, out rotatePeerOutput, finish bool) {
+	if finish {
+		fmt.Fprintf(w, "node %s is peer\n  %s\n", out.Node.ID, out.Node.Peer)
+		fmt.Fprintln(w, "Sign and publish a trust list: the old peer is turned away from then on.")
+	} else {
+		fmt.Fprintf(w, "node %s gets a second peer\n  %s\nwrote %s\n", out.Node.ID, out.Node.NextPeer, out.Key)
+		fmt.Fprintln(w, "Sign and publish a trust list, which names both. When the other provinces hold it, put the key on the node,")
+		fmt.Fprintln(w, "name it as federation.identity, start the node again, and run this command with --finish.")
+	}
+	printRequest(w, out.Request)
+}
+
+// printRequest says what is to be done with a request that was made since the peers are others.
+func printRequest(w io.Writer, request trust.Digest) {
+	if request.IsZero() {
+		fmt.Fprintln(w, "The national list names the old peer until a new request is admitted; the keys to sign one are not here.")
+		return
+	}
+	fmt.Fprintf(w, "A new request, digest\n  %s\nnames the peers as they are now; have the coordinator admit it with the next national list.\n", request)
+}

@@ -1,0 +1,171 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/ceremony/signing"
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// signFlags are the flags of every command that signs with an offline key.
+type signFlags struct {
+	key  string
+	yes  bool
+	days int // lists only
+}
+
+func addSignFlags(c *cobra.Command, isList bool) *signFlags {
+	f := new(signFlags)
+	c.Flags().StringVar(&f.key, "key", "", "file with the signing key")
+	c.Flags().BoolVar(&f.yes, "yes", false, "sign without asking")
+	if isList {
+		c.Flags().IntVar(&f.days, "days", signing.DefaultDays, "number of days for which the list is valid")
+	}
+	return f
+}
+
+// approve asks the signer to confirm what has been shown, and returns the passphrase.
+func (f *signFlags) approve(c *cobra.Command) ([]byte, error) {
+	passphrase, err := readPassphrase(c)
+	if err != nil {
+		return nil, err
+	}
+	return passphrase, confirm(c, f.yes, "Sign this?")
+}
+
+func printPreview(w io.Writer, p *signing.Preview) {
+	printChanges(w, fmt.Sprintf("%s, valid until %s:", p.Title, p.NextUpdate), p.Changes)
+	for _, line := range p.Warnings {
+		hanging(w, 2, line)
+	}
+}
+
+// signList shows the next list, asks for confirmation and adds one signature. nextStep is printed once the list is complete.
+func signList[D any](c *cobra.Command, l *signing.Lifecycle[D], f *signFlags, nextStep string) error {
+	at := now() // the same for both steps, so that the signer signs exactly what was shown
+	preview, err := l.Preview(at, f.days)
+	if err != nil {
+		return err
+	}
+	printPreview(previewWriter(c), preview)
+	passphrase, err := f.approve(c)
+	if err != nil {
+		return err
+	}
+	progress, err := l.Sign(f.key, passphrase, at, f.days)
+	if err != nil {
+		return err
+	}
+	return emitSigned(c, preview, progress, nextStep)
+}
+
+type signOutput struct {
+	signing.Progress
+	NextUpdate trust.Time `json:"nextUpdate"`
+	Changes    []string   `json:"changes"`
+}
+
+func emitSigned(c *cobra.Command, preview *signing.Preview, p *signing.Progress, nextStep string) error {
+	return emit(c, signOutput{*p, preview.NextUpdate, preview.Changes}, func(w io.Writer) { printProgress(w, p, nextStep) })
+}
+
+func printProgress(w io.Writer, p *signing.Progress, nextStep string) {
+	if p.Again {
+		fmt.Fprintln(w, "this key has already signed and counts once")
+	}
+	fmt.Fprintf(w, "%d of %d signatures\n", p.Signatures, p.Threshold)
+	if p.BeforeThreshold > 0 {
+		fmt.Fprintf(w, "%d of %d signatures of the previous list's keys\n", p.Before, p.BeforeThreshold)
+	}
+	fmt.Fprintf(w, "digest %s\n", p.Digest)
+	if p.Complete {
+		fmt.Fprintln(w, "complete:", nextStep)
+	}
+}
+
+func printChanges(w io.Writer, heading string, changes []string) {
+	fmt.Fprintln(w, heading)
+	if len(changes) == 0 {
+		fmt.Fprintln(w, "  nothing but its dates changes")
+	}
+	for _, line := range changes {
+		hanging(w, 2, line)
+	}
+}
+
+type publishOutput struct {
+	Number uint64          `json:"number"`
+	Digest trust.Digest    `json:"digest"`
+	Nodes  []publishedNode `json:"nodes"`
+}
+
+type publishedNode struct {
+	Node   string `json:"node"`
+	Taken  bool   `json:"taken"`
+	Before bool   `json:"before"` // the node had it already
+	Error  string `json:"error,omitzero"`
+}
+
+// publishList sends the newest complete list to each node and returns the first failure. One success publishes the list,
+// because the other nodes fetch it from that node. send reports whether the node already had the list.
+func publishList[D any](c *cobra.Command, l *signing.Lifecycle[D], nodes []string, send func(*client.Client, *D) (bool, error)) error {
+	d, err := l.ToPublish()
+	if err != nil {
+		return err
+	}
+	name, h := l.Describe(d)
+	out := publishOutput{Number: h.Number, Digest: h.Digest}
+	var failed error
+	for _, address := range nodes {
+		before, err := callNode(address, func(n *client.Client) (bool, error) { return send(n, d) })
+		result := publishedNode{Node: address, Taken: err == nil, Before: before}
+		if err != nil {
+			result.Error, failed = err.Error(), cmp.Or(failed, err)
+		} else if err := l.Published(); err != nil {
+			return err
+		}
+		out.Nodes = append(out.Nodes, result)
+	}
+	err = emit(c, out, func(w io.Writer) {
+		for _, n := range out.Nodes {
+			if n.Before {
+				fmt.Fprintf(w, "%s already has %s %d\n", n.Node, name, out.Number)
+			} else if n.Taken {
+				fmt.Fprintf(w, "%s accepted %s %d\n", n.Node, name, out.Number)
+			}
+		}
+	})
+	return cmp.Or(err, failed)
+}
+
+// discardCommand returns the discard command of a list. entry is the placeholder for one entry of the draft.
+// revert resets the entry named in args, or the whole draft, and returns the line to print.
+func discardCommand[T any](dir keyDir[T], entry string, discard func(T, bool) error, revert func(T, []string) (string, error)) *cobra.Command {
+	c := command("discard --dir DIR [--draft ["+entry+"]]", cobra.MaximumNArgs(1), "Drop the list that is being signed, or revert changes to the draft")
+	never := c.Flags().Bool("never-published", false, "also drop a fully signed list; no node may ever have received it")
+	draft := c.Flags().Bool("draft", false, "reset one entry of the draft, or all, to the last published list")
+	c.MarkFlagsMutuallyExclusive("draft", "never-published")
+	return dir.with(c, func(loaded T, args []string) (err error) {
+		done := "dropped; the draft is unchanged"
+		switch {
+		case *draft:
+			done, err = revert(loaded, args)
+		case len(args) > 0:
+			err = fmt.Errorf("discard: %s requires --draft; a list that is being signed is dropped whole", entry)
+		default:
+			if err = discard(loaded, *never); errors.Is(err, signing.ErrComplete) {
+				err = fmt.Errorf("%w; if you are sure that no node has it, add --never-published", err)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return emitf(c, struct{}{}, "%s\n", done)
+	})
+}

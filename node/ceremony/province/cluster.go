@@ -1,0 +1,170 @@
+package province
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
+)
+
+// A Cluster manages the province's nodes: their addresses, keys, certificates and configuration files.
+type Cluster struct {
+	dir        string
+	state      *State
+	enrollment *Enrollment                       // the request names the peers
+	lists      *signing.Lifecycle[list.Document] // so does the trust list
+}
+
+// errNoNodes is returned for a partner that has no cluster of its own.
+var errNoNodes = errors.New("this folder has no nodes; another cluster hosts the jurisdiction")
+
+// NextAddresses returns where the next node would listen: on the ports that follow those of the others, and on host,
+// which when it is empty is that of the first node. base 0 stands for the base port of the first node.
+func (c *Cluster) NextAddresses(host string, base int) (Addresses, error) {
+	if len(c.state.Nodes) == 0 {
+		return Addresses{}, errNoNodes
+	}
+	if host == "" {
+		host = c.state.Nodes[0].Host
+	}
+	if base == 0 {
+		base = c.state.Nodes[0].Raft - 1
+	}
+	all, err := Layout([]string{host}, base, len(c.state.Nodes)+1)
+	if err != nil {
+		return Addresses{}, err
+	}
+	return all[len(all)-1], nil
+}
+
+// AddNode makes a node that is to join the running cluster: its keys, its certificate and its configuration, which
+// never starts a cluster. Its id is one that was never used. It returns the file of the configuration.
+func (c *Cluster) AddNode(a Addresses, passphrase []byte, now time.Time) (file string, err error) {
+	if c.enrollment.National == nil {
+		return "", errors.New("adding a node: the cluster has not been founded; run `hutong province nodes` first")
+	}
+	if c.state.ClusterID.IsZero() {
+		return "", errors.New("adding a node: the folder is of a first version, whose clusters are named by the nodes that they were started with; nobody can join")
+	}
+	for _, n := range c.state.Nodes {
+		if !n.Gone && n.Host == a.Host && (n.Raft == a.Raft || n.P2P == a.P2P || n.API == a.API) {
+			return "", fmt.Errorf("adding a node: node %s has ports of %s:%d, %d, %d; choose another --base-port", n.ID, a.Host, a.Raft, a.P2P, a.API)
+		}
+	}
+	if err := c.settlePin(c.enrollment.National.Digest); err != nil {
+		return "", err
+	}
+	ca, err := c.openAuthority(passphrase)
+	if err != nil {
+		return "", err
+	}
+	i := len(c.state.Nodes)
+	if err := keydir.Create(filepath.Join(c.dir, nodeName(i))); err != nil {
+		return "", err
+	}
+	id, err := keyfile.NewIdentity(filepath.Join(c.dir, peerFile(i)), passphrase)
+	if err != nil {
+		return "", err
+	}
+	s := *c.state
+	s.Nodes = append(append([]Node{}, s.Nodes...), Node{ID: fmt.Sprintf("%s-%d", c.state.Code, i+1), Peer: id.String(), Addresses: a})
+	if err := makeCertificate(c.dir, passphrase, &s, ca, i, now); err != nil {
+		return "", err
+	}
+	if err := s.save(c.dir); err != nil {
+		return "", err
+	}
+	*c.state = s
+	file = filepath.Join(c.dir, yamlFile(i))
+	if err := c.writeConfig(i); err != nil {
+		return "", err
+	}
+	_, err = c.writeMembers()
+	return file, err
+}
+
+// RemoveNode notes that a node left the cluster for good: from then on the lists and the configurations that are made name it no
+// more. Its id is never given again. It returns the digest of the new request for the coordinator, zero where the keys that
+// sign it are not in the folder; it may be called again once they are.
+func (c *Cluster) RemoveNode(id string, passphrase []byte) (request trust.Digest, err error) {
+	i, err := c.node(id)
+	if err != nil {
+		return request, err
+	}
+	if !slices.ContainsFunc(c.state.Nodes, func(n Node) bool { return !n.Gone && n.ID != id }) {
+		return request, fmt.Errorf("removing %s: it is the only node that is left", id)
+	}
+	n := c.state.Nodes[i]
+	file := peerFileOf(i, n.PeerKeys)
+	if err := c.tryPassphrase(file, passphrase); err != nil {
+		return request, err
+	}
+	n.Gone, n.NextPeer = true, ""
+	r, err := c.savePeer(i, n, file, passphrase)
+	if err != nil {
+		return request, err
+	}
+	_, err = c.writeMembers()
+	return r.Request, err
+}
+
+// MoveNode notes that a node has another host, and writes that into the configurations of all nodes. listen is the machine's own address
+// where it is not host. The ports stay. It returns the files that it changed and the digest of the new request for the coordinator, zero
+// where the keys that sign it are not in the folder.
+func (c *Cluster) MoveNode(id, host, listen string, passphrase []byte) (written []string, request trust.Digest, err error) {
+	i, err := c.node(id)
+	if err != nil {
+		return nil, request, err
+	}
+	n := c.state.Nodes[i]
+	if n.Gone {
+		return nil, request, fmt.Errorf("moving %s: it was removed", id)
+	}
+	if err := checkHosts(host, listen); err != nil {
+		return nil, request, err
+	}
+	relisten := n.Listen != "" || listen != ""
+	n.Host, n.Listen = host, listen
+	file := peerFileOf(i, n.PeerKeys)
+	if err := c.tryPassphrase(file, passphrase); err != nil {
+		return nil, request, err
+	}
+	r, err := c.savePeer(i, n, file, passphrase)
+	if err != nil {
+		return nil, request, err
+	}
+	if path := filepath.Join(c.dir, yamlFile(i)); keydir.Exists(path) {
+		l := config.Listening{Federation: n.listenOn(n.P2P), API: n.listenOn(n.API)}
+		if relisten {
+			l.Cluster = n.listenOn(n.Raft)
+		}
+		if err := config.SetListening(path, l); err != nil {
+			return nil, request, err
+		}
+	}
+	written, err = c.writeMembers()
+	return written, r.Request, err
+}
+
+// node returns the place of a node in the folder's list.
+func (c *Cluster) node(id string) (int, error) {
+	if err := c.lists.CheckEditable(); err != nil {
+		return 0, err
+	}
+	if len(c.state.Nodes) == 0 {
+		return 0, errNoNodes
+	}
+	i := slices.IndexFunc(c.state.Nodes, func(n Node) bool { return n.ID == id })
+	if i < 0 {
+		return 0, fmt.Errorf("the folder has no node %.80q; its nodes are named like %s", id, c.state.Nodes[0].ID)
+	}
+	return i, nil
+}
