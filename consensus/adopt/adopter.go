@@ -6,11 +6,13 @@ package adopt
 
 import (
 	"context"
+	"sync"
 
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/list"
 )
 
 // Config is what an Adopter needs of its node.
@@ -33,7 +35,7 @@ type Config struct {
 // An Adopter verifies what came from outside and proposes it. Its node must lead. It may be used by many goroutines.
 type Adopter struct {
 	cfg        Config
-	updating   provinceLocks
+	updating   sync.Map      // by province, a chan struct{} that is full while an update is adopted
 	placing    chan struct{} // held while places in status lists are given
 	evaluating evaluating
 	baseless   baselessQuota
@@ -42,7 +44,7 @@ type Adopter struct {
 
 // New returns an adopter.
 func New(cfg Config) *Adopter {
-	return &Adopter{cfg: cfg, placing: make(chan struct{}, 1), evaluating: evaluating{turn: make(chan struct{}, 1)}}
+	return &Adopter{cfg: cfg, placing: make(chan struct{}, 1), evaluating: evaluating{turn: make(chan struct{}, 1), known: map[evaluated]list.Findings{}}}
 }
 
 // A Client has the leader, wherever it is, adopt what came from outside. It may be used by many goroutines.

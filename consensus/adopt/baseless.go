@@ -62,11 +62,7 @@ func (a *Adopter) checkFounded(d *reading.Reading, p *registry.Province, h *head
 	if p.Local || p.Head == nil || p.Head.Session != h.Session || len(leaves) == 0 {
 		return nil
 	}
-	v, err := d.Database()
-	if err != nil {
-		return err
-	}
-	bytes, err := baselessBytes(v, p.Code, leaves)
+	bytes, err := baselessBytes(d.Store(), p.Code, leaves)
 	if err != nil {
 		return fmt.Errorf("looking for batches that the log of %s has: %w", p.Code, err)
 	}

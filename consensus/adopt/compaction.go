@@ -23,11 +23,7 @@ func (c *Client) PlanCompaction(retention uint64) (*compaction.Statement, error)
 	if p.Head == nil || p.List == nil || p.Head.Session != p.Entry.Session || p.Head.Log.Generation != p.Log.Generation {
 		return nil, trust.Refuse(trust.NotReady, "%s has not signed a head of session %d and generation %d", p.Code, p.Entry.Session, p.Log.Generation)
 	}
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
-	s, err := compaction.Compact(state.StoredLog(v, p), &p.List.Evaluated().List, p.Head.Log, c.now(), retention)
+	s, err := compaction.Compact(state.StoredLog(d.Store(), p), &p.List.Evaluated().List, p.Head.Log, c.now(), retention)
 	if err != nil {
 		return nil, fmt.Errorf("planning a compaction: %w", err)
 	}

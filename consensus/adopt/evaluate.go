@@ -6,7 +6,6 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
@@ -41,9 +40,6 @@ func (e *evaluating) find(ctx context.Context, d *list.Document, entry *national
 		return f, nil
 	}
 	f := list.Find(d, entry, n.Roots)
-	if e.known == nil {
-		e.known = map[evaluated]list.Findings{}
-	}
 	if len(e.order) == maxEvaluated {
 		delete(e.known, e.order[0])
 		e.order = e.order[1:]
@@ -70,11 +66,7 @@ func (a *Adopter) NewList(ctx context.Context, d *reading.Reading, p *registry.P
 			return nil, err
 		}
 	}
-	v, err := d.Database()
-	if err == nil {
-		n.Counted, err = state.Count(v, p, &n.Facts, verified)
-	}
-	if err != nil {
+	if n.Counted, err = state.Count(d.Store(), p, &n.Facts, verified); err != nil {
 		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", p.Code, doc.Number, err)
 	}
 	if n.Counted == nil && p.Log.Size > 0 && !p.Local { // every write would wait while applying counts them
@@ -91,31 +83,18 @@ func compare(d *reading.Reading, p *registry.Province, doc *list.Document, n *st
 	}
 	kept := held
 	if p.Shrunk != "" {
-		v, err := d.Database()
+		raw, err := state.Keeper(d.Store(), p.Code)
 		if err != nil {
 			return err
 		}
-		if kept, err = keeperOf(v, p.Code); err != nil {
-			return err
+		if kept, err = list.Read(raw); err != nil {
+			return fmt.Errorf("reading an earlier trust list of %s: %v", p.Code, err)
 		}
 	}
 	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(kept)); shrunk {
 		n.Shrunk, n.Keeper = fmt.Sprintf("trust list %d against %d: %s", doc.Number, kept.Number, refusal.Detail), kept.Digest
 	}
 	return nil
-}
-
-// keeperOf returns the last list of a province that forgot nothing, where the one in force did.
-func keeperOf(v *store.View, code trust.Province) (*list.Document, error) {
-	raw, err := state.Keeper(v, code)
-	if err != nil {
-		return nil, err
-	}
-	kept, err := list.Read(raw)
-	if err != nil {
-		return nil, fmt.Errorf("reading an earlier trust list of %s: %v", code, err)
-	}
-	return kept, nil
 }
 
 // newFindings finds out anew about the trust lists in force for which a national list changes what is known.

@@ -66,25 +66,8 @@ func (u *Update) value() registry.Update {
 	}
 }
 
-// check refuses an input that lacks what its kind needs.
-func (in *Input) check() error {
-	ok := false
-	switch in.Kind {
-	case KindNational:
-		ok = len(in.Raws) > 0
-	case KindList, KindBatch, KindCompaction, KindPlaces:
-		ok = len(in.Raws) == 1
-	case KindStatusList:
-		ok = len(in.Raws) == 2
-	case KindUpdate, KindLeaves, KindForeignCompaction:
-		ok = in.Update != nil
-	case KindProof:
-		ok = in.Proof != nil
-	}
-	if !ok {
-		return trust.Refuse(trust.Malformed, "an input of kind %d, or without what it needs", in.Kind)
-	}
-	return nil
+func (in *Input) malformed() error {
+	return trust.Refuse(trust.Malformed, "an input of kind %d, or without what it needs", in.Kind)
 }
 
 // Authority returns whose access token the one needs who hands the input in; empty: the signatures in it are enough.
@@ -92,8 +75,8 @@ func (in *Input) Authority() (string, error) {
 	if in.Kind != KindPlaces {
 		return "", nil
 	}
-	if err := in.check(); err != nil {
-		return "", err
+	if len(in.Raws) != 1 {
+		return "", in.malformed()
 	}
 	wanted, err := readPlacesWanted(in.Raws[0])
 	return wanted.Authority, err
@@ -101,26 +84,25 @@ func (in *Input) Authority() (string, error) {
 
 // Take does what an input asks for. What is refused is a reply, so that it travels. A node that has applied the reply's entry holds what came of it.
 func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err error) {
-	if err := in.check(); err != nil {
-		return state.Refusal(err)
-	}
-	switch in.Kind {
-	case KindNational:
+	switch kind, raws := in.Kind, len(in.Raws); {
+	case kind == KindNational && raws > 0:
 		reply, err = a.adoptNational(ctx, in.Raws)
-	case KindList:
+	case kind == KindList && raws == 1:
 		reply, err = a.publishList(ctx, in.Raws[0])
-	case KindBatch:
+	case kind == KindBatch && raws == 1:
 		reply, err = a.appendBatch(ctx, in)
-	case KindCompaction:
+	case kind == KindCompaction && raws == 1:
 		reply, err = a.compactLog(ctx, in.Raws[0])
-	case KindProof:
+	case kind == KindProof && in.Proof != nil:
 		reply, err = a.adoptProof(ctx, *in.Proof)
-	case KindPlaces:
+	case kind == KindPlaces && raws == 1:
 		reply, err = a.drawPlaces(ctx, in.Raws[0])
-	case KindStatusList:
+	case kind == KindStatusList && raws == 2:
 		reply, err = a.adoptStatusList(ctx, trust.Province(in.Raws[0]), in.Raws[1])
+	case (kind == KindUpdate || kind == KindLeaves || kind == KindForeignCompaction) && in.Update != nil:
+		err = a.takeUpdate(ctx, kind, in.Update.value())
 	default:
-		err = a.takeUpdate(ctx, in.Kind, in.Update.value())
+		err = in.malformed()
 	}
 	if reply.Outcome != state.Applied { // err says the same
 		return reply, nil
@@ -138,7 +120,7 @@ func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err e
 
 // takeUpdate takes one update of a province at a time.
 func (a *Adopter) takeUpdate(ctx context.Context, kind Kind, raw registry.Update) error {
-	unlock, err := a.updating.lock(ctx, raw.Province)
+	unlock, err := a.Lock(ctx, raw.Province)
 	if err != nil {
 		return err
 	}

@@ -70,13 +70,9 @@ func (a *Adopter) VerifyNational(ctx context.Context, d *reading.Reading, docs [
 
 // newNational returns which lists of a chain are news, and verifies them.
 func (a *Adopter) newNational(d *reading.Reading, docs []*national.Document) (news []*national.Document, err error) {
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
 	last := d.View.National
 	for _, doc := range docs {
-		held, err := v.Load(store.NationalKey(doc.Sequence))
+		held, err := d.Store().Load(store.NationalKey(doc.Sequence))
 		if err != nil {
 			return nil, fmt.Errorf("reading national list %d: %w", doc.Sequence, err)
 		}
@@ -86,7 +82,7 @@ func (a *Adopter) newNational(d *reading.Reading, docs []*national.Document) (ne
 		case held != nil && sameNational(held, doc):
 			continue
 		case len(news) == 0 && doc.Sequence == last.Sequence:
-			return []*national.Document{doc}, checkRival(v, last, doc)
+			return []*national.Document{doc}, checkRival(d.Store(), last, doc)
 		default:
 			err = doc.CheckFollows(last)
 		}
@@ -104,7 +100,7 @@ func (a *Adopter) newNational(d *reading.Reading, docs []*national.Document) (ne
 
 // checkRival returns nil for a second list with the number of the one in force, when the keys that may sign that number have
 // signed it. The state refuses it, and keeps it.
-func checkRival(v *store.View, last, doc *national.Document) error {
+func checkRival(v store.Reader, last, doc *national.Document) error {
 	raw, err := v.Load(store.NationalKey(doc.Sequence - 1))
 	if err != nil {
 		return fmt.Errorf("reading national list %d: %w", doc.Sequence-1, err)
@@ -179,11 +175,7 @@ func (a *Adopter) BasisOf(d *reading.Reading, p *registry.Province, l *list.Docu
 	if l == nil || p.List != nil && p.List.Digest == l.Digest {
 		return basis, nil, nil
 	}
-	v, err := d.Database()
-	if err != nil {
-		return basis, nil, err
-	}
-	positions, err := state.NowVerifiable(v, p, &l.List, &a.badLeaves)
+	positions, err := state.NowVerifiable(d.Store(), p, &l.List, &a.badLeaves)
 	return basis, positions, err
 }
 

@@ -154,11 +154,7 @@ func (a *Adopter) mayPlace(v *registry.View, authority string) error {
 // chooseList names a list with room, or a new one. Its number is random: a cluster that was restored never begins one that it had begun
 // before and does not remember.
 func (a *Adopter) chooseList(d *reading.Reading, c *state.GivePlaces) error {
-	v, err := d.Database()
-	if err != nil {
-		return err
-	}
-	all, err := state.PublicLists(v)
+	all, err := state.PublicLists(d.Store())
 	if err != nil {
 		return err
 	}
@@ -181,10 +177,6 @@ func (a *Adopter) listAddress(number uint64) string {
 
 // freeIndex draws an index that nobody has.
 func freeIndex(d *reading.Reading, number uint64, drawn map[uint32]struct{}) (uint32, error) {
-	v, err := d.Database()
-	if err != nil {
-		return 0, err
-	}
 	for {
 		var random [4]byte
 		_, _ = rand.Read(random[:])
@@ -192,7 +184,7 @@ func freeIndex(d *reading.Reading, number uint64, drawn map[uint32]struct{}) (ui
 		if _, twice := drawn[index]; twice {
 			continue
 		}
-		taken, err := state.Taken(v, state.Place{List: number, Index: index})
+		taken, err := state.Taken(d.Store(), state.Place{List: number, Index: index})
 		if err != nil || !taken {
 			return index, err
 		}

@@ -49,11 +49,7 @@ func (a *Adopter) newStatusList(d *reading.Reading, code trust.Province, token *
 	if err := token.CheckTime(a.cfg.Now(), d.View.National.Policy.Skew); err != nil {
 		return nil, err
 	}
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
-	held, err := state.StatusListAt(v, code, token.Address)
+	held, err := state.StatusListAt(d.Store(), code, token.Address)
 	if err != nil {
 		return nil, err
 	}
@@ -79,13 +75,9 @@ func (a *Adopter) DropStatusLists(ctx context.Context) error {
 
 // unnamedStatusList returns the command that drops one of them, or nil.
 func unnamedStatusList(d *reading.Reading) (any, error) {
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
 	for _, code := range d.View.Codes() {
 		p := d.View.Provinces[code]
-		addresses, err := state.StatusListAddresses(v, code)
+		addresses, err := state.StatusListAddresses(d.Store(), code)
 		if err != nil {
 			return nil, err
 		}
@@ -93,7 +85,7 @@ func unnamedStatusList(d *reading.Reading) (any, error) {
 			if p.List == nil || slices.Contains(p.StatusLists(), address) {
 				continue
 			}
-			held, err := state.StatusListAt(v, code, address)
+			held, err := state.StatusListAt(d.Store(), code, address)
 			return &state.KeepStatusList{Province: code, List: p.List.Digest, Address: address, Before: held.Digest}, err
 		}
 	}

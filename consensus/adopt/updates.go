@@ -3,7 +3,6 @@ package adopt
 import (
 	"context"
 	"fmt"
-	"sync"
 
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
@@ -185,22 +184,18 @@ type tail struct {
 
 // tailOf finds out what of the update is new, after making sure that it brings the log to the pinned root.
 func tailOf(d *reading.Reading, u registry.Update, h *head.Document) (*tail, error) {
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
-	stage, _, err := state.LogOf(v, u.Province)
+	stage, _, err := state.LogOf(d.Store(), u.Province)
 	if err != nil {
 		return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
 	}
-	if any := stage.Staged != nil || stage.Tree.Size() > 0; any && stage.Generation != h.Log.Generation {
+	if (stage.Staged != nil || stage.Tree.Size() > 0) && stage.Generation != h.Log.Generation {
 		return nil, trust.Refuse(trust.Incomplete, "the log of %s is held in generation %d, the head pins %d", u.Province, stage.Generation, h.Log.Generation)
 	}
 	base := stage.Tree
 	if stage.Staged != nil {
 		base = stage.Staged
 		if size := h.Log.Size; size < base.Size() && size >= stage.Tree.Size() {
-			if base, err = stage.At(v, size); err != nil {
+			if base, err = stage.At(d.Store(), size); err != nil {
 				return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
 			}
 		}
@@ -221,11 +216,7 @@ func (t *tail) nowVerifiable(d *reading.Reading, pinned *list.Document, bad *sta
 	if t.stage.Staged == nil || t.other || t.stage.StagedList == pinned.Digest {
 		return nil, nil
 	}
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
-	return t.stage.StagedVerifiable(v, statuslog.NewCounter(&pinned.List), t.from, bad)
+	return t.stage.StagedVerifiable(d.Store(), statuslog.NewCounter(&pinned.List), t.from, bad)
 }
 
 // after returns the leaves of u that stand beyond the tree.
@@ -262,26 +253,8 @@ func (a *Adopter) stageMost(ctx context.Context, u *parsedUpdate) error {
 
 // Lock waits until nothing is being adopted of a province, and keeps it so until unlock is called. state.ErrBusy: not before ctx ended.
 func (a *Adopter) Lock(ctx context.Context, code trust.Province) (unlock func(), err error) {
-	return a.updating.lock(ctx, code)
-}
-
-// provinceLocks lets one update of a province be adopted at a time, as the pieces of two would mix.
-type provinceLocks struct {
-	mu   sync.Mutex
-	held map[trust.Province]chan struct{}
-}
-
-func (p *provinceLocks) lock(ctx context.Context, code trust.Province) (unlock func(), err error) {
-	p.mu.Lock()
-	if p.held == nil {
-		p.held = map[trust.Province]chan struct{}{}
-	}
-	slot := p.held[code]
-	if slot == nil {
-		slot = make(chan struct{}, 1)
-		p.held[code] = slot
-	}
-	p.mu.Unlock()
+	stored, _ := a.updating.LoadOrStore(code, make(chan struct{}, 1))
+	slot := stored.(chan struct{})
 	select {
 	case slot <- struct{}{}:
 		return func() { <-slot }, nil

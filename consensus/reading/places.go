@@ -14,15 +14,11 @@ type Place struct {
 
 // PlaceOf returns the place of an authority's subject in the lists that the province publishes, or nil.
 func (d *Reading) PlaceOf(authority string, s trust.Subject) (*Place, error) {
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
-	p, err := state.PlaceOf(v, authority, s)
+	p, err := state.PlaceOf(d.Store(), authority, s)
 	if err != nil || p == nil {
 		return nil, err
 	}
-	l, err := state.PublicListAt(v, p.List)
+	l, err := state.PublicListAt(d.Store(), p.List)
 	if err != nil {
 		return nil, err
 	}
@@ -31,18 +27,10 @@ func (d *Reading) PlaceOf(authority string, s trust.Subject) (*Place, error) {
 
 // PublicList returns the list with a number, or nil.
 func (d *Reading) PublicList(number uint64) (*state.PublicList, error) {
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
-	return state.PublicListAt(v, number)
+	return state.PublicListAt(d.Store(), number)
 }
 
 // Places calls f with each place of a list that is somebody's, in the order of their indexes, until f returns an error.
 func (d *Reading) Places(number uint64, f func(index uint32, of state.Placed) error) error {
-	v, err := d.Database()
-	if err != nil {
-		return err
-	}
-	return state.Places(v, number, f)
+	return state.Places(d.Store(), number, f)
 }

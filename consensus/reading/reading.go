@@ -112,11 +112,7 @@ func (d *Reading) Subjects(p trust.Province, kind statuslog.Kind, f func(s trust
 	if province == nil {
 		return nil
 	}
-	v, err := d.Database()
-	if err != nil {
-		return err
-	}
-	return state.Subjects(v, province, kind, f)
+	return state.Subjects(d.Store(), province, kind, f)
 }
 
 func (m *moment) certificateEvents(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
@@ -147,63 +143,18 @@ func (d *Reading) Database() (*store.View, error) {
 	return d.moment.store, nil
 }
 
-// NationalChain returns the national lists from a sequence on, as carried, as many as fit into maxBytes but at least
-// one where there is one.
-func (d *Reading) NationalChain(from uint64, maxBytes int) ([][]byte, error) {
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
+// Store is Database for callers that only load and scan. After Close, each read fails with state.ErrClosed.
+func (d *Reading) Store() store.Reader {
+	if v, err := d.Database(); err == nil {
+		return v
 	}
-	return state.NationalChain(v, from, maxBytes)
+	return closedStore{}
 }
 
-// ListRaw returns a trust list as carried, also one that is no longer in force, or nil where it is not held.
-func (d *Reading) ListRaw(p trust.Province, digest trust.Digest) ([]byte, error) {
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
-	return state.ListRaw(v, p, digest)
-}
+type closedStore struct{}
 
-// Leaves returns the leaves at [from, to) of a province's log as far as it is adopted, as many as fit into maxBytes
-// but at least one where there is one. Another generation than the one held gives none.
-func (d *Reading) Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
-	province := d.View.Provinces[p]
-	if province == nil || province.Log.Generation != generation {
-		return nil, nil
-	}
-	return state.Leaves(v, p, generation, from, min(to, province.Log.Size), maxBytes)
-}
-
-// Subtree returns the leaves of p's log from index·2^level on, of that level or of a lower one where they would have
-// more than maxBytes, with their path in the tree of the first size leaves. Nil where they are not held: another
-// generation, or a size beyond the log as far as it is adopted.
-func (d *Reading) Subtree(p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
-	province := d.View.Provinces[p]
-	if province == nil || province.Log.Generation != generation || province.Log.Size < size {
-		return nil, nil
-	}
-	return state.Subtree(v, p, generation, size, level, index, maxBytes)
-}
-
-// Compaction returns the statement that started a generation of a province's log, as carried, or nil where it is not
-// held. All statements ever followed are held.
-func (d *Reading) Compaction(p trust.Province, generation uint64) ([]byte, error) {
-	v, err := d.Database()
-	if err != nil {
-		return nil, err
-	}
-	return state.Compaction(v, p, generation)
-}
+func (closedStore) Load([]byte) ([]byte, error)                             { return nil, state.ErrClosed }
+func (closedStore) Scan(_, _ []byte, _ func(key, value []byte) error) error { return state.ErrClosed }
 
 // Evidence returns every proof of equivocation that is held: of each province the first of each session, and a second
 // national list with the number in force.

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -84,46 +85,68 @@ func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error
 	}
 }
 
-// NationalChain is Reading.NationalChain of the newest reading.
+// NationalChain returns the national lists from a sequence on, as carried, as many as fit into maxBytes but at least
+// one where there is one.
 func (s *Source) NationalChain(from uint64, maxBytes int) ([][]byte, error) {
 	d := s.Reading()
 	defer d.Close()
-	return d.NationalChain(from, maxBytes)
+	return state.NationalChain(d.Store(), from, maxBytes)
 }
 
-// ListRaw is Reading.ListRaw of the newest reading.
+// ListRaw returns a trust list as carried, also one that is no longer in force, or nil where it is not held.
 func (s *Source) ListRaw(p trust.Province, digest trust.Digest) ([]byte, error) {
 	d := s.Reading()
 	defer d.Close()
-	return d.ListRaw(p, digest)
+	return state.ListRaw(d.Store(), p, digest)
 }
 
-// Leaves is Reading.Leaves of the newest reading.
+// Leaves returns the leaves at [from, to) of a province's log as far as it is adopted, as many as fit into maxBytes
+// but at least one where there is one. Another generation than the one held gives none.
 func (s *Source) Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
 	d := s.Reading()
 	defer d.Close()
-	return d.Leaves(p, generation, from, to, maxBytes)
+	v, err := d.Database()
+	if err != nil {
+		return nil, err
+	}
+	province := d.View.Provinces[p]
+	if province == nil || province.Log.Generation != generation {
+		return nil, nil
+	}
+	return state.Leaves(v, p, generation, from, min(to, province.Log.Size), maxBytes)
 }
 
-// Subtree is Reading.Subtree of the newest reading.
+// Subtree returns the leaves of p's log from index·2^level on, of that level or of a lower one where they would have
+// more than maxBytes, with their path in the tree of the first size leaves. Nil where they are not held: another
+// generation, or a size beyond the log as far as it is adopted.
 func (s *Source) Subtree(p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
 	d := s.Reading()
 	defer d.Close()
-	return d.Subtree(p, generation, size, level, index, maxBytes)
+	v, err := d.Database()
+	if err != nil {
+		return nil, err
+	}
+	province := d.View.Provinces[p]
+	if province == nil || province.Log.Generation != generation || province.Log.Size < size {
+		return nil, nil
+	}
+	return state.Subtree(v, p, generation, size, level, index, maxBytes)
 }
 
-// Compaction is Reading.Compaction of the newest reading.
+// Compaction returns the statement that started a generation of a province's log, as carried, or nil where it is not
+// held. All statements ever followed are held.
 func (s *Source) Compaction(p trust.Province, generation uint64) ([]byte, error) {
 	d := s.Reading()
 	defer d.Close()
-	return d.Compaction(p, generation)
+	return d.Store().Load(store.CompactionKey(p, generation))
 }
 
-// StatusListRaw is Reading.StatusListRaw of the newest reading.
+// StatusListRaw returns the copy of a province's status list that is held, as its issuer signed it, and its SM3; nil: none is.
 func (s *Source) StatusListRaw(p trust.Province, address string) (raw []byte, digest trust.Digest, err error) {
 	d := s.Reading()
 	defer d.Close()
-	return d.StatusListRaw(p, address)
+	held, err := state.StatusListAt(d.Store(), p, address)
+	return held.Raw, held.Digest, err
 }
 
 // StatusList returns what Reading.StatusList does of the newest reading, and the SM3 of the copy that is held, whether it counts or not.

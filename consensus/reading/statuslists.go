@@ -67,13 +67,3 @@ func (d *Reading) statusList(p trust.Province, address string) (*tokenstatus.Lis
 	lists.read[at] = found
 	return found.list, held.Digest, nil
 }
-
-// StatusListRaw returns the copy of a province's status list that is held, as its issuer signed it, and its SM3; nil: none is.
-func (d *Reading) StatusListRaw(p trust.Province, address string) (raw []byte, digest trust.Digest, err error) {
-	v, err := d.Database()
-	if err != nil {
-		return nil, digest, err
-	}
-	held, err := state.StatusListAt(v, p, address)
-	return held.Raw, held.Digest, err
-}

@@ -10,23 +10,21 @@ type Writer struct{ s *Source }
 
 // Announce closes the channel that Changed returned.
 func (w *Writer) Announce() {
-	s := w.s
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	close(s.changed)
-	s.changed = make(chan struct{})
+	w.s.mu.Lock()
+	defer w.s.mu.Unlock()
+	close(w.s.changed)
+	w.s.changed = make(chan struct{})
 }
 
 // Publish makes what was applied the newest reading, with the view of the database that it belongs to. The source closes that one. The error is
 // that of closing the reading before.
 func (w *Writer) Publish(applied *registry.View, v *store.View) error {
-	s := w.s
-	next := newMoment(applied, v, &s.lists)
-	s.mu.Lock()
-	old := s.newest
-	s.newest = next
-	next.view, next.published = s.show(applied)
-	s.mu.Unlock()
+	next := newMoment(applied, v, &w.s.lists)
+	w.s.mu.Lock()
+	old := w.s.newest
+	w.s.newest = next
+	next.view, next.published = w.s.show(applied)
+	w.s.mu.Unlock()
 	w.Announce()
 	if old == nil {
 		return nil
@@ -36,32 +34,29 @@ func (w *Writer) Publish(applied *registry.View, v *store.View) error {
 
 // Show has the views of the newest reading made anew, as what they rest on beside the state has changed.
 func (w *Writer) Show() {
-	s := w.s
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.newest != nil {
-		s.newest.view, s.newest.published = s.show(s.newest.applied)
+	w.s.mu.Lock()
+	defer w.s.mu.Unlock()
+	if w.s.newest != nil {
+		w.s.newest.view, w.s.newest.published = w.s.show(w.s.newest.applied)
 	}
 }
 
 // End lets nobody wait any longer for what will not come: who waits, now or later, gets why. The first call counts.
 func (w *Writer) End(why error) {
-	s := w.s
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.why == nil {
-		s.why = why
-		close(s.ended)
+	w.s.mu.Lock()
+	defer w.s.mu.Unlock()
+	if w.s.why == nil {
+		w.s.why = why
+		close(w.s.ended)
 	}
 }
 
 // Close takes the newest reading away from the source. Open readings stay good until they are closed.
 func (w *Writer) Close() error {
-	s := w.s
-	s.mu.Lock()
-	old := s.newest
-	s.newest = nil
-	s.mu.Unlock()
+	w.s.mu.Lock()
+	old := w.s.newest
+	w.s.newest = nil
+	w.s.mu.Unlock()
 	if old == nil {
 		return nil
 	}

@@ -22,7 +22,7 @@ type Log struct {
 }
 
 // LogOf returns a province's log. For an unknown province the log is empty and ok is false.
-func LogOf(v *store.View, p trust.Province) (l Log, ok bool, err error) {
+func LogOf(v store.Reader, p trust.Province) (l Log, ok bool, err error) {
 	var r record
 	if found, err := loadOptional(v, store.ProvinceKey(p), &r); err != nil || !found {
 		return Log{Tree: statuslog.NewTree()}, false, fault(err)
@@ -33,12 +33,12 @@ func LogOf(v *store.View, p trust.Province) (l Log, ok bool, err error) {
 }
 
 // At returns the tree of the first size leaves, which may include staged ones. The leaves must be stored.
-func (l Log) At(v *store.View, size uint64) (*statuslog.Tree, error) { return l.db.tree(v, size) }
+func (l Log) At(v store.Reader, size uint64) (*statuslog.Tree, error) { return l.db.tree(v, size) }
 
 // CheckStored compares a stored leaf with all that the database derived from it: its mark and its events, which are
 // what verdicts read. It returns the leaf's batch and whether the mark says that its signature was verified. The
 // signature itself is not looked at.
-func CheckStored(v *store.View, p trust.Province, generation, index uint64, raw []byte) (*statuslog.SignedBatch, bool, error) {
+func CheckStored(v store.Reader, p trust.Province, generation, index uint64, raw []byte) (*statuslog.SignedBatch, bool, error) {
 	leaf, s, err := readLeaf(raw)
 	if err != nil {
 		return nil, false, fault(err)
@@ -68,7 +68,7 @@ func CheckStored(v *store.View, p trust.Province, generation, index uint64, raw 
 
 // CheckStoredNode compares the root of a perfect subtree of a log with the one that is stored for others to be given paths
 // from. Nil for those of levels that are not stored.
-func CheckStoredNode(v *store.View, p trust.Province, generation uint64, want statuslog.Node) error {
+func CheckStoredNode(v store.Reader, p trust.Province, generation uint64, want statuslog.Node) error {
 	if want.Level < leastStored {
 		return nil
 	}
@@ -80,7 +80,7 @@ func CheckStoredNode(v *store.View, p trust.Province, generation uint64, want st
 }
 
 // Proof returns the heads with which a province contradicted itself, in whatever session, as stored.
-func Proof(v *store.View, p trust.Province) ([]*head.Document, error) {
+func Proof(v store.Reader, p trust.Province) ([]*head.Document, error) {
 	proofs, err := Proofs(v, p)
 	if err != nil {
 		return nil, err

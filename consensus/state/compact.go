@@ -180,8 +180,3 @@ func (l *statusLog) checkBeginning(r store.Reader, generation, base uint64, raws
 	}
 	return nil
 }
-
-// Compaction returns the statement that started a generation of a province's log, as carried, or nil.
-func Compaction(r store.Reader, p trust.Province, generation uint64) ([]byte, error) {
-	return r.Load(store.CompactionKey(p, generation))
-}

@@ -100,7 +100,7 @@ const maxUncounted = 4 << 20
 
 // Count finds out how the leaves that p has count under a new list. verified are the indexes of those that verify under keys that are new
 // in it. Nil: there are no leaves, or too many that do not count.
-func Count(v *store.View, p *registry.Province, f *Facts, verified []uint64) (*Counted, error) {
+func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*Counted, error) {
 	if p.Log.Size == 0 {
 		return nil, nil
 	}
@@ -223,7 +223,7 @@ func (l *statusLog) keepCount(b *store.Batch) {
 }
 
 // loadCount finds out how the leaves count after a start: from what was kept, if that is of this log under this list, and whole.
-func (l *statusLog) loadCount(v *store.View) error {
+func (l *statusLog) loadCount(v store.Reader) error {
 	raw, err := v.Load(store.CountKey(l.code))
 	if err != nil {
 		return err

@@ -86,7 +86,7 @@ func readEvent(key, value []byte, kind statuslog.Kind, subject trust.Subject) (s
 
 // Subjects calls f with each subject of a kind that the counting leaves of a province's log speak of, and the entries
 // about it in log order, which are f's until it returns. What Events says of leaves holds here, too.
-func Subjects(v *store.View, p *registry.Province, kind statuslog.Kind, f func(s trust.Subject, entries []statuslog.Entry) error) error {
+func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, f func(s trust.Subject, entries []statuslog.Entry) error) error {
 	var entries []statuslog.Entry
 	flush := func() error {
 		if len(entries) == 0 {

@@ -104,7 +104,7 @@ func (p *province) keepEvidence(b *store.Batch, e *registry.Evidence) {
 }
 
 // Proofs returns the proofs of contradiction of a province, one a session at most, oldest first.
-func Proofs(v *store.View, code trust.Province) ([]*registry.Evidence, error) {
+func Proofs(v store.Reader, code trust.Province) ([]*registry.Evidence, error) {
 	var all []*registry.Evidence
 	lower, upper := store.PastEvidence(code)
 	err := scan(v, lower, upper, func(_ []byte, stored *proof) error {
@@ -119,4 +119,4 @@ func Proofs(v *store.View, code trust.Province) ([]*registry.Evidence, error) {
 }
 
 // Rival returns the national list that contests the one in force, as carried; nil where there is none.
-func Rival(v *store.View) ([]byte, error) { return v.Load(store.RivalKey()) }
+func Rival(v store.Reader) ([]byte, error) { return v.Load(store.RivalKey()) }

@@ -93,7 +93,7 @@ func CheckFacts(stored, again *Facts) error {
 }
 
 // Keeper returns the last list of a province that forgot nothing, as carried, where the one in force did.
-func Keeper(v *store.View, p trust.Province) ([]byte, error) {
+func Keeper(v store.Reader, p trust.Province) ([]byte, error) {
 	var r record
 	if err := loadInto(v, store.ProvinceKey(p), &r); err != nil {
 		return nil, err

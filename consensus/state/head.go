@@ -87,7 +87,7 @@ func (p *province) setHead(b *store.Batch, d *head.Document) {
 }
 
 // Pending returns the payload of a province's head that is agreed and not signed, or nil.
-func Pending(v *store.View, p trust.Province) ([]byte, error) { return v.Load(store.PendingKey(p)) }
+func Pending(v store.Reader, p trust.Province) ([]byte, error) { return v.Load(store.PendingKey(p)) }
 
 // headSize returns how much of the log the last head pins, or the session started with; all of it where less is held.
 func (p *province) headSize() uint64 {

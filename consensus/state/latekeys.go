@@ -13,7 +13,7 @@ import (
 )
 
 // NowVerifiable returns the indexes of p's leaves that were stored unverified and that verify under the keys of l.
-func NowVerifiable(v *store.View, p *registry.Province, l *list.List, bad *BadLeaves) (indexes []uint64, err error) {
+func NowVerifiable(v store.Reader, p *registry.Province, l *list.List, bad *BadLeaves) (indexes []uint64, err error) {
 	db, counter := logStore{p.Code, p.Log.Generation}, statuslog.NewCounter(l)
 	gaps := p.Log.End - p.Log.Size // a position exceeds its index by at most this
 	for _, leaf := range p.NotCounting {
@@ -36,7 +36,7 @@ func NowVerifiable(v *store.View, p *registry.Province, l *list.List, bad *BadLe
 }
 
 // StagedVerifiable is NowVerifiable for the staged leaves below index to.
-func (l Log) StagedVerifiable(v *store.View, c *statuslog.Counter, to uint64, bad *BadLeaves) (indexes []uint64, err error) {
+func (l Log) StagedVerifiable(v store.Reader, c *statuslog.Counter, to uint64, bad *BadLeaves) (indexes []uint64, err error) {
 	err = l.db.eachMark(v, l.Tree.Size(), to, func(index uint64, k *mark) error {
 		good, err := bad.verify(v, l.db.leafKey(index), k, c)
 		if good {
@@ -60,7 +60,7 @@ type BadLeaves struct {
 const maxBadLeaves = 1 << 19
 
 // verify reports whether the signature of a leaf verifies under key.
-func (b *BadLeaves) verify(v *store.View, leafKey []byte, k *mark, c *statuslog.Counter) (bool, error) {
+func (b *BadLeaves) verify(v store.Reader, leafKey []byte, k *mark, c *statuslog.Counter) (bool, error) {
 	key, _ := c.Key(k.meta())
 	if k.Verified || key == nil {
 		return false, nil

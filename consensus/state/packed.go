@@ -56,7 +56,7 @@ func ReadList(packed []byte) (*list.Document, error) {
 }
 
 // ListRaw returns a trust list as carried, or nil where it is not held. All lists ever adopted are held.
-func ListRaw(v *store.View, p trust.Province, d trust.Digest) ([]byte, error) {
+func ListRaw(v store.Reader, p trust.Province, d trust.Digest) ([]byte, error) {
 	raw, err := v.Load(store.ListKey(p, d))
 	if err == nil && raw != nil {
 		raw, err = DecompressList(raw)

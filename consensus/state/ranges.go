@@ -72,7 +72,7 @@ func fault(err error) error {
 }
 
 // collect returns the leading values in [lower, upper) that fit into maxBytes. It always includes the first one.
-func collect(v *store.View, lower, upper []byte, maxBytes int) (values [][]byte, err error) {
+func collect(v store.Reader, lower, upper []byte, maxBytes int) (values [][]byte, err error) {
 	err = v.Scan(lower, upper, func(_, value []byte) error {
 		if len(values) > 0 && len(value) > maxBytes {
 			return errEnough
@@ -89,7 +89,7 @@ func collect(v *store.View, lower, upper []byte, maxBytes int) (values [][]byte,
 
 // NationalChain returns the national lists from a sequence on, as carried, as many as fit into maxBytes but at least
 // one.
-func NationalChain(v *store.View, from uint64, maxBytes int) ([][]byte, error) {
+func NationalChain(v store.Reader, from uint64, maxBytes int) ([][]byte, error) {
 	lists, err := collect(v, store.NationalKey(from), store.NationalEnd(), maxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("reading the national lists from %d: %w", from, err)
@@ -98,7 +98,7 @@ func NationalChain(v *store.View, from uint64, maxBytes int) ([][]byte, error) {
 }
 
 // Leaves returns the leaves at [from, to) of a generation, as many as fit into maxBytes but at least one.
-func Leaves(v *store.View, p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
+func Leaves(v store.Reader, p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
 	if from >= to {
 		return nil, nil
 	}

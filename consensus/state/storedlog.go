@@ -18,7 +18,7 @@ type storedLog struct {
 }
 
 // StoredLog returns a province's log as it is in v, which p was made from.
-func StoredLog(v *store.View, p *registry.Province) compaction.Log {
+func StoredLog(v store.Reader, p *registry.Province) compaction.Log {
 	return &storedLog{r: v, db: logStore{p.Code, p.Log.Generation}, size: p.Log.Size, before: p.Compaction, stop: func() error { return nil }}
 }
 

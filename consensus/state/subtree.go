@@ -75,7 +75,7 @@ func (s logStore) tree(r store.Reader, size uint64) (*statuslog.Tree, error) {
 // Subtree returns the largest subtree that begins where the one at (level, index) does, is of that level or a lower
 // one, and whose leaves have at most maxBytes together, or one leaf, with its path in the tree of the first size
 // leaves. Nil: the place does not lie in the first size leaves. All of them must be held.
-func Subtree(v *store.View, p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
+func Subtree(v store.Reader, p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
 	if level > statuslog.MaxLevel || index >= (size+1<<level-1)>>level {
 		return nil, nil
 	}

@@ -8,7 +8,7 @@ package dsse
 import (
 	"bytes"
 	"fmt"
-	"strconv"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -86,16 +86,7 @@ func (e *Envelope) Digest() trust.Digest { return sm3.Sum(e.Payload) }
 // PAE returns the DSSE v1 pre-authentication encoding, which is what is signed:
 // "DSSEv1" SP LEN(type) SP type SP LEN(payload) SP payload, with lengths in bytes as decimal digits.
 func PAE(payloadType string, payload []byte) []byte {
-	const prefix = "DSSEv1 "
-	pae := make([]byte, 0, len(prefix)+len(payloadType)+len(payload)+2*20+3)
-	pae = append(pae, prefix...)
-	pae = strconv.AppendInt(pae, int64(len(payloadType)), 10)
-	pae = append(pae, ' ')
-	pae = append(pae, payloadType...)
-	pae = append(pae, ' ')
-	pae = strconv.AppendInt(pae, int64(len(payload)), 10)
-	pae = append(pae, ' ')
-	return append(pae, payload...)
+	return append(fmt.Appendf(nil, "DSSEv1 %d %s %d ", len(payloadType), payloadType, len(payload)), payload...)
 }
 
 // Sign adds k's signature in place of any that stand under k's id. The envelope is as it was when it fails.
@@ -105,12 +96,7 @@ func (e *Envelope) Sign(k *sm2sig.PrivateKey) error {
 		return fmt.Errorf("signing an envelope: %w", err)
 	}
 	id := k.Public().ID().String()
-	kept := make([]Signature, 0, len(e.Signatures)+1)
-	for _, s := range e.Signatures {
-		if s.KeyID != id {
-			kept = append(kept, s)
-		}
-	}
+	kept := slices.DeleteFunc(slices.Clone(e.Signatures), func(s Signature) bool { return s.KeyID == id })
 	if len(kept) >= MaxSignatures {
 		return fmt.Errorf("signing an envelope: it has %d signatures of other keys, want fewer than %d", len(kept), MaxSignatures)
 	}

@@ -36,11 +36,12 @@ type compactSignature struct {
 	Sig   []byte
 }
 
+// The options are constant, so an error would fail every test.
 var (
-	compactEncoding = compactMode(cbor.EncOptions{
+	compactEncoding, _ = cbor.EncOptions{
 		Sort: cbor.SortCoreDeterministic, IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden, NilContainers: cbor.NilContainerAsEmpty,
-	}.EncMode())
-	compactDecoding = compactMode(cbor.DecOptions{
+	}.EncMode()
+	compactDecoding, _ = cbor.DecOptions{
 		IndefLength:       cbor.IndefLengthForbidden,
 		TagsMd:            cbor.TagsForbidden,
 		MaxNestedLevels:   4, // the least that the library takes; there are three
@@ -48,15 +49,8 @@ var (
 		MaxMapPairs:       16, // the least that the library takes; there is no map
 		UTF8:              cbor.UTF8RejectInvalid,
 		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
-	}.DecMode())
+	}.DecMode()
 )
-
-func compactMode[M any](mode M, err error) M {
-	if err != nil {
-		panic(err) // constant options: seen by the first test
-	}
-	return mode
-}
 
 // Compact returns d in the compact form, about a quarter of the envelope's size, from which ReadCompact makes Raw again,
 // byte for byte. Of an envelope that is written in another way than this package does it returns Raw itself.

@@ -69,17 +69,8 @@ type signer struct {
 
 type listedKey struct {
 	key   *sm2sig.PublicKey
-	spans []span
+	spans []list.KeySpan
 }
-
-type span struct {
-	from  uint64
-	until *uint64
-}
-
-// NewCounter returns a counter that stands before the first leaf. It keeps nothing of l that may change, except
-// the keys, which do not.
-func NewCounter(l *list.List) *Counter { return ResumeCounter(l, nil) }
 
 // CounterOf is ResumeCounter for who has the ids of the keys alone: Key and Signer return no key.
 func CounterOf(s *list.Signers, last map[string]uint64) *Counter {
@@ -97,16 +88,9 @@ func CounterOf(s *list.Signers, last map[string]uint64) *Counter {
 	return c
 }
 
-// ResumeCounter returns a counter that goes on where the one stood from whose Last the map comes. That is right
-// only under the same list: under another one, count from the first leaf on.
-func ResumeCounter(l *list.List, last map[string]uint64) *Counter {
-	c := &Counter{
-		province: l.Province,
-		keys:     map[signer]listedKey{},
-		operated: map[string]bool{},
-		last:     map[string]uint64{},
-	}
-	maps.Copy(c.last, last)
+// NewCounter returns a counter positioned before the first leaf. Later changes to l do not affect it.
+func NewCounter(l *list.List) *Counter {
+	c := CounterOf(&list.Signers{Province: l.Province}, nil)
 	for i := range l.Anchors {
 		a := &l.Anchors[i]
 		c.operated[a.Authority] = c.operated[a.Authority] || a.StatusSigner == list.SignerOperator
@@ -128,14 +112,12 @@ func (c *Counter) add(authority string, k list.StatusKey) {
 }
 
 func (c *Counter) addSpan(authority string, key *sm2sig.PublicKey, k list.KeySpan) {
-	s := span{from: k.From}
 	if k.Until != nil {
-		until := *k.Until
-		s.until = &until
+		k.Until = new(*k.Until)
 	}
 	who := signer{authority, k.ID}
 	held := c.keys[who]
-	c.keys[who] = listedKey{key: key, spans: append(held.spans, s)}
+	c.keys[who] = listedKey{key: key, spans: append(held.spans, k)}
 }
 
 // Key returns the key under which the leaf's signature must verify for the leaf to count, or nil and the reason
@@ -146,7 +128,7 @@ func (c *Counter) Key(m LeafMeta) (*sm2sig.PublicKey, Why) {
 		return nil, why
 	}
 	for _, s := range listed.spans {
-		if s.from <= m.Position && (s.until == nil || m.Position < *s.until) {
+		if s.From <= m.Position && (s.Until == nil || m.Position < *s.Until) {
 			return listed.key, Counts
 		}
 	}

@@ -110,7 +110,7 @@ func TestCounterNumbers(t *testing.T) {
 		for i, m := range leaves {
 			if i == stop {
 				gaps = c.Gaps()
-				c = ResumeCounter(l, c.Last())
+				c = CounterOf(l.Signers(), c.Last())
 			}
 			_, why := c.Next(m)
 			got = append(got, why)
@@ -156,7 +156,7 @@ func TestCounterKeepsNothingThatChanges(t *testing.T) {
 	key := newKey(t).Public()
 	l := &list.List{Province: "310000", Anchors: []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: key, Until: until(10)}}}}}
 	last := map[string]uint64{"A": 3}
-	c := ResumeCounter(l, last)
+	c := CounterOf(l.Signers(), last)
 	last["A"], *l.Anchors[0].StatusKeys[0].Until = 0, 0
 	c.Last()["A"] = 0
 	if counts, why := c.Next(LeafMeta{5, "310000", "A", 3, key.ID(), false}); counts || why != NumberNotAbove {

@@ -51,28 +51,17 @@ type refPair struct {
 // One reader and one writer for all forms of this package. The reader's bounds keep a hostile text from asking for
 // more memory than its length earns; that there is one encoding only is what the comparison ensures.
 var (
-	reader = func() cbor.DecMode {
-		mode, err := cbor.DecOptions{
-			DupMapKey:         cbor.DupMapKeyEnforcedAPF,
-			IndefLength:       cbor.IndefLengthForbidden,
-			MaxNestedLevels:   6,
-			MaxArrayElements:  MaxEvents,
-			MaxMapPairs:       16,
-			ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
-			UTF8:              cbor.UTF8RejectInvalid,
-		}.DecModeWithTags(signTags)
-		if err != nil {
-			panic(err) // the options contradict each other: a fault of this file
-		}
-		return mode
-	}()
-	writer = func() cbor.EncMode {
-		mode, err := cbor.CoreDetEncOptions().EncModeWithTags(signTags)
-		if err != nil {
-			panic(err)
-		}
-		return mode
-	}()
+	reader, _ = cbor.DecOptions{
+		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
+		IndefLength:       cbor.IndefLengthForbidden,
+		MaxNestedLevels:   6,
+		MaxArrayElements:  MaxEvents,
+		MaxMapPairs:       16,
+		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
+		UTF8:              cbor.UTF8RejectInvalid,
+	}.DecModeWithTags(signTags)
+	writer, _ = cbor.CoreDetEncOptions().EncModeWithTags(signTags)
+
 	signTags = func() cbor.TagSet {
 		tags := cbor.NewTagSet()
 		required := cbor.TagOptions{DecTag: cbor.DecTagRequired, EncTag: cbor.EncTagRequired}

@@ -1,6 +1,7 @@
 package statuslog
 
 import (
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -118,10 +119,8 @@ func (e *Event) checkCRL(i int) error {
 	case e.Predecessor != nil || e.Successor != nil || e.Corrects != nil:
 		return trust.Refuse(trust.Malformed, "event %d of kind crl has a link or a correction", i)
 	}
-	for _, c := range e.SourceCode {
-		if c < '0' || c > '9' {
-			return trust.Refuse(trust.Malformed, "source code of event %d of kind crl, want the CRL's number in decimal digits", i)
-		}
+	if strings.Trim(e.SourceCode, "0123456789") != "" {
+		return trust.Refuse(trust.Malformed, "source code of event %d of kind crl, want the CRL's number in decimal digits", i)
 	}
 	return nil
 }

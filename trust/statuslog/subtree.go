@@ -3,6 +3,7 @@ package statuslog
 import (
 	"fmt"
 	"math/bits"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
@@ -67,9 +68,7 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err erro
 	if hash != root {
 		return nil, trust.Refuse(trust.RootMismatch, "leaves %d to %d of %d give root %s, want %s", s.Start(), s.End(), size, hash.Short(), root.Short())
 	}
-	for i, j := 0, len(left)-1; i < j; i, j = i+1, j-1 {
-		left[i], left[j] = left[j], left[i]
-	}
+	slices.Reverse(left)
 	edge, err := ranges.NewRange(0, s.Start(), left)
 	if err != nil {
 		panic(fmt.Sprintf("statuslog: the %d left siblings of subtree %d of level %d: %v", len(left), s.Index, s.Level, err)) // one for each bit of Index

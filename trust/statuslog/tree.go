@@ -1,9 +1,11 @@
 package statuslog
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"math/bits"
+	"slices"
 
 	"github.com/transparency-dev/merkle/compact"
 
@@ -135,11 +137,7 @@ func UnmarshalTree(b []byte) (*Tree, error) {
 	if want := bits.OnesCount64(size) * trust.HashSize; len(rest) != want {
 		return nil, trust.Refuse(trust.Malformed, "stored tree of %d leaves has %d bytes of hashes, want %d", size, len(rest), want)
 	}
-	hashes := make([][]byte, 0, bits.OnesCount64(size))
-	for ; len(rest) > 0; rest = rest[trust.HashSize:] {
-		hashes = append(hashes, append([]byte(nil), rest[:trust.HashSize]...))
-	}
-	edge, err := ranges.NewRange(0, size, hashes)
+	edge, err := ranges.NewRange(0, size, slices.Collect(slices.Chunk(bytes.Clone(rest), trust.HashSize)))
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "stored tree of %d leaves: %v", size, err)
 	}
