@@ -9,9 +9,9 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/goccy/go-yaml"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
-	"go.yaml.in/yaml/v3"
 )
 
 // writeConfig writes the configuration of the i-th node.
