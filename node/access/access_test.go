@@ -63,15 +63,14 @@ func TestTokensAreReadAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * time.Second) // fake time: past the interval of looking again
+		time.Sleep(2 * time.Second) // fake time: past the reload interval
 		if p, err := tokens.Principal(second); err != nil || p.Authority != "B" {
 			t.Errorf("Principal(second) = %+v, %v, want authority B", p, err)
 		}
 	})
 }
 
-// TestTokensThatCannotBeRead: what the file held last stays in force while it is damaged, in whatever way, and the log
-// is told for as long as it is.
+// TestTokensThatCannotBeRead checks that the previous tokens stay in force, and errors are logged, while the file is damaged.
 func TestTokensThatCannotBeRead(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	first := must(AddToken(path, "first", "A"))
@@ -100,7 +99,7 @@ func TestTokensThatCannotBeRead(t *testing.T) {
 					t.Fatal(err)
 				}
 				for range 3 {
-					time.Sleep(2 * time.Second) // fake time: past the interval of looking again
+					time.Sleep(2 * time.Second) // fake time: past the reload interval
 					for token, want := range map[string]string{first: "A", second: "B"} {
 						if p, err := tokens.Principal(token); err != nil || p.Authority != want {
 							t.Errorf("Principal() = %+v, %v, want authority %s", p, err, want)
@@ -122,7 +121,7 @@ func TestTokensThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// TestManyTokens: hundreds of authorities have tokens, and one that would make the file longer than what is read is refused.
+// TestManyTokens checks that hundreds of tokens fit and that a token which would exceed the size limit is rejected.
 func TestManyTokens(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	file := &tokenFile{}
@@ -205,7 +204,7 @@ func TestGate(t *testing.T) {
 	})
 }
 
-// TestGateIPv6: who has a network has one rate for all of its addresses; who may ask still goes by the whole address.
+// TestGateIPv6 checks that a network shares one rate limit, while the address filter uses the full address.
 func TestGateIPv6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, err := NewGate([]string{"2001:db8:1::/48", "2001:db8:2::5/128"}, 2, 3)

@@ -15,10 +15,10 @@ import (
 	"github.com/hutong-project/hutong/federation/subscriber"
 )
 
-// maxClients bounds the limiters that are kept; when it is reached those that have rested longest go.
+// maxClients limits the number of rate limiters in memory.
 const maxClients = 10_000
 
-// A Gate admits requests by client address and limits their rate, that of an IPv6 network as one. It may be used concurrently.
+// A Gate filters and rate-limits requests by client address. An IPv6 network counts as one address. It is safe for concurrent use.
 type Gate struct {
 	allow     []netip.Prefix
 	perSecond rate.Limit // zero: no limit
@@ -46,7 +46,7 @@ func NewGate(allow []string, perSecond float64, burst int) (*Gate, error) {
 	return g, nil
 }
 
-// Admit returns 0, or the status with which the request is to be refused: 403 or 429.
+// Admit returns 0 to accept a request, or the status with which to reject it: 403 or 429.
 func (g *Gate) Admit(r *http.Request) int {
 	addr, ok := clientOf(r)
 	if !ok || !slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(addr) }) {
@@ -58,16 +58,15 @@ func (g *Gate) Admit(r *http.Request) int {
 	return 0
 }
 
-// Wait returns when the rate limit lets the client of r, which Admit let in, ask n things more, or with the cause for which
-// ctx ended. Who waits leaves half of the burst to single requests from the same address, which are refused and not kept
-// waiting: a long batch does not shut them out.
+// Wait blocks until the rate limit allows the admitted client of r another n requests, or returns the cause of ctx. It leaves half of
+// the burst to single requests from the same address, so that a long batch does not get them rejected.
 func (g *Gate) Wait(ctx context.Context, r *http.Request, n int) error {
 	if g.perSecond <= 0 {
 		return nil
 	}
 	addr, ok := clientOf(r)
 	if !ok {
-		return nil // Admit lets nobody in whose address cannot be read
+		return nil // Admit has rejected such a request
 	}
 	kept := g.burst / 2
 	for n > 0 {
@@ -89,7 +88,6 @@ func (g *Gate) Wait(ctx context.Context, r *http.Request, n int) error {
 	return nil
 }
 
-// clientOf returns the address that r came from.
 func clientOf(r *http.Request) (netip.Addr, bool) {
 	addr, err := netip.ParseAddrPort(r.RemoteAddr)
 	return addr.Addr().Unmap().WithZone(""), err == nil
@@ -111,8 +109,8 @@ func (g *Gate) limiter(addr netip.Addr, now time.Time) *rate.Limiter {
 	return c.limiter
 }
 
-// forget drops who has not been seen for a minute, and everybody when that is nobody: memory stays bounded, and the
-// worst a flood of subscribers gains is a fresh burst. The caller holds mu.
+// forget drops the clients not seen for a minute, or all clients if that frees nothing. A flood of addresses therefore gains at most a
+// fresh burst. The caller holds mu.
 func (g *Gate) forget(now time.Time) {
 	maps.DeleteFunc(g.clients, func(_ netip.Prefix, c *client) bool { return now.Sub(c.seen) > time.Minute })
 	if len(g.clients) >= maxClients {

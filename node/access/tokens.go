@@ -1,8 +1,7 @@
-// Package access says who may ask a node what: bearer tokens of those who push status changes, the address ranges
-// that may ask at all, and a rate limit by address.
+// Package access controls access to a node's API with bearer tokens, allowed address ranges and a rate limit per address.
 //
-// Reading and judging need no token: the answers carry no personal data. Lists need none either: they certify
-// themselves. Pushing a status change does, on top of the signature that the batch carries.
+// Reading and verifying need no token, because the responses reveal no stored personal data. Lists need none, because they are signed.
+// Pushing status events needs a token in addition to the batch's signature.
 package access
 
 import (
@@ -36,29 +35,28 @@ var ErrUnknownToken = errors.New("unknown access token")
 const (
 	RoleAuthority = "authority" // pushes its own status changes; the default
 	RoleOperator  = "operator"  // runs the cluster: takes backups of it
-	RoleHolders   = "holders"   // the home platform: sees records of use for holders that it knows, and nothing else
+	RoleHolders   = "holders"   // the holder platform: only reads records of use, on behalf of holders
 )
 
-// A Principal is who holds a token: an authority, which may push its own status changes and nobody else's, an operator
-// of the cluster, who may push none, or the platform that asks for holders.
+// A Principal is the owner of a token. Only an authority may push status events, and only its own.
 type Principal struct {
 	Name      string `yaml:"name"`                // for logs
 	Role      string `yaml:"role,omitempty"`      // authority (default), operator or holders
-	Authority string `yaml:"authority,omitempty"` // 统一社会信用代码; of the other roles none
+	Authority string `yaml:"authority,omitempty"` // 统一社会信用代码; empty for other roles
 	Digest    string `yaml:"digest"`              // SM3 of the token, hexadecimal; the token itself is stored nowhere
 }
 
 // Operator reports whether the principal runs the cluster.
 func (p Principal) Operator() bool { return p.Role == RoleOperator }
 
-// Holders reports whether the principal asks for holders and has no other right.
+// Holders reports whether the principal is the holder platform.
 func (p Principal) Holders() bool { return p.Role == RoleHolders }
 
 // MaySeeUses reports whether the principal may read records of use. An authority reads those of the credentials it issued, the holder
 // platform reads all, and an operator none.
 func (p Principal) MaySeeUses() bool { return p.Authority != "" || p.Holders() }
 
-// complete reports whether what the file says of the principal fits together.
+// complete reports whether the principal has the fields that its role requires.
 func (p Principal) complete() bool {
 	if _, err := trust.ParseDigest(p.Digest); err != nil || p.Name == "" {
 		return false
@@ -76,17 +74,16 @@ type tokenFile struct {
 	Tokens []Principal `yaml:"tokens"`
 }
 
-// maxTokenFile bounds the file: some 8,000 tokens.
+// maxTokenFile is the size limit of the file: about 8,000 tokens.
 const maxTokenFile = 1 << 20
 
-// ending is YAML's end of a document and the last line of the file. A file that was cut off between two tokens looks whole
-// but for it. noTokens is what a file may hold without it.
+// The file must end with YAML's end-of-document marker, which reveals truncation between two tokens. Only noTokens is valid without it.
 const (
-	ending   = "\n..."
-	noTokens = "tokens: []"
+	endMarker = "\n..."
+	noTokens  = "tokens: []"
 )
 
-// Create makes the file at path, which names nobody.
+// Create writes a token file without tokens.
 func Create(path string) error { return writeTokens(path, &tokenFile{Tokens: []Principal{}}) }
 
 // NewToken returns a fresh token of 256 random bits and its digest.
@@ -97,28 +94,27 @@ func NewToken() (token string, digest trust.Digest) {
 	return token, sm3.Sum([]byte(token))
 }
 
-// Tokens looks principals up by token. It reads its file again when that has changed, so that a new token needs no
-// restart. While the file cannot be read, or was cut off, what it held last stays in force, and the log says why. It may be called
-// concurrently.
+// Tokens looks up principals by token and reloads its file when it changes. While the file is unreadable or truncated, the previous
+// tokens stay in force and the error is logged. It is safe for concurrent use.
 type Tokens struct {
 	path string
 
 	mu         sync.Mutex
 	log        *slog.Logger
-	checked    time.Time            // when the file was last looked at
-	seen       stamp                // the file as it was last read, well or not
-	trouble    bool                 // the file could not be read when it was last looked at
+	checked    time.Time            // time of the last check for changes
+	seen       stamp                // version last loaded
+	failing    bool                 // the last reload failed
 	principals map[string]Principal // by digest
 }
 
-// A stamp tells one state of the file from the next.
+// A stamp identifies a version of the file.
 type stamp struct {
 	modified time.Time
 	size     int64
 	mode     os.FileMode
 }
 
-// OpenTokens reads the token file at path; an empty path gives a Tokens that knows nobody.
+// OpenTokens reads the token file at path. With an empty path, every token is unknown.
 func OpenTokens(path string) (*Tokens, error) {
 	t := &Tokens{path: path, log: slog.New(slog.DiscardHandler)}
 	if path == "" {
@@ -127,7 +123,7 @@ func OpenTokens(path string) (*Tokens, error) {
 	return t, t.reload()
 }
 
-// LogTo names the log that is told of a file which cannot be used. It is called before the first question.
+// LogTo sets the logger for reload errors. It must be called before the first lookup.
 func (t *Tokens) LogTo(log *slog.Logger) { t.log = log }
 
 // Principal returns the holder of token, or ErrUnknownToken.
@@ -138,28 +134,27 @@ func (t *Tokens) Principal(token string) (Principal, error) {
 	if t.path != "" && time.Since(t.checked) > time.Second {
 		t.refresh()
 	}
-	// What is looked up is the digest of a secret of 256 bits: how long that takes tells nothing of the secret.
+	// The key is the digest of a 256-bit secret, so the lookup time reveals nothing about the secret.
 	if p, ok := t.principals[digest]; ok {
 		return p, nil
 	}
 	return Principal{}, ErrUnknownToken
 }
 
-// refresh is reload for a node that runs. The log is told of a fault for as long as it lasts (package quiet makes that rare), and of
-// its end. The caller holds mu.
+// refresh reloads the file and logs each failure (package loglimit suppresses repeats) and the recovery. The caller holds mu.
 func (t *Tokens) refresh() {
 	err := t.reload()
 	switch {
-	case err == nil && t.trouble:
+	case err == nil && t.failing:
 		t.log.Info("the access tokens can be read again")
-		t.trouble = false
+		t.failing = false
 	case err != nil:
-		t.trouble = true
-		t.log.Error("the access tokens cannot be read; those that the file held before stay in force", "error", err)
+		t.failing = true
+		t.log.Error("the access tokens cannot be read; the previous tokens stay in force", "error", err)
 	}
 }
 
-// reload reads the file when it has changed. The caller holds mu, or nobody else has t.
+// reload reads the file if it has changed. The caller holds mu or has exclusive access to t.
 func (t *Tokens) reload() error {
 	t.checked = time.Now()
 	info, err := os.Stat(t.path)
@@ -167,7 +162,7 @@ func (t *Tokens) reload() error {
 		return fmt.Errorf("reading the access tokens: %w", err)
 	}
 	now := stamp{info.ModTime(), info.Size(), info.Mode()}
-	if now == t.seen && !t.trouble {
+	if now == t.seen && !t.failing {
 		return nil
 	}
 	file, err := readTokens(t.path)
@@ -186,7 +181,7 @@ func readTokens(path string) (*tokenFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text := bytes.TrimSpace(data); !bytes.HasSuffix(text, []byte(ending)) && string(text) != noTokens {
+	if text := bytes.TrimSpace(data); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != noTokens {
 		return nil, fmt.Errorf("reading the access tokens in %s: the last line is not `...`, so the file was cut off; copy it again, or add that line", path)
 	}
 	var file tokenFile
@@ -202,8 +197,7 @@ func readTokens(path string) (*tokenFile, error) {
 	return &file, nil
 }
 
-// AddToken makes a token for an authority, adds its digest to the file at path (which it creates when absent), and
-// returns the token, which is stored nowhere.
+// AddToken returns a new token for an authority and adds its digest to the file at path, creating the file if necessary.
 func AddToken(path, name, authority string) (string, error) {
 	return addToken(path, Principal{Name: name, Authority: authority})
 }
@@ -213,7 +207,7 @@ func AddOperatorToken(path, name string) (string, error) {
 	return addToken(path, Principal{Name: name, Role: RoleOperator})
 }
 
-// AddHoldersToken is AddToken for the platform that asks for holders.
+// AddHoldersToken is AddToken for the holder platform.
 func AddHoldersToken(path, name string) (string, error) {
 	return addToken(path, Principal{Name: name, Role: RoleHolders})
 }
@@ -241,7 +235,7 @@ func writeTokens(path string, file *tokenFile) error {
 	if err != nil {
 		return err
 	}
-	text = append(bytes.TrimSpace(text), ending+"\n"...)
+	text = append(bytes.TrimSpace(text), endMarker+"\n"...)
 	return atomicfile.Replace(path, text, func(path string) error {
 		_, err := readTokens(path)
 		return err

@@ -1,6 +1,4 @@
-// Package client asks a node over its HTTP interface: docs/http-api.md.
-//
-// The commands, the demo and the benchmarks use it, so that all of them go the way that every user goes.
+// Package client is a Go client for the HTTP API of a node (docs/http-api.md). The commands, the demo and the benchmarks all use it.
 package client
 
 import (
@@ -22,10 +20,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// ErrAnswer is returned when what answers is not a Hutong node, or one of another version.
+// ErrResponse is returned when the server is not a Hutong node of this version.
 var ErrResponse = errors.New("unexpected response")
 
-// A ProblemError is a refusal by the node.
+// A ProblemError is an error response from the node.
 type ProblemError struct{ httpapi.Problem }
 
 // Error returns the title, the code and the detail.
@@ -37,7 +35,7 @@ func (e *ProblemError) Error() string {
 	return fmt.Sprintf("%s (%d %s)", text, e.Status, e.Code)
 }
 
-// A Client asks one node. It may be used concurrently.
+// A Client calls one node. It is safe for concurrent use.
 type Client struct {
 	base      string
 	transport *http.Transport
@@ -55,7 +53,7 @@ func New(base string) (*Client, error) {
 	return &Client{base: strings.TrimRight(base, "/"), transport: transport}, nil
 }
 
-// DialWith has c reach its node through connections that dial makes. It is called before c is used.
+// DialWith sets the function that opens connections. It must be called before the first request.
 func (c *Client) DialWith(dial func(ctx context.Context, network, address string) (net.Conn, error)) {
 	c.transport.DialContext = dial
 }
@@ -66,7 +64,7 @@ func (c *Client) Base() string { return c.base }
 // Close drops idle connections.
 func (c *Client) Close() { c.transport.CloseIdleConnections() }
 
-// Verify asks for a verdict.
+// Verify returns the verdict on one credential.
 func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdict, error) {
 	r := request{path: "/v1/verify", json: in}
 	if kind := formats.MediaType(in.Credential); kind != formats.TextType {
@@ -76,10 +74,9 @@ func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdi
 	return &out, err
 }
 
-// VerifyBatch asks about one credential a line (docs/http-api.md), however many there are, and returns the answers, one a
-// line (httpapi.LineAnswer), which come while questions is still being read: take them, or the node stops reading. What asked
-// holds beside a credential is asked about all. The caller closes the answers; an error in reading them means that they
-// broke off.
+// VerifyBatch sends one credential per line and returns a stream with one httpapi.LineResponse per line. defaults applies to all lines.
+// The caller must read the stream while lines is being sent, or the node stops reading, and must close it. A read error means that the
+// stream is incomplete.
 func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, lines io.Reader) (io.ReadCloser, error) {
 	path := "/v1/verify/batch?" + httpapi.VerifyQuery(defaults)
 	return c.open(ctx, request{path: path, contentType: httpapi.LinesType, body: io.NopCloser(lines), timeout: noTimeout})
@@ -91,8 +88,8 @@ func (c *Client) PushBatch(ctx context.Context, token string, signed []byte) (ht
 	return call[httpapi.Receipt](ctx, c, r)
 }
 
-// PushPublished is PushBatch that also waits until another province has confirmed the batch. When none has in time, the
-// error is a *ProblemError with code not-published and the receipt: the batch is durable all the same.
+// PushPublished is like PushBatch, but waits until another province confirms the batch. After a timeout the batch is still durable, and
+// the error is a *ProblemError with the code not-published and the receipt.
 func (c *Client) PushPublished(ctx context.Context, token string, signed []byte) (httpapi.Receipt, error) {
 	r := request{path: "/v1/status-batches?wait=published", token: token, contentType: httpapi.BatchType, body: bytes.NewReader(signed)}
 	return call[httpapi.Receipt](ctx, c, r)
@@ -106,7 +103,7 @@ func (c *Client) PushEvents(ctx context.Context, token string, in httpapi.Events
 // NewKey returns a new idempotency key.
 func NewKey() string { return rand.Text() }
 
-// PushEventsOnce is PushEvents under an idempotency key, so that the same may be sent again when its outcome is unknown.
+// PushEventsOnce is PushEvents with the caller's idempotency key, which makes a retry after an unknown outcome safe.
 func (c *Client) PushEventsOnce(ctx context.Context, token, key string, in httpapi.Events) (httpapi.Receipt, error) {
 	if key == "" {
 		return httpapi.Receipt{}, errors.New("pushing events: the idempotency key is empty")
@@ -114,7 +111,7 @@ func (c *Client) PushEventsOnce(ctx context.Context, token, key string, in httpa
 	return call[httpapi.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, key: key, json: in})
 }
 
-// Places asks for the places of credentials that are about to be signed in the Token Status Lists that the province publishes. It may be sent again.
+// Places assigns positions in the province's Token Status Lists to credentials that are about to be signed. It is idempotent.
 func (c *Client) Places(ctx context.Context, token string, in httpapi.PlacesRequest) (httpapi.Places, error) {
 	out, err := call[httpapi.Places](ctx, c, request{path: "/v1/status-places", token: token, json: in})
 	if err == nil && len(out.Places) != len(in.Credentials) {
@@ -123,8 +120,8 @@ func (c *Client) Places(ctx context.Context, token string, in httpapi.PlacesRequ
 	return out, err
 }
 
-// ImportCRL hands in a CRL (DER) of the authority's CA: with plan the answer holds the events for the authority to sign,
-// else the cluster signs them with its operator key. The same CRL goes again until the answer is complete.
+// ImportCRL imports a CRL (DER) of the authority's CA. With plan, the response lists events for the authority to sign; otherwise the
+// cluster signs them with its operator key. Repeat the call until the response is complete.
 func (c *Client) ImportCRL(ctx context.Context, token string, der []byte, plan bool) (httpapi.CRLImport, error) {
 	path := "/v1/crls"
 	if plan {
@@ -133,78 +130,74 @@ func (c *Client) ImportCRL(ctx context.Context, token string, der []byte, plan b
 	return call[httpapi.CRLImport](ctx, c, request{path: path, token: token, contentType: httpapi.CRLType, body: bytes.NewReader(der)})
 }
 
-// PublishNational hands a national list to the node.
+// PublishNational submits a national list.
 func (c *Client) PublishNational(ctx context.Context, envelope []byte) (httpapi.Adopted, error) {
 	return call[httpapi.Adopted](ctx, c, request{path: "/v1/national-list", body: bytes.NewReader(envelope)})
 }
 
-// PublishList hands a trust list to a node of the province that it is of, or of that province's host.
+// PublishList submits a trust list. The node must belong to the list's province or to its host.
 func (c *Client) PublishList(ctx context.Context, envelope []byte) (httpapi.Adopted, error) {
 	return call[httpapi.Adopted](ctx, c, request{path: "/v1/trust-lists", body: bytes.NewReader(envelope)})
 }
 
-// PlanCompaction asks a node what its province's log may drop: the statement in an envelope without signatures. It needs
-// an operator's token.
+// PlanCompaction returns an unsigned compaction statement for the province's log. It needs an operator's token.
 func (c *Client) PlanCompaction(ctx context.Context, token string, retention time.Duration) ([]byte, error) {
 	path := fmt.Sprintf("/v1/compaction?retention=%d", retention/time.Second)
 	return c.read(ctx, request{path: path, token: token, timeout: compactionTimeout})
 }
 
-// Compact hands a signed compaction statement to a node of the province that it is of.
+// Compact submits a signed compaction statement to a node of its province.
 func (c *Client) Compact(ctx context.Context, envelope []byte) (httpapi.Adopted, error) {
 	return call[httpapi.Adopted](ctx, c, request{path: "/v1/compaction", body: bytes.NewReader(envelope), timeout: compactionTimeout})
 }
 
-// Node asks what the node believes and how current that is.
+// Node returns the state of the node.
 func (c *Client) Node(ctx context.Context) (httpapi.NodeState, error) {
 	return call[httpapi.NodeState](ctx, c, request{path: "/v1/node"})
 }
 
-// Federation asks how the node's cluster stands with every province. With an operator's token the peers are shown, too.
+// Federation returns the state of the exchange with every province. With an operator's token it includes the peers.
 func (c *Client) Federation(ctx context.Context, token string) (httpapi.FederationState, error) {
 	return call[httpapi.FederationState](ctx, c, request{path: "/v1/federation", token: token})
 }
 
-// Snapshot writes a backup of the node's whole state to w, however long that takes, and returns its size. Whether all of
-// it arrived only its own digest tells: see consensus.VerifyBackup.
+// Snapshot writes a backup to w, without a time limit, and returns its size. Only verifying the backup's digest proves it complete.
 func (c *Client) Snapshot(ctx context.Context, token string, w io.Writer) (int64, error) {
 	return c.download(ctx, request{path: "/v1/snapshot", token: token, timeout: noTimeout}, w)
 }
 
-// Export writes everything signed that the node holds to w (docs/formats/export.md), however long that takes, and returns
-// its size. Whether all of it arrived only its last line tells.
+// Export writes all signed data of the node to w (docs/formats/export.md), without a time limit, and returns its size. Only the last
+// line proves it complete.
 func (c *Client) Export(ctx context.Context, token string, w io.Writer) (int64, error) {
 	return c.download(ctx, request{path: "/v1/federation/export", token: token, timeout: noTimeout}, w)
 }
 
-// Import hands the node one line of an exported file. It needs an operator's token.
+// Import submits one line of an export. It needs an operator's token.
 func (c *Client) Import(ctx context.Context, token string, line []byte) (httpapi.Imported, error) {
 	return call[httpapi.Imported](ctx, c, request{path: "/v1/federation/import", token: token, body: bytes.NewReader(line)})
 }
 
-// Status asks what the status log of a province says about a random handle (32 hexadecimal digits).
+// Status looks up a credential by its random handle (32 hexadecimal digits).
 func (c *Client) Status(ctx context.Context, province trust.Province, handle string) (httpapi.CredentialStatus, error) {
 	return c.StatusAt(ctx, province, handle, Local())
 }
 
-// Ask asks for the status of a credential by its handle, or by its identifier, which takes an access token. An authority
-// of the node's province is told under which subject it speaks of the credential.
+// LookupStatus looks up a credential by handle or, with an access token, by identifier.
 func (c *Client) LookupStatus(ctx context.Context, token string, in httpapi.StatusRequest) (httpapi.CredentialStatus, error) {
 	return call[httpapi.CredentialStatus](ctx, c, request{path: "/v1/credentials/status", token: token, json: in})
 }
 
-// Uses asks a node of a credential's province where the credential was judged, with the access token of the authority that
-// issued it or of the platform for holders.
+// Uses returns records of use from the credential's home province. It needs the token of the issuing authority or the holder platform.
 func (c *Client) Uses(ctx context.Context, token string, in httpapi.UsesRequest) (httpapi.Uses, error) {
 	return call[httpapi.Uses](ctx, c, request{path: "/v1/credentials/uses", token: token, json: in})
 }
 
-// Raw returns the body of a GET, such as an envelope as carried.
+// Raw returns the response body of a GET request, such as a signed envelope.
 func (c *Client) Raw(ctx context.Context, path string) ([]byte, error) {
 	return c.read(ctx, request{path: path})
 }
 
-// Ready reports whether the node is ready; the text is what it says of each check.
+// Ready reports whether the node is ready, with the result of each check as text.
 func (c *Client) Ready(ctx context.Context) (ready bool, text string, err error) {
 	resp, err := c.send(ctx, request{path: "/readyz?verbose"})
 	if err != nil {

@@ -34,7 +34,7 @@ func TestNew(t *testing.T) {
 	}
 }
 
-// TestClient goes the whole way: every call against a real server before a real registry.
+// TestClient runs every call against a real server and registry.
 func TestClient(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -119,7 +119,7 @@ func TestClient(t *testing.T) {
 	refusals(t, ctx, c, tokens, signed)
 }
 
-// refusals: what the node refuses comes back as a *ProblemError with its code.
+// refusals checks that a rejection is returned as a *ProblemError with its code.
 func refusals(t *testing.T, ctx context.Context, c *client.Client, tokens [2]string, signed []byte) {
 	t.Helper()
 	_, foreign := c.PushBatch(ctx, tokens[1], signed)
@@ -190,8 +190,8 @@ func connect(t *testing.T, base string) *client.Client {
 	return c
 }
 
-// TestStrangers: what is no node of this version gives ErrAnswer, never a result.
-func TestStrangers(t *testing.T) {
+// TestForeignServers checks that a server other than a node of this version yields ErrResponse, never a result.
+func TestForeignServers(t *testing.T) {
 	for _, s := range []struct {
 		name, body string
 		status     int
@@ -226,7 +226,7 @@ func verdictWith(more string) string {
 	return `{"result":"valid","reasons":[],"checks":[],"evaluatedAt":"2026-01-01T00:00:00Z","validAt":"2026-01-01T00:00:00Z","evidence":{}` + more + `}`
 }
 
-// TestReadsAVerdict: the verdict that TestStrangers spoils is read when it is not spoilt.
+// TestReadsAVerdict checks that the verdict corrupted by TestForeignServers parses when intact.
 func TestReadsAVerdict(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(verdictWith("")))
@@ -238,8 +238,8 @@ func TestReadsAVerdict(t *testing.T) {
 	}
 }
 
-// TestNobody: a node that is not there, and a caller who does not wait.
-func TestNobody(t *testing.T) {
+// TestUnreachable checks an absent node and a cancelled context.
+func TestUnreachable(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	server.Close()
 	if _, err := connect(t, server.URL).Node(t.Context()); err == nil {

@@ -10,24 +10,23 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Freshness says how new an answer must be: docs/http-api.md. The zero value takes what the node has.
+// A Freshness is the consistency that a lookup demands (docs/http-api.md). The zero value equals Local.
 type Freshness struct {
 	query url.Values
 }
 
-// Local takes what the node has.
+// Local accepts the node's current state.
 func Local() Freshness { return Freshness{} }
 
-// Linearizable asks for everything that any node had acknowledged before the question.
+// Linearizable demands every write that any node acknowledged before the request.
 func Linearizable() Freshness { return Freshness{url.Values{"consistency": {"linearizable"}}} }
 
-// AtIndex asks for an answer of a node that has applied the write whose receipt names index.
+// AtIndex demands the write whose receipt has this index.
 func AtIndex(index uint64) Freshness {
 	return Freshness{url.Values{"index": {strconv.FormatUint(index, 10)}}}
 }
 
-// StatusAt is Status with an answer that is as new as f says. Where the node cannot grant that in time the error is a
-// *ProblemError with status 503.
+// StatusAt is Status at the consistency f. If the node cannot reach it in time, the error is a *ProblemError with status 503.
 func (c *Client) StatusAt(ctx context.Context, province trust.Province, handle string, f Freshness) (httpapi.CredentialStatus, error) {
 	query := url.Values{"province": {string(province)}, "handle": {handle}}
 	maps.Copy(query, f.query)

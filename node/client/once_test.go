@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 )
 
-// TestRequestWithAKeyIsSentOnce: nobody but the caller repeats a request, so that its error is that of the only attempt.
+// TestRequestWithAKeyIsSentOnce checks that the transport does not retry, so that the error describes the only attempt.
 func TestRequestWithAKeyIsSentOnce(t *testing.T) {
 	var posts atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -33,7 +33,7 @@ func TestRequestWithAKeyIsSentOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_, _ = c.Raw(t.Context(), "/livez") // a connection to be used again
+	_, _ = c.Raw(t.Context(), "/livez") // open a connection for reuse
 	if _, err := c.PushEventsOnce(t.Context(), "token", "key", httpapi.Events{Authority: "a"}); err == nil {
 		t.Error("PushEventsOnce() on a connection that ended = nil, want an error")
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// TestBadBatches: a batch that is wrong in one place is refused as a whole, with a code and the place.
+// TestBadBatches checks that one error rejects the whole batch, with a code and the error's location.
 func TestBadBatches(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
@@ -84,10 +84,9 @@ func TestBadBatches(t *testing.T) {
 	}
 }
 
-// TestSayingItAgain: what changes nothing is taken and changes nothing, whoever signs: a second revocation, also with an
-// earlier or another final word, a lift of a suspension that is not there, a lift of what is final. docs/http-api.md
-// says why.
-func TestSayingItAgain(t *testing.T) {
+// TestRedundantEvents checks that redundant events are accepted and have no effect: a second revocation (also an earlier one, or
+// another final status), lifting a suspension that does not exist, and lifting a final status. See docs/http-api.md.
+func TestRedundantEvents(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
 	for _, is := range []*sample.Issuer{w.own, w.operated} {
@@ -141,9 +140,8 @@ func TestSayingItAgain(t *testing.T) {
 	}
 }
 
-// TestTooMuchAtOnce: every write that finds the cluster busy, or too many bodies under way, is a 503 with Retry-After
-// and nothing has happened; each kind of body has a bound of its own.
-func TestTooMuchAtOnce(t *testing.T) {
+// TestOverload checks that a write gets 503 with Retry-After and has no effect if the cluster is busy or its body quota is exhausted.
+func TestOverload(t *testing.T) {
 	w := open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	operator := must[string](t)(access.AddOperatorToken(path, "operator"))
@@ -179,17 +177,17 @@ func TestTooMuchAtOnce(t *testing.T) {
 		if c.bound == nil {
 			continue
 		}
-		if held := c.bound.held; held != 0 {
+		if held := c.bound.used; held != 0 {
 			t.Errorf("%s: %d bytes are held after the answer, want none", c.in.path, held)
 		}
-		f.handlers.events.statusLog, f.handlers.lists.lists = w.Registry, w.Registry // which would take it, or say why not
-		c.bound.held = c.bound.most - len(c.in.body) + 1
+		f.handlers.events.statusLog, f.handlers.lists.lists = w.Registry, w.Registry // the real registry is not busy
+		c.bound.used = c.bound.limit - len(c.in.body) + 1
 		before := w.held()
 		wantProblem(t, f.send(c.in).Result(), http.StatusServiceUnavailable, "busy")
 		if after := w.held(); after != before {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.in.path, after, before)
 		}
-		c.bound.held = 0
+		c.bound.used = 0
 		busy := fmt.Errorf("%w: 4096 writes are waiting", consensus.ErrBusy)
 		f.handlers.events.statusLog, f.handlers.lists.lists = writes{busy}, writes{busy}
 	}

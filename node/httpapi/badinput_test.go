@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// secret stands in for personal data in bad input: no answer and no log line may repeat it.
+// secret represents personal data in bad input. No response or log line may repeat it.
 const secret = "110101199003074477"
 
 const (
@@ -24,7 +24,7 @@ const (
 	batches = "/v1/status-batches"
 )
 
-// TestUnreadable: what is no credential gets a verdict, "not-read" at step 1, and the reason.
+// TestUnreadable checks that input other than a credential gets the verdict not-read at step 1, with a reason.
 func TestUnreadable(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
@@ -72,7 +72,7 @@ func TestBadInput(t *testing.T) {
 	f := w.front(t)
 	good, handle := issue(t, w.own)
 	quoted := fmt.Sprintf("%q", good)
-	foreign := must[[]byte](t)(w.operated.Batch(1, revoked(handle))) // signed with a key that nobody lists
+	foreign := must[[]byte](t)(w.operated.Batch(1, revoked(handle))) // signed with an unlisted key
 	event := `{"handle":"` + strings.Repeat("ab", 16) + `","status":"revoked"}`
 	events := func(event string) string {
 		return fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.operated.Authority, event)
@@ -203,7 +203,7 @@ func TestBadInput(t *testing.T) {
 	}
 }
 
-// TestAllow: a 405 tells which methods there are.
+// TestAllow checks that a 405 lists the allowed methods.
 func TestAllow(t *testing.T) {
 	f := open(t).front(t)
 	for path, want := range map[string]string{verify: "POST", "/v1/heads": "GET", "/v1/national-list": "GET, POST"} {

@@ -17,30 +17,28 @@ import (
 // BatchType is the media type of a batch that the authority signed.
 const BatchType = "application/cose"
 
-// A Receipt says where a batch stands. It is given when the batch is durable in the cluster; the same batch sent again
-// gets the same one, apart from Index.
+// A Receipt confirms that a batch is durable in the cluster. A repeated batch gets the same receipt, except for Index.
 type Receipt struct {
 	Province  trust.Province `json:"province"`
 	Authority string         `json:"authority"`
 	Number    uint64         `json:"number"`
 	Position  uint64         `json:"position"`
 	Recorded  trust.Time     `json:"recorded"`
-	Index     uint64         `json:"index"`  // of the Raft log: a node that has applied it knows the batch
+	Index     uint64         `json:"index"`  // Raft index; a node that has applied it has the batch
 	Digest    trust.Digest   `json:"digest"` // SM3 of the signed batch
 	First     uint32         `json:"first"`  // index in the batch of the request's first event
-	Count     uint32         `json:"count"`  // events of the request; of a signed batch all
+	Count     uint32         `json:"count"`  // number of events in the request
 }
 
-// StatusLog takes status batches. A receipt means durable in the cluster.
+// StatusLog appends status batches. A receipt means that the batch is durable in the cluster.
 type StatusLog interface {
 	AppendSigned(ctx context.Context, batch *statuslog.SignedBatch) (consensus.Receipt, error)
-	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error) // key "": none
+	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error) // key is optional
 }
 
-// Publication tells when a status batch survives the loss of the whole cluster.
+// Publication reports when a status batch would survive the loss of the whole cluster.
 type Publication interface {
-	// AwaitPublished returns nil once a cluster of another province has confirmed that it holds a head which pins the
-	// receipt's batch. Until ctx ends it waits; any error means that nobody has confirmed it so far.
+	// AwaitPublished waits until another province confirms a head that pins the batch. Any error means that none has confirmed it yet.
 	AwaitPublished(ctx context.Context, receipt consensus.Receipt) error
 }
 
@@ -87,11 +85,11 @@ func (h *eventHandler) awaitPublished(ctx context.Context, receipt consensus.Rec
 	return h.publication.AwaitPublished(ctx, receipt)
 }
 
-// notPublished is the answer for a batch that stands in the log and that no other province is known to hold. It holds
-// the receipt: the batch is not to be sent under another number. Sending the same bytes again waits again.
+// notPublished is the error for a durable batch that no other province has confirmed. It includes the receipt, so that the client does
+// not resend the batch under another number.
 func notPublished(receipt Receipt) error {
 	p := problem(http.StatusGatewayTimeout, "not-published", "Durable in the cluster; no other province has confirmed it in time",
-		fmt.Sprintf("the batch stands at position %d; send the same again to go on waiting", receipt.Position))
+		fmt.Sprintf("the batch is at position %d; send it again to keep waiting", receipt.Position))
 	p.Receipt = &receipt
 	return p
 }
@@ -149,19 +147,17 @@ func (h *eventHandler) appendBatch(c *call) (none consensus.Receipt, err error) 
 	return none, errMediaType
 }
 
-// IdempotencyKey is the header under which a request for the operator's signature may be sent again without counting
-// twice: 1 to 64 visible ASCII characters, the authority's own.
+// IdempotencyKey is the header that makes it safe to repeat operator-signed events: 1 to 64 visible ASCII characters, per authority.
 const IdempotencyKey = "Idempotency-Key"
 
-// idempotencyKey returns a request's key, or "" where it has none. A batch that the authority signed needs none: its
-// bytes are known by their digest.
+// idempotencyKey returns the request's key, or "". Signed batches need no key, because their digest identifies them.
 func idempotencyKey(r *http.Request) (string, error) {
 	values := r.Header.Values(IdempotencyKey)
 	if len(values) == 0 {
 		return "", nil
 	}
 	if len(values) > 1 || values[0] == "" || len(values[0]) > consensus.MaxKeyBytes {
-		return "", trust.Refuse(trust.Malformed, "%s: want one of 1 to %d visible ASCII characters", IdempotencyKey, consensus.MaxKeyBytes)
+		return "", trust.Refuse(trust.Malformed, "%s: want one value of 1 to %d visible ASCII characters", IdempotencyKey, consensus.MaxKeyBytes)
 	}
 	return values[0], nil
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// pipes is a listener of connections in memory, whose clock is a bubble's.
+// pipes is an in-memory listener for synctest bubbles.
 type pipes struct {
 	conns chan net.Conn
 	done  chan struct{}
@@ -45,8 +45,7 @@ func (p *pipes) Close() error {
 
 func (p *pipes) Addr() net.Addr { return &net.TCPAddr{} }
 
-// dialInBubble connects to a server of its own, which ends with the bubble. Time stands still while either side works, so no bound on
-// time is ever met because the machine is busy.
+// dialInBubble connects to a new server that stops with the bubble. Time is fake, so a busy machine cannot cause timeouts.
 func dialInBubble(t *testing.T, w *world) net.Conn {
 	t.Helper()
 	s := New(Config{

@@ -15,16 +15,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A Compactor makes the own log shorter.
+// A Compactor shortens the province's own status log.
 type Compactor interface {
-	PlanCompaction(retention uint64) (*compaction.Statement, error)    // nil: nothing may go
-	Compact(ctx context.Context, raw []byte) (index uint64, err error) // durable in the cluster
+	PlanCompaction(retention uint64) (*compaction.Statement, error)    // returns nil if nothing can be dropped
+	Compact(ctx context.Context, raw []byte) (index uint64, err error) // returns once the compaction is durable
 }
 
-// CompactionTime is how long planning or making a compaction may take: both read the whole log.
+// CompactionTime is the time limit for planning or applying a compaction. Both read the whole log.
 const CompactionTime = 10 * time.Minute
 
-// DefaultLogShrunk is the share of a log that a compaction may drop without being remarked upon.
+// DefaultLogShrunk is the fraction of a log that a compaction may drop without a warning.
 const DefaultLogShrunk = 0.5
 
 // compactionHandler plans and applies compactions of the province's own log.
@@ -61,7 +61,7 @@ func (h *compactionHandler) plan(c *call) error {
 	return c.write(jsonType, raw)
 }
 
-// compact takes a signed statement: like a list, it needs no token, as nobody without the list keys can make one.
+// compact applies a statement that the list keys have signed.
 func (h *compactionHandler) compact(c *call) error {
 	raw, err := c.readBody(h.bodies, compaction.MaxBytes)
 	if err != nil {
@@ -88,8 +88,7 @@ func allowCompactionTime(w http.ResponseWriter) error {
 	return ifSupported(http.NewResponseController(w).SetWriteDeadline(time.Now().Add(CompactionTime + 10*time.Second)))
 }
 
-// logShrunk says that the last compaction dropped more of a log than the configured share: all that was dropped was
-// allowed to go, and somebody should ask why it was so much. Empty: it did not.
+// logShrunk returns a warning if the last compaction dropped more than the fraction limit of a log, which is allowed but suspicious.
 func logShrunk(p *registry.Province, limit float64) string {
 	limit = cmp.Or(limit, DefaultLogShrunk)
 	c := p.Compaction

@@ -10,48 +10,47 @@ import (
 	"github.com/hutong-project/hutong/federation/subscriber"
 )
 
-// The usual bounds of open connections. A front end that carries all clients has one address.
+// Default limits on open connections. All clients behind a reverse proxy share one address.
 const (
 	maxConnections = 4096
 	maxPerAddress  = 1024
 )
 
-// connections bounds how many connections are open, all together and of one address. Who comes when there is no room
-// takes the place of the connection that has been idle for longest, or has never asked anything. Where none is idle it takes that of the
-// longest request of the address with most connections; else the new one is closed. An address takes no place from one that has
-// fewer, so that a few which send their requests slowly keep nobody out.
+// connections limits open connections, in total and per address. At the limit, a new connection evicts the one idle for longest. If
+// none is idle, it evicts the oldest request of the address with the most connections, or else is closed. An address never evicts one
+// that has fewer connections, so a few slow senders cannot lock others out.
 type connections struct {
-	most, mostPerAddress int
+	limit, limitPerAddress int
 
 	mu     sync.Mutex
 	open   map[net.Conn]*connection
 	counts map[netip.Prefix]int
-	idle   *list.List // of *connection, the one that has rested longest first
-	busy   *list.List // of *connection, the one whose request began first first
+	idle   *list.List // of *connection, longest idle first
+	busy   *list.List // of *connection, oldest request first
 }
 
 type connection struct {
 	conn net.Conn
 	from netip.Prefix
-	in   *list.List // idle, or busy: a request is being read or answered
+	in   *list.List // idle or busy
 	at   *list.Element
 }
 
-func newConnections(most, mostPerAddress int) *connections {
+func newConnections(limit, limitPerAddress int) *connections {
 	return &connections{
-		most: most, mostPerAddress: mostPerAddress,
+		limit: limit, limitPerAddress: limitPerAddress,
 		open: map[net.Conn]*connection{}, counts: map[netip.Prefix]int{}, idle: list.New(), busy: list.New(),
 	}
 }
 
-// A bounded listener hands on the connections that there is room for.
-type bounded struct {
+// A limitedListener closes the connections that exceed the limits.
+type limitedListener struct {
 	net.Listener
 	connections *connections
 }
 
-// Accept is net.Listener.Accept.
-func (b bounded) Accept() (net.Conn, error) {
+// Accept implements net.Listener.
+func (b limitedListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := b.Listener.Accept()
 		if err != nil || b.connections.admit(conn) {
@@ -61,15 +60,15 @@ func (b bounded) Accept() (net.Conn, error) {
 	}
 }
 
-// admit makes room for a connection and notes it, or reports that there is none.
+// admit registers conn, evicting another connection if necessary. It returns false if conn must be closed.
 func (c *connections) admit(conn net.Conn) bool {
-	from := callerOf(conn.RemoteAddr().String())
+	from := clientPrefix(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.counts[from] >= c.mostPerAddress && !c.evict(c.idle, func(o *connection) bool { return o.from == from }) {
+	if c.counts[from] >= c.limitPerAddress && !c.evict(c.idle, func(o *connection) bool { return o.from == from }) {
 		return false
 	}
-	if len(c.open) >= c.most && !c.evict(c.idle, func(o *connection) bool { return c.counts[o.from]+1 >= c.counts[from] }) {
+	if len(c.open) >= c.limit && !c.evict(c.idle, func(o *connection) bool { return c.counts[o.from]+1 >= c.counts[from] }) {
 		largest, ok := aboveFairShare(from, c.counts)
 		if !ok || !c.evict(c.busy, func(o *connection) bool { return o.from == largest }) {
 			return false
@@ -82,7 +81,7 @@ func (c *connections) admit(conn net.Conn) bool {
 	return true
 }
 
-// evict closes the first connection in a list that fits. The caller holds mu.
+// evict closes the first matching connection of a list. The caller holds mu.
 func (c *connections) evict(in *list.List, fits func(*connection) bool) bool {
 	for e := in.Front(); e != nil; e = e.Next() {
 		if o := e.Value.(*connection); fits(o) {
@@ -94,7 +93,7 @@ func (c *connections) evict(in *list.List, fits func(*connection) bool) bool {
 	return false
 }
 
-// move puts a connection at the end of a list, unless it is in it.
+// move appends the connection to a list, unless it is already in that list.
 func (o *connection) move(to *list.List) {
 	if o.in == to {
 		return
@@ -114,8 +113,8 @@ func (c *connections) forget(o *connection) {
 	}
 }
 
-// follow is http.Server.ConnState.
-func (c *connections) follow(conn net.Conn, state http.ConnState) {
+// track implements http.Server.ConnState.
+func (c *connections) track(conn net.Conn, state http.ConnState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o := c.open[conn]
@@ -132,8 +131,8 @@ func (c *connections) follow(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// callerOf returns what is counted as one address with host:port; the zero value for what is none.
-func callerOf(hostPort string) netip.Prefix {
-	a, _ := netip.ParseAddrPort(hostPort) // the zero value beside an error
+// clientPrefix returns the network that counts as one address for hostPort, or the zero value if hostPort is invalid.
+func clientPrefix(hostPort string) netip.Prefix {
+	a, _ := netip.ParseAddrPort(hostPort)
 	return subscriber.Of(a.Addr())
 }

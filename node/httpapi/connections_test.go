@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// serve has a server with these bounds answer on a loopback port until the test ends, and returns both.
+// serve runs a server on a loopback port until the test ends, and returns it with its address.
 func serve(t *testing.T, w *world, change func(*Config)) (*front, string) {
 	t.Helper()
 	f := w.frontWith(t, change)
@@ -39,8 +39,8 @@ func serve(t *testing.T, w *world, change func(*Config)) (*front, string) {
 	return f, l.Addr().String()
 }
 
-// untilResting waits until n connections are idle in the server's eyes: it notes so only after the client has its answer.
-func (f *front) untilResting(t *testing.T, n int) {
+// awaitIdle waits until the server counts n idle connections, which happens after the client has its response.
+func (f *front) awaitIdle(t *testing.T, n int) {
 	t.Helper()
 	resting := func() int {
 		f.connections.mu.Lock()
@@ -60,7 +60,7 @@ func dialFrom(n int, to string) (net.Conn, error) {
 	return d.Dial("tcp", to)
 }
 
-// closed reports whether the server has closed a connection that has asked nothing: waiting for at most d.
+// closed reports whether the server closes an unused connection within d.
 func closed(conn net.Conn, d time.Duration) bool {
 	_ = conn.SetReadDeadline(time.Now().Add(d))
 	_, err := conn.Read(make([]byte, 1))
@@ -68,8 +68,7 @@ func closed(conn net.Conn, d time.Duration) bool {
 	return err != nil && !(errors.As(err, &timeout) && timeout.Timeout())
 }
 
-// TestManyConnections: ten thousand connections that ask nothing, from forty addresses, and the verifier that comes
-// after them is served at once; so is the one who has asked before and still is there.
+// TestManyConnections checks that 10,000 unused connections from 40 addresses delay neither a new client nor an established one.
 func TestManyConnections(t *testing.T) {
 	many := 10_000
 	var files syscall.Rlimit
@@ -133,8 +132,8 @@ func TestManyConnections(t *testing.T) {
 	}
 }
 
-// TestConnectionsOfOneAddress: an address over its share loses its own idle connections, and none of another's; one
-// whose connections are all busy gets no more.
+// TestConnectionsOfOneAddress checks that an address over its limit evicts only its own idle connections, and is rejected if it has
+// none.
 func TestConnectionsOfOneAddress(t *testing.T) {
 	f, at := serve(t, open(t), func(c *Config) { c.Connections, c.PerAddress = 100, 4 })
 	dial := func(address int) net.Conn {
@@ -158,7 +157,7 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 		return err
 	}
 	other := dial(1)
-	f.untilResting(t, 1)
+	f.awaitIdle(t, 1)
 	var mine []net.Conn
 	for i := range 6 {
 		c := dial(0)
@@ -166,7 +165,7 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 			t.Fatal(err)
 		}
 		mine = append(mine, c)
-		f.untilResting(t, 1+min(i+1, 4)) // the other's and mine, in the order in which they came
+		f.awaitIdle(t, 1+min(i+1, 4)) // the other's and mine, in the order in which they came
 	}
 	for i, c := range mine {
 		if err := ping(c); (err != nil) != (i < 2) {
@@ -178,7 +177,7 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
-		if _, err := c.Read(make([]byte, 64)); err != nil { // 100: the body is waited for
+		if _, err := c.Read(make([]byte, 64)); err != nil { // 100 Continue: the server waits for the body
 			t.Fatal(err)
 		}
 	}
@@ -214,13 +213,12 @@ func TestConnectionsOfOneNetwork(t *testing.T) {
 		if got := c.admit(conn); got != test.want {
 			t.Errorf("admit(%s) = %t, want %t", test.from, got, test.want)
 		}
-		c.follow(conn, http.StateActive) // a busy one makes no room for the next
+		c.track(conn, http.StateActive) // busy connections are not evicted
 	}
 }
 
-// TestSlowRequestsKeepNobodyOut: where a few addresses fill all places with requests that go on and on, who comes from another one
-// takes the place of the oldest of the address that has most, and those that have few keep theirs.
-func TestSlowRequestsKeepNobodyOut(t *testing.T) {
+// TestSlowRequestsYield checks that a new address evicts the oldest request of the address with the most connections, and no other.
+func TestSlowRequestsYield(t *testing.T) {
 	c := newConnections(10, 8)
 	come := func(address string) (net.Conn, bool) {
 		here, there := net.Pipe()
@@ -229,7 +227,7 @@ func TestSlowRequestsKeepNobodyOut(t *testing.T) {
 		if !c.admit(conn) {
 			return there, false
 		}
-		c.follow(conn, http.StateActive)
+		c.track(conn, http.StateActive)
 		return there, true
 	}
 	few, _ := come("192.0.2.2")
@@ -240,7 +238,7 @@ func TestSlowRequestsKeepNobodyOut(t *testing.T) {
 	}
 	for i, test := range []struct {
 		from   string
-		closed int // of slow
+		closed int // index in slow
 		want   bool
 	}{{"192.0.2.9", 3, true}, {"192.0.2.3", 4, false}, {"192.0.2.9", 4, true}} {
 		if _, got := come(test.from); got != test.want {
@@ -253,7 +251,7 @@ func TestSlowRequestsKeepNobodyOut(t *testing.T) {
 	if closed(few, 0) {
 		t.Error("the only request of an address was ended")
 	}
-	// Who has come and not asked yet is idle.
+	// A connection is idle until its first request.
 	here, there := net.Pipe()
 	defer here.Close()
 	defer there.Close()
@@ -265,8 +263,8 @@ func TestSlowRequestsKeepNobodyOut(t *testing.T) {
 	}
 }
 
-// TestOneByteASecond: who sends a header, a body or a batch byte by byte, one a second, is done with after ten seconds:
-// a header gets its connection closed, a body an answer.
+// TestOneByteASecond checks that trickled input times out after ten seconds. A slow header closes the connection; a slow body gets a
+// response.
 func TestOneByteASecond(t *testing.T) {
 	w := open(t)
 	for _, c := range []struct{ name, atOnce, slowly, want string }{

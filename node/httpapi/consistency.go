@@ -11,19 +11,19 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Reader is the registry as the interface reads it.
+// Reader provides read access to the registry.
 type Reader interface {
 	Reading() *consensus.Reading // a consistent pair of view and status events; the caller closes it
 	Leader() (id, address string, self bool)
-	CaughtUp() bool                                            // whether this node has held all that its cluster had agreed on, since it started
-	NationalChain(from uint64, maxBytes int) ([][]byte, error) // envelopes as carried, in ascending order
+	CaughtUp() bool                                            // whether this node has caught up with the cluster since it started
+	NationalChain(from uint64, maxBytes int) ([][]byte, error) // signed envelopes in ascending order
 }
 
-// Consistency makes readings as new as a question wishes.
+// Consistency waits until Readings are as recent as a request demands.
 type Consistency interface {
-	// Linearize returns when readings hold everything that any node had acknowledged before the call.
+	// Linearize returns once Readings include every write that any node acknowledged before the call.
 	Linearize(ctx context.Context) error
-	// WaitApplied returns when readings hold the entry at index.
+	// WaitApplied returns once Readings include the entry at index.
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
@@ -36,8 +36,8 @@ type source struct {
 // linearizable is the value of the consistency parameter that demands every acknowledged write. The other value is "local".
 const linearizable = "linearizable"
 
-// catchUpWithin bounds how long a question waits for its wish.
-const catchUpWithin = 5 * time.Second
+// catchUpTimeout limits how long a request waits for the consistency that it demands.
+const catchUpTimeout = 5 * time.Second
 
 // readWish reads the parameters consistency (local or linearizable) and index; empty ones are absent.
 func checkConsistency(level string) error {
@@ -56,15 +56,15 @@ func parseIndex(text string) (uint64, error) {
 	return index, nil
 }
 
-// await returns when readings are as new as wished. A node that has not caught up since its start asks the leader for every question:
-// its state may be older than what it answered before, and lack a revocation of meanwhile. The error is that of a cluster that cannot be asked, or of a node that
-// is too far behind: both are a 503. It may take seconds, so nobody who holds what others wait for calls it.
+// await returns once Readings meet the consistency level and include the entry at index. Until the node has caught up after its start,
+// every request consults the leader, because the local state may lack a revocation. Errors (no leader, too far behind) become 503.
+// await may take seconds, so callers must not occupy a slot for files or a core.
 func (s source) await(ctx context.Context, level string, index uint64) error {
 	askLeader := level == linearizable || !s.CaughtUp()
 	if !askLeader && index == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, catchUpWithin)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	if askLeader {
 		if err := s.consistency.Linearize(ctx); err != nil {
@@ -74,7 +74,7 @@ func (s source) await(ctx context.Context, level string, index uint64) error {
 	return s.consistency.WaitApplied(ctx, index)
 }
 
-// reading returns one that is as new as wished, or await's error.
+// readingAt calls await and returns a Reading, which the caller must close.
 func (s source) readingAt(ctx context.Context, level string, index uint64) (*consensus.Reading, error) {
 	if err := s.await(ctx, level, index); err != nil {
 		return nil, err

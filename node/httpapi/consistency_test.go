@@ -18,32 +18,35 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// asked notes what a question wished for, and answers err.
-type asked struct {
+// consistencySpy records the consistency that a request demanded and returns err.
+type consistencySpy struct {
 	linearize int
 	index     uint64
 	err       error
 }
 
-// Linearize is Consistency's.
-func (a *asked) Linearize(context.Context) error { a.linearize++; return a.err }
+// Linearize implements Consistency.
+func (a *consistencySpy) Linearize(context.Context) error { a.linearize++; return a.err }
 
-// WaitApplied is Consistency's.
-func (a *asked) WaitApplied(_ context.Context, index uint64) error { a.index = index; return a.err }
+// WaitApplied implements Consistency.
+func (a *consistencySpy) WaitApplied(_ context.Context, index uint64) error {
+	a.index = index
+	return a.err
+}
 
-// never is a node that lacks what is wished for, for as long as anybody waits.
+// never is a Consistency that never catches up.
 type never struct{}
 
-// Linearize is Consistency's.
+// Linearize implements Consistency.
 func (n never) Linearize(ctx context.Context) error { return n.WaitApplied(ctx, 0) }
 
-// WaitApplied is Consistency's.
+// WaitApplied implements Consistency.
 func (never) WaitApplied(ctx context.Context, _ uint64) error {
 	<-ctx.Done()
 	return consensus.ErrBusy
 }
 
-// TestBatchWaitsAlone: a batch whose wish is not granted holds up no other one.
+// TestBatchWaitsAlone checks that a batch waiting for consistency does not delay other batches.
 func TestBatchWaitsAlone(t *testing.T) {
 	for _, wish := range []string{"index=9007199254740991", "consistency=linearizable"} {
 		t.Run(wish, func(t *testing.T) {
@@ -66,19 +69,19 @@ func TestBatchWaitsAlone(t *testing.T) {
 					t.Fatal(err)
 				}
 				line, err := bufio.NewReader(resp.Body).ReadString('\n')
-				if took := time.Since(begun); err != nil || !strings.Contains(line, `"code":"busy"`) || took != catchUpWithin {
-					t.Errorf("the batch with %s got %q, %v after %s, want busy after %s", wish, line, err, took, catchUpWithin)
+				if took := time.Since(begun); err != nil || !strings.Contains(line, `"code":"busy"`) || took != catchUpTimeout {
+					t.Errorf("the batch with %s got %q, %v after %s, want busy after %s", wish, line, err, took, catchUpTimeout)
 				}
 			})
 		})
 	}
 }
 
-// TestFilesWaitAlone: nor do files keep others from being judged.
+// TestFilesWaitAlone checks that files waiting for consistency do not delay other files.
 func TestFilesWaitAlone(t *testing.T) {
 	w := open(t)
 	synctest.Test(t, func(t *testing.T) {
-		f := w.frontWith(t, func(c *Config) { c.Reader, c.Consistency = picture{view: registry.New(registry.View{})}, never{} })
+		f := w.frontWith(t, func(c *Config) { c.Reader, c.Consistency = fixedView{view: registry.New(registry.View{})}, never{} })
 		file := request{method: http.MethodPost, path: verify, kind: photo.PNG, body: "\x89PNG\r\n\x1a\n"}
 		waiting := file
 		waiting.path += "?index=9007199254740991"
@@ -99,7 +102,7 @@ func TestFilesWaitAlone(t *testing.T) {
 	})
 }
 
-// Both questions take both wishes, in each of their forms; a cluster that cannot grant them answers 503.
+// Verification and status lookup accept consistency and index in every request form. The response is 503 if they cannot be met.
 func TestConsistency(t *testing.T) {
 	w := open(t)
 	text, handle := issue(t, w.own)
@@ -133,7 +136,7 @@ func TestConsistency(t *testing.T) {
 		{asJSON(`,"index":7`), 0, 7, false},
 		{asJSON(`,"consistency":"x"`), 0, 0, true},
 	} {
-		var seen asked
+		var seen consistencySpy
 		f := w.frontWith(t, func(cfg *Config) { cfg.Consistency = &seen })
 		got := f.send(test.request)
 		if test.malformed {
@@ -145,7 +148,7 @@ func TestConsistency(t *testing.T) {
 			t.Errorf("%s %.0s: asked %d times to linearize and for index %d, want %d and %d", test.request.path, test.request.body, seen.linearize, seen.index, test.linearize, test.index)
 		}
 		if test.linearize > 0 || test.index > 0 {
-			f = w.frontWith(t, func(cfg *Config) { cfg.Consistency = &asked{err: consensus.ErrBusy} })
+			f = w.frontWith(t, func(cfg *Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} })
 			wantProblem(t, f.send(test.request).Result(), http.StatusServiceUnavailable, "busy")
 		}
 	}
@@ -159,12 +162,11 @@ func TestConsistency(t *testing.T) {
 // lagging is a registry that has not caught up since its node was started.
 type lagging struct{ Reader }
 
-// CaughtUp is Reader's.
+// CaughtUp implements Reader.
 func (lagging) CaughtUp() bool { return false }
 
-// A node that was down while a credential was revoked would still call it valid: until it has caught up, it answers nothing
-// from its own state alone, whoever asks in whatever form.
-func TestQuestionsBeforeCatchingUp(t *testing.T) {
+// A node that was down during a revocation would report the credential as valid, so it must consult the leader until it has caught up.
+func TestRequestsBeforeCatchingUp(t *testing.T) {
 	w := open(t)
 	text, handle := issue(t, w.own)
 	for _, ask := range []request{
@@ -172,12 +174,14 @@ func TestQuestionsBeforeCatchingUp(t *testing.T) {
 		{method: http.MethodPost, path: "/v1/verify/batch", kind: "text/plain", body: text + "\n"},
 		{path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)},
 	} {
-		var leader asked
+		var leader consistencySpy
 		f := w.frontWith(t, func(c *Config) { c.Reader, c.Consistency = lagging{c.Reader}, &leader })
 		if got := f.send(ask); got.Code != http.StatusOK || leader.linearize != 1 {
 			t.Errorf("%s: status %d after asking the leader %d times, want 200 after once", ask.path, got.Code, leader.linearize)
 		}
-		f = w.frontWith(t, func(c *Config) { c.Reader, c.Consistency = lagging{c.Reader}, &asked{err: consensus.ErrNoLeader} })
+		f = w.frontWith(t, func(c *Config) {
+			c.Reader, c.Consistency = lagging{c.Reader}, &consistencySpy{err: consensus.ErrNoLeader}
+		})
 		if got := f.send(ask); strings.Contains(got.Body.String(), `"result":"valid"`) || !strings.Contains(got.Body.String(), "no-leader") {
 			t.Errorf("%s without a leader: %d %s, want no-leader", ask.path, got.Code, got.Body)
 		}

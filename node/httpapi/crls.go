@@ -20,27 +20,27 @@ const CRLType = "application/pkix-crl"
 // maxCRLEvents limits the events that one request appends or returns. The client repeats a large import until it is complete.
 const maxCRLEvents = 4 * statuslog.MaxEvents
 
-// A CRLImport is the answer to a CRL: what was appended for it under the operator's key, or, with plan=true, what is to be
-// signed. The same CRL is sent again until Complete.
+// A CRLImport is the response to a CRL. It lists the batches appended under the operator key or, with plan=true, the events to sign.
+// The client repeats the request until Complete is true.
 type CRLImport struct {
 	Authority  string       `json:"authority"`
-	Issuer     string       `json:"issuer"` // the CA's name, for people
+	Issuer     string       `json:"issuer"` // the CA's name, for display
 	Number     string       `json:"number,omitzero"`
 	ThisUpdate trust.Time   `json:"thisUpdate"`
 	NextUpdate trust.Time   `json:"nextUpdate"`
-	Content    trust.Digest `json:"content"` // SM3 of what the CA signed
+	Content    trust.Digest `json:"content"` // SM3 of the signed part
 	Entries    int          `json:"entries"`
-	Defects    []string     `json:"defects"` // odd, and tolerated
-	CA         []byte       `json:"ca"`      // DER of the certificate that the list was verified under
+	Defects    []string     `json:"defects"` // tolerated deviations from the format
+	CA         []byte       `json:"ca"`      // DER of the certificate that verified the CRL
 
-	New      int  `json:"new"`      // of this answer: certificates that were neither revoked nor on hold before
-	Changed  int  `json:"changed"`  // of which worse is said than before
-	Lifted   int  `json:"lifted"`   // whose hold is lifted
-	Kept     int  `json:"kept"`     // of which the log says worse, which stands
-	Complete bool `json:"complete"` // with this answer's events nothing is left
+	New      int  `json:"new"`      // certificates in this response that were neither revoked nor on hold before
+	Changed  int  `json:"changed"`  // certificates whose status became worse
+	Lifted   int  `json:"lifted"`   // certificates whose hold was lifted
+	Kept     int  `json:"kept"`     // certificates that keep a worse status from the log
+	Complete bool `json:"complete"` // no events remain after this response
 
-	Events   []Event   `json:"events"`   // with plan=true: to be signed, in this order
-	Receipts []Receipt `json:"receipts"` // without: of the batches that were appended
+	Events   []Event   `json:"events"`   // with plan=true: the events to sign, in order
+	Receipts []Receipt `json:"receipts"` // without plan=true: one per appended batch
 }
 
 // importCRL turns a CRL into status events. The CA's signature authenticates the CRL; the token names the authority of the events.
@@ -69,22 +69,22 @@ func (h *eventHandler) importCRL(c *call) error {
 		return err
 	}
 	defer reading.Close()
-	events, answer, err := h.planCRL(reading, crl, c.principal.Authority)
+	events, resp, err := h.planCRL(reading, crl, c.principal.Authority)
 	if err != nil {
 		return err
 	}
 	if plan != "" {
-		answer.Events = make([]Event, len(events))
+		resp.Events = make([]Event, len(events))
 		for i := range events {
-			answer.Events[i] = eventOf(&events[i])
+			resp.Events[i] = eventOf(&events[i])
 		}
-	} else if answer.Receipts, err = h.appendCRL(c.r.Context(), c.principal.Authority, events); err != nil {
+	} else if resp.Receipts, err = h.appendCRL(c.r.Context(), c.principal.Authority, events); err != nil {
 		return err
 	}
-	return c.writeJSON(answer)
+	return c.writeJSON(resp)
 }
 
-// planCRL compares the CRL with what the authority has said by this reading.
+// planCRL compares the CRL with the authority's events in reading.
 func (h *eventHandler) planCRL(reading *consensus.Reading, crl *certs.CRL, authority string) ([]statuslog.Event, *CRLImport, error) {
 	own := reading.View.Provinces[h.province]
 	if reading.View.National == nil || own == nil || own.List == nil {
@@ -108,8 +108,8 @@ func (h *eventHandler) planCRL(reading *consensus.Reading, crl *certs.CRL, autho
 	}, nil
 }
 
-// appendCRL has the cluster sign and append the events, in their order, so that the crl event comes last. The keys make
-// a batch whose outcome is unknown count once; what a crash leaves undone the same CRL, sent again, says then.
+// appendCRL has the cluster sign and append the events in order, so that the crl event is last. Idempotency keys prevent duplicates
+// after an unknown outcome. After a crash, importing the same CRL again appends the rest.
 func (h *eventHandler) appendCRL(ctx context.Context, authority string, events []statuslog.Event) ([]Receipt, error) {
 	receipts := []Receipt{}
 	for batch := range slices.Chunk(events, statuslog.MaxEvents) {
@@ -124,7 +124,7 @@ func (h *eventHandler) appendCRL(ctx context.Context, authority string, events [
 	return receipts, nil
 }
 
-// keyOf makes an idempotency key of the events themselves: the same again is the same request.
+// keyOf derives an idempotency key from the events.
 func keyOf(events []statuslog.Event) string {
 	var b []byte
 	for i := range events {
@@ -139,7 +139,7 @@ func keyOf(events []statuslog.Event) string {
 	return fmt.Sprintf("crl-%x", sum[:20])
 }
 
-// An authorityLog is what one authority has said in the own log, as revocation reads it.
+// An authorityLog presents one authority's events to package revocation.
 type authorityLog struct {
 	reading   *consensus.Reading
 	province  trust.Province
@@ -159,7 +159,7 @@ func (l authorityLog) Certificates(f func(s trust.Subject, entries []statuslog.E
 	})
 }
 
-// own picks the authority's entries. The entries may be shared, so they are copied where others' are among them.
+// own returns the authority's entries. It never modifies all, which may be shared.
 func (l authorityLog) own(all []statuslog.Entry) []statuslog.Entry {
 	foreign := func(e statuslog.Entry) bool { return e.Authority != l.authority }
 	if !slices.ContainsFunc(all, foreign) {

@@ -26,11 +26,11 @@ func (w *world) crlRequest(t *testing.T, path, token string, template certs.CRLT
 	return request{method: http.MethodPost, path: path, kind: CRLType, token: token, body: string(must[[]byte](t)(w.CRL(template)))}
 }
 
-// serialOf is one that no certificate here has.
+// serialOf returns a serial number that no test certificate has.
 func serialOf(n int) []byte { return binary.BigEndian.AppendUint32([]byte{2, 5, 1}, uint32(n)) }
 
-// TestImportCRL: what the operator signs is appended in batches until all is there; the same again changes nothing, a hold
-// is lifted by the list that leaves it out, and numbers never go back.
+// TestImportCRL checks that a CRL is appended in batches, that a repeat has no effect, that a later CRL lifts a hold by omitting it,
+// and that CRL numbers never decrease.
 func TestImportCRL(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
@@ -39,7 +39,7 @@ func TestImportCRL(t *testing.T) {
 	for i := range 3 * statuslog.MaxEvents {
 		entries = append(entries, certs.RevokedEntry{SerialDER: serialOf(i), Revoked: now - 1000, Reason: certs.KeyCompromise})
 	}
-	for i := range statuslog.MaxEvents + 10 { // more than one answer's events in all
+	for i := range statuslog.MaxEvents + 10 { // more events than fit in one batch
 		entries = append(entries, certs.RevokedEntry{SerialDER: serialOf(1<<20 + i), Revoked: now - 1000, Reason: certs.CertificateHold})
 	}
 	first := w.crlRequest(t, crls, w.operatedToken, crl(5, now-100, entries...))
@@ -125,7 +125,7 @@ func TestImportCRL(t *testing.T) {
 	f.handlers.events.importing.Lock()
 	wantProblem(t, f.send(second).Result(), http.StatusServiceUnavailable, "busy")
 	f.handlers.events.importing.Unlock()
-	if held := f.handlers.events.crlBodies.held; held != 0 {
+	if held := f.handlers.events.crlBodies.used; held != 0 {
 		t.Errorf("%d bytes are held after the answers, want none", held)
 	}
 	if f.log.Len() > 0 {
@@ -133,7 +133,7 @@ func TestImportCRL(t *testing.T) {
 	}
 }
 
-// foreignCRL is one of a CA that nobody lists.
+// foreignCRL returns a CRL of an unlisted CA.
 func foreignCRL(t *testing.T, now trust.Time) []byte {
 	t.Helper()
 	key := must[*sm2sig.PrivateKey](t)(sm2sig.Generate(nil))

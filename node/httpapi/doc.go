@@ -1,7 +1,6 @@
-// Package httpapi is the node's HTTP interface: judging credentials, taking status changes and lists, and showing
-// what the registry holds. docs/http-api.md specifies it.
+// Package httpapi implements the HTTP API of a node, as specified in docs/http-api.md. It verifies credentials, accepts status events
+// and lists, and reports the state of the registry. Start with the table in routes.go.
 //
-// It promises that every body has a size limit and a time limit before it is read, that a check which fails answers
-// with problem details (RFC 9457) and a code of a closed set, and that neither a log line nor an answer repeats a
-// value out of a credential, of events or of a query. It holds no state of its own: package consensus does.
+// Every body has a size limit and a time limit. Errors are problem details (RFC 9457) with a code from a fixed set. Logs and error
+// responses never repeat a value from a credential, an event or a query. All durable state belongs to package consensus.
 package httpapi

@@ -11,18 +11,17 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// Events is the body with which an authority that cannot sign pushes changes: the cluster signs them with the
-// operator key, marked as such.
+// Events is the request of an authority that cannot sign. The cluster signs the events with the operator key and marks them so.
 type Events struct {
 	Authority string  `json:"authority"` // 统一社会信用代码
 	Events    []Event `json:"events"`    // 1 to 4,096
 }
 
-// An Event is one change of status. Exactly one of Handle, Identifier and Subject is given.
+// An Event is one change of status. Exactly one of Handle, Identifier and Subject must be set.
 type Event struct {
 	Kind        string         `json:"kind,omitzero"`       // credential (default), certificate or crl
 	Handle      string         `json:"handle,omitzero"`     // 32 hexadecimal digits: the credential's random handle
-	Identifier  string         `json:"identifier,omitzero"` // 证照标识, of a credential that has nothing else; made a subject here, kept nowhere
+	Identifier  string         `json:"identifier,omitzero"` // 证照标识 of a credential without a handle; converted to a subject and never stored
 	Subject     *trust.Subject `json:"subject,omitzero"`    // 64 hexadecimal digits
 	Status      string         `json:"status"`              // English word, Chinese word or certState code
 	Reason      string         `json:"reason,omitzero"`
@@ -46,34 +45,34 @@ type Position struct {
 	Index    uint32 `json:"index"`
 }
 
-// ReadEvent reads the JSON form of one event, by the rules of a request's. Its errors repeat nothing of it.
+// ReadEvent parses one event in the JSON form of a request. Errors do not repeat its content.
 func ReadEvent(line []byte) (in Event, err error) {
 	err = strictjson.Unmarshal(line, &in)
 	return in, malformed("", err)
 }
 
-// Read returns the event as it stands in a batch. Effective is zero where none is given. An event by identifier is refused:
-// only a node has what makes a subject of it. The error repeats nothing of the event.
+// Read converts the event to its form in a batch. Effective stays zero if it is unset. Read rejects an event with an identifier,
+// because only a node has the subject keys. Errors do not repeat the event's content.
 func (in *Event) Read() (statuslog.Event, error) {
 	return in.ReadWith(func(string) (trust.Subject, error) {
-		return trust.Subject{}, errors.New("subject: an identifier is not taken here")
+		return trust.Subject{}, errors.New("subject: an identifier is not accepted here")
 	})
 }
 
-// ReadWith is Read for who knows the subject of an identifier, or puts something in its place for a while.
+// ReadWith is like Read, but calls subject to convert an identifier.
 func (in *Event) ReadWith(subject func(identifier string) (trust.Subject, error)) (statuslog.Event, error) {
 	e, err := in.read(subject)
 	return e, malformed("", err)
 }
 
-// read makes events of what the body said; identified makes subjects of identifiers.
-func (in *Events) read(identified func(string) (trust.Subject, error)) ([]statuslog.Event, error) {
+// read converts the events to their form in the log. subjectOf derives a subject from an identifier.
+func (in *Events) read(subjectOf func(string) (trust.Subject, error)) ([]statuslog.Event, error) {
 	if len(in.Events) == 0 || len(in.Events) > statuslog.MaxEvents {
 		return nil, trust.Refuse(trust.Malformed, "events: %d, want 1 to %d", len(in.Events), statuslog.MaxEvents)
 	}
 	events := make([]statuslog.Event, len(in.Events))
 	for i := range in.Events {
-		e, err := in.Events[i].read(identified)
+		e, err := in.Events[i].read(subjectOf)
 		if errors.Is(err, errNoSubjectKey) || errors.Is(err, errSubjectKeyMissing) || errors.Is(err, consensus.ErrClosed) {
 			return nil, err
 		}
@@ -85,7 +84,7 @@ func (in *Events) read(identified func(string) (trust.Subject, error)) ([]status
 	return events, nil
 }
 
-// eventOf is the reverse of Read, for events about no credential.
+// eventOf is the inverse of Read for events about certificates and CRLs.
 func eventOf(e *statuslog.Event) Event {
 	out := Event{
 		Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode,
@@ -97,14 +96,14 @@ func eventOf(e *statuslog.Event) Event {
 	return out
 }
 
-func (in *Event) read(identified func(string) (trust.Subject, error)) (e statuslog.Event, err error) {
+func (in *Event) read(subjectOf func(string) (trust.Subject, error)) (e statuslog.Event, err error) {
 	if in.Kind == "" {
 		in.Kind = statuslog.KindCredential.String()
 	}
 	if e.Kind, err = statuslog.ParseKind(in.Kind); err != nil {
 		return e, err
 	}
-	if e.Subject, err = in.subject(e.Kind, identified); err != nil {
+	if e.Subject, err = in.subject(e.Kind, subjectOf); err != nil {
 		return e, err
 	}
 	if e.Status, err = statuslog.ParseStatus(in.Status); err != nil {
@@ -119,7 +118,7 @@ func (in *Event) read(identified func(string) (trust.Subject, error)) (e statusl
 	return e, nil
 }
 
-func (in *Event) subject(kind statuslog.Kind, identified func(string) (trust.Subject, error)) (s trust.Subject, err error) {
+func (in *Event) subject(kind statuslog.Kind, subjectOf func(string) (trust.Subject, error)) (s trust.Subject, err error) {
 	switch {
 	case in.Subject != nil && in.Handle == "" && in.Identifier == "":
 		return *in.Subject, nil
@@ -127,7 +126,7 @@ func (in *Event) subject(kind statuslog.Kind, identified func(string) (trust.Sub
 		if kind != statuslog.KindCredential {
 			return s, errors.New("identifier: only a credential has one")
 		}
-		return identified(in.Identifier)
+		return subjectOf(in.Identifier)
 	case in.Subject == nil && in.Handle != "" && in.Identifier == "":
 		return handleSubject(in.Handle)
 	}

@@ -9,49 +9,47 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A FederationState is how this node's cluster stands with every province of the national list: the answer of
-// GET /v1/federation. What names peers is left out unless an operator asks.
+// A FederationState reports the exchange with every province of the national list. Only operators see the fields about peers.
 type FederationState struct {
 	Province  trust.Province       `json:"province"`
-	Reads     int                  `json:"formatVersion"` // the newest by whose rules this node judges
+	Reads     int                  `json:"formatVersion"` // newest format version that this node supports
 	National  *NationalState       `json:"nationalList,omitzero"`
 	Contested bool                 `json:"contested"` // a second national list with this number has been seen
 	Provinces []FederationProvince `json:"provinces"`
 }
 
-// A FederationProvince is how it stands with one province.
+// A FederationProvince reports the exchange with one province.
 type FederationProvince struct {
 	Province   trust.Province    `json:"province"`
 	NameZH     string            `json:"nameZh"`
 	Local      bool              `json:"local"`  // this cluster signs its heads
-	Status     string            `json:"status"` // in the national list
+	Status     string            `json:"status"` // status in the national list
 	Standing   registry.Standing `json:"standing"`
-	Oldest     string            `json:"oldest,omitzero"` // what makes its data no longer fresh
+	Oldest     string            `json:"oldest,omitzero"` // the part of its data that is no longer fresh
 	Session    uint64            `json:"session"`
-	Sequence   uint64            `json:"sequence"` // of the head held; 0: none
+	Sequence   uint64            `json:"sequence"` // sequence of the adopted head; 0 if none
 	AgeSeconds int64             `json:"ageSeconds"`
-	// HeadLag and LogLag are by how many heads and leaves (batches of events) what is held lies behind the highest
-	// validly signed head that this node has seen.
+	// HeadLag and LogLag count the heads and leaves by which this node trails the highest validly signed head it has seen.
 	HeadLag      uint64            `json:"headLag"`
 	LogLag       uint64            `json:"logLag"`
 	Log          LogState          `json:"log"`
 	Equivocation string            `json:"equivocation,omitzero"`
-	Diverged     bool              `json:"diverged"`           // the own log is not the one that the national list names
-	Shrunk       string            `json:"shrunk,omitzero"`    // what the trust list forgot of an earlier one
-	LogShrunk    string            `json:"logShrunk,omitzero"` // that a compaction dropped much of the log
-	Refused      []RefusedAnchor   `json:"refusedAnchors"`     //
-	Ending       []EndingAnchor    `json:"endingAnchors"`      // their certificates end within 30 days, or have ended
-	NotCovered   int               `json:"notCovered"`         // anchors whose changes of status reach no log
-	Refusals     map[string]uint64 `json:"refusals,omitzero"`  // of its data by this node since it started, by reason
+	Diverged     bool              `json:"diverged"`           // this cluster's log differs from the one that the national list names
+	Shrunk       string            `json:"shrunk,omitzero"`    // entries of an earlier trust list that the current one omits
+	LogShrunk    string            `json:"logShrunk,omitzero"` // warning that a compaction dropped much of the log
+	Refused      []RefusedAnchor   `json:"refusedAnchors"`     // rejected anchors
+	Ending       []EndingAnchor    `json:"endingAnchors"`      // anchors whose certificates expire within 30 days or have expired
+	NotCovered   int               `json:"notCovered"`         // number of anchors whose status changes no log records
+	Refusals     map[string]uint64 `json:"refusals,omitzero"`  // rejections of its data since this node started, by reason
 	LastError    string            `json:"lastError,omitzero"`
 	LastErrorAt  trust.Time        `json:"lastErrorAt,omitzero"`
 
-	// FormatVersion is the newest by whose rules all nodes of the province judge, as far as they have told this one; 0: none has yet.
+	// FormatVersion is the newest version that all nodes of the province have announced support for; 0 if none has announced one.
 	FormatVersion uint64 `json:"formatVersion"`
 
 	// For operators only.
-	Source        string      `json:"source,omitzero"`   // peer that brought the head held
-	LastPush      string      `json:"lastPush,omitzero"` // its answer to the last head that this node pushed
+	Source        string      `json:"source,omitzero"`   // peer that supplied the adopted head
+	LastPush      string      `json:"lastPush,omitzero"` // response to the last head that this node pushed
 	LastPushError string      `json:"lastPushError,omitzero"`
 	Peers         []PeerState `json:"peers,omitzero"`
 }
@@ -70,29 +68,29 @@ type ProvinceSync struct {
 	Peers                   []PeerState       `json:"-"`
 }
 
-// A CatchUp tells how far this node is with fetching the leaves that a province's head pins. Nil: it is not at it.
+// A CatchUp is the progress of fetching the leaves that a province's head pins.
 type CatchUp struct {
-	Have            uint64   `json:"have"` // leaves held, counted or staged
+	Have            uint64   `json:"have"` // leaves adopted or staged
 	Of              uint64   `json:"of"`   // leaves that the head pins
 	LeavesPerSecond uint64   `json:"leavesPerSecond"`
-	Sources         []string `json:"sources"` // peer ids that gave some
+	Sources         []string `json:"sources"` // ids of the peers that supplied leaves
 }
 
-// An EndingAnchor is a granted anchor whose certificate, or one above it, ends soon.
+// An EndingAnchor is a granted anchor with a certificate in its path that expires soon.
 type EndingAnchor struct {
 	ID       string     `json:"id"`
-	NotAfter trust.Time `json:"notAfter"` // of the first of its path that ends
+	NotAfter trust.Time `json:"notAfter"` // earliest expiry in its path
 }
 
-// A PeerState says how one peer answers.
+// A PeerState reports the connection to one peer.
 type PeerState struct {
 	ID        string     `json:"id"`
 	Connected bool       `json:"connected"`
 	LastOK    trust.Time `json:"lastOk,omitzero"`
 	LastError string     `json:"lastError,omitzero"`
-	// Undialable: the lists give no address of it that could be dialed.
+	// Undialable is true if the lists have no usable address for the peer.
 	Undialable bool `json:"undialable,omitzero"`
-	// FormatVersion is the newest by whose rules it judges; absent: it has not said.
+	// FormatVersion is the newest version that the peer supports; absent if it has not announced one.
 	FormatVersion uint64 `json:"formatVersion,omitzero"`
 }
 
@@ -137,7 +135,7 @@ func federationProvince(v *registry.View, p *registry.Province, sync, signer Pro
 	return f
 }
 
-// formatVersion returns the lowest version that the peers who sign for a province said they read.
+// formatVersion returns the lowest format version announced by the peers that sign for a province.
 func formatVersion(v *registry.View, p *registry.Province, peers []PeerState) uint64 {
 	lowest := uint64(0)
 	if p.Local {
@@ -166,7 +164,7 @@ func endingAnchors(p *registry.Province, now trust.Time) []EndingAnchor {
 	return ending
 }
 
-// evidence hands out the proofs of equivocation that are held: docs/formats/evidence.md.
+// evidence responds with the stored proofs of equivocation (docs/formats/evidence.md).
 func (h *nodeHandler) evidence(c *call) error {
 	reading := h.source.Reading()
 	defer reading.Close()

@@ -22,7 +22,7 @@ func (onePeer) Provinces() []ProvinceSync {
 	}}
 }
 
-// Everybody sees how it stands with each province; who the peers are is for operators.
+// The state of each province is public. Only operators see the peers.
 func TestFederationTellsOperatorsMore(t *testing.T) {
 	w := open(t)
 	secret, err := access.AddOperatorToken(w.dir+"/access.yaml", "federation test")

@@ -93,7 +93,7 @@ func open(t testing.TB) *world {
 	return shared
 }
 
-// everybody is a gate that admits all addresses, as often as they like.
+// everybody returns a gate that admits all addresses without a rate limit.
 func everybody(t testing.TB) *access.Gate { return gate(t, []string{"0.0.0.0/0", "::/0"}, 0, 0) }
 
 func gate(t testing.TB, allow []string, perSecond float64, burst int) *access.Gate {
@@ -111,10 +111,10 @@ type front struct {
 	log *bytes.Buffer
 }
 
-// front returns a server before the world's registry.
+// front returns a server for the world's registry.
 func (w *world) front(t testing.TB) *front { return w.frontWith(t, func(*Config) {}) }
 
-// frontWith returns one whose configuration a test has changed.
+// frontWith is front with a modified configuration.
 func (w *world) frontWith(t testing.TB, change func(*Config)) *front {
 	t.Helper()
 	f := &front{log: &bytes.Buffer{}}
@@ -137,7 +137,7 @@ type request struct {
 	header       http.Header
 }
 
-// send has the handler answer, all guards included.
+// send passes a request to ServeHTTP.
 func (f *front) send(r request) *httptest.ResponseRecorder {
 	if r.method == "" {
 		r.method = http.MethodGet
@@ -171,7 +171,7 @@ func read(t testing.TB, w *httptest.ResponseRecorder, v any) {
 	}
 }
 
-// wantProblem checks that an answer is the problem, and that it has the form of RFC 9457.
+// wantProblem checks that a response is an RFC 9457 problem with the given status and code.
 func wantProblem(t testing.TB, resp *http.Response, status int, code string) Problem {
 	t.Helper()
 	body, err := io.ReadAll(resp.Body)
@@ -198,7 +198,7 @@ func wantProblem(t testing.TB, resp *http.Response, status int, code string) Pro
 	return p
 }
 
-// A held is what the registry holds and a refused request must not change.
+// A held is the registry state that a rejected request must not change.
 type held struct {
 	national, list string
 	log            uint64

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// FuzzReadVerify: whatever comes as a question is read or refused as malformed; what was read reads the same again.
+// FuzzReadVerify checks that any request is either rejected as a client error or survives a round trip.
 func FuzzReadVerify(f *testing.F) {
 	for _, body := range []string{
 		`{"credential":"HT1:ABC"}`, `{"credential":"HT1:","validAt":"2026-01-01T00:00:00Z","acceptStale":true,"disclose":true}`,
@@ -38,7 +38,7 @@ func FuzzReadVerify(f *testing.F) {
 		}
 		raw, err := strictjson.Marshal(in)
 		if err != nil {
-			return // text that is no UTF-8 has no JSON form
+			return // invalid UTF-8 has no JSON form
 		}
 		again, err := readVerify(asJSON, "", raw)
 		if err != nil || again != in {
@@ -47,8 +47,7 @@ func FuzzReadVerify(f *testing.F) {
 	})
 }
 
-// FuzzEvents: whatever comes as events is read into events that a batch may hold as far as kind, subject, status and
-// time go, or refused.
+// FuzzEvents checks that any input is either rejected or yields events with a valid kind, subject, status and time.
 func FuzzEvents(f *testing.F) {
 	handle, subject := strings.Repeat("ab", 16), strings.Repeat("ab", 32)
 	for _, event := range []string{
@@ -91,8 +90,8 @@ func FuzzEvents(f *testing.F) {
 	})
 }
 
-// FuzzUseQuestion: whatever comes as a question about records of use is a page within its bounds, or refused.
-func FuzzUseQuestion(f *testing.F) {
+// FuzzUsesRequest checks that any request is either rejected or yields a page within the limits.
+func FuzzUsesRequest(f *testing.F) {
 	for _, body := range []string{
 		`{}`, `{"limit":1024}`, `{"limit":1025}`, `{"until":"2026-01-01T00:00:00Z","before":"` + strings.Repeat("0a", 24) + `"}`,
 		`{"before":"` + strings.Repeat("ff", 24) + `"}`, `{"before":"0"}`, `{"before":"` + strings.Repeat("zz", 24) + `"}`, `{"until":"0001-01-01T00:00:00Z"}`,

@@ -29,7 +29,7 @@ func TestAddresses(t *testing.T) {
 	} {
 		r := httptest.NewRequest(http.MethodGet, "/livez", nil)
 		r.RemoteAddr = c.from
-		r.Header.Set("X-Forwarded-For", "10.1.2.3") // says nothing
+		r.Header.Set("X-Forwarded-For", "10.1.2.3") // must be ignored
 		answer := httptest.NewRecorder()
 		f.ServeHTTP(answer, r)
 		if answer.Code != c.want {
@@ -61,30 +61,32 @@ func TestRateLimit(t *testing.T) {
 	}
 }
 
-// picture is a Reader that shows one view.
-type picture struct {
+// fixedView is a Reader with a constant View.
+type fixedView struct {
 	view   *registry.View
 	leader string
 	behind bool
 	panics any
 }
 
-func (p picture) Reading() *consensus.Reading {
+func (p fixedView) Reading() *consensus.Reading {
 	if p.panics != nil {
 		panic(p.panics)
 	}
 	return &consensus.Reading{View: p.view}
 }
 
-func (p picture) Leader() (id, address string, self bool) { return p.leader, "", p.leader == "sample" }
+func (p fixedView) Leader() (id, address string, self bool) {
+	return p.leader, "", p.leader == "sample"
+}
 
-func (p picture) CaughtUp() bool { return !p.behind }
+func (p fixedView) CaughtUp() bool { return !p.behind }
 
-func (p picture) NationalChain(uint64, int) ([][]byte, error) { return nil, nil }
+func (p fixedView) NationalChain(uint64, int) ([][]byte, error) { return nil, nil }
 
-// TestPanic: one bad request costs a 500 without detail and a log line, not the node.
+// TestPanic checks that a panic causes a plain 500 and a log line, and that the server keeps running.
 func TestPanic(t *testing.T) {
-	f := open(t).frontWith(t, func(c *Config) { c.Reader = picture{panics: "index " + secret} })
+	f := open(t).frontWith(t, func(c *Config) { c.Reader = fixedView{panics: "index " + secret} })
 	for range 2 {
 		answer := f.send(request{method: http.MethodPost, path: verify, kind: text, body: "HT1:"})
 		p := wantProblem(t, answer.Result(), http.StatusInternalServerError, "internal")
@@ -100,7 +102,7 @@ func TestPanic(t *testing.T) {
 	}
 }
 
-// writes is a StatusLog and Lists that answers with one error.
+// writes is a StatusLog and Lists that always returns err.
 type writes struct{ err error }
 
 func (w writes) Adopt(context.Context, [][]byte) (uint64, error) { return 0, w.err }
@@ -115,7 +117,7 @@ func (w writes) AppendOnce(context.Context, string, string, []statuslog.Event) (
 	return consensus.Receipt{}, w.err
 }
 
-// TestErrors: the errors of the cluster become the answers that docs/http-api.md lists.
+// TestErrors checks that cluster errors become the responses listed in docs/http-api.md.
 func TestErrors(t *testing.T) {
 	w := open(t)
 	handle := strings.Repeat("ab", 16)
@@ -155,8 +157,7 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestSlow: a body that never ends costs one connection until the read timeout, and then it is answered; a header that
-// never ends is cut off.
+// TestSlow checks that at the read timeout a stalled body gets a response and a stalled header is disconnected.
 func TestSlow(t *testing.T) {
 	w := open(t)
 	for _, c := range []struct{ name, sent, want string }{
@@ -188,7 +189,7 @@ func TestSlow(t *testing.T) {
 	}
 }
 
-// TestEndless: a body that goes on and on is refused at its limit, while it is still being sent.
+// TestEndless checks that an endless body is rejected at its limit, while it is still being sent.
 func TestEndless(t *testing.T) {
 	w := open(t)
 	synctest.Test(t, func(t *testing.T) {

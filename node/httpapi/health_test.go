@@ -14,15 +14,15 @@ import (
 
 type healthy consensus.Health
 
-// Health is Health's.
+// Health implements Health.
 func (h healthy) Health() consensus.Health { return consensus.Health(h) }
 
-// Missing is Health's.
+// Missing implements Health.
 func (h healthy) Missing(context.Context) []consensus.NodeHealth {
 	return []consensus.NodeHealth{{ID: "310000-2", Since: time.Unix(1_799_999_000, 0)}, {ID: "310000-3"}}
 }
 
-// A disk or a clock in doubt takes the node out of service before the node gives up.
+// A suspect disk or clock makes the node unready before it stops itself.
 func TestReadyAsksTheNode(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
 	for _, test := range []struct {
@@ -36,7 +36,7 @@ func TestReadyAsksTheNode(t *testing.T) {
 		{healthy{}, http.StatusOK, "[!] node 310000-2 of this cluster is down or far behind since 2027-01-15T07:43:20Z\n[!] node 310000-3 of this cluster is down or far behind\n"},
 	} {
 		f := open(t).frontWith(t, func(cfg *Config) {
-			cfg.Reader = picture{view: registry.New(beliefs(now)), leader: "a"}
+			cfg.Reader = fixedView{view: registry.New(healthyView(now)), leader: "a"}
 			cfg.Clock, cfg.Health = func() time.Time { return now.Std() }, test.health
 		})
 		got := f.send(request{path: "/readyz?verbose"})

@@ -9,18 +9,17 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// Lists takes signed lists. A nil error means adopted and durable in the cluster; a node that has applied the Raft entry
-// with the index holds the list.
+// Lists adopts signed lists. A nil error means that the list is durable in the cluster, at the returned Raft index.
 type Lists interface {
 	Adopt(ctx context.Context, chain [][]byte) (index uint64, err error)
 	Publish(ctx context.Context, raw []byte) (index uint64, err error)
 }
 
-// Adopted is the answer to a list that was taken.
+// Adopted is the response to an accepted list or compaction statement.
 type Adopted struct {
 	Digest trust.Digest `json:"digest"`
 	Number uint64       `json:"number"`
-	Index  uint64       `json:"index"` // of the Raft log: a node that has applied it holds the list
+	Index  uint64       `json:"index"` // Raft index; a node that has applied it has the document
 }
 
 // listHandler serves and accepts the national list and trust lists.
@@ -48,7 +47,7 @@ func (h *listHandler) nationalList(c *call) error {
 		return err
 	}
 	if len(chain) == 0 {
-		return notFound("No such national list is held")
+		return notFound("This node has no such national list")
 	}
 	return c.write(jsonType, chain[0])
 }
@@ -60,7 +59,7 @@ func (h *listHandler) trustList(c *call) error {
 	}
 	p := h.source.view().Provinces[code]
 	if p == nil || p.List == nil {
-		return notFound("No trust list of this province is held")
+		return notFound("This node has no trust list of that province")
 	}
 	return writeEnvelope(c, p.List.Digest, p.List.Raw())
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// Members changes who is in the cluster. A nil error means that the cluster has agreed on it.
+// Members changes the membership of the cluster. A nil error means that the change is committed.
 type Members interface {
 	Nodes(ctx context.Context) ([]ClusterNode, error)
 	AddJoinToken(ctx context.Context, digest trust.Digest, expires trust.Time) error
@@ -24,17 +24,17 @@ type Members interface {
 	Move(ctx context.Context, id, address string) error
 }
 
-// A ClusterNode is one node of the cluster, as the node that was asked sees it.
+// A ClusterNode is one member of the cluster, as the responding node sees it.
 type ClusterNode struct {
 	ID        string `json:"id"`
 	Address   string `json:"address"` // host:port of its Raft traffic
 	Voter     bool   `json:"voter"`
 	Leader    bool   `json:"leader"`
-	Reachable bool   `json:"reachable"` // it said how far it has applied
+	Reachable bool   `json:"reachable"` // the member reported its applied index
 	Applied   uint64 `json:"applied"`
-	// ReadOnly: it is meant to stay without a vote.
+	// ReadOnly marks a permanent non-voter.
 	ReadOnly bool `json:"readOnly"`
-	// Health is what the leader found: HealthGood, HealthBad, or HealthUnknown without a leader that says so.
+	// Health is the leader's assessment: healthy, unhealthy, or unknown if no leader reports one.
 	Health      string     `json:"health"`
 	HealthSince trust.Time `json:"healthSince,omitzero"`
 }
@@ -46,14 +46,14 @@ const (
 	HealthUnknown = "unknown"
 )
 
-// A Cluster is the nodes of one cluster.
+// A Cluster lists the members of a cluster.
 type Cluster struct {
 	Nodes []ClusterNode `json:"nodes"`
 }
 
-// TokenRequest asks for a join token.
+// A TokenRequest requests a join token.
 type TokenRequest struct {
-	Seconds int64 `json:"seconds"` // how long it is good for: 1 to 86,400
+	Seconds int64 `json:"seconds"` // lifetime: 1 to 86,400
 }
 
 // A JoinToken lets one node join. The cluster keeps only its digest.
@@ -62,23 +62,23 @@ type JoinToken struct {
 	Expires trust.Time `json:"expires"`
 }
 
-// Join is the body with which a node joins; the join token is the bearer token.
+// Join is a node's request to join. The bearer token must be a join token.
 type Join struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
-	// ReadOnly: it is meant to stay without a vote.
+	// ReadOnly marks a permanent non-voter.
 	ReadOnly bool `json:"readOnly,omitzero"`
 }
 
-// A MemberChange changes one node's place in the cluster.
+// A MemberChange is a request to change one member.
 type MemberChange struct {
-	ID    string `json:"id"`             // of transfer-leader may be empty: the node that is furthest
-	Force bool   `json:"force,omitzero"` // also when no majority answers afterwards, or the node is behind
+	ID    string `json:"id"`             // for transfer-leader, empty selects the most up-to-date node
+	Force bool   `json:"force,omitzero"` // proceed even if the node is behind or no majority would remain reachable
 
-	Address string `json:"address,omitzero"` // of move: host:port of its Raft traffic from now on
+	Address string `json:"address,omitzero"` // for move: the new host:port of its Raft traffic
 }
 
-// Done is the answer to a change.
+// Done is the response to a membership change.
 type Done struct {
 	Done bool `json:"done"`
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// cluster notes what it is asked for, and answers with err.
+// cluster records its calls and returns err.
 type cluster struct {
 	asked   []string
 	digest  trust.Digest
@@ -67,7 +67,7 @@ func forced(force bool) string {
 	return "gently"
 }
 
-// TestMembers: an operator changes the members; nobody else does, and what cannot be read changes nothing.
+// TestMembers checks that only operators change members and that malformed requests have no effect.
 func TestMembers(t *testing.T) {
 	w := open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
@@ -126,7 +126,7 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestJoin: the token that the cluster made is what a node joins with; the cluster is given its digest alone.
+// TestJoin checks that a node joins with an issued token and that the cluster receives only its digest.
 func TestJoin(t *testing.T) {
 	w := open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")

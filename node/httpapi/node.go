@@ -11,25 +11,25 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Health tells how the node itself does.
+// Health reports the health of this node and its cluster.
 type Health interface {
 	Health() consensus.Health
 	Missing(ctx context.Context) []consensus.NodeHealth // nodes of the cluster that are down or far behind
 }
 
-// Peers tells how the exchange with the other provinces goes.
+// Peers reports the exchange with other provinces.
 type Peers interface {
 	Provinces() []ProvinceSync
-	Connected() int // peers of which an answered stream proves that they are there
+	Connected() int // number of peers that have responded on a stream
 }
 
-// Certificate is what protects the traffic between the nodes of the cluster.
+// Certificate describes the node's TLS certificate for cluster traffic.
 type Certificate interface {
 	Expires() time.Time
 	Deadlines() []expiry.Deadline
 }
 
-// StatusLists tells which status lists are missing or run out.
+// StatusLists reports the status lists that are missing or expiring.
 type StatusLists interface{ Deadlines() []expiry.Deadline }
 
 // nodeHandler reports the state of the node and the federation. peers, health, certificate, statusLists and prepared may be nil.
@@ -50,7 +50,7 @@ func (h *nodeHandler) state(c *call) error {
 	v := h.source.view()
 	leader, _, leading := h.source.Leader()
 	state := NodeState{
-		Node: h.id, Province: h.province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: unsettled(v), Split: v.Split,
+		Node: h.id, Province: h.province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: recoveryReason(v), Split: v.Split,
 		National: nationalState(v, h.now()), Installing: h.installing(), Provinces: h.provinceStates(v), Deadlines: h.deadlines(v),
 	}
 	if h.health != nil {
@@ -106,7 +106,7 @@ func (h *nodeHandler) provinceStates(v *registry.View) []ProvinceState {
 	return states
 }
 
-// deadlines returns what runs out, in the order of its kinds.
+// deadlines returns the expiring items, ordered by kind.
 func (h *nodeHandler) deadlines(v *registry.View) []DeadlineState {
 	now := h.now()
 	all := expiry.Of(v, now)
@@ -123,7 +123,7 @@ func (h *nodeHandler) deadlines(v *registry.View) []DeadlineState {
 	return states
 }
 
-// installing returns the snapshot that is on its way; nil: none.
+// installing returns nil unless a snapshot is being installed.
 func (h *nodeHandler) installing() *InstallingState {
 	if h.health == nil {
 		return nil
@@ -181,7 +181,7 @@ func provinceState(p *registry.Province, age registry.Age, now trust.Time) Provi
 	return state
 }
 
-// refusedOf looks at the anchors only where some are refused: reading them takes time.
+// refusedOf evaluates the list, which is slow, only if it has rejected anchors.
 func refusedOf(l *list.Held) (refused []RefusedAnchor) {
 	if l.Refused == 0 {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// TestIdempotencyKey: the same request under one key has one receipt and counts once, another one is refused, and what
-// is refused has used no key.
+// TestIdempotencyKey checks that a repeat under one key counts once, that other events under it are rejected, and that a rejected
+// request does not consume its key.
 func TestIdempotencyKey(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
@@ -23,7 +23,7 @@ func TestIdempotencyKey(t *testing.T) {
 	_, one := issue(t, w.operated)
 	_, two := issue(t, w.operated)
 	event := func(handle any) Event { return Event{Handle: fmt.Sprintf("%x", handle), Status: "suspended"} }
-	key := []string{"key/1~!" + strings.Repeat("k", 57)} // as long as may be
+	key := []string{"key/1~!" + strings.Repeat("k", 57)} // the maximum length
 	in := body(event(one), event(two))
 	var first, again Receipt
 	read(t, f.send(push(key, in)), &first)

@@ -24,33 +24,33 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var writeOpenAPI = flag.Bool("openapi", false, "write docs/openapi.json anew, after a change of the interface")
+var writeOpenAPI = flag.Bool("openapi", false, "regenerate docs/openapi.json")
 
 const openAPIFile = "../../docs/openapi.json"
 
 // A routeDoc describes one route for docs/openapi.json.
 type routeDoc struct {
-	pattern string // as the server has it
+	pattern string // as in the table of routes
 	zh, en  string
-	query   string // parameters, with spaces between
-	media   string // of the body: media types; empty: JSON where in is set, else no body
-	in, out any    // nil out: see answer
-	answer  string // media type of an answer that is no JSON object
+	query   string // space-separated parameters
+	media   string // space-separated media types of the body, other than the JSON of in
+	in, out any    // if out is nil, answer must be set
+	answer  string // media type of a response without a schema
 	token   string // whose access token it needs; empty: none
 }
 
 var verifyParameters = strings.Trim(fmt.Sprint(allParameters), "[]")
 
 var routeDocs = []routeDoc{
-	{pattern: "POST /v1/verify", zh: "核验一份证照", en: "Judge one credential", query: verifyParameters,
+	{pattern: "POST /v1/verify", zh: "核验一份证照", en: "Verify one credential", query: verifyParameters,
 		media: "text/plain application/dc+sd-jwt application/ofd image/png image/jpeg image/webp multipart/form-data", out: verdict.Verdict{}},
-	{pattern: "POST /v1/verify/batch", zh: "核验多份证照,一行一份", en: "Judge many credentials, one a line", query: verifyParameters, media: "application/x-ndjson", out: LineResponse{}},
+	{pattern: "POST /v1/verify/batch", zh: "核验多份证照,一行一份", en: "Verify many credentials, one per line", query: verifyParameters, media: "application/x-ndjson", out: LineResponse{}},
 	{pattern: "POST /v1/status-batches", zh: "提交状态变更", en: "Push changes of status", query: "wait", in: Events{}, out: Receipt{}, token: "authority"},
 	{pattern: "POST /v1/crls", zh: "导入证书吊销列表", en: "Import a CRL of the authority's CA", query: "plan", media: "application/pkix-crl", out: CRLImport{}, token: "authority"},
 	{pattern: "GET /v1/credentials/status", zh: "查询证照状态", en: "Look up a credential's status", query: "province handle consistency index", out: CredentialStatus{}},
 	{pattern: "POST /v1/credentials/status", zh: "查询证照状态(可用证照标识)", en: "Look up a credential's status, by identifier too", in: StatusRequest{}, out: CredentialStatus{}, token: "authority or operator, by identifier"},
-	{pattern: "POST /v1/credentials/uses", zh: "查询用证记录", en: "Look up where a credential was judged", in: UsesRequest{}, out: Uses{}, token: "authority or holder platform"},
-	{pattern: "POST /v1/status-places", zh: "申请状态列表中的位置", en: "Get places in the status lists that the province publishes", in: PlacesRequest{}, out: Places{}, token: "authority"},
+	{pattern: "POST /v1/credentials/uses", zh: "查询用证记录", en: "Look up where a credential was verified", in: UsesRequest{}, out: Uses{}, token: "authority or holder platform"},
+	{pattern: "POST /v1/status-places", zh: "申请状态列表中的位置", en: "Assign positions in the status lists that the province publishes", in: PlacesRequest{}, out: Places{}, token: "authority"},
 	{pattern: "GET /v1/status-lists/{number}", zh: "读取状态列表(Token Status List)", en: "Read a Token Status List", answer: "application/statuslist+jwt"},
 	{pattern: "GET /v1/subject-keys", zh: "读取主体密钥", en: "Read the province's subject keys", out: SubjectKeys{}, token: "authority or operator"},
 	{pattern: "GET /v1/national-list", zh: "读取国家信任列表", en: "Read the national list", query: "sequence", answer: "application/json"},
@@ -59,28 +59,28 @@ var routeDocs = []routeDoc{
 	{pattern: "POST /v1/trust-lists", zh: "发布省级信任列表", en: "Publish a trust list", media: "application/json", out: Adopted{}},
 	{pattern: "GET /v1/trust-lists/{province}", zh: "读取某省信任列表", en: "Read a province's trust list", answer: "application/json"},
 	{pattern: "GET /v1/heads", zh: "各省最新签名头", en: "Each province's newest head", out: []HeadState{}},
-	{pattern: "GET /v1/compaction", zh: "生成压缩声明草稿", en: "Draft a compaction of the own log", query: "retention", answer: "application/json", token: "operator"},
-	{pattern: "POST /v1/compaction", zh: "压缩状态日志", en: "Compact the own log", media: "application/json", out: Adopted{}},
-	{pattern: "GET /v1/node", zh: "节点状态", en: "What this node believes", out: NodeState{}},
-	{pattern: "GET /v1/federation", zh: "与各省的互通情况", en: "How it stands with each province", out: FederationState{}},
+	{pattern: "GET /v1/compaction", zh: "生成压缩声明草稿", en: "Plan a compaction of the province's log", query: "retention", answer: "application/json", token: "operator"},
+	{pattern: "POST /v1/compaction", zh: "压缩状态日志", en: "Compact the province's log", media: "application/json", out: Adopted{}},
+	{pattern: "GET /v1/node", zh: "节点状态", en: "State of this node", out: NodeState{}},
+	{pattern: "GET /v1/federation", zh: "与各省的互通情况", en: "State of the exchange with each province", out: FederationState{}},
 	{pattern: "GET /v1/federation/evidence", zh: "自相矛盾的证据", en: "Proofs of equivocation", answer: "application/json"},
 	{pattern: "GET /v1/federation/export", zh: "导出全部签名数据", en: "Export all signed data", answer: "application/x-ndjson", token: "operator"},
 	{pattern: "POST /v1/federation/import", zh: "导入一行签名数据", en: "Import one line of an export", media: "application/json", out: Imported{}, token: "operator"},
 	{pattern: "GET /v1/snapshot", zh: "备份", en: "Take a backup", answer: "application/octet-stream", token: "operator"},
 	{pattern: "GET /v1/cluster/members", zh: "集群成员", en: "The nodes of the cluster", out: Cluster{}, token: "operator"},
-	{pattern: "POST /v1/cluster/join-tokens", zh: "签发入群令牌", en: "Make a join token", in: TokenRequest{}, out: JoinToken{}, token: "operator"},
+	{pattern: "POST /v1/cluster/join-tokens", zh: "签发入群令牌", en: "Create a join token", in: TokenRequest{}, out: JoinToken{}, token: "operator"},
 	{pattern: "POST /v1/cluster/promote", zh: "授予成员投票权", en: "Make a member a voter", in: MemberChange{}, out: Done{}, token: "operator"},
 	{pattern: "POST /v1/cluster/demote", zh: "取消成员投票权", en: "Make a member a non-voter", in: MemberChange{}, out: Done{}, token: "operator"},
 	{pattern: "POST /v1/cluster/remove", zh: "移除成员", en: "Remove a member", in: MemberChange{}, out: Done{}, token: "operator"},
 	{pattern: "POST /v1/cluster/move", zh: "变更成员地址", en: "Change a member's address", in: MemberChange{}, out: Done{}, token: "operator"},
 	{pattern: "POST /v1/cluster/transfer-leader", zh: "移交领导权", en: "Transfer leadership", in: MemberChange{}, out: Done{}, token: "operator"},
 	{pattern: "POST /v1/cluster/join", zh: "加入集群", en: "Join the cluster", in: Join{}, out: Cluster{}, token: "join token"},
-	{pattern: "GET /livez", zh: "进程存活", en: "The process answers", answer: "text/plain"},
+	{pattern: "GET /livez", zh: "进程存活", en: "Liveness of the process", answer: "text/plain"},
 	{pattern: "GET /readyz", zh: "是否可依赖本节点的结论", en: "Whether this node's verdicts can be relied on", query: "verbose", answer: "text/plain"},
 	{pattern: "GET /metrics", zh: "指标", en: "Prometheus metrics", answer: "text/plain"},
 }
 
-// leaves are the types that write themselves as text.
+// leaves returns the schemas of the types that encode as text.
 func leaves() map[reflect.Type]*jsonschema.Schema {
 	text := func(pattern, description string) *jsonschema.Schema {
 		return &jsonschema.Schema{Type: "string", Pattern: pattern, Description: description}
@@ -100,7 +100,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 		reflect.TypeFor[trust.KeyID]():      hash,
 		reflect.TypeFor[trust.Subject]():    hash,
 		reflect.TypeFor[sm2sig.PublicKey](): text("", "SubjectPublicKeyInfo, DER in base64"),
-		reflect.TypeFor[LineID]():           {Types: []string{"string", "number"}, Description: "as the line had it"},
+		reflect.TypeFor[LineID]():           {Types: []string{"string", "number"}, Description: "copied from the request line"},
 		reflect.TypeFor[[]byte]():           text("", "base64"),
 		reflect.TypeFor[json.RawMessage]():  {},
 		reflect.TypeFor[statuslog.Status](): statuses,
@@ -109,7 +109,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 	}
 }
 
-// schemas returns one schema a named type, by name; they refer to each other as #/$defs/NAME.
+// schemas returns the schema of each named type. References have the form #/$defs/NAME.
 func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 	comments := commentsOf(t, ".", "../../trust/verdict")
 	known := leaves()
@@ -165,7 +165,7 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 	return all
 }
 
-// neverNull takes null out of all types: what is absent is left out.
+// neverNull removes null from all types, because absent values are omitted.
 func neverNull(s *jsonschema.Schema) {
 	if s == nil {
 		return
@@ -186,11 +186,11 @@ func neverNull(s *jsonschema.Schema) {
 	}
 }
 
-// commentsOf returns the comments of types (Type) and of their members (Type.Member) in folders of Go files.
-func commentsOf(t *testing.T, folders ...string) map[string]string {
+// commentsOf returns the comments of the types (Type) and fields (Type.Field) in the given directories.
+func commentsOf(t *testing.T, dirs ...string) map[string]string {
 	comments := map[string]string{}
-	for _, folder := range folders {
-		entries, err := os.ReadDir(folder)
+	for _, dir := range dirs {
+		entries, err := os.ReadDir(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -198,7 +198,7 @@ func commentsOf(t *testing.T, folders ...string) map[string]string {
 			if !strings.HasSuffix(e.Name(), ".go") || strings.HasSuffix(e.Name(), "_test.go") {
 				continue
 			}
-			file, err := parser.ParseFile(token.NewFileSet(), folder+"/"+e.Name(), nil, parser.ParseComments)
+			file, err := parser.ParseFile(token.NewFileSet(), dir+"/"+e.Name(), nil, parser.ParseComments)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -299,7 +299,7 @@ func openAPI(t *testing.T) []byte {
 	}
 	text, err := json.MarshalIndent(object{
 		"openapi": "3.1.0",
-		"info":    object{"title": "Hutong 互通", "version": "1", "description": "docs/http-api.md says what the members mean and which codes there are."},
+		"info":    object{"title": "Hutong 互通", "version": "1", "description": "docs/http-api.md explains the fields and lists the error codes."},
 		"paths":   paths,
 		"components": object{
 			"schemas":         json.RawMessage(bytes.ReplaceAll(components, []byte("#/$defs/"), []byte("#/components/schemas/"))),
@@ -312,7 +312,7 @@ func openAPI(t *testing.T) []byte {
 	return append(text, '\n')
 }
 
-// TestOpenAPI: docs/openapi.json is what the code says, and has every route.
+// TestOpenAPI checks that docs/openapi.json matches the code and describes every route.
 func TestOpenAPI(t *testing.T) {
 	text := openAPI(t)
 	if *writeOpenAPI {
@@ -321,7 +321,7 @@ func TestOpenAPI(t *testing.T) {
 		}
 	}
 	if held, err := os.ReadFile(openAPIFile); err != nil || !bytes.Equal(held, text) {
-		t.Errorf("docs/openapi.json is not what the code says (%v); write it anew: go test ./node/httpapi -run TestOpenAPI -openapi", err)
+		t.Errorf("docs/openapi.json is out of date (%v); regenerate it: go test ./node/httpapi -run TestOpenAPI -openapi", err)
 	}
 	served := map[string]bool{}
 	for _, r := range newHandlers(t.Context(), Config{}).routes() {
@@ -338,8 +338,8 @@ func TestOpenAPI(t *testing.T) {
 	}
 }
 
-// TestAnswersFitOpenAPI: what a server answers has the form that docs/openapi.json gives.
-func TestAnswersFitOpenAPI(t *testing.T) {
+// TestResponsesFitOpenAPI validates real responses against the schemas.
+func TestResponsesFitOpenAPI(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
 	var roots []reflect.Type

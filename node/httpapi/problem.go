@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// A Problem is an RFC 9457 answer. Type is urn:hutong:problem: and the code.
+// A Problem is an RFC 9457 error response. Type is urn:hutong:problem: followed by the code.
 type Problem struct {
 	Type     string   `json:"type"`
 	Title    string   `json:"title"`
@@ -23,7 +23,7 @@ type Problem struct {
 	Detail   string   `json:"detail,omitzero"`
 	Code     string   `json:"code"`
 	Expected uint64   `json:"expected,omitzero"` // with wrong-number: the number to send
-	Receipt  *Receipt `json:"receipt,omitzero"`  // with not-published: where the batch stands
+	Receipt  *Receipt `json:"receipt,omitzero"`  // with not-published: the receipt of the batch
 }
 
 // A problemError is an error that carries its own response.
@@ -48,7 +48,7 @@ var (
 	errInternal          = problem(http.StatusInternalServerError, "internal", "Internal error; see the node's log", "")
 )
 
-// refusalStatus is the one table from refusal codes to HTTP statuses; what is not in it is a 422.
+// refusalStatus maps refusal codes to HTTP statuses. The default is 422.
 var refusalStatus = map[trust.RefusalCode]int{
 	trust.TooLarge:         http.StatusRequestEntityTooLarge,
 	trust.Malformed:        http.StatusBadRequest,
@@ -133,11 +133,11 @@ func unavailable(code, title string) *problemError {
 	return problem(http.StatusServiceUnavailable, code, title, "")
 }
 
-// quoted is a part of a parser's message that repeats what was read.
+// quoted matches the parts of a parser's message that repeat its input.
 var quoted = regexp.MustCompile(`"(\\.|[^"\\])*"`)
 
-// malformed refuses what a body or a query held, without repeating it: it may be personal data, or a credential.
-// where names the member, or is empty where err's text does.
+// malformed turns a parse error into a refusal and removes quoted input, which may be personal data. where optionally names the JSON
+// field. It returns nil for nil.
 func malformed(where string, err error) error {
 	if err == nil {
 		return nil

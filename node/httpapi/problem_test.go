@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 )
 
-// TestUnknownOutcomeStaysUnknown: why an outcome is unknown must not turn it into an answer that nothing happened.
+// TestUnknownOutcomeStaysUnknown checks that the cause of an unknown outcome does not change the response.
 func TestUnknownOutcomeStaysUnknown(t *testing.T) {
 	for _, why := range []error{
 		consensus.ErrStopped, consensus.ErrClosed, consensus.ErrNoLeader, consensus.ErrBusy, context.DeadlineExceeded,

@@ -18,10 +18,10 @@ import (
 // PublicLists are the Token Status Lists that the province publishes.
 type PublicLists interface {
 	GivePlaces(ctx context.Context, authority string, subjects []trust.Subject) ([]consensus.Place, error)
-	List(ctx context.Context, number uint64) (*ownlists.Issued, error) // nil: there is none
+	List(ctx context.Context, number uint64) (*ownlists.Issued, error) // returns nil for an unknown number
 }
 
-// PlacesWanted asks for the places of credentials in the Token Status Lists that the province publishes. It comes before they are signed.
+// A PlacesRequest requests positions in the province's Token Status Lists for credentials that are about to be signed.
 type PlacesRequest struct {
 	Authority   string        `json:"authority"`   // 统一社会信用代码
 	Credentials []NewlyIssued `json:"credentials"` // 1 to 1,024
@@ -33,15 +33,15 @@ type NewlyIssued struct {
 	Subject *trust.Subject `json:"subject,omitzero"` // 64 hexadecimal digits
 }
 
-// Places are the answer, in the order of the question. The same credential gets the same place again.
+// Places lists the assigned positions in the order of the request. A credential always gets the same position.
 type Places struct {
 	Places []StatusPlace `json:"places"`
 }
 
-// A StatusPlace is what the credential says in its claim status, as status_list.
+// A StatusPlace is the value of a credential's status.status_list claim.
 type StatusPlace struct {
-	Index   uint32 `json:"idx"` // in the list
-	Address string `json:"uri"` // of the list
+	Index   uint32 `json:"idx"` // index in the list
+	Address string `json:"uri"` // URI of the list
 }
 
 // publicListHandler serves the Token Status Lists that the province publishes.
@@ -81,10 +81,10 @@ func (h *publicListHandler) assign(c *call) (err error) {
 	return c.writeJSON(out)
 }
 
-// publicList answers GET /v1/status-lists/{number}, where everybody reads the statuses of half a million credentials and nobody learns whose one is.
+// list responds with one Token Status List. It covers half a million credentials, so fetching it does not reveal which one is checked.
 func (h *publicListHandler) list(c *call) error {
-	if c.r.URL.Query().Has("time") { // section 8.4 of the draft: how a list was at another time
-		return problem(http.StatusNotImplemented, "not-implemented", "Only the present list is to be had", "")
+	if c.r.URL.Query().Has("time") { // historical resolution, section 8.4 of the draft
+		return problem(http.StatusNotImplemented, "not-implemented", "Only the current list is available", "")
 	}
 	text := c.r.PathValue("number")
 	number, err := strconv.ParseUint(text, 16, 64)

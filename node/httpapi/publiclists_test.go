@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// TestPublicLists: an authority gets places for its credentials, and everybody reads at them what it says later.
+// TestPublicLists checks that an authority gets positions for its credentials and that the public list shows its later events there.
 func TestPublicLists(t *testing.T) {
 	w := open(t)
 	f := w.front(t)

@@ -10,15 +10,15 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 )
 
-// confirmations is a Publication that a test answers for.
+// confirmations adapts a function to Publication.
 type confirmations func(context.Context, consensus.Receipt) error
 
 func (c confirmations) AwaitPublished(ctx context.Context, r consensus.Receipt) error {
 	return c(ctx, r)
 }
 
-// TestWaitPublished: the wait ends with the receipt when another province confirms, and in bounded time with a problem
-// that holds the receipt when none does. The batch stands in the log either way, once.
+// TestWaitPublished checks that the wait ends with the receipt after a confirmation, and otherwise times out with a problem that
+// includes the receipt. Either way the batch is logged once.
 func TestWaitPublished(t *testing.T) {
 	w := open(t)
 	var asked consensus.Receipt

@@ -14,10 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A check is one reason for which a node may not be ready.
+// A check is one condition of readiness.
 type check struct {
-	name string
-	bad  string // empty: passed
+	name    string
+	failure string // empty if the check passed
 }
 
 // livez responds with 200 as long as the process serves requests.
@@ -31,7 +31,7 @@ func (h *nodeHandler) readyz(c *call) error {
 	checks := h.checks(v)
 	c.w.Header().Set("Content-Type", plainText)
 	result := "ready"
-	if slices.ContainsFunc(checks, func(c check) bool { return c.bad != "" }) {
+	if slices.ContainsFunc(checks, func(c check) bool { return c.failure != "" }) {
 		result = "not ready"
 		c.w.Header().Set("Retry-After", "1")
 		c.w.WriteHeader(http.StatusServiceUnavailable)
@@ -47,10 +47,10 @@ func (h *nodeHandler) readyz(c *call) error {
 // stop a counter.
 func (h *nodeHandler) writeDetails(ctx context.Context, w io.Writer, v *registry.View, checks []check) {
 	for _, c := range checks {
-		if c.bad == "" {
+		if c.failure == "" {
 			fmt.Fprintf(w, "[+] %s ok\n", c.name)
 		} else {
-			fmt.Fprintf(w, "[-] %s: %s\n", c.name, c.bad)
+			fmt.Fprintf(w, "[-] %s: %s\n", c.name, c.failure)
 		}
 	}
 	for _, d := range h.deadlines(v) {
@@ -69,7 +69,7 @@ func (h *nodeHandler) writeDetails(ctx context.Context, w io.Writer, v *registry
 		}
 	}
 	if i := h.installing(); i != nil {
-		fmt.Fprintf(w, "[i] a snapshot up to entry %d is on its way, %s: %d of %d bytes\n", i.Entry, i.Phase, i.Received, i.Expected)
+		fmt.Fprintf(w, "[i] installing a snapshot up to entry %d, %s: %d of %d bytes\n", i.Entry, i.Phase, i.Received, i.Expected)
 	}
 	for _, p := range h.provinceStates(v) {
 		fmt.Fprintf(w, "[i] province %s %s\n", p.Province, v.Standing(p.Province, h.now()))
@@ -80,37 +80,37 @@ func (h *nodeHandler) checks(v *registry.View) []check {
 	now := h.now()
 	leader := check{name: "leader"}
 	if id, _, _ := h.source.Leader(); id == "" {
-		leader.bad = "the cluster has no leader"
+		leader.failure = "the cluster has no leader"
 	}
 	caughtUp := check{name: "caught-up"}
 	if !h.source.CaughtUp() {
-		caughtUp.bad = "since its start this node has not yet had all that the cluster agreed on"
+		caughtUp.failure = "this node has not caught up with the cluster since it started"
 	}
 	clock := check{name: "clock"}
-	if behind(v, now) {
-		clock.bad = fmt.Sprintf("this node's clock is behind the newest committed time %s", v.Newest)
+	if clockBehind(v, now) {
+		clock.failure = fmt.Sprintf("this node's clock is behind the newest committed time %s", v.Newest)
 	}
 	lists := check{name: "trust-lists"} // fails while the first requests would wait for trust lists to load
 	if h.prepared != nil && !h.prepared() {
-		lists.bad = "this node is still loading its trust lists"
+		lists.failure = "this node is still loading its trust lists"
 	}
 	all := []check{
-		leader, caughtUp, {name: "recovery", bad: unsettled(v)}, clock, {name: "agreement", bad: v.Split},
+		leader, caughtUp, {name: "recovery", failure: recoveryReason(v)}, clock, {name: "agreement", failure: v.Split},
 		nationalCheck(v, now), othersCheck(v, now), lists,
 	}
 	if h.health != nil {
 		health := h.health.Health()
-		all[3].bad = cmp.Or(clock.bad, health.Clock)
-		if i := health.Installing; i != nil && all[1].bad == "" {
-			all[1].bad = fmt.Sprintf("this node is far behind and takes in a snapshot: %s, %d of %d bytes", i.Phase, i.Received, i.Expected)
+		all[3].failure = cmp.Or(clock.failure, health.Clock)
+		if i := health.Installing; i != nil && all[1].failure == "" {
+			all[1].failure = fmt.Sprintf("this node is far behind and is installing a snapshot: %s, %d of %d bytes", i.Phase, i.Received, i.Expected)
 		}
-		all = append(all, check{name: "disk", bad: health.Disk}, check{name: "membership", bad: health.Apart})
+		all = append(all, check{name: "disk", failure: health.Disk}, check{name: "membership", failure: health.Apart})
 	}
 	return all
 }
 
-// unsettled says why the cluster is so and what it waits for; empty: it is not.
-func unsettled(v *registry.View) string {
+// recoveryReason returns why the cluster is recovering and what it waits for, or "" if it is not recovering.
+func recoveryReason(v *registry.View) string {
 	switch u := v.Recovering; {
 	case u == nil:
 		return ""
@@ -125,22 +125,21 @@ func nationalCheck(v *registry.View, now trust.Time) check {
 	c := check{name: "national-list"}
 	switch age := v.NationalAge(now); {
 	case v.UnreadFormat() > 0:
-		c.bad = fmt.Sprintf("list %d asks for format version %d, which this node does not read: install the version of hutong that the other provinces run", v.National.Sequence, v.UnreadFormat())
+		c.failure = fmt.Sprintf("list %d asks for format version %d, which this node does not read: install the version of hutong that the other provinces run", v.National.Sequence, v.UnreadFormat())
 	case age.Freshness == registry.Unavailable:
-		c.bad = "none adopted yet"
+		c.failure = "none adopted yet"
 	case age.Freshness == registry.Expired:
-		c.bad = "past grace: " + age.Part.String()
+		c.failure = "past grace: " + age.Part.String()
 	}
 	return c
 }
 
-// othersCheck fails when every other province, of two or more, is past maxHeadAge: then it is this node that is cut off. A single one may be
-// down itself, and takes no counter of this province down. Lists do not
-// enter into it: they age everywhere alike, and the national list has a check of its own.
+// othersCheck fails if there are at least two other provinces and all their heads are older than maxHeadAge, which suggests that this
+// node is cut off. A single other province may itself be down. The age of lists is irrelevant, because it is the same everywhere.
 func othersCheck(v *registry.View, now trust.Time) check {
 	c := check{name: "federation"}
 	if v.National == nil {
-		return c // which has a check of its own
+		return c // nationalCheck reports this
 	}
 	others := 0
 	for _, code := range v.Codes() {
@@ -154,7 +153,7 @@ func othersCheck(v *registry.View, now trust.Time) check {
 		}
 	}
 	if others > 1 {
-		c.bad = fmt.Sprintf("none of %d other provinces has a fresh head", others)
+		c.failure = fmt.Sprintf("none of %d other provinces has a fresh head", others)
 	}
 	return c
 }
@@ -163,9 +162,8 @@ func maxHeadAge(v *registry.View, p *registry.Province) time.Duration {
 	return time.Duration(p.Entry.ClocksOf(v.National.List.Policy).MaxHeadAge) * time.Second
 }
 
-// behind reports whether now is further behind the newest committed time than the skew allows: then this node's clock
-// is wrong, not the cluster's.
-func behind(v *registry.View, now trust.Time) bool {
+// clockBehind reports whether now trails the newest committed time by more than the allowed skew.
+func clockBehind(v *registry.View, now trust.Time) bool {
 	skew := trust.Time(defaultSkew)
 	if v.National != nil {
 		skew = trust.Time(v.National.List.Policy.Skew)
@@ -173,4 +171,4 @@ func behind(v *registry.View, now trust.Time) bool {
 	return now+skew < v.Newest
 }
 
-const defaultSkew = 60 // seconds, until a national list says otherwise
+const defaultSkew = 60 // seconds; applies until a national list is adopted

@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// TestReady holds the rules of readiness: own registry, clock, national list past grace, every other province past
-// maxHeadAge. One stale province takes no counter down.
+// TestReady checks the rules of readiness: registry, clock, national list past grace, and all other provinces past maxHeadAge. One
+// stale province must not make the node unready.
 func TestReady(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
 	policy := national.DefaultPolicy()
@@ -67,10 +67,10 @@ func TestReady(t *testing.T) {
 		}, "a", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			v := beliefs(now)
+			v := healthyView(now)
 			c.change(&v)
 			f := open(t).frontWith(t, func(cfg *Config) {
-				cfg.Reader = picture{view: registry.New(v), leader: c.leader, behind: c.failed == "caught-up"}
+				cfg.Reader = fixedView{view: registry.New(v), leader: c.leader, behind: c.failed == "caught-up"}
 				cfg.Clock = func() time.Time { return now.Std() }
 				cfg.Prepared = func() bool { return c.failed != "trust-lists" }
 			})
@@ -107,8 +107,8 @@ func TestReady(t *testing.T) {
 	}
 }
 
-// beliefs is a view in which all is well at now: 310000, whose cluster it is, and two others.
-func beliefs(now trust.Time) registry.View {
+// healthyView returns a View that is fresh at now, with the local province 310000 and two others.
+func healthyView(now trust.Time) registry.View {
 	n := &national.Document{}
 	n.List = national.List{Sequence: 1, NextUpdate: now + 86400, Policy: national.DefaultPolicy()}
 	v := registry.View{Own: "310000", National: n, Newest: now, Provinces: map[trust.Province]*registry.Province{}}

@@ -66,7 +66,7 @@ func question(t testing.TB, in verdict.Request) string {
 	return string(must[[]byte](t)(strictjson.Marshal(in)))
 }
 
-// TestBatches walks through what an authority that signs itself sends: a batch, the same again, a wrong number.
+// TestBatches sends a signed batch, a repeat, and wrong numbers.
 func TestBatches(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
@@ -111,7 +111,7 @@ func TestBatches(t *testing.T) {
 	wantProblem(t, f.send(in).Result(), http.StatusForbidden, "unknown-key")
 }
 
-// TestEvents walks through what an authority sends that cannot sign, and asks for the status.
+// TestEvents sends operator-signed events and looks up the status.
 func TestEvents(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
@@ -150,7 +150,7 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// TestLists publishes the next lists and reads all that is shown of them.
+// TestLists publishes new lists and reads them back through every route.
 func TestLists(t *testing.T) {
 	w := open(t)
 	f := w.front(t)

@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Config is what a Server is made of. Peers, Publication, Backups, Members, Certificate and Health may be nil.
+// Config holds the settings and dependencies of a Server. Peers, Health and Metrics may be nil, as may the fields marked so.
 type Config struct {
 	Node        string
 	Province    trust.Province
@@ -27,27 +27,27 @@ type Config struct {
 	StatusLog   StatusLog
 	Peers       Peers
 	Health      Health
-	Backups     Backups              // nil: there is no snapshot to be had
-	Publication Publication          // nil: nothing is ever known to be published
-	SubjectKeys registry.SubjectKeys // nil: none are held
+	Backups     Backups              // nil disables the snapshot route
+	Publication Publication          // if nil, no batch is ever confirmed as published
+	SubjectKeys registry.SubjectKeys // may be nil
 	Tokens      *access.Tokens
 	Gate        *access.Gate
-	Compactor   Compactor   // nil: the log cannot be compacted
-	LogShrunk   float64     // share of a log that a compaction may drop unremarked; 0: DefaultLogShrunk
-	Records     Records     // nil: there are no records of use
-	Prepared    func() bool // whether the trust lists that the node started with are read; nil: they are
-	Bundles     Bundles     // nil: no data is carried in or out
-	PublicLists PublicLists // nil: the province publishes none
-	Members     Members     // nil: they cannot be changed over HTTP
-	Certificate Certificate // of this node in its cluster; nil: it has none
-	StatusLists StatusLists // nil: none are held
+	Compactor   Compactor   // nil disables the compaction routes
+	LogShrunk   float64     // fraction of a log that a compaction may drop without a warning; default DefaultLogShrunk
+	Records     Records     // nil disables records of use
+	Prepared    func() bool // reports whether the stored trust lists have been loaded; nil means true
+	Bundles     Bundles     // nil disables export and import
+	PublicLists PublicLists // nil disables the routes of Token Status Lists
+	Members     Members     // nil disables the cluster routes
+	Certificate Certificate // may be nil
+	StatusLists StatusLists // may be nil
 	Metrics     http.Handler
-	Verdicts    Verdicts // zero: not counted
+	Verdicts    Verdicts // the zero value counts nothing
 	Logger      *slog.Logger
 	Clock       func() time.Time
 
-	Connections int // open at a time at most; 0: 4,096
-	PerAddress  int // of them from one address at most; 0: 1,024
+	Connections int // maximum of open connections; default 4,096
+	PerAddress  int // maximum of open connections per address; default 1,024
 }
 
 // Limits of a request's size.
@@ -98,22 +98,22 @@ func New(cfg Config) *Server {
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeader,
-		ConnState:         s.connections.follow,
+		ConnState:         s.connections.track,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	s.http.RegisterOnShutdown(stop)
 	return s
 }
 
-// Serve answers on l until Shutdown. It returns nil after Shutdown.
+// Serve serves requests on l. It returns nil after Shutdown.
 func (s *Server) Serve(l net.Listener) error {
-	if err := s.http.Serve(bounded{l, s.connections}); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.http.Serve(limitedListener{l, s.connections}); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
 }
 
-// Shutdown stops listening and waits for the requests under way, at most until ctx ends.
+// Shutdown stops listening and waits until the requests in flight have finished or ctx is done.
 func (s *Server) Shutdown(ctx context.Context) error { return s.http.Shutdown(ctx) }
 
 // ServeHTTP applies the address filter and the rate limit, then dispatches the request. A panic becomes a 500 response.
@@ -137,7 +137,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// noRoute answers what no route takes: 405 where another method would be taken, else 404.
+// noRoute responds with 405 if the path exists for another method, and with 404 otherwise.
 func (s *Server) noRoute(c *call) error {
 	var allowed []string
 	for _, method := range []string{http.MethodGet, http.MethodPost} {

@@ -36,7 +36,7 @@ func newSlots(limit, limitPerAddress int) *slots {
 // acquire returns a slot for the client at hostPort, or nil if none is available. The caller must release it.
 // cancel is called if the batch is evicted; it must end the request soon and must not block.
 func (s *slots) acquire(hostPort string, cancel func()) *slot {
-	from := callerOf(hostPort)
+	from := clientPrefix(hostPort)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.counts[from] >= s.limitPerAddress {

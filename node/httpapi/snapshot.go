@@ -11,7 +11,7 @@ import (
 // SnapshotType is the media type of a backup of the cluster's state.
 const SnapshotType = "application/vnd.hutong.backup"
 
-// Backups writes backups of what the node has applied.
+// Backups writes backups of the node's applied state.
 type Backups interface {
 	WriteBackup(w io.Writer) (consensus.Label, error)
 }
@@ -22,7 +22,7 @@ type snapshotHandler struct {
 	saving  sync.Mutex
 }
 
-// snapshot streams a backup of the whole state. Its end carries a digest: an answer that broke off is known by that.
+// stream sends a backup of the whole state. The digest at its end lets the client detect truncation.
 func (h *snapshotHandler) stream(c *call) error {
 	if !h.saving.TryLock() {
 		return fmt.Errorf("%w: another snapshot is being written", consensus.ErrBusy)
@@ -37,7 +37,7 @@ func (h *snapshotHandler) stream(c *call) error {
 	case out.n == 0:
 		return err
 	default:
-		c.log.Warn("a snapshot broke off", "bytes", out.n, "error", err)
+		c.log.Warn("a snapshot was interrupted", "bytes", out.n, "error", err)
 	}
 	return nil
 }

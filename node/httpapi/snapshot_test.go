@@ -12,8 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/sample"
 )
 
-// TestSnapshot: an operator gets a whole backup, one at a time; nobody else gets any, and an operator's token pushes
-// no status changes.
+// TestSnapshot checks that only operators get a backup, one at a time, and that an operator's token cannot push events.
 func TestSnapshot(t *testing.T) {
 	w := open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
@@ -56,7 +55,7 @@ func TestSnapshot(t *testing.T) {
 	}
 }
 
-// backups writes nothing and has something done meanwhile.
+// backups calls a function instead of writing a backup.
 type backups func(io.Writer)
 
 func (b backups) WriteBackup(w io.Writer) (consensus.Label, error) {

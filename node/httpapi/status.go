@@ -9,16 +9,14 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A CredentialStatus is what the status log says about one random handle: one entry for each authority that spoke of
-// it. No entry means that no change has been stated; whether that is an answer depends on the coverage, and a verdict
-// weighs it.
+// A CredentialStatus has one entry for each authority with events about a credential. An empty list implies validity only if the log
+// covers the issuer; a verdict checks that.
 type CredentialStatus struct {
 	Province  trust.Province    `json:"province"`
 	Freshness string            `json:"freshness"`
 	Log       LogState          `json:"log"`
 	Statuses  []AuthorityStatus `json:"statuses"`
-	// Subject is under what the authority that asks speaks of the credential in its events. Only to an authority of the
-	// own province that asked by identifier.
+	// Subject is the subject to use in events about the credential. Only an authority of this province gets it, in a lookup by identifier.
 	Subject trust.Subject `json:"subject,omitzero"`
 }
 
@@ -27,7 +25,7 @@ type AuthorityStatus struct {
 	Authority string           `json:"authority"`
 	Status    statuslog.Status `json:"status"`
 	StatusZH  string           `json:"statusZh"`
-	Since     trust.Time       `json:"since"` // effective
+	Since     trust.Time       `json:"since"` // effective time
 	Recorded  trust.Time       `json:"recorded"`
 	Position  Position         `json:"position"`
 	Reason    string           `json:"reason,omitzero"`
@@ -35,14 +33,14 @@ type AuthorityStatus struct {
 	Operator  bool             `json:"operator"` // signed by the operator in the authority's name
 }
 
-// StatusRequest asks for the status of one credential, in a body: an identifier in an address would stand in logs.
+// A StatusRequest requests the status of one credential. It is a body, because an identifier in a URL would be logged.
 // Exactly one of Handle and Identifier is given.
 type StatusRequest struct {
 	Province    trust.Province `json:"province"`
 	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits
 	Identifier  string         `json:"identifier,omitzero"`  // 证照标识, root and check character included; needs an access token
 	Consistency string         `json:"consistency,omitzero"` // local (default) or linearizable
-	Index       uint64         `json:"index,omitzero"`       // of a receipt that the registry must hold
+	Index       uint64         `json:"index,omitzero"`       // index of a receipt whose write the response must reflect
 }
 
 // statusHandler looks up credentials in the status logs.
@@ -121,7 +119,7 @@ func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error)
 }
 
 func statusOf(v *registry.View, p *registry.Province, entries []statuslog.Entry, now trust.Time) CredentialStatus {
-	answer := CredentialStatus{
+	resp := CredentialStatus{
 		Province: p.Code, Freshness: v.Age(p.Code, now).Freshness.String(),
 		Log:      logState(p),
 		Statuses: []AuthorityStatus{},
@@ -135,16 +133,16 @@ func statusOf(v *registry.View, p *registry.Province, entries []statuslog.Entry,
 		byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
 	}
 	for _, authority := range order {
-		state := statuslog.Fold(byAuthority[authority], max(now, v.Newest)) // what was agreed on has happened, also where this clock lags
+		state := statuslog.Fold(byAuthority[authority], max(now, v.Newest)) // committed events count even if this clock lags
 		if state.Entry == nil {
 			continue
 		}
 		e := state.Entry
-		answer.Statuses = append(answer.Statuses, AuthorityStatus{
+		resp.Statuses = append(resp.Statuses, AuthorityStatus{
 			Authority: authority, Status: state.Status, StatusZH: state.Status.Chinese(), Since: state.Since,
 			Recorded: e.Recorded, Position: Position{Position: e.Ref.Position, Index: e.Ref.Index},
 			Reason: e.Event.Reason, Source: e.Event.SourceCode, Operator: e.Operator,
 		})
 	}
-	return answer
+	return resp
 }

@@ -9,35 +9,34 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A SubjectKeys answer holds the subject keys of the own province, for its authorities.
+// SubjectKeys lists the subject keys of this province.
 type SubjectKeys struct {
 	Province trust.Province `json:"province"`
-	Keys     []SubjectKey   `json:"keys"` // the present one first, then the earlier ones, the latest first
+	Keys     []SubjectKey   `json:"keys"` // the current key first, then earlier keys from newest to oldest
 }
 
-// A SubjectKey is one of them.
+// A SubjectKey derives subjects from identifiers.
 type SubjectKey struct {
 	Digest trust.Digest `json:"digest"` // its SM3, as the trust list names it
 	Key    string       `json:"key"`    // 64 hexadecimal digits: a secret
 }
 
-// subjectKeys answers GET /v1/subject-keys to holders of an access token: the province's authorities and operators.
 func (h *statusHandler) subjectKeys(c *call) error {
 	keys, err := h.keys.of(h.source.view(), h.province)
 	if err != nil {
 		return err
 	}
-	answer := SubjectKeys{Province: h.province, Keys: []SubjectKey{}}
+	resp := SubjectKeys{Province: h.province, Keys: []SubjectKey{}}
 	for _, k := range keys {
-		answer.Keys = append(answer.Keys, SubjectKey{Digest: k.Digest(), Key: hex.EncodeToString(k.Bytes())})
+		resp.Keys = append(resp.Keys, SubjectKey{Digest: k.Digest(), Key: hex.EncodeToString(k.Bytes())})
 	}
-	return c.writePrivateJSON(answer)
+	return c.writePrivateJSON(resp)
 }
 
 // A keyring derives subjects from identifiers with the subject keys of this node. held may be nil.
 type keyring struct{ held registry.SubjectKeys }
 
-// keysOf returns the subject keys that a province's list names, the present one first.
+// of returns the subject keys that a province's trust list names, the current one first.
 func (k keyring) of(v *registry.View, code trust.Province) ([]*statuslog.SubjectKey, error) {
 	p := v.Provinces[code]
 	if p == nil || p.List == nil || len(p.List.SubjectKeys()) == 0 {
@@ -57,7 +56,7 @@ func (k keyring) of(v *registry.View, code trust.Province) ([]*statuslog.Subject
 	return keys, nil
 }
 
-// subjectsOf returns the subjects that the credential with this identifier may have, that under the present key first.
+// subjects returns the possible subjects of an identifier, starting with the one under the current key.
 func (k keyring) subjects(v *registry.View, code trust.Province, identifier string) ([]trust.Subject, error) {
 	if err := statuslog.CheckIdentifier(identifier); err != nil {
 		return nil, err
@@ -73,8 +72,8 @@ func (k keyring) subjects(v *registry.View, code trust.Province, identifier stri
 	return subjects, nil
 }
 
-// spokenOf returns under which of its subjects an authority goes on to speak of a credential: the one of which it has
-// spoken, so that a credential keeps its subject when the key changes; else that under the present key.
+// subjectInUse returns the subject that the authority has already used for a credential, so that the subject survives a key rotation.
+// Otherwise it returns the subject under the current key.
 func subjectInUse(reading *consensus.Reading, code trust.Province, authority string, subjects []trust.Subject) (trust.Subject, error) {
 	for _, subject := range subjects {
 		if len(subjects) == 1 {

@@ -95,8 +95,7 @@ func (k *keyed) said(identifier, status string) request {
 	return request{method: http.MethodPost, path: batches, kind: asJSON, token: k.operatedToken, body: string(body)}
 }
 
-// TestEventsByIdentifier: an authority that cannot sign speaks of credentials by their identifiers; a credential keeps its
-// subject when the key changes, and what is said and asked leaves no trace of the identifier or of a key.
+// TestEventsByIdentifier checks that a credential keeps its subject across a key rotation and that identifiers and keys do not leak.
 func TestEventsByIdentifier(t *testing.T) {
 	k := newKeyed(t)
 	f := k.holding(k.one, k.two)
@@ -120,7 +119,7 @@ func TestEventsByIdentifier(t *testing.T) {
 	}
 
 	k.name(k.two, k.one)
-	read(t, f.send(k.said(licence, "valid")), &receipt) // a lift, which must stand under the subject of the suspension
+	read(t, f.send(k.said(licence, "valid")), &receipt) // must use the subject of the suspension
 	read(t, f.send(k.said(otherLicence, "revoked")), &receipt)
 	if err := k.Settled(t.Context()); err != nil {
 		t.Fatal(err)
@@ -148,7 +147,7 @@ func TestEventsByIdentifier(t *testing.T) {
 	}
 }
 
-// TestStatusByIdentifierIsRefused: who has no token could try identifiers out; and without all keys nothing is said.
+// TestStatusByIdentifierIsRefused checks that a lookup by identifier needs a token and all subject keys.
 func TestStatusByIdentifierIsRefused(t *testing.T) {
 	k := newKeyed(t)
 	k.name(k.two, k.one)

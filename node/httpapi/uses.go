@@ -14,27 +14,27 @@ import (
 
 // Records keeps records of use.
 type Records interface {
-	// Judged leaves a record of a verdict. It neither waits nor fails. asker is an authority's code, or "".
+	// Judged records a verdict. It neither blocks nor fails. asker is the code of the requesting authority, or "".
 	Judged(v *verdict.Verdict, asker string)
-	// Find returns the newest records of the cluster that q asks for; missing names the nodes that did not answer.
+	// Find returns the newest records in the cluster that match q. missing lists the nodes that did not respond.
 	Find(ctx context.Context, q federation.UseQuestion) (found []federation.Use, missing []string, err error)
-	// Since returns from when on records are shown.
+	// Since returns the start of the retention period.
 	Since() trust.Time
 }
 
-// usualUses is how many records an answer has unless asked for otherwise.
-const usualUses = 100
+// defaultUses is the default number of records per page.
+const defaultUses = 100
 
-// UsesRequest asks for the records of use of one credential, in a body: an identifier in an address would stand in logs.
+// A UsesRequest requests the records of use of one credential. It is a body, because an identifier in a URL would be logged.
 // Exactly one of Handle, Identifier and Subject is given.
 type UsesRequest struct {
-	Province   trust.Province `json:"province,omitzero"`   // whose credential; default: the node's
+	Province   trust.Province `json:"province,omitzero"`   // home province of the credential; default: the node's
 	Handle     string         `json:"handle,omitzero"`     // 32 hexadecimal digits
 	Identifier string         `json:"identifier,omitzero"` // 证照标识, root and check character included
-	Subject    trust.Subject  `json:"subject,omitzero"`    // as in status events; for authorities alone
-	From       trust.Time     `json:"from,omitzero"`       // default: all that are kept
+	Subject    trust.Subject  `json:"subject,omitzero"`    // as in status events; for authorities only
+	From       trust.Time     `json:"from,omitzero"`       // default: the start of the retention period
 	Until      trust.Time     `json:"until,omitzero"`      // default: now
-	Before     string         `json:"before,omitzero"`     // next of the page before
+	Before     string         `json:"before,omitzero"`     // the value of next in the previous page
 	Limit      uint64         `json:"limit,omitzero"`      // 1 to 1,024; default 100
 }
 
@@ -42,22 +42,22 @@ type UsesRequest struct {
 type Uses struct {
 	Province trust.Province `json:"province"`
 	Since    trust.Time     `json:"since"`            // older records are not kept
-	Missing  []string       `json:"missing,omitzero"` // nodes of the cluster that did not answer: what they alone hold is not here
+	Missing  []string       `json:"missing,omitzero"` // members that did not respond; records that only they store are absent
 	Uses     []Use          `json:"uses"`
-	Next     string         `json:"next,omitzero"` // there may be more: ask again with this as before
+	Next     string         `json:"next,omitzero"` // present if there may be more records; pass it as before
 }
 
-// A Use is one record: the credential was judged.
+// A Use records one verification of a credential.
 type Use struct {
 	Time      trust.Time     `json:"time"`
-	Province  trust.Province `json:"province"`       // where; it alone answers for the record
-	Asker     string         `json:"asker,omitzero"` // 统一社会信用代码 of the authority that asked, where its token came with the question
-	Authority string         `json:"authority"`      // that issued the credential
+	Province  trust.Province `json:"province"`       // the verifying province, which alone vouches for the record
+	Asker     string         `json:"asker,omitzero"` // 统一社会信用代码 of the requesting authority, if it sent its token
+	Authority string         `json:"authority"`      // the issuing authority
 	Result    verdict.Result `json:"result"`
 	Reasons   []UseReason    `json:"reasons"`
 }
 
-// A UseReason is one of the verdict's. The texts are missing where another province knows a code that this node does not.
+// A UseReason is a reason of the recorded verdict. The messages are absent if this node does not know the code.
 type UseReason struct {
 	Code string `json:"code"`
 	ZH   string `json:"zh,omitzero"`
@@ -87,21 +87,21 @@ func (h *usesHandler) find(c *call) error {
 	if err != nil {
 		return err
 	}
-	// Whoever looks leaves a trace, too: the token's name, and not whose records they were.
-	c.log.Info("records of use are looked up", "token", c.principal.Name)
+	// The log names the token, but not the credential.
+	c.log.Info("looking up records of use", "token", c.principal.Name)
 	found, missing, err := h.records.Find(c.r.Context(), q)
 	if err != nil {
 		return err
 	}
-	answer := Uses{Province: q.Home, Since: h.records.Since(), Missing: missing, Uses: make([]Use, len(found))}
+	resp := Uses{Province: q.Home, Since: h.records.Since(), Missing: missing, Uses: make([]Use, len(found))}
 	for i := range found {
-		answer.Uses[i] = showUse(&found[i])
+		resp.Uses[i] = showUse(&found[i])
 	}
 	if len(found) == int(q.Limit) {
 		last := found[len(found)-1].Position()
-		answer.Next = hex.EncodeToString(last[:])
+		resp.Next = hex.EncodeToString(last[:])
 	}
-	return c.writePrivateJSON(answer)
+	return c.writePrivateJSON(resp)
 }
 
 func showUse(u *federation.Use) Use {
@@ -113,7 +113,7 @@ func showUse(u *federation.Use) Use {
 	return shown
 }
 
-// useQuestion checks what is asked. Its errors repeat nothing of it.
+// query validates a request and limits it to the credentials of issuer, unless that is empty. Errors do not repeat the request.
 func (h *usesHandler) query(in *UsesRequest, issuer string) (q federation.UseQuestion, err error) {
 	q = federation.UseQuestion{Home: cmp.Or(in.Province, h.province), Authority: issuer, From: max(in.From, 0)}
 	if q.Before, q.Limit, err = in.page(h.now()); err != nil {
@@ -125,18 +125,18 @@ func (h *usesHandler) query(in *UsesRequest, issuer string) (q federation.UseQue
 		entry, _ = view.National.Province(q.Home)
 	}
 	if entry == nil || entry.Signer() != h.province {
-		return q, trust.Refuse(trust.ForeignProvince, "records of use lie with the province of the credential: ask a node there")
+		return q, trust.Refuse(trust.ForeignProvince, "the credential's home province stores its records of use: ask a node there")
 	}
-	if issuer == "" && !in.Subject.IsZero() { // the status log shows subjects: whoever asks for a holder has the credential
-		return q, trust.Refuse(trust.Malformed, "subject: only an authority asks by it; give handle or identifier")
+	if issuer == "" && !in.Subject.IsZero() { // subjects are public in the status log, so they do not prove possession of the credential
+		return q, trust.Refuse(trust.Malformed, "subject: only an authority may use it; give handle or identifier")
 	}
 	q.Subjects, err = h.subjects(view, q.Home, in)
 	return q, err
 }
 
-// page returns before which place the answer begins, and how many records it has at most.
+// page returns the position before which the page starts, and its maximum size.
 func (in *UsesRequest) page(now trust.Time) (before federation.UsePosition, limit uint64, err error) {
-	if limit = cmp.Or(in.Limit, usualUses); limit > federation.MaxUses {
+	if limit = cmp.Or(in.Limit, defaultUses); limit > federation.MaxUses {
 		return before, 0, trust.Refuse(trust.Malformed, "limit: want 1 to %d", federation.MaxUses)
 	}
 	before = federation.UsesUntil(max(cmp.Or(in.Until, now), 0))
@@ -145,7 +145,7 @@ func (in *UsesRequest) page(now trust.Time) (before federation.UsePosition, limi
 	}
 	next, err := hex.DecodeString(in.Before)
 	if err != nil || len(next) != len(before) {
-		return before, 0, trust.Refuse(trust.Malformed, "before: want next of the page before")
+		return before, 0, trust.Refuse(trust.Malformed, "before: want the value of next in the previous page")
 	}
 	if place := federation.UsePosition(next); place.Compare(before) < 0 {
 		before = place
@@ -153,7 +153,7 @@ func (in *UsesRequest) page(now trust.Time) (before federation.UsePosition, limi
 	return before, limit, nil
 }
 
-// useSubjects returns the subjects that the credential asked about may have.
+// subjects returns the possible subjects of the requested credential.
 func (h *usesHandler) subjects(view *registry.View, home trust.Province, in *UsesRequest) ([]trust.Subject, error) {
 	given := 0
 	for _, is := range []bool{in.Handle != "", in.Identifier != "", !in.Subject.IsZero()} {

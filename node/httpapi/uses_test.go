@@ -19,8 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A notebook notes what the interface hands the records, and answers with what it is given.
-type notebook struct {
+// A fakeRecords records its calls and returns preset results.
+type fakeRecords struct {
 	mu      sync.Mutex
 	judged  []string // result, asker and subject of each verdict
 	asked   []federation.UseQuestion
@@ -28,26 +28,26 @@ type notebook struct {
 	missing []string
 }
 
-func (n *notebook) Judged(v *verdict.Verdict, asker string) {
+func (n *fakeRecords) Judged(v *verdict.Verdict, asker string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.judged = append(n.judged, fmt.Sprintf("%s %q %s", v.Result, asker, v.Subject))
 }
 
-func (n *notebook) Find(_ context.Context, q federation.UseQuestion) ([]federation.Use, []string, error) {
+func (n *fakeRecords) Find(_ context.Context, q federation.UseQuestion) ([]federation.Use, []string, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.asked = append(n.asked, q)
 	return n.found, n.missing, nil
 }
 
-func (*notebook) Since() trust.Time { return 1_800_000_000 }
+func (*fakeRecords) Since() trust.Time { return 1_800_000_000 }
 
 const askUses = "/v1/credentials/uses"
 
-// TestVerdictsLeaveRecords: with who asked, where a token says so; a wrong token changes nothing.
+// TestVerdictsLeaveRecords checks that a record names the authority of the token and that a wrong token is ignored.
 func TestVerdictsLeaveRecords(t *testing.T) {
-	w, notes := open(t), &notebook{}
+	w, notes := open(t), &fakeRecords{}
 	f := w.frontWith(t, func(cfg *Config) { cfg.Records = notes })
 	text, handle := issue(t, w.own)
 	for _, token := range []string{"", w.operatedToken, "ht_unknown"} {
@@ -64,15 +64,15 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 	if !slices.Equal(notes.judged, want) {
 		t.Errorf("noted %q, want %q", notes.judged, want)
 	}
-	// The subject, by which uses could be linked, is in no answer.
+	// Responses omit the subject, which would make uses linkable.
 	if out := f.send(request{method: http.MethodPost, path: "/v1/verify", body: text}); strings.Contains(out.Body.String(), subject.String()) {
 		t.Error("a verdict's answer names the subject")
 	}
 }
 
-// TestWhoSeesUses: an authority what it issued, the platform for holders whatever it can name, nobody else anything.
-func TestWhoSeesUses(t *testing.T) {
-	w, notes := open(t), &notebook{}
+// TestUsesAccess checks that an authority sees its own credentials, the holder platform any that it can name, and others none.
+func TestUsesAccess(t *testing.T) {
+	w, notes := open(t), &fakeRecords{}
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	own := must[string](t)(access.AddToken(path, "own", w.own.Authority))
 	operator := must[string](t)(access.AddOperatorToken(path, "operator"))
@@ -87,7 +87,7 @@ func TestWhoSeesUses(t *testing.T) {
 	}
 	for _, c := range []struct {
 		who, token, body string
-		issuer           string // that the question is narrowed to
+		issuer           string // the query must be limited to this issuer
 		status           int
 		code             string
 	}{
@@ -119,7 +119,7 @@ func TestWhoSeesUses(t *testing.T) {
 	if log := f.log.String(); !strings.Contains(log, "token=platform") || strings.Contains(log, hex.EncodeToString(handle[:])) {
 		t.Errorf("the log should say who looked, and not at whose records: %s", log)
 	}
-	// The platform's token opens nothing else.
+	// The platform's token is valid for no other route.
 	for _, r := range []request{
 		{path: "/v1/subject-keys"},
 		{path: "/v1/snapshot"},
@@ -132,10 +132,10 @@ func TestWhoSeesUses(t *testing.T) {
 	}
 }
 
-// TestUsesAnswer: what is shown of a record, where there may be more, and what is missing.
-func TestUsesAnswer(t *testing.T) {
+// TestUsesResponse checks the fields of a record, paging, and missing nodes.
+func TestUsesResponse(t *testing.T) {
 	w := open(t)
-	notes := &notebook{missing: []string{"node-2"}, found: []federation.Use{{
+	notes := &fakeRecords{missing: []string{"node-2"}, found: []federation.Use{{
 		ID: [16]byte{7}, Time: 1_800_000_100, Verifier: "330000", Asker: "A", Home: sample.Code, Authority: "B", Subject: trust.Subject{9},
 		Result: federation.UseInvalid, Reasons: []string{"credential-revoked", "of-a-later-version"},
 	}}}
@@ -152,10 +152,10 @@ func TestUsesAnswer(t *testing.T) {
 	}
 }
 
-// TestUsesAskedBadly: nothing of the question is repeated.
-func TestUsesAskedBadly(t *testing.T) {
+// TestUsesBadRequests checks that errors do not repeat the request.
+func TestUsesBadRequests(t *testing.T) {
 	w := open(t)
-	f := w.frontWith(t, func(cfg *Config) { cfg.Records = &notebook{} })
+	f := w.frontWith(t, func(cfg *Config) { cfg.Records = &fakeRecords{} })
 	for body, status := range map[string]int{
 		`{}`: 400, `{"handle":"secret"}`: 400, `{"handle":"` + strings.Repeat("0", 32) + `","identifier":"` + licence + `"}`: 400,
 		`{"subject":"` + strings.Repeat("09", 32) + `","limit":1025}`:                                400,

@@ -94,7 +94,7 @@ func (h *verifyHandler) judge(c *call, in verdict.Request, parseErr error) (*ver
 		if err := h.awaitFileSlot(c.r); err != nil {
 			return nil, err
 		}
-		defer h.files.leave()
+		defer h.files.release()
 	}
 	ctx, cancel := context.WithTimeout(c.r.Context(), maxJudging)
 	defer cancel()
@@ -126,7 +126,7 @@ func requester(c *call) string {
 func (h *verifyHandler) awaitFileSlot(r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), maxWaiting)
 	defer cancel()
-	err := h.files.enter(ctx, callerOf(r.RemoteAddr))
+	err := h.files.acquire(ctx, clientPrefix(r.RemoteAddr))
 	if err != nil && r.Context().Err() == nil {
 		return fmt.Errorf("%w: other files are being judged", consensus.ErrBusy)
 	}

@@ -14,15 +14,14 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// LinesType is the media type of questions and answers of which one stands on each line.
+// LinesType is the media type of batch requests and responses.
 const LinesType = "application/x-ndjson"
 
-// maxBatches is how many batches of credentials are answered at a time, a quarter of them to one address: each holds up to
-// two megabytes.
+// maxBatches limits concurrent batches, each of which uses up to 2 MB. One address may have a quarter of them.
 const maxBatches = 64
 
-// lastWord is how long a client has to take what is still said to it when the node ends the batch.
-const lastWord = time.Second
+// drainTimeout is the time a client has to read the remaining responses after the node ends its batch.
+const drainTimeout = time.Second
 
 // batch verifies one credential per line and streams the responses in order.
 func (h *verifyHandler) batch(c *call) error {
@@ -43,9 +42,9 @@ func (h *verifyHandler) batch(c *call) error {
 	}
 	defer h.batches.release(slot)
 
-	d := &dialogue{w: c.w, body: c.r.Body, control: http.NewResponseController(c.w), ctx: ctx, cancel: cancel}
+	d := &duplex{w: c.w, body: c.r.Body, control: http.NewResponseController(c.w), ctx: ctx, cancel: cancel}
 	d.delivered = func(lines int) { h.batches.delivered(slot, lines) }
-	stop := context.AfterFunc(ctx, d.hurry)
+	stop := context.AfterFunc(ctx, d.interrupt)
 	defer stop() // runs before cancel, so that the connection stays usable after a complete batch
 	unwatch := context.AfterFunc(h.stopping, func() { cancel(consensus.ErrClosed) })
 	defer unwatch()
@@ -75,10 +74,9 @@ func (h *verifyHandler) lineHandler(c *call, defaults verdict.Request) *lineHand
 	}
 }
 
-// A dialogue is the body of a request that is read while it is answered. It may last for as long as both sides go on: the
-// next line has the time that an answer has to begin, a line that began has the time of a whole request, and each part of the
-// answer that of a whole answer. Time in which the client waits for the node does not count.
-type dialogue struct {
+// A duplex reads a request body while it writes the response, with no overall time limit. A line must begin within writeTimeout and
+// complete within readTimeout. Each write must complete within writeTimeout. Time that the client waits for the node does not count.
+type duplex struct {
 	w         http.ResponseWriter
 	body      io.Reader
 	control   *http.ResponseController
@@ -86,45 +84,45 @@ type dialogue struct {
 	cancel    context.CancelCauseFunc
 	delivered func(lines int) // called after each successful write
 
-	within bool          // a line has begun; owned by Read
-	spent  time.Duration // waiting for the rest of it; owned by Read
+	midLine bool          // a line has begun; owned by Read
+	spent   time.Duration // waiting for the rest of it; owned by Read
 }
 
-// hurry ends waiting for the client: the node stops, the place is another's, or nobody takes the answers.
-func (d *dialogue) hurry() {
+// interrupt stops waiting for the client after a shutdown, an eviction or a failed write.
+func (d *duplex) interrupt() {
 	_ = d.control.SetReadDeadline(time.Now())
-	_ = d.control.SetWriteDeadline(time.Now().Add(lastWord))
+	_ = d.control.SetWriteDeadline(time.Now().Add(drainTimeout))
 }
 
-func (d *dialogue) Read(b []byte) (int, error) {
+func (d *duplex) Read(b []byte) (int, error) {
 	left := writeTimeout
-	if d.within {
+	if d.midLine {
 		left = readTimeout - d.spent
 	}
 	begin := time.Now()
 	_ = d.control.SetReadDeadline(begin.Add(left))
-	if d.ctx.Err() != nil { // after the deadline was set, so that hurry's stands where both are at it
+	if d.ctx.Err() != nil { // checked after setting the deadline, which may have overwritten that of interrupt
 		return 0, context.Cause(d.ctx)
 	}
 	n, err := d.body.Read(b)
 	if last := bytes.LastIndexByte(b[:n], '\n'); last >= 0 {
-		d.within, d.spent = last < n-1, 0
+		d.midLine, d.spent = last < n-1, 0
 	} else {
-		d.within = d.within || n > 0
+		d.midLine = d.midLine || n > 0
 		d.spent += time.Since(begin)
 	}
 	if err == io.EOF {
-		_ = d.control.SetReadDeadline(time.Time{}) // from now on it would only look as if the client had gone
+		_ = d.control.SetReadDeadline(time.Time{}) // net/http would mistake a later timeout for a disconnect
 	} else if err != nil && d.ctx.Err() != nil {
-		err = context.Cause(d.ctx) // hurry made it end
+		err = context.Cause(d.ctx) // interrupt ended the read
 	}
 	return n, err
 }
 
-func (d *dialogue) Write(b []byte) (int, error) {
+func (d *duplex) Write(b []byte) (int, error) {
 	_ = d.control.SetWriteDeadline(time.Now().Add(writeTimeout))
 	if d.ctx.Err() != nil {
-		_ = d.control.SetWriteDeadline(time.Now().Add(lastWord))
+		_ = d.control.SetWriteDeadline(time.Now().Add(drainTimeout))
 	}
 	n, err := d.w.Write(b)
 	if err == nil {

@@ -27,7 +27,7 @@ import (
 
 const verifyLines = "/v1/verify/batch"
 
-// answers reads the lines that came back.
+// answers parses the response lines.
 func answers(t testing.TB, body []byte) []LineResponse {
 	t.Helper()
 	var all []LineResponse
@@ -41,7 +41,7 @@ func answers(t testing.TB, body []byte) []LineResponse {
 	return all
 }
 
-// short says in a word what became of a line.
+// short returns the result or error code of a line.
 func short(a *LineResponse) string {
 	if a.Error != nil {
 		return a.Error.Code
@@ -49,7 +49,7 @@ func short(a *LineResponse) string {
 	return string(a.Verdict.Result)
 }
 
-// TestVerifyBatch: every line has its own answer, in order, whatever stands beside it.
+// TestVerifyBatch checks that every line gets its own response, in order and independent of other lines.
 func TestVerifyBatch(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
@@ -117,7 +117,7 @@ func TestVerifyBatch(t *testing.T) {
 	}
 }
 
-// TestPanicInALine: what makes the node stumble costs the one line.
+// TestPanicInALine checks that a panic fails only its line.
 func TestPanicInALine(t *testing.T) {
 	w := open(t)
 	f := w.frontWith(t, func(c *Config) { c.SubjectKeys = nil })
@@ -141,8 +141,8 @@ func TestPanicInALine(t *testing.T) {
 	}
 }
 
-// TestProvokedCollisions: the issuer whose key is the generator itself can make all sums of the tables collide. Each of such
-// signatures is answered as it is alone, and so is every good one between them.
+// TestProvokedCollisions uses an issuer whose key is the generator, which can make all table sums collide. Each signature in the batch
+// must get the same verdict as on its own.
 func TestProvokedCollisions(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
@@ -218,7 +218,7 @@ func TestProvokedCollisions(t *testing.T) {
 	}
 }
 
-// FuzzReadLine: whatever stands on a line is read or refused as malformed.
+// FuzzReadLine checks that any line is parsed or rejected as malformed.
 func FuzzReadLine(f *testing.F) {
 	for _, line := range []string{`HT1:ABC`, `{"credential":"a","id":"x"}`, `{"id":7,"credential":"a","validAt":"2026-01-01T00:00:00Z","disclose":true,"acceptStale":false,"nonce":"n","audience":"u"}`, `{`, ``, `{"id":{}}`} {
 		f.Add([]byte(line))
@@ -231,7 +231,7 @@ func FuzzReadLine(f *testing.F) {
 			}
 		}
 		var text []byte
-		text = appendAnswer(text, 1, &id, nil, errInternal.Problem)
+		text = appendResponse(text, 1, &id, nil, errInternal.Problem)
 		var a LineResponse
 		if err := strictjson.Unmarshal(bytes.TrimSuffix(text, []byte("\n")), &a); err != nil || bytes.Count(text, []byte("\n")) != 1 {
 			t.Errorf("the answer to %q is %q: %v", line, text, err)
@@ -239,8 +239,7 @@ func FuzzReadLine(f *testing.F) {
 	})
 }
 
-// TestSwitchInTraffic turns the tables of known keys off and on while batches and single questions are answered: no answer
-// changes, none is missing.
+// TestSwitchInTraffic toggles the tables of known keys during batch and single requests. No response may change or be lost.
 func TestSwitchInTraffic(t *testing.T) {
 	w := open(t)
 	f := w.front(t)

@@ -15,24 +15,23 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// MaxFile is the largest file that a question may hold, in bytes, or text around one; the OFD format itself allows more.
+// MaxFile is the size limit, in bytes, of a file to verify, including any wrapping. The OFD format itself allows more.
 const MaxFile = photo.MaxBytes
 
-// maxFiles is how many files are judged at a time: an OFD file may unpack to 128 MiB, a picture to about as much. One core, where there
-// are several, is left to all that costs less.
+// maxFiles limits the files judged at a time, each of which may decompress to about 128 MiB. It leaves one core for cheaper requests.
 var maxFiles = max(1, min(2, runtime.GOMAXPROCS(0)-1))
 
-// formType is a form as browsers send it: each parameter of Verify a part, the credential among them, as text or file.
+// formType is the media type of a browser form. The credential, as text or file, and each parameter are one part.
 const formType = "multipart/form-data"
 
-// Limits of a form, beside that of its credential.
+// Limits of a form, in addition to MaxFile.
 const (
 	maxFormParts = 16
-	maxFormValue = 2 << 10  // of a parameter
-	maxFormFrame = 64 << 10 // of all that is not the credential
+	maxFormValue = 2 << 10  // bytes per parameter
+	maxFormFrame = 64 << 10 // bytes other than the credential
 )
 
-// readForm reads a question out of a form. Names of parts are not repeated: they may come from anywhere.
+// readForm parses a form. Errors do not repeat the names of parts, which are untrusted input.
 func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 	if boundary == "" {
 		return in, trust.Refuse(trust.Malformed, "the form has no boundary")
@@ -51,15 +50,15 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 		case parts == maxFormParts:
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has more than %d parts", maxFormParts)
 		case found && part.FormName() == "credential":
-			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has two credentials; ask for one at a time")
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has two credentials; send one at a time")
 		case !plainEncoding(part.Header.Get("Content-Transfer-Encoding")):
-			return verdict.Request{}, trust.Refuse(trust.Malformed, "a part of the form has a transfer encoding; parts are sent as they are")
+			return verdict.Request{}, trust.Refuse(trust.Malformed, "a part of the form has a transfer encoding; send parts unencoded")
 		}
 		limit := int64(maxFormValue)
 		var value strings.Builder
 		if part.FormName() == "credential" {
 			limit = MaxFile
-			value.Grow(len(body)) // at once: one copy of the body is what there is room for
+			value.Grow(len(body)) // allocate once: the quota covers only one copy of the body
 		}
 		size, err := io.Copy(&value, io.LimitReader(part, limit+1))
 		switch {
@@ -82,7 +81,7 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 	return withParameters(in, rest)
 }
 
-// plainEncoding reports whether a part is sent as it is.
+// plainEncoding reports whether a transfer encoding leaves the content unchanged.
 func plainEncoding(name string) bool {
 	switch strings.ToLower(name) {
 	case "", "7bit", "8bit", "binary":

@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestVerifyPicture: a picture of a code gets the verdict that its text gets.
-func TestVerifyPicture(t *testing.T) {
+// TestVerifyImage checks that an image of a code gets the same verdict as its text.
+func TestVerifyImage(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
 	good, _ := issue(t, w.own)
@@ -27,7 +27,7 @@ func TestVerifyPicture(t *testing.T) {
 	for _, c := range []struct {
 		name, kind, body string
 		result           verdict.Result
-		want             verdict.Code // none: any
+		want             verdict.Code // empty matches any code
 	}{
 		{"a code", photo.PNG, drawn, verdict.Valid, ""},
 		{"a code under a kind that differs in case", "Image/PNG", drawn, verdict.Valid, ""},
@@ -51,7 +51,7 @@ func TestVerifyPicture(t *testing.T) {
 	}
 }
 
-// blank is a picture of nothing.
+// blank returns an empty image.
 func blank(t *testing.T) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -88,7 +88,7 @@ func form(t *testing.T, parts ...part) (kind, body string) {
 	return w.FormDataContentType(), b.String()
 }
 
-// TestVerifyForm: a form's parts are the credential, whatever it is, and the parameters; all else is refused.
+// TestVerifyForm checks that a form may contain a credential of any format and parameters, and nothing else.
 func TestVerifyForm(t *testing.T) {
 	w := open(t)
 	f := w.front(t)

@@ -10,31 +10,31 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// maxID bounds the id that a caller gives a line, in bytes.
+// maxID is the size limit of a line's id, in bytes.
 const maxID = 256
 
-// A LineAnswer is one line of the answer to POST /v1/verify/batch. It has a verdict, or says why there is none.
+// A LineResponse is one line of the response to POST /v1/verify/batch. It has either a verdict or an error.
 type LineResponse struct {
-	Line    uint64           `json:"line"`        // number of the line that it answers, from 1
-	ID      LineID           `json:"id,omitzero"` // as the line had it
+	Line    uint64           `json:"line"`        // number of the request line, from 1
+	ID      LineID           `json:"id,omitzero"` // copied from the request line
 	Verdict *verdict.Verdict `json:"verdict,omitzero"`
 	Error   *Problem         `json:"error,omitzero"`
 }
 
-// A LineID is what a caller calls a line: the JSON text of a string or a number, or empty.
+// A LineID is the client's name for a line: the JSON text of a string or number, or empty.
 type LineID string
 
 // MarshalJSON returns the text.
 func (id LineID) MarshalJSON() ([]byte, error) { return []byte(id), nil }
 
-// UnmarshalJSON takes any JSON value as it stands.
+// UnmarshalJSON stores any JSON value verbatim.
 func (id *LineID) UnmarshalJSON(text []byte) error {
 	*id = LineID(text)
 	return nil
 }
 
-// readLine reads one line of a batch: an object, or the credential's text alone, which never begins with a brace. asked is
-// what the request asks about all of them. id is a string or a number, or nothing; it is told with an error, too.
+// readLine parses one line of a batch: a JSON object, or a bare credential, which never begins with a brace. It returns the line's id,
+// if valid, even with an error.
 func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id strictjson.Value, err error) {
 	in = defaults
 	if len(text) == 0 {
@@ -42,16 +42,16 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 	}
 	if text[0] != '{' {
 		in.Credential = string(text)
-		return in, id, onlyText(in.Credential)
+		return in, id, rejectFile(in.Credential)
 	}
-	var room [8]strictjson.Member
-	members, err := strictjson.ReadFlat(text, room[:0])
+	var buf [8]strictjson.Member
+	fields, err := strictjson.ReadFlat(text, buf[:0])
 	if err != nil {
 		return verdict.Request{}, id, malformed("", err)
 	}
 	found := false
-	for i := range members {
-		m := &members[i]
+	for i := range fields {
+		m := &fields[i]
 		found = found || m.Name == "credential"
 		if m.Name == "id" {
 			if id, err = m.Value, checkID(&m.Value); err != nil {
@@ -62,12 +62,12 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 	if !found {
 		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: is missing")
 	}
-	for i := range members {
-		if in, err = withField(in, &members[i]); err != nil {
+	for i := range fields {
+		if in, err = withField(in, &fields[i]); err != nil {
 			return verdict.Request{}, id, err
 		}
 	}
-	return in, id, onlyText(in.Credential)
+	return in, id, rejectFile(in.Credential)
 }
 
 func checkID(v *strictjson.Value) error {
@@ -102,16 +102,16 @@ func withField(in verdict.Request, m *strictjson.Member) (verdict.Request, error
 	return p.set(in, m.Value.Text)
 }
 
-// onlyText refuses files: they take their room and their time one by one.
-func onlyText(credential string) error {
+// rejectFile rejects files in a batch, because each needs its own memory quota and slot.
+func rejectFile(credential string) error {
 	if formats.IsFile(credential) {
-		return trust.Refuse(trust.Malformed, "credential: a file is asked about with POST /v1/verify")
+		return trust.Refuse(trust.Malformed, "credential: send files to POST /v1/verify")
 	}
 	return nil
 }
 
-// appendAnswer appends one line of the answer: a verdict, or the problem where that is none.
-func appendAnswer(dst []byte, number uint64, id *strictjson.Value, v *verdict.Verdict, p Problem) []byte {
+// appendResponse appends one response line with v, or with p if v is nil.
+func appendResponse(dst []byte, number uint64, id *strictjson.Value, v *verdict.Verdict, p Problem) []byte {
 	start := len(dst)
 	dst = append(dst, `{"line":`...)
 	dst = strconv.AppendUint(dst, number, 10)
@@ -127,7 +127,7 @@ func appendAnswer(dst []byte, number uint64, id *strictjson.Value, v *verdict.Ve
 	}
 	text, err := strictjson.Marshal(p)
 	if err != nil {
-		return dst[:start] // plain texts of this package always have a form
+		return dst[:start] // unreachable: a Problem always encodes
 	}
 	return append(append(append(dst, `,"error":`...), text...), "}\n"...)
 }

@@ -48,7 +48,7 @@ func (h *lineHandler) End(number uint64, err error, out []byte) []byte {
 	default:
 		err = trust.Refuse(trust.Malformed, "the body was truncated or paused for too long")
 	}
-	return appendAnswer(out, number, &strictjson.Value{}, nil, loggedProblem(h.log, h.route, err))
+	return appendResponse(out, number, &strictjson.Value{}, nil, loggedProblem(h.log, h.route, err))
 }
 
 // Handle judges a chunk of lines against one state of the registry and verifies their signatures together.
@@ -73,7 +73,7 @@ func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byt
 		} else {
 			h.guard(func() { v = verifier.conclude(l.in, credentials[i], l.parseErr) })
 		}
-		out = appendAnswer(out, lines[i].Number, &l.id, v, p)
+		out = appendResponse(out, lines[i].Number, &l.id, v, p)
 	}
 	return out
 }

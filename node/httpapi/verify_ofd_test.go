@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestVerifyOFD: a file reaches the verdict whole, and what is no file of that kind is refused.
+// TestVerifyOFD checks that an OFD file is judged in full and that other files are rejected.
 func TestVerifyOFD(t *testing.T) {
 	f := open(t).front(t)
 	a := ofdtest.NewAuthority(t, "")
@@ -40,7 +40,7 @@ func TestVerifyOFD(t *testing.T) {
 	}
 }
 
-// noise is what deflate cannot pack.
+// noise returns incompressible bytes.
 func noise(n int) []byte {
 	b := make([]byte, n)
 	x := uint32(1)

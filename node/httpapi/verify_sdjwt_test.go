@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestVerifySDJWT: the media type takes a longer body than text does, and the question in the query reaches the verdict.
+// TestVerifySDJWT checks that long SD-JWTs are accepted and that query parameters affect the verdict.
 func TestVerifySDJWT(t *testing.T) {
 	w := open(t)
 	f := w.front(t)

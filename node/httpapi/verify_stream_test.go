@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A stream is a batch under way, over a connection that holds not one byte by itself. Its time is a bubble's.
+// A stream is a batch in flight on an unbuffered connection in a synctest bubble.
 type stream struct {
 	*Server
 	listener *pipes
@@ -27,14 +27,14 @@ type stream struct {
 	ended    chan error
 }
 
-// streaming runs f with a server that has no registry, so that every line is answered quickly, inside a bubble.
+// streaming runs f in a bubble against a server with an empty registry, so that lines are cheap.
 func streaming(t *testing.T, g func(t testing.TB) *access.Gate, f func(t *testing.T, s *stream)) {
 	w := open(t)
 	synctest.Test(t, func(t *testing.T) {
 		front := w.frontWith(t, func(c *Config) {
-			c.Reader, c.Gate, c.Consistency = picture{view: registry.New(registry.View{})}, g(t), never{}
+			c.Reader, c.Gate, c.Consistency = fixedView{view: registry.New(registry.View{})}, g(t), never{}
 		})
-		front.handlers.verify.cores = make(chan struct{}, 1) // whoever keeps the turn keeps out all others, on any machine
+		front.handlers.verify.cores = make(chan struct{}, 1) // a batch that kept its core would block all others
 		l := &pipes{conns: make(chan net.Conn), done: make(chan struct{})}
 		s := &stream{Server: front.Server, listener: l, ended: make(chan error, 1)}
 		go func() { s.ended <- s.Serve(l) }()
@@ -63,7 +63,7 @@ func (s *stream) say(text string) error {
 	return err
 }
 
-// begin sends the first piece and reads the answer's head.
+// begin sends the first piece and reads the response header.
 func (s *stream) begin(t *testing.T, text string) {
 	t.Helper()
 	if _, err := io.WriteString(s.conn, streamHead); err != nil {
@@ -79,7 +79,7 @@ func (s *stream) begin(t *testing.T, text string) {
 	s.answer = bufio.NewReader(resp.Body)
 }
 
-// expect reads one answer and checks what it says.
+// expect reads one response line and checks its number and content.
 func (s *stream) expect(t *testing.T, line int, word string) {
 	t.Helper()
 	text, err := s.answer.ReadString('\n')
@@ -90,7 +90,7 @@ func (s *stream) expect(t *testing.T, line int, word string) {
 
 func admitAll(t testing.TB) *access.Gate { return everybody(t) }
 
-// TestLongBatch: who sends a line now and then and takes the answers is served for as long as that goes on.
+// TestLongBatch checks that a slow batch has no overall time limit while slots are free.
 func TestLongBatch(t *testing.T) {
 	streaming(t, admitAll, func(t *testing.T, s *stream) {
 		s.begin(t, "a\n")
@@ -115,7 +115,7 @@ func TestLongBatch(t *testing.T) {
 	})
 }
 
-// TestSlowLines: a line that is begun has ten seconds, and the next one thirty; then the last answer says so.
+// TestSlowLines checks that a line has 30 seconds to begin and 10 to complete, and that the last response reports the timeout.
 func TestSlowLines(t *testing.T) {
 	for _, c := range []struct {
 		name, piece string
@@ -152,7 +152,7 @@ func TestSlowLines(t *testing.T) {
 	}
 }
 
-// TestNeverReads: a client that takes no answers is not read for long, and is done with after half a minute.
+// TestNeverReads checks that the server stops reading from a client that reads no responses, and disconnects it after 30 seconds.
 func TestNeverReads(t *testing.T) {
 	streaming(t, admitAll, func(t *testing.T, s *stream) {
 		if _, err := io.WriteString(s.conn, streamHead); err != nil {
@@ -172,7 +172,7 @@ func TestNeverReads(t *testing.T) {
 	})
 }
 
-// TestStopDuringBatch: a node that stops answers what it has read, says that it stops, and is not held up.
+// TestStopDuringBatch checks that a stopping node responds to the lines it has read, reports the shutdown, and does not wait.
 func TestStopDuringBatch(t *testing.T) {
 	streaming(t, admitAll, func(t *testing.T, s *stream) {
 		s.begin(t, "a\nb\nc")
@@ -189,7 +189,7 @@ func TestStopDuringBatch(t *testing.T) {
 			t.Errorf("Shutdown = %v, want that it need not wait", err)
 		}
 	})
-	streaming(t, admitAll, func(t *testing.T, s *stream) { // nor by one who takes nothing
+	streaming(t, admitAll, func(t *testing.T, s *stream) { // a client that does not read must not delay it either
 		if _, err := io.WriteString(s.conn, streamHead); err != nil {
 			t.Fatal(err)
 		}
@@ -205,7 +205,7 @@ func TestStopDuringBatch(t *testing.T) {
 	})
 }
 
-// TestBatchRate: each credential counts against the rate, a batch waits for it, and single questions still get through.
+// TestBatchRate checks that a batch waits for the rate limit per credential while single requests still pass.
 func TestBatchRate(t *testing.T) {
 	limited := func(t testing.TB) *access.Gate { return gate(t, []string{"127.0.0.0/8"}, 10, 40) }
 	streaming(t, limited, func(t *testing.T, s *stream) {
@@ -230,9 +230,8 @@ func TestBatchRate(t *testing.T) {
 	})
 }
 
-// TestBatchGivesWay: when all places for batches are taken, who comes from another address gets that of the longest batch of the address
-// with most, whose last answer says so.
-func TestBatchGivesWay(t *testing.T) {
+// TestBatchEviction checks that a new address evicts the oldest batch of the address with the most slots, which ends with busy.
+func TestBatchEviction(t *testing.T) {
 	streaming(t, admitAll, func(t *testing.T, s *stream) {
 		s.handlers.verify.batches = newSlots(2, 2)
 		s.begin(t, "a\n")
@@ -251,7 +250,7 @@ func TestBatchGivesWay(t *testing.T) {
 	})
 }
 
-// TestManyBatches: batches beyond what is answered at a time are refused at once, one address before all.
+// TestManyBatches checks that batches beyond the total or per-address limit are rejected immediately.
 func TestManyBatches(t *testing.T) {
 	synctest.Test(t, testFairShares) // the clock is stopped, so no batch is slow
 	f := open(t).front(t)
@@ -266,7 +265,7 @@ func testFairShares(t *testing.T) {
 	for i, c := range []struct {
 		from  string
 		want  bool
-		ended string // who has given up a place by then
+		ended string // the batches evicted so far
 	}{
 		{"10.0.0.1:1", true, ""}, {"10.0.0.1:2", true, ""}, {"10.0.0.1:3", false, ""}, {"10.0.0.2:1", true, ""}, {"10.0.0.3:1", true, ""},
 		{"10.0.0.2:2", false, ""}, {"10.0.0.4:1", true, "10.0.0.1:1"}, {"10.0.0.5:1", false, "10.0.0.1:1"},

@@ -1,8 +1,7 @@
-// Package ndjson answers questions that come one a line, in their order: NDJSON in, NDJSON out.
+// Package ndjson processes a stream of requests, one per line, and writes one response per line in the same order.
 //
-// It promises that memory does not grow with the number of lines: Answer holds a few parts of up to Together lines, and reads on
-// only as fast as answers are taken. What is wrong with one line is that line's own answer. Whoever asks one question and
-// waits gets the answer at once: a part is closed when no further line has arrived.
+// Memory does not grow with the number of lines: Process keeps a few chunks and reads only as fast as the responses are consumed. A bad
+// line affects only its own response. A chunk closes as soon as no further line is buffered, so a single line is handled immediately.
 //
-// What a question means and how its answer looks is the Judge's business. docs/http-api.md has the form of both.
+// The Handler defines the meaning of requests and responses; see docs/http-api.md.
 package ndjson

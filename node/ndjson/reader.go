@@ -9,57 +9,56 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 )
 
-// Limits of what comes in.
+// Limits of the input.
 const (
-	// Together is how many lines are judged together at most.
+	// MaxChunkLines is the maximum number of lines handled together.
 	MaxChunkLines = 64
-	// MaxLine is the longest line that is read, in bytes: an SD-JWT of the largest size with what is asked about it.
+	// MaxLine is the size limit of a line in bytes: the largest SD-JWT plus its parameters.
 	MaxLine = sdjwt.MaxSize + 8<<10
-	// MaxSkipped is how much of a line that is too long is passed over to reach the next one: as much as the largest file has
-	// that may be asked about alone. Whoever sends more has no line to follow.
+	// MaxSkipped is the number of bytes of an oversized line that are skipped to find the next line.
 	MaxSkipped = 8 << 20
 
-	enough = 64 << 10 // bytes after which a part takes no further line
-	room   = 64 << 10 // of the buffer that is read into
+	chunkBytes = 64 << 10 // a chunk of this size accepts no further line
+	bufferSize = 64 << 10 // of the reader
 )
 
 // ErrEndless is returned for a line that does not end within MaxSkipped bytes.
 var ErrEndless = errors.New("a line does not end")
 
-// A Line is one line without its end.
+// A Line is one line without its terminator.
 type Line struct {
 	Number  uint64 // from 1
-	Text    []byte // good until the Judge returns
+	Text    []byte // valid until Handle returns
 	TooLong bool   // it had more than MaxLine bytes; Text is empty
 }
 
-// A part is lines that are judged together, and their answers.
-type part struct {
-	data    []byte // the lines' bytes, one after the other
+// A chunk is a group of lines that are handled together, and their responses.
+type chunk struct {
+	data    []byte // the concatenated lines
 	ends    []int  // of each line in data
 	tooLong [MaxChunkLines]bool
 	first   uint64 // number of the first line
 
-	lines   []Line
-	answers []byte
-	judged  chan struct{} // holds a token once answers is complete
+	lines     []Line
+	responses []byte
+	handled   chan struct{} // receives a value once responses is complete
 }
 
-func (p *part) reset() {
-	p.data, p.ends, p.lines, p.answers = keep(p.data), p.ends[:0], p.lines[:0], keep(p.answers)
+func (p *chunk) reset() {
+	p.data, p.ends, p.lines, p.responses = reuse(p.data), p.ends[:0], p.lines[:0], reuse(p.responses)
 	clear(p.tooLong[:])
 }
 
-// keep empties b for the next use. A rare large one is not held on to.
-func keep(b []byte) []byte {
-	if cap(b) > 8*enough {
+// reuse empties b, or discards it if it is unusually large.
+func reuse(b []byte) []byte {
+	if cap(b) > 8*chunkBytes {
 		return nil
 	}
 	return b[:0]
 }
 
-// split makes the lines of what was read.
-func (p *part) split() {
+// split fills lines from data.
+func (p *chunk) split() {
 	start := 0
 	for i, end := range p.ends {
 		p.lines = append(p.lines, Line{Number: p.first + uint64(i), Text: p.data[start:end:end], TooLong: p.tooLong[i]})
@@ -67,17 +66,17 @@ func (p *part) split() {
 	}
 }
 
-// A reader takes lines out of a stream.
+// A reader splits a stream into lines.
 type reader struct {
 	in   *bufio.Reader
 	read uint64 // lines
 }
 
-// fill reads the next lines into p: one, for which it waits, and those that have arrived with it. An error says why no
-// further line comes; io.EOF is the proper end. p may hold lines all the same.
-func (r *reader) fill(p *part) error {
+// fill waits for one line and adds it to p, with any further lines already buffered. An error, normally io.EOF, ends the stream; p may
+// still contain lines.
+func (r *reader) fill(p *chunk) error {
 	p.first = r.read + 1
-	for len(p.ends) < MaxChunkLines && len(p.data) < enough && (len(p.ends) == 0 || r.arrived()) {
+	for len(p.ends) < MaxChunkLines && len(p.data) < chunkBytes && (len(p.ends) == 0 || r.arrived()) {
 		if err := r.line(p); err != nil {
 			return err
 		}
@@ -87,13 +86,12 @@ func (r *reader) fill(p *part) error {
 
 // arrived reports whether the next line can be read without waiting.
 func (r *reader) arrived() bool {
-	held, _ := r.in.Peek(r.in.Buffered()) // what is buffered can be peeked at
+	held, _ := r.in.Peek(r.in.Buffered()) // cannot fail for buffered bytes
 	return bytes.IndexByte(held, '\n') >= 0
 }
 
-// line reads one line into p. The last one needs no line feed, but the stream must have ended properly: of one that broke off,
-// half a line is no line.
-func (r *reader) line(p *part) error {
+// line reads one line into p. The last line needs no newline if the stream ends with io.EOF; after another error it is discarded.
+func (r *reader) line(p *chunk) error {
 	start, skipped, tooLong := len(p.data), 0, false
 	for {
 		piece, err := r.in.ReadSlice('\n')
@@ -101,7 +99,7 @@ func (r *reader) line(p *part) error {
 			skipped += len(piece)
 		} else {
 			p.data = append(p.data, piece...)
-			if tooLong = len(p.data)-start > MaxLine+2; tooLong { // the line's end counts for nothing
+			if tooLong = len(p.data)-start > MaxLine+2; tooLong { // allow for CRLF
 				skipped, p.data = len(p.data)-start, p.data[:start]
 			}
 		}

@@ -1,12 +1,12 @@
 package verdict
 
-// Advice is what whoever checks a credential, at a counter or on the road, can do now about a finding.
+// Advice tells the person who checks a credential what to do about a finding.
 type Advice struct {
 	ZH string `json:"zh"`
 	EN string `json:"en"`
 }
 
-// Advice for what was not read: nothing was judged, so nobody is turned away as a forger.
+// Advice for unreadable input. Nothing was judged, so the holder is not suspected of forgery.
 var (
 	scanAgain = Advice{
 		"请重新扫描，或重新发送完整内容，不要手工抄录。仍读不出时，请持证人刷新证照码，或出示证照的 OFD 文件。",
@@ -14,7 +14,7 @@ var (
 	}
 	smaller = Advice{
 		"请出示证照码，或换用较小的文件或照片。",
-		"Ask for the credential's code, or use a smaller file or picture.",
+		"Ask for the credential's code, or use a smaller file or image.",
 	}
 	showCredential = Advice{
 		"请持证人打开证照自己的二维码，或出示证照的 OFD 文件。",
@@ -26,11 +26,11 @@ var (
 	}
 	photographAgain = Advice{
 		"请重拍：二维码完整、清晰、光线均匀，并占画面三分之一以上。",
-		"Take the picture again: the whole code, sharp, evenly lit, and filling a third of the picture.",
+		"Take the photo again: the whole code, sharp, evenly lit, and filling a third of the image.",
 	}
-	otherPicture = Advice{
+	otherImage = Advice{
 		"请直接扫描二维码，或发送截图，或改存为 JPEG、PNG 后再试（苹果手机：设置 › 相机 › 格式 › 兼容性最佳）。",
-		"Scan the code itself, send a screenshot, or save the picture as JPEG or PNG (iPhone: Settings › Camera › Formats › Most Compatible).",
+		"Scan the code itself, send a screenshot, or save the image as JPEG or PNG (iPhone: Settings › Camera › Formats › Most Compatible).",
 	}
 	oneCode = Advice{
 		"请一次只出示一份证照、一个二维码。",
@@ -38,7 +38,7 @@ var (
 	}
 )
 
-// Advice for what could not be decided: it is no reason to accept a credential, and none to refuse it.
+// Advice for undecided findings, which justify neither accepting nor rejecting the credential.
 var (
 	otherForm = Advice{
 		"请再试一次，或请持证人改用证照码或另一份文件。仍不行时，请联系本节点的运维人员。",
@@ -50,23 +50,23 @@ var (
 	}
 	askAgainLater = Advice{
 		"请稍后再试。急需办理时，请向发证机关核实。",
-		"Ask again later. Where it cannot wait, ask the authority that issued the credential.",
+		"Try again later. If it is urgent, ask the authority that issued the credential.",
 	}
 	askIssuer = Advice{
 		"请向发证机关核实后再办理。",
-		"Ask the authority that issued the credential before you go on.",
+		"Ask the authority that issued the credential before you proceed.",
 	}
 	transferring = Advice{
 		"请稍后再试，或向转出地和转入地的机关核实。",
-		"Ask again later, or ask the authorities on both sides of the transfer.",
+		"Try again later, or ask the authorities on both sides of the transfer.",
 	}
 	askAboutPast = Advice{
 		"请查询现在或过去的时间。",
-		"Ask about now or about a moment in the past.",
+		"Request the current time or a time in the past.",
 	}
 )
 
-// Advice for credentials that are not to be accepted.
+// Advice for credentials that must be rejected.
 var (
 	suspectForgery = Advice{
 		"不予接受。请持证人重新出示原始证照码或原始文件；结果仍相同时，按本单位关于涉嫌伪造的规定处理。",
@@ -74,19 +74,19 @@ var (
 	}
 	issuerToCorrect = Advice{
 		"不予接受。持证人有异议时，请其联系发证机关：只有发证机关能更正自己的登记或重新签发。",
-		"Do not accept it. If the holder objects, send him to the authority that issued it: it alone can have its entry corrected, or issue the credential anew.",
+		"Do not accept it. If the holder objects, refer them to the issuing authority: only it can correct its entry or reissue the credential.",
 	}
-	issueAnew = Advice{
+	reissue = Advice{
 		"不予接受。请持证人向现在的发证机关申请重新签发。",
-		"Do not accept it. The holder can have it issued anew by the authority that is responsible now.",
+		"Do not accept it. The holder can have it reissued by the authority that is now responsible.",
 	}
 	showFromApp = Advice{
 		"请持证人在自己的证照应用中针对本次核验重新出示，不要使用截图或转发的内容。",
-		"Ask the holder to show it again from his own app, for this check; a screenshot or something forwarded will not do.",
+		"Ask the holder to present it again from their own app, for this check. Screenshots and forwarded copies do not work.",
 	}
 	refreshCode = Advice{
 		"请持证人在自己的证照应用中刷新证照码，再扫一次。",
-		"Ask the holder to refresh the code in his own app, and scan it again.",
+		"Ask the holder to refresh the code in their own app, and scan it again.",
 	}
 	newCopy = Advice{
 		"请持证人为本次用途重新出具加注件，或出示证照码。",
@@ -106,11 +106,11 @@ var (
 	}
 	ended = Advice{
 		"不予接受。持证人有异议时，请其联系发证机关。",
-		"Do not accept it. If the holder objects, send him to the authority that issued it.",
+		"Do not accept it. If the holder objects, refer them to the issuing authority.",
 	}
 	showNewer = Advice{
 		"请持证人出示取代它的新证照。",
-		"Ask for the newer credential that took its place.",
+		"Ask for the newer credential that replaced it.",
 	}
 	activate = Advice{
 		"请持证人先激活证照，再重新出示。",
@@ -118,7 +118,7 @@ var (
 	}
 )
 
-// Advice for what passed with something to know.
+// Advice for findings that pass with a note.
 var (
 	nothing = Advice{
 		"无需处理。",
@@ -126,14 +126,14 @@ var (
 	}
 	compareHolder = Advice{
 		"请核对出示者是否为持证人本人。",
-		"Compare whoever shows it with the person that it names.",
+		"Check that the person presenting it is the person it names.",
 	}
 	statusByOtherMeans = Advice{
 		"重要事项请向发证机关核实证照现状。",
-		"Where much depends on it, ask the authority that issued it whether it still stands.",
+		"For important matters, ask the issuing authority whether it is still valid.",
 	}
 	freshIfItMatters = Advice{
 		"重要事项请在数据更新后再次核验。",
-		"Where much depends on it, check again when the data is fresh.",
+		"For important matters, check again when the data is fresh.",
 	}
 )

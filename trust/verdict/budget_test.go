@@ -11,8 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestSpentAnywhere: wherever the work ends, in reading or in judging, the answer is the right one or that it costs too much:
-// never another result, and no step that was cut short.
+// TestSpentAnywhere checks that any budget yields either the correct verdict or too-costly, never a partial result.
 func TestSpentAnywhere(t *testing.T) {
 	code := must(qrcode.Encode(claims(), keys().policeKey, nil))
 	codes := newWorld(t).shown()

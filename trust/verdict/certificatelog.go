@@ -23,15 +23,15 @@ type certificateLog struct {
 	budget       *budget.Budget
 }
 
-// The reasons for which it is not settled whether a certificate was revoked.
+// Errors returned when it is unknown whether a certificate was revoked.
 var (
 	errUnreadable = errors.New("the status log cannot be read")
 	errSuspended  = errors.New("the certificate is suspended, or of another status")
 	errCRLLapsed  = errors.New("the last CRL of the certificate's CA is past its period of grace")
 )
 
-// revoked returns since when any of these authorities of a province has ended a certificate, by its own word or by a CRL of the
-// CA. Where their lists of that CA stopped coming, that it was not ended is not known.
+// revoked returns the earliest time at which one of the authorities gave c a final status, directly or through a CRL, or 0 if none did.
+// It returns an error if the status is unknown, for example because the CA's last CRL has lapsed.
 func (l certificateLog) revoked(c *certs.Certificate, authorities []string) (since trust.Time, err error) {
 	if l.status == nil {
 		return 0, errors.New("no status logs are configured")
@@ -48,7 +48,7 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities []string) (sin
 		}
 		state := statuslog.Fold(entries, l.validAt)
 		if now := statuslog.Fold(entries, l.now); now.Status.Final() && !state.Status.Final() {
-			state = now // who has the key since then writes whatever date is asked about
+			state = now // a thief of the key can backdate signatures, so this applies to any requested time
 		}
 		switch {
 		case state.Status == 0 || state.Status == statuslog.StatusValid:
@@ -73,8 +73,8 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities []string) (sin
 	return 0, nil
 }
 
-// newestCRL returns the event of the newest CRL of a CA that one of these authorities of a province took in, or nil. It may be under
-// another key than the certificate asked about: many CAs that change their key sign all their lists with the new one.
+// newestCRL returns the event of the newest CRL of a CA that one of the authorities imported, or nil. Any key of the CA counts, because
+// many CAs sign all CRLs with the new key after a rotation.
 func (l certificateLog) newestCRL(ca certs.Name, authorities []string) (newest *statuslog.Entry, err error) {
 	for _, crl := range l.province.CRLs(ca) {
 		for _, authority := range authorities {
@@ -92,8 +92,8 @@ func (l certificateLog) newestCRL(ca certs.Name, authorities []string) (newest *
 	return newest, nil
 }
 
-// crlAge reports whether the newest list of a CA is past its next update, and past grace too, for a certificate that ends at
-// notAfter: one that has ended needs no further list. What a withdrawn province said last does not age.
+// crlAge reports whether a CRL is past its next update (stale) and past the grace period (lapsed). A certificate needs no CRL after
+// notAfter. The data of a withdrawn province does not age.
 func (l certificateLog) crlAge(newest *statuslog.Entry, notAfter trust.Time) (stale, lapsed bool) {
 	if l.province.Entry.Status == national.Withdrawn {
 		return false, false
@@ -103,12 +103,12 @@ func (l certificateLog) crlAge(newest *statuslog.Entry, notAfter trust.Time) (st
 	return moment > newest.Expires, moment > newest.Expires.Add(grace)
 }
 
-// timeStampers returns the certificates of the province's anchors with that role that were granted and in force at a
-// moment, and neither compromised nor revoked since: why a certificate was revoked is not known. A CA's anchor stamps nothing by those below it.
+// timeStampers returns the certificates of the timeStamp anchors that were granted and in force at the given time. It excludes CAs, and
+// anchors compromised or revoked at any time, because the reason for a revocation is unknown.
 func (l certificateLog) timeStampers(at trust.Time) (found []*certs.Certificate) {
 	for _, a := range l.province.List.Evaluated().Anchors {
 		if !a.HasRole(list.RoleTimeStamp) || a.Certificate.CA || !a.CompromisedSince.IsZero() {
-			continue // who has its key can write any time
+			continue // a thief of the key could stamp any time
 		}
 		if then, _, _ := a.StatusAt(at); then != list.Granted {
 			continue
@@ -122,7 +122,7 @@ func (l certificateLog) timeStampers(at trust.Time) (found []*certs.Certificate)
 			if i > 0 && i == len(path)-1 {
 				break // the national root
 			}
-			since, err := l.revoked(c, speakersOf(l.province, a, path, i))
+			since, err := l.revoked(c, responsibleFor(l.province, a, path, i))
 			good = good && err == nil && since == 0
 		}
 		if good {

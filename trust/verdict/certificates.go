@@ -11,21 +11,20 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A behind is one certificate that the signature rests on, and what the status log knows it by.
-type behind struct {
-	at       int // in the path, the signer's first
-	subject  trust.Subject
-	notAfter trust.Time
-	issuer   *certs.Certificate // nil: it stands for itself
-	speakers []string           // the authorities whose word about it counts
+// A pathCertificate is one certificate of the signer's path, with its subject in the status log.
+type pathCertificate struct {
+	at          int // index in the path; 0 is the signer
+	subject     trust.Subject
+	notAfter    trust.Time
+	issuer      *certs.Certificate // nil at the end of the path
+	authorities []string           // those whose events about it count
 }
 
-// judgeCertificates looks up every certificate that the signature rests on, national roots aside: those stand and
-// fall with the national list.
+// judgeCertificates checks the status of every certificate in the path except a national root, which the national list governs.
 func (j *judgement) judgeCertificates(v *Verdict, s *signer, f *statusFacts) {
 	subjects := s.province.PathSubjects(s.anchor)
 	for at, c := range s.path {
-		b := behind{at: at, notAfter: c.NotAfter}
+		b := pathCertificate{at: at, notAfter: c.NotAfter}
 		if at+1 < len(s.path) {
 			b.issuer = s.path[at+1]
 		}
@@ -33,18 +32,18 @@ func (j *judgement) judgeCertificates(v *Verdict, s *signer, f *statusFacts) {
 		switch {
 		case i > 0 && b.issuer == nil:
 			return // the national root
-		case i < 0 || s.other:
+		case i < 0 || s.renewed:
 			b.subject = statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
 		default:
 			b.subject = subjects[i]
 		}
-		b.speakers = speakersOf(s.province, s.anchor, s.path, at)
+		b.authorities = responsibleFor(s.province, s.anchor, s.path, at)
 		j.judgeCertificate(v, s, f, &b)
 	}
 }
 
 // responsibleFor returns the authorities whose events about path[i] count: the anchor's own, and those that list the issuing CA.
-func speakersOf(p *registry.Province, a *list.Anchored, path []*certs.Certificate, i int) []string {
+func responsibleFor(p *registry.Province, a *list.Anchored, path []*certs.Certificate, i int) []string {
 	all := []string{a.Authority}
 	if i+1 == len(path) {
 		return all
@@ -57,19 +56,19 @@ func speakersOf(p *registry.Province, a *list.Anchored, path []*certs.Certificat
 	return all
 }
 
-func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *behind) {
-	for _, authority := range b.speakers {
-		entries, err := j.s.Events(s.anchor.Province, authority, statuslog.KindCertificate, b.subject)
+func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *pathCertificate) {
+	for _, authority := range b.authorities {
+		entries, err := j.status.Events(s.anchor.Province, authority, statuslog.KindCertificate, b.subject)
 		if err != nil {
-			v.find(StatusUnavailable, "")
+			v.report(StatusUnavailable, "")
 			return
 		}
 		if len(entries) == 0 {
 			continue
 		}
 		state := statuslog.Fold(entries, j.validAt)
-		if now := statuslog.Fold(entries, j.q.Now); now.Status == statuslog.StatusRevoked && (state.Status == 0 || state.Status == statuslog.StatusValid) {
-			state = now // who has the key since then writes whatever date is asked about
+		if now := statuslog.Fold(entries, j.in.Now); now.Status == statuslog.StatusRevoked && (state.Status == 0 || state.Status == statuslog.StatusValid) {
+			state = now // a thief of the key can backdate signatures, so this applies to any requested time
 		}
 		j.judgeCertificateState(v, s, f, b, state)
 	}
@@ -78,61 +77,60 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *b
 	}
 	// Once a CRL of a CA has been imported, each further one must arrive in time. Without any, only the authority's events count.
 	log := j.certificateLog(s)
-	newest, err := log.newestCRL(b.issuer.Subject(), b.speakers)
+	newest, err := log.newestCRL(b.issuer.Subject(), b.authorities)
 	if err != nil {
-		v.find(StatusUnavailable, "")
+		v.report(StatusUnavailable, "")
 		return
 	}
 	if newest == nil {
 		return
 	}
-	detail := fmt.Sprintf("certificate %d of the path: the last CRL of its CA was good until %s", b.at+1, newest.Expires)
+	detail := fmt.Sprintf("certificate %d of the path: the last CRL of its CA was valid until %s", b.at+1, newest.Expires)
 	switch stale, lapsed := log.crlAge(newest, b.notAfter); {
 	case lapsed:
-		v.find(CRLPastGrace, detail)
+		v.report(CRLPastGrace, detail)
 	case stale:
-		v.find(CRLStale, detail)
+		v.report(CRLStale, detail)
 	}
 }
 
 func (j *judgement) certificateLog(s *signer) certificateLog {
-	return certificateLog{status: j.s, province: s.province, policy: &j.v.National.Policy, now: j.q.Now, validAt: j.validAt, budget: j.q.Budget}
+	return certificateLog{status: j.status, province: s.province, policy: &j.view.National.Policy, now: j.in.Now, validAt: j.validAt, budget: j.in.Budget}
 }
 
-// judgeCertificateState judges a word about a certificate. One that was ended after the signing leaves what it signed
-// before, but the time of signing is the signer's own word: only where the reason excludes that somebody else had the
-// key, or where the log knew the credential before, is it believed.
-func (j *judgement) judgeCertificateState(v *Verdict, s *signer, f *statusFacts, b *behind, state statuslog.State) {
+// judgeCertificateState judges the status of a certificate. A revocation spares earlier signatures, but the signer states the signing
+// time. That time is trusted only if the status rules out key theft, or if a time stamp or an earlier log event confirms it.
+func (j *judgement) judgeCertificateState(v *Verdict, s *signer, f *statusFacts, b *pathCertificate, state statuslog.State) {
 	detail := fmt.Sprintf("certificate %d of the path: %s since %s", b.at+1, state.Status, state.Since)
-	issued := j.c.Issued
-	if j.proved { // a time stamp says when
+	issued := j.cred.Issued
+	if j.proved { // by a time stamp
 		issued = j.issued
 	}
 	later := !issued.IsZero() && issued < state.Since
 	switch {
 	case state.Status == 0 || state.Status == statuslog.StatusValid:
 	case state.Status == statuslog.StatusSuspended && j.pastGrace(s):
-		v.find(CertificateSuspendedPastGrace, detail)
+		v.report(CertificateSuspendedPastGrace, detail)
 	case state.Status == statuslog.StatusSuspended && later:
-		v.find(CertificateSuspendedLater, detail)
+		v.report(CertificateSuspendedLater, detail)
 	case state.Status == statuslog.StatusSuspended:
-		v.find(CertificateSuspended, detail)
+		v.report(CertificateSuspended, detail)
 	case !state.Status.Final():
-		v.find(CertificateStatusOther, detail)
+		v.report(CertificateStatusOther, detail)
 	case !later:
-		v.find(CertificateRevoked, detail)
+		v.report(CertificateRevoked, detail)
 	case state.Status != statuslog.StatusRevoked:
-		v.find(CertificateRevokedLater, detail)
+		v.report(CertificateRevokedLater, detail)
 	case j.proved:
-		v.find(CertificateRevokedLater, detail+"; a time stamp proves that the signature is older")
+		v.report(CertificateRevokedLater, detail+"; a time stamp proves that the signature is older")
 	case f.recordedBefore(state.Since):
-		v.find(CertificateRevokedLater, detail+"; the log knew the credential before")
+		v.report(CertificateRevokedLater, detail+"; the log has an earlier event about the credential")
 	default:
-		v.find(CertificateRevokedUnproven, detail)
+		v.report(CertificateRevokedUnproven, detail)
 	}
 }
 
-// recordedBefore reports whether the issuer's authority spoke about the credential before t, by the log's time.
+// recordedBefore reports whether the log recorded an event about the credential before t.
 func (f *statusFacts) recordedBefore(t trust.Time) bool {
 	return slices.ContainsFunc(f.entries, func(e statuslog.Entry) bool { return e.Recorded < t })
 }

@@ -2,7 +2,7 @@ package verdict
 
 import "testing"
 
-// TestConcludeFailsClosed: a step that nobody took is no step that passed.
+// TestConcludeFailsClosed checks that a skipped step does not count as passed.
 func TestConcludeFailsClosed(t *testing.T) {
 	all := func() *Verdict {
 		v := newVerdict(Input{})
@@ -35,7 +35,7 @@ func TestConcludeFailsClosed(t *testing.T) {
 	}
 }
 
-// TestInvalidIsJudged: what was not read as a credential is never called invalid.
+// TestInvalidIsJudged checks that unreadable input is never reported as invalid.
 func TestInvalidIsJudged(t *testing.T) {
 	for code, m := range reasons {
 		if m.Step == StepStructure && m.Outcome == Failed || m.Step != StepStructure && m.Outcome == Unread {

@@ -100,7 +100,7 @@ func readCases(t *testing.T, root string) (cases []*dccCase) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if name = filepath.ToSlash(name); name == "png/index.json" { // no case: what the images hold
+		if name = filepath.ToSlash(name); name == "png/index.json" { // an index of the images, not a case
 			continue
 		}
 		c := &dccCase{name: name}
@@ -119,7 +119,7 @@ func readCases(t *testing.T, root string) (cases []*dccCase) {
 	return cases
 }
 
-// readCase reads a file; one that is not there leaves v as it is.
+// readCase decodes a file into v. A missing file leaves v unchanged.
 func readCase(t *testing.T, path string, v any) {
 	t.Helper()
 	data, err := os.ReadFile(path)
@@ -134,7 +134,7 @@ func readCase(t *testing.T, path string, v any) {
 	}
 }
 
-// readClock reads the ways in which the cases write their clock; zero means that there is none.
+// readClock parses the time formats that the cases use. It returns zero if there is no time.
 func readClock(text string) trust.Time {
 	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999Z0700", "2006-01-02T15:04:05.999999999"} {
 		if clock, err := time.Parse(layout, text); err == nil {
@@ -193,8 +193,7 @@ func nationalOf(t *testing.T, entry national.Province) *national.Document {
 	return doc
 }
 
-// TestConformanceProvincialCAs judges credentials under the genuine provincial CAs: they speak for nobody until their
-// list names subjects, and nobody but them speaks for what they did not issue.
+// TestConformanceProvincialCAs checks that real provincial CAs vouch only for listed subjects whose certificates they issued.
 func TestConformanceProvincialCAs(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(trusttest.Conformance(t), "certs", "*.pem"))
 	if err != nil {

@@ -7,48 +7,48 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// judgeDates is step 7. Both ends of the validity are inside it. It may begin a little ahead of the moment asked about: the clock of who
-// issued it may be ahead by as much as clocks may differ. Without an expiry a credential is for ever (长期).
+// judgeDates is step 7. Both ends of the validity period are inclusive. The start may be ahead by the allowed clock skew. A credential
+// without an expiry is permanent (长期).
 func (j *judgement) judgeDates(v *Verdict) {
 	if j.clockInDoubt {
-		v.findIn(StepDates, ClockInDoubt, "")
+		v.reportIn(StepDates, ClockInDoubt, "")
 		return
 	}
 	v.pass(StepDates)
-	if begin := max(j.c.Issued, j.c.NotBefore); j.validAt+j.skew < begin {
-		v.find(NotYetValid, fmt.Sprintf("from %s, asked about %s", begin, j.validAt))
+	if begin := max(j.cred.Issued, j.cred.NotBefore); j.validAt+j.skew < begin {
+		v.report(NotYetValid, fmt.Sprintf("from %s, requested time %s", begin, j.validAt))
 	}
-	if !j.c.Expires.IsZero() && j.validAt > j.c.Expires {
+	if !j.cred.Expires.IsZero() && j.validAt > j.cred.Expires {
 		code := Expired
-		if j.c.Presentation {
-			code = CodeEnded // which says nothing about the licence that it was made of
+		if j.cred.Presentation {
+			code = CodeEnded // the underlying credential may still be valid
 		}
-		v.find(code, fmt.Sprintf("until %s, asked about %s", j.c.Expires, j.validAt))
-	} else if !j.c.CopyUntil.IsZero() && j.validAt > j.c.CopyUntil {
-		v.find(CopyEnded, fmt.Sprintf("until %s, asked about %s", j.c.CopyUntil, j.validAt))
+		v.report(code, fmt.Sprintf("until %s, requested time %s", j.cred.Expires, j.validAt))
+	} else if !j.cred.CopyUntil.IsZero() && j.validAt > j.cred.CopyUntil {
+		v.report(CopyEnded, fmt.Sprintf("until %s, requested time %s", j.cred.CopyUntil, j.validAt))
 	}
 }
 
 // judgeFreshness is step 9: the worst of national list, trust list and head.
 func (j *judgement) judgeFreshness(v *Verdict, code trust.Province) {
 	if j.clockInDoubt {
-		v.findIn(StepFreshness, ClockInDoubt, "")
+		v.reportIn(StepFreshness, ClockInDoubt, "")
 		return
 	}
-	age := j.v.Age(code, j.q.Now)
+	age := j.view.Age(code, j.in.Now)
 	switch age.Freshness {
 	case registry.Fresh:
 		v.pass(StepFreshness)
 	case registry.Stale:
-		if j.q.AcceptStale {
-			v.find(StaleAccepted, ageText(age))
+		if j.in.AcceptStale {
+			v.report(StaleAccepted, ageText(age))
 			return
 		}
-		v.find(staleCode(age.Part), ageText(age))
+		v.report(staleCode(age.Part), ageText(age))
 	case registry.Expired:
-		v.find(PastGrace, ageText(age))
+		v.report(PastGrace, ageText(age))
 	default:
-		v.find(EvidenceUnavailable, age.Part.String())
+		v.report(EvidenceUnavailable, age.Part.String())
 	}
 }
 

@@ -1,24 +1,16 @@
-// Package verdict judges a parsed credential: valid, invalid or indeterminate, with the reasons, the steps and the
-// evidence, so that the same question can be asked again against the same evidence. What could not be read as a credential
-// is not judged at all: not-read.
+// Package verdict judges a parsed credential as valid, invalid or indeterminate. A verdict lists its reasons, steps and evidence, so
+// that it can be reproduced. Input that cannot be parsed as a credential gets the result not-read.
 //
-// Judge takes nine steps. 1 structure, 2 signature, 3 certificate chain, 4 standing of the issuer and of its province,
-// 5 what the issuer may issue, 6 rules of the format, 7 dates, 8 status of the credential and of the certificates, 9
-// freshness of what was used. Each ends passed, failed or unknown. One failed: invalid, however old the evidence. Else
-// one unknown: indeterminate. Valid is only what passed every step; what could not be decided never reads as valid.
-// Step 1 never fails: it can end not-read, and then no other step is taken.
+// Judge runs nine steps: 1 structure, 2 signature, 3 certificate chain, 4 standing of the issuer and its province, 5 the issuer's
+// grant, 6 rules of the format, 7 dates, 8 status of the credential and its certificates, 9 freshness of the evidence. If any step
+// fails, the result is invalid, however old the evidence. Otherwise, if any step is unknown, it is indeterminate. Only a credential
+// that passes every step is valid. Step 1 never fails; if it ends not-read, no other step runs.
 //
-// Two moments matter. The issue time that the credential states decides steps 3 to 5: a certificate that ended later
-// or a grant that was withdrawn later takes nothing away. Where the credential states none, its first day of validity
-// stands in, and where there is none either, the moment asked about, which is noted. Question.ValidAt decides steps 7
-// and 8. Question.Now alone decides how old the evidence is. Both ends of a validity are inside it, for HT1 as for
-// HC1: now equal to exp passes, one second later fails. Of iat and nbf the policy's skew is taken off, as the clock of an issuer may
-// be a little ahead.
+// The time of issue decides steps 3 to 5, so a later expiry of a certificate or withdrawal of a grant has no effect. It is the first
+// that exists of: a time stamp by a timeStamp anchor, the stated time of issue, the start of validity, and the requested time (with a
+// note). Request.ValidAt decides steps 7 and 8. Input.Now alone decides the age of the evidence. Validity periods are inclusive for HT1
+// and HC1: a time equal to exp passes, and one second later fails. iat and nbf may be ahead by the policy's skew.
 //
-// The package reads no clock and does no I/O but through the registry.StatusReader that it is given. It never panics
-// on a credential, whatever its fields hold. Its answer holds no personal data unless Question.Disclose asks for the
-// face. All reason codes, with what they say and advise in Chinese and English, stand in one table, from which
-// docs/verdicts.md is made.
-//
-// A time stamp over the signature of a sealed document counts as the time of issue where a timeStamp anchor made it.
+// The package reads no clock and does I/O only through the given registry.StatusReader. It never panics on a credential. A verdict
+// contains personal data only if Request.Disclose is set. reasons.go defines all reason codes and is the source of docs/verdicts.md.
 package verdict

@@ -9,51 +9,50 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
-// MaxPresentation is the longest that a presentation code may live, in any format.
+// MaxPresentation is the maximum lifetime of a presentation code in any format.
 const MaxPresentation = 24 * time.Hour
 
-// judgeFormat is step 6. A QR code that is a credential has no rules of its own; a presentation code is short-lived; a
-// holder's proof holds, and is there when it was asked for; a sealed document is whole, and its seal is good.
+// judgeFormat is step 6. It checks the lifetime of a presentation code, the holder's proof, and the seals of a document.
 func (j *judgement) judgeFormat(v *Verdict, s *signer) {
-	if j.c.Presentation {
+	if j.cred.Presentation {
 		v.pass(StepFormat)
-		// Compared as seconds: a duration cannot hold the span between any two times.
-		if life := j.c.Expires - j.c.Issued; j.c.Expires.IsZero() || j.c.Issued.IsZero() || life > trust.Time(MaxPresentation/time.Second) {
-			v.find(PresentationUnbounded, fmt.Sprintf("at most %v from issue to expiry", MaxPresentation))
+		// Compare seconds, because a time.Duration could overflow.
+		if life := j.cred.Expires - j.cred.Issued; j.cred.Expires.IsZero() || j.cred.Issued.IsZero() || life > trust.Time(MaxPresentation/time.Second) {
+			v.report(PresentationUnbounded, fmt.Sprintf("at most %v from issue to expiry", MaxPresentation))
 		}
 	}
 	j.judgeHolder(v)
-	if j.c.Sealed != nil {
+	if j.cred.Sealed != nil {
 		j.judgeSeals(v, s)
 	}
 }
 
-// judgeHolder: a proof that came must hold whoever asks. One that is missing fails only who asked for it.
+// judgeHolder verifies any holder's proof that is present. A missing proof fails only if the request demands one.
 func (j *judgement) judgeHolder(v *Verdict) {
-	asked := j.q.Nonce != "" || j.q.Audience != ""
-	if j.c.Holder == nil {
+	asked := j.in.Nonce != "" || j.in.Audience != ""
+	if j.cred.Holder == nil {
 		if asked {
-			v.find(HolderProofAbsent, "the credential is bound to nobody")
+			v.report(HolderProofAbsent, "the credential is not bound to a holder")
 		}
 		return
 	}
 	v.pass(StepFormat)
-	err := j.c.Holder.CheckBinding(credential.Expected{
-		Now: j.q.Now, Nonce: j.q.Nonce, Audience: j.q.Audience, Skew: time.Duration(j.skew) * time.Second,
+	err := j.cred.Holder.CheckBinding(credential.Expected{
+		Now: j.in.Now, Nonce: j.in.Nonce, Audience: j.in.Audience, Skew: time.Duration(j.skew) * time.Second,
 	})
 	switch {
 	case err == nil:
 	case errors.Is(err, credential.ErrBindingAbsent) && asked:
-		v.find(HolderProofAbsent, "")
+		v.report(HolderProofAbsent, "")
 	case errors.Is(err, credential.ErrBindingAbsent):
-		v.find(HolderNotProved, "")
+		v.report(HolderNotProved, "")
 	case errors.Is(err, credential.ErrBindingTime) && j.clockInDoubt:
-		v.findIn(StepFormat, ClockInDoubt, "")
+		v.reportIn(StepFormat, ClockInDoubt, "")
 	case errors.Is(err, credential.ErrBindingTime):
-		v.find(HolderProofTime, err.Error())
+		v.report(HolderProofTime, err.Error())
 	case errors.Is(err, credential.ErrBindingNonce), errors.Is(err, credential.ErrBindingAudience):
-		v.find(HolderProofForOther, err.Error())
+		v.report(HolderProofForOther, err.Error())
 	default:
-		v.find(HolderProofInvalid, err.Error())
+		v.report(HolderProofInvalid, err.Error())
 	}
 }

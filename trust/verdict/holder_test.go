@@ -30,7 +30,7 @@ func (w *world) sdjwt(change func(c *sdjwt.Contents)) []byte {
 	return token
 }
 
-// named makes the credential an SD-JWT that says where its status stands, of an issuer with this coverage.
+// named makes the credential an SD-JWT with a status claim, from an issuer with the given coverage.
 func (w *world) named(coverage list.CoverageKind) {
 	if coverage == list.CoverageNone {
 		w.police().StatusCoverage = list.Coverage{Kind: coverage}
@@ -42,10 +42,10 @@ func (w *world) named(coverage list.CoverageKind) {
 
 func (w *world) show(token []byte) { w.c = must(must(sdjwt.Parse(token)).Credential()) }
 
-// prove shows the bound credential with a proof made at a moment.
+// prove presents the bound credential with a proof made at the given time.
 func (w *world) prove(audience, nonce string, at trust.Time, by *sm2sig.PrivateKey) {
 	token := w.bound()
-	if by != keys().leafKey { // the proof of one credential behind another, which is bound to somebody else
+	if by != keys().leafKey { // attach the proof to a credential that is bound to another key
 		other := w.sdjwt(func(c *sdjwt.Contents) { c.Holder = sdjwt.HolderSM2(by.Public()) })
 		proof := must(sdjwt.Bind(other, audience, nonce, at, by))[len(other):]
 		w.show(append(token, proof...))

@@ -8,11 +8,10 @@ import (
 	"github.com/hutong-project/hutong/trust/identifier"
 )
 
-// fromHome decides between the signers of a credential that signs no province: certificates are public, and any province may
-// list another's. Those in the list of the authority's own province go before all others. Where that list may have one and was
-// not searched, nothing is decided: no province changes what another's authority is judged by. dropped are the provinces that
-// had too many candidates.
-func (s *signerSearch) fromHome(found []signer, dropped map[trust.Province]bool) ([]signer, Code, string) {
+// preferHome selects among the signers of a credential that names no province. Any province can list another's public certificate, so
+// the authority's home province takes precedence. If the home list could not be searched, the result is undecided: no province may
+// change how another's authority is judged. dropped lists the provinces skipped for having too many candidates.
+func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]bool) ([]signer, Code, string) {
 	if s.cred.Province != "" {
 		return found, "", ""
 	}
@@ -35,16 +34,16 @@ func (s *signerSearch) fromHome(found []signer, dropped map[trust.Province]bool)
 				return nil, TooManyCandidates, "in the province of the authority " + quote(match.anchor.Authority)
 			}
 			if !listedProvince(s.view, code).Counts() {
-				return nil, TrustListUnavailable, fmt.Sprintf("province %s, of which the authority %s is", code, quote(match.anchor.Authority))
+				return nil, TrustListUnavailable, fmt.Sprintf("province %s, the home of the authority %s", code, quote(match.anchor.Authority))
 			}
 		}
 	}
 	return found, "", ""
 }
 
-// homesOf returns the provinces that the authority is of which the credential names, or else that of the signer's entry: the one in its
-// code, where that is in the national list, or else those to which the national list grants it, as it does with central bodies. None:
-// nothing says where it is at home, as with partner jurisdictions.
+// homesOf returns the home provinces of the credential's authority, or else of the anchor's. The home is the province in the
+// authority's code if the national list has it. Otherwise, as for central bodies, it is every province that is granted the authority.
+// The result is empty if the home is unknown, as for partner jurisdictions.
 func (s *signerSearch) homesOf(match *signer) (homes []trust.Province) {
 	authority := s.cred.Authority
 	code, placed := identifier.Home(authority)

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// heldKeys are the subject keys that a judge holds.
+// heldKeys are the verifier's subject keys.
 type heldKeys []*statuslog.SubjectKey
 
 func (h heldKeys) SubjectKey(d trust.Digest) *statuslog.SubjectKey {
@@ -31,8 +31,8 @@ func subjectKey(b byte) *statuslog.SubjectKey {
 	return must(statuslog.ReadSubjectKey(bytes.Repeat([]byte{b}, statuslog.SubjectKeySize)))
 }
 
-// identified makes the credential a sealed document whose status the log covers, under a list that names the first key
-// as the present one and the others as earlier ones, and lets the judge hold some.
+// identified makes the credential a sealed document covered by the log. The list names the keys named, current first; the verifier has
+// held.
 func identified(named, held []*statuslog.SubjectKey) func(*world) {
 	return func(w *world) {
 		w.sealed(plain)
@@ -47,7 +47,7 @@ func identified(named, held []*statuslog.SubjectKey) func(*world) {
 	}
 }
 
-// saying is identified, with words of an authority about the document under some key.
+// saying is identified, plus events about the document.
 func saying(named, held []*statuslog.SubjectKey, words ...func(*world)) func(*world) {
 	return func(w *world) {
 		identified(named, held)(w)
@@ -99,8 +99,8 @@ var identifierRows = []row{
 	}, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
 }
 
-// TestNoIdentifierInAnswers: neither the identifier nor a key stands in an answer that was not asked to disclose.
-func TestNoIdentifierInAnswers(t *testing.T) {
+// TestNoIdentifierInVerdicts checks that a verdict without disclose contains neither the identifier nor a key.
+func TestNoIdentifierInVerdicts(t *testing.T) {
 	for _, held := range [][]*statuslog.SubjectKey{nil, onlyOne} {
 		w := newWorld(t)
 		saying(onlyOne, held, under(one, police, 3, statuslog.StatusRevoked))(w)

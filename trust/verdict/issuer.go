@@ -12,36 +12,35 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// judgeChain is step 3: every certificate from the signer's up was in force at the time of issue, and the signer's may
-// sign credentials. That the path's signatures hold was checked when the anchor was evaluated, and for carried
-// certificates in findSigners.
+// judgeChain is step 3: every certificate of the path was in force at the time of issue, and the signer's may sign credentials. The
+// path's signatures were verified when the anchor was evaluated or, for carried certificates, by signerSearch.
 func (j *judgement) judgeChain(v *Verdict, s *signer) {
 	v.pass(StepChain)
 	if j.issueAssumed {
-		v.find(IssueTimeAbsent, "")
+		v.report(IssueTimeAbsent, "")
 	}
 	err := s.path[0].CanSign(certs.SignDocuments)
 	if err == nil {
 		err = certs.CheckPath(s.path, certs.PathOptions{Use: certs.SignDocuments})
 	}
 	usage := errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)
-	switch other := s.path[0].CanIssueType(j.c.Type); {
+	switch other := s.path[0].CanIssueType(j.cred.Type); {
 	case other != nil:
-		v.find(CertificateMayNotSign, other.Error())
+		v.report(CertificateMayNotSign, other.Error())
 	case err == nil:
 	case usage && s.carried == 0 && s.province.Entry.Anchoring == national.Pinned:
-		// The partner's list names this very certificate as an issuer's. Real partners have pinned CA certificates.
-		v.find(CertificateUsageUnusual, err.Error())
+		// The partner's list pins this certificate as an issuer's. Real partners have pinned CA certificates.
+		v.report(CertificateUsageUnusual, err.Error())
 	default:
-		v.find(CertificateMayNotSign, err.Error())
+		v.report(CertificateMayNotSign, err.Error())
 	}
 	if bad, ok := certs.AllInForce(s.path, j.issued); !ok {
-		v.find(CertificateNotInForce, fmt.Sprintf("certificate %d of the path runs from %s to %s, issue %s",
+		v.report(CertificateNotInForce, fmt.Sprintf("certificate %d of the path runs from %s to %s, issue %s",
 			slices.Index(s.path, bad)+1, bad.NotBefore, bad.NotAfter, j.issued))
 	}
 }
 
-// judgeStanding is step 4: where the anchor and its province stood at the time of issue, and what became of the key.
+// judgeStanding is step 4: the status of the anchor and its province at the time of issue, and any key compromise.
 func (j *judgement) judgeStanding(v *Verdict, s *signer, status *statusFacts) {
 	v.pass(StepStanding)
 	j.judgeAnchorStanding(v, s.anchor)
@@ -52,14 +51,14 @@ func (j *judgement) judgeStanding(v *Verdict, s *signer, status *statusFacts) {
 	}
 }
 
-// judgeOwnTime looks at the time that the signer wrote, too, where a time stamp proves a later one: a stamp says that the signature
-// is no younger, and must not heal what was issued before the grant or during a suspension.
+// judgeOwnTime also checks the stated time of issue if a time stamp proves a later one. A stamp is only an upper bound, and must not
+// validate a credential issued before the grant or during a suspension.
 func (j *judgement) judgeOwnTime(v *Verdict, s *signer) {
-	if !j.proved || j.c.Issued.IsZero() || j.c.Issued >= j.issued {
+	if !j.proved || j.cred.Issued.IsZero() || j.cred.Issued >= j.issued {
 		return
 	}
 	own := *j
-	own.issued = j.c.Issued
+	own.issued = j.cred.Issued
 	if then, _, _ := s.anchor.StatusAt(own.issued); then != list.Granted {
 		own.judgeAnchorStanding(v, s.anchor)
 	}
@@ -72,63 +71,62 @@ func (j *judgement) judgeAnchorStanding(v *Verdict, a *list.Anchored) {
 	then, since, _ := a.StatusAt(j.issued)
 	switch then {
 	case list.Granted:
-		switch now, since, _ := a.StatusAt(j.q.Now); now {
+		switch now, since, _ := a.StatusAt(j.in.Now); now {
 		case list.Withdrawn:
-			v.find(AnchorWithdrawnLater, sinceText(since, j.issued))
+			v.report(AnchorWithdrawnLater, sinceText(since, j.issued))
 		case list.Suspended:
-			v.find(AnchorSuspendedLater, sinceText(since, j.issued))
+			v.report(AnchorSuspendedLater, sinceText(since, j.issued))
 		}
 	case list.Suspended:
-		v.find(AnchorSuspended, sinceText(since, j.issued))
-		// Withdrawn after a suspension says no more about what was issued during it.
+		v.report(AnchorSuspended, sinceText(since, j.issued))
+		// A later withdrawal does not change this finding.
 	case list.Withdrawn:
-		v.find(AnchorWithdrawn, sinceText(since, j.issued))
+		v.report(AnchorWithdrawn, sinceText(since, j.issued))
 	default:
-		v.find(AnchorNotYetGranted, fmt.Sprintf("issue %s", j.issued))
+		v.report(AnchorNotYetGranted, fmt.Sprintf("issue %s", j.issued))
 	}
 }
 
-// judgeProvinceStanding lets a suspended or withdrawn province act on all its anchors. A credential from before the
-// province joined is its anchor's affair: grants may reach further back than membership.
+// judgeProvinceStanding applies the suspension or withdrawal of a province to all its anchors. For a credential issued before the
+// province joined, only the anchor matters, because grants may predate membership.
 func (j *judgement) judgeProvinceStanding(v *Verdict, p *national.Province) {
 	then, since, _ := p.StatusAt(j.issued)
 	switch then {
 	case national.Suspended:
-		v.find(ProvinceSuspended, sinceText(since, j.issued))
+		v.report(ProvinceSuspended, sinceText(since, j.issued))
 	case national.Withdrawn:
-		v.find(ProvinceWithdrawn, sinceText(since, j.issued))
+		v.report(ProvinceWithdrawn, sinceText(since, j.issued))
 	default:
-		switch now, since, _ := p.StatusAt(j.q.Now); now {
+		switch now, since, _ := p.StatusAt(j.in.Now); now {
 		case national.Withdrawn:
-			v.find(ProvinceWithdrawnLater, sinceText(since, j.issued))
+			v.report(ProvinceWithdrawnLater, sinceText(since, j.issued))
 		case national.Suspended:
-			v.find(ProvinceSuspendedLater, sinceText(since, j.issued))
+			v.report(ProvinceSuspendedLater, sinceText(since, j.issued))
 		}
 	}
 }
 
-// judgeCompromise weighs the time of issue, which a thief of the key writes as he likes, against the status log, which
-// he cannot write: only a leaf about the subject at or before the last trusted position, or a time stamp, proves that the
-// credential is older than the theft.
+// judgeCompromise judges a signature by a compromised key. A thief can forge the time of issue but not the status log. Only a time
+// stamp, or a leaf about the credential at or before the last trusted position, proves that the credential predates the theft.
 func (j *judgement) judgeCompromise(v *Verdict, a *list.Anchored, status *statusFacts) {
 	detail := sinceText(a.CompromisedSince, j.issued)
 	if j.issued >= a.CompromisedSince {
-		v.find(KeyCompromised, detail)
+		v.report(KeyCompromised, detail)
 		return
 	}
 	if j.proved {
-		v.find(KeyCompromisedStamped, detail)
+		v.report(KeyCompromisedStamped, detail)
 		return
 	}
 	if a.LastTrustedIndex != nil {
 		for i := range status.entries {
 			if status.entries[i].Ref.Position <= *a.LastTrustedIndex {
-				v.find(KeyCompromisedLater, detail)
+				v.report(KeyCompromisedLater, detail)
 				return
 			}
 		}
 	}
-	v.find(KeyCompromisedUnproven, detail)
+	v.report(KeyCompromisedUnproven, detail)
 }
 
 func sinceText(since, issued trust.Time) string {
@@ -141,29 +139,29 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	v.pass(StepGrant)
 	switch {
 	case !a.HasRole(list.RoleIssuer):
-		v.find(RoleNotGranted, "")
-	case !a.IssuesType(j.c.Type):
-		v.find(TypeNotGranted, "type "+quote(j.c.Type))
+		v.report(RoleNotGranted, "")
+	case !a.IssuesType(j.cred.Type):
+		v.report(TypeNotGranted, "type "+quote(j.cred.Type))
 	}
-	if !a.AllowsFormat(j.c.Format) {
-		v.find(FormatNotGranted, "format "+quote(j.c.Format))
+	if !a.AllowsFormat(j.cred.Format) {
+		v.report(FormatNotGranted, "format "+quote(j.cred.Format))
 	}
-	// The anchor's own key was measured when its list was evaluated; a carried certificate comes only now.
-	if !slices.Contains(s.province.Entry.Algorithms, j.c.Algorithm) {
-		v.find(AlgorithmNotGranted, "algorithm "+quote(j.c.Algorithm))
+	// The anchor's own key was checked when its list was evaluated, but a carried certificate was not.
+	if !slices.Contains(s.province.Entry.Algorithms, j.cred.Algorithm) {
+		v.report(AlgorithmNotGranted, "algorithm "+quote(j.cred.Algorithm))
 	}
-	if j.c.Authority != "" && j.c.Authority != a.Authority {
+	if j.cred.Authority != "" && j.cred.Authority != a.Authority {
 		j.judgeAuthority(v, s)
 	}
 }
 
-// judgeAuthority: a code that is sound, or that is another authority's of the same list, names somebody else. What is
-// neither is a slip or an old form, which real credentials have, and is reported.
+// judgeAuthority judges an authority code that differs from the anchor's. It fails if the code is well-formed or belongs to another
+// authority in the list. Otherwise it is a typo or an old form, which real credentials have, and is only noted.
 func (j *judgement) judgeAuthority(v *Verdict, s *signer) {
-	detail := fmt.Sprintf("credential %s, issuer %s", quote(j.c.Authority), s.anchor.Authority)
-	if _, err := identifier.ParseUSCC(j.c.Authority); err == nil || s.province.HasAuthority(j.c.Authority) {
-		v.find(AuthorityMismatch, detail)
+	detail := fmt.Sprintf("credential %s, issuer %s", quote(j.cred.Authority), s.anchor.Authority)
+	if _, err := identifier.ParseUSCC(j.cred.Authority); err == nil || s.province.HasAuthority(j.cred.Authority) {
+		v.report(AuthorityMismatch, detail)
 		return
 	}
-	v.find(AuthorityNonStandard, detail)
+	v.report(AuthorityNonStandard, detail)
 }

@@ -124,7 +124,7 @@ func crowd(w *world, n int) {
 	w.lists[shanghai].Anchors = anchors
 }
 
-// cas fills Zhejiang's list with a CA that speaks for the police, as often as no credential is tried.
+// cas fills Zhejiang's list with more CA anchors for the police than are tried for one credential.
 func cas(w *world, certificate []byte) {
 	for i := range 200 {
 		a := anchor(fmt.Sprintf("z%03d", i), harbour, certificate)
@@ -133,8 +133,7 @@ func cas(w *world, certificate []byte) {
 	}
 }
 
-// twin puts Shanghai's police certificate into Zhejiang's list too, which may name that authority.
-// ministry is the code of a central body, which no province is the home of by itself.
+// ministry is the code of a central body, which has no home province of its own.
 const ministry = "11100000000000000G"
 
 func twin(w *world) *list.Anchor {
@@ -160,7 +159,7 @@ var severalIssuersRows = []row{
 	{"no province, another one lists the certificate as suspended", func(w *world) { suspend(twin(w), issued); w.c.Province, w.c.Authority = "", "" }, verdict.Valid, nil},
 	{"no province, another one ended before", func(w *world) {
 		twin(w)
-		standing(w.province(zhejiang), national.Withdrawn, issued)
+		preferGoodStanding(w.province(zhejiang), national.Withdrawn, issued)
 		w.c.Province, w.c.Authority = "", ""
 	}, verdict.Valid, nil},
 	{"no province, both withdrew it", func(w *world) {
@@ -235,7 +234,7 @@ func sortAnchors(w *world) {
 	}
 }
 
-// everFresh lets all lists and heads be current at the question's time.
+// everFresh makes all lists and heads fresh at the time of the request.
 func everFresh(w *world) {
 	w.national.NextUpdate = w.q.Now + day
 	for _, l := range w.lists {
@@ -305,7 +304,7 @@ var chainRows = []row{
 	{"no time of issue: the begin of validity decides", func(w *world) { w.c.Issued, w.c.NotBefore = 0, begin-1 },
 		verdict.Invalid, codes{verdict.CertificateNotInForce, verdict.AnchorNotYetGranted}},
 	{"no time of issue, begin of validity inside", func(w *world) { w.c.Issued, w.c.NotBefore = 0, issued }, verdict.Valid, nil},
-	{"no time at all: the moment asked about decides", func(w *world) { w.c.Issued = 0 }, verdict.Valid, codes{verdict.IssueTimeAbsent}},
+	{"no time at all: the requested time decides", func(w *world) { w.c.Issued = 0 }, verdict.Valid, codes{verdict.IssueTimeAbsent}},
 	{"no time at all, asked about a day before the grant", func(w *world) { w.c.Issued, w.q.ValidAt = 0, grant-1 },
 		verdict.Invalid, codes{verdict.AnchorNotYetGranted, verdict.StatusNotCovered, verdict.IssueTimeAbsent}},
 	{"pinned certificate for CAs only: the partner's list names it", func(w *world) {
@@ -338,7 +337,7 @@ func suspend(a *list.Anchor, t trust.Time) { withdraw(a, t); a.Status = list.Sus
 
 func reinstate(a *list.Anchor, t trust.Time) { withdraw(a, t); a.Status = list.Granted }
 
-func standing(p *national.Province, s national.Status, t trust.Time) {
+func preferGoodStanding(p *national.Province, s national.Status, t trust.Time) {
 	p.History = append(p.History, national.Period{Status: p.Status, Since: p.Since})
 	p.Status, p.Since = s, t
 	if s == national.Withdrawn {
@@ -366,30 +365,30 @@ var standingRows = []row{
 		verdict.Indeterminate, codes{verdict.AnchorSuspended}},
 	{"reinstated in the second of issue", func(w *world) { suspend(w.police(), issued-1); reinstate(w.police(), issued) }, verdict.Valid, nil},
 
-	{"province withdrawn a second after issue", func(w *world) { standing(w.province(shanghai), national.Withdrawn, issued+1) }, verdict.Valid, codes{verdict.ProvinceWithdrawnLater}},
-	{"province withdrawn in the second of issue", func(w *world) { standing(w.province(shanghai), national.Withdrawn, issued) }, verdict.Invalid, codes{verdict.ProvinceWithdrawn}},
-	{"province suspended a second after issue", func(w *world) { standing(w.province(shanghai), national.Suspended, issued+1) }, verdict.Valid, codes{verdict.ProvinceSuspendedLater}},
-	{"province suspended in the second of issue", func(w *world) { standing(w.province(shanghai), national.Suspended, issued) }, verdict.Indeterminate, codes{verdict.ProvinceSuspended}},
-	{"another province suspended", func(w *world) { standing(w.province(zhejiang), national.Suspended, issued) }, verdict.Valid, nil},
-	{"province's suspension ahead", func(w *world) { standing(w.province(shanghai), national.Suspended, now+1) }, verdict.Valid, nil},
+	{"province withdrawn a second after issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1) }, verdict.Valid, codes{verdict.ProvinceWithdrawnLater}},
+	{"province withdrawn in the second of issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Withdrawn, issued) }, verdict.Invalid, codes{verdict.ProvinceWithdrawn}},
+	{"province suspended a second after issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, issued+1) }, verdict.Valid, codes{verdict.ProvinceSuspendedLater}},
+	{"province suspended in the second of issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, issued) }, verdict.Indeterminate, codes{verdict.ProvinceSuspended}},
+	{"another province suspended", func(w *world) { preferGoodStanding(w.province(zhejiang), national.Suspended, issued) }, verdict.Valid, nil},
+	{"province's suspension ahead", func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, now+1) }, verdict.Valid, nil},
 	{"issued before the province joined", func(w *world) { w.province(shanghai).Since = issued + 1 }, verdict.Valid, nil},
 	{"both province and anchor: the worse decides", func(w *world) {
-		standing(w.province(shanghai), national.Withdrawn, issued)
+		preferGoodStanding(w.province(shanghai), national.Withdrawn, issued)
 		suspend(w.police(), issued)
 	}, verdict.Invalid, codes{verdict.ProvinceWithdrawn, verdict.AnchorSuspended}},
 	{"withdrawn province: its last head does not age", func(w *world) {
-		standing(w.province(shanghai), national.Withdrawn, issued+1)
+		preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1)
 		w.q.Now = now + 40*day
 		w.national.NextUpdate = w.q.Now
 	}, verdict.Valid, codes{verdict.ProvinceWithdrawnLater}},
 	{"withdrawn province: another head than the last ages", func(w *world) {
-		standing(w.province(shanghai), national.Withdrawn, issued+1)
+		preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1)
 		w.province(shanghai).LastHead.Digest[5] = 1
 		stale(w)
 	}, verdict.Indeterminate, codes{verdict.StaleHead, verdict.ProvinceWithdrawnLater}},
 }
 
-// compromise says that the police key is the thief's since t, and that the log is trusted up to and including position 4.
+// compromise marks the police key as compromised since t, with the log trusted up to and including position 4.
 func compromise(w *world, t trust.Time) {
 	four := uint64(4)
 	w.police().CompromisedSince, w.police().LastTrustedIndex = t, &four

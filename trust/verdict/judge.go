@@ -10,29 +10,29 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A judgement is one question about one credential, with what all its steps need.
+// A judgement runs the steps for one request.
 type judgement struct {
-	v *registry.View
-	s registry.StatusReader // may be nil
-	c *credential.Credential
-	q Input
+	view   *registry.View
+	status registry.StatusReader // may be nil
+	cred   *credential.Credential
+	in     Input
 
 	validAt      trust.Time
-	issued       trust.Time // the moment that decides steps 3 to 5
-	issueAssumed bool       // the credential states no such moment
-	proved       bool       // a time stamp that counts proves that moment
+	issued       trust.Time // the time that decides steps 3 to 5
+	issueAssumed bool       // the credential states no time of issue
+	proved       bool       // a trusted time stamp proves issued
 	clockInDoubt bool
 	skew         trust.Time // seconds that clocks may differ
 }
 
-// Judge answers q about c from v and the status logs that belong to it. c is what a format's reader made: its
-// structure is good, nothing else is believed. A nil v is a node that has no national list yet, a nil s one that has
-// no status logs. Where q's budget was spent on the way nothing else is told: a step may have ended for want of work.
-// Judge is pure but for s, the budget, and that documents with parts of a valid one may be read faster from then on; it is safe for concurrent use.
-func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, q Input) *Verdict {
-	found := judge(v, s, c, q)
-	if err := q.Budget.Err(); err != nil {
-		return Unreadable(v, err, q)
+// Judge returns the verdict on c, given v and its status logs s. c must come from a format's parser; only its structure is trusted. v
+// is nil without a national list, and s is nil without status logs. If the budget runs out, the only reason is TooCostly.
+//
+// Judge is safe for concurrent use. Its only side effects are reading s, spending the budget, and caching parts of valid documents.
+func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, in Input) *Verdict {
+	found := judge(v, s, c, in)
+	if err := in.Budget.Err(); err != nil {
+		return Unreadable(v, err, in)
 	}
 	if found.Result == Valid && c.Sealed != nil {
 		c.Sealed.CacheSharedParts()
@@ -40,22 +40,22 @@ func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	return found
 }
 
-func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, q Input) *Verdict {
+func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, in Input) *Verdict {
 	if c == nil {
-		return Unreadable(v, trust.Refuse(trust.Malformed, "no credential"), q)
+		return Unreadable(v, trust.Refuse(trust.Malformed, "no credential"), in)
 	}
-	if unjudged := outdated(v, q); unjudged != nil {
+	if unjudged := outdated(v, in); unjudged != nil {
 		return unjudged
 	}
-	if q.ValidAt.IsZero() && v != nil {
-		q.ValidAt = max(q.Now, v.Newest) // what the cluster has agreed on has happened, also where this node's clock lags behind
+	if in.ValidAt.IsZero() && v != nil {
+		in.ValidAt = max(in.Now, v.Newest) // committed events count even if this node's clock lags
 	}
-	j := &judgement{v: v, s: s, c: c, q: q, validAt: q.validAt()}
+	j := &judgement{view: v, status: s, cred: c, in: in, validAt: in.validAt()}
 	j.readTimes()
 	if v != nil && v.Split != "" {
 		return j.withoutSigner(ClusterDisagrees, v.Split)
 	}
-	search := signerSearch{view: v, cred: c, now: q.Now, clockInDoubt: j.clockInDoubt, budget: q.Budget, verified: q.Signature}
+	search := signerSearch{view: v, cred: c, now: in.Now, clockInDoubt: j.clockInDoubt, budget: in.Budget, verified: in.Signature}
 	signers, why, detail := search.run()
 	switch len(signers) {
 	case 0:
@@ -66,49 +66,49 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	return j.amongSigners(signers)
 }
 
-// readTimes settles the moments that the steps look at.
+// readTimes determines the times that the steps use.
 func (j *judgement) readTimes() {
 	switch {
-	case !j.c.Issued.IsZero():
-		j.issued = j.c.Issued
-	case !j.c.NotBefore.IsZero():
-		j.issued = j.c.NotBefore
+	case !j.cred.Issued.IsZero():
+		j.issued = j.cred.Issued
+	case !j.cred.NotBefore.IsZero():
+		j.issued = j.cred.NotBefore
 	default:
 		j.issued, j.issueAssumed = j.validAt, true
 	}
-	j.clockInDoubt = j.q.ClockInDoubt
-	if j.v != nil && j.v.National != nil {
-		j.skew = trust.Time(j.v.National.Policy.Skew)
+	j.clockInDoubt = j.in.ClockInDoubt
+	if j.view != nil && j.view.National != nil {
+		j.skew = trust.Time(j.view.National.Policy.Skew)
 	}
-	if j.v != nil && j.v.Newest > j.q.Now+j.skew {
-		j.clockInDoubt = true // this cluster has agreed on a time that this clock has not reached
+	if j.view != nil && j.view.Newest > j.in.Now+j.skew {
+		j.clockInDoubt = true // the cluster has committed a time that this clock has not reached
 	}
 }
 
-// withoutSigner is the answer where step 2 did not pass, or where the signer's certificate leads to no anchor.
+// withoutSigner returns the verdict if step 2 did not pass or the signer's certificate chains to no anchor.
 func (j *judgement) withoutSigner(why Code, detail string) *Verdict {
-	v := newVerdict(j.q)
-	v.Credential = describe(j.c)
+	v := newVerdict(j.in)
+	v.Credential = describe(j.cred)
 	v.pass(StepStructure)
 	if reasons[why].Step == StepChain {
 		v.pass(StepSignature) // it verifies under the certificate that the credential carries
 	}
-	v.find(why, detail)
-	if p := listedProvince(j.v, j.c.Province); p != nil {
+	v.report(why, detail)
+	if p := listedProvince(j.view, j.cred.Province); p != nil {
 		j.cite(v, p)
-		j.judgeFreshness(v, j.c.Province)
+		j.judgeFreshness(v, j.cred.Province)
 	}
 	return v.conclude()
 }
 
-// assess takes the steps after the signature for one anchor that the credential may rest on.
+// assess runs steps 3 to 9 for one signer.
 func (j *judgement) assess(s *signer) *Verdict {
 	j = j.stamped(s)
 	s = s.at(j.issued)
-	v := newVerdict(j.q)
-	v.Credential = describe(j.c)
-	if j.q.Disclose {
-		for _, claim := range j.c.Face {
+	v := newVerdict(j.in)
+	v.Credential = describe(j.cred)
+	if j.in.Disclose {
+		for _, claim := range j.cred.Face {
 			v.Credential.Face = append(v.Credential.Face, Claim(claim))
 		}
 	}
@@ -135,10 +135,9 @@ func (j *judgement) assess(s *signer) *Verdict {
 	return v.conclude()
 }
 
-// amongSigners is the answer where the signature verifies under several anchors. Those that may issue this credential
-// go before those that may not issue it at all: one certificate can stand in several entries with different grants.
-// Certificates are public, and anybody may list one as withdrawn: that takes nothing from the entry of a province that grants it.
-// If those left lead to different results, nothing says which of them issued the credential.
+// amongSigners returns the verdict if the signature verifies under several anchors. One certificate may appear in entries with
+// different grants, so anchors that may issue this credential take precedence. If the remaining results differ, the issuer is
+// undecided.
 func (j *judgement) amongSigners(signers []signer) *Verdict {
 	if granted := j.granting(signers); len(granted) > 0 {
 		signers = granted
@@ -147,52 +146,53 @@ func (j *judgement) amongSigners(signers []signer) *Verdict {
 	for i := range signers {
 		verdicts[i] = j.assess(&signers[i])
 	}
-	verdicts = standing(verdicts)
+	verdicts = preferGoodStanding(verdicts)
 	first := verdicts[0]
 	agree, oneIssuer := true, true
-	var said strings.Builder
+	var summary strings.Builder
 	for i, v := range verdicts {
 		agree = agree && v.Result == first.Result
 		oneIssuer = oneIssuer && v.Issuer.Province == first.Issuer.Province && v.Issuer.Authority == first.Issuer.Authority
 		if i > 0 {
-			said.WriteString("; ")
+			summary.WriteString("; ")
 		}
-		fmt.Fprintf(&said, "%s/%s: %s", v.Issuer.Province, v.Issuer.Anchor, v.Result)
+		fmt.Fprintf(&summary, "%s/%s: %s", v.Issuer.Province, v.Issuer.Anchor, v.Result)
 	}
 	switch {
 	case !agree:
-		v := newVerdict(j.q)
-		v.Credential = describe(j.c)
+		v := newVerdict(j.in)
+		v.Credential = describe(j.cred)
 		v.Evidence.NationalList = first.Evidence.NationalList
 		v.pass(StepStructure)
-		v.find(IssuersDisagree, said.String())
+		v.report(IssuersDisagree, summary.String())
 		return v.conclude()
 	case !oneIssuer:
-		first.find(SeveralIssuers, said.String())
+		first.report(SeveralIssuers, summary.String())
 		return first.conclude()
 	}
 	return first
 }
 
-// standing leaves out the verdicts of provinces under none of whose entries the issuer stood, where it did under one of another.
-func standing(verdicts []*Verdict) []*Verdict {
-	stands := map[trust.Province]bool{}
+// preferGoodStanding keeps only the provinces in which the issuer passed step 4, if there are any. Any province can list a public
+// certificate as withdrawn, and that must not override a province that grants it.
+func preferGoodStanding(verdicts []*Verdict) []*Verdict {
+	passed := map[trust.Province]bool{}
 	for _, v := range verdicts {
 		if v.Outcome(StepStanding) == Passed {
-			stands[v.Issuer.Province] = true
+			passed[v.Issuer.Province] = true
 		}
 	}
-	if len(stands) == 0 {
+	if len(passed) == 0 {
 		return verdicts
 	}
-	return slices.DeleteFunc(verdicts, func(v *Verdict) bool { return !stands[v.Issuer.Province] })
+	return slices.DeleteFunc(verdicts, func(v *Verdict) bool { return !passed[v.Issuer.Province] })
 }
 
 func (j *judgement) granting(signers []signer) []signer {
 	var granted []signer
 	for _, s := range signers {
-		if s.anchor.IssuesType(j.c.Type) && s.anchor.AllowsFormat(j.c.Format) &&
-			(j.c.Authority == "" || j.c.Authority == s.anchor.Authority) {
+		if s.anchor.IssuesType(j.cred.Type) && s.anchor.AllowsFormat(j.cred.Format) &&
+			(j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority) {
 			granted = append(granted, s)
 		}
 	}
@@ -210,14 +210,14 @@ func listedProvince(view *registry.View, code trust.Province) *registry.Province
 	return nil
 }
 
-// cite writes down which evidence the verdict rests on.
+// cite records the evidence that the verdict used.
 func (j *judgement) cite(v *Verdict, p *registry.Province) {
-	v.Evidence.NationalList = j.v.National.Sequence
+	v.Evidence.NationalList = j.view.National.Sequence
 	if p.List != nil {
 		v.Evidence.TrustList = &ListVersion{Session: p.List.Session, Version: p.List.Number}
 	}
 	if p.Head != nil {
-		v.Evidence.Head = &HeadVersion{Sequence: p.Head.Sequence, AgeSeconds: max(0, int64(j.q.Now-p.Head.Issued))}
+		v.Evidence.Head = &HeadVersion{Sequence: p.Head.Sequence, AgeSeconds: max(0, int64(j.in.Now-p.Head.Issued))}
 		v.Evidence.Log = &LogVersion{Generation: p.Log.Generation, Size: p.Log.Size}
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// What a defect is not in, as names of columns.
+// Sets of columns to which a defect does not apply.
 const (
 	partners  = "HC1"     // carry no certificate, no anchor
 	logless   = "OFD HC1" // have no handle
@@ -95,7 +95,7 @@ func certificateSays(s statuslog.Status) func(w *world, f *column) {
 func provinceIs(s national.Status) func(w *world, f *column) {
 	return func(w *world, f *column) {
 		p := w.province(f.province)
-		standing(p, s, moment)
+		preferGoodStanding(p, s, moment)
 		if p.LastHead != nil && f.province == austria {
 			p.LastHead.Digest = trust.Digest{1, 2}
 		}
@@ -120,7 +120,7 @@ func flip(b []byte, at int) []byte {
 	return b
 }
 
-// leave moves the credential to Zhejiang; arrive is the word of the other side.
+// leave transfers the credential to Zhejiang; arrive confirms the transfer.
 func leave(w *world, f *column) {
 	w.say(f.province, f.authority, 0, statuslog.Event{
 		Status: statuslog.StatusTransferred, Effective: moment, Successor: &statuslog.Link{Province: zhejiang, Subject: successorSubject},
@@ -140,7 +140,7 @@ func together(all ...func(w *world, f *column)) func(w *world, f *column) {
 	}
 }
 
-// defects are the lines of the matrix, with the titles of its parts.
+// defects returns the rows and section titles of the matrix.
 func defects() []defect {
 	type at = trust.Time
 	seal := func(name string, timed bool, change func(x *sealing)) defect {
@@ -149,8 +149,8 @@ func defects() []defect {
 	return []defect{
 		{name: "#Signature and issuer"},
 		{name: "none"},
-		{name: "a byte of what was signed is another", after: func(w *world, _ *column) { w.c.Message = flip(w.c.Message, 40) }},
-		{name: "a byte of the signature is another", after: func(w *world, _ *column) { w.c.Signature = flip(w.c.Signature, 40) }},
+		{name: "a signed byte is altered", after: func(w *world, _ *column) { w.c.Message = flip(w.c.Message, 40) }},
+		{name: "a byte of the signature is altered", after: func(w *world, _ *column) { w.c.Signature = flip(w.c.Signature, 40) }},
 		{name: "another algorithm is claimed", after: func(w *world, _ *column) { w.c.Algorithm = "PS256" }},
 		{name: "the issuer is not listed", make: func(w *world, f *column, t at) { f.make(w, t); drop(w, f) }},
 		{name: "the issuer is not listed, in a list that is stale", make: func(w *world, f *column, t at) { f.make(w, t); drop(w, f); older(301)(w, f) }},
@@ -158,11 +158,11 @@ func defects() []defect {
 			f.make(w, t)
 			w.province(f.province).Types = []string{"other"}
 		}},
-		{name: "no list of the province was ever had", make: func(w *world, f *column, t at) { f.make(w, t); delete(w.lists, f.province) }},
-		{name: "no national list was ever had", before: func(w *world, _ *column) { w.noNational = true }},
+		{name: "no list of the province was ever received", make: func(w *world, f *column, t at) { f.make(w, t); delete(w.lists, f.province) }},
+		{name: "no national list was ever received", before: func(w *world, _ *column) { w.noNational = true }},
 
 		{name: "#Chain"},
-		{name: "certificate ends", timed: true, before: func(w *world, f *column) { w.anchorOf(f).Certificate = validity(f, begin, moment) }},
+		{name: "certificate expires", timed: true, before: func(w *world, f *column) { w.anchorOf(f).Certificate = validity(f, begin, moment) }},
 		{name: "certificate begins", timed: true, before: func(w *world, f *column) { w.anchorOf(f).Certificate = validity(f, moment, end) }},
 		{name: "signer under a CA that lists it", not: partners, make: carrying(func(k *keyring) [][]byte { return [][]byte{k.leaf} })},
 		{name: "signer under a CA that does not list it", not: partners, make: carrying(func(k *keyring) [][]byte { return [][]byte{k.unlisted} })},
@@ -194,16 +194,16 @@ func defects() []defect {
 			w.anchorOf(f).Roles = []list.Role{list.RoleTimeStamp}
 		}},
 		{name: "another authority named", make: func(w *world, f *column, t at) { f.make(w, t); w.c.Authority = stranger }},
-		{name: "an authority named that has no sound code", make: func(w *world, f *column, t at) { f.make(w, t); w.c.Authority = "old-code" }},
+		{name: "an authority named with a malformed code", make: func(w *world, f *column, t at) { f.make(w, t); w.c.Authority = "old-code" }},
 
 		{name: "#Rules of the format"},
 		{name: "presentation code without expiry", not: onlyHT1, after: func(w *world, _ *column) { w.c.Presentation, w.c.Expires = true, 0 }},
-		{name: "a proof is asked for and none is there", after: func(w *world, _ *column) { ask(w) }},
+		{name: "a requested proof is missing", after: func(w *world, _ *column) { ask(w) }},
 		{name: "the holder's proof is good", not: onlySDJWT, make: func(w *world, _ *column, _ at) { w.prove("hall", "n-1", now-60, keys().leafKey); ask(w) }},
 		{name: "the holder's proof is for another verifier", not: onlySDJWT, make: func(w *world, _ *column, _ at) { w.prove("bank", "n-1", now, keys().leafKey); ask(w) }},
 		{name: "the holder's proof is that of another credential", not: onlySDJWT, make: func(w *world, _ *column, _ at) { w.prove("hall", "n-1", now, keys().secondKey); ask(w) }},
 		{name: "the holder's proof is old", not: onlySDJWT, make: func(w *world, _ *column, _ at) { w.prove("hall", "n-1", now-600, keys().leafKey); ask(w) }},
-		seal("seal ends", true, func(x *sealing) { x.seal.Until = moment }),
+		seal("seal expires", true, func(x *sealing) { x.seal.Until = moment }),
 		seal("seal begins", true, func(x *sealing) { x.seal.From = moment }),
 		seal("maker of the seal revoked before it made it", false, func(*sealing) {}).with(func(w *world, _ *column) { w.aboutMaker(statuslog.StatusRevoked, grant) }),
 		seal("maker of the seal revoked after it made it", false, func(*sealing) {}).with(func(w *world, _ *column) { w.aboutMaker(statuslog.StatusRevoked, grant+1) }),
@@ -213,7 +213,7 @@ func defects() []defect {
 		}).with(func(w *world, _ *column) {
 			w.anchor(shanghai, "ca").Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
 		}),
-		seal("seal made by an authority under a CA that speaks for it", false, func(x *sealing) {
+		seal("seal made by an authority under a CA that lists it", false, func(x *sealing) {
 			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().leaf), Key: keys().leafKey}
 		}).with(func(w *world, _ *column) {
 			w.anchor(shanghai, "ca").Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
@@ -225,19 +225,19 @@ func defects() []defect {
 				return f.With(pageFile, append(bytes.Clone(f.Data(pageFile)), ' '))
 			}
 		}),
-		seal("a page taken out", false, func(x *sealing) {
+		seal("a page removed", false, func(x *sealing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files { return f.Without(pageFile) }
 		}),
 		seal("a page covered by no reference", false, func(x *sealing) { x.signing.Cover = func(n string) bool { return n == "OFD.xml" } }),
-		seal("a page put in later", false, func(x *sealing) {
+		seal("a page added later", false, func(x *sealing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>")) }
 		}),
 
 		{name: "#Dates"},
 		{name: "expires", timed: true, after: func(w *world, _ *column) { w.c.Expires = moment }},
-		{name: "valid from, less what clocks may differ", timed: true, after: func(w *world, _ *column) { w.c.NotBefore = moment + skew }},
+		{name: "valid from, minus the clock skew", timed: true, after: func(w *world, _ *column) { w.c.NotBefore = moment + skew }},
 		{name: "states no time of issue", timed: false, after: func(w *world, _ *column) { w.c.Issued = 0 }},
-		{name: "asked about a time to come", after: func(w *world, _ *column) { w.q.ValidAt = now + 61 }},
+		{name: "the requested time is in the future", after: func(w *world, _ *column) { w.q.ValidAt = now + 61 }},
 		{name: "the clock is in doubt", after: func(w *world, _ *column) { w.q.ClockInDoubt = true }},
 
 		{name: "#Status"},
@@ -258,8 +258,8 @@ func defects() []defect {
 		{name: "not active", timed: true, not: logless, before: says(statuslog.StatusNotActive)},
 		{name: "of another status (其他)", timed: true, not: logless, before: says(statuslog.StatusOther)},
 		{name: "transferred (转出), the other province is silent", timed: true, not: logless, before: leave},
-		{name: "transferred (转出), taken in (转入) by the other province", timed: true, not: logless, before: together(leave, arrive)},
-		{name: "taken in (转入) by another province, not transferred", timed: true, not: logless, before: arrive},
+		{name: "transferred (转出), received (转入) by the other province", timed: true, not: logless, before: together(leave, arrive)},
+		{name: "received (转入) by another province, not transferred", timed: true, not: logless, before: arrive},
 		{name: "revoked by mistake five days before, then corrected", timed: true, not: logless, before: func(w *world, f *column) {
 			w.say(f.province, f.authority, 0, statuslog.Event{Status: statuslog.StatusRevoked, Effective: moment - 5*day})
 			w.say(f.province, f.authority, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: moment, Corrects: &statuslog.EventRef{}})
@@ -267,9 +267,9 @@ func defects() []defect {
 		{name: "issuer's certificate revoked", timed: true, before: certificateSays(statuslog.StatusRevoked)},
 		{name: "issuer's certificate suspended", timed: true, before: certificateSays(statuslog.StatusSuspended)},
 		{name: "the log covers", timed: true, not: logless, before: anchorIs(func(a *list.Anchor, t at) { a.StatusCoverage.Since = t })},
-		{name: "statuses are held from", timed: true, before: func(w *world, _ *column) { w.historyFrom = moment }},
+		{name: "status history starts", timed: true, before: func(w *world, _ *column) { w.historyFrom = moment }},
 		{name: "no statuses are published", before: func(w *world, f *column) { w.anchorOf(f).StatusCoverage = list.Coverage{Kind: list.CoverageNone} }},
-		{name: "no status log is held", before: func(w *world, _ *column) { w.noReader = true }},
+		{name: "there is no status log", before: func(w *world, _ *column) { w.noReader = true }},
 		{name: "the status log cannot be read", before: func(w *world, f *column) {
 			w.breakLog(f.province, statuslog.KindCertificate, certificateSubject(w.anchorOf(f).Certificate))
 		}},

@@ -39,7 +39,7 @@ func (s *shown) result(text string) verdict.Result {
 	return verdict.Judge(s.view, s.log, c, s.q).Result
 }
 
-// never holds that the credential is valid, and with any byte of data flipped is not.
+// never checks that the credential is valid, and that flipping any byte of data makes it not valid.
 func (s *shown) never(t *testing.T, what string, data []byte, step int, text func([]byte) string) {
 	t.Helper()
 	if got := s.result(text(data)); got != verdict.Valid {
@@ -55,7 +55,7 @@ func (s *shown) never(t *testing.T, what string, data []byte, step int, text fun
 	}
 }
 
-// everyStep is 1, or with -short so much that a test stays below a second.
+// everyStep returns 1, or with -short a stride that keeps the test under a second.
 func everyStep(short int) int {
 	if testing.Short() {
 		return short
@@ -83,9 +83,8 @@ func TestNeverValidCodes(t *testing.T) {
 	}
 }
 
-// TestNeverValidSDJWT flips each character of a presentation with the holder's proof: of what the issuer signed, of the
-// disclosures, of the proof. It cuts it at each length, too: a part of a presentation is another presentation, for which there
-// is no proof.
+// TestNeverValidSDJWT flips each character of the issuer's JWT, the disclosures and the holder's proof. It also truncates the
+// presentation at each length, which yields a presentation without a proof.
 func TestNeverValidSDJWT(t *testing.T) {
 	w := newWorld(t)
 	token := must(sdjwt.Bind(w.bound(), "hall", "n-1", now-60, keys().leafKey))
@@ -108,8 +107,8 @@ func TestNeverValidSDJWT(t *testing.T) {
 	}
 }
 
-// TestNeverValidOFD flips bytes of all files of a sealed document that its signature covers, and of the signature. Package ofd does so
-// with each single byte; here each so many-th goes the whole way to the verdict, in each form that has a seal.
+// TestNeverValidOFD flips a sample of the signed bytes and signature bytes in each sealed form and checks the verdict. Package ofd
+// tests every byte.
 func TestNeverValidOFD(t *testing.T) {
 	for version, form := range map[int]string{1: ofdtest.V1, 4: ofdtest.V4, 5: ofdtest.V5} {
 		w := newWorld(t)
@@ -130,13 +129,13 @@ func TestNeverValidOFD(t *testing.T) {
 	}
 }
 
-// TestRemembered: what was remembered of earlier verdicts changes none that rest on another list or on a later event. Each
-// row is asked twice in the world as it was, so that all is remembered, and then in the world as it has become.
-func TestRemembered(t *testing.T) {
+// TestCaches checks that cached results do not survive a new list or a later event. Each row is judged twice to fill the caches, and
+// again after the change.
+func TestCaches(t *testing.T) {
 	for _, row := range []struct {
 		name   string
 		change func(w *world)
-		same   bool // the view stays: only the log tells something new
+		same   bool // only the log changes, not the View
 		want   verdict.Code
 	}{
 		{"the signer's certificate is revoked", func(w *world) {
@@ -171,7 +170,7 @@ func TestRemembered(t *testing.T) {
 			if !row.same {
 				next := w.view()
 				all := make(map[trust.Province]*registry.Province)
-				for code, p := range view.Provinces { // as a node goes from one view to the next: by copying
+				for code, p := range view.Provinces { // a node derives the next View by copying
 					own := *p
 					own.Entry, own.List = next.Provinces[code].Entry, next.Provinces[code].List
 					all[code] = &own

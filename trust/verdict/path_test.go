@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// certify makes a certificate for a key, in force as long as most here, but for what change says.
+// certify returns a certificate with the default validity, modified by change.
 func certify(name string, of *sm2sig.PrivateKey, by *certs.Certificate, byKey *sm2sig.PrivateKey, change func(*certs.Template)) *certs.Certificate {
 	t := certs.Template{CommonName: name, OrganizationCode: police, NotBefore: begin, NotAfter: end, PathLen: -1}
 	change(&t)
@@ -30,7 +30,7 @@ func authorityOf(from, until trust.Time, pathLen int) func(*certs.Template) {
 	}
 }
 
-// purposeRow is a credential whose signer, under a listed CA and with the listed authority's code, has a certificate for something.
+// purposeRow is a row whose signer is listed under a CA and has a certificate with the given purposes.
 func purposeRow(name string, want verdict.Result, reasons codes, purposes ...string) row {
 	return row{name, func(w *world) {
 		k := keys()
@@ -38,7 +38,7 @@ func purposeRow(name string, want verdict.Result, reasons codes, purposes ...str
 	}, want, reasons}
 }
 
-// healthRow is an EU code of one type under a partner's certificate that is limited to some.
+// healthRow is a row with an EU code under a partner's certificate that is limited to the given types.
 func healthRow(name string, want verdict.Result, reasons codes, purposes ...asn1.ObjectIdentifier) row {
 	return row{name, func(w *world) {
 		k := keys()

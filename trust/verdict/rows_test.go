@@ -9,8 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A row is one question: how the world differs from one in which all is well, and the answer. codes are all reasons,
-// in their order.
+// A row is one test case: a change to the default world and the expected verdict. codes lists all reasons in order.
 type row struct {
 	name   string
 	change func(w *world)
@@ -66,7 +65,7 @@ func codesOf(v *verdict.Verdict) (found codes) {
 	return found
 }
 
-// checkConsistent checks what holds of every verdict.
+// checkConsistent checks the invariants of every verdict.
 func checkConsistent(t *testing.T, v *verdict.Verdict) {
 	t.Helper()
 	worst := verdict.Passed
@@ -100,7 +99,7 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 	}
 }
 
-// TestEveryCodeHasARow: a code that no row brings about is a rule that no test holds.
+// TestEveryCodeHasARow checks that some row produces each code.
 func TestEveryCodeHasARow(t *testing.T) {
 	seen := map[verdict.Code]bool{}
 	for _, rows := range tables {
@@ -137,8 +136,7 @@ func TestAllWell(t *testing.T) {
 	}
 }
 
-// TestStepOutcomes: where no anchor was found, the steps that need one are skipped, and the signature step is told apart
-// from the chain step.
+// TestStepOutcomes checks that steps which need an anchor are skipped without one, and that signature and chain failures are distinct.
 func TestStepOutcomes(t *testing.T) {
 	const p, f, u, s = verdict.Passed, verdict.Failed, verdict.Unknown, verdict.Skipped
 	for _, r := range []struct {
@@ -179,15 +177,15 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 		{"two failures", func(w *world) { w.police().Formats = []string{"HC1"}; w.c.Type = "x" }, verdict.StepGrant, verdict.TypeNotGranted},
 		{"two notes", func(w *world) {
 			withdraw(w.police(), issued+1)
-			standing(w.province(shanghai), national.Suspended, issued+1)
+			preferGoodStanding(w.province(shanghai), national.Suspended, issued+1)
 		}, verdict.StepStanding, verdict.AnchorWithdrawnLater},
 		{"a note, then a failure", func(w *world) {
 			withdraw(w.police(), issued+1)
-			standing(w.province(shanghai), national.Withdrawn, issued)
+			preferGoodStanding(w.province(shanghai), national.Withdrawn, issued)
 		}, verdict.StepStanding, verdict.ProvinceWithdrawn},
 		{"a failure, then an unknown", func(w *world) {
 			withdraw(w.police(), issued)
-			standing(w.province(shanghai), national.Suspended, issued)
+			preferGoodStanding(w.province(shanghai), national.Suspended, issued)
 		}, verdict.StepStanding, verdict.AnchorWithdrawn},
 	} {
 		w := newWorld(t)

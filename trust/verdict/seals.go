@@ -13,18 +13,17 @@ import (
 // judgeSeals is step 6 for a sealed document.
 func (j *judgement) judgeSeals(v *Verdict, s *signer) {
 	v.pass(StepFormat)
-	for _, f := range j.c.Sealed.CheckSeals(j.sealTrust(s)) {
-		v.find(Code(f.Code), f.Detail)
+	for _, f := range j.cred.Sealed.CheckSeals(j.sealTrust(s)) {
+		v.report(Code(f.Code), f.Detail)
 	}
 }
 
-// stamped returns the judgement to assess s by: where a time stamp proves when the issuer's signature existed, that is
-// the moment that decides steps 3 to 6, whatever the signer wrote.
+// stamped returns the judgement to use for s. A trusted time stamp replaces the stated time of issue in steps 3 to 6.
 func (j *judgement) stamped(s *signer) *judgement {
-	if j.c.Sealed == nil {
+	if j.cred.Sealed == nil {
 		return j
 	}
-	at := j.c.Sealed.Stamped(func() credential.SealTrust { return j.sealTrust(s) })
+	at := j.cred.Sealed.Stamped(func() credential.SealTrust { return j.sealTrust(s) })
 	if at == 0 {
 		return j
 	}
@@ -33,10 +32,10 @@ func (j *judgement) stamped(s *signer) *judgement {
 	return &own
 }
 
-// sealTrust is what a sealed document is judged by. Seals are made under the anchors of the issuer's province with that
-// role, granted at the time of issue; other signatures in the document under those of its issuers.
+// sealTrust returns the anchors of the issuer's province that were granted at the time of issue: seal makers for a document's seals,
+// and issuers for its other signatures.
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
-	t := credential.SealTrust{Now: j.q.Now, Skew: j.skew, Checks: s.province.Checks()}
+	t := credential.SealTrust{Now: j.in.Now, Skew: j.skew, Checks: s.province.Checks()}
 	var authorities []string
 	var granted, issuers, makers []*list.Anchored
 	for _, a := range s.province.List.Evaluated().Anchors {
@@ -53,28 +52,28 @@ func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 		}
 		granted = append(granted, a)
 	}
-	t.MaySign, t.MayMake = spokenFor(issuers), spokenFor(makers)
+	t.MaySign, t.MayMake = coveredBy(issuers), coveredBy(makers)
 	log := j.certificateLog(s)
 	t.Revoked = func(c *certs.Certificate) (trust.Time, error) {
-		var speakers []string
+		var responsible []string
 		for _, a := range granted {
 			for i, listed := range a.Path {
 				if listed.Issuer() == c.Issuer() && bytes.Equal(listed.SerialDER, c.SerialDER) {
-					speakers = append(speakers, speakersOf(s.province, a, a.Path, i)...)
+					responsible = append(responsible, responsibleFor(s.province, a, a.Path, i)...)
 				}
 			}
 		}
-		if speakers == nil {
-			speakers = authorities // carried: below an anchor of one of these
+		if responsible == nil {
+			responsible = authorities // a carried certificate, under an anchor of one of these
 		}
-		return log.revoked(c, speakers)
+		return log.revoked(c, responsible)
 	}
 	t.TimeStampers = log.timeStampers
 	return t
 }
 
-// spokenFor returns whether one of the anchors speaks for a certificate.
-func spokenFor(anchors []*list.Anchored) func(*certs.Certificate) bool {
+// coveredBy returns a function that reports whether one of the anchors vouches for a certificate.
+func coveredBy(anchors []*list.Anchored) func(*certs.Certificate) bool {
 	return func(c *certs.Certificate) bool {
 		return slices.ContainsFunc(anchors, func(a *list.Anchored) bool { return a.SpeaksFor(c) })
 	}

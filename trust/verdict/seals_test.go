@@ -15,13 +15,13 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A sealing says how the sealed document of a row departs from a good one.
+// A sealing describes how a row's sealed document differs from a valid one.
 type sealing struct {
 	seal     ofdtest.Seal
 	signing  ofdtest.Signing
 	metadata []string
 	after    func(ofdtest.Files) ofdtest.Files
-	again    func(*ofdtest.Signing) // sign a second time, with what this changes
+	again    func(*ofdtest.Signing) // adds a second signature with these changes
 	carried  bool                   // the signer's certificate is not an anchor, but under the CA
 
 	by        ofdtest.Holder // the signer; none: the police
@@ -84,7 +84,7 @@ func sealedValue(w *world, signer *certs.Certificate, key *sm2sig.PrivateKey, se
 	return ofdtest.Value{Form: ofdtest.V4, Signer: ofdtest.Holder{Certificate: signer, Key: key}, Seal: seal.Make(w.t), Time: issued}
 }
 
-// aboutMaker says something about the maker's certificate at a time.
+// aboutMaker logs a status for the seal maker's certificate.
 func (w *world) aboutMaker(status statuslog.Status, at trust.Time) {
 	c := holderOf(keys().second)
 	key := subjectOf{shanghai, statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER)}

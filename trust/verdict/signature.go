@@ -16,43 +16,42 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// maxCandidates bounds the anchors that one credential is tried against: about ten milliseconds of SM2. Only a
-// credential without a key hint can come near it, or CAs that share their name.
+// maxCandidates limits the anchors tried for one credential to about 10 ms of SM2. Only a credential without a key hint, or CAs that
+// share a name, can approach it.
 const maxCandidates = 128
 
 // maxChain is the most certificates that a credential may carry.
 const maxChain = 3
 
-// A signer is an anchor under which the credential's signature verifies, directly or through a certificate that the
-// credential carries.
+// A signer is an anchor under which the credential's signature verifies, directly or through a certificate carried in the credential.
 type signer struct {
 	anchor   *list.Anchored
 	province *registry.Province
-	path     []*certs.Certificate // the signing certificate first, as far up as the anchor's path goes
-	carried  int                  // how many certificates of path the credential brought; 0: the anchor's own key signed
-	other    bool                 // above those path is not the anchor's Path: see at
+	path     []*certs.Certificate // from the signing certificate to the top of the anchor's path
+	carried  int                  // number of certificates in path that the credential carries; 0 if the anchor's own key signed
+	renewed  bool                 // the rest of path differs from the anchor's Path; see at
 }
 
-// at returns the signer with the path that was in force at t, where there is one: CAs renew their certificates.
+// at returns the signer with the path in force at t, if there is one. Paths change when CAs renew their certificates.
 func (s *signer) at(t trust.Time) *signer {
 	above := s.anchor.PathAt(t, s.carried > 0)
 	if slices.Equal(above, s.path[s.carried:]) {
 		return s
 	}
 	own := *s
-	own.path, own.other = slices.Concat(s.path[:s.carried], above), true
+	own.path, own.renewed = slices.Concat(s.path[:s.carried], above), true
 	return &own
 }
 
-// carried is what a credential brought along to lead to an anchor.
+// A carriedChain is the certificate chain included in a credential.
 type carriedChain struct {
-	certificates []*certs.Certificate // signer first; nil: none, or unreadable
-	err          error                // one cannot be read
-	signed       error                // the result of verifying the signature under the first; see checked
+	certificates []*certs.Certificate // signer first; nil if absent or unreadable
+	err          error                // from parsing
+	signed       error                // result of verifying the signature under the first certificate, if checked
 	checked      bool
 }
 
-// What became of the candidates that were tried without success.
+// Errors returned for a candidate that did not sign the credential.
 var (
 	errWrongAlgorithm = errors.New("another algorithm")
 	errWrongSignature = errors.New("signature does not verify")
@@ -68,8 +67,8 @@ type signerSearch struct {
 	verified     Signature // the result of VerifyTogether, if any
 }
 
-// findSigners is step 2, with that part of step 3 that finds the anchor above a carried certificate. It tries every
-// anchor that fits. Without a signer it says why.
+// run is step 2, plus the part of step 3 that chains a carried certificate to an anchor. It tries every matching anchor and returns a
+// reason if it finds no signer.
 func (s *signerSearch) run() (found []signer, why Code, detail string) {
 	if code, detail := s.cannotSearch(); code != "" {
 		return nil, code, detail
@@ -80,7 +79,7 @@ func (s *signerSearch) run() (found []signer, why Code, detail string) {
 	candidates, dropped := withinBound(candidates)
 	var wrongAlgorithm, wrongSignature, notListed, notAnchored bool
 	var ca *certs.Certificate
-	var path []*certs.Certificate // from the carried signer to ca; nil: there is none
+	var path []*certs.Certificate // from the carried signer to ca, or nil
 	for _, a := range candidates {
 		p := s.view.Provinces[a.Province]
 		if p.Signs(a, s.cred) {
@@ -113,7 +112,7 @@ func (s *signerSearch) run() (found []signer, why Code, detail string) {
 		default:
 			below := len(path) - 1
 			whole := append(path[:below:below], a.Path...)
-			if certs.CheckPath(whole, certs.PathOptions{}) != nil { // a CA further up may allow fewer below it
+			if certs.CheckPath(whole, certs.PathOptions{}) != nil { // a higher CA may limit the path length
 				notAnchored = true
 				continue
 			}
@@ -121,7 +120,7 @@ func (s *signerSearch) run() (found []signer, why Code, detail string) {
 		}
 	}
 	if len(found) > 0 {
-		return s.fromHome(found, dropped)
+		return s.preferHome(found, dropped)
 	}
 	if unrelated && registry.HintFits(s.cred, chain.certificates[0]) && s.verifyCarried(&chain) == nil {
 		notAnchored = true
@@ -130,20 +129,20 @@ func (s *signerSearch) run() (found []signer, why Code, detail string) {
 	case len(dropped) > 0:
 		return nil, TooManyCandidates, fmt.Sprintf("%d candidates, at most %d are tried", all, maxCandidates)
 	case notListed:
-		return nil, s.unlessOld(SubjectNotListed), "anchor and carried certificate fit, the subject is not listed"
+		return nil, s.unlessStale(SubjectNotListed), "the carried certificate chains to the anchor, but its subject is not listed"
 	case chain.checked && chain.signed != nil:
-		// The credential's own certificate contradicts it: no list could make that good.
+		// The credential's own certificate contradicts it, so a newer list could not help.
 		return nil, codeOf(chain.signed), "under the certificate that the credential carries"
 	case notAnchored:
-		return nil, s.unlessOld(ChainNotAnchored), "no listed authority issued the carried certificate"
+		return nil, s.unlessStale(ChainNotAnchored), "no listed authority issued the carried certificate"
 	case wrongSignature && s.identified():
 		return nil, SignatureInvalid, ""
 	case wrongSignature:
-		return nil, s.unlessOld(SignatureInvalid), "under no anchor of the list"
+		return nil, s.unlessStale(SignatureInvalid), "under no anchor of the list"
 	case wrongAlgorithm && s.identified():
 		return nil, AlgorithmMismatch, "the credential claims " + quote(s.cred.Algorithm)
 	case wrongAlgorithm:
-		return nil, s.unlessOld(AlgorithmMismatch), "the credential claims " + quote(s.cred.Algorithm)
+		return nil, s.unlessStale(AlgorithmMismatch), "the credential claims " + quote(s.cred.Algorithm)
 	case chain.err != nil:
 		return nil, ChainUnreadable, chain.err.Error()
 	}
@@ -161,8 +160,8 @@ func (s *signerSearch) related(candidates []*list.Anchored, chain *carriedChain)
 	return kept, len(kept) < len(candidates) && len(chain.certificates) > 0
 }
 
-// withinBound drops the provinces with the most candidates until at most maxCandidates are left: one that lists hundreds must
-// not keep a credential of another from being judged.
+// withinBound drops the provinces with the most candidates until at most maxCandidates remain, so that a province with hundreds of
+// matching anchors cannot block another's credentials.
 func withinBound(candidates []*list.Anchored) (kept []*list.Anchored, dropped map[trust.Province]bool) {
 	if len(candidates) <= maxCandidates {
 		return candidates, nil
@@ -188,20 +187,19 @@ func codeOf(err error) Code {
 	return SignatureInvalid
 }
 
-// identified reports whether the credential says which key signed it, so that another version of the list could not
-// bring in another candidate: an anchor keeps its certificate for ever, a hint means one key.
+// identified reports whether the credential names its signing key. If so, a newer list cannot add a candidate, because an anchor never
+// changes its certificate and a hint identifies one key.
 func (s *signerSearch) identified() bool { return s.cred.Anchor != "" || len(s.cred.KID) > 0 }
 
-// unlessOld is code, or, where the list is not current, that nothing in it fits.
-func (s *signerSearch) unlessOld(code Code) Code {
+// unlessStale returns code if the searched lists are current, and IssuerUnknownInOldList otherwise.
+func (s *signerSearch) unlessStale(code Code) Code {
 	if s.current() {
 		return code
 	}
 	return IssuerUnknownInOldList
 }
 
-// verifyUnder verifies the credential's signature under a certificate's key. The key says which algorithm is used; the
-// token's own word must be the same and is not relied on.
+// verifyUnder verifies the signature under a certificate's key. The key determines the algorithm; the credential's claim must match it.
 func (s *signerSearch) verifyUnder(c *certs.Certificate) error {
 	algorithm, ok := c.Algorithm()
 	if !ok || string(algorithm) != s.cred.Algorithm {
@@ -229,7 +227,7 @@ func (s *signerSearch) verifyCarried(chain *carriedChain) error {
 	return chain.signed
 }
 
-// readCarried reads a chain; leaf is its first certificate where that has been read before.
+// readCarried parses a chain. leaf is its first certificate if that is already parsed.
 func readCarried(chain [][]byte, leaf *certs.Certificate) carriedChain {
 	if len(chain) > maxChain {
 		return carriedChain{err: fmt.Errorf("%d certificates carried, want at most %d", len(chain), maxChain)}
@@ -249,7 +247,7 @@ func readCarried(chain [][]byte, leaf *certs.Certificate) carriedChain {
 	return read
 }
 
-// cannotSearch says why there is nothing to search in, or "".
+// cannotSearch returns the reason why no trust list can be searched, or "".
 func (s *signerSearch) cannotSearch() (Code, string) {
 	if s.view == nil || s.view.National == nil {
 		return NotConfigured, ""
@@ -267,24 +265,23 @@ func (s *signerSearch) cannotSearch() (Code, string) {
 	return "", ""
 }
 
-// noCandidate is the answer where no anchor fits.
+// noCandidate returns the reason if no anchor matches.
 func (s *signerSearch) noCandidate() ([]signer, Code, string) {
 	if s.cred.Province == "" {
-		return nil, s.unlessOld(IssuerUnknown), "the credential names no province"
+		return nil, s.unlessStale(IssuerUnknown), "the credential names no province"
 	}
 	p := listedProvince(s.view, s.cred.Province)
 	if refused, ok := p.Refused(s.cred, func(c *certs.Certificate) bool { return s.verifyUnder(c) == nil }); ok {
-		return nil, s.unlessOld(AnchorRefused), fmt.Sprintf("anchor %s: %s", refused.ID, refused.Code)
+		return nil, s.unlessStale(AnchorRefused), fmt.Sprintf("anchor %s: %s", refused.ID, refused.Code)
 	}
-	detail := "no anchor of " + string(p.Code) + " fits the key hint"
+	detail := "no anchor of " + string(p.Code) + " matches the key hint"
 	if s.cred.Anchor != "" {
 		detail = "anchor " + quote(s.cred.Anchor) + " of " + string(p.Code) + " is not listed or has another key"
 	}
-	return nil, s.unlessOld(IssuerUnknown), detail
+	return nil, s.unlessStale(IssuerUnknown), detail
 }
 
-// current reports whether the lists that were searched are the newest there are: only then does absence prove
-// anything.
+// current reports whether the searched lists are fresh. Only then does the absence of an issuer prove anything.
 func (s *signerSearch) current() bool {
 	if s.clockInDoubt {
 		return false
@@ -300,5 +297,5 @@ func (s *signerSearch) current() bool {
 	return true
 }
 
-// quote makes a token's own short text fit for a message.
+// quote truncates and quotes untrusted text for a message.
 func quote(s string) string { return fmt.Sprintf("%.64q", s) }

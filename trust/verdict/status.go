@@ -11,46 +11,45 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// statusFacts is what the issuer's own authority has said about the credential.
+// statusFacts holds the issuing authority's events about the credential.
 type statusFacts struct {
-	subjects []trust.Subject // of the credential: one, or one under each subject key of the province; none: it has none
-	lacking  int             // subject keys of the province that are not held here
-	keyless  bool            // the credential has an identifier only, and the province names no subject key
-	entries  []statuslog.Entry
-	err      error
-	room     [1]trust.Subject // of subjects, where there is one
+	subjects    []trust.Subject // one for a handle, or one per available subject key for an identifier
+	missingKeys int             // number of the province's subject keys that are unavailable
+	keyless     bool            // the credential has an identifier only, and the province names no subject key
+	entries     []statuslog.Entry
+	err         error
+	buf         [1]trust.Subject // backs subjects, to avoid an allocation
 }
 
-// readStatus reads what the log says about the credential. Only the anchor's own authority can speak about it.
+// readStatus reads the events about the credential. Only those of the anchor's authority count.
 func (j *judgement) readStatus(s *signer) *statusFacts {
 	f := new(statusFacts)
 	switch {
-	case len(j.c.Handle) == statuslog.HandleSize:
-		f.subjects = append(f.room[:0], statuslog.HandleSubject(j.c.Handle))
-	case j.c.Identifier != "":
+	case len(j.cred.Handle) == statuslog.HandleSize:
+		f.subjects = append(f.buf[:0], statuslog.HandleSubject(j.cred.Handle))
+	case j.cred.Identifier != "":
 		j.readIdentifier(s, f)
 	}
-	if j.s != nil {
-		f.entries, f.err = CredentialEvents(j.s, s.anchor.Province, s.anchor.Authority, f.subjects)
+	if j.status != nil {
+		f.entries, f.err = CredentialEvents(j.status, s.anchor.Province, s.anchor.Authority, f.subjects)
 	}
 	return f
 }
 
-// readIdentifier finds the subjects of a credential that has an identifier only: one under each of the subject keys that
-// the province's list names.
+// readIdentifier derives one subject from the identifier for each subject key in the province's list.
 func (j *judgement) readIdentifier(s *signer, f *statusFacts) {
 	digests := s.province.List.SubjectKeys()
 	f.keyless = len(digests) == 0
 	for _, digest := range digests {
 		var key *statuslog.SubjectKey
-		if j.q.SubjectKeys != nil {
-			key = j.q.SubjectKeys.SubjectKey(digest)
+		if j.in.SubjectKeys != nil {
+			key = j.in.SubjectKeys.SubjectKey(digest)
 		}
 		if key == nil {
-			f.lacking++
+			f.missingKeys++
 			continue
 		}
-		f.subjects = append(f.subjects, key.Subject(j.c.Identifier))
+		f.subjects = append(f.subjects, key.Subject(j.cred.Identifier))
 	}
 }
 
@@ -74,17 +73,16 @@ func CredentialEvents(r registry.StatusReader, p trust.Province, authority strin
 	return all, nil
 }
 
-// judgeStatus is step 8: the status, at the moment asked about, of the credential and of each certificate that the
-// signature rests on.
+// judgeStatus is step 8: the status of the credential and of each certificate in its path at the requested time.
 func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 	v.pass(StepStatus)
-	if j.s == nil {
-		v.find(StatusNotConfigured, "")
+	if j.status == nil {
+		v.report(StatusNotConfigured, "")
 		return
 	}
 	j.judgeCertificates(v, s, f)
 	if f.err != nil {
-		v.find(StatusUnavailable, "")
+		v.report(StatusUnavailable, "")
 		return
 	}
 	state := statuslog.Fold(f.entries, j.validAt)
@@ -92,19 +90,19 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 		position := state.Entry.Ref.Position
 		v.Evidence.Log.Position = &position
 	}
-	if j.validAt > max(j.q.Now, j.v.Newest)+j.skew {
-		v.find(ValidAtInFuture, fmt.Sprintf("asked about %s, now %s", j.validAt, j.q.Now))
+	if j.validAt > max(j.in.Now, j.view.Newest)+j.skew {
+		v.report(ValidAtInFuture, fmt.Sprintf("requested time %s, now %s", j.validAt, j.in.Now))
 	}
 	if j.validAt < s.province.Log.HistoryFrom {
-		v.find(HistoryNotHeld, fmt.Sprintf("asked about %s, held from %s", j.validAt, s.province.Log.HistoryFrom))
+		v.report(HistoryNotHeld, fmt.Sprintf("requested time %s, history starts at %s", j.validAt, s.province.Log.HistoryFrom))
 	}
-	if f.lacking > 0 && s.anchor.StatusCoverage.Kind != list.CoverageNone {
-		v.find(SubjectKeyMissing, fmt.Sprintf("%d of the %d subject keys of %s are not held here", f.lacking, f.lacking+len(f.subjects), s.anchor.Province))
+	if f.missingKeys > 0 && s.anchor.StatusCoverage.Kind != list.CoverageNone {
+		v.report(SubjectKeyMissing, fmt.Sprintf("%d of the %d subject keys of %s are not available here", f.missingKeys, f.missingKeys+len(f.subjects), s.anchor.Province))
 	}
 	logged := s.anchor.StatusCoverage.Kind == list.CoverageLog
-	named := j.c.StatusNamed && !logged || j.inListed(s)
+	named := j.cred.StatusNamed && !logged || j.hasListedStatusList(s)
 	if named {
-		j.judgeNamed(v, s)
+		j.judgeStatusList(v, s)
 	}
 	switch {
 	case state.Status != 0:
@@ -114,18 +112,18 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 	}
 }
 
-// judgeCoverage says what it means that the log holds nothing about the credential. A province states a coverage since
-// a day only when the log then also holds what had been revoked before, so from that day on absence says something.
+// judgeCoverage judges a credential without events. A province declares coverage from a date only if the log includes all earlier
+// revocations, so from that date the absence of events means valid.
 func (j *judgement) judgeCoverage(v *Verdict, a *list.Anchored, f *statusFacts) {
 	switch coverage := a.StatusCoverage; {
 	case coverage.Kind == list.CoverageNone:
-		v.find(CoverageNone, "")
+		v.report(CoverageNone, "")
 	case coverage.Kind != list.CoverageLog || j.validAt < coverage.Since:
-		v.find(StatusNotCovered, fmt.Sprintf("covered since %s, asked about %s", coverage.Since, j.validAt))
+		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", coverage.Since, j.validAt))
 	case f.keyless:
-		v.find(SubjectKeyMissing, fmt.Sprintf("the trust list of %s names none", a.Province))
-	case len(f.subjects)+f.lacking == 0:
-		v.find(StatusSubjectMissing, "")
+		v.report(SubjectKeyMissing, fmt.Sprintf("the trust list of %s names none", a.Province))
+	case len(f.subjects)+f.missingKeys == 0:
+		v.report(StatusSubjectMissing, "")
 	}
 }
 
@@ -142,39 +140,39 @@ func (j *judgement) judgeState(v *Verdict, s *signer, f *statusFacts, state stat
 		if j.pastGrace(s) {
 			code = CredentialSuspendedPastGrace
 		}
-		v.find(code, detail)
+		v.report(code, detail)
 	case statuslog.StatusRescinded:
-		v.find(CredentialRescinded, detail)
+		v.report(CredentialRescinded, detail)
 	case statuslog.StatusCancelled:
-		v.find(CredentialCancelled, detail)
+		v.report(CredentialCancelled, detail)
 	case statuslog.StatusLapsed:
-		v.find(CredentialLapsed, detail)
+		v.report(CredentialLapsed, detail)
 	case statuslog.StatusRevoked:
-		v.find(CredentialRevoked, detail)
+		v.report(CredentialRevoked, detail)
 	case statuslog.StatusSuperseded:
-		v.find(CredentialSuperseded, detail)
+		v.report(CredentialSuperseded, detail)
 		v.Successor = successor(state.Successor)
 	case statuslog.StatusTransferred:
-		if !j.transferStands(s, f, state.Successor) {
-			v.find(TransferPending, detail)
+		if !j.transferConfirmed(s, f, state.Successor) {
+			v.report(TransferPending, detail)
 			return
 		}
-		v.find(CredentialTransferred, detail)
+		v.report(CredentialTransferred, detail)
 		v.Successor = successor(state.Successor)
 	case statuslog.StatusNotActive:
-		v.find(CredentialNotActive, detail)
+		v.report(CredentialNotActive, detail)
 	default:
-		v.find(CredentialStatusOther, detail)
+		v.report(CredentialStatusOther, detail)
 	}
 }
 
-// transferStands reports whether the other side of a transfer has said that it took this credential over: an authority
-// there has, at the moment asked about, a word standing about the successor that names this one its predecessor.
-func (j *judgement) transferStands(s *signer, f *statusFacts, to *statuslog.Link) bool {
+// transferConfirmed reports whether, at the requested time, an authority of the receiving province names this credential as the
+// predecessor of its successor.
+func (j *judgement) transferConfirmed(s *signer, f *statusFacts, to *statuslog.Link) bool {
 	if to == nil {
 		return false
 	}
-	all, err := j.s.Events(to.Province, "", statuslog.KindCredential, to.Subject)
+	all, err := j.status.Events(to.Province, "", statuslog.KindCredential, to.Subject)
 	if err != nil {
 		return false
 	}
@@ -191,7 +189,7 @@ func (j *judgement) transferStands(s *signer, f *statusFacts, to *statuslog.Link
 	return false
 }
 
-// pastGrace reports whether the evidence is so old that what can be lifted may have been lifted since.
+// pastGrace reports whether the evidence is so old that a suspension may have been lifted since.
 func (j *judgement) pastGrace(s *signer) bool {
-	return j.v.Age(s.anchor.Province, j.q.Now).Freshness >= registry.Expired
+	return j.view.Age(s.anchor.Province, j.in.Now).Freshness >= registry.Expired
 }

@@ -28,7 +28,7 @@ var statusRows = []row{
 	{"not active", is(statuslog.StatusNotActive), verdict.Invalid, codes{verdict.CredentialNotActive}},
 	{"other", is(statuslog.StatusOther), verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
 
-	{"revoked a second after the moment asked about", func(w *world) { w.state(statuslog.StatusRevoked, now+1) }, verdict.Valid, nil},
+	{"revoked a second after the requested time", func(w *world) { w.state(statuslog.StatusRevoked, now+1) }, verdict.Valid, nil},
 	{"asked about the second before the revocation", func(w *world) { w.state(statuslog.StatusRevoked, now-day); w.q.ValidAt = now - day - 1 }, verdict.Valid, nil},
 	{"asked about the second of the revocation", func(w *world) { w.state(statuslog.StatusRevoked, now-day); w.q.ValidAt = now - day }, verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"suspension lifted", func(w *world) { w.state(statuslog.StatusSuspended, now-2); w.state(statuslog.StatusValid, now-1) }, verdict.Valid, nil},
@@ -84,7 +84,7 @@ var statusRows = []row{
 }
 
 var coverageRows = []row{
-	{"absent, covered since the moment asked about", func(w *world) { w.police().StatusCoverage.Since = now }, verdict.Valid, nil},
+	{"absent, covered since the requested time", func(w *world) { w.police().StatusCoverage.Since = now }, verdict.Valid, nil},
 	{"absent, covered a second later", func(w *world) { w.police().StatusCoverage.Since = now + 1 }, verdict.Indeterminate, codes{verdict.StatusNotCovered}},
 	{"revoked before the coverage: known events count", func(w *world) { w.police().StatusCoverage.Since = now + 1; is(statuslog.StatusRevoked)(w) },
 		verdict.Invalid, codes{verdict.CredentialRevoked}},
@@ -108,14 +108,14 @@ func certificateIs(der []byte, authority string, s statuslog.Status, t trust.Tim
 	}
 }
 
-// crl says that an authority took in a CRL that a CA made a day before its next update.
+// crl logs that an authority imported a CRL issued a day before its next update.
 func (w *world) crl(authority string, ca *certs.Certificate, nextUpdate trust.Time) {
 	w.say(shanghai, authority, 0, statuslog.Event{
 		Kind: statuslog.KindCRL, Subject: statuslog.CRLSubject(ca, nil), Status: statuslog.StatusValid, Effective: nextUpdate - day, Expires: nextUpdate,
 	})
 }
 
-// late is for what needs the keys only when the test runs.
+// late defers access to the keys until the test runs.
 func late(f func(k *keyring) func(w *world)) func(w *world) {
 	return func(w *world) { f(keys())(w) }
 }
@@ -135,7 +135,7 @@ var certificateStatusRows = []row{
 		w.c = w.issue(c, keys().leafKey)
 		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().ca.Raw), Status: statuslog.StatusRevoked, Effective: issued})
 	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
-	{"a second after the moment asked about", func(w *world) {
+	{"a second after the requested time", func(w *world) {
 		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: now + 1})
 	}, verdict.Valid, nil},
 	{"another certificate revoked", func(w *world) {

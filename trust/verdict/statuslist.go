@@ -6,50 +6,51 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// inListed reports whether the credential names a status list that its issuer's entry names, too. Such a list counts also where the log covers the
-// issuer: what was revoked before the log began to may stand there alone.
-func (j *judgement) inListed(s *signer) bool {
-	return j.c.StatusList != nil && s.anchor.StatusListAt(j.c.StatusList.Address) != nil
+// hasListedStatusList reports whether the credential names a status list that is in its issuer's entry. Such a list counts even if the
+// log covers the issuer, because it may have the only record of an older revocation.
+func (j *judgement) hasListedStatusList(s *signer) bool {
+	return j.cred.StatusList != nil && s.anchor.StatusListAt(j.cred.StatusList.Address) != nil
 }
 
-// judgeNamed looks up the status where the credential says that it stands. The address must be one that the issuer's entry names: a thief of a key could else keep a list of his own.
-func (j *judgement) judgeNamed(v *Verdict, s *signer) {
-	place := j.c.StatusList
+// judgeStatusList looks up the credential in the status list that it names. The issuer's entry must list that address; otherwise a
+// thief of the key could run a separate list.
+func (j *judgement) judgeStatusList(v *Verdict, s *signer) {
+	place := j.cred.StatusList
 	if place == nil {
-		v.find(StatusNotLookedUp, "")
+		v.report(StatusNotLookedUp, "")
 		return
 	}
 	if s.anchor.StatusListAt(place.Address) == nil {
-		v.find(StatusListUnlisted, "anchor "+s.anchor.ID)
+		v.report(StatusListUnlisted, "anchor "+s.anchor.ID)
 		return
 	}
-	held, err := j.s.StatusList(s.anchor.Province, place.Address)
+	held, err := j.status.StatusList(s.anchor.Province, place.Address)
 	switch {
 	case err != nil:
-		v.find(StatusUnavailable, "")
+		v.report(StatusUnavailable, "")
 		return
 	case held == nil:
-		v.find(StatusListMissing, place.Address)
+		v.report(StatusListMissing, place.Address)
 		return
 	}
 	status, err := held.At(place.Index)
 	if err != nil {
-		v.find(StatusListTooShort, fmt.Sprintf("%s has %d places", place.Address, held.Len()))
+		v.report(StatusListTooShort, fmt.Sprintf("%s has %d entries", place.Address, held.Len()))
 		return
 	}
-	until := j.v.StatusListUntil(s.province, held)
+	until := j.view.StatusListUntil(s.province, held)
 	detail := "status list of " + held.Issued.String()
 	switch {
-	case j.q.Now > until+j.skew && status != tokenstatus.Invalid: // what was revoked stays so
-		v.find(StatusListOld, fmt.Sprintf("%s, good until %s", detail, until))
+	case j.in.Now > until+j.skew && status != tokenstatus.Invalid: // a revocation is final
+		v.report(StatusListOld, fmt.Sprintf("%s, valid until %s", detail, until))
 	case status == tokenstatus.Valid:
-	case j.validAt+j.skew < held.Issued: // a list tells what is, not since when
-		v.find(HistoryNotHeld, detail)
+	case j.validAt+j.skew < held.Issued: // a list has no history
+		v.report(HistoryNotHeld, detail)
 	case status == tokenstatus.Invalid:
-		v.find(CredentialRevoked, detail)
+		v.report(CredentialRevoked, detail)
 	case status == tokenstatus.Suspended:
-		v.find(CredentialSuspended, detail)
+		v.report(CredentialSuspended, detail)
 	default:
-		v.find(CredentialStatusOther, fmt.Sprintf("status %d in the %s", status, detail))
+		v.report(CredentialStatusOther, fmt.Sprintf("status %d in the %s", status, detail))
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 const listAddress = "https://status.example/1"
 
-// placed makes the credential an SD-JWT whose status stands at a place of a list. Its issuer names the list and tells the status log nothing.
+// placed makes the credential an SD-JWT with an index in a status list. Its issuer names the list and does not use the status log.
 func (w *world) placed(index int) {
 	w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	w.police().StatusLists = []list.StatusList{{URI: listAddress}}
@@ -23,7 +23,7 @@ func (w *world) placed(index int) {
 	w.sdjwt(func(c *sdjwt.Contents) { c.Open = []strictjson.Member{{Name: "status", Value: status}} })
 }
 
-// listed puts the credential at place 5 of a list of 8 that says s of it.
+// listed puts the credential at index 5 of a list of 8, with status s.
 func (w *world) listed(s tokenstatus.Status) *tokenstatus.List {
 	w.placed(5)
 	l := &tokenstatus.List{Address: listAddress, Issued: now - 60, TTL: time.Hour, Bits: 2, Packed: make([]byte, 2)}
@@ -67,7 +67,7 @@ var statusListRows = []row{
 		w.listed(tokenstatus.Invalid)
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
 	}, verdict.Invalid, codes{verdict.CredentialRevoked}},
-	{"valid in the list, while the status log covers the issuer, but not the moment asked about", func(w *world) {
+	{"valid in the list, while the status log covers the issuer, but not the requested time", func(w *world) {
 		w.listed(tokenstatus.Valid)
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: now + 1}
 	}, verdict.Indeterminate, codes{verdict.StatusNotCovered}},

@@ -7,22 +7,21 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// A Signature is what VerifyTogether found out about one credential's signature, for Question.Signature. The zero value
-// says nothing; one that belongs to another credential or another key is not looked at.
+// A Signature is the result of VerifyTogether for one credential. Judge ignores the zero value and results for another credential or
+// key.
 type Signature struct {
 	of    *credential.Credential
 	under *certs.Certificate
 	good  bool
 }
 
-// VerifyTogether verifies the signatures of several credentials in batches, which takes about two thirds of the time that it
-// takes one by one. It fills found, which must be as long as credentials, and changes no verdict: a Signature only spares
-// Judge, with the same v, the same verification. A nil credential is skipped, and so is one that an anchor's own SM2 key
-// cannot have signed: Judge sees to those.
+// VerifyTogether verifies several signatures in about two thirds of the time of separate checks. It fills found, which must be as long
+// as credentials. A result only saves Judge the same check under the same v; it never changes a verdict. Nil credentials, and those
+// that no anchor's own SM2 key can have signed, are skipped.
 func VerifyTogether(v *registry.View, credentials []*credential.Credential, found []Signature) {
 	_ = found[:len(credentials)]
 	signed := make([]sm2sig.Signed, 0, len(credentials))
-	at := make([]int, 0, len(credentials)) // of each in credentials
+	at := make([]int, 0, len(credentials)) // index of each in credentials
 	for i, c := range credentials {
 		found[i] = Signature{}
 		if under := likelySigner(v, c); under != nil {
@@ -38,8 +37,7 @@ func VerifyTogether(v *registry.View, credentials []*credential.Credential, foun
 	}
 }
 
-// likelySigner returns the certificate of the first anchor that may itself have signed c with SM2, or nil. There is hardly
-// ever a second one.
+// likelySigner returns the certificate of the first anchor that may have signed c directly with SM2, or nil. A second one is rare.
 func likelySigner(v *registry.View, c *credential.Credential) *certs.Certificate {
 	if v == nil || c == nil || c.Algorithm != string(certs.SM2) {
 		return nil

@@ -8,8 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestTogether: each credential of a batch has the verdict that it has alone, whatever stands beside it, and a result counts
-// for no other credential than its own.
+// TestTogether checks that batch verification changes no verdict and that a result applies only to its own credential.
 func TestTogether(t *testing.T) {
 	w := newWorld(t)
 	good := w.c

@@ -11,21 +11,21 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Unreadable returns the verdict on what could not be read as a credential, or costs too much to judge: step 1 did not pass,
-// and no other step was taken. err is what the format's reader returned, or the budget. What the reader found out about the text or
-// file gives NotRead, never Invalid: nothing was judged. Any other error leaves the step unknown. view is that of whoever judges, nil where there is none: what an outdated node cannot read may be good.
-func Unreadable(view *registry.View, err error, q Input) *Verdict {
-	if v := outdated(view, q); v != nil {
+// Unreadable returns the verdict for err, an error of a format's parser or of the budget. Only step 1 is reported. A defect of the
+// input yields NotRead, never Invalid; any other error yields Indeterminate. view may be nil. If it requires a newer format version,
+// the verdict reports that instead, because the input may be valid in that version.
+func Unreadable(view *registry.View, err error, in Input) *Verdict {
+	if v := outdated(view, in); v != nil {
 		return v
 	}
-	v := newVerdict(q)
+	v := newVerdict(in)
 	code, detail := structureCode(err)
-	v.find(code, detail)
+	v.report(code, detail)
 	return v.conclude()
 }
 
 func structureCode(err error) (code Code, detail string) {
-	if errors.Is(err, budget.ErrSpent) { // first: nothing that was found before counts
+	if errors.Is(err, budget.ErrSpent) { // overrides any finding made before the budget ran out
 		return TooCostly, err.Error()
 	}
 	var coded *qrcode.Error
@@ -43,12 +43,12 @@ func structureCode(err error) (code Code, detail string) {
 		return Malformed, refusal.Detail
 	}
 	var foreign credential.NotCredential
-	var picture credential.UnsupportedImage
+	var image credential.UnsupportedImage
 	switch {
 	case errors.As(err, &foreign):
 		return NotACredential, string(foreign)
-	case errors.As(err, &picture):
-		return PictureFormat, string(picture)
+	case errors.As(err, &image):
+		return PictureFormat, string(image)
 	case errors.Is(err, credential.ErrSeveral):
 		return SeveralCredentials, ""
 	case errors.Is(err, credential.ErrNoCode):
@@ -63,15 +63,14 @@ func structureCode(err error) (code Code, detail string) {
 	return ReadingFailed, ""
 }
 
-// outdated returns the answer to every question at a node that does not know the rules which the national list has put in force; nil: it
-// knows them.
-func outdated(view *registry.View, q Input) *Verdict {
+// outdated returns the verdict of a node that does not support the format version in force, or nil if it does.
+func outdated(view *registry.View, in Input) *Verdict {
 	version := view.UnreadFormat()
 	if version == 0 {
 		return nil
 	}
-	v := newVerdict(q)
+	v := newVerdict(in)
 	v.Evidence.NationalList = view.National.Sequence
-	v.find(FormatNotRead, fmt.Sprintf("national list %d asks for format version %d", view.National.Sequence, version))
+	v.report(FormatNotRead, fmt.Sprintf("national list %d asks for format version %d", view.National.Sequence, version))
 	return v.conclude()
 }

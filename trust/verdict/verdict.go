@@ -11,15 +11,15 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A Result is the answer to "is this good?".
+// A Result is the overall conclusion of a verdict.
 type Result string
 
 // The results.
 const (
 	Valid         Result = "valid"
 	Invalid       Result = "invalid"
-	Indeterminate Result = "indeterminate" // could not be decided; never to be read as valid
-	NotRead       Result = "not-read"      // no credential could be read, so none was judged: neither good nor bad
+	Indeterminate Result = "indeterminate" // undecided; must never be treated as valid
+	NotRead       Result = "not-read"      // the input is not a readable credential, so nothing was judged
 )
 
 // An Outcome is how a step ended.
@@ -27,10 +27,10 @@ type Outcome string
 
 // The outcomes, from best to worst.
 const (
-	Skipped Outcome = "skipped" // had nothing to look at
+	Skipped Outcome = "skipped" // the step did not apply or did not run
 	Passed  Outcome = "passed"
 	Unknown Outcome = "unknown"  // could not be decided
-	Unread  Outcome = "not-read" // of StepStructure alone: there is no credential to judge
+	Unread  Outcome = "not-read" // StepStructure only: there is no credential to judge
 	Failed  Outcome = "failed"
 )
 
@@ -78,8 +78,8 @@ func (s Step) String() string {
 	return stepNames[s]
 }
 
-// MaxWork is what one question may cost, reading the credential included. All who judge give as much, so that all give the
-// same answer. Real files cost a tenth of it at most.
+// MaxWork is the budget of one request, including parsing. All verifiers use it, so their verdicts agree. Real files need at most a
+// tenth.
 const MaxWork = budget.Second
 
 // A Request is what a client asks to have verified. It travels unchanged from the command line or the HTTP API to Judge.
@@ -107,31 +107,31 @@ type Input struct {
 	Signature    Signature            // the result of VerifyTogether; if zero, Judge verifies the signature itself
 }
 
-// A Verdict is the answer. Its JSON form is part of the HTTP interface.
+// A Verdict is the result of a verification. Its JSON form is part of the HTTP API.
 type Verdict struct {
 	Result      Result      `json:"result"`
-	Reasons     []Reason    `json:"reasons"` // the worst outcome first, what passed with a note last; empty: all is well
+	Reasons     []Reason    `json:"reasons"` // worst outcome first, notes last; empty if there are no findings
 	Checks      []Check     `json:"checks"`  // all steps, in order
 	Credential  *Credential `json:"credential,omitzero"`
-	Issuer      *Issuer     `json:"issuer,omitzero"`    // set once the signature has told it
-	Successor   *Successor  `json:"successor,omitzero"` // what took the credential's place
+	Issuer      *Issuer     `json:"issuer,omitzero"`    // present if the signature identified the issuer
+	Successor   *Successor  `json:"successor,omitzero"` // the credential that replaced this one
 	EvaluatedAt trust.Time  `json:"evaluatedAt"`
 	ValidAt     trust.Time  `json:"validAt"`
 	Evidence    Evidence    `json:"evidence"`
 
-	// Subject is under what the status log speaks of the credential; zero: the signature did not tell, or it has none. It is
-	// for records of use and no part of the answer: with it, uses of one credential could be linked.
+	// Subject is the credential's subject in the status log, or zero if unknown. It serves records of use and is never sent to clients,
+	// because it would make uses of a credential linkable.
 	Subject trust.Subject `json:"-"`
 }
 
-// A Reason is one finding: why a step failed, could not be decided, or passed with something to know.
+// A Reason is one finding: why a step failed, was undecided, or passed with a note.
 type Reason struct {
 	Code    Code    `json:"code"`
 	Step    Step    `json:"step"`
 	Outcome Outcome `json:"outcome"`
 	ZH      string  `json:"zh"`
 	EN      string  `json:"en"`
-	Detail  string  `json:"detail,omitzero"` // times, ids and codes behind it, in English; no personal data
+	Detail  string  `json:"detail,omitzero"` // relevant times, ids and codes, in English; no personal data
 	Advice  Advice  `json:"advice"`          // what to do now
 }
 
@@ -144,7 +144,7 @@ type Check struct {
 	Detail  string  `json:"detail,omitzero"`
 }
 
-// A Credential is what the token says about itself. Unless the signature step passed, nobody vouches for it.
+// A Credential repeats the credential's own claims. They are unverified unless the signature step passed.
 type Credential struct {
 	Format       string         `json:"format"`
 	Type         string         `json:"type,omitzero"`
@@ -155,39 +155,39 @@ type Credential struct {
 	Expires      trust.Time     `json:"expires,omitzero"`
 	Presentation bool           `json:"presentation"`
 	Defects      []Defect       `json:"defects,omitzero"`
-	Face         []Claim        `json:"face,omitzero"` // only when asked for
+	Face         []Claim        `json:"face,omitzero"` // only with disclose
 }
 
-// A Defect is a departure from the format that fails nothing.
+// A Defect is a tolerated deviation from the format.
 type Defect struct {
 	Code   string `json:"code"`
 	Detail string `json:"detail"`
 }
 
-// A Claim is one line of what the credential shows: personal data.
+// A Claim is one field of the credential's face. It is personal data.
 type Claim struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
 }
 
-// An Issuer is the anchor that the credential rests on.
+// An Issuer is the anchor under which the signature verified.
 type Issuer struct {
 	Province   trust.Province `json:"province"`   // whose trust list has the anchor
 	ProvinceZH string         `json:"provinceZh"` // its names in the national list
 	ProvinceEN string         `json:"provinceEn"`
 	Anchor     string         `json:"anchor"`
-	Name       string         `json:"name"` // as that province wrote it: it may sound like another one's
+	Name       string         `json:"name"` // chosen by that province; it may resemble another province's authority
 	Authority  string         `json:"authority"`
-	Status     string         `json:"status"` // in the trust list as it is now: granted, suspended, withdrawn
+	Status     string         `json:"status"` // current status in the trust list: granted, suspended or withdrawn
 }
 
-// A Successor names the credential that took this one's place.
+// A Successor identifies a replacement credential.
 type Successor struct {
 	Province trust.Province `json:"province"`
 	Subject  trust.Subject  `json:"subject"`
 }
 
-// Evidence is what the verdict rests on.
+// Evidence identifies the data that the verdict used.
 type Evidence struct {
 	NationalList uint64       `json:"nationalList,omitzero"` // sequence
 	TrustList    *ListVersion `json:"trustList,omitzero"`
@@ -204,7 +204,7 @@ type ListVersion struct {
 // A HeadVersion names a head of the issuer's province.
 type HeadVersion struct {
 	Sequence   uint64 `json:"sequence"`
-	AgeSeconds int64  `json:"ageSeconds"` // at evaluatedAt; 0 where the head's clock is ahead
+	AgeSeconds int64  `json:"ageSeconds"` // at evaluatedAt; 0 if the signer's clock is ahead
 }
 
 // A LogVersion names a state of the province's status log.
@@ -214,12 +214,11 @@ type LogVersion struct {
 	Position   *uint64 `json:"position,omitzero"` // of the batch that decided the credential's status
 }
 
-// newVerdict returns a verdict in which no step has ended.
-func newVerdict(q Input) *Verdict {
-	return &Verdict{EvaluatedAt: q.Now, ValidAt: q.validAt(), Reasons: []Reason{}, Checks: slices.Clone(skipped[:])}
+// newVerdict returns a verdict with all steps skipped.
+func newVerdict(in Input) *Verdict {
+	return &Verdict{EvaluatedAt: in.Now, ValidAt: in.validAt(), Reasons: []Reason{}, Checks: slices.Clone(skipped[:])}
 }
 
-// skipped is how all steps stand at first.
 var skipped = func() (checks [steps]Check) {
 	for i := range checks {
 		step := Step(i + 1)
@@ -228,25 +227,25 @@ var skipped = func() (checks [steps]Check) {
 	return checks
 }()
 
-func (q Input) validAt() trust.Time {
-	if q.ValidAt.IsZero() {
-		return q.Now
+func (in Input) validAt() trust.Time {
+	if in.ValidAt.IsZero() {
+		return in.Now
 	}
-	return q.ValidAt
+	return in.ValidAt
 }
 
-// pass ends a step well, unless a finding has already ended it worse.
+// pass marks a step as passed, unless it already has a worse outcome.
 func (v *Verdict) pass(step Step) {
 	if c := &v.Checks[step-1]; Passed.worseThan(c.Outcome) {
 		c.Outcome = Passed
 	}
 }
 
-// find records a finding in the step that the table names for it.
-func (v *Verdict) find(code Code, detail string) { v.findIn(reasons[code].Step, code, detail) }
+// report records a finding in the step of its code.
+func (v *Verdict) report(code Code, detail string) { v.reportIn(reasons[code].Step, code, detail) }
 
-// findIn records a finding in a step. The worst finding decides how the step ends; of equally bad ones the first.
-func (v *Verdict) findIn(step Step, code Code, detail string) {
+// reportIn records a finding in the given step. The first of the worst findings decides the step's outcome.
+func (v *Verdict) reportIn(step Step, code Code, detail string) {
 	r := reasons[code]
 	r.Step, r.Detail = step, detail
 	if c := &v.Checks[step-1]; r.Outcome.worseThan(c.Outcome) || r.Outcome == c.Outcome && c.Code == "" {
@@ -255,7 +254,7 @@ func (v *Verdict) findIn(step Step, code Code, detail string) {
 	v.Reasons = append(v.Reasons, r)
 }
 
-// conclude draws the result from the steps and puts the decisive reasons first.
+// conclude derives the result from the steps and sorts the decisive reasons first.
 func (v *Verdict) conclude() *Verdict {
 	v.Result = Valid
 	for _, c := range v.Checks {

@@ -38,7 +38,7 @@ const (
 	health    = "vaccination"
 )
 
-// The moments of the world: everything is in force and a second after each moment is inside what it begins.
+// The times of the default world, in which everything is in force.
 var (
 	now    = must(trust.ParseTime("2026-06-01T00:00:00Z"))
 	issued = now.Add(-30 * 24 * time.Hour) // of the credential
@@ -63,7 +63,7 @@ var (
 	stranger = string(must(identifier.MakeUSCC("11", "440000", "00000004")))
 )
 
-// keyring holds what is slow to make and the same for all tests.
+// keyring holds the keys and certificates that all tests share, because they are slow to create.
 type keyring struct {
 	national, listKey, headKey [4]*sm2sig.PrivateKey
 
@@ -81,7 +81,7 @@ type keyring struct {
 	pinnedCA   []byte // of secondKey: may sign certificates only
 
 	partnerRoot            []byte // a P-256 root, with leaves of partnerKey:
-	cipherLeaf, strictLeaf []byte // one for encryption only, one with a critical extension that nobody knows
+	cipherLeaf, strictLeaf []byte // one for encryption only, one with an unknown critical extension
 }
 
 var keys = sync.OnceValue(func() *keyring {
@@ -136,7 +136,7 @@ var keys = sync.OnceValue(func() *keyring {
 	return k
 })
 
-// A world is everything a verdict rests on, in a form that tests change before they ask.
+// A world holds all inputs of a verdict in a form that tests can modify.
 type world struct {
 	t        testing.TB
 	q        verdict.Input
@@ -258,7 +258,7 @@ func (w *world) anchor(code trust.Province, id string) *list.Anchor {
 	return nil
 }
 
-// police returns the anchor that the credential rests on unless a test changed that.
+// police returns the anchor of the default credential.
 func (w *world) police() *list.Anchor { return w.anchor(shanghai, "police") }
 
 func (w *world) province(code trust.Province) *national.Province {
@@ -271,10 +271,10 @@ func (w *world) province(code trust.Province) *national.Province {
 	return nil
 }
 
-// age makes Shanghai's head so old.
+// age sets the age of Shanghai's head.
 func (w *world) age(seconds trust.Time) { w.heads[shanghai].Issued = w.q.Now - seconds }
 
-// view builds the registry through the readers that a node uses, so that no test rests on documents that could not be.
+// view builds the registry with a node's parsers, so that tests use only valid documents.
 func (w *world) view() *registry.View {
 	w.t.Helper()
 	if w.noNational {
@@ -322,7 +322,7 @@ func (w *world) judge() *verdict.Verdict {
 	}
 	view := w.view()
 	alone := verdict.Judge(view, reader, w.c, w.q)
-	// Whatever a test asks is asked again with the signature verified before, as those of a batch are.
+	// Repeat every case with the signature verified in advance, as in a batch.
 	var found [1]verdict.Signature
 	verdict.VerifyTogether(view, []*credential.Credential{w.c}, found[:])
 	q := w.q
@@ -380,7 +380,7 @@ func (w *world) say(p trust.Province, authority string, position uint64, e statu
 	})
 }
 
-// state says a status of the credential, by its own authority.
+// state logs a status for the credential from its own authority.
 func (w *world) state(s statuslog.Status, effective trust.Time) {
 	w.say(shanghai, police, uint64(len(w.log.entries[subjectOf{shanghai, statuslog.KindCredential, credentialSubject()}])), statuslog.Event{Status: s, Effective: effective})
 }

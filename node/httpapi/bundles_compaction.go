@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// earlierStatements returns the statements before the one that started a generation, as far back as they are held and fit
-// into a line: a site that missed several follows one after the other.
+// earlierStatements returns the compaction statements before the one that started generation, as many as are stored and fit in a line.
+// A site that missed several compactions applies them in order.
 func (h *bundleHandler) earlierStatements(p trust.Province, generation uint64) (all [][]byte, err error) {
 	for size := 0; generation > 1; {
 		generation--
@@ -27,10 +27,10 @@ func (h *bundleHandler) earlierStatements(p trust.Province, generation uint64) (
 	return all, nil
 }
 
-// followCarried brings what is held of a province into the generation of a line's log. Leaves of the held generation that
-// this site lacks stand in the newest one, as many places lower as leaves were dropped on the way there: the line's part of
-// them is staged as what they were. It returns false when the lines after this one are needed first.
-func (h *bundleHandler) followCarried(ctx context.Context, l *bundle.Update, held *registry.Province) (followed bool, err error) {
+// followCompactions advances the stored log of a province to the generation of l. Leaves missing from the stored generation appear in
+// the newest one, at an index lowered by the number of dropped leaves; those in l are staged under their old index. It returns false if
+// later lines are needed first.
+func (h *bundleHandler) followCompactions(ctx context.Context, l *bundle.Update, held *registry.Province) (followed bool, err error) {
 	next, err := statementsAfter(l, held)
 	if err != nil {
 		return false, err
@@ -40,7 +40,7 @@ func (h *bundleHandler) followCarried(ctx context.Context, l *bundle.Update, hel
 		err := h.bundles.AdoptCompaction(ctx, u)
 		if refusal, refused := trust.AsRefusal(err); refused && refusal.Code == trust.Incomplete {
 			if last := next[len(next)-1]; len(next) > 1 && held.Head != nil && held.Head.Issued <= last.HistoryFrom {
-				u.Compaction = last.Raw // away for longer than the retention time: what lacks may have been dropped since
+				u.Compaction = last.Raw // offline for longer than the retention time: the missing leaves may have been dropped
 				return true, h.bundles.AdoptCompaction(ctx, u)
 			}
 			var all bool
@@ -57,8 +57,7 @@ func (h *bundleHandler) followCarried(ctx context.Context, l *bundle.Update, hel
 	return true, nil
 }
 
-// statementsAfter returns the statements of a line that follow the generation held; of a log of which nothing is held the
-// last one is enough.
+// statementsAfter returns the statements of l that follow the stored generation. If no leaves are stored, it returns only the last.
 func statementsAfter(l *bundle.Update, held *registry.Province) (next []*compaction.Document, err error) {
 	for _, raw := range append(l.Earlier[:len(l.Earlier):len(l.Earlier)], l.Compaction) {
 		d, err := compaction.Read(raw)
@@ -75,8 +74,8 @@ func statementsAfter(l *bundle.Update, held *registry.Province) (next []*compact
 	return next, nil
 }
 
-// stageOld stages what the line has of the leaves between those held and those that next[0] compacted, and reports whether
-// that is all of them. lacking is the refusal that says so.
+// stageOld stages the leaves of u that fill the gap between the stored log and the log that next[0] compacted. It reports whether the
+// gap is closed. If u cannot fill it, the error wraps lacking.
 func (h *bundleHandler) stageOld(ctx context.Context, u registry.Update, held *registry.Province, next []*compaction.Document, lacking error) (all bool, err error) {
 	have, want, dropped := max(held.Log.Size, held.Staged.Size), next[0].Old.Size, uint64(0)
 	for _, d := range next {

@@ -7,21 +7,20 @@ import (
 	"sync"
 )
 
-// turns gives a few places to those who wait for one, by address: whoever asks much keeps only himself waiting, as each
-// address that waits gets a place before another gets its next.
+// A fairQueue grants a few slots to waiting addresses in round-robin order, so that a client with many requests delays only itself.
 type fairQueue struct {
 	mu      sync.Mutex
 	free    int
-	waiting map[netip.Prefix][]chan struct{} // each closed when its place is there
-	order   []netip.Prefix                   // the addresses that wait, the next one first
+	waiting map[netip.Prefix][]chan struct{} // a channel is closed to grant a slot
+	order   []netip.Prefix                   // waiting addresses, next first
 }
 
-func newFairQueue(places int) *fairQueue {
-	return &fairQueue{free: places, waiting: map[netip.Prefix][]chan struct{}{}}
+func newFairQueue(slots int) *fairQueue {
+	return &fairQueue{free: slots, waiting: map[netip.Prefix][]chan struct{}{}}
 }
 
-// enter returns when the caller has a place, which he leaves, or with ctx's error.
-func (t *fairQueue) enter(ctx context.Context, from netip.Prefix) error {
+// acquire waits for a slot or returns the error of ctx. After success the caller must call release.
+func (t *fairQueue) acquire(ctx context.Context, from netip.Prefix) error {
 	t.mu.Lock()
 	if t.free > 0 {
 		t.free--
@@ -46,13 +45,13 @@ func (t *fairQueue) enter(ctx context.Context, from netip.Prefix) error {
 		t.forget(from)
 	}
 	t.mu.Unlock()
-	if at < 0 { // the turn came at the same moment
-		t.leave()
+	if at < 0 { // the slot was granted concurrently
+		t.release()
 	}
 	return ctx.Err()
 }
 
-// forget takes an address of which nobody waits out of the order. The caller holds mu.
+// forget removes an address that has no waiting requests. The caller holds mu.
 func (t *fairQueue) forget(from netip.Prefix) {
 	if len(t.waiting[from]) == 0 {
 		delete(t.waiting, from)
@@ -60,8 +59,8 @@ func (t *fairQueue) forget(from netip.Prefix) {
 	}
 }
 
-// leave gives the place to the next one.
-func (t *fairQueue) leave() {
+// release passes the slot to the next waiting address.
+func (t *fairQueue) release() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.order) == 0 {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// echo answers each line with its number and its length. It counts lines that are judged and not yet written.
+// echo responds with the number and length of each line. It counts the lines handled but not yet written.
 type echo struct {
 	admit func(n int) error
 	held  atomic.Int64
@@ -50,7 +50,7 @@ func TestAnswer(t *testing.T) {
 		{"other ends, empty ones", "abc\r\n\r\n\n", "1 3 false\n2 0 false\n3 0 false\n"},
 		{"the longest", long + "\r\n" + long + "\n" + long, "1 270336 false\n2 270336 false\n3 270336 false\n"},
 		{"too long", "a\n" + long + "x\nb\n" + long + "xyz", "1 1 false\n2 0 true\n3 1 false\n4 0 true\n"},
-		{"endless", "a\n" + strings.Repeat("x", MaxSkipped+2*room) + "\nb\n", "1 1 false\n2 end " + ErrEndless.Error() + "\n"},
+		{"endless", "a\n" + strings.Repeat("x", MaxSkipped+2*bufferSize) + "\nb\n", "1 1 false\n2 end " + ErrEndless.Error() + "\n"},
 	} {
 		var out bytes.Buffer
 		if err := Process(t.Context(), strings.NewReader(c.in), &out, &echo{}); err != nil || out.String() != c.want {
@@ -59,8 +59,8 @@ func TestAnswer(t *testing.T) {
 	}
 }
 
-// TestBrokenOff: of a stream that breaks off, half a line is not judged, and the last answer says why.
-func TestBrokenOff(t *testing.T) {
+// TestTruncated checks that a partial line of a failed stream is not handled and that the last response gives the cause.
+func TestTruncated(t *testing.T) {
 	broken := errors.New("broken")
 	var out bytes.Buffer
 	in := io.MultiReader(strings.NewReader("abc\nab"), errorReader{broken})
@@ -99,14 +99,14 @@ func (m *million) Read(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// A taker counts the answers, and what is held while it takes them.
-type taker struct {
+// A consumer counts the responses and the lines in flight.
+type consumer struct {
 	judge *echo
 	lines int64
 	last  []byte
 }
 
-func (w *taker) Write(b []byte) (int, error) {
+func (w *consumer) Write(b []byte) (int, error) {
 	n := int64(bytes.Count(b, []byte("\n")))
 	w.judge.held.Add(-n)
 	w.lines += n
@@ -114,29 +114,28 @@ func (w *taker) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// TestMillion: however many lines come, a few parts of them are held, and all are answered in order.
+// TestMillion checks that a long stream keeps only a few chunks in memory and preserves order.
 func TestMillion(t *testing.T) {
 	const many = 1_000_000
 	judge := &echo{}
-	out := &taker{judge: judge}
+	out := &consumer{judge: judge}
 	if err := Process(t.Context(), &million{left: many}, out, judge); err != nil || out.lines != many || string(out.last) != fmt.Sprintf("%d 1 false\n", many) {
 		t.Errorf("Answer = %v with %d answers, the last %q, want %d", err, out.lines, out.last, many)
 	}
-	if most := judge.most.Load(); most > (ahead+1)*MaxChunkLines {
-		t.Errorf("%d lines were held at a time, want at most %d", most, (ahead+1)*MaxChunkLines)
+	if most := judge.most.Load(); most > (maxChunks+1)*MaxChunkLines {
+		t.Errorf("%d lines were held at a time, want at most %d", most, (maxChunks+1)*MaxChunkLines)
 	}
 }
 
-// TestNobodyTakes: while nobody takes the answers, nothing more is read than the parts that are held; when the writing fails,
-// Answer ends.
-func TestNobodyTakes(t *testing.T) {
+// TestBackpressure checks that reading stops while responses are not consumed, and that Process returns when writing fails.
+func TestBackpressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out, stuck := io.Pipe()
 		in := &million{left: 1 << 30}
 		ended := make(chan error, 1)
 		go func() { ended <- Process(t.Context(), in, stuck, &echo{}) }()
 		synctest.Wait()
-		if read := 1<<30 - in.left; read > ahead*MaxChunkLines+room {
+		if read := 1<<30 - in.left; read > maxChunks*MaxChunkLines+bufferSize {
 			t.Errorf("%d lines were read and none taken", read)
 		}
 		gone := errors.New("gone")
@@ -147,7 +146,7 @@ func TestNobodyTakes(t *testing.T) {
 	})
 }
 
-// TestOneByOne: who waits for each answer before the next question gets it without having to fill a part.
+// TestOneByOne checks that a single line gets its response without filling a chunk.
 func TestOneByOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in, ask := io.Pipe()
@@ -170,8 +169,8 @@ func TestOneByOne(t *testing.T) {
 	})
 }
 
-// FuzzAnswer: whatever comes, in whatever pieces, there is an answer for each line.
-func FuzzAnswer(f *testing.F) {
+// FuzzProcess checks that every line gets a response, however the input is fragmented.
+func FuzzProcess(f *testing.F) {
 	f.Add([]byte("abc\n\r\n\nx"), 3)
 	f.Add([]byte(strings.Repeat("a\n", 200)), 7)
 	f.Fuzz(func(t *testing.T, text []byte, piece int) {
@@ -192,7 +191,7 @@ func FuzzAnswer(f *testing.F) {
 	})
 }
 
-// pieces reads so many bytes at a time.
+// pieces limits the size of each read.
 type pieces struct {
 	text  []byte
 	piece int

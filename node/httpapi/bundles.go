@@ -13,10 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// CarryType is the media type of carried data: JSON, one object a line.
+// BundleType is the media type of an export: one JSON object per line.
 const BundleType = "application/jsonl"
 
-// Carrier is the registry as carried data is read from it and taken into it, by the checks of every other way in.
+// Bundles is the part of the registry that exports read and imports write. Imported data passes the same checks as data from peers.
 type Bundles interface {
 	AdoptNational(ctx context.Context, chain [][]byte) error
 	AdoptUpdate(ctx context.Context, u registry.Update) error
@@ -28,10 +28,10 @@ type Bundles interface {
 	AdoptStatusList(ctx context.Context, p trust.Province, address string, raw []byte) error
 }
 
-// Carried is the answer to one line.
+// Imported is the response to one imported line.
 type Imported struct {
 	Item    string `json:"item"`
-	Adopted bool   `json:"adopted"` // false: it was held already, or is this cluster's own
+	Adopted bool   `json:"adopted"` // false if the node already had the item, or if it is this cluster's own
 }
 
 // bundleHandler exports and imports signed data for sites without a network link.
@@ -42,12 +42,12 @@ type bundleHandler struct {
 	now      func() trust.Time
 }
 
-// export streams all signed data that the node holds, in the order in which another site can take it in.
+// export streams all signed data of the node, in the order in which another site can import it.
 func (h *bundleHandler) export(c *call) error {
 	c.w.Header().Set("Content-Type", BundleType)
 	out := &downloadWriter{w: c.w}
-	if err := h.writeExport(out); err != nil { // the reader knows by the last line, which is missing
-		c.log.Warn("an export broke off", "bytes", out.n, "error", err)
+	if err := h.writeExport(out); err != nil { // the client notices that the last line is missing
+		c.log.Warn("an export was interrupted", "bytes", out.n, "error", err)
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (h *bundleHandler) writeExport(w io.Writer) error {
 
 func (h *bundleHandler) exportProvince(p *registry.Province, put func(*bundle.Line) error) error {
 	if p.Head == nil || p.List == nil || p.List.Digest != p.Head.TrustList.Digest || p.Log.Generation != p.Head.Log.Generation {
-		return nil // nothing that a head pins
+		return nil // no head pins this data
 	}
 	log := p.Head.Log
 	earlier, err := h.earlierStatements(p.Code, log.Generation)
@@ -110,7 +110,7 @@ func (h *bundleHandler) exportProvince(p *registry.Province, put func(*bundle.Li
 				return err
 			}
 			if len(leaves) == 0 {
-				return fmt.Errorf("leaf %d of %d is no longer held", from, log.Size)
+				return fmt.Errorf("leaf %d of %d is no longer stored", from, log.Size)
 			}
 		}
 		u := &bundle.Update{
@@ -127,7 +127,7 @@ func (h *bundleHandler) exportProvince(p *registry.Province, put func(*bundle.Li
 	}
 }
 
-// exportStatusLists writes the copies that are held of the status lists that a trust list names.
+// exportStatusLists writes the stored copies of the status lists that a trust list names.
 func (h *bundleHandler) exportStatusLists(p *registry.Province, put func(*bundle.Line) error) error {
 	for _, address := range p.StatusLists() {
 		raw, _, err := h.bundles.StatusListRaw(p.Code, address)
@@ -144,9 +144,9 @@ func (h *bundleHandler) exportStatusLists(p *registry.Province, put func(*bundle
 	return nil
 }
 
-// importLine takes in one line of a file, so that a refusal names what was refused and stops nothing after it.
+// importLine imports one line per request, so that a rejection identifies its line and does not block later ones.
 func (h *bundleHandler) importLine(c *call) error {
-	// A line is large: the body gets the time of an answer instead of that of a request.
+	// A line can be large, so the body gets the longer of the two timeouts.
 	if err := ifSupported(http.NewResponseController(c.w).SetReadDeadline(time.Now().Add(writeTimeout))); err != nil {
 		return err
 	}
@@ -160,14 +160,14 @@ func (h *bundleHandler) importLine(c *call) error {
 	}
 	ctx, cancel := c.proposing()
 	defer cancel()
-	out, err := h.takeLine(ctx, l)
+	out, err := h.adoptLine(ctx, l)
 	if err != nil {
 		return err
 	}
 	return c.writeJSON(out)
 }
 
-func (h *bundleHandler) takeLine(ctx context.Context, l *bundle.Line) (Imported, error) {
+func (h *bundleHandler) adoptLine(ctx context.Context, l *bundle.Line) (Imported, error) {
 	switch {
 	case l.Header != nil:
 		return Imported{Item: "header"}, nil
@@ -180,7 +180,7 @@ func (h *bundleHandler) takeLine(ctx context.Context, l *bundle.Line) (Imported,
 		}
 		return Imported{Item: "national list", Adopted: h.nationalSequence() > before}, nil
 	case l.StatusList != nil:
-		return h.takeStatusList(ctx, l.StatusList)
+		return h.adoptStatusList(ctx, l.StatusList)
 	}
 	u := l.Update.Registry()
 	out := Imported{Item: fmt.Sprintf("%s from leaf %d", u.Province, u.From)}
@@ -188,11 +188,11 @@ func (h *bundleHandler) takeLine(ctx context.Context, l *bundle.Line) (Imported,
 	if held == nil {
 		return out, trust.Refuse(trust.UnknownProvince, "%s is not in the national list", u.Province)
 	}
-	if held.Local && h.source.view().Recovering == nil { // else it may be what this cluster has lost
+	if held.Local && h.source.view().Recovering == nil { // a recovering cluster may need its own data back
 		return out, nil
 	}
 	if u.Compaction != nil && (held.Compaction == nil || held.Log.Generation != u.Generation) {
-		followed, err := h.followCarried(ctx, l.Update, held)
+		followed, err := h.followCompactions(ctx, l.Update, held)
 		if err != nil || !followed {
 			out.Adopted = err == nil
 			return out, err
@@ -221,8 +221,8 @@ func (h *bundleHandler) takeLine(ctx context.Context, l *bundle.Line) (Imported,
 	return out, h.bundles.StageLeaves(ctx, u)
 }
 
-// takeStatusList takes in a status list as if it had been fetched. One that is older than the copy that is held is no news.
-func (h *bundleHandler) takeStatusList(ctx context.Context, l *bundle.StatusList) (Imported, error) {
+// adoptStatusList adopts a status list as if it had been fetched. It ignores a list older than the stored copy.
+func (h *bundleHandler) adoptStatusList(ctx context.Context, l *bundle.StatusList) (Imported, error) {
 	token, err := tokenstatus.Parse(l.Token)
 	if err != nil {
 		return Imported{}, err

@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A stalled body has so many bytes, and then no end until the test lets it break off.
+// A stalled body delivers some bytes and then blocks until the test ends it.
 type stalled struct {
 	left    int
 	resting func() // called once, when all has been read
@@ -37,8 +37,8 @@ func (s *stalled) Read(b []byte) (int, error) {
 	return 0, io.ErrUnexpectedEOF
 }
 
-// flood has the handler read n bodies from one address, each announced with a length of which only sent bytes come, until the
-// test ends. It returns when all of them rest or are answered, with how many were refused as busy.
+// flood starts n requests from one address that announce one length, send fewer bytes and stall until the test ends. It waits until
+// each has stalled or finished, and returns the number rejected as busy.
 func (f *front) flood(t *testing.T, n int, r request, announced, sent int) (busy int) {
 	t.Helper()
 	end := make(chan struct{})
@@ -69,8 +69,8 @@ func (f *front) flood(t *testing.T, n int, r request, announced, sent int) (busy
 	return busy
 }
 
-// TestFloodOfBodies: one host that announces large bodies and sends a byte of each, or sends all but the end, keeps nobody else
-// from asking about files, from withdrawing credentials or from publishing lists; idle announcements do not even stop itself.
+// TestFloodOfBodies checks that one host with large unfinished bodies cannot stop others from verifying files, revoking credentials or
+// publishing lists. Announced lengths do not even count against that host.
 func TestFloodOfBodies(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
@@ -106,21 +106,21 @@ func TestFloodOfBodies(t *testing.T) {
 	})
 	t.Run("sent", func(t *testing.T) {
 		for _, k := range kinds {
-			n := k.in.most/k.size + 1
-			if busy := f.flood(t, n, k.request, k.size, k.size-1); busy == 0 || busy == n || k.in.held > k.in.most/4 {
-				t.Errorf("%s: %d of %d bodies were refused, %d bytes are held; want some, and at most a quarter of %d", k.path, busy, n, k.in.held, k.in.most)
+			n := k.in.limit/k.size + 1
+			if busy := f.flood(t, n, k.request, k.size, k.size-1); busy == 0 || busy == n || k.in.used > k.in.limit/4 {
+				t.Errorf("%s: %d of %d bodies were refused, %d bytes are held; want some, and at most a quarter of %d", k.path, busy, n, k.in.used, k.in.limit)
 			}
 		}
 		others(t)
 	})
 	for _, k := range kinds {
-		if k.in.held != 0 || len(k.in.shares) != 0 {
-			t.Errorf("%s: %d bytes are held after the answers, of %d addresses", k.path, k.in.held, len(k.in.shares))
+		if k.in.used != 0 || len(k.in.shares) != 0 {
+			t.Errorf("%s: %d bytes are held after the answers, of %d addresses", k.path, k.in.used, len(k.in.shares))
 		}
 	}
 }
 
-// A watched body checks at each read that the budget holds all that is there, and the room that is read into.
+// A watched body checks on each read that the quota covers the bytes delivered and the buffer.
 type watched struct {
 	t    *testing.T
 	in   *bodyQuota
@@ -129,18 +129,18 @@ type watched struct {
 }
 
 func (w *watched) Read(b []byte) (int, error) {
-	if w.in.held < w.read+len(b) {
-		w.t.Errorf("%d bytes are held for %d and room for %d", w.in.held, w.read, len(b))
+	if w.in.used < w.read+len(b) {
+		w.t.Errorf("%d bytes are held for %d and room for %d", w.in.used, w.read, len(b))
 	}
 	n, err := w.body.Read(b)
 	w.read += n
 	return n, err
 }
 
-// TestBudgetHolds: a body of any length is read whole within what the budget holds for it, announced or not.
-func TestBudgetHolds(t *testing.T) {
+// TestQuotaCoversBody checks that a body of any length, announced or not, is read within its claim.
+func TestQuotaCoversBody(t *testing.T) {
 	const limit = 1 << 20
-	for _, size := range []int{0, 1, firstRoom - 1, firstRoom, firstRoom + 1, 3 * firstRoom, limit - 1, limit, limit + 1} {
+	for _, size := range []int{0, 1, initialCapacity - 1, initialCapacity, initialCapacity + 1, 3 * initialCapacity, limit - 1, limit, limit + 1} {
 		for _, announced := range []bool{true, false} {
 			b := newBodyQuota(4*limit, limit+limit/2+1) // one body and the half that it outgrew
 			want := bytes.Repeat([]byte("x"), size)
@@ -156,18 +156,18 @@ func TestBudgetHolds(t *testing.T) {
 				if !errors.As(err, &tooLarge) || tooLarge.Limit != limit {
 					t.Errorf("reading %d bytes (announced: %t) = %v, want too large", size, announced, err)
 				}
-			} else if err != nil || !bytes.Equal(got, want) || b.held != cap(got) {
-				t.Errorf("reading %d bytes (announced: %t) = %d, %v, with %d held for %d", size, announced, len(got), err, b.held, cap(got))
+			} else if err != nil || !bytes.Equal(got, want) || b.used != cap(got) {
+				t.Errorf("reading %d bytes (announced: %t) = %d, %v, with %d held for %d", size, announced, len(got), err, b.used, cap(got))
 			}
-			if done(); b.held != 0 || len(b.shares) != 0 {
-				t.Errorf("after %d bytes (announced: %t) %d are held", size, announced, b.held)
+			if done(); b.used != 0 || len(b.shares) != 0 {
+				t.Errorf("after %d bytes (announced: %t) %d are held", size, announced, b.used)
 			}
 		}
 	}
 }
 
-// TestBudgetShares: one address has its share, all have the whole.
-func TestBudgetShares(t *testing.T) {
+// TestQuotaShares checks the limit per address and the total limit.
+func TestQuotaShares(t *testing.T) {
 	b := newBodyQuota(10, 4)
 	claims := map[string]*claim{}
 	for i, c := range []struct {
@@ -186,7 +186,7 @@ func TestBudgetShares(t *testing.T) {
 	for _, c := range claims {
 		c.release()
 	}
-	if b.held != 0 || len(b.shares) != 0 {
-		t.Errorf("%d bytes are held of %v after all were released", b.held, b.shares)
+	if b.used != 0 || len(b.shares) != 0 {
+		t.Errorf("%d bytes are held of %v after all were released", b.used, b.shares)
 	}
 }

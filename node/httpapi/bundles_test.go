@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// TestStatusListsAreCarried: an export has the newest status list that the node holds, and an import takes one in by the checks of a list that was fetched.
-func TestStatusListsAreCarried(t *testing.T) {
+// TestStatusListsInBundles checks that an export has the newest stored status list and that an import verifies it like a fetched one.
+func TestStatusListsInBundles(t *testing.T) {
 	p, err := sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), Issuers: 2})
 	if err != nil {
 		t.Fatal(err)

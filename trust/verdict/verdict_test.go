@@ -28,9 +28,9 @@ func TestJSON(t *testing.T) {
 	want := `{"result":"invalid",` +
 		`"reasons":[` +
 		`{"code":"credential-revoked","step":8,"outcome":"failed","zh":"证照已被吊销","en":"The credential has been revoked.","detail":"revoked since 2026-05-31T00:00:00Z",` +
-		`"advice":{"zh":"不予接受。持证人有异议时，请其联系发证机关。","en":"Do not accept it. If the holder objects, send him to the authority that issued it."}},` +
-		`{"code":"stale-accepted","step":9,"outcome":"passed","zh":"数据不够新，按查询要求予以接受","en":"The data is stale and was accepted as the question asked.","detail":"head, since 2026-05-31T23:59:59Z",` +
-		`"advice":{"zh":"重要事项请在数据更新后再次核验。","en":"Where much depends on it, check again when the data is fresh."}}],` +
+		`"advice":{"zh":"不予接受。持证人有异议时，请其联系发证机关。","en":"Do not accept it. If the holder objects, refer them to the issuing authority."}},` +
+		`{"code":"stale-accepted","step":9,"outcome":"passed","zh":"数据不够新，按查询要求予以接受","en":"The data is stale and was accepted as requested.","detail":"head, since 2026-05-31T23:59:59Z",` +
+		`"advice":{"zh":"重要事项请在数据更新后再次核验。","en":"For important matters, check again when the data is fresh."}}],` +
 		`"checks":[` +
 		`{"step":1,"name":"structure","outcome":"passed"},` +
 		`{"step":2,"name":"signature","outcome":"passed"},` +
@@ -50,7 +50,7 @@ func TestJSON(t *testing.T) {
 	if string(data) != want {
 		t.Errorf("verdict as JSON = %s\nwant %s", data, want)
 	}
-	// The standard library writes the same members, and the form can be read back.
+	// The standard library writes the same fields, and the JSON can be read back.
 	std, err := json.Marshal(w.judge())
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +79,7 @@ func TestEvidenceAndTimes(t *testing.T) {
 	if l := w.judge().Evidence.Log; l == nil || l.Position != nil {
 		t.Errorf("evidence.log of an absent subject = %+v, want no position", l)
 	}
-	// What was searched without success is evidence too.
+	// A list that was searched without success is evidence too.
 	w.c.Anchor = "nobody"
 	if got, want := w.judge().Reasons[0].Detail, `anchor "nobody" of 310000 is not listed or has another key`; got != want {
 		t.Errorf("detail of an unknown anchor = %s, want %s", got, want)
@@ -111,7 +111,7 @@ func TestSuccessorIsTold(t *testing.T) {
 	}
 }
 
-// TestNoPersonalData: what the credential shows appears only when asked for and only when the signature is good.
+// TestNoPersonalData checks that face claims appear only on request and only with a good signature.
 func TestNoPersonalData(t *testing.T) {
 	const name = "张三"
 	for _, r := range []struct {
@@ -152,7 +152,7 @@ func TestSeveralIssuersAreNamed(t *testing.T) {
 	}
 }
 
-// TestNeverPanics puts anything into every field. Nothing but the untouched token may come out valid.
+// TestNeverPanics puts arbitrary values into every field. Only the unmodified credential may be valid.
 func TestNeverPanics(t *testing.T) {
 	if v := verdict.Judge(nil, nil, nil, verdict.Input{}); v.Result == verdict.Valid {
 		t.Errorf("Judge of nothing = %s, want not valid", v.Result)
@@ -188,7 +188,7 @@ func FuzzJudge(f *testing.F) {
 	})
 }
 
-// TestCodes: the table is whole and its words are fit for programs and people.
+// TestCodes checks that every code is well-formed and has its own messages.
 func TestCodes(t *testing.T) {
 	all := verdict.Table()
 	zhSeen, enSeen := map[string]bool{}, map[string]bool{}
@@ -224,7 +224,7 @@ func BenchmarkJudge(b *testing.B) {
 	}
 }
 
-// BenchmarkSignatureAlone is what BenchmarkJudge cannot go below.
+// BenchmarkSignatureAlone is the lower bound for BenchmarkJudge.
 func BenchmarkSignatureAlone(b *testing.B) {
 	w := newWorld(b)
 	a := w.view().Candidates(w.c)[0]
@@ -235,8 +235,7 @@ func BenchmarkSignatureAlone(b *testing.B) {
 	}
 }
 
-// A head whose signer's clock is a little ahead is of age 0: the answer's numbers are never negative, and strict readers
-// of the answer would refuse one that is.
+// A head from a clock that is slightly ahead has age 0, because strict parsers reject negative numbers.
 func TestAgeOfAHeadFromAClockAhead(t *testing.T) {
 	w := newWorld(t)
 	w.age(-3)

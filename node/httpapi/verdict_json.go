@@ -10,32 +10,32 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// marshalVerdict returns what strictjson.Marshal returns, in less than half the time: after the signature, writing the
-// answer was the dearest part of a verdict over HTTP. A verdict whose texts need escaping goes the usual way.
+// marshalVerdict returns the same bytes as strictjson.Marshal in less than half the time. Encoding is the second largest cost of a
+// verdict over HTTP, after the signature. A verdict with strings that need escaping falls back to strictjson.
 func marshalVerdict(v *verdict.Verdict) ([]byte, error) {
 	return appendVerdict(make([]byte, 0, 1536), v)
 }
 
-// appendVerdict is marshalVerdict into a buffer that is used again. With an error dst is as it was.
+// appendVerdict is marshalVerdict for a reused buffer. After an error it returns dst unchanged.
 func appendVerdict(dst []byte, v *verdict.Verdict) ([]byte, error) {
 	w := writer{b: dst}
 	w.verdict(v)
-	if !w.odd {
+	if !w.needsEscaping {
 		return w.b, nil
 	}
 	text, err := strictjson.Marshal(v)
 	return append(dst, text...), err
 }
 
-// A writer appends JSON. odd is set when a text cannot stand in it as it is; what was written is then worth nothing.
+// A writer appends JSON. If needsEscaping is set, the output is invalid and must be discarded.
 type writer struct {
-	b   []byte
-	odd bool
+	b             []byte
+	needsEscaping bool
 }
 
 func (w *writer) raw(s string) { w.b = append(w.b, s...) }
 
-// text writes a member's name, as it stands in the code, and a text.
+// text writes name verbatim, followed by s in quotes.
 func (w *writer) text(name, s string) {
 	w.raw(name)
 	w.b = append(w.b, '"')
@@ -43,18 +43,17 @@ func (w *writer) text(name, s string) {
 	for i := range len(s) {
 		c := s[i]
 		if c < 0x20 || c == '"' || c == '\\' {
-			w.odd = true
+			w.needsEscaping = true
 		}
 		ascii = ascii && c < utf8.RuneSelf
 	}
 	if !ascii && !utf8.ValidString(s) {
-		w.odd = true
+		w.needsEscaping = true
 	}
 	w.raw(s)
 	w.b = append(w.b, '"')
 }
 
-// textUnlessEmpty is text for a member that is left out when it is empty.
 func (w *writer) textUnlessEmpty(name, s string) {
 	if s != "" {
 		w.text(name, s)

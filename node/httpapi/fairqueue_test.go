@@ -15,19 +15,19 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestTurns: an address that waits gets the next place before another, which came earlier with much, gets its second.
-func TestTurns(t *testing.T) {
+// TestFairQueue checks that every waiting address gets a slot before any gets a second one.
+func TestFairQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		crowd, counter := netip.MustParsePrefix("198.51.100.7/32"), netip.MustParsePrefix("203.0.113.9/32")
 		turns := newFairQueue(1)
-		if err := turns.enter(t.Context(), crowd); err != nil {
+		if err := turns.acquire(t.Context(), crowd); err != nil {
 			t.Fatal(err)
 		}
 		var served []string
 		wait := func(who string, from netip.Prefix) {
 			go func() {
-				if turns.enter(t.Context(), from) == nil {
-					served = append(served, who) // only who has the one place writes
+				if turns.acquire(t.Context(), from) == nil {
+					served = append(served, who) // the single slot serializes this
 				}
 			}()
 			synctest.Wait()
@@ -36,30 +36,30 @@ func TestTurns(t *testing.T) {
 		wait("crowd", crowd)
 		wait("counter", counter)
 		gone, leave := context.WithCancel(t.Context())
-		go func() { _ = turns.enter(gone, counter) }()
+		go func() { _ = turns.acquire(gone, counter) }()
 		synctest.Wait()
-		leave() // who gives up keeps nobody waiting
+		leave() // a cancelled request must not delay others
 		synctest.Wait()
 		for range 3 {
-			turns.leave()
+			turns.release()
 			synctest.Wait()
 		}
 		if !slices.Equal(served, []string{"crowd", "counter", "crowd"}) {
 			t.Errorf("places went to %v, want the counter second", served)
 		}
-		turns.leave()
+		turns.release()
 		if turns.free != 1 || len(turns.waiting) != 0 || len(turns.order) != 0 {
 			t.Errorf("%d places free, %d addresses wait, want 1 and none", turns.free, len(turns.waiting))
 		}
 	})
 }
 
-// TestCodesPassFiles: while all places of files are taken and another file waits, codes and statuses are answered.
+// TestCodesPassFiles checks that codes are verified while all slots for files are in use and another file waits.
 func TestCodesPassFiles(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
 	for range maxFiles {
-		if err := f.handlers.verify.files.enter(t.Context(), netip.Prefix{}); err != nil {
+		if err := f.handlers.verify.files.acquire(t.Context(), netip.Prefix{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -79,11 +79,11 @@ func TestCodesPassFiles(t *testing.T) {
 		t.Error("a third file was judged, with two under way")
 	default:
 	}
-	f.handlers.verify.files.leave()
+	f.handlers.verify.files.release()
 	read(t, <-waiting, &v)
 }
 
-// TestCostlyFile: a file that costs too much has a verdict, which says so; who hangs up gets none, and no work is done for him.
+// TestCostlyFile checks that a costly file gets the reason too-costly and that work stops when the client disconnects.
 func TestCostlyFile(t *testing.T) {
 	f := open(t).front(t)
 	file := string(costly.Passes(4096, 3072, 256))

@@ -13,8 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestMarshalVerdict: verdicts with any of their members set or not, also ones that a later version adds, are written
-// byte for byte as strictjson.Marshal writes them.
+// TestMarshalVerdict checks that random verdicts, including fields added later, encode exactly as with strictjson.Marshal.
 func TestMarshalVerdict(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	short := 0
@@ -27,7 +26,7 @@ func TestMarshalVerdict(t *testing.T) {
 			t.Fatalf("marshalVerdict(%+v) =\n%s, %v, want\n%s, %v", v, got, err, want, wantErr)
 		}
 		w := writer{}
-		if w.verdict(&v); !w.odd {
+		if w.verdict(&v); !w.needsEscaping {
 			short++
 		}
 	}
@@ -36,7 +35,7 @@ func TestMarshalVerdict(t *testing.T) {
 	}
 }
 
-// fill sets v and all that it holds, or leaves it zero, at random.
+// fill sets v and its fields to random or zero values.
 func fill(random *rand.Rand, v reflect.Value) {
 	texts := []string{"valid", "吊销", "a b", "<&>", "\u2028", "\x7f", "310000", "长期", "until 2026", "quo\"ted", "back\\slash", "line\n", "broken\xff", "\x00"}
 	usual := len(texts)
