@@ -8,10 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/multiformats/go-multiaddr"
 
+	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
@@ -36,7 +37,7 @@ func TestAdmission(t *testing.T) {
 		Peers: []national.Peer{{ID: day.String()}, {ID: ids[gd].String()}, {ID: ids[zj].String(), Addrs: []string{"/ip4/10.3.3.3/tcp/1"}}},
 	}).Sign(key("l" + string(zj))))))
 	reg.change(zj, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).Held() })
-	a := admit(reg.View(), sh, ids[sh])
+	a := admission.Derive(reg.View(), sh, ids[sh])
 	for _, test := range []struct {
 		what string
 		id   peer.ID
@@ -49,134 +50,23 @@ func TestAdmission(t *testing.T) {
 		{"suspended province's entry peer named by another's trust list", ids[gd], "", false},
 		{"nobody", peer.ID("nobody"), "", false},
 	} {
-		if home, ok := a.home(test.id); home != test.home || ok != test.ok {
+		if home, ok := a.Home(test.id); home != test.home || ok != test.ok {
 			t.Errorf("home(%s) = %q, %v; want %q, %v", test.what, home, ok, test.home, test.ok)
 		}
 	}
-	if _, ok := admit(reg.View(), zj, ids[zj]).home(day); ok {
+	if _, ok := admission.Derive(reg.View(), zj, ids[zj]).Home(day); ok {
 		t.Error("a node that was removed from the own cluster is admitted since a list still names it, want it turned away")
 	}
-	if got := a.byCode[zj]; !slices.Equal(got, []peer.ID{ids[zj], day}) {
+	if got := a.ByProvince[zj]; !slices.Equal(got, []peer.ID{ids[zj], day}) {
 		t.Errorf("peers of %s = %v, want the entry peer first", zj, got)
 	}
-	if got := len(a.peers[ids[zj]].addrs); got != 2 {
+	if got := len(a.Peers[ids[zj]].Addrs); got != 2 {
 		t.Errorf("addresses of a peer named by both lists = %d, want 2", got)
 	}
-	if !slices.Equal(a.targets, []trust.Province{zj}) {
-		t.Errorf("targets = %v, want %s alone", a.targets, zj)
+	if !slices.Equal(a.Targets, []trust.Province{zj}) {
+		t.Errorf("targets = %v, want %s alone", a.Targets, zj)
 	}
 }
-
-func TestGate(t *testing.T) {
-	w := newWorld(t, sh, zj)
-	refused := 0
-	g := &gate{refused: func(string) { refused++ }}
-	if g.admits(w.at[zj].id) {
-		t.Error("a gate without an admission admits somebody")
-	}
-	g.current.Store(admit(w.at[sh].reg.View(), sh, w.at[sh].id))
-	stranger := must(peer.IDFromPublicKey(identityOf("stranger").GetPublic()))
-	for _, test := range []struct {
-		who  string
-		id   peer.ID
-		want bool
-	}{{"an admitted peer", w.at[zj].id, true}, {"a stranger", stranger, false}} {
-		if got := g.InterceptPeerDial(test.id); got != test.want {
-			t.Errorf("InterceptPeerDial(%s) = %v, want %v", test.who, got, test.want)
-		}
-		if got := g.InterceptAddrDial(test.id, multiaddr.StringCast(w.at[zj].addr)); got != test.want {
-			t.Errorf("InterceptAddrDial(%s) = %v, want %v", test.who, got, test.want)
-		}
-		if got := g.InterceptSecured(network.DirInbound, test.id, nil); got != test.want {
-			t.Errorf("InterceptSecured(%s) = %v, want %v", test.who, got, test.want)
-		}
-		if got, _ := g.InterceptUpgraded(connOf{id: test.id}); got != test.want {
-			t.Errorf("InterceptUpgraded(%s) = %v, want %v", test.who, got, test.want)
-		}
-	}
-	if refused != 1 {
-		t.Errorf("strangers counted = %d, want 1", refused)
-	}
-}
-
-// A peer is dialled where the lists name it and nowhere else, whatever it says of itself.
-func TestDialledWhereListed(t *testing.T) {
-	id := must(peer.IDFromPublicKey(identityOf("x").GetPublic()))
-	addrs := func(texts ...string) (all []multiaddr.Multiaddr) {
-		for _, text := range texts {
-			all = append(all, multiaddr.StringCast(text))
-		}
-		return all
-	}
-	for _, test := range []struct {
-		listed []multiaddr.Multiaddr
-		addr   string
-		want   bool
-	}{
-		{addrs("/ip4/10.0.0.1/tcp/1"), "/ip4/10.0.0.1/tcp/1", true},
-		{addrs("/ip4/10.0.0.1/tcp/1"), "/ip4/10.0.0.1/tcp/2", false},
-		{addrs("/ip4/10.0.0.1/tcp/1"), "/ip4/10.0.0.2/tcp/1", false},
-		{addrs("/ip4/10.0.0.1/tcp/1", "/ip6/fd00::1/tcp/9"), "/ip6/fd00::1/tcp/9", true},
-		{addrs("/dns/node.example/tcp/7"), "/ip4/10.0.0.9/tcp/7", true}, // what the name stands for
-		{addrs("/dns/node.example/tcp/7"), "/ip4/10.0.0.9/tcp/8", false},
-		{nil, "/ip4/10.0.0.1/tcp/1", false},
-	} {
-		g := &gate{}
-		g.current.Store(&admission{peers: map[peer.ID]*member{id: {addrs: test.listed}}})
-		if got := g.InterceptAddrDial(id, multiaddr.StringCast(test.addr)); got != test.want {
-			t.Errorf("InterceptAddrDial(%s) of a peer listed at %v = %v, want %v", test.addr, test.listed, got, test.want)
-		}
-	}
-}
-
-// With ranges set, who is outside them is neither let in nor dialled.
-func TestAllowedRanges(t *testing.T) {
-	id := must(peer.IDFromPublicKey(identityOf("x").GetPublic()))
-	refused := map[string]int{}
-	for _, test := range []struct {
-		allow []netip.Prefix
-		addr  string
-		want  bool
-	}{
-		{nil, "/ip4/192.0.2.1/tcp/1", true},
-		{prefixes("10.0.0.0/8"), "/ip4/10.1.2.3/tcp/1", true},
-		{prefixes("10.0.0.0/8"), "/ip4/11.1.2.3/tcp/1", false},
-		{prefixes("10.0.0.0/8"), "/ip6/::ffff:10.1.2.3/tcp/1", true},
-		{prefixes("10.0.0.0/8"), "/ip6/fd00::1/tcp/1", false},
-		{prefixes("10.0.0.0/8", "fd00::/8"), "/ip6/fd00::1/tcp/1", true},
-		{prefixes("10.0.0.0/8"), "/dns/x/tcp/1", false},
-	} {
-		addr := multiaddr.StringCast(test.addr)
-		g := &gate{allow: test.allow, refused: func(reason string) { refused[reason]++ }}
-		g.current.Store(&admission{peers: map[peer.ID]*member{id: {addrs: []multiaddr.Multiaddr{addr}}}})
-		if got := g.InterceptAccept(connOf{remote: addr}); got != test.want {
-			t.Errorf("InterceptAccept(%s) within %v = %v, want %v", test.addr, test.allow, got, test.want)
-		}
-		if got := g.InterceptAddrDial(id, addr); got != test.want {
-			t.Errorf("InterceptAddrDial(%s) within %v = %v, want %v", test.addr, test.allow, got, test.want)
-		}
-	}
-	if refused[turnedAddress] != 3 || len(refused) != 1 {
-		t.Errorf("connections counted = %v, want 3 as %s", refused, turnedAddress)
-	}
-}
-
-func prefixes(texts ...string) (all []netip.Prefix) {
-	for _, text := range texts {
-		all = append(all, netip.MustParsePrefix(text))
-	}
-	return all
-}
-
-type connOf struct {
-	network.Conn
-	id     peer.ID
-	remote multiaddr.Multiaddr
-}
-
-func (c connOf) RemoteMultiaddr() multiaddr.Multiaddr { return c.remote }
-
-func (c connOf) RemotePeer() peer.ID { return c.id }
 
 // Asked first is who brought the head, then the province's own peers, then others; who failed lately comes last.
 func TestSourcesAreInOrder(t *testing.T) {
@@ -185,22 +75,22 @@ func TestSourcesAreInOrder(t *testing.T) {
 		w.startAll()
 		later(time.Second)
 		n := w.at[sh].node
-		entry, _ := n.entry(zj)
+		entry, _ := lookup(n.cfg.Registry, zj)
 		ids := func(order ...trust.Province) (all []peer.ID) {
 			for _, code := range order {
 				all = append(all, w.at[code].id)
 			}
 			return all
 		}
-		if got, want := n.sources(entry, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
+		if got, want := n.net.Sources(entry, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
 			t.Errorf("sources = %v, want %v", got, want)
 		}
-		n.peers.blame(w.at[gd].id, errors.New("lied"))
-		if got, want := n.sources(entry, w.at[gd].id), ids(zj, sc, gd); !slices.Equal(got, want) {
+		n.net.Blame(w.at[gd].id, errors.New("lied"))
+		if got, want := n.net.Sources(entry, w.at[gd].id), ids(zj, sc, gd); !slices.Equal(got, want) {
 			t.Errorf("sources after blame = %v, want %v", got, want)
 		}
-		later(probation)
-		if got, want := n.sources(entry, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
+		later(transport.Probation)
+		if got, want := n.net.Sources(entry, w.at[gd].id), ids(gd, zj, sc); !slices.Equal(got, want) {
 			t.Errorf("sources a minute after blame = %v, want %v", got, want)
 		}
 	})
@@ -213,14 +103,14 @@ func TestHeadsBeyond(t *testing.T) {
 	first := reg.View().Provinces[sh].Head
 	reg.cut()
 	second := reg.View().Provinces[sh].Head
-	line := func(d *head.Document) summary {
-		return summary{Provinces: []provinceSummary{{Province: sh, Session: d.Session, Sequence: d.Sequence, Digest: d.Digest}}}
+	line := func(d *head.Document) wire.Summary {
+		return wire.Summary{Provinces: []wire.ProvinceSummary{{Province: sh, Session: d.Session, Sequence: d.Sequence, Digest: d.Digest}}}
 	}
 	fork := line(second)
 	fork.Provinces[0].Digest = first.Digest
 	newer := line(second)
 	newer.Provinces[0].Session = 2
-	check := func(what string, theirs summary, want ...[]byte) {
+	check := func(what string, theirs wire.Summary, want ...[]byte) {
 		t.Helper()
 		if got := headsBeyond(reg.View(), &theirs); !slices.EqualFunc(got, want, bytes.Equal) {
 			t.Errorf("headsBeyond of %s = %d heads, want %d", what, len(got), len(want))
@@ -229,7 +119,7 @@ func TestHeadsBeyond(t *testing.T) {
 	if first, second := first.Compact(), second.Compact(); len(first) > 300 || len(second) > 300 {
 		t.Errorf("Compact() = %d and %d bytes, want at most 300", len(first), len(second))
 	}
-	check("nothing held", summary{}, second.Compact())
+	check("nothing held", wire.Summary{}, second.Compact())
 	check("an older head", line(first), second.Compact())
 	check("the same head", line(second))
 	check("another head under the number", fork, second.Compact())
@@ -264,4 +154,11 @@ func TestNationalListComesFromAnySource(t *testing.T) {
 			t.Errorf("national list = %d, want 2", got)
 		}
 	})
+}
+
+func prefixes(texts ...string) (all []netip.Prefix) {
+	for _, text := range texts {
+		all = append(all, netip.MustParsePrefix(text))
+	}
+	return all
 }

@@ -5,8 +5,9 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust/list"
 )
 
@@ -24,20 +25,21 @@ func TestPeerBudget(t *testing.T) {
 		w.at[zj].start()
 		later(time.Second)
 		ask := func() bool {
-			got, _ := greedy.try(w.at[sh], nationalConversation, func(s network.Stream) {
-				_ = writeFrame(s, &nationalRequest{From: 1})
+			got, _ := greedy.try(w.at[sh], wire.NationalProtocol, func(s network.Stream) {
+				_ = wire.Write(s, &wire.NationalRequest{From: 1})
 				_ = s.CloseWrite()
 			})
 			return len(got) > 0
 		}
+		const burst = 3000 // 50 streams a second for a minute
 		answered := 0
-		for range int(peerStreams.burst) + 100 {
+		for range burst + 100 {
 			if ask() {
 				answered++
 			}
 		}
-		if spare := answered - int(peerStreams.burst); spare > 0 || spare < -300 { // exchanges took some, and a few met the bound on open streams
-			t.Errorf("answered %d requests at once, want about %v", answered, peerStreams.burst)
+		if spare := answered - burst; spare > 0 || spare < -300 { // exchanges took some, and a few met the bound on open streams
+			t.Errorf("answered %d requests at once, want about %v", answered, burst)
 		}
 		if got := w.at[sh].counted("turned_away_total", "reason=over-budget"); got < 100 {
 			t.Errorf("turned away over budget = %d, want at least 100", got)
@@ -56,7 +58,7 @@ func TestPeerBudget(t *testing.T) {
 // stops its newest list is taken.
 func TestBudgetOfTrustLists(t *testing.T) {
 	kept := provinceLists
-	provinceLists = perMinute(1 << 10) // 60 KiB at once: large lists are slow to sign
+	provinceLists = admission.PerMinute(1 << 10) // 60 KiB at once: large lists are slow to sign
 	defer func() { provinceLists = kept }()
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -76,7 +78,7 @@ func TestBudgetOfTrustLists(t *testing.T) {
 		if got := len(w.at[sh].reg.lists); got < 3 || got > renewals/2 {
 			t.Errorf("of %d trust lists %d were taken in, want some and far from all", renewals, got)
 		}
-		if got := w.at[sh].counted("turned_away_total", "reason="+turnedOverBudget); got == 0 {
+		if got := w.at[sh].counted("turned_away_total", "reason="+admission.ReasonOverBudget); got == 0 {
 			t.Error("no list over the budget was counted")
 		}
 		w.at[zj].reg.setList(func(*list.List) {})
@@ -86,40 +88,4 @@ func TestBudgetOfTrustLists(t *testing.T) {
 		later(2 * time.Minute)
 		w.holds(sh, gd)
 	})
-}
-
-// Bytes count as well, and a province cannot have more by having more peers.
-func TestBudgetOfBytesAndProvinces(t *testing.T) {
-	now := time.Unix(1e9, 0)
-	var b budgets
-	ids := make([]peer.ID, 20)
-	for i := range ids {
-		ids[i] = must(peer.IDFromPublicKey(identityOf(string(rune('a' + i))).GetPublic()))
-	}
-	if !b.begin(ids[0], "310000", now) {
-		t.Fatal("a first stream was refused")
-	}
-	b.used(ids[0], "310000", int64(peerBytes.burst)+1, now)
-	if b.begin(ids[0], "310000", now) {
-		t.Error("a stream was begun by a peer whose bytes are spent")
-	}
-	if !b.begin(ids[1], "310000", now) || !b.begin(ids[2], "330000", now) {
-		t.Error("another peer was refused")
-	}
-	if !b.begin(ids[0], "310000", now.Add(time.Second)) {
-		t.Error("a second later the peer is still refused")
-	}
-	for _, id := range ids[1:5] {
-		b.used(id, "310000", int64(peerBytes.burst), now)
-	}
-	if b.begin(ids[10], "310000", now) {
-		t.Error("a province whose bytes are spent got more by another peer")
-	}
-	if !b.begin(ids[11], "330000", now) {
-		t.Error("another province was refused")
-	}
-	b.keep(&admission{peers: map[peer.ID]*member{ids[3]: {account: "310000"}, ids[19]: {account: "330000"}}})
-	if len(b.of) != 3 { // one peer, two provinces
-		t.Errorf("budgets kept = %d, want 3", len(b.of))
-	}
 }

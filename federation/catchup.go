@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -24,21 +25,21 @@ const (
 	stageBytes = 8 << 20
 	lastBytes  = 2 << 20
 	// leastFill is what an answer that is smaller than asked for must carry: a source must not dole out single leaves.
-	leastFill = leavesBytes / 4
+	minFill = wire.LeavesBytes / 4
 	// maxStrikes is how often in a row a source may fail for reasons of the way, and strikePause the time in between.
-	maxStrikes  = 3
-	strikePause = 500 * time.Millisecond
+	maxFailures = 3
+	retryDelay  = 500 * time.Millisecond
 )
 
 // A catchUp brings the leaves of one log that lie between what the registry has and what a head pins. Workers fetch
 // subtrees from several sources at once and check each against the pinned root; what has come without a gap is staged
 // in log order, and the last of it is returned for the update that adopts the head.
 type catchUp struct {
-	n      *Node
-	update registry.Update // with the head and the list; leaves are filled in
-	log    national.LogState
-	held   registry.LogInfo // how far the registry is, staged leaves included; the root is zero where it is not known
-	until  uint64           // index after the last leaf to fetch
+	fetcher *fetcher
+	update  registry.Update // with the head and the list; leaves are filled in
+	log     national.LogState
+	held    registry.LogInfo // how far the registry is, staged leaves included; the root is zero where it is not known
+	until   uint64           // index after the last leaf to fetch
 	// shift: the leaves are of an older generation, in which each stands at an index so much higher; all are staged.
 	shift uint64
 	plan  *plan
@@ -59,6 +60,10 @@ var errOtherLog = errors.New("what is held is of another log")
 // run fetches from the sources, the best first, and returns the update with the last leaves, for adoption. When no
 // source had what is missing the error is an errFetch; what came without a gap is staged by then.
 func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, error) {
+	c.plan, c.twice = newPlan(c.held.Size, c.until, c.fetcher.slots), make(map[peer.ID]bool)
+	c.track = &tracker{progress: CatchUp{Have: c.held.Size + c.shift, Of: c.until + c.shift, Began: time.Now()}}
+	c.fetcher.report.catchingUp(c.update.Province, c.track)
+	defer c.fetcher.report.catchingUp(c.update.Province, nil)
 	fetching, cancel := context.WithCancel(ctx)
 	queue := make(chan peer.ID, len(sources))
 	for _, id := range sources {
@@ -85,7 +90,7 @@ func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, 
 	case c.other.Load():
 		return update, errOtherLog
 	case errors.Is(err, errGap):
-		return update, &errFetch{what: "status log", province: c.update.Province, last: c.last, tried: c.failed}
+		return update, &fetchError{what: "status log", province: c.update.Province, last: c.last, tried: c.failed}
 	}
 	return update, err
 }
@@ -134,38 +139,38 @@ func (c *catchUp) gaveUp(err error) {
 
 // work fetches from one source until nothing is left to do for it or it failed.
 func (c *catchUp) work(ctx context.Context, id peer.ID) {
-	strikes := 0
+	failures := 0
 	for {
-		e, changed := c.plan.next(time.Now())
-		if e == nil {
+		t, changed := c.plan.next(time.Now())
+		if t == nil {
 			if c.plan.done() || c.idle(ctx, changed) != nil {
 				return
 			}
 			continue
 		}
-		stingy, err := c.fetch(ctx, id, e)
+		short, err := c.fetch(ctx, id, t)
 		if err == nil {
-			strikes = 0
-			if stingy && !c.alone() {
-				err := fmt.Errorf("asking %s for leaves from %d on: it doles them out: %w", id, e.from, ErrNotHeld)
-				c.n.blame(id, c.update.Province, err)
+			failures = 0
+			if short && !c.alone() {
+				err := fmt.Errorf("asking %s for leaves from %d on: it doles them out: %w", id, t.from, ErrNotHeld)
+				c.fetcher.report.blame(id, c.update.Province, err)
 				c.gaveUp(err)
 				return
 			}
 			c.proved(ctx, id)
 			continue
 		}
-		c.plan.failed(e)
+		c.plan.failed(t)
 		if ctx.Err() != nil {
 			return
 		}
-		c.n.blame(id, c.update.Province, err)
+		c.fetcher.report.blame(id, c.update.Province, err)
 		_, refused := trust.AsRefusal(err)
-		if strikes++; refused || errors.Is(err, ErrNotHeld) || strikes == maxStrikes {
+		if failures++; refused || errors.Is(err, ErrNotHeld) || failures == maxFailures {
 			c.gaveUp(err)
 			return
 		}
-		if pause(ctx, strikePause) != nil {
+		if pause(ctx, retryDelay) != nil {
 			return
 		}
 	}
@@ -173,11 +178,9 @@ func (c *catchUp) work(ctx context.Context, id peer.ID) {
 
 // idle waits until there may be something to fetch.
 func (c *catchUp) idle(ctx context.Context, changed <-chan struct{}) error {
-	timer := time.NewTimer(impatience / 4) // an errand may become due to be fetched twice
-	defer timer.Stop()
 	select {
 	case <-changed:
-	case <-timer.C:
+	case <-time.After(hedgeAfter / 4): // a task may be due for a second source
 	case <-ctx.Done():
 	}
 	return ctx.Err()
@@ -185,24 +188,24 @@ func (c *catchUp) idle(ctx context.Context, changed <-chan struct{}) error {
 
 // fetch asks one source for the leaves of an errand and hands them to the plan. A refusal is the source's lie. stingy:
 // the source gave less than was asked for, and less than an answer holds.
-func (c *catchUp) fetch(ctx context.Context, id peer.ID, e *errand) (stingy bool, err error) {
-	request := &logRequest{
+func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, err error) {
+	request := &wire.LogRequest{
 		Province: c.update.Province, Generation: c.log.Generation, Size: c.log.Size,
-		Level: uint64(e.level), Index: e.from >> e.level,
+		Level: uint64(t.level), Index: t.from >> t.level,
 	}
-	var reply logAnswer
-	if err := c.n.ask(ctx, id, logConversation, request, &reply); err != nil {
+	var reply wire.LogResponse
+	if err := c.fetcher.net.Request(ctx, id, wire.LogProtocol, request, &reply); err != nil {
 		return false, err
 	}
 	bytes := sizeOf(reply.Leaves)
-	c.n.metrics.fetched.WithLabelValues("log").Add(float64(bytes))
+	c.fetcher.report.fetched("log", bytes)
 	switch {
 	case len(reply.Leaves) == 0:
-		return false, fmt.Errorf("asking %s for leaves from %d on: %w", id, e.from, ErrNotHeld)
-	case reply.Level > uint64(e.level):
-		return false, trust.Refuse(trust.Malformed, "subtree of level %d, want at most %d", reply.Level, e.level)
+		return false, fmt.Errorf("asking %s for leaves from %d on: %w", id, t.from, ErrNotHeld)
+	case reply.Level > uint64(t.level):
+		return false, trust.Refuse(trust.Malformed, "subtree of level %d, want at most %d", reply.Level, t.level)
 	}
-	s := &statuslog.Subtree{Level: uint(reply.Level), Index: e.from >> reply.Level, Leaves: reply.Leaves, Path: reply.Path}
+	s := &statuslog.Subtree{Level: uint(reply.Level), Index: t.from >> reply.Level, Leaves: reply.Leaves, Path: reply.Path}
 	before, err := s.Verify(c.log.Size, c.log.Root)
 	if err != nil {
 		return false, err
@@ -212,10 +215,10 @@ func (c *catchUp) fetch(ctx context.Context, id peer.ID, e *errand) (stingy bool
 		c.plan.stop()
 		return false, nil
 	}
-	if c.plan.arrived(e, s, bytes) {
-		c.track.came(id, len(reply.Leaves))
+	if c.plan.arrived(t, s, bytes) {
+		c.track.received(id, len(reply.Leaves))
 	}
-	return s.Level < e.level && bytes < leastFill, nil
+	return s.Level < t.level && bytes < minFill, nil
 }
 
 // errGap says that no source is left and leaves are missing.
@@ -236,7 +239,7 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 			last := c.update
 			last.From, last.Leaves = run.from, run.leaves
 			return last, nil
-		case run.bytes >= leavesBytes || run.end() == c.until:
+		case run.bytes >= wire.LeavesBytes || run.end() == c.until:
 			if err := c.stageRun(ctx, run.cut(stageBytes)); err != nil {
 				return c.update, err
 			}
@@ -266,36 +269,29 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 }
 
 // Between two attempts to stage one run; the registry may be without a leader for a while.
-var stagePauses = []time.Duration{250 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second}
+var stageBackoff = []time.Duration{250 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second}
 
 func (c *catchUp) stageRun(ctx context.Context, run leafRun) error {
 	piece := c.update
 	piece.From, piece.Leaves = run.from+c.shift, run.leaves
 	for attempt := 0; ; attempt++ {
-		err := c.n.cfg.Registry.StageLeaves(ctx, piece)
+		err := c.fetcher.registry.StageLeaves(ctx, piece)
 		if err == nil {
 			c.track.staged(run.end() + c.shift)
 			return nil
 		}
-		if _, refused := trust.AsRefusal(err); refused || attempt == len(stagePauses) || c.n.ctx.Err() != nil {
-			return &stagingError{c.update.Province, err}
-		}
-		if pause(c.n.ctx, stagePauses[attempt]) != nil {
-			return &stagingError{c.update.Province, err}
+		if refusalCode(err) != "" || attempt == len(stageBackoff) || pause(c.fetcher.net.Context(), stageBackoff[attempt]) != nil {
+			return stagingFailed(c.update.Province, err)
 		}
 	}
 }
 
-// A stagingError is the registry's answer to leaves that are not the last ones.
-type stagingError struct {
-	province trust.Province
-	err      error
-}
+// errStaging wraps an error of Registry.StageLeaves.
+var errStaging = errors.New("staging leaves")
 
-func (e *stagingError) Error() string {
-	return fmt.Sprintf("staging leaves of %s: %v", e.province, e.err)
+func stagingFailed(code trust.Province, err error) error {
+	return fmt.Errorf("%w of %s: %w", errStaging, code, err)
 }
-func (e *stagingError) Unwrap() error { return e.err }
 
 func sizeOf(items [][]byte) int {
 	size := 0

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -94,9 +95,9 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 		const count = 30_000
 		a := away(t, manyLeaves(count, 500))
 		var answers atomic.Int32
-		alter := func(change func(*logAnswer)) func(*logRequest) message {
-			return func(q *logRequest) message {
-				m := a.truth.answerLog(q).(*logAnswer)
+		alter := func(change func(*wire.LogResponse)) func(*wire.LogRequest) wire.Message {
+			return func(q *wire.LogRequest) wire.Message {
+				m := a.truth.answerLog(q).(*wire.LogResponse)
 				m.Leaves = slices.Clone(m.Leaves)
 				change(m)
 				return m
@@ -105,16 +106,16 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 		for _, code := range []trust.Province{gd, sc, js, fj, hb} {
 			a.at[code].serveListsOf(a.truth)
 		}
-		answerWith(a.at[gd], logConversation, alter(func(m *logAnswer) { m.Leaves[len(m.Leaves)-1] = leaf(1, 999) }))
-		answerWith(a.at[sc], logConversation, func(*logRequest) message { return &logAnswer{} })
-		answerWith(a.at[js], logConversation, alter(func(m *logAnswer) { slices.Reverse(m.Leaves) }))
-		answerWith(a.at[fj], logConversation, func(q *logRequest) message {
+		answerWith(a.at[gd], wire.LogProtocol, alter(func(m *wire.LogResponse) { m.Leaves[len(m.Leaves)-1] = leaf(1, 999) }))
+		answerWith(a.at[sc], wire.LogProtocol, func(*wire.LogRequest) wire.Message { return &wire.LogResponse{} })
+		answerWith(a.at[js], wire.LogProtocol, alter(func(m *wire.LogResponse) { slices.Reverse(m.Leaves) }))
+		answerWith(a.at[fj], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 			if answers.Add(1) == 3 {
 				go func() { _ = a.at[fj].host.Close() }()
 			}
 			return a.truth.answerLog(q)
 		})
-		a.at[hb].swallow(logConversation)
+		a.at[hb].swallow(wire.LogProtocol)
 		a.at[sh].start()
 		a.late.start()
 		later(time.Second)
@@ -125,19 +126,19 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 		}
 		a.holds(zj, sh)
 		for _, code := range []trust.Province{gd, js} {
-			if page := a.late.node.peers.show(a.at[code].id); page.blamedAt.IsZero() {
+			if page := a.late.node.net.State(a.at[code].id); page.BlamedAt.IsZero() {
 				t.Errorf("the liar %s was not blamed", code)
 			}
 		}
-		if page := a.late.node.peers.show(a.at[sh].id); !page.blamedAt.IsZero() {
-			t.Errorf("the honest source was blamed: %s", page.lastError)
+		if page := a.late.node.net.State(a.at[sh].id); !page.BlamedAt.IsZero() {
+			t.Errorf("the honest source was blamed: %s", page.LastError)
 		}
 		if got := a.late.counted("refusals_total", "code=root-mismatch"); got < 1 || got > 2 {
 			t.Errorf("root mismatches = %d, want one for each of two liars at most", got)
 		}
 		// Three subtrees at most were thrown away for lies, and what two sources were asked for.
 		fetched, log := a.late.counted("fetched_bytes_total", "kind=log"), sizeOf(a.truth.leaves[sh])
-		if fetched > log+8*leavesBytes {
+		if fetched > log+8*wire.LeavesBytes {
 			t.Errorf("fetched %d bytes of leaves for a log of %d, want at most 8 subtrees more", fetched, log)
 		}
 		if r := a.late.reg; r.largest > stageBytes {
@@ -187,31 +188,31 @@ func TestCatchUpResumes(t *testing.T) {
 		asked := map[uint64]int{} // leaves handed out, by position
 		limit := uint64(12_000)
 		var mu sync.Mutex
-		answer := func(q *logRequest) message {
+		answer := func(q *wire.LogRequest) wire.Message {
 			mu.Lock()
 			defer mu.Unlock()
 			if q.Index<<q.Level >= limit {
-				return &logAnswer{}
+				return &wire.LogResponse{}
 			}
-			m := truth.answerLog(q).(*logAnswer)
+			m := truth.answerLog(q).(*wire.LogResponse)
 			for i := range uint64(len(m.Leaves)) {
 				asked[q.Index<<q.Level+i]++
 			}
 			return m
 		}
-		answerWith(w.at[sh], logConversation, answer)
+		answerWith(w.at[sh], wire.LogProtocol, answer)
 		late.start()
 		later(time.Second)
 		c := late.node.receiveRelayed(w.at[sh].id, truth.View().Provinces[sh].Head.Raw)
 		<-c.done
-		if c.answer != answerRetry {
-			t.Fatalf("result of a fetch from a source that stops = %v, %v, want retry", c.answer, c.err)
+		if c.outcome != wire.Retry {
+			t.Fatalf("result of a fetch from a source that stops = %v, %v, want retry", c.outcome, c.err)
 		}
 		staged := late.reg.View().Provinces[sh].Staged
 		if staged.Size < 8000 || staged.Size >= first {
 			t.Fatalf("staged after the first attempt = %d, want most of the %d that could be had", staged.Size, limit)
 		}
-		later(longRest)
+		later(maxBackoff)
 		// The province goes on meanwhile: another head, over a longer log.
 		mu.Lock()
 		limit = second
@@ -254,8 +255,8 @@ func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 			t.Fatal(c.err)
 		}
 		a.holds(zj, sh)
-		if page := a.late.node.peers.show(a.at[sh].id); !page.blamedAt.IsZero() {
-			t.Errorf("the honest source was blamed: %s", page.lastError)
+		if page := a.late.node.net.State(a.at[sh].id); !page.BlamedAt.IsZero() {
+			t.Errorf("the honest source was blamed: %s", page.LastError)
 		}
 	})
 }
@@ -292,10 +293,10 @@ func TestStingySource(t *testing.T) {
 		a := away(t, manyLeaves(5000, 2000))
 		var asked atomic.Int32
 		a.at[gd].serveListsOf(a.truth)
-		answerWith(a.at[gd], logConversation, func(q *logRequest) message {
+		answerWith(a.at[gd], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 			asked.Add(1)
 			s := must(a.truth.Subtree(sh, 0, q.Size, uint(q.Level), q.Index, 1))
-			return &logAnswer{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
+			return &wire.LogResponse{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
 		})
 		a.at[sh].start()
 		a.at[js].start()
@@ -317,17 +318,17 @@ func TestCatchUpIsShown(t *testing.T) {
 		release := make(chan struct{})
 		var reached atomic.Bool
 		a.at[sh].serveListsOf(a.truth)
-		a.at[sh].host.SetStreamHandler(logConversation.id, func(s network.Stream) {
+		a.at[sh].host.SetStreamHandler(wire.LogProtocol.ID, func(s network.Stream) {
 			defer s.Close()
-			q := new(logRequest)
-			if readFrame(s, s.Scope(), q) != nil {
+			q := new(wire.LogRequest)
+			if wire.Read(s, s.Scope(), q) != nil {
 				return
 			}
 			if q.Index<<q.Level >= 6000 {
 				reached.Store(true)
 				<-release
 			}
-			_ = writeFrame(s, a.truth.answerLog(q))
+			_ = wire.Write(s, a.truth.answerLog(q))
 		})
 		a.late.start()
 		time.Sleep(time.Second)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/trust"
 )
@@ -16,7 +15,7 @@ const (
 	sampleLife = 10 * time.Minute
 	// leastVoices is how many other provinces must have told their time before this node's clock is judged by them: no
 	// single one talks a node out of signing.
-	leastVoices = 2
+	minClocks = 2
 )
 
 // A ClockOffset is how far ahead of this node's clock a peer's is, measured over an exchange. It is wrong by half of
@@ -33,23 +32,15 @@ func clockSample(sent, received time.Time, theirs uint64) time.Duration {
 	return time.UnixMilli(int64(theirs)).Sub(middle)
 }
 
-// noteClock keeps what an exchange told of a peer's clock.
-func (b *peerBook) noteClock(id peer.ID, offset time.Duration) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	p := b.page(id)
-	p.clock, p.clockAt = offset, time.Now()
-}
-
 // Clocks returns the offsets that were measured in the last ten minutes, in ascending order of peer. Only a leader
 // exchanges, and so measures.
 func (n *Node) Clocks() []ClockOffset {
-	a := n.gate.current.Load()
+	a := n.net.Admitted()
 	var all []ClockOffset
-	for id := range a.peers {
-		page := n.peers.show(id)
-		if home, ok := a.home(id); ok && !page.clockAt.IsZero() && time.Since(page.clockAt) < sampleLife {
-			all = append(all, ClockOffset{Peer: id, Province: home, Offset: page.clock})
+	for id := range a.Peers {
+		state := n.net.State(id)
+		if home, ok := a.Home(id); ok && !state.ClockAt.IsZero() && time.Since(state.ClockAt) < sampleLife {
+			all = append(all, ClockOffset{Peer: id, Province: home, Offset: state.Clock})
 		}
 	}
 	slices.SortFunc(all, func(x, y ClockOffset) int { return cmp.Compare(x.Peer, y.Peer) })
@@ -62,18 +53,16 @@ func (n *Node) Clocks() []ClockOffset {
 func (n *Node) ClockOffset() (offset time.Duration, ok bool) {
 	byProvince := map[trust.Province][]time.Duration{}
 	for _, c := range n.Clocks() {
-		if c.Province != n.cfg.Own {
-			byProvince[c.Province] = append(byProvince[c.Province], c.Offset)
-		}
+		byProvince[c.Province] = append(byProvince[c.Province], c.Offset)
 	}
-	var voices []time.Duration
+	var medians []time.Duration
 	for _, offsets := range byProvince {
-		voices = append(voices, mildMedian(offsets))
+		medians = append(medians, mildMedian(offsets))
 	}
-	if len(voices) < leastVoices {
+	if len(medians) < minClocks {
 		return 0, false
 	}
-	return mildMedian(voices), true
+	return mildMedian(medians), true
 }
 
 // mildMedian returns the median; of an even number the one of the two in the middle that is nearer to zero, and zero
@@ -88,19 +77,4 @@ func mildMedian(offsets []time.Duration) time.Duration {
 		return low
 	}
 	return high
-}
-
-// clockCollector shows the offsets as metrics. A label is an admitted peer.
-type clockCollector struct{ n *Node }
-
-var clockDesc = prometheus.NewDesc("hutong_clock_offset_seconds", "How far ahead of this node's clock the peer's is.", []string{"peer"}, nil)
-
-// Describe is prometheus.Collector's.
-func (clockCollector) Describe(out chan<- *prometheus.Desc) { out <- clockDesc }
-
-// Collect is prometheus.Collector's.
-func (c clockCollector) Collect(out chan<- prometheus.Metric) {
-	for _, o := range c.n.Clocks() {
-		out <- prometheus.MustNewConstMetric(clockDesc, prometheus.GaugeValue, o.Offset.Seconds(), o.Peer.String())
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -35,28 +36,18 @@ type Config struct {
 
 	// Exchange is the time between two periodic exchanges of the leader, ± a fifth. Zero means DefaultExchange.
 	Exchange time.Duration
-	Limits   Limits
 
 	Logger     *slog.Logger          // nil: slog.Default
 	Registerer prometheus.Registerer // nil: a registry of its own that nobody reads
 	Clock      func() time.Time      // what signed times are compared with; nil: time.Now
-}
 
-// Limits bound what peers can cost. A zero field stands for its default.
-type Limits struct {
-	Memory int64 // bytes of frames and connection buffers in all; default 512 MiB; at least 400 MiB
-	Peers  int   // peers to make room for when the lists name fewer; default 160
+	// For tests: see transport.Config.
+	host          host.Host
+	limitLoopback bool
 }
 
 // DefaultExchange is the time between two periodic exchanges.
 const DefaultExchange = 10 * time.Second
-
-const (
-	defaultMemory = 512 << 20
-	leastMemory   = 400 << 20 // a quarter is one peer's, which must hold the largest frame
-	defaultPeers  = 160
-	mostPeers     = 10_000
-)
 
 // complete fills in the defaults and reports every contradiction at once.
 func (c Config) complete() (Config, error) {
@@ -88,18 +79,6 @@ func (c Config) complete() (Config, error) {
 	}
 	if c.Exchange < 0 {
 		wrong("exchange: %v, want a positive time", c.Exchange)
-	}
-	if c.Limits.Memory == 0 {
-		c.Limits.Memory = defaultMemory
-	}
-	if c.Limits.Memory < leastMemory {
-		wrong("limits: memory of %d bytes, want at least %d", c.Limits.Memory, leastMemory)
-	}
-	if c.Limits.Peers == 0 {
-		c.Limits.Peers = defaultPeers
-	}
-	if c.Limits.Peers < 0 || c.Limits.Peers > mostPeers {
-		wrong("limits: %d peers, want 1 to %d", c.Limits.Peers, mostPeers)
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()

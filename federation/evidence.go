@@ -2,68 +2,23 @@ package federation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/evidence"
 	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
 )
-
-// maxEvidence is the limit of a file with one proof: two leaves of the largest size, two heads, two paths, in base64.
-const maxEvidence = 3 << 20
-
-// An evidenceRequest asks for the proof that a province contradicted itself in a session.
-type evidenceRequest struct {
-	_        struct{} `cbor:",toarray"`
-	Province trust.Province
-	Session  uint64
-}
-
-func (*evidenceRequest) limit() int { return 64 }
-
-func (m *evidenceRequest) check() error {
-	if err := checkIntegers(m.Session); err != nil {
-		return err
-	}
-	return checkProvince(m.Province)
-}
-
-// An evidenceAnswer holds an evidence file with that one proof; empty: not held.
-type evidenceAnswer struct {
-	_    struct{} `cbor:",toarray"`
-	File []byte
-}
-
-func (*evidenceAnswer) limit() int   { return maxEvidence + overhead }
-func (*evidenceAnswer) check() error { return nil }
-
-func (n *Node) serveEvidence(_ context.Context, _ caller, s network.Stream) error {
-	var request evidenceRequest
-	if err := readFrame(s, s.Scope(), &request); err != nil {
-		return err
-	}
-	held := n.view().Provinces[request.Province]
-	if held == nil || held.Equivocation == nil || held.Equivocation.A.Session != request.Session {
-		return writeFrame(s, &evidenceAnswer{})
-	}
-	file := evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{held.Equivocation.Proof()}}
-	raw, err := file.Marshal()
-	if err != nil {
-		return err
-	}
-	if err := reserve(s, len(raw)); err != nil {
-		return err
-	}
-	return writeFrame(s, &evidenceAnswer{File: raw})
-}
 
 // absorbProofs takes the proofs that a peer has: of a province of which it sent two heads of one session it holds one. The
 // finished proof says what the heads alone may not: two leaves at one index, or that heads older than the one held here
 // contradict each other.
-func (n *Node) absorbProofs(ctx context.Context, source peer.ID, docs []*head.Document) {
+func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.Document) {
 	first := make(map[trust.Province]*head.Document)
 	for _, doc := range docs {
 		other := first[doc.Province]
@@ -71,40 +26,40 @@ func (n *Node) absorbProofs(ctx context.Context, source peer.ID, docs []*head.Do
 			first[doc.Province] = doc
 			continue
 		}
-		if other.Session != doc.Session || other.Digest == doc.Digest || !n.wantsProof(doc) {
+		if other.Session != doc.Session || other.Digest == doc.Digest || !f.wantsProof(doc) {
 			continue
 		}
-		if err := n.fetchProof(ctx, source, doc); err != nil {
-			n.log.Info("a peer's proof of a contradiction was not taken", "peer", source, "province", doc.Province, "error", err)
+		if err := f.fetchProof(ctx, source, doc); err != nil {
+			f.log.Info("a peer's proof of a contradiction was not taken", "peer", source, "province", doc.Province, "error", err)
 		}
 	}
 }
 
 // wantsProof reports whether a proof about doc's session would be taken. A province of which nothing is held in that session
 // can wait: with the proof no head of it would be adopted any more.
-func (n *Node) wantsProof(doc *head.Document) bool {
-	entry, held := n.entry(doc.Province)
+func (f *fetcher) wantsProof(doc *head.Document) bool {
+	entry, held := lookup(f.registry, doc.Province)
 	return entry != nil && held != nil && !held.Local && held.Equivocation == nil && held.Head != nil &&
 		held.Head.Session == doc.Session && entry.Session == doc.Session
 }
 
-func (n *Node) fetchProof(ctx context.Context, source peer.ID, doc *head.Document) error {
-	var reply evidenceAnswer
-	if err := n.ask(ctx, source, evidenceConversation, &evidenceRequest{Province: doc.Province, Session: doc.Session}, &reply); err != nil {
+func (f *fetcher) fetchProof(ctx context.Context, source peer.ID, doc *head.Document) error {
+	var reply wire.EvidenceResponse
+	if err := f.net.Request(ctx, source, wire.EvidenceProtocol, &wire.EvidenceRequest{Province: doc.Province, Session: doc.Session}, &reply); err != nil {
 		return err
 	}
 	if len(reply.File) == 0 {
 		return fmt.Errorf("asking %s for a proof: %w", source, ErrNotHeld)
 	}
-	n.metrics.fetched.WithLabelValues("evidence").Add(float64(len(reply.File)))
+	f.report.fetched("evidence", len(reply.File))
 	proof, err := oneProof(reply.File, doc.Province)
 	if err != nil {
-		n.blameHome(source, err)
+		f.report.blameHome(source, err)
 		return err
 	}
-	if err := n.adoptProof(ctx, proof); !isEquivocation(err) {
+	if err := f.adoptProof(ctx, proof); refusalCode(err) != trust.Equivocation {
 		if _, refused := trust.AsRefusal(err); refused {
-			n.blameHome(source, err)
+			f.report.blameHome(source, err)
 		}
 		return err
 	}
@@ -124,17 +79,73 @@ func oneProof(raw []byte, code trust.Province) (evidence.Proof, error) {
 
 // adoptProof hands a proof to the registry, which checks all of it. Once it is kept, it returns the refusal that every further
 // head of the session gets, and has booked it on the province.
-func (n *Node) adoptProof(ctx context.Context, proof evidence.Proof) error {
-	if err := n.cfg.Registry.AdoptProof(ctx, proof); err != nil {
+func (f *fetcher) adoptProof(ctx context.Context, proof evidence.Proof) error {
+	if err := f.registry.AdoptProof(ctx, proof); err != nil {
 		return err
 	}
 	err := trust.Refuse(trust.Equivocation, "%s contradicted itself, as a proof of kind %s shows", proof.Province, proof.Kind)
-	n.log.Error("a province contradicted itself", "province", proof.Province, "kind", string(proof.Kind))
-	n.noteRefusal(proof.Province, err)
+	f.log.Error("a province contradicted itself", "province", proof.Province, "kind", string(proof.Kind))
+	f.report.failed(proof.Province, err)
 	return err
 }
 
-func isEquivocation(err error) bool {
-	refusal, refused := trust.AsRefusal(err)
-	return refused && refusal.Code == trust.Equivocation
+// rootDiffers reports whether a pull failed because leaves did not give the pinned root, or because a path to it proved
+// that what is held is not the beginning of that log.
+func rootDiffers(err error) bool {
+	var fetch *fetchError
+	return errors.Is(err, errOtherLog) || errors.As(err, &fetch) && refusalCode(fetch.last) == trust.RootMismatch
+}
+
+// proveFork looks for the first place where the log that c's head pins differs from the one held, asking a source that has it
+// for single leaves with their paths, however large the logs are. What it finds is kept by the registry; the refusal that
+// follows from it is returned. Nil: the logs do not differ as far as both go.
+func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
+	entry, held := lookup(f.registry, c.doc.Province)
+	if entry == nil || held == nil || held.Head == nil || held.Equivocation != nil || held.Head.Session != c.doc.Session ||
+		held.Head.Log.Generation != c.doc.Log.Generation {
+		return errors.New("there is no held log to compare with")
+	}
+	var last error
+	for _, source := range f.net.Sources(entry, c.source) {
+		fork, err := statuslog.FindFork(f.heldLog(held.Head), f.remoteLog(ctx, source, c.doc))
+		if err != nil {
+			last = err
+			continue
+		}
+		if fork == nil {
+			return nil
+		}
+		found := registry.Evidence{A: held.Head, B: c.doc, Fork: fork}
+		return f.adoptProof(ctx, found.Proof())
+	}
+	return last
+}
+
+// heldLog is the log that a held head pins, out of the registry.
+func (f *fetcher) heldLog(doc *head.Document) statuslog.LogSide {
+	return statuslog.LogSide{Log: doc.Log, Leaf: func(index uint64) (statuslog.Inclusion, error) {
+		s, err := f.registry.Subtree(doc.Province, doc.Log.Generation, doc.Log.Size, 0, index, wire.LeavesBytes)
+		if err != nil {
+			return statuslog.Inclusion{}, err
+		}
+		if s == nil {
+			return statuslog.Inclusion{}, fmt.Errorf("reading leaf %d of %s: %w", index, doc.Province, ErrNotHeld)
+		}
+		return statuslog.Inclusion{Leaf: s.Leaves[0], Path: s.Path}, nil
+	}}
+}
+
+// askedLog is the log that a head pins, leaf by leaf from a source.
+func (f *fetcher) remoteLog(ctx context.Context, source peer.ID, doc *head.Document) statuslog.LogSide {
+	return statuslog.LogSide{Log: doc.Log, Leaf: func(index uint64) (statuslog.Inclusion, error) {
+		request := &wire.LogRequest{Province: doc.Province, Generation: doc.Log.Generation, Size: doc.Log.Size, Index: index}
+		var reply wire.LogResponse
+		if err := f.net.Request(ctx, source, wire.LogProtocol, request, &reply); err != nil {
+			return statuslog.Inclusion{}, err
+		}
+		if len(reply.Leaves) != 1 {
+			return statuslog.Inclusion{}, fmt.Errorf("asking %s for leaf %d of %s: %w", source, index, doc.Province, ErrNotHeld)
+		}
+		return statuslog.Inclusion{Leaf: reply.Leaves[0], Path: reply.Path}, nil
+	}}
 }

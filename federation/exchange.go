@@ -3,14 +3,20 @@ package federation
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
 
+	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/national"
@@ -21,21 +27,36 @@ const (
 	// exchangeProvinces is how many random provinces each periodic exchange asks, one peer each.
 	exchangeProvinces = 2
 	// greetings is how many exchanges a new leader has under way at a time.
-	greetings = 8
+	parallelExchanges = 8
 )
 
+// An exchanger compares summaries with peers and swaps the heads that either side lacks.
+type exchanger struct {
+	registry Viewer
+	net      *transport.Transport
+	fetcher  *fetcher
+	receiver *receiver
+	pusher   *pusher
+	report   *reporter
+	clock    func() time.Time
+	log      *slog.Logger
+
+	backlog  admission.StreamCounts // inbound exchanges that are still being processed
+	periodic atomic.Bool            // exchangeRandomly is running
+}
+
 // summarize says what a view holds.
-func summarize(view *registry.View) summary {
-	s := summary{Reads: uint64(cmp.Or(view.Reads, national.NewestFormat))}
+func summarize(view *registry.View) wire.Summary {
+	s := wire.Summary{Reads: uint64(cmp.Or(view.Reads, national.NewestFormat))}
 	if view.National != nil {
 		s.NationalSequence, s.NationalDigest = view.National.Sequence, view.National.Digest
 	}
 	for _, code := range view.Codes() {
 		doc := view.Provinces[code].Head
-		if doc == nil || len(s.Provinces) == maxProvinces {
+		if doc == nil || len(s.Provinces) == wire.MaxProvinces {
 			continue
 		}
-		s.Provinces = append(s.Provinces, provinceSummary{
+		s.Provinces = append(s.Provinces, wire.ProvinceSummary{
 			Province: code, Session: doc.Session, Sequence: doc.Sequence, Digest: doc.Digest,
 			Generation: doc.Log.Generation, Size: doc.Log.Size,
 		})
@@ -45,19 +66,19 @@ func summarize(view *registry.View) summary {
 
 // headsBeyond returns, in the compact form, the heads that view holds and a peer with this summary lacks: those with higher numbers, another
 // head under the same number, which is proof of a contradiction, and both halves of every such proof that is held.
-func headsBeyond(view *registry.View, theirs *summary) [][]byte {
-	known := make(map[trust.Province]provinceSummary, len(theirs.Provinces))
+func headsBeyond(view *registry.View, theirs *wire.Summary) [][]byte {
+	known := make(map[trust.Province]wire.ProvinceSummary, len(theirs.Provinces))
 	for _, p := range theirs.Provinces {
 		known[p.Province] = p
 	}
 	var heads [][]byte
 	size := 0
 	add := func(doc *head.Document) {
-		if doc == nil || len(heads) == maxProvinces {
+		if doc == nil || len(heads) == wire.MaxProvinces {
 			return
 		}
-		if carried := doc.Compact(); size+len(carried) <= exchangeBytes {
-			heads, size = append(heads, carried), size+len(carried)
+		if compact := doc.Compact(); size+len(compact) <= wire.ExchangeBytes {
+			heads, size = append(heads, compact), size+len(compact)
 		}
 	}
 	for _, code := range view.Codes() {
@@ -78,7 +99,7 @@ func headsBeyond(view *registry.View, theirs *summary) [][]byte {
 }
 
 // above reports whether doc has a higher number than the summary's line, or the same number and another content.
-func above(doc *head.Document, line provinceSummary) bool {
+func above(doc *head.Document, line wire.ProvinceSummary) bool {
 	if doc.Session != line.Session {
 		return doc.Session > line.Session
 	}
@@ -90,60 +111,60 @@ func above(doc *head.Document, line provinceSummary) bool {
 
 // exchangeWith tells one peer what this cluster holds, learns what the peer's holds. What the answer brings is for the caller
 // to absorb.
-func (n *Node) exchangeWith(ctx context.Context, id peer.ID) (*exchangeAnswer, error) {
-	mine := summarize(n.view())
-	var reply exchangeAnswer
-	err := n.talk(ctx, id, exchangeConversation, func(_ context.Context, s network.Stream) error {
-		sent := n.cfg.Clock()
-		if err := writeFrame(s, &mine); err != nil {
+func (x *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.ExchangeResponse, error) {
+	mine := summarize(x.registry.View())
+	var reply wire.ExchangeResponse
+	err := x.net.WithStream(ctx, id, wire.ExchangeProtocol, func(s network.Stream) error {
+		sent := x.clock()
+		if err := wire.Write(s, &mine); err != nil {
 			return err
 		}
-		if err := readFrame(exchangeConversation.awaken(s), s.Scope(), &reply); err != nil {
+		if err := wire.Read(transport.ResponseReader(s, wire.ExchangeProtocol), s.Scope(), &reply); err != nil {
 			return err
 		}
-		n.peers.noteFormat(id, reply.Summary.Reads)
-		n.peers.noteClock(id, clockSample(sent, n.cfg.Clock(), reply.Time))
-		if err := writeFrame(s, &exchangeRest{Heads: headsBeyond(n.view(), &reply.Summary)}); err != nil {
+		offset := clockSample(sent, x.clock(), reply.Time)
+		x.net.Update(id, func(p *transport.PeerState) { p.Reads, p.Clock, p.ClockAt = reply.Summary.Reads, offset, time.Now() })
+		if err := wire.Write(s, &wire.ExchangeRest{Heads: headsBeyond(x.registry.View(), &reply.Summary)}); err != nil {
 			return err
 		}
 		if err := s.CloseWrite(); err != nil {
 			return err
 		}
 		// The peer closes when it has read the rest; closing before could cut it off.
-		_, _ = exchangeConversation.awaken(s).Read(make([]byte, 1))
+		_, _ = transport.ResponseReader(s, wire.ExchangeProtocol).Read(make([]byte, 1))
 		return nil
 	})
 	if err != nil {
-		n.metrics.asks.WithLabelValues("failed").Inc()
+		x.report.metrics.exchanges.WithLabelValues("failed").Inc()
 		return nil, err
 	}
-	n.metrics.asks.WithLabelValues("answered").Inc()
+	x.report.metrics.exchanges.WithLabelValues("answered").Inc()
 	return &reply, nil
 }
 
-func (n *Node) serveExchange(_ context.Context, from caller, s network.Stream) error {
-	var theirs summary
-	if err := readFrame(s, s.Scope(), &theirs); err != nil {
+func (x *exchanger) serveExchange(_ context.Context, from transport.Caller, s network.Stream) error {
+	var theirs wire.Summary
+	if err := wire.Read(s, s.Scope(), &theirs); err != nil {
 		return err
 	}
-	n.peers.noteFormat(from.id, theirs.Reads)
-	view := n.view()
-	if err := writeFrame(s, &exchangeAnswer{Summary: summarize(view), Heads: headsBeyond(view, &theirs), Time: uint64(max(0, n.cfg.Clock().UnixMilli()))}); err != nil {
+	x.net.Update(from.ID, func(p *transport.PeerState) { p.Reads = theirs.Reads })
+	view := x.registry.View()
+	if err := wire.Write(s, &wire.ExchangeResponse{Summary: summarize(view), Heads: headsBeyond(view, &theirs), Time: uint64(max(0, x.clock().UnixMilli()))}); err != nil {
 		return err
 	}
-	var rest exchangeRest
-	if err := readFrame(s, s.Scope(), &rest); err != nil {
+	var rest wire.ExchangeRest
+	if err := wire.Read(s, s.Scope(), &rest); err != nil {
 		return err
 	}
 	// What follows may take longer than a stream lasts. One peer's exchanges are absorbed one at a time, and one that
 	// comes meanwhile has had its answer and is otherwise let go.
-	leave, ok := n.streams.enter(absorbing, from.id, from.account)
+	leave, ok := x.backlog.Enter(backlogLimit, from.ID, from.Account)
 	if !ok {
 		return nil
 	}
-	if !n.start(func() {
+	if !x.net.Go(func() {
 		defer leave()
-		n.absorb(n.ctx, from.id, &theirs, rest.Heads)
+		x.process(x.net.Context(), from.ID, &theirs, rest.Heads)
 	}) {
 		leave()
 	}
@@ -151,16 +172,16 @@ func (n *Node) serveExchange(_ context.Context, from caller, s network.Stream) e
 }
 
 // absorbing bounds how much work exchanges leave behind.
-var absorbing = conversation{id: "absorbing", perPeer: 1, perProvince: 4}
+var backlogLimit = wire.Protocol{PerPeer: 1, PerAccount: 4}
 
 // absorb takes what an exchange brought: the national list first, then the heads, whose pulls it does not wait for.
-func (n *Node) absorb(ctx context.Context, source peer.ID, theirs *summary, heads [][]byte) {
-	n.absorbNational(ctx, source, theirs)
-	view := n.view()
-	if home, admitted := n.gate.current.Load().home(source); admitted && home != n.cfg.Own {
+func (x *exchanger) process(ctx context.Context, source peer.ID, theirs *wire.Summary, heads [][]byte) {
+	x.fetcher.syncNational(ctx, source, theirs)
+	view := x.registry.View()
+	if home, admitted := x.net.Admitted().Home(source); admitted {
 		for _, line := range theirs.Provinces {
 			if held := view.Provinces[line.Province]; held != nil && held.Local && held.Head != nil {
-				n.pushers.believe(home, held.Head, line)
+				x.pusher.observe(home, held.Head, line)
 			}
 		}
 	}
@@ -171,121 +192,75 @@ func (n *Node) absorb(ctx context.Context, source peer.ID, theirs *summary, head
 		}
 		doc, err := head.ReadCompact(raw)
 		if err != nil {
-			n.blameHome(source, err)
+			x.report.blameHome(source, err)
 			continue
 		}
 		docs = append(docs, doc)
 	}
-	n.absorbProofs(ctx, source, docs)
+	x.fetcher.fetchProofs(ctx, source, docs)
 	for _, doc := range docs {
 		if ctx.Err() != nil {
 			return
 		}
-		if n.disputed(doc) {
-			continue
+		if !x.disputed(doc) {
+			x.receiver.consider(ctx, &candidate{doc: doc, source: source})
 		}
-		// Errors are booked on the head's province by consider.
-		_, _ = n.consider(ctx, &candidate{doc: doc, source: source})
 	}
 }
 
 // disputed reports whether doc is of a session in which its province is known to have contradicted itself: nothing
 // more of that session is taken by exchange.
-func (n *Node) disputed(doc *head.Document) bool {
-	_, held := n.entry(doc.Province)
+func (x *exchanger) disputed(doc *head.Document) bool {
+	_, held := lookup(x.registry, doc.Province)
 	return held != nil && held.Equivocation != nil && held.Head != nil && held.Head.Session == doc.Session
 }
 
-func (n *Node) blameHome(source peer.ID, err error) {
-	n.peers.blame(source, err)
-	if home, admitted := n.gate.current.Load().home(source); admitted {
-		n.noteRefusal(home, err)
-	}
-}
-
-// absorbNational follows a higher national number, and fetches once another list under the own number.
-func (n *Node) absorbNational(ctx context.Context, source peer.ID, theirs *summary) {
-	view := n.view()
-	if view.National == nil {
+// exchangeRandomly exchanges with one random peer each of a few random provinces.
+func (x *exchanger) exchangeRandomly(ctx context.Context) {
+	if !x.periodic.CompareAndSwap(false, true) {
 		return
 	}
-	var err error
-	switch have := view.National; {
-	case theirs.NationalSequence > have.Sequence:
-		err = n.walkNational(ctx, theirs.NationalSequence, []peer.ID{source})
-	case theirs.NationalSequence == have.Sequence && theirs.NationalDigest != have.Digest && n.rivals.first(theirs.NationalDigest):
-		err = n.fetchNational(ctx, theirs.NationalSequence, source)
-	}
-	if err != nil {
-		n.log.Info("national list not adopted", "peer", source, "number", theirs.NationalSequence, "error", err)
-	}
-}
-
-// A rivalBook remembers which other national lists under the own number were looked at. The zero value is ready.
-type rivalBook struct {
-	mu   sync.Mutex
-	seen []trust.Digest
-}
-
-// maxRivals bounds the memory; who invents digests gets the same list fetched again.
-const maxRivals = 64
-
-func (b *rivalBook) first(d trust.Digest) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if slices.Contains(b.seen, d) {
-		return false
-	}
-	if b.seen = append(b.seen, d); len(b.seen) > maxRivals {
-		b.seen = b.seen[1:]
-	}
-	return true
-}
-
-// exchangeRandomly exchanges with one random peer each of a few random provinces.
-func (n *Node) exchangeRandomly(ctx context.Context) {
-	a := n.gate.current.Load()
-	targets := slices.Clone(a.targets)
+	defer x.periodic.Store(false)
+	a := x.net.Admitted()
+	targets := slices.Clone(a.Targets)
 	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
 	var group sync.WaitGroup
 	for _, code := range targets[:min(len(targets), exchangeProvinces)] {
-		ids := a.byCode[code]
+		ids := a.ByProvince[code]
 		id := ids[rand.IntN(len(ids))]
-		if i := slices.IndexFunc(ids, func(id peer.ID) bool { return n.peers.show(id).reads == 0 }); i >= 0 {
+		if i := slices.IndexFunc(ids, func(id peer.ID) bool { return x.net.State(id).Reads == 0 }); i >= 0 {
 			id = ids[i] // who was never heard of comes first
 		}
-		group.Go(func() { n.tryExchange(ctx, code, id) })
+		group.Go(func() { x.tryExchange(ctx, code, id) })
 	}
 	group.Wait()
 }
 
 // greet is what a new leader does: it exchanges with every connected peer, and with one peer of each province of which
 // none is connected, a few at a time.
-func (n *Node) greet(ctx context.Context) {
-	a := n.gate.current.Load()
-	turns := make(chan struct{}, greetings)
-	var group sync.WaitGroup
-	for _, code := range a.targets {
-		ids := slices.DeleteFunc(slices.Clone(a.byCode[code]), func(id peer.ID) bool { return !n.connected(id) })
-		if len(ids) == 0 {
-			ids = n.peersOf(code)[:1]
+func (x *exchanger) exchangeWithAll(ctx context.Context) {
+	var group errgroup.Group
+	group.SetLimit(parallelExchanges)
+	for _, code := range x.net.Admitted().Targets {
+		ids := x.net.ConnectedOf(code)
+		if all := x.net.PeersOf(code); len(ids) == 0 && len(all) > 0 {
+			ids = all[:1]
 		}
 		for _, id := range ids {
-			group.Go(func() {
-				turns <- struct{}{}
-				defer func() { <-turns }()
-				n.tryExchange(ctx, code, id)
+			group.Go(func() error {
+				x.tryExchange(ctx, code, id)
+				return nil
 			})
 		}
 	}
-	group.Wait()
+	_ = group.Wait()
 }
 
-func (n *Node) tryExchange(ctx context.Context, code trust.Province, id peer.ID) {
-	reply, err := n.exchangeWith(ctx, id)
+func (x *exchanger) tryExchange(ctx context.Context, code trust.Province, id peer.ID) {
+	reply, err := x.exchangeWith(ctx, id)
 	if err == nil {
-		n.absorb(ctx, id, &reply.Summary, reply.Heads)
+		x.process(ctx, id, &reply.Summary, reply.Heads)
 	} else if ctx.Err() == nil {
-		n.log.Debug("exchanging", "province", code, "error", fmt.Errorf("exchanging with %s: %w", id, err))
+		x.log.Debug("exchanging", "province", code, "error", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/evidence"
 	"github.com/hutong-project/hutong/trust/head"
@@ -129,7 +130,7 @@ func (r *fakeRegistry) NationalChain(from uint64, maxBytes int) ([][]byte, error
 	if from < 1 || from > uint64(len(r.chain)) {
 		return nil, nil
 	}
-	return fitting(r.chain[from-1:], maxBytes), nil
+	return wire.Fit(r.chain[from-1:], maxBytes), nil
 }
 
 func (r *fakeRegistry) StatusListRaw(_ trust.Province, address string) ([]byte, trust.Digest, error) {
@@ -155,7 +156,7 @@ func (r *fakeRegistry) Leaves(p trust.Province, generation, from, to uint64, max
 	if generation != r.generation(p) || from >= uint64(len(held)) {
 		return nil, nil
 	}
-	return fitting(held[from:min(to, uint64(len(held)))], maxBytes), nil
+	return wire.Fit(held[from:min(to, uint64(len(held)))], maxBytes), nil
 }
 
 func (r *fakeRegistry) AdoptNational(_ context.Context, chain [][]byte) error {
@@ -369,7 +370,7 @@ func (r *fakeRegistry) Subtree(p trust.Province, generation, size uint64, level 
 		return nil, nil
 	}
 	from := index << level
-	leaves := fitting(held[from:from+1<<level], maxBytes)
+	leaves := wire.Fit(held[from:from+1<<level], maxBytes)
 	l := statuslog.Largest(from, from+uint64(len(leaves)), level)
 	r.nodesMu.Lock()
 	defer r.nodesMu.Unlock()
@@ -379,11 +380,11 @@ func (r *fakeRegistry) Subtree(p trust.Province, generation, size uint64, level 
 }
 
 // answerLog is what an honest node answers.
-func (r *fakeRegistry) answerLog(q *logRequest) message {
-	if s := must(r.Subtree(q.Province, q.Generation, q.Size, uint(q.Level), q.Index, leavesBytes)); s != nil {
-		return &logAnswer{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
+func (r *fakeRegistry) answerLog(q *wire.LogRequest) wire.Message {
+	if s := must(r.Subtree(q.Province, q.Generation, q.Size, uint(q.Level), q.Index, wire.LeavesBytes)); s != nil {
+		return &wire.LogResponse{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
 	}
-	return &logAnswer{}
+	return &wire.LogResponse{}
 }
 
 // setList signs and adopts the own province's next trust list; a head follows with cut.

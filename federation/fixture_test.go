@@ -32,13 +32,6 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // keys are made once; all worlds share them.
 var (
 	keysMu sync.Mutex
@@ -232,9 +225,8 @@ func (c *cluster) start() {
 		c.addHost()
 	}
 	cfg := c.config()
-	m := must(newMetrics(cfg.Registerer))
-	c.node = serveOn(cfg, c.host, newGate(cfg.Allow, m), m, nil)
-	cfg.Registerer.MustRegister(catchUpCollector{&c.node.provinces})
+	cfg.host = c.host
+	c.node = must(New(cfg))
 	c.run()
 }
 
@@ -351,3 +343,10 @@ var _ Registry = (*fakeRegistry)(nil)
 
 // emptyLog is the log state of a province that has said nothing.
 var emptyLog = registry.LogInfo{Root: statuslog.EmptyRoot()}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}

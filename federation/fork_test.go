@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/evidence"
 	"github.com/hutong-project/hutong/trust/head"
@@ -158,8 +159,8 @@ func TestFalseProofsAreRefused(t *testing.T) {
 			"a stranger's heads": file(evidence.Proof{Kind: evidence.Heads, Province: sh, A: one.Raw, B: must(two.Sign(key("x")))}),
 			"national lists":     file(evidence.Proof{Kind: evidence.NationalLists, A: w.chain[0], B: w.chain[0]}),
 		} {
-			answerWith(w.at[gd], evidenceConversation, func(*evidenceRequest) message { return &evidenceAnswer{File: answer} })
-			w.at[zj].node.absorbProofs(t.Context(), w.at[gd].id, docs)
+			answerWith(w.at[gd], wire.EvidenceProtocol, func(*wire.EvidenceRequest) wire.Message { return &wire.EvidenceResponse{File: answer} })
+			w.at[zj].node.exchanger.fetcher.fetchProofs(t.Context(), w.at[gd].id, docs)
 			if e := w.at[zj].reg.View().Provinces[sh].Equivocation; e != nil {
 				t.Fatalf("%s: Equivocation = %v, want none", name, e.Why)
 			}
@@ -180,12 +181,12 @@ func TestLyingSourceProvesNothing(t *testing.T) {
 		later(time.Second)
 		w.holds(zj, sh)
 		for code, size := range map[trust.Province]int{sh: 30, gd: 40} {
-			answerWith(w.at[code], logConversation, func(q *logRequest) message {
+			answerWith(w.at[code], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
 				var lies [][]byte
 				for i := range uint64(1) << q.Level {
 					lies = append(lies, leaf(q.Index<<q.Level+i, size))
 				}
-				return &logAnswer{Level: q.Level, Leaves: lies}
+				return &wire.LogResponse{Level: q.Level, Leaves: lies}
 			})
 		}
 		w.cut(sh, zj)

@@ -3,11 +3,10 @@ package federation
 import (
 	"context"
 	"fmt"
-	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/national"
@@ -18,56 +17,14 @@ import (
 // at least a day of retention.
 const maxGenerations = 64
 
-// A compactionRequest asks for the statement that started a generation of a province's log.
-type compactionRequest struct {
-	_          struct{} `cbor:",toarray"`
-	Province   trust.Province
-	Generation uint64
-}
-
-func (*compactionRequest) limit() int { return 64 }
-
-func (m *compactionRequest) check() error {
-	if err := checkIntegers(m.Generation); err != nil {
-		return err
-	}
-	return checkProvince(m.Province)
-}
-
-// A compactionAnswer holds the envelope asked for; empty: not held.
-type compactionAnswer struct {
-	_         struct{} `cbor:",toarray"`
-	Statement []byte
-}
-
-func (*compactionAnswer) limit() int { return compaction.MaxBytes + overhead }
-func (*compactionAnswer) check() error {
-	return nil
-}
-
-func (n *Node) serveCompaction(_ context.Context, _ caller, s network.Stream) error {
-	var request compactionRequest
-	if err := readFrame(s, s.Scope(), &request); err != nil {
-		return err
-	}
-	raw, err := n.cfg.Registry.Compaction(request.Province, request.Generation)
-	if err != nil {
-		return err
-	}
-	if err := reserve(s, len(raw)); err != nil {
-		return err
-	}
-	return writeFrame(s, &compactionAnswer{Statement: raw})
-}
-
 // followGenerations brings what is held into the generation of the log that c pins, one statement after the other.
 // Leaves of an old generation that this cluster still lacks stand in the newest one, since only what is older than the
 // retention time was dropped: they are fetched from there and staged as what they were.
-func (n *Node) followGenerations(ctx context.Context, c *candidate, update registry.Update, entry *national.Province) error {
+func (f *fetcher) followGenerations(ctx context.Context, c *candidate, update registry.Update, entry *national.Province) error {
 	target := c.doc.Log.Generation
 	var next []*compaction.Document // statements from the one that ends the held generation to the target's
 	for range maxGenerations {
-		_, held := n.entry(entry.Code)
+		_, held := lookup(f.registry, entry.Code)
 		if target == 0 || held != nil && held.Compaction != nil && held.Log.Generation == target {
 			return nil
 		}
@@ -80,7 +37,7 @@ func (n *Node) followGenerations(ctx context.Context, c *candidate, update regis
 		}
 		if len(next) == 0 && first < target && held.Head != nil {
 			// Away for longer than the retention time: the newest statement is enough, and perhaps the only one under keys of today.
-			last, err := n.fetchCompaction(ctx, c, entry, target)
+			last, err := f.fetchCompaction(ctx, c, entry, target)
 			if err != nil {
 				return err
 			}
@@ -89,34 +46,33 @@ func (n *Node) followGenerations(ctx context.Context, c *candidate, update regis
 			}
 		}
 		var err error
-		if next, err = n.statements(ctx, c, entry, next, first, target); err != nil {
+		if next, err = f.statements(ctx, c, entry, next, first, target); err != nil {
 			return err
 		}
 		update.Compaction = next[0].Raw
-		err = n.cfg.Registry.AdoptCompaction(ctx, update)
-		refusal, refused := trust.AsRefusal(err)
+		err = f.registry.AdoptCompaction(ctx, update)
 		switch last := next[len(next)-1]; {
-		case !refused || refusal.Code != trust.Incomplete || held == nil:
+		case refusalCode(err) != trust.Incomplete || held == nil:
 		case len(next) > 1 && held.Head != nil && held.Head.Issued <= last.HistoryFrom:
 			// Away for longer than the retention time: what lacks may have been dropped since.
 			update.Compaction = last.Raw
-			err = n.cfg.Registry.AdoptCompaction(ctx, update)
+			err = f.registry.AdoptCompaction(ctx, update)
 		default:
-			if err = n.stageOld(ctx, c, update, entry, held, next); err == nil {
-				err = n.cfg.Registry.AdoptCompaction(ctx, update)
+			if err = f.stageOld(ctx, c, update, entry, held, next); err == nil {
+				err = f.registry.AdoptCompaction(ctx, update)
 			}
 		}
 		if err != nil {
 			return fmt.Errorf("following %s into generation %d of its log: %w", entry.Code, next[0].New.Generation, err)
 		}
-		n.log.Info("followed a province into another generation of its log", "province", entry.Code,
+		f.log.Info("followed a province into another generation of its log", "province", entry.Code,
 			"generation", next[0].New.Generation, "dropped", next[0].Leaves(), "of", next[0].Old.Size, "history_from", next[0].HistoryFrom)
 	}
 	return fmt.Errorf("following %s into generation %d of its log: more than %d generations", entry.Code, target, maxGenerations)
 }
 
 // statements returns those that start the generations from first to last; have is what is known of them.
-func (n *Node) statements(ctx context.Context, c *candidate, entry *national.Province, have []*compaction.Document, first, last uint64) ([]*compaction.Document, error) {
+func (f *fetcher) statements(ctx context.Context, c *candidate, entry *national.Province, have []*compaction.Document, first, last uint64) ([]*compaction.Document, error) {
 	for len(have) > 0 && have[0].New.Generation < first {
 		have = have[1:]
 	}
@@ -124,7 +80,7 @@ func (n *Node) statements(ctx context.Context, c *candidate, entry *national.Pro
 		return nil, fmt.Errorf("following %s from generation %d to %d of its log: want at most %d steps", entry.Code, first, last, maxGenerations)
 	}
 	for generation := first + uint64(len(have)); generation <= last; generation++ {
-		doc, err := n.fetchCompaction(ctx, c, entry, generation)
+		doc, err := f.fetchCompaction(ctx, c, entry, generation)
 		if err != nil {
 			return nil, err
 		}
@@ -134,28 +90,19 @@ func (n *Node) statements(ctx context.Context, c *candidate, entry *national.Pro
 }
 
 // fetchCompaction returns the first good statement that a source has.
-func (n *Node) fetchCompaction(ctx context.Context, c *candidate, entry *national.Province, generation uint64) (*compaction.Document, error) {
-	var failures []error
-	for _, source := range n.sources(entry, c.source) {
-		var reply compactionAnswer
-		err := n.ask(ctx, source, compactionConversation, &compactionRequest{Province: entry.Code, Generation: generation}, &reply)
-		if err == nil && len(reply.Statement) == 0 {
-			err = fmt.Errorf("asking %s for a compaction: %w", source, ErrNotHeld)
+func (f *fetcher) fetchCompaction(ctx context.Context, c *candidate, entry *national.Province, generation uint64) (*compaction.Document, error) {
+	return firstValid(ctx, f, "compaction statement", c, entry, func(source peer.ID) (*compaction.Document, error) {
+		request := &wire.CompactionRequest{Province: entry.Code, Generation: generation}
+		var reply wire.CompactionResponse
+		if err := f.net.Request(ctx, source, wire.CompactionProtocol, request, &reply); err != nil {
+			return nil, err
 		}
-		if err == nil {
-			n.metrics.fetched.WithLabelValues("compaction").Add(float64(len(reply.Statement)))
-			var doc *compaction.Document
-			if doc, err = checkCompaction(reply.Statement, entry, generation); err == nil {
-				return doc, nil
-			}
+		if len(reply.Statement) == 0 {
+			return nil, fmt.Errorf("asking %s for a compaction: %w", source, ErrNotHeld)
 		}
-		n.blame(source, entry.Code, err)
-		failures = append(failures, err)
-		if ctx.Err() != nil {
-			break
-		}
-	}
-	return nil, fetchFailed("compaction statement", entry.Code, failures)
+		f.report.fetched("compaction", len(reply.Statement))
+		return checkCompaction(reply.Statement, entry, generation)
+	})
 }
 
 func checkCompaction(raw []byte, entry *national.Province, generation uint64) (*compaction.Document, error) {
@@ -171,7 +118,7 @@ func checkCompaction(raw []byte, entry *national.Province, generation uint64) (*
 
 // stageOld fetches the leaves of the held generation that lie between what is held and what next[0] compacted. In the
 // newest log they stand as much lower as leaves were dropped on the way there.
-func (n *Node) stageOld(ctx context.Context, c *candidate, update registry.Update, entry *national.Province, held *registry.Province, next []*compaction.Document) error {
+func (f *fetcher) stageOld(ctx context.Context, c *candidate, update registry.Update, entry *national.Province, held *registry.Province, next []*compaction.Document) error {
 	have, want := max(held.Log.Size, held.Staged.Size), next[0].Old.Size
 	dropped := uint64(0)
 	for _, s := range next {
@@ -181,13 +128,7 @@ func (n *Node) stageOld(ctx context.Context, c *candidate, update registry.Updat
 		return trust.Refuse(trust.Incomplete, "the log of %s is held up to %d, %d leaves were compacted", entry.Code, have, want)
 	}
 	update.Compaction, update.Generation = nil, held.Log.Generation
-	track := newTracker(have, want, time.Now())
-	n.provinces.catchingUp(entry.Code, track)
-	defer n.provinces.catchingUp(entry.Code, nil)
-	one := &catchUp{
-		n: n, update: update, log: c.doc.Log, held: registry.LogInfo{Size: have - dropped}, track: track, shift: dropped,
-		until: want - dropped, twice: make(map[peer.ID]bool), plan: newPlan(have-dropped, want-dropped, n.slots),
-	}
-	_, err := one.run(ctx, n.sources(entry, c.source))
+	job := &catchUp{fetcher: f, update: update, log: c.doc.Log, held: registry.LogInfo{Size: have - dropped}, until: want - dropped, shift: dropped}
+	_, err := job.run(ctx, f.net.Sources(entry, c.source))
 	return err
 }

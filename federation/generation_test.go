@@ -7,6 +7,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/national"
@@ -204,8 +205,8 @@ func TestLyingSourceOfAStatement(t *testing.T) {
 		w.startAll()
 		later(30 * time.Second)
 		for _, lie := range [][]byte{nil, {1}, make([]byte, compaction.MaxBytes)} {
-			w.at[gd].host.SetStreamHandler(compactionConversation.id, func(s network.Stream) {
-				_ = writeFrame(s, &compactionAnswer{Statement: lie})
+			w.at[gd].host.SetStreamHandler(wire.CompactionProtocol.ID, func(s network.Stream) {
+				_ = wire.Write(s, &wire.CompactionResponse{Statement: lie})
 				_ = s.Close()
 			})
 			size := len(w.at[sh].reg.leaves[sh])

@@ -8,6 +8,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/national"
@@ -26,20 +28,26 @@ func TestStreamsAreBounded(t *testing.T) {
 		w.at[zj].start()
 		later(time.Second)
 		for range 50 {
-			s := must(w.at[gd].host.NewStream(t.Context(), w.at[sh].id, headConversation.id))
+			s := must(w.at[gd].host.NewStream(t.Context(), w.at[sh].id, wire.HeadProtocol.ID))
 			defer s.Reset()
 			_, _ = s.Write([]byte{0})
 		}
 		later(time.Second)
-		if got, want := w.at[sh].counted("turned_away_total", "reason=busy"), 50-headConversation.perPeer; got != want {
+		if got, want := w.at[sh].counted("turned_away_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
 			t.Errorf("streams turned away = %d, want %d", got, want)
 		}
 		w.at[zj].reg.cut(leaf(0, 10))
 		later(time.Second)
 		w.holds(sh, zj)
-		later(headConversation.patience)
-		if got := len(w.at[sh].node.streams.open); got != 0 {
-			t.Errorf("streams still booked after they ended = %d, want 0", got)
+		later(wire.HeadProtocol.Timeout)
+		for range wire.HeadProtocol.PerPeer {
+			s := must(w.at[gd].host.NewStream(t.Context(), w.at[sh].id, wire.HeadProtocol.ID))
+			defer s.Reset()
+			_, _ = s.Write([]byte{0})
+		}
+		later(time.Second)
+		if got, want := w.at[sh].counted("turned_away_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
+			t.Errorf("streams rejected after all slots were released = %d, want still %d", got, want)
 		}
 	})
 }
@@ -90,14 +98,14 @@ func TestPushedHeadIsRefused(t *testing.T) {
 				w.linkAll()
 				w.at[zj].start()
 				raw := test.push(w)
-				var reply pushAnswer
-				_, err := w.at[test.from].try(w.at[zj], headConversation, func(s network.Stream) {
-					_ = writeFrame(s, &pushMessage{Head: raw})
-					if err := readFrame(s, s.Scope(), &reply); err != nil {
+				var reply wire.PushResponse
+				_, err := w.at[test.from].try(w.at[zj], wire.HeadProtocol, func(s network.Stream) {
+					_ = wire.Write(s, &wire.Push{Head: raw})
+					if err := wire.Read(s, s.Scope(), &reply); err != nil {
 						t.Error(err)
 					}
 				})
-				if err != nil || reply.Answer != answerRefused || reply.Code != string(test.code) {
+				if err != nil || reply.Outcome != wire.Refused || reply.Code != string(test.code) {
 					t.Errorf("answer = %+v, %v; want refused with %s", reply, err, test.code)
 				}
 				w.holdsNone(zj, sh)
@@ -117,9 +125,9 @@ func TestWrongGiftIsReplaced(t *testing.T) {
 		w.startAll()
 		later(time.Second)
 		w.at[sh].reg.cut(leaf(0, 10), leaf(1, 10))
-		m := pushMessage{Head: w.at[sh].reg.View().Provinces[sh].Head.Raw, List: []byte("[]"), Leaves: [][]byte{leaf(0, 10), leaf(9, 10)}}
-		if r := w.at[zj].node.receivePush(t.Context(), caller{id: w.at[sh].id, home: sh}, m); r.answer != answerAccepted {
-			t.Errorf("push with a wrong gift = %d, %v; want accepted", r.answer, r.err)
+		m := wire.Push{Head: w.at[sh].reg.View().Provinces[sh].Head.Raw, List: []byte("[]"), Leaves: [][]byte{leaf(0, 10), leaf(9, 10)}}
+		if r := w.at[zj].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: w.at[sh].id, Home: sh}, m); r.outcome != wire.Accepted {
+			t.Errorf("push with a wrong gift = %d, %v; want accepted", r.outcome, r.err)
 		}
 		w.holds(zj, sh)
 	})
@@ -130,7 +138,7 @@ func TestSilentPeerIsHedged(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		silent := w.stranger("silent")
-		silent.swallow(conversations...)
+		silent.swallow(protocols...)
 		second := w.publishNational(func(l *national.List) {
 			l.Provinces[1].Peers = append([]national.Peer{{ID: silent.id.String(), Addrs: []string{silent.addr}}}, l.Provinces[1].Peers...)
 		})
@@ -146,7 +154,7 @@ func TestSilentPeerIsHedged(t *testing.T) {
 		w.at[sh].start()
 		w.at[zj].start()
 		later(20 * time.Second)
-		w.at[sh].node.peers.book(silent.id, nil, time.Now().Add(time.Second)) // the one that answered last
+		w.at[sh].node.net.Update(silent.id, func(p *transport.PeerState) { p.LastOK = time.Now().Add(time.Second) }) // the one that answered last
 		w.at[sh].reg.cut(leaf(0, 10))
 		later(hedge - time.Second)
 		w.holdsNone(zj, sh)
@@ -166,24 +174,24 @@ func TestHeadsThatPinNothingAreRested(t *testing.T) {
 		w.linkAll()
 		asked := 0
 		hostile.serveListsOf(hostile.reg)
-		answerWith(hostile, logConversation, func(*logRequest) message {
+		answerWith(hostile, wire.LogProtocol, func(*wire.LogRequest) wire.Message {
 			asked++
-			return &logAnswer{}
+			return &wire.LogResponse{}
 		})
 		w.at[sh].start()
 		w.at[zj].start()
 		for i := range 300 {
 			hostile.reg.cut(leaf(uint64(i), 10))
 			n := w.at[sh].node
-			n.receivePush(t.Context(), caller{id: hostile.id, home: gd}, pushMessage{Head: hostile.reg.View().Provinces[gd].Head.Raw})
+			n.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Home: gd}, wire.Push{Head: hostile.reg.View().Provinces[gd].Head.Raw})
 			later(200 * time.Millisecond)
 		}
 		if asked == 0 || asked > 15 {
 			t.Errorf("a minute of heads that pin nothing had the log asked for %d times, want 1 to 15", asked)
 		}
-		answerWith(hostile, logConversation, hostile.reg.answerLog)
-		later(longRest)
-		w.at[sh].node.receivePush(t.Context(), caller{id: hostile.id, home: gd}, pushMessage{Head: hostile.reg.View().Provinces[gd].Head.Raw})
+		answerWith(hostile, wire.LogProtocol, hostile.reg.answerLog)
+		later(maxBackoff)
+		w.at[sh].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Home: gd}, wire.Push{Head: hostile.reg.View().Provinces[gd].Head.Raw})
 		w.holds(sh, gd)
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
@@ -14,44 +15,44 @@ import (
 // relayRows: what a peer does with logs and lists that it is asked for. The rows on leaves are about the log protocol.
 func relayRows() []hostileRow {
 	// proved is an answer to q with a path that is right in length and, for the true leaves, in content.
-	proved := func(x *hostile, q *logRequest, leaves ...[]byte) message {
+	proved := func(x *hostile, q *wire.LogRequest, leaves ...[]byte) wire.Message {
 		tree := statuslog.NewTree()
 		for _, raw := range must(x.c.reg.Leaves(gd, 0, 0, 2, 1<<20)) {
 			tree.Append(raw)
 		}
-		return &logAnswer{Level: q.Level, Leaves: leaves, Path: []trust.Digest{tree.Root()}}
+		return &wire.LogResponse{Level: q.Level, Leaves: leaves, Path: []trust.Digest{tree.Root()}}
 	}
 	// lure has 310000 ask the peer for a list and two leaves that its next head pins.
-	lure := func(x *hostile, leaves func(q *logRequest, truth [][]byte) message) {
+	lure := func(x *hostile, leaves func(q *wire.LogRequest, truth [][]byte) wire.Message) {
 		x.c.reg.setList(func(*list.List) {})
 		x.c.reg.cut(leaf(2, 10), leaf(3, 10))
 		x.c.serveListsOf(x.c.reg)
 		truth := must(x.c.reg.Leaves(gd, 0, 2, 4, 1<<20))
-		answerWith(x.c, logConversation, func(q *logRequest) message { return leaves(q, truth) })
+		answerWith(x.c, wire.LogProtocol, func(q *wire.LogRequest) wire.Message { return leaves(q, truth) })
 		x.pushHead(x.c.reg.View().Provinces[gd].Head.Raw)
 	}
 	return []hostileRow{
 		row("leaves in another order", func(x *hostile) {
-			lure(x, func(q *logRequest, truth [][]byte) message { return proved(x, q, truth[1], truth[0]) })
+			lure(x, func(q *wire.LogRequest, truth [][]byte) wire.Message { return proved(x, q, truth[1], truth[0]) })
 		})(refusedWith(trust.RootMismatch)),
 		row("a leaf altered [repository_substitutes_target_file]", func(x *hostile) {
-			lure(x, func(q *logRequest, truth [][]byte) message { return proved(x, q, truth[0], leaf(9, 10)) })
+			lure(x, func(q *wire.LogRequest, truth [][]byte) wire.Message { return proved(x, q, truth[0], leaf(9, 10)) })
 		})(refusedWith(trust.RootMismatch)),
 		row("more leaves than asked for", func(x *hostile) {
-			lure(x, func(q *logRequest, truth [][]byte) message {
+			lure(x, func(q *wire.LogRequest, truth [][]byte) wire.Message {
 				q.Level++
 				return proved(x, q, append(truth, truth...)...)
 			})
 		})(refusedWith(trust.Malformed)),
 		row("leaves withheld [targets_404]", func(x *hostile) {
-			lure(x, func(*logRequest, [][]byte) message { return &logAnswer{} })
+			lure(x, func(*wire.LogRequest, [][]byte) wire.Message { return &wire.LogResponse{} })
 		})("heads_total", "outcome=retry"),
 		row("a log that nobody has: the stolen key pins a made-up root", func(x *hostile) {
-			answerWith(x.c, logConversation, func(q *logRequest) message { return proved(x, q, leaf(2, 10)) })
+			answerWith(x.c, wire.LogProtocol, func(q *wire.LogRequest) wire.Message { return proved(x, q, leaf(2, 10)) })
 			x.pushHead(x.forged(func(h *head.Head) { h.Log.Size, h.Log.Root = 3, trust.Digest{6} }))
 		})(refusedWith(trust.RootMismatch)),
 		row("a list that never ends", func(x *hostile) {
-			x.c.host.SetStreamHandler(listConversation.id, func(s network.Stream) {
+			x.c.host.SetStreamHandler(wire.ListProtocol.ID, func(s network.Stream) {
 				_, _ = s.Write([]byte{1, 0, 0, 0}) // 16 MiB are announced, and zeros follow without an end
 				for {
 					if _, err := s.Write(make([]byte, 1<<16)); err != nil {
@@ -62,7 +63,7 @@ func relayRows() []hostileRow {
 			x.pinUnknownList()
 		})("heads_total", "outcome=retry"),
 		row("a list one byte a second [slow retrieval]", func(x *hostile) {
-			x.c.host.SetStreamHandler(listConversation.id, func(s network.Stream) {
+			x.c.host.SetStreamHandler(wire.ListProtocol.ID, func(s network.Stream) {
 				_, _ = s.Write([]byte{0, 0, 4, 0})
 				for {
 					if _, err := s.Write([]byte{0}); err != nil {
@@ -74,33 +75,33 @@ func relayRows() []hostileRow {
 			x.pinUnknownList()
 		})("heads_total", "outcome=retry"),
 		row("a list beyond the limit [endless data]", func(x *hostile) {
-			x.c.host.SetStreamHandler(listConversation.id, func(s network.Stream) {
-				_ = readFrame(s, s.Scope(), new(listRequest))
+			x.c.host.SetStreamHandler(wire.ListProtocol.ID, func(s network.Stream) {
+				_ = wire.Read(s, s.Scope(), new(wire.ListRequest))
 				_, _ = s.Write([]byte{255, 255, 255, 255})
 			})
 			x.pinUnknownList()
 		})(refusedWith(trust.TooLarge)),
 		row("a question that is not even read", func(x *hostile) {
-			x.c.host.SetStreamHandler(listConversation.id, func(network.Stream) {})
+			x.c.host.SetStreamHandler(wire.ListProtocol.ID, func(network.Stream) {})
 			x.pinUnknownList()
 			if x.w.at[sh].counted("heads_total", "outcome=retry") == 0 {
 				x.t.Errorf("a peer that does not read held up its own province for longer than a push lasts")
 			}
 		})("heads_total", "outcome=retry"),
 		row("silence", func(x *hostile) {
-			x.c.swallow(listConversation, logConversation, nationalConversation)
+			x.c.swallow(wire.ListProtocol, wire.LogProtocol, wire.NationalProtocol)
 			x.pinUnknownList()
 		})("heads_total", "outcome=retry"),
 		{name: "a relay that holds back what others said", silent: true, does: func(x *hostile) {
-			answerWith(x.c, exchangeConversation, func(*summary) message { return &exchangeAnswer{} })
+			answerWith(x.c, wire.ExchangeProtocol, func(*wire.Summary) wire.Message { return &wire.ExchangeResponse{} })
 			for range 10 {
-				x.tell(summary{})
+				x.tell(wire.Summary{})
 			}
 		}},
 		{name: "a summary that claims the highest numbers of everyone", silent: true, does: func(x *hostile) {
-			mine := summary{}
+			mine := wire.Summary{}
 			for _, code := range []trust.Province{sh, zj, gd} {
-				mine.Provinces = append(mine.Provinces, provinceSummary{Province: code, Session: 9, Sequence: 1 << 50, Size: 1 << 50})
+				mine.Provinces = append(mine.Provinces, wire.ProvinceSummary{Province: code, Session: 9, Sequence: 1 << 50, Size: 1 << 50})
 			}
 			x.tell(mine)
 		}},

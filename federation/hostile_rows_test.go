@@ -7,6 +7,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/head"
@@ -47,7 +49,7 @@ func rollbackRows() []hostileRow {
 			x.pushHead(x.forged(func(h *head.Head) { h.Sequence = 1<<53 - 1 }))
 		})(refusedWith(trust.FastForward)),
 		row("a leap told by exchange [new_timestamp_fast_forward_recovery]", func(x *hostile) {
-			x.tell(summary{}, x.forged(func(h *head.Head) { h.Sequence += 1000 }))
+			x.tell(wire.Summary{}, x.forged(func(h *head.Head) { h.Sequence += 1000 }))
 		})(refusedWith(trust.FastForward)),
 		row("a session that nobody named", func(x *hostile) {
 			x.pushHead(x.forged(func(h *head.Head) { h.Session = 9 }))
@@ -69,17 +71,17 @@ func signatureRows() []hostileRow {
 		row("another province's head under the own key, told", func(x *hostile) {
 			h := x.next()
 			h.Province = zj
-			x.tell(summary{}, issueHead(h, gd))
+			x.tell(wire.Summary{}, issueHead(h, gd))
 		})(refusedWith(trust.UnknownKey)),
 		row("the receiver's own head under the sender's key, told", func(x *hostile) {
 			h := x.next()
 			h.Province = sh
-			x.tell(summary{}, issueHead(h, gd))
+			x.tell(wire.Summary{}, issueHead(h, gd))
 		})(refusedWith(trust.UnknownKey)),
 		row("a province that does not exist, told [unusual_role_name]", func(x *hostile) {
 			h := x.next()
 			h.Province = "990000"
-			x.tell(summary{}, issueHead(h, gd))
+			x.tell(wire.Summary{}, issueHead(h, gd))
 		})(refusedWith(trust.UnknownProvince)),
 		row("a head without a signature [unsigned_metadata]", func(x *hostile) {
 			x.pushHead(resigned(x.forged(func(*head.Head) {}), func(e *dsse.Envelope) { e.Signatures = nil }))
@@ -111,13 +113,13 @@ func signatureRows() []hostileRow {
 		})(refusedWith(trust.ThresholdMissed)),
 		row("a trust list of another province under a new head [arbitrary content]", func(x *hostile) {
 			theirs := x.w.at[zj].reg.View().Provinces[zj].List
-			x.push(pushMessage{List: theirs.Raw(), Head: x.forged(func(h *head.Head) {
+			x.push(wire.Push{List: theirs.Raw(), Head: x.forged(func(h *head.Head) {
 				h.TrustList = head.ListRef{Number: x.held.TrustList.Number + 1, Digest: theirs.Digest}
 			})})
 		})(refusedWith(trust.ForeignProvince)),
 		row("another trust list than the head pins [snapshot_hash_mismatch]", func(x *hostile) {
 			held := x.c.reg.View().Provinces[gd].List
-			x.push(pushMessage{List: held.Raw(), Head: x.forged(func(h *head.Head) {
+			x.push(wire.Push{List: held.Raw(), Head: x.forged(func(h *head.Head) {
 				h.TrustList = head.ListRef{Number: x.held.TrustList.Number + 1, Digest: trust.Digest{5}}
 			})})
 		})(refusedWith(trust.DigestMismatch)),
@@ -134,7 +136,7 @@ func (x *hostile) forgedList(sign func(*list.List) []byte) {
 	l := x.c.reg.View().Provinces[gd].List.Evaluated().List
 	l.Number, l.Previous = l.Number+1, x.c.reg.View().Provinces[gd].List.Digest
 	raw := sign(&l)
-	x.push(pushMessage{List: raw, Head: x.forged(func(h *head.Head) {
+	x.push(wire.Push{List: raw, Head: x.forged(func(h *head.Head) {
 		h.TrustList = head.ListRef{Number: l.Number, Digest: must(list.Read(raw)).Digest}
 	})})
 }
@@ -174,22 +176,22 @@ func shapeRows() []hostileRow {
 		})(refusedWith(trust.Malformed)),
 		row("no head at all [timestamp_404]", func(x *hostile) { x.pushHead([]byte("{}")) })(refusedWith(trust.Malformed)),
 		row("an empty head", func(x *hostile) {
-			_, _ = x.c.try(x.w.at[sh], headConversation, func(s network.Stream) {
+			_, _ = x.c.try(x.w.at[sh], wire.HeadProtocol, func(s network.Stream) {
 				_, _ = s.Write(framed([]byte{0x85, 0x40, 0x40, 0x00, 0x00, 0x80}))
 			})
-		})(turnedWith(turnedOversize)),
+		})(turnedWith(admission.ReasonOversize)),
 		row("a head of 400 KiB", func(x *hostile) {
-			_, _ = x.c.try(x.w.at[sh], headConversation, func(s network.Stream) { _, _ = s.Write([]byte{0, 6, 64, 1}) })
-		})(turnedWith(turnedOversize)),
+			_, _ = x.c.try(x.w.at[sh], wire.HeadProtocol, func(s network.Stream) { _, _ = s.Write([]byte{0, 6, 64, 1}) })
+		})(turnedWith(admission.ReasonOversize)),
 		row("half-open streams, as many as one may", func(x *hostile) {
 			for range 20 {
-				if s, err := x.c.host.NewStream(x.t.Context(), x.w.at[sh].id, headConversation.id); err == nil {
+				if s, err := x.c.host.NewStream(x.t.Context(), x.w.at[sh].id, wire.HeadProtocol.ID); err == nil {
 					defer s.Reset()
 					_, _ = s.Write([]byte{0})
 				}
 			}
 			time.Sleep(30 * time.Second)
-		})(turnedWith(turnedBusy)),
+		})(turnedWith(admission.ReasonBusy)),
 	}
 }
 
@@ -201,7 +203,7 @@ func framed(body []byte) []byte {
 func nationalRows() []hostileRow {
 	lure := func(x *hostile, lists ...[]byte) {
 		x.serveChain(lists...)
-		x.tell(summary{NationalSequence: 3, NationalDigest: trust.Digest{1}})
+		x.tell(wire.Summary{NationalSequence: 3, NationalDigest: trust.Digest{1}})
 	}
 	grab := func(l *national.List) { l.Provinces = l.Provinces[2:] } // 440000 alone is left
 	return []hostileRow{

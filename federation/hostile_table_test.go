@@ -9,6 +9,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/head"
@@ -52,17 +54,17 @@ func (x *hostile) forged(edit func(*head.Head)) []byte {
 	return must(h.Sign(key("h" + string(gd))))
 }
 
-func (x *hostile) push(m pushMessage) {
-	_, _ = x.c.try(x.w.at[sh], headConversation, func(s network.Stream) { _ = writeFrame(s, &m) })
+func (x *hostile) push(m wire.Push) {
+	_, _ = x.c.try(x.w.at[sh], wire.HeadProtocol, func(s network.Stream) { _ = wire.Write(s, &m) })
 }
 
-func (x *hostile) pushHead(raw []byte) { x.push(pushMessage{Head: raw}) }
+func (x *hostile) pushHead(raw []byte) { x.push(wire.Push{Head: raw}) }
 
 // tell hands heads over in an exchange, with a summary.
-func (x *hostile) tell(mine summary, heads ...[]byte) {
-	_, _ = x.c.try(x.w.at[sh], exchangeConversation, func(s network.Stream) {
-		if writeFrame(s, &mine) == nil && readFrame(s, s.Scope(), new(exchangeAnswer)) == nil {
-			_ = writeFrame(s, &exchangeRest{Heads: heads})
+func (x *hostile) tell(mine wire.Summary, heads ...[]byte) {
+	_, _ = x.c.try(x.w.at[sh], wire.ExchangeProtocol, func(s network.Stream) {
+		if wire.Write(s, &mine) == nil && wire.Read(s, s.Scope(), new(wire.ExchangeResponse)) == nil {
+			_ = wire.Write(s, &wire.ExchangeRest{Heads: heads})
 			_ = s.CloseWrite()
 		}
 	})
@@ -70,7 +72,7 @@ func (x *hostile) tell(mine summary, heads ...[]byte) {
 
 // serveChain makes the peer answer for national lists.
 func (x *hostile) serveChain(lists ...[]byte) {
-	answerWith(x.c, nationalConversation, func(*nationalRequest) message { return &nationalAnswer{Lists: lists} })
+	answerWith(x.c, wire.NationalProtocol, func(*wire.NationalRequest) wire.Message { return &wire.NationalResponse{Lists: lists} })
 }
 
 // resigned returns an envelope with another payload type, payload or signatures.
@@ -104,8 +106,8 @@ func fingerprint(view *registry.View) trust.Digest {
 
 // bounded are the values that the labels may have.
 var boundedReasons = []string{
-	turnedNotAdmitted, turnedBusy, turnedOversize, turnedMalformed, turnedSlow, turnedBroken, turnedOverBudget,
-	turnedAddress, turnedAddressBusy, turnedAddressRate,
+	admission.ReasonNotAdmitted, admission.ReasonBusy, admission.ReasonOversize, admission.ReasonMalformed, admission.ReasonSlow, admission.ReasonBroken, admission.ReasonOverBudget,
+	admission.ReasonAddress, admission.ReasonAddressBusy, admission.ReasonAddressRate,
 }
 
 func runHostileRow(t *testing.T, row hostileRow) {
@@ -164,7 +166,7 @@ func runHostileRow(t *testing.T, row hostileRow) {
 			}
 		}
 		for _, label := range w.at[sh].labels("refusals_total", "province") {
-			if known := []string{string(sh), string(zj), string(gd), unknownLabel}; !slices.Contains(known, label) {
+			if known := []string{string(sh), string(zj), string(gd), otherLabel}; !slices.Contains(known, label) {
 				t.Errorf("refusals_total has province %q, which a peer made up", label)
 			}
 		}

@@ -6,7 +6,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,36 +16,38 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
 )
 
 // swallow makes a bare host take streams and never answer.
-func (c *cluster) swallow(conversations ...conversation) {
-	for _, conv := range conversations {
-		c.host.SetStreamHandler(conv.id, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
+func (c *cluster) swallow(protocols ...wire.Protocol) {
+	for _, conv := range protocols {
+		c.host.SetStreamHandler(conv.ID, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
 	}
 }
 
 // answerWith makes a bare host answer every request of a conversation with what reply returns.
 func answerWith[Q any, M interface {
 	*Q
-	message
-}](c *cluster, conv conversation, reply func(M) message) {
-	c.host.SetStreamHandler(conv.id, func(s network.Stream) {
+	wire.Message
+}](c *cluster, conv wire.Protocol, reply func(M) wire.Message) {
+	c.host.SetStreamHandler(conv.ID, func(s network.Stream) {
 		defer s.Close()
 		request := M(new(Q))
-		if readFrame(s, s.Scope(), request) == nil {
-			_ = writeFrame(s, reply(request))
+		if wire.Read(s, s.Scope(), request) == nil {
+			_ = wire.Write(s, reply(request))
 		}
 	})
 }
 
 // serveListsOf makes a bare host serve the true lists, so that it stays the first source to be asked for leaves.
 func (c *cluster) serveListsOf(truth *fakeRegistry) {
-	answerWith(c, listConversation, func(q *listRequest) message {
-		return &listAnswer{List: must(truth.ListRaw(q.Province, q.Digest))}
+	answerWith(c, wire.ListProtocol, func(q *wire.ListRequest) wire.Message {
+		return &wire.ListResponse{List: must(truth.ListRaw(q.Province, q.Digest))}
 	})
 }
 
@@ -65,10 +69,10 @@ func (w *world) stranger(name string) *cluster {
 }
 
 // try opens a stream from c to to, lets say use it and returns what can be read until its end or reset.
-func (c *cluster) try(to *cluster, conv conversation, say func(network.Stream)) (answered []byte, err error) {
+func (c *cluster) try(to *cluster, conv wire.Protocol, say func(network.Stream)) (answered []byte, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	s, err := c.host.NewStream(ctx, to.id, conv.id)
+	s, err := c.host.NewStream(ctx, to.id, conv.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +81,7 @@ func (c *cluster) try(to *cluster, conv conversation, say func(network.Stream)) 
 	return io.ReadAll(s)
 }
 
-var conversations = []conversation{headConversation, exchangeConversation, nationalConversation, listConversation, logConversation, subjectKeyConversation, statusListConversation, compactionConversation, evidenceConversation, useConversation}
+var protocols = []wire.Protocol{wire.HeadProtocol, wire.ExchangeProtocol, wire.NationalProtocol, wire.ListProtocol, wire.LogProtocol, wire.SubjectKeyProtocol, wire.StatusListProtocol, wire.CompactionProtocol, wire.EvidenceProtocol, wire.UseProtocol}
 
 // A peer that no list names gets not one byte, whatever it asks for.
 func TestStrangerGetsNothing(t *testing.T) {
@@ -88,21 +92,21 @@ func TestStrangerGetsNothing(t *testing.T) {
 		later(time.Second)
 		mallory := w.stranger("mallory")
 		w.linkAll()
-		requests := []message{
-			&pushMessage{Head: w.at[zj].reg.View().Provinces[sh].Head.Raw}, &summary{}, &nationalRequest{From: 1},
-			&listRequest{Province: sh, Digest: w.at[sh].reg.View().Provinces[sh].List.Digest}, &logRequest{Province: sh, Size: 1},
-			&subjectKeyRequest{Province: sh, Digest: trust.Digest{1}}, &statusListRequest{Province: sh, Address: "https://a.example/1"}, &compactionRequest{Province: sh, Generation: 1}, &evidenceRequest{Province: sh, Session: 1},
-			&useMessage{Uses: []Use{sampleUse}},
+		requests := []wire.Message{
+			&wire.Push{Head: w.at[zj].reg.View().Provinces[sh].Head.Raw}, &wire.Summary{}, &wire.NationalRequest{From: 1},
+			&wire.ListRequest{Province: sh, Digest: w.at[sh].reg.View().Provinces[sh].List.Digest}, &wire.LogRequest{Province: sh, Size: 1},
+			&wire.SubjectKeyRequest{Province: sh, Digest: trust.Digest{1}}, &wire.StatusListRequest{Province: sh, Address: "https://a.example/1"}, &wire.CompactionRequest{Province: sh, Generation: 1}, &wire.EvidenceRequest{Province: sh, Session: 1},
+			&wire.UseRequest{Uses: []wire.Use{sampleUse}},
 		}
-		for i, conv := range conversations {
-			got, err := mallory.try(w.at[sh], conv, func(s network.Stream) { _ = writeFrame(s, requests[i]) })
+		for i, conv := range protocols {
+			got, err := mallory.try(w.at[sh], conv, func(s network.Stream) { _ = wire.Write(s, requests[i]) })
 			if len(got) > 0 || err == nil {
-				t.Errorf("a stranger's %s gave %d bytes, %v; want none and an error", conv.id, len(got), err)
+				t.Errorf("a stranger's %s gave %d bytes, %v; want none and an error", conv.ID, len(got), err)
 			}
 		}
 		later(2 * time.Second)
-		if got := w.at[sh].counted("turned_away_total", "reason=not-admitted"); got != len(conversations) {
-			t.Errorf("turned away = %d, want %d", got, len(conversations))
+		if got := w.at[sh].counted("turned_away_total", "reason=not-admitted"); got != len(protocols) {
+			t.Errorf("turned away = %d, want %d", got, len(protocols))
 		}
 		if got := w.at[sh].host.Network().Connectedness(mallory.id); got == network.Connected {
 			t.Error("a stranger is still connected after a sweep")
@@ -156,59 +160,59 @@ func TestLyingSource(t *testing.T) {
 	}
 	lies := map[string]func(liar *cluster, truth *fakeRegistry){
 		"leaves altered": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, logConversation, func(q *logRequest) message {
-				m := truth.answerLog(q).(*logAnswer)
+			answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+				m := truth.answerLog(q).(*wire.LogResponse)
 				m.Leaves = slices.Clone(m.Leaves)
 				m.Leaves[0] = append(slices.Clone(m.Leaves[0]), 0)
 				return m
 			})
 		},
 		"leaves too many": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, logConversation, func(q *logRequest) message {
-				return &logAnswer{Level: q.Level + 1, Leaves: make2(2<<q.Level, leaf(0, 10))}
+			answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+				return &wire.LogResponse{Level: q.Level + 1, Leaves: make2(2<<q.Level, leaf(0, 10))}
 			})
 		},
 		"leaves in another order": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, logConversation, func(q *logRequest) message {
-				m := truth.answerLog(q).(*logAnswer)
+			answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+				m := truth.answerLog(q).(*wire.LogResponse)
 				m.Leaves = slices.Clone(m.Leaves)
 				slices.Reverse(m.Leaves)
 				return m
 			})
 		},
 		"another path": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, logConversation, func(q *logRequest) message {
-				m := truth.answerLog(q).(*logAnswer)
+			answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+				m := truth.answerLog(q).(*wire.LogResponse)
 				m.Path[0][0] ^= 1
 				return m
 			})
 		},
 		"leaves of a larger log": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, logConversation, func(q *logRequest) message {
-				m := truth.answerLog(q).(*logAnswer)
+			answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+				m := truth.answerLog(q).(*wire.LogResponse)
 				m.Path = append(m.Path, trust.Digest{1})
 				return m
 			})
 		},
 		"no leaves": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, logConversation, func(*logRequest) message { return &logAnswer{} })
+			answerWith(liar, wire.LogProtocol, func(*wire.LogRequest) wire.Message { return &wire.LogResponse{} })
 		},
 		"another list": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, listConversation, func(*listRequest) message { return &listAnswer{List: other(truth)} })
+			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message { return &wire.ListResponse{List: other(truth)} })
 		},
 		"list without signatures": func(liar *cluster, truth *fakeRegistry) {
 			l := truth.View().Provinces[sh].List.Evaluated().List
 			bare := must(l.Sign())
-			answerWith(liar, listConversation, func(*listRequest) message { return &listAnswer{List: bare} })
+			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message { return &wire.ListResponse{List: bare} })
 		},
 		"garbage for a list": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, listConversation, func(*listRequest) message { return &listAnswer{List: []byte("{}")} })
+			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message { return &wire.ListResponse{List: []byte("{}")} })
 		},
 		"silence": func(liar *cluster, truth *fakeRegistry) {
-			liar.swallow(listConversation, logConversation)
+			liar.swallow(wire.ListProtocol, wire.LogProtocol)
 		},
 		"another message": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, listConversation, func(*listRequest) message { return &pushAnswer{Answer: answerHave} })
+			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message { return &wire.PushResponse{Outcome: wire.Have} })
 		},
 	}
 	for name, lie := range lies {
@@ -230,32 +234,24 @@ func TestLyingSource(t *testing.T) {
 				later(time.Second)
 				doc := w.at[sh].reg.View().Provinces[sh].Head
 				go func() {
-					_, _ = liar.try(w.at[zj], exchangeConversation, func(s network.Stream) {
-						_ = writeFrame(s, &summary{})
-						_ = readFrame(s, s.Scope(), new(exchangeAnswer))
-						_ = writeFrame(s, &exchangeRest{Heads: [][]byte{doc.Raw}})
+					_, _ = liar.try(w.at[zj], wire.ExchangeProtocol, func(s network.Stream) {
+						_ = wire.Write(s, &wire.Summary{})
+						_ = wire.Read(s, s.Scope(), new(wire.ExchangeResponse))
+						_ = wire.Write(s, &wire.ExchangeRest{Heads: [][]byte{doc.Raw}})
 						_ = s.CloseWrite()
 					})
 				}()
 				later(15 * time.Second) // silence costs its patience twice: for the list and for the leaves
 				w.holds(zj, sh)
-				if w.at[zj].node.peers.show(liar.id).blamedAt.IsZero() {
+				if w.at[zj].node.net.State(liar.id).BlamedAt.IsZero() {
 					t.Error("the liar was not blamed")
 				}
-				if got := w.at[zj].node.peers.show(w.at[sh].id).blamedAt; !got.IsZero() {
+				if got := w.at[zj].node.net.State(w.at[sh].id).BlamedAt; !got.IsZero() {
 					t.Error("the honest source was blamed")
 				}
 			})
 		})
 	}
-}
-
-func make2(n int, item []byte) [][]byte {
-	items := make([][]byte, n)
-	for i := range items {
-		items[i] = item
-	}
-	return items
 }
 
 // A lie early in a log of several answers spoils only that run.
@@ -275,8 +271,8 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 		}
 		w.linkAll()
 		liar.serveListsOf(truth)
-		answerWith(liar, logConversation, func(q *logRequest) message {
-			m := truth.answerLog(q).(*logAnswer)
+		answerWith(liar, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+			m := truth.answerLog(q).(*wire.LogResponse)
 			if q.Index == 0 {
 				m.Leaves = slices.Clone(m.Leaves)
 				m.Leaves[1] = leaf(77, 1000<<10)
@@ -297,11 +293,7 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 
 // receiveRelayed queues a head as if an exchange with source had brought it.
 func (n *Node) receiveRelayed(source peer.ID, raw []byte) *candidate {
-	c, err := n.consider(n.ctx, &candidate{doc: must(head.Read(raw)), source: source})
-	if err != nil || c == nil {
-		panic(fmt.Sprint("head was not queued: ", err))
-	}
-	return c
+	return n.exchanger.receiver.consider(n.net.Context(), &candidate{doc: must(head.Read(raw)), source: source})
 }
 
 // What an admitted peer may send that is no proper request: the stream is reset in time, counted, and everybody else
@@ -314,21 +306,21 @@ func TestHostileStreams(t *testing.T) {
 		reason string
 		within time.Duration
 	}{
-		"length beyond the limit": {func(s network.Stream) { _, _ = s.Write(prefix(1 << 31)) }, turnedOversize, time.Second},
-		"length zero":             {func(s network.Stream) { _, _ = s.Write(prefix(0)) }, turnedOversize, time.Second},
-		"garbage":                 {func(s network.Stream) { _, _ = s.Write(framed([]byte("GET / HTTP/1.1"))) }, turnedMalformed, time.Second},
-		"deep nesting":            {func(s network.Stream) { _, _ = s.Write(framed(bytes.Repeat([]byte{0x81}, 60))) }, turnedMalformed, time.Second},
-		"huge array, no elements": {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x9b, 0, 0, 0, 1, 0, 0, 0, 0})) }, turnedMalformed, time.Second},
-		"indefinite length":       {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x9f, 0xff})) }, turnedMalformed, time.Second},
-		"a map":                   {func(s network.Stream) { _, _ = s.Write(framed([]byte{0xa0})) }, turnedMalformed, time.Second},
-		"trailing bytes":          {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x81, 0x01, 0x00})) }, turnedMalformed, time.Second},
-		"number not minimal":      {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x81, 0x18, 0x01})) }, turnedMalformed, time.Second},
+		"length beyond the limit": {func(s network.Stream) { _, _ = s.Write(prefix(1 << 31)) }, admission.ReasonOversize, time.Second},
+		"length zero":             {func(s network.Stream) { _, _ = s.Write(prefix(0)) }, admission.ReasonOversize, time.Second},
+		"garbage":                 {func(s network.Stream) { _, _ = s.Write(framed([]byte("GET / HTTP/1.1"))) }, admission.ReasonMalformed, time.Second},
+		"deep nesting":            {func(s network.Stream) { _, _ = s.Write(framed(bytes.Repeat([]byte{0x81}, 60))) }, admission.ReasonMalformed, time.Second},
+		"huge array, no elements": {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x9b, 0, 0, 0, 1, 0, 0, 0, 0})) }, admission.ReasonMalformed, time.Second},
+		"indefinite length":       {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x9f, 0xff})) }, admission.ReasonMalformed, time.Second},
+		"a map":                   {func(s network.Stream) { _, _ = s.Write(framed([]byte{0xa0})) }, admission.ReasonMalformed, time.Second},
+		"trailing bytes":          {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x81, 0x01, 0x00})) }, admission.ReasonMalformed, time.Second},
+		"number not minimal":      {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x81, 0x18, 0x01})) }, admission.ReasonMalformed, time.Second},
 		"cut off": {func(s network.Stream) {
 			_, _ = s.Write(prefix(40))
 			_, _ = s.Write([]byte{0x81})
 			_ = s.CloseWrite()
-		}, turnedBroken, time.Second},
-		"nothing at all": {func(s network.Stream) {}, turnedSlow, nationalConversation.patience + time.Second},
+		}, admission.ReasonBroken, time.Second},
+		"nothing at all": {func(s network.Stream) {}, admission.ReasonSlow, wire.NationalProtocol.Timeout + time.Second},
 		"one byte a second": {func(s network.Stream) {
 			_, _ = s.Write(prefix(60))
 			for range 60 { // the sender notices the reset at its next byte
@@ -337,7 +329,7 @@ func TestHostileStreams(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 			}
-		}, turnedSlow, nationalConversation.patience + 3*time.Second},
+		}, admission.ReasonSlow, wire.NationalProtocol.Timeout + 3*time.Second},
 		"endless": {func(s network.Stream) {
 			_, _ = s.Write(prefix(50))
 			for {
@@ -345,7 +337,7 @@ func TestHostileStreams(t *testing.T) {
 					return
 				}
 			}
-		}, turnedMalformed, time.Second},
+		}, admission.ReasonMalformed, time.Second},
 	}
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -362,7 +354,7 @@ func TestHostileStreams(t *testing.T) {
 				before, start := fingerprint(w.at[sh].reg.View()), time.Now()
 				ended := make(chan time.Duration, 1)
 				go func() {
-					got, err := hostile.try(w.at[sh], nationalConversation, test.send)
+					got, err := hostile.try(w.at[sh], wire.NationalProtocol, test.send)
 					if len(got) > 0 || err == nil {
 						t.Errorf("answer = %d bytes, %v; want none and a reset", len(got), err)
 					}
@@ -383,5 +375,22 @@ func TestHostileStreams(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func make2(n int, item []byte) [][]byte {
+	items := make([][]byte, n)
+	for i := range items {
+		items[i] = item
+	}
+	return items
+}
+
+func TestPageNamesTheProtocols(t *testing.T) {
+	raw := must(os.ReadFile("../docs/formats/federation.md"))
+	for _, c := range protocols {
+		if !strings.Contains(string(raw), string(c.ID)) {
+			t.Errorf("docs/formats/federation.md lacks %s", c.ID)
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
@@ -31,11 +32,11 @@ func TestNamingAnothersNodeTakesNothing(t *testing.T) {
 	w := newWorld(t, sh, zj, gd, sc)
 	w.names(sh, zj, idOf("of zj"), idOf("of gd"), w.at[gd].id)
 	w.names(sh, gd, idOf("of gd"), idOf("also of gd"))
-	a := admit(w.at[sh].reg.View(), sh, w.at[sh].id)
+	a := admission.Derive(w.at[sh].reg.View(), sh, w.at[sh].id)
 	for _, test := range []struct {
 		who  string
 		id   peer.ID
-		want account
+		want admission.Account
 	}{
 		{"an entry peer", w.at[zj].id, "330000"},
 		{"an entry peer that another province names, too", w.at[gd].id, "440000"},
@@ -43,11 +44,11 @@ func TestNamingAnothersNodeTakesNothing(t *testing.T) {
 		{"a node that a province with a lower code names, too", idOf("of gd"), "330000+440000"},
 		{"another node of that province", idOf("also of gd"), "440000"},
 	} {
-		if got := a.peers[test.id].account; got != test.want {
+		if got := a.Peers[test.id].Account; got != test.want {
 			t.Errorf("account of %s = %s, want %s", test.who, got, test.want)
 		}
 	}
-	if !a.speaksFor(idOf("of gd"), gd) {
+	if !a.SpeaksFor(idOf("of gd"), gd) {
 		t.Error("a node that two provinces name does not speak for its own")
 	}
 }
@@ -58,7 +59,7 @@ func TestDisownedListAdmitsNobody(t *testing.T) {
 	w.names(sh, sh, idOf("of sh"))
 	w.names(sh, zj, idOf("of a thief"))
 	admits := func(id peer.ID) bool {
-		return admit(w.at[sh].reg.View(), sh, w.at[sh].id).peer(id) != nil
+		return admission.Derive(w.at[sh].reg.View(), sh, w.at[sh].id).Peers[id] != nil
 	}
 	if !admits(idOf("of a thief")) {
 		t.Fatal("a node of a trust list is not admitted")

@@ -1,52 +1,51 @@
 package federation
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 const (
-	// maxLevel is the level of the largest subtree asked for: its leaves fit into one message.
-	maxLevel = 16
 	// window is how many subtrees of one log may be under way or wait for those before them.
 	window = 8
 	// sharedSlots is how many subtrees of all logs together may be so, beside the one each that a log needs next.
 	sharedSlots = 24
 	// impatience is how long a subtree may be under way before another source is asked for it as well.
-	impatience = 2 * time.Second
+	hedgeAfter = 2 * time.Second
 )
 
 // A span is the leaves [from, to) of a log, which nobody fetches.
 type span struct{ from, to uint64 }
 
 // An errand is one subtree that is being fetched, by one source or by two.
-type errand struct {
+type task struct {
 	level   uint
 	from    uint64
 	since   time.Time
-	askers  int
+	sources int
 	done    bool // by the other source
 	slotted bool // it holds a shared slot
 }
 
-func (e *errand) to() uint64 { return e.from + 1<<e.level }
+func (e *task) to() uint64 { return e.from + 1<<e.level }
 
 // A plan says which subtrees of a log are still to be fetched, keeps those that came until their turn, and bounds both.
 // All of its methods are safe for concurrent use.
 type plan struct {
 	slots chan struct{} // shared; a full channel has none left
 
-	mu      sync.Mutex
-	changed chan struct{} // closed and replaced when an idle worker should look again
-	size    uint64
-	open    []span    // by from
-	flying  []*errand // by since
-	ready   map[uint64]*arrival
-	need    uint64 // the next leaf to be taken out
-	level   uint   // of the subtrees that fit lately
+	mu       sync.Mutex
+	changed  chan struct{} // closed and replaced when an idle worker should look again
+	open     []span        // by from
+	inFlight []*task       // by since
+	ready    map[uint64]*arrival
+	need     uint64 // the next leaf to be taken out
+	level    uint   // of the subtrees that fit lately
 }
 
 // An arrival is a verified subtree.
@@ -57,14 +56,14 @@ type arrival struct {
 
 func newPlan(from, size uint64, slots chan struct{}) *plan {
 	return &plan{
-		slots: slots, changed: make(chan struct{}), size: size, open: []span{{from, size}},
-		ready: make(map[uint64]*arrival), need: from, level: maxLevel,
+		slots: slots, changed: make(chan struct{}), open: []span{{from, size}},
+		ready: make(map[uint64]*arrival), need: from, level: wire.MaxLevel,
 	}
 }
 
 // next returns what to fetch now, or nil with a channel that is closed when that may have changed. late tells that an
 // errand under way may be due to be fetched a second time before that.
-func (p *plan) next(now time.Time) (e *errand, changed <-chan struct{}) {
+func (p *plan) next(now time.Time) (e *task, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.open) > 0 {
@@ -72,7 +71,7 @@ func (p *plan) next(now time.Time) (e *errand, changed <-chan struct{}) {
 		if from == p.need {
 			return p.begin(now, false), nil
 		}
-		if len(p.flying)+len(p.ready) < window {
+		if len(p.inFlight)+len(p.ready) < window {
 			select {
 			case p.slots <- struct{}{}:
 				return p.begin(now, true), nil
@@ -80,9 +79,9 @@ func (p *plan) next(now time.Time) (e *errand, changed <-chan struct{}) {
 			}
 		}
 	}
-	for _, e := range p.flying {
-		if e.askers == 1 && now.Sub(e.since) >= impatience {
-			e.askers++
+	for _, e := range p.inFlight {
+		if e.sources == 1 && now.Sub(e.since) >= hedgeAfter {
+			e.sources++
 			return e, nil
 		}
 	}
@@ -90,48 +89,48 @@ func (p *plan) next(now time.Time) (e *errand, changed <-chan struct{}) {
 }
 
 // begin takes the first subtree of what is open; the caller holds mu.
-func (p *plan) begin(now time.Time, slotted bool) *errand {
+func (p *plan) begin(now time.Time, slotted bool) *task {
 	first := &p.open[0]
-	e := &errand{from: first.from, level: statuslog.Largest(first.from, first.to, p.level), since: now, askers: 1, slotted: slotted}
+	e := &task{from: first.from, level: statuslog.Largest(first.from, first.to, p.level), since: now, sources: 1, slotted: slotted}
 	if first.from = e.to(); first.from == first.to {
 		p.open = p.open[1:]
 	}
-	p.flying = append(p.flying, e)
+	p.inFlight = append(p.inFlight, e)
 	return e
 }
 
 // arrived notes the verified subtree that a source gave for e, which may be the beginning of it only. It reports
 // whether it was the first to do so.
-func (p *plan) arrived(e *errand, s *statuslog.Subtree, bytes int) bool {
+func (p *plan) arrived(e *task, s *statuslog.Subtree, bytes int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	e.askers--
+	e.sources--
 	if e.done {
 		return false
 	}
 	e.done = true
-	p.land(e)
+	p.remove(e)
 	p.ready[s.Start()] = &arrival{leaves: s.Leaves, slotted: e.slotted}
 	if s.End() < e.to() {
 		p.reopen(span{s.End(), e.to()})
 		p.level = s.Level
-	} else if 2*bytes <= leavesBytes {
-		p.level = min(maxLevel, max(p.level, s.Level+1))
+	} else if 2*bytes <= wire.LeavesBytes {
+		p.level = min(wire.MaxLevel, max(p.level, s.Level+1))
 	}
 	p.wake()
 	return true
 }
 
 // failed gives an errand back, unless another source is still at it or has done it.
-func (p *plan) failed(e *errand) {
+func (p *plan) failed(e *task) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	e.askers--
-	if e.done || e.askers > 0 {
+	e.sources--
+	if e.done || e.sources > 0 {
 		return
 	}
 	e.done = true
-	p.land(e)
+	p.remove(e)
 	if e.slotted {
 		<-p.slots
 	}
@@ -140,18 +139,13 @@ func (p *plan) failed(e *errand) {
 }
 
 // land takes an errand off the list; the caller holds mu.
-func (p *plan) land(e *errand) {
-	p.flying = slices.DeleteFunc(p.flying, func(f *errand) bool { return f == e })
+func (p *plan) remove(e *task) {
+	p.inFlight = slices.DeleteFunc(p.inFlight, func(f *task) bool { return f == e })
 }
 
 // reopen puts a span where it belongs; the caller holds mu.
 func (p *plan) reopen(s span) {
-	at, _ := slices.BinarySearchFunc(p.open, s, func(a, b span) int {
-		if a.from < b.from {
-			return -1
-		}
-		return 1
-	})
+	at, _ := slices.BinarySearchFunc(p.open, s, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	p.open = slices.Insert(p.open, at, s)
 }
 
@@ -203,9 +197,7 @@ type leafRun struct {
 
 func (r *leafRun) add(leaves [][]byte) {
 	r.leaves = append(r.leaves, leaves...)
-	for _, l := range leaves {
-		r.bytes += len(l)
-	}
+	r.bytes += sizeOf(leaves)
 }
 
 func (r *leafRun) end() uint64 { return r.from + uint64(len(r.leaves)) }
@@ -226,7 +218,7 @@ func (r *leafRun) cut(max int) leafRun {
 func (p *plan) done() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.open) == 0 && len(p.flying) == 0
+	return len(p.open) == 0 && len(p.inFlight) == 0
 }
 
 // stop leaves nothing to fetch.

@@ -3,6 +3,7 @@ package federation
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -10,111 +11,107 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// pushers hold one pusher for each province that gets our heads; a slow one delays only itself. The zero value is
-// ready.
-type pushers struct {
-	mu        sync.Mutex
-	byTarget  map[trust.Province]*pusher
-	confirmed map[trust.Province]*head.Document // the highest own or hosted head that another province holds
-	news      chan struct{}                     // closed when confirmed changes; nil: nobody waits
-}
-
-// A pusher brings the newest own and hosted heads to one province. All of it is guarded by pushers.mu.
+// A pusher sends the newest own and hosted heads to the other provinces. Each target has its own goroutine, so a slow province
+// delays no other.
 type pusher struct {
-	waiting map[trust.Province]*head.Document // by whose head it is; the newest only
-	offered map[trust.Province]trust.Digest   // the last head put into waiting
-	belief  map[trust.Province]belief         // what the target holds of us, as far as we know
-	running bool
+	registry Registry
+	net      *transport.Transport
+	report   *reporter
+	log      *slog.Logger
 
-	lastAnswer string
-	lastError  string
+	mu        sync.Mutex
+	targets   map[trust.Province]*target
+	confirmed map[trust.Province]*head.Document // the highest own or hosted head that another province holds
+	changed   chan struct{}                     // closed and replaced when confirmed changes
 }
 
-// A belief is what a province probably holds of one of our logs and lists.
-type belief struct {
+// A target is a province that receives heads. Its maps are keyed by the province of the head. pusher.mu guards it.
+type target struct {
+	code    trust.Province
+	waiting map[trust.Province]*head.Document // the newest head that has not been sent
+	offered map[trust.Province]trust.Digest   // the last head that was queued
+	has     map[trust.Province]estimate
+	running bool
+}
+
+// An estimate is the log and the trust list that a target probably holds.
+type estimate struct {
 	generation, size uint64
 	list             trust.Digest
 }
 
-// target returns the pusher for code; the caller holds mu.
-func (p *pushers) target(code trust.Province) *pusher {
-	t := p.byTarget[code]
-	if t == nil {
-		if p.byTarget == nil {
-			p.byTarget = make(map[trust.Province]*pusher)
-		}
-		t = &pusher{
-			waiting: make(map[trust.Province]*head.Document),
-			offered: make(map[trust.Province]trust.Digest),
-			belief:  make(map[trust.Province]belief),
-		}
-		p.byTarget[code] = t
+func newPusher(r Registry, net *transport.Transport, report *reporter, log *slog.Logger) *pusher {
+	return &pusher{
+		registry: r, net: net, report: report, log: log,
+		targets: make(map[trust.Province]*target), confirmed: make(map[trust.Province]*head.Document), changed: make(chan struct{}),
 	}
-	return t
 }
 
-// pushNews hands every own or hosted head that is new to every target's pusher.
-func (n *Node) pushNews(view *registry.View, a *admission) {
-	for _, held := range view.Provinces {
+// target returns the state for a province. The caller holds mu.
+func (p *pusher) target(code trust.Province) *target {
+	if p.targets[code] == nil {
+		p.targets[code] = &target{
+			code:    code,
+			waiting: make(map[trust.Province]*head.Document),
+			offered: make(map[trust.Province]trust.Digest),
+			has:     make(map[trust.Province]estimate),
+		}
+	}
+	return p.targets[code]
+}
+
+// pushNew queues each new own or hosted head for every target.
+func (p *pusher) pushNew(view *registry.View) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for code, held := range view.Provinces {
 		if !held.Local || held.Head == nil {
 			continue
 		}
-		for _, code := range a.targets {
-			n.offerPush(code, held.Head)
+		for _, to := range p.net.Admitted().Targets {
+			if t := p.target(to); t.offered[code] != held.Head.Digest {
+				t.offered[code], t.waiting[code] = held.Head.Digest, held.Head
+				t.running = t.running || p.net.Go(func() { p.run(t) })
+			}
 		}
 	}
 }
 
-func (n *Node) offerPush(code trust.Province, doc *head.Document) {
-	p := &n.pushers
+// forgetOffers makes pushNew queue every head again. A re-elected leader does not know what other leaders pushed in between.
+func (p *pusher) forgetOffers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t := p.target(code)
-	if t.offered[doc.Province] == doc.Digest {
-		return
-	}
-	t.offered[doc.Province] = doc.Digest
-	t.waiting[doc.Province] = doc
-	if !t.running {
-		t.running = n.start(func() { n.runPusher(code, t) })
+	for _, t := range p.targets {
+		clear(t.offered)
 	}
 }
 
-// Between two attempts to push one head; after the last one the exchange has to bring it.
-var pushPauses = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second}
+// pushBackoff lists the delays between attempts to push one head. After the last attempt, the periodic exchange delivers the head.
+var pushBackoff = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second}
 
-// runPusher pushes until nothing waits. A head that a newer one replaced is not tried again.
-func (n *Node) runPusher(code trust.Province, t *pusher) {
+// run pushes until the target's queue is empty. It does not retry a head that a newer one has replaced.
+func (p *pusher) run(t *target) {
 	attempt := 0
-	for {
-		doc := n.pushers.next(t)
-		if doc == nil {
-			return
-		}
-		if !n.cfg.Registry.Leading() {
+	for doc := p.next(t); doc != nil; doc = p.next(t) {
+		retry := p.registry.Leading() && p.push(t, doc)
+		if retry && attempt < len(pushBackoff) && p.putBack(t, doc) {
+			_ = pause(p.net.Context(), pushBackoff[attempt]) // after Close the remaining attempts fail immediately
+			attempt++
+		} else {
 			attempt = 0
-			continue
 		}
-		again := n.push(code, t, doc)
-		if !again || attempt == len(pushPauses) || !n.pushers.putBack(t, doc) {
-			attempt = 0
-			continue
-		}
-		if pause(n.ctx, pushPauses[attempt]) != nil {
-			attempt = len(pushPauses) // closing: the next talk ends at once
-			continue
-		}
-		attempt++
 	}
 }
 
 // next takes one waiting head, or ends the pusher's run.
-func (p *pushers) next(t *pusher) *head.Document {
+func (p *pusher) next(t *target) *head.Document {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, code := range slices.Sorted(maps.Keys(t.waiting)) {
@@ -127,7 +124,7 @@ func (p *pushers) next(t *pusher) *head.Document {
 }
 
 // putBack lets doc wait again, unless a newer one does.
-func (p *pushers) putBack(t *pusher, doc *head.Document) bool {
+func (p *pusher) putBack(t *target, doc *head.Document) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if t.waiting[doc.Province] != nil {
@@ -141,169 +138,120 @@ func (p *pushers) putBack(t *pusher, doc *head.Document) bool {
 // gone without a word would otherwise hold up its province for as long as a stream lasts.
 const hedge = 3 * time.Second
 
-// An attempt is how one push to one peer ended.
-type attempt struct {
-	id    peer.ID
-	reply *pushAnswer
-	err   error
-}
-
-// push tries the peers of a province in turn until one has taken doc, and reports whether trying again may help.
-func (n *Node) push(code trust.Province, t *pusher, doc *head.Document) (again bool) {
-	ctx, cancel := context.WithCancel(n.ctx)
-	defer cancel()
-	ids := n.peersOf(code)
-	ended := make(chan attempt, len(ids))
+// push tries the target's peers in turn until one accepts or refuses doc. It reports whether a retry may help.
+func (p *pusher) push(t *target, doc *head.Document) (retry bool) {
 	var group sync.WaitGroup
 	defer group.Wait()
+	ctx, cancel := context.WithCancel(p.net.Context())
 	defer cancel()
+	ids := p.net.PeersOf(t.code)
+	ended := make(chan attempt, len(ids))
 	for tried, pending := 0, 0; tried < len(ids) || pending > 0; {
-		var waiting <-chan time.Time
+		var tryNext <-chan time.Time
 		if tried < len(ids) {
-			id := ids[tried]
+			a := attempt{id: ids[tried]}
 			group.Go(func() {
-				reply, err := n.pushTo(ctx, id, t, doc)
-				ended <- attempt{id, reply, err}
+				a.err = p.net.Request(ctx, a.id, wire.HeadProtocol, p.message(t, doc), &a.reply)
+				ended <- a
 			})
 			tried, pending = tried+1, pending+1
-			timer := time.NewTimer(hedge)
-			defer timer.Stop()
-			waiting = timer.C
+			tryNext = time.After(hedge)
 		}
 		select {
 		case a := <-ended:
 			pending--
-			if done := n.notePush(code, t, doc, a); done {
+			if p.record(t, doc, a) {
 				return false
 			}
-			again = true
-		case <-waiting:
+		case <-tryNext:
 		}
 	}
-	return again
+	return len(ids) > 0
 }
 
-// notePush books how a push ended, and reports whether the province is done with this head.
-func (n *Node) notePush(code trust.Province, t *pusher, doc *head.Document, a attempt) (done bool) {
-	n.pushers.note(t, a.reply, a.err)
+// An attempt is the result of one push to one peer.
+type attempt struct {
+	id    peer.ID
+	reply wire.PushResponse
+	err   error
+}
+
+// record records an attempt and reports whether its result is final.
+func (p *pusher) record(t *target, doc *head.Document, a attempt) (final bool) {
 	if a.err != nil {
-		n.metrics.pushes.WithLabelValues(string(code), "unanswered").Inc()
-		n.log.Debug("pushing a head", "province", code, "peer", a.id, "error", a.err)
+		p.report.pushed(t.code, "unanswered", a.err.Error())
+		p.log.Debug("pushing a head", "province", t.code, "peer", a.id, "error", a.err)
 		return false
 	}
-	n.metrics.pushes.WithLabelValues(string(code), pushLabel(a.reply.Answer)).Inc()
-	switch a.reply.Answer {
-	case answerAccepted, answerHave:
-		n.pushers.confirm(t, doc)
-		return true
-	case answerRefused:
-		n.log.Warn("a province refused a head", "province", code, "peer", a.id, "head_of", doc.Province,
+	detail := a.reply.Detail
+	if a.reply.Code != "" {
+		detail = a.reply.Code + ": " + detail
+	}
+	p.report.pushed(t.code, a.reply.Outcome.String(), detail)
+	switch a.reply.Outcome {
+	case wire.Accepted, wire.Have:
+		p.confirm(t, doc)
+	case wire.Refused:
+		p.log.Warn("a province refused a head", "province", t.code, "peer", a.id, "head_of", doc.Province,
 			"sequence", doc.Sequence, "code", a.reply.Code, "detail", a.reply.Detail)
-		return true
 	}
-	return false
+	return a.reply.Outcome != wire.Retry
 }
 
-func pushLabel(a answer) string {
-	switch a {
-	case answerAccepted:
-		return "accepted"
-	case answerHave:
-		return "have"
-	case answerRefused:
-		return "refused"
-	}
-	return "retry"
-}
-
-func (n *Node) pushTo(ctx context.Context, id peer.ID, t *pusher, doc *head.Document) (*pushAnswer, error) {
-	m := &pushMessage{Head: doc.Compact()}
-	n.addGift(m, n.pushers.believed(t, doc.Province), doc)
-	reply := new(pushAnswer)
-	if err := n.ask(ctx, id, headConversation, m, reply); err != nil {
-		return nil, err
-	}
-	return reply, nil
-}
-
-// addGift adds the list and the leaves that the receiver probably lacks, when both fit. Not knowing what it lacks, or
-// not having it at hand, costs a round trip and nothing else.
-func (n *Node) addGift(m *pushMessage, b belief, doc *head.Document) {
-	left := pushExtras
-	if b.list != doc.TrustList.Digest {
-		raw, err := n.cfg.Registry.ListRaw(doc.Province, doc.TrustList.Digest)
-		if err != nil || len(raw) > left {
-			return
+// message returns the push for doc. It attaches the trust list and the leaves that the target probably lacks, if they fit. A wrong
+// estimate costs only a round trip.
+func (p *pusher) message(t *target, doc *head.Document) *wire.Push {
+	p.mu.Lock()
+	has := t.has[doc.Province]
+	p.mu.Unlock()
+	m := &wire.Push{Head: doc.Compact()}
+	if has.list != doc.TrustList.Digest {
+		raw, err := p.registry.ListRaw(doc.Province, doc.TrustList.Digest)
+		if err != nil || len(raw) > wire.MaxAttached {
+			return m
 		}
-		m.List, left = raw, left-len(raw)
+		m.List = raw
 	}
-	missing := doc.Log.Size - min(b.size, doc.Log.Size)
-	if b.generation != doc.Log.Generation || missing == 0 || missing > maxElements {
-		return
+	missing := doc.Log.Size - min(has.size, doc.Log.Size)
+	if has.generation != doc.Log.Generation || missing == 0 || missing > wire.MaxElements {
+		return m
 	}
-	leaves, err := n.cfg.Registry.Leaves(doc.Province, doc.Log.Generation, b.size, doc.Log.Size, left)
-	size := 0
-	for _, leaf := range leaves {
-		size += len(leaf)
+	left := wire.MaxAttached - len(m.List)
+	leaves, err := p.registry.Leaves(doc.Province, doc.Log.Generation, has.size, doc.Log.Size, left)
+	if err == nil && uint64(len(leaves)) == missing && sizeOf(leaves) <= left {
+		m.Generation, m.From, m.Leaves = doc.Log.Generation, has.size, leaves
 	}
-	if err != nil || uint64(len(leaves)) != missing || size > left {
-		return
-	}
-	m.Generation, m.From, m.Leaves = doc.Log.Generation, b.size, leaves
+	return m
 }
 
-func (p *pushers) believed(t *pusher, code trust.Province) belief {
+// observe updates the estimate for one of our heads from a target's summary.
+func (p *pusher) observe(code trust.Province, ours *head.Document, theirs wire.ProvinceSummary) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return t.belief[code]
-}
-
-// believe notes what a summary of target says about one of our heads.
-func (p *pushers) believe(target trust.Province, ours *head.Document, theirs provinceSummary) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	t := p.target(target)
-	b := belief{generation: theirs.Generation, size: theirs.Size, list: t.belief[ours.Province].list}
+	t := p.target(code)
+	has := estimate{theirs.Generation, theirs.Size, t.has[ours.Province].list}
 	if theirs.Digest == ours.Digest {
-		b.list = ours.TrustList.Digest
+		has.list = ours.TrustList.Digest
 	}
-	t.belief[ours.Province] = b
+	t.has[ours.Province] = has
 }
 
-func (p *pushers) note(t *pusher, reply *pushAnswer, err error) {
+// confirm records that the target holds doc or a later head.
+func (p *pusher) confirm(t *target, doc *head.Document) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err != nil {
-		t.lastAnswer, t.lastError = "unanswered", clip(err.Error(), maxError)
-		return
-	}
-	t.lastAnswer, t.lastError = pushLabel(reply.Answer), reply.Detail
-	if reply.Code != "" {
-		t.lastError = reply.Code + ": " + reply.Detail
+	t.has[doc.Province] = estimate{doc.Log.Generation, doc.Log.Size, doc.TrustList.Digest}
+	if known := p.confirmed[doc.Province]; known == nil || older(known, doc) {
+		p.confirmed[doc.Province] = doc
+		close(p.changed)
+		p.changed = make(chan struct{})
 	}
 }
 
-// confirm notes that the target holds doc, or a later head.
-func (p *pushers) confirm(t *pusher, doc *head.Document) {
+func (p *pusher) lastConfirmed(code trust.Province) (doc *head.Document, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t.belief[doc.Province] = belief{doc.Log.Generation, doc.Log.Size, doc.TrustList.Digest}
-	p.raise(doc)
-}
-
-// raise notes that some other province holds doc; the caller holds mu.
-func (p *pushers) raise(doc *head.Document) {
-	if known := p.confirmed[doc.Province]; known != nil && !older(known, doc) {
-		return
-	}
-	if p.confirmed == nil {
-		p.confirmed = make(map[trust.Province]*head.Document)
-	}
-	p.confirmed[doc.Province] = doc
-	if p.news != nil {
-		close(p.news)
-		p.news = nil
-	}
+	return p.confirmed[code], p.changed
 }
 
 // AwaitPublished returns once a peer of another province has confirmed that it holds a head of code, an own or hosted
@@ -311,22 +259,16 @@ func (p *pushers) raise(doc *head.Document) {
 // cluster. Only the leader's node learns of confirmations. Errors: ctx's, and ErrClosed.
 func (n *Node) AwaitPublished(ctx context.Context, code trust.Province, generation, size uint64) error {
 	for {
-		n.pushers.mu.Lock()
-		doc := n.pushers.confirmed[code]
-		if n.pushers.news == nil {
-			n.pushers.news = make(chan struct{})
-		}
-		news := n.pushers.news
-		n.pushers.mu.Unlock()
+		doc, changed := n.pusher.lastConfirmed(code)
 		if doc != nil && (doc.Log.Generation > generation || doc.Log.Generation == generation && doc.Log.Size >= size) {
 			return nil
 		}
 		select {
-		case <-news:
+		case <-changed:
 		case <-ctx.Done():
 			return fmt.Errorf("waiting until another province holds %d leaves of %s: %w", size, code, ctx.Err())
-		case <-n.ctx.Done():
-			return ErrClosed
+		case <-n.net.Context().Done():
+			return transport.ErrClosed
 		}
 	}
 }

@@ -3,14 +3,16 @@ package federation
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // A candidate is a head that passed the cheap checks and waits for what it pins. What came along with it is a guess of
@@ -19,7 +21,7 @@ type candidate struct {
 	doc      *head.Document
 	verified *head.Verified // the checks that doc has passed; nil: none
 	source   peer.ID
-	gift     pushMessage
+	attached wire.Push
 	// evidence: the head is handed over bare, as half of a proof that its province contradicted itself, or that this
 	// cluster lost a head of its own. Nothing is fetched for it.
 	evidence bool
@@ -30,8 +32,8 @@ type candidate struct {
 
 // A result says what became of a candidate. With answerRefused err is a *trust.Refusal.
 type result struct {
-	answer answer
-	err    error
+	outcome wire.Outcome
+	err     error
 }
 
 func (c *candidate) verify(entry *national.Province) (err error) {
@@ -53,104 +55,131 @@ func (c *candidate) finish(r result) {
 // resultOf sorts an error of a check or of the registry.
 func resultOf(err error) result {
 	if err == nil {
-		return result{answer: answerAccepted}
+		return result{outcome: wire.Accepted}
 	}
 	if _, refused := trust.AsRefusal(err); refused {
-		return result{answerRefused, err}
+		return result{wire.Refused, err}
 	}
-	return result{answerRetry, err}
+	return result{wire.Retry, err}
 }
 
-func (n *Node) serveHead(ctx context.Context, from caller, s network.Stream) error {
-	var m pushMessage
-	if err := readFrame(s, s.Scope(), &m); err != nil {
-		return err
+// A receiver checks the heads that arrive by push or exchange and queues the new ones for the fetcher.
+type receiver struct {
+	registry Viewer
+	net      *transport.Transport
+	fetcher  *fetcher
+	report   *reporter
+	clock    func() time.Time
+	log      *slog.Logger
+	queues   table[queue]
+}
+
+// acceptTimeout is how long a receiver works on a pushed head before it responds with Retry. It is below the stream's timeout.
+const acceptTimeout = 10 * time.Second
+
+func (r *receiver) serveHead(ctx context.Context, from transport.Caller, m *wire.Push) (wire.Message, error) {
+	res := r.receivePush(ctx, from, *m)
+	reply := &wire.PushResponse{Outcome: res.outcome}
+	if refusal, refused := trust.AsRefusal(res.err); refused {
+		reply.Code, reply.Detail = string(refusal.Code), wire.Clip(refusal.Detail, wire.MaxDetail)
+	} else if res.err != nil {
+		reply.Detail = wire.Clip(res.err.Error(), wire.MaxDetail)
 	}
-	r := n.receivePush(ctx, from, m)
-	reply := &pushAnswer{Answer: r.answer}
-	if refusal, refused := trust.AsRefusal(r.err); refused {
-		reply.Code, reply.Detail = string(refusal.Code), clip(refusal.Detail, maxDetail)
-	} else if r.err != nil {
-		reply.Detail = clip(r.err.Error(), maxDetail)
-	}
-	return writeFrame(s, reply)
+	return reply, nil
 }
 
 // receivePush takes a pushed head as far as adoption, or answers retry when that takes longer than pushPatience; the
 // work then goes on without the pusher.
-func (n *Node) receivePush(ctx context.Context, from caller, m pushMessage) result {
-	ctx, cancel := context.WithTimeout(ctx, pushPatience)
+func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wire.Push) result {
+	ctx, cancel := context.WithTimeout(ctx, acceptTimeout)
 	defer cancel()
 	doc, err := head.ReadCompact(m.Head)
 	if err != nil {
-		n.noteRefusal(from.home, err)
+		r.report.failed(from.Home, err)
 		return resultOf(err)
 	}
 	// Only a province's own cluster, or its host's, pushes: who else has the head hands it on by exchange. So nobody
 	// can hold up a province by pushing its heads and stalling on what they pin.
 	code := doc.Province
-	if entry, _ := n.entry(code); entry != nil && !n.gate.current.Load().speaksFor(from.id, entry.Signer()) {
-		err := trust.Refuse(trust.ForeignProvince, "head of %s pushed by a peer of %s", code, from.home)
-		n.noteRefusal(from.home, err)
+	if entry, _ := lookup(r.registry, code); entry != nil && !r.net.Admitted().SpeaksFor(from.ID, entry.Signer()) {
+		err := trust.Refuse(trust.ForeignProvince, "head of %s pushed by a peer of %s", code, from.Home)
+		r.report.failed(from.Home, err)
 		return resultOf(err)
 	}
-	c, err := n.consider(ctx, &candidate{doc: doc, source: from.id, gift: m})
-	if err != nil {
-		return resultOf(err)
-	}
-	if c == nil {
-		return result{answer: answerHave}
-	}
+	c := r.consider(ctx, &candidate{doc: doc, source: from.ID, attached: m})
 	select {
 	case <-c.done:
-		return c.result
 	case <-ctx.Done():
-		return result{answerRetry, errors.New("still fetching what the head pins")}
+	}
+	select { // a result takes precedence over the timeout
+	case <-c.done:
+		return c.result
+	default:
+		return result{wire.Retry, errors.New("still fetching what the head pins")}
 	}
 }
 
-// consider puts c through the cheap checks, fetching the national list first when the head names a newer one, and
-// queues it. It returns the candidate to wait for, which may be another one with the same head, or nil when the head
-// is no news. What fails is booked on the head's province.
-func (n *Node) consider(ctx context.Context, c *candidate) (*candidate, error) {
-	code := c.doc.Province
-	err := n.reachNational(ctx, c)
-	if err != nil { // the head may still be good under the list that is held, which then counts as stale
-		n.log.Debug("walking the national chain", "named_by", code, "error", err)
-	}
-	news, err := n.check(c)
-	if err != nil {
-		n.noteRefusal(code, err)
-		n.metrics.heads.WithLabelValues(n.label(code), "refused").Inc()
-		return nil, err
-	}
-	if !news {
-		n.metrics.heads.WithLabelValues(n.label(code), "have").Inc()
-		return nil, nil
+// consider runs the cheap checks on c and queues it if it is new. If the head names a newer national list, consider fetches that
+// first. It returns the candidate whose result applies to c.
+func (r *receiver) consider(ctx context.Context, c *candidate) (queued *candidate) {
+	if err := r.fetcher.reachNational(ctx, c); err != nil { // the head may be valid under the current list, which then counts as stale
+		r.log.Debug("walking the national chain", "named_by", c.doc.Province, "error", err)
 	}
 	c.done = make(chan struct{})
-	queued := n.provinces.offer(c, func(work func()) bool { return n.start(work) }, n.pullOrProve)
-	return queued, nil
+	if res, done := r.screen(c); done {
+		r.report.received(c, res)
+		c.finish(res)
+		return c
+	}
+	start := func() bool { return r.net.Go(func() { r.drain(c) }) }
+	r.queues.with(c.doc.Province, func(q *queue) { queued = q.offer(c, start) })
+	return queued
 }
 
-// entry returns code's entry in the national list in force, and what is held of it; both may be nil.
-func (n *Node) entry(code trust.Province) (*national.Province, *registry.Province) {
-	view := n.view()
-	if view.National == nil {
-		return nil, nil
+// drain pulls c and then the following candidates of its queue.
+func (r *receiver) drain(c *candidate) {
+	for c != nil {
+		res := r.pull(r.net.Context(), c)
+		r.queues.with(c.doc.Province, func(q *queue) { c = q.advance(res) })
 	}
-	entry, ok := view.National.Province(code)
-	if !ok {
-		return nil, nil
+}
+
+// pull fetches and adopts c. If no source has leaves that extend the held log to the pinned root, pull looks for a fork.
+func (r *receiver) pull(ctx context.Context, c *candidate) result {
+	code := c.doc.Province
+	res, done := r.screen(c) // the view may have changed since c was queued
+	if !done {
+		res = r.fetcher.fetch(ctx, c)
 	}
-	return entry, view.Provinces[code]
+	r.queues.with(code, func(q *queue) { q.backOff(res.err) })
+	r.report.received(c, res)
+	if res.err != nil {
+		r.log.Info("head not adopted", "province", code, "session", c.doc.Session, "sequence", c.doc.Sequence, "peer", c.source, "error", res.err)
+	}
+	if rootDiffers(res.err) {
+		err := r.fetcher.proveFork(ctx, c)
+		if refusalCode(err) == trust.Equivocation {
+			return resultOf(err)
+		}
+		r.log.Info("comparing the status logs of two heads", "province", code, "sequence", c.doc.Sequence, "error", err)
+	}
+	return res
+}
+
+// screen returns the final result for a head that is invalid or not new.
+func (r *receiver) screen(c *candidate) (res result, done bool) {
+	isNew, err := r.check(c)
+	if err != nil {
+		return resultOf(err), true
+	}
+	return result{outcome: wire.Have}, !isNew
 }
 
 // check does what needs no fetching: the signature under the national list in force, session, sequence and times
 // against what is held. It reports whether the head is news.
-func (n *Node) check(c *candidate) (news bool, err error) {
+func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	code := c.doc.Province
-	entry, held := n.entry(code)
+	entry, held := lookup(r.registry, code)
 	if entry == nil {
 		return false, trust.Refuse(trust.UnknownProvince, "%s does not stand in the national list", code)
 	}
@@ -164,35 +193,30 @@ func (n *Node) check(c *candidate) (news bool, err error) {
 	if err := c.verify(entry); err != nil {
 		return false, err
 	}
-	n.provinces.saw(code, c.doc.Session, c.doc.Sequence, c.doc.Log.Size)
+	r.report.saw(c.doc)
 	if held != nil && held.Local {
-		return n.checkLocal(c, prev)
+		return r.checkLocal(c, prev)
 	}
 	if prev != nil && prev.Session == c.doc.Session && c.doc.Session == entry.Session {
 		if why, yes := head.Contradicts(prev, c.doc); yes {
-			return n.checkContradiction(c, held, why)
+			if held.Equivocation != nil {
+				return false, trust.Refuse(trust.Equivocation, "%s", why)
+			}
+			c.evidence = true // the second half of a proof
+			return true, nil
 		}
 		if c.doc.Sequence < prev.Sequence {
 			return false, nil
 		}
 	}
-	policy := n.view().National.List.Policy
-	return true, c.follow(prev, entry, n.now(), policy)
-}
-
-// checkContradiction lets the second half of a proof through to the registry, once.
-func (n *Node) checkContradiction(c *candidate, held *registry.Province, why string) (news bool, err error) {
-	if held.Equivocation != nil {
-		return false, trust.Refuse(trust.Equivocation, "%s", why)
-	}
-	c.evidence = true
-	return true, nil
+	policy := r.registry.View().National.List.Policy
+	return true, c.follow(prev, entry, trust.TimeOf(r.clock()), policy)
 }
 
 // checkLocal looks at a head that this cluster itself should have signed. One that it does not hold means that the
 // cluster lost state, or that its head key is in other hands: the leader's registry has to know.
-func (n *Node) checkLocal(c *candidate, prev *head.Document) (news bool, err error) {
-	if !n.cfg.Registry.Leading() {
+func (r *receiver) checkLocal(c *candidate, prev *head.Document) (isNew bool, err error) {
+	if !r.registry.Leading() {
 		return false, nil // a follower's view may only be behind
 	}
 	if prev != nil {
@@ -200,12 +224,12 @@ func (n *Node) checkLocal(c *candidate, prev *head.Document) (news bool, err err
 			return false, nil
 		}
 	}
-	if view := n.view(); view.Recovering != nil {
-		if entry, _ := n.entry(c.doc.Province); entry != nil { // it is taken back like a foreign one
-			return true, c.follow(prev, entry, n.now(), view.National.List.Policy)
+	if view := r.registry.View(); view.Recovering != nil {
+		if entry, _ := lookup(r.registry, c.doc.Province); entry != nil { // it is taken back like a foreign one
+			return true, c.follow(prev, entry, trust.TimeOf(r.clock()), view.National.List.Policy)
 		}
 	}
-	n.log.Warn("a peer holds a head of this cluster's that this cluster lacks", "province", c.doc.Province,
+	r.log.Warn("a peer holds a head of this cluster's that this cluster lacks", "province", c.doc.Province,
 		"session", c.doc.Session, "sequence", c.doc.Sequence, "peer", c.source)
 	c.evidence = true
 	return true, nil
@@ -217,25 +241,4 @@ func older(a, b *head.Document) bool {
 		return a.Session < b.Session
 	}
 	return a.Sequence < b.Sequence
-}
-
-// noteRefusal books an error on a province: as a counted refusal, or as something that could not be decided.
-func (n *Node) noteRefusal(code trust.Province, err error) {
-	label := n.label(code)
-	if refusal, refused := trust.AsRefusal(err); refused {
-		n.metrics.refuse(trust.Province(label), refusal.Code)
-	}
-	if label != unknownLabel {
-		n.provinces.failed(code, err, n.now())
-	}
-}
-
-// unknownLabel stands for every code that is not in the national list: peers must not grow the set of labels.
-const unknownLabel = "other"
-
-func (n *Node) label(code trust.Province) string {
-	if entry, _ := n.entry(code); entry == nil && code != n.cfg.Own {
-		return unknownLabel
-	}
-	return string(code)
 }

@@ -3,14 +3,16 @@ package federation
 import (
 	"context"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/evidence"
+	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 // Beliefs is what the cluster believes, as this node has applied it. Safe for concurrent use.
-type Beliefs interface {
+type Viewer interface {
 	// View returns the newest applied view; never nil.
 	View() *registry.View
 	// Changed returns a channel that is closed at the next change of View or of Leading. Who takes the channel first
@@ -22,7 +24,7 @@ type Beliefs interface {
 
 // Holdings hands out what the cluster holds, for other provinces to fetch. What is not held gives an empty answer and
 // no error. The results are not changed by anyone. Safe for concurrent use.
-type Holdings interface {
+type Store interface {
 	// NationalChain returns the consecutive national lists from number from on, as many as fit into maxBytes but at
 	// least one if it is held. A contested number gives the list in force.
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
@@ -67,7 +69,27 @@ type Adopter interface {
 
 // A Registry is the cluster's registry as the federation needs it. The federation never closes it.
 type Registry interface {
-	Beliefs
-	Holdings
+	Viewer
+	Store
 	Adopter
+}
+
+// Records keeps this node's records of use. Safe for concurrent use.
+type Records interface {
+	// Take keeps records that another province handed over, each once however often it comes, and returns how many when
+	// they are durable. The others are never to be taken. After an error they may be sent again.
+	Receive(ctx context.Context, uses []wire.Use) (kept int, err error)
+}
+
+// entry returns code's entry in the national list in force, and what is held of it; both may be nil.
+func lookup(r Viewer, code trust.Province) (*national.Province, *registry.Province) {
+	view := r.View()
+	if view.National == nil {
+		return nil, nil
+	}
+	entry, ok := view.National.Province(code)
+	if !ok {
+		return nil, nil
+	}
+	return entry, view.Provinces[code]
 }

@@ -28,7 +28,7 @@ func TestPeerKeyIsReplaced(t *testing.T) {
 		does := func(c *cluster, want bool) {
 			t.Helper()
 			served := func(from *cluster) bool {
-				_, err := c.node.exchangeWith(t.Context(), from.id)
+				_, err := c.node.exchanger.exchangeWith(t.Context(), from.id)
 				return err == nil
 			}
 			if served(w.at[sh]) {
@@ -64,10 +64,10 @@ func TestPeerKeyIsReplaced(t *testing.T) {
 
 		names(fresh.id)
 		does(fresh, true)
-		if a := leader.gate.current.Load(); a.peers[old.id] != nil {
+		if a := leader.net.Admitted(); a.Peers[old.id] != nil {
 			t.Error("the old peer is still admitted by its own cluster")
 		}
-		if w.at[zj].node.gate.admits(old.id) {
+		if w.at[zj].node.net.Admitted().Peers[old.id] != nil {
 			t.Errorf("the old peer is still admitted by %s", zj)
 		}
 	})

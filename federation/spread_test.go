@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
@@ -213,7 +215,7 @@ func TestNewestHeadWins(t *testing.T) {
 		results := make(chan result, len(pushed))
 		for _, raw := range pushed {
 			go func() {
-				results <- w.at[zj].node.receivePush(t.Context(), caller{id: w.at[sh].id, home: sh}, pushMessage{Head: raw})
+				results <- w.at[zj].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: w.at[sh].id, Home: sh}, wire.Push{Head: raw})
 			}()
 			synctest.Wait()
 		}
@@ -222,11 +224,11 @@ func TestNewestHeadWins(t *testing.T) {
 		if got, want := w.at[zj].reg.adopted, []uint64{1, 5}; len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
 			t.Errorf("sequences adopted = %v, want %v", got, want)
 		}
-		counts := make(map[answer]int)
+		counts := make(map[wire.Outcome]int)
 		for range pushed {
-			counts[(<-results).answer]++
+			counts[(<-results).outcome]++
 		}
-		if counts[answerAccepted] != 2 || counts[answerRetry] != 3 {
+		if counts[wire.Accepted] != 2 || counts[wire.Retry] != 3 {
 			t.Errorf("answers = %v, want 2 accepted and 3 retry", counts)
 		}
 	})
@@ -237,7 +239,7 @@ func TestStuckProvinceDelaysNobody(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, codes...)
 		w.at[zj].addHost() // takes connections, speaks no protocol
-		w.at[zj].swallow(headConversation, exchangeConversation, listConversation, logConversation, nationalConversation)
+		w.at[zj].swallow(wire.HeadProtocol, wire.ExchangeProtocol, wire.ListProtocol, wire.LogProtocol, wire.NationalProtocol)
 		for _, code := range []trust.Province{sh, gd, sc} {
 			w.at[code].addHost()
 		}
@@ -381,8 +383,8 @@ func TestLargeListIsFetched(t *testing.T) {
 		w.at[sh].reg.cut()
 		later(time.Second)
 		w.holds(zj, sh)
-		if got := w.at[zj].counted("fetched_bytes_total", "kind=list"); got <= pushExtras {
-			t.Errorf("fetched %d bytes of list, want more than the %d that fit into a push", got, pushExtras)
+		if got := w.at[zj].counted("fetched_bytes_total", "kind=list"); got <= wire.MaxAttached {
+			t.Errorf("fetched %d bytes of list, want more than the %d that fit into a push", got, wire.MaxAttached)
 		}
 	})
 }

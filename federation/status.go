@@ -1,12 +1,17 @@
 package federation
 
 import (
+	"cmp"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // A ProvinceStatus says how the federation stands with one province of the national list.
@@ -18,9 +23,8 @@ type ProvinceStatus struct {
 	// Lag is by how many numbers the head held is behind the highest validly signed one that was seen; of a newer
 	// session, the whole of its number.
 	Lag     uint64
-	LogLag  uint64  // likewise, in leaves of the status log
-	Source  peer.ID // who brought the head held; empty when this node did not take it in
-	Pulling bool
+	LogLag  uint64   // likewise, in leaves of the status log
+	Source  peer.ID  // who brought the head held; empty when this node did not take it in
 	CatchUp *CatchUp // while its log is being fetched; nil: it is not
 
 	LastError   string // the last thing that went wrong with its data, bounded; it may be long past
@@ -35,8 +39,7 @@ type ProvinceStatus struct {
 
 // A PeerStatus says how one admitted peer answers.
 type PeerStatus struct {
-	ID       peer.ID
-	Province trust.Province // the first that names it
+	ID peer.ID
 	// Connected: there is a connection, and the last stream over it was answered.
 	Connected bool
 	LastOK    time.Time // the last answered stream; zero: none yet
@@ -48,93 +51,102 @@ type PeerStatus struct {
 }
 
 // Status returns how it stands with every province of the national list, in ascending order of code.
-func (n *Node) Status() []ProvinceStatus {
-	view := n.view()
+func (n *Node) Status() (all []ProvinceStatus) {
+	view := n.cfg.Registry.View()
 	if view.National == nil {
 		return nil
 	}
-	a := n.gate.current.Load()
-	now := n.now()
-	var all []ProvinceStatus
-	for i := range view.National.Provinces {
-		code := view.National.Provinces[i].Code
-		page, pulling := n.provinces.show(code)
-		s := ProvinceStatus{
-			Province: code, Age: -1, Source: page.source, Pulling: pulling,
-			LastError: page.lastError, LastErrorAt: page.lastErrorAt, Refused: page.refused,
-		}
-		if page.catchUp != nil {
-			s.CatchUp = page.catchUp.show(time.Now())
-		}
-		if held := view.Provinces[code]; held != nil {
-			s.Local = held.Local
-			if held.Head != nil {
-				s.Session, s.Sequence, s.Age = held.Head.Session, held.Head.Sequence, held.Head.Age(now)
-			}
-		}
-		s.Lag = lag(page, s.Session, s.Sequence)
-		if held := view.Provinces[code]; s.Lag > 0 && held != nil {
-			s.LogLag = page.seenSize - min(page.seenSize, held.Log.Size)
-		} else if s.Lag > 0 {
-			s.LogLag = page.seenSize
-		}
-		s.LastPush, s.LastPushError = n.pushers.show(code)
-		for _, id := range a.byCode[code] {
-			s.Peers = append(s.Peers, n.peerStatus(a, id))
-		}
-		all = append(all, s)
+	for _, entry := range view.National.Provinces {
+		all = append(all, n.status(entry.Code, view.Provinces[entry.Code]))
 	}
-	slices.SortFunc(all, func(x, y ProvinceStatus) int {
-		if x.Province < y.Province {
-			return -1
-		}
-		return 1
-	})
+	slices.SortFunc(all, func(x, y ProvinceStatus) int { return cmp.Compare(x.Province, y.Province) })
 	return all
 }
 
-func lag(page provincePage, session, sequence uint64) uint64 {
-	switch {
-	case page.seenSession > session:
-		return page.seenSequence
-	case page.seenSession == session && page.seenSequence > sequence:
-		return page.seenSequence - sequence
-	}
-	return 0
-}
-
-// Peers returns how every admitted peer answers, in ascending order of id.
-func (n *Node) Peers() []PeerStatus {
-	a := n.gate.current.Load()
-	var all []PeerStatus
-	for id := range a.peers {
-		all = append(all, n.peerStatus(a, id))
-	}
-	slices.SortFunc(all, func(x, y PeerStatus) int {
-		if x.ID < y.ID {
-			return -1
+func (n *Node) status(code trust.Province, held *registry.Province) (s ProvinceStatus) {
+	var seen *head.Document
+	n.report.provinces.with(code, func(p *provinceReport) {
+		s, seen = p.status, p.seen
+		s.Refused = maps.Clone(s.Refused)
+		if p.catchUp != nil {
+			s.CatchUp = p.catchUp.snapshot(time.Now())
 		}
-		return 1
 	})
-	return all
+	held = cmp.Or(held, new(registry.Province))
+	s.Province, s.Local, s.Age = code, held.Local, -1
+	if held.Head != nil {
+		s.Session, s.Sequence, s.Age = held.Head.Session, held.Head.Sequence, held.Head.Age(trust.TimeOf(n.cfg.Clock()))
+	}
+	if seen != nil && (held.Head == nil || older(held.Head, seen)) {
+		s.Lag, s.LogLag = seen.Sequence, seen.Log.Size-min(seen.Log.Size, held.Log.Size)
+		if seen.Session == s.Session {
+			s.Lag -= s.Sequence
+		}
+	}
+	a := n.net.Admitted()
+	for _, id := range a.ByProvince[code] {
+		p := n.net.State(id)
+		s.Peers = append(s.Peers, PeerStatus{
+			ID: id, Connected: n.responsive(id), LastOK: p.LastOK, LastError: p.LastError, Reads: p.Reads,
+			Undialable: len(a.Peers[id].Addrs) == 0,
+		})
+	}
+	return s
 }
 
-func (n *Node) peerStatus(a *admission, id peer.ID) PeerStatus {
-	page := n.peers.show(id)
-	home, _ := a.home(id)
-	return PeerStatus{
-		ID: id, Province: home,
-		Connected: n.connected(id) && page.lastOK.After(page.lastFailure),
-		LastOK:    page.lastOK, LastError: page.lastError, Reads: page.reads,
-		Undialable: a.peers[id] != nil && len(a.peers[id].addrs) == 0,
+// Connected returns the number of peers for which PeerStatus.Connected is true.
+func (n *Node) Connected() (count int) {
+	for id := range n.net.Admitted().Peers {
+		if n.responsive(id) {
+			count++
+		}
+	}
+	return count
+}
+
+func (n *Node) responsive(id peer.ID) bool {
+	p := n.net.State(id)
+	return n.net.Connected(id) && p.LastOK.After(p.LastFailure)
+}
+
+// A CatchUp says how far this node has come with fetching the log that a province's head pins.
+type CatchUp struct {
+	Have, Of uint64    // leaves: in the registry, counted or staged; pinned by the head
+	Began    time.Time // of this attempt; what earlier ones staged is in Have
+	// LeavesPerSecond is how fast leaves came since then.
+	LeavesPerSecond float64
+	Sources         []peer.ID // that gave some of them, in ascending order
+}
+
+// A tracker follows one catch-up. Safe for concurrent use.
+type tracker struct {
+	mu       sync.Mutex
+	progress CatchUp
+	fetched  int
+}
+
+func (t *tracker) received(from peer.ID, leaves int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.fetched += leaves
+	if at, known := slices.BinarySearch(t.progress.Sources, from); !known {
+		t.progress.Sources = slices.Insert(t.progress.Sources, at, from)
 	}
 }
 
-func (p *pushers) show(code trust.Province) (lastAnswer, lastError string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if t := p.byTarget[code]; t != nil {
-		return t.lastAnswer, t.lastError
+func (t *tracker) staged(have uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.progress.Have = max(t.progress.Have, have)
+}
+
+func (t *tracker) snapshot(now time.Time) *CatchUp {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	shown := t.progress
+	shown.Sources = slices.Clone(shown.Sources)
+	if took := now.Sub(shown.Began); took > 0 {
+		shown.LeavesPerSecond = float64(t.fetched) / took.Seconds()
 	}
-	return "", ""
+	return &shown
 }

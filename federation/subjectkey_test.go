@@ -11,6 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -72,7 +73,7 @@ func TestSubjectKeyThatIsAnother(t *testing.T) {
 		w.at[sh].reg.cut(leaf(0, 10))
 		later(2 * time.Second)
 		for _, answer := range [][]byte{false1.Bytes(), make([]byte, 32)} {
-			answerWith(w.at[sh], subjectKeyConversation, func(*subjectKeyRequest) message { return &subjectKeyAnswer{Key: answer} })
+			answerWith(w.at[sh], wire.SubjectKeyProtocol, func(*wire.SubjectKeyRequest) wire.Message { return &wire.SubjectKeyResponse{Key: answer} })
 			key, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest())
 			if key != nil || err == nil || strings.Contains(fmt.Sprint(err), fmt.Sprintf("%x", answer[:4])) {
 				t.Errorf("SubjectKey from a liar = %v, %v, want an error without the key in it", key, err)
@@ -81,13 +82,13 @@ func TestSubjectKeyThatIsAnother(t *testing.T) {
 		if got := w.at[zj].counted("refusals_total", "province="+string(sh), "code="+string(trust.Contradiction)); got != 2 {
 			t.Errorf("refusals = %d, want 2", got)
 		}
-		w.at[sh].swallow(subjectKeyConversation)
+		w.at[sh].swallow(wire.SubjectKeyProtocol)
 		start := time.Now()
 		if key, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest()); key != nil || err == nil {
 			t.Errorf("SubjectKey from who never answers = %v, %v, want an error", key, err)
 		}
-		if took := time.Since(start); took > subjectKeyConversation.patience {
-			t.Errorf("SubjectKey took %s, want at most %s", took, subjectKeyConversation.patience)
+		if took := time.Since(start); took > wire.SubjectKeyProtocol.Timeout {
+			t.Errorf("SubjectKey took %s, want at most %s", took, wire.SubjectKeyProtocol.Timeout)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -108,8 +109,8 @@ func TestSubjectKeyOfSuspended(t *testing.T) {
 		w.at[sh].reg.cut(leaf(0, 10))
 		later(2 * time.Second)
 		asked := func() []byte {
-			got, _ := w.at[zj].try(w.at[sh], subjectKeyConversation, func(s network.Stream) {
-				_ = writeFrame(s, &subjectKeyRequest{Province: sh, Digest: one.Digest()})
+			got, _ := w.at[zj].try(w.at[sh], wire.SubjectKeyProtocol, func(s network.Stream) {
+				_ = wire.Write(s, &wire.SubjectKeyRequest{Province: sh, Digest: one.Digest()})
 			})
 			return got
 		}

@@ -11,9 +11,11 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 )
@@ -41,7 +43,7 @@ func TestOverTCP(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.node, c.host = node, node.host
+		c.node, c.host = node, node.net.Host()
 		c.run()
 	}
 	// The list names where the nodes really listen.
@@ -75,8 +77,8 @@ func TestOverTCP(t *testing.T) {
 	strangerGetsNothing(t, w.at[sh])
 
 	adopt(w.publishNational(suspend(zj)))
-	eventually(t, "disconnection", func() bool { return !w.at[sh].node.connected(w.at[zj].id) })
-	_, err := w.at[zj].node.exchangeWith(t.Context(), w.at[sh].id)
+	eventually(t, "disconnection", func() bool { return !w.at[sh].node.net.Connected(w.at[zj].id) })
+	_, err := w.at[zj].node.exchanger.exchangeWith(t.Context(), w.at[sh].id)
 	if err == nil {
 		t.Error("exchange of a suspended province = nil, want an error")
 	}
@@ -85,24 +87,13 @@ func TestOverTCP(t *testing.T) {
 // bareHost returns a host with the transport of a node and none of its walls, which knows where c listens.
 func bareHost(t *testing.T, name string, networkKey *[32]byte, c *cluster) host.Host {
 	t.Helper()
-	open := &gate{refused: func(string) {}}
-	a := &admission{peers: map[peer.ID]*member{c.id: {provinces: []trust.Province{c.code}, addrs: c.host.Addrs()}}}
-	open.current.Store(a)
-	cfg := Config{
+	net := must(transport.Open(transport.Config{
 		Identity: identityOf(name), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Registerer: prometheus.NewRegistry(),
-		NetworkKey: networkKey, Limits: Limits{Memory: leastMemory, Peers: 10},
-	}
-	r, err := newResources(cfg.Limits, a, func(string) {})
-	if err != nil {
-		t.Fatal(err)
-	}
-	h, err := openHost(cfg, open, r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = h.Close() })
-	h.Peerstore().AddAddrs(c.id, c.host.Addrs(), peerstore.PermanentAddrTTL)
-	return h
+		NetworkKey: networkKey, Logger: slog.New(slog.DiscardHandler), Rejected: func(string) {},
+	}))
+	t.Cleanup(func() { _ = net.Close() })
+	net.Admit(&admission.Set{Peers: map[peer.ID]*admission.Peer{c.id: {Provinces: []trust.Province{c.code}, Addrs: c.host.Addrs()}}})
+	return net.Host()
 }
 
 func strangerGetsNothing(t *testing.T, c *cluster) {
@@ -111,9 +102,9 @@ func strangerGetsNothing(t *testing.T, c *cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	before := c.counted("turned_away_total", "reason=not-admitted")
-	s, err := h.NewStream(ctx, c.id, nationalConversation.id)
+	s, err := h.NewStream(ctx, c.id, wire.NationalProtocol.ID)
 	if err == nil {
-		_ = writeFrame(s, &nationalRequest{From: 1})
+		_ = wire.Write(s, &wire.NationalRequest{From: 1})
 		got, err := io.ReadAll(s)
 		if len(got) > 0 || err == nil {
 			t.Errorf("stranger over TCP got %d bytes, %v; want none and an error", len(got), err)
@@ -140,8 +131,6 @@ func TestConfigIsChecked(t *testing.T) {
 		"own":                           func(c *Config) { c.Own = "31" },
 		"registry":                      func(c *Config) { c.Registry = nil },
 		"exchange":                      func(c *Config) { c.Exchange = -1 },
-		"memory":                        func(c *Config) { c.Limits.Memory = 1 },
-		"peers":                         func(c *Config) { c.Limits.Peers = -1 },
 	} {
 		c := good()
 		spoil(&c)

@@ -7,16 +7,19 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust"
 )
 
 // fakeRecords keep what they are told in memory.
 type fakeRecords struct {
 	mu    sync.Mutex
-	taken []Use
+	taken []wire.Use
 	err   error // of the next Take
 }
 
-func (f *fakeRecords) Take(_ context.Context, told []Use) (int, error) {
+func (f *fakeRecords) Receive(_ context.Context, told []wire.Use) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.err; err != nil {
@@ -27,14 +30,14 @@ func (f *fakeRecords) Take(_ context.Context, told []Use) (int, error) {
 	return len(told), nil
 }
 
-func (f *fakeRecords) Held(context.Context, UseQuestion) ([]Use, error) {
+func (f *fakeRecords) Held(context.Context, wire.UseQuery) ([]wire.Use, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.taken), nil
 }
 
 func (f *fakeRecords) count() int {
-	held, _ := f.Held(context.Background(), UseQuestion{})
+	held, _ := f.Held(context.Background(), wire.UseQuery{})
 	return len(held)
 }
 
@@ -48,21 +51,21 @@ func TestUsesAreHandedOver(t *testing.T) {
 		later(2 * time.Second)
 
 		home.err = errors.New("the disk is full")
-		if kept, err := w.at[zj].node.HandOverUses(t.Context(), sh, []Use{sampleUse}); err == nil {
-			t.Errorf("HandOverUses to a full disk = %d, nil, want an error", kept)
+		if kept, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse}); err == nil {
+			t.Errorf("SendUses to a full disk = %d, nil, want an error", kept)
 		}
-		if kept, err := w.at[zj].node.HandOverUses(t.Context(), sh, []Use{sampleUse}); kept != 1 || err != nil {
-			t.Errorf("HandOverUses = %d, %v, want 1", kept, err)
+		if kept, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse}); kept != 1 || err != nil {
+			t.Errorf("SendUses = %d, %v, want 1", kept, err)
 		}
 		if home.count() != 1 || other.count() != 0 {
 			t.Errorf("%d records at home and %d elsewhere, want 1 and 0", home.count(), other.count())
 		}
-		ofZhejiang := changedUse(func(u *Use) { u.Verifier, u.Home = sh, zj })
-		if kept, err := w.at[sh].node.HandOverUses(t.Context(), zj, []Use{ofZhejiang}); kept != 0 || err != nil {
-			t.Errorf("HandOverUses to a province that keeps none = %d, %v, want 0 and no error", kept, err)
+		ofZhejiang := changedUse(func(u *wire.Use) { u.Verifier, u.Home = sh, zj })
+		if kept, err := w.at[sh].node.SendUses(t.Context(), zj, []wire.Use{ofZhejiang}); kept != 0 || err != nil {
+			t.Errorf("SendUses to a province that keeps none = %d, %v, want 0 and no error", kept, err)
 		}
-		if _, err := w.at[zj].node.HandOverUses(t.Context(), "650000", []Use{sampleUse}); err == nil {
-			t.Error("HandOverUses to a province that is in no list = no error")
+		if _, err := w.at[zj].node.SendUses(t.Context(), "650000", []wire.Use{sampleUse}); err == nil {
+			t.Error("SendUses to a province that is in no list = no error")
 		}
 	})
 }
@@ -76,13 +79,13 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 		w.at[sh].records = home
 		w.startAll()
 		later(2 * time.Second)
-		for name, change := range map[string]func(*Use){
-			"judged in another province": func(u *Use) { u.Verifier = gd },
-			"judged at home":             func(u *Use) { u.Verifier = sh },
-			"of another home":            func(u *Use) { u.Home = gd },
-			"of no home":                 func(u *Use) { u.Home = "650000" },
+		for name, change := range map[string]func(*wire.Use){
+			"judged in another province": func(u *wire.Use) { u.Verifier = gd },
+			"judged at home":             func(u *wire.Use) { u.Verifier = sh },
+			"of another home":            func(u *wire.Use) { u.Home = gd },
+			"of no home":                 func(u *wire.Use) { u.Home = "650000" },
 		} {
-			if kept, err := w.at[zj].node.HandOverUses(t.Context(), sh, []Use{sampleUse, changedUse(change)}); err == nil {
+			if kept, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse, changedUse(change)}); err == nil {
 				t.Errorf("a record %s: %d kept, want an error", name, kept)
 			}
 		}
@@ -93,4 +96,16 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 			t.Errorf("turned away = %d, want 4", got)
 		}
 	})
+}
+
+// sampleUse is the record that the page shows: 330000 found a credential of 310000 revoked.
+var sampleUse = wire.Use{
+	ID: [16]byte{7}, Time: 1800000000, Verifier: "330000", Asker: "11330000002482365A", Home: "310000", Authority: "11310000002420084Y",
+	Subject: trust.Subject{9}, Result: wire.UseInvalid, Reasons: []string{"credential-revoked"},
+}
+
+func changedUse(change func(*wire.Use)) wire.Use {
+	u := sampleUse
+	change(&u)
+	return u
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/multiformats/go-multiaddr"
 
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 )
@@ -26,7 +28,7 @@ func (c *cluster) startTCP(change func(*Config)) {
 	if err != nil {
 		c.w.t.Fatal(err)
 	}
-	c.node, c.host = node, node.host
+	c.node, c.host = node, node.net.Host()
 	c.run()
 }
 
@@ -74,13 +76,13 @@ func TestNetworkKey(t *testing.T) {
 			patience = 20 * time.Second
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		s, err := h.NewStream(ctx, w.at[sh].id, nationalConversation.id)
+		s, err := h.NewStream(ctx, w.at[sh].id, wire.NationalProtocol.ID)
 		if err == nil {
-			err = writeFrame(s, &nationalRequest{From: 1})
+			err = wire.Write(s, &wire.NationalRequest{From: 1})
 		}
 		if err == nil {
 			_ = s.SetDeadline(time.Now().Add(patience))
-			err = readFrame(s, noLedger{}, new(nationalAnswer))
+			err = wire.Read(s, s.Scope(), new(wire.NationalResponse))
 		}
 		cancel()
 		if served := err == nil; served != (key == &shared) {
@@ -108,9 +110,9 @@ func TestNetworkKeyIsChanged(t *testing.T) {
 	w.listAddresses(sh, zj)
 	w.at[sh].reg.cut(leaf(1, 10))
 	for _, pair := range [][2]trust.Province{{sh, zj}, {zj, sh}} {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*dialTimeout)
-		if _, err := w.at[pair[0]].node.exchangeWith(ctx, w.at[pair[1]].id); !errors.Is(err, errNoHandshake) {
-			t.Errorf("%s and %s, which have different keys: exchange = %v, want %v", pair[0], pair[1], err, errNoHandshake)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*transport.DialTimeout)
+		if _, err := w.at[pair[0]].node.exchanger.exchangeWith(ctx, w.at[pair[1]].id); !errors.Is(err, transport.ErrNoHandshake) {
+			t.Errorf("%s and %s, which have different keys: exchange = %v, want %v", pair[0], pair[1], err, transport.ErrNoHandshake)
 		}
 		cancel()
 	}
@@ -153,10 +155,7 @@ func TestMovedPeerIsDialled(t *testing.T) {
 // province connects meanwhile.
 func TestFloodOverTCP(t *testing.T) {
 	w := newWorld(t, sh, zj)
-	w.at[sh].startTCP(nil)
-	w.at[sh].node.bounds.door.mu.Lock()
-	w.at[sh].node.bounds.door.exempt = nil // loopback shall count here
-	w.at[sh].node.bounds.door.mu.Unlock()
+	w.at[sh].startTCP(func(cfg *Config) { cfg.limitLoopback = true })
 	w.at[zj].startTCP(nil)
 	_, port, err := net.SplitHostPort(tcpAddr(t, w.at[sh]))
 	if err != nil {
@@ -179,7 +178,7 @@ func TestFloodOverTCP(t *testing.T) {
 	refused := func() int {
 		return w.at[sh].counted("turned_away_total", "reason=address-busy") + w.at[sh].counted("turned_away_total", "reason=address-rate")
 	}
-	want := 300 - pendingRoom(0)/4
+	want := 300 - 24 // the pending handshakes that one unlisted address may have
 	eventually(t, "the flood's refusals", func() bool { return refused() >= want })
 	w.listAddresses(sh, zj)
 	w.at[zj].reg.cut(leaf(0, 10))
@@ -210,7 +209,7 @@ func TestRangesOverTCP(t *testing.T) {
 	h.Peerstore().AddAddrs(w.at[sh].id, w.at[sh].host.Addrs(), peerstore.PermanentAddrTTL)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
-	if _, err := h.NewStream(ctx, w.at[sh].id, nationalConversation.id); err == nil {
+	if _, err := h.NewStream(ctx, w.at[sh].id, wire.NationalProtocol.ID); err == nil {
 		t.Error("a stream from outside the ranges = nil, want an error")
 	}
 	eventually(t, "the refusal in the metrics", func() bool { return w.at[sh].counted("turned_away_total", "reason=address") > 0 })

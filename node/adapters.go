@@ -126,14 +126,3 @@ func (e exchange) Provinces() []httpapi.ProvinceSync {
 	}
 	return all
 }
-
-// Connected counts the peers that answer.
-func (e exchange) Connected() int {
-	count := 0
-	for _, p := range e.Peers() {
-		if p.Connected {
-			count++
-		}
-	}
-	return count
-}

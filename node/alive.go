@@ -26,6 +26,6 @@ func (n *Node) alive(ctx context.Context) error {
 	reading := n.registry.Reading()
 	defer reading.Close()
 	n.registry.Leader()
-	n.federation.Peers()
+	n.federation.Connected()
 	return nil
 }

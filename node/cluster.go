@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
@@ -80,15 +81,15 @@ func (c *cluster) Mates() []string {
 }
 
 // AskUses returns the matching records of use of another member.
-func (c *cluster) AskUses(ctx context.Context, id string, q federation.UseQuestion) ([]federation.Use, error) {
-	uses, err := call[[]federation.Use](ctx, c, id, callUses, q)
+func (c *cluster) AskUses(ctx context.Context, id string, q wire.UseQuery) ([]wire.Use, error) {
+	uses, err := call[[]wire.Use](ctx, c, id, callUses, q)
 	if err != nil {
 		return nil, err
 	}
-	return uses, federation.CheckUses(uses)
+	return uses, wire.CheckUses(uses)
 }
 
-func (c *cluster) serveUses(ctx context.Context, q federation.UseQuestion) ([]federation.Use, error) {
+func (c *cluster) serveUses(ctx context.Context, q wire.UseQuery) ([]wire.Use, error) {
 	if err := q.Check(); err != nil || c.records == nil {
 		return nil, err
 	}

@@ -395,9 +395,5 @@ func (n *Node) openFederation(cfg *config.Config, passphrase []byte, metrics pro
 	if n.records != nil {
 		settings.Records = n.records
 	}
-	opened, err := federation.New(settings)
-	if taken := new(federation.ListenError); errors.As(err, &taken) {
-		return nil, fmt.Errorf("listening on %s (federation.listen): %w", taken.Addr, taken.Err)
-	}
-	return opened, err
+	return federation.New(settings)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/consensus/store"
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/records"
@@ -61,6 +61,6 @@ type clusterRecords struct {
 }
 
 // Find is httpapi.Records.
-func (c clusterRecords) Find(ctx context.Context, q federation.UseQuestion) (found []federation.Use, missing []string, err error) {
+func (c clusterRecords) Find(ctx context.Context, q wire.UseQuery) (found []wire.Use, missing []string, err error) {
 	return c.Keeper.Find(ctx, q, c.cluster)
 }

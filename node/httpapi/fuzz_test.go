@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -110,8 +110,8 @@ func FuzzUsesRequest(f *testing.F) {
 			}
 			return
 		}
-		if limit < 1 || limit > federation.MaxUses || before.Compare(federation.UsesUntil(max(in.Until, 1_800_000_000))) > 0 {
-			t.Errorf("page = %x, %d, want a place up to now and 1 to %d records", before, limit, federation.MaxUses)
+		if limit < 1 || limit > wire.MaxUses || before.Compare(wire.UsesUntil(max(in.Until, 1_800_000_000))) > 0 {
+			t.Errorf("page = %x, %d, want a place up to now and 1 to %d records", before, limit, wire.MaxUses)
 		}
 	})
 }

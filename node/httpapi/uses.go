@@ -5,7 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -17,7 +17,7 @@ type Records interface {
 	// Judged records a verdict. It neither blocks nor fails. asker is the code of the requesting authority, or "".
 	Judged(v *verdict.Verdict, asker string)
 	// Find returns the newest records in the cluster that match q. missing lists the nodes that did not respond.
-	Find(ctx context.Context, q federation.UseQuestion) (found []federation.Use, missing []string, err error)
+	Find(ctx context.Context, q wire.UseQuery) (found []wire.Use, missing []string, err error)
 	// Since returns the start of the retention period.
 	Since() trust.Time
 }
@@ -64,8 +64,8 @@ type UseReason struct {
 	EN   string `json:"en,omitzero"`
 }
 
-var useResults = map[federation.UseResult]verdict.Result{
-	federation.UseValid: verdict.Valid, federation.UseInvalid: verdict.Invalid, federation.UseIndeterminate: verdict.Indeterminate,
+var useResults = map[wire.UseResult]verdict.Result{
+	wire.UseValid: verdict.Valid, wire.UseInvalid: verdict.Invalid, wire.UseIndeterminate: verdict.Indeterminate,
 }
 
 // usesHandler looks up records of use.
@@ -104,7 +104,7 @@ func (h *usesHandler) find(c *call) error {
 	return c.writePrivateJSON(resp)
 }
 
-func showUse(u *federation.Use) Use {
+func showUse(u *wire.Use) Use {
 	shown := Use{Time: u.Time, Province: u.Verifier, Asker: u.Asker, Authority: u.Authority, Result: useResults[u.Result], Reasons: []UseReason{}}
 	for _, code := range u.Reasons {
 		zh, en, _ := verdict.Message(verdict.Code(code))
@@ -114,8 +114,8 @@ func showUse(u *federation.Use) Use {
 }
 
 // query validates a request and limits it to the credentials of issuer, unless that is empty. Errors do not repeat the request.
-func (h *usesHandler) query(in *UsesRequest, issuer string) (q federation.UseQuestion, err error) {
-	q = federation.UseQuestion{Home: cmp.Or(in.Province, h.province), Authority: issuer, From: max(in.From, 0)}
+func (h *usesHandler) query(in *UsesRequest, issuer string) (q wire.UseQuery, err error) {
+	q = wire.UseQuery{Home: cmp.Or(in.Province, h.province), Authority: issuer, From: max(in.From, 0)}
 	if q.Before, q.Limit, err = in.page(h.now()); err != nil {
 		return q, err
 	}
@@ -135,11 +135,11 @@ func (h *usesHandler) query(in *UsesRequest, issuer string) (q federation.UseQue
 }
 
 // page returns the position before which the page starts, and its maximum size.
-func (in *UsesRequest) page(now trust.Time) (before federation.UsePosition, limit uint64, err error) {
-	if limit = cmp.Or(in.Limit, defaultUses); limit > federation.MaxUses {
-		return before, 0, trust.Refuse(trust.Malformed, "limit: want 1 to %d", federation.MaxUses)
+func (in *UsesRequest) page(now trust.Time) (before wire.UsePosition, limit uint64, err error) {
+	if limit = cmp.Or(in.Limit, defaultUses); limit > wire.MaxUses {
+		return before, 0, trust.Refuse(trust.Malformed, "limit: want 1 to %d", wire.MaxUses)
 	}
-	before = federation.UsesUntil(max(cmp.Or(in.Until, now), 0))
+	before = wire.UsesUntil(max(cmp.Or(in.Until, now), 0))
 	if in.Before == "" {
 		return before, limit, nil
 	}
@@ -147,7 +147,7 @@ func (in *UsesRequest) page(now trust.Time) (before federation.UsePosition, limi
 	if err != nil || len(next) != len(before) {
 		return before, 0, trust.Refuse(trust.Malformed, "before: want the value of next in the previous page")
 	}
-	if place := federation.UsePosition(next); place.Compare(before) < 0 {
+	if place := wire.UsePosition(next); place.Compare(before) < 0 {
 		before = place
 	}
 	return before, limit, nil

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
@@ -23,8 +23,8 @@ import (
 type fakeRecords struct {
 	mu      sync.Mutex
 	judged  []string // result, asker and subject of each verdict
-	asked   []federation.UseQuestion
-	found   []federation.Use
+	asked   []wire.UseQuery
+	found   []wire.Use
 	missing []string
 }
 
@@ -34,7 +34,7 @@ func (n *fakeRecords) Judged(v *verdict.Verdict, asker string) {
 	n.judged = append(n.judged, fmt.Sprintf("%s %q %s", v.Result, asker, v.Subject))
 }
 
-func (n *fakeRecords) Find(_ context.Context, q federation.UseQuestion) ([]federation.Use, []string, error) {
+func (n *fakeRecords) Find(_ context.Context, q wire.UseQuery) ([]wire.Use, []string, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.asked = append(n.asked, q)
@@ -135,9 +135,9 @@ func TestUsesAccess(t *testing.T) {
 // TestUsesResponse checks the fields of a record, paging, and missing nodes.
 func TestUsesResponse(t *testing.T) {
 	w := open(t)
-	notes := &fakeRecords{missing: []string{"node-2"}, found: []federation.Use{{
+	notes := &fakeRecords{missing: []string{"node-2"}, found: []wire.Use{{
 		ID: [16]byte{7}, Time: 1_800_000_100, Verifier: "330000", Asker: "A", Home: sample.Code, Authority: "B", Subject: trust.Subject{9},
-		Result: federation.UseInvalid, Reasons: []string{"credential-revoked", "of-a-later-version"},
+		Result: wire.UseInvalid, Reasons: []string{"credential-revoked", "of-a-later-version"},
 	}}}
 	f := w.frontWith(t, func(cfg *Config) { cfg.Records = notes })
 	out := f.send(request{method: http.MethodPost, path: askUses, token: w.ownToken, kind: "application/json", body: `{"subject":"` + strings.Repeat("09", 32) + `","limit":1}`})

@@ -4,13 +4,13 @@ import (
 	"crypto/rand"
 	"testing"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // BenchmarkJudged is what a verdict pays for its record.
 func BenchmarkJudged(b *testing.B) {
-	k := &Keeper{metrics: newMetrics(), pending: make([]federation.Use, 0, maxPending)}
+	k := &Keeper{metrics: newMetrics(), pending: make([]wire.Use, 0, maxPending)}
 	v := judged(sh, one, verdict.Valid)
 	for b.Loop() {
 		k.Judged(v, "")
@@ -24,7 +24,7 @@ func BenchmarkJudged(b *testing.B) {
 func BenchmarkWrite(b *testing.B) {
 	k := Open(Config{Dir: b.TempDir(), Own: sh, Beliefs: noLists{}, Logger: discard})
 	defer k.Close()
-	var spare []federation.Use
+	var spare []wire.Use
 	v := judged(sh, one, verdict.Valid)
 	n := 0
 	for b.Loop() {

@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -128,7 +128,7 @@ func (d *desk) files(holding []byte) bool {
 }
 
 // ask returns what the node holds about a subject of a province, at most limit records.
-func (d *desk) ask(home trust.Province, subject trust.Subject, limit uint64) []federation.Use {
+func (d *desk) ask(home trust.Province, subject trust.Subject, limit uint64) []wire.Use {
 	d.t.Helper()
 	held, err := d.Held(d.t.Context(), about(home, subject, limit))
 	if err != nil {
@@ -137,9 +137,9 @@ func (d *desk) ask(home trust.Province, subject trust.Subject, limit uint64) []f
 	return held
 }
 
-func about(home trust.Province, subject trust.Subject, limit uint64) federation.UseQuestion {
-	return federation.UseQuestion{
-		Home: home, Subjects: []trust.Subject{subject}, Limit: limit, Before: federation.UsesUntil(trust.TimeOf(time.Now())),
+func about(home trust.Province, subject trust.Subject, limit uint64) wire.UseQuery {
+	return wire.UseQuery{
+		Home: home, Subjects: []trust.Subject{subject}, Limit: limit, Before: wire.UsesUntil(trust.TimeOf(time.Now())),
 	}
 }
 
@@ -155,9 +155,9 @@ func judged(home trust.Province, subject trust.Subject, result verdict.Result) *
 }
 
 // told is a record of another province.
-func told(verifier trust.Province, subject trust.Subject, id byte, at trust.Time) federation.Use {
-	return federation.Use{
-		ID: [16]byte{id}, Time: at, Verifier: verifier, Home: sh, Authority: police, Subject: subject, Result: federation.UseValid,
+func told(verifier trust.Province, subject trust.Subject, id byte, at trust.Time) wire.Use {
+	return wire.Use{
+		ID: [16]byte{id}, Time: at, Verifier: verifier, Home: sh, Authority: police, Subject: subject, Result: wire.UseValid,
 	}
 }
 
@@ -168,14 +168,14 @@ type provinces struct {
 	err error
 }
 
-func (p *provinces) HandOverUses(ctx context.Context, home trust.Province, uses []federation.Use) (int, error) {
+func (p *provinces) SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (int, error) {
 	p.mu.Lock()
 	err := p.err
 	p.mu.Unlock()
 	if err != nil {
 		return 0, err
 	}
-	return p.at[home].Take(ctx, uses)
+	return p.at[home].Receive(ctx, uses)
 }
 
 func (p *provinces) fail(err error) {

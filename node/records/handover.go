@@ -10,15 +10,15 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 )
 
 // Provinces takes records to their home.
 type Provinces interface {
-	// HandOverUses returns how many of the records their home keeps, once they are durable there. After an error they are
+	// SendUses returns how many of the records their home keeps, once they are durable there. After an error they are
 	// handed over again.
-	HandOverUses(ctx context.Context, home trust.Province, uses []federation.Use) (kept int, err error)
+	SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (kept int, err error)
 }
 
 // handOverAll hands over what waits until ctx ends. A province that does not answer holds up no other.
@@ -55,7 +55,7 @@ func (k *Keeper) handOverAll(ctx context.Context, to Provinces) {
 // handOver hands a province its records, the oldest first, until none waits.
 func (k *Keeper) handOver(ctx context.Context, home owner, to Provinces) error {
 	for {
-		keys, uses, err := k.store.first(home, federation.MaxUses)
+		keys, uses, err := k.store.first(home, wire.MaxUses)
 		if err != nil {
 			return err
 		}
@@ -85,15 +85,15 @@ func (k *Keeper) handOver(ctx context.Context, home owner, to Provinces) error {
 }
 
 // deliver hands records over, or keeps them where their province has come to be hosted here.
-func (k *Keeper) deliver(ctx context.Context, home trust.Province, uses []federation.Use, to Provinces) (kept int, err error) {
+func (k *Keeper) deliver(ctx context.Context, home trust.Province, uses []wire.Use, to Provinces) (kept int, err error) {
 	if signer(k.cfg.Beliefs.View(), home) == k.cfg.Own {
 		return len(uses), k.store.add(uses, func(trust.Province) bool { return true })
 	}
-	return to.HandOverUses(ctx, home, uses)
+	return to.SendUses(ctx, home, uses)
 }
 
 // first returns the first records of an owner, with their keys.
-func (s *store) first(o owner, most int) (keys [][]byte, uses []federation.Use, err error) {
+func (s *store) first(o owner, most int) (keys [][]byte, uses []wire.Use, err error) {
 	it, err := s.iterate(o[:], o.end())
 	if err != nil {
 		return nil, nil, err

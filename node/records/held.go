@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -17,7 +17,7 @@ import (
 const maxPassedOver = 1 << 16
 
 // held returns the newest records that q asks for.
-func (s *store) held(ctx context.Context, q federation.UseQuestion, now trust.Time) ([]federation.Use, error) {
+func (s *store) held(ctx context.Context, q wire.UseQuery, now trust.Time) ([]wire.Use, error) {
 	verifiers, err := s.owners(spaceKept)
 	if err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func (s *store) held(ctx context.Context, q federation.UseQuestion, now trust.Ti
 	if err != nil {
 		return nil, err
 	}
-	var found []federation.Use
+	var found []wire.Use
 	for _, verifier := range verifiers {
 		for _, subject := range q.Subjects {
 			some, err := newest(ctx, it, verifier, subject, &q, now)
@@ -40,7 +40,7 @@ func (s *store) held(ctx context.Context, q federation.UseQuestion, now trust.Ti
 }
 
 // newest returns the newest records about one subject that one province told, going back from day to day.
-func newest(ctx context.Context, it *pebble.Iterator, verifier owner, subject trust.Subject, q *federation.UseQuestion, now trust.Time) (found []federation.Use, err error) {
+func newest(ctx context.Context, it *pebble.Iterator, verifier owner, subject trust.Subject, q *wire.UseQuery, now trust.Time) (found []wire.Use, err error) {
 	day, passedOver := dayOf(now.Add(ahead)), 0
 	for day >= dayOf(q.From) && ctx.Err() == nil {
 		prefix := append(verifier.shelf(day), subject[:]...)
@@ -69,8 +69,8 @@ func newest(ctx context.Context, it *pebble.Iterator, verifier owner, subject tr
 }
 
 // merge returns the newest records, each once.
-func merge(uses []federation.Use, limit int) []federation.Use {
-	slices.SortFunc(uses, func(a, b federation.Use) int { return b.Position().Compare(a.Position()) })
-	uses = slices.CompactFunc(uses, func(a, b federation.Use) bool { return a.ID == b.ID })
+func merge(uses []wire.Use, limit int) []wire.Use {
+	slices.SortFunc(uses, func(a, b wire.Use) int { return b.Position().Compare(a.Position()) })
+	uses = slices.CompactFunc(uses, func(a, b wire.Use) bool { return a.ID == b.ID })
 	return uses[:min(len(uses), limit)]
 }

@@ -3,7 +3,7 @@ package records
 import (
 	"sync"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -22,7 +22,7 @@ type intake struct {
 }
 
 // admit counts records, unless one of the provinces that tell them has handed over most bytes before.
-func (i *intake) admit(told []federation.Use, most int64) bool {
+func (i *intake) admit(told []wire.Use, most int64) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for n := range told {
@@ -46,7 +46,7 @@ func (i *intake) reset() {
 }
 
 // size returns about how many bytes a record has before they are compressed.
-func size(u *federation.Use) int64 {
+func size(u *wire.Use) int64 {
 	n := plainSize + len(u.Asker) + len(u.Authority)
 	for _, reason := range u.Reasons {
 		n += len(reason)

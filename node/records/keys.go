@@ -3,7 +3,7 @@ package records
 import (
 	"encoding/binary"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -52,13 +52,13 @@ func dayOf(t trust.Time) uint32 { return uint32(max(t, 0) / aDay) }
 // dayIn returns the day in a key.
 func dayIn(key []byte) uint32 { return binary.BigEndian.Uint32(key[ownerSize:shelfSize]) }
 
-func keptKey(u *federation.Use) []byte {
+func keptKey(u *wire.Use) []byte {
 	key := append(ownerOf(spaceKept, u.Verifier).shelf(dayOf(u.Time)), u.Subject[:]...)
 	position := u.Position()
 	return append(key, position[:]...)
 }
 
-func waitingKey(u *federation.Use) []byte {
+func waitingKey(u *wire.Use) []byte {
 	position := u.Position()
 	return append(ownerOf(spaceWaiting, u.Home).shelf(dayOf(u.Time)), position[:]...)
 }

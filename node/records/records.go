@@ -22,7 +22,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -69,8 +69,8 @@ type Keeper struct {
 	metrics *metrics
 
 	mu      sync.Mutex
-	pending []federation.Use // not written yet
-	lost    int              // for which there was no room, since the last write
+	pending []wire.Use // not written yet
+	lost    int        // for which there was no room, since the last write
 
 	closed  bool
 	running sync.WaitGroup // what uses the store; grows only while !closed
@@ -109,11 +109,11 @@ func (k *Keeper) Judged(v *verdict.Verdict, asker string) {
 	if v.Issuer == nil || v.Subject.IsZero() {
 		return
 	}
-	u := federation.Use{
+	u := wire.Use{
 		Time: v.EvaluatedAt, Verifier: k.cfg.Own, Asker: asker, Home: v.Issuer.Province, Authority: v.Issuer.Authority,
 		Subject: v.Subject, Result: results[v.Result],
 	}
-	if n := min(len(v.Reasons), federation.MaxUseReasons); n > 0 {
+	if n := min(len(v.Reasons), wire.MaxUseReasons); n > 0 {
 		u.Reasons = make([]string, n)
 		for i := range u.Reasons {
 			u.Reasons[i] = string(v.Reasons[i].Code)
@@ -128,8 +128,8 @@ func (k *Keeper) Judged(v *verdict.Verdict, asker string) {
 	k.pending = append(k.pending, u)
 }
 
-var results = map[verdict.Result]federation.UseResult{
-	verdict.Valid: federation.UseValid, verdict.Invalid: federation.UseInvalid, verdict.Indeterminate: federation.UseIndeterminate,
+var results = map[verdict.Result]wire.UseResult{
+	verdict.Valid: wire.UseValid, verdict.Invalid: wire.UseInvalid, verdict.Indeterminate: wire.UseIndeterminate,
 }
 
 // Run writes records behind, hands those of other provinces' credentials over and removes what is too old or too much,
@@ -145,7 +145,7 @@ func (k *Keeper) Run(ctx context.Context, to Provinces) error {
 	group.Go(func() { k.tidyAll(ctx) })
 	pace := time.NewTicker(behind)
 	defer pace.Stop()
-	var spare []federation.Use
+	var spare []wire.Use
 	for {
 		select {
 		case <-pace.C:
@@ -159,7 +159,7 @@ func (k *Keeper) Run(ctx context.Context, to Provinces) error {
 
 // write writes what is pending as one group. Meanwhile spare, which is empty, takes what comes; the slice returned is the
 // next one to spare.
-func (k *Keeper) write(spare []federation.Use) []federation.Use {
+func (k *Keeper) write(spare []wire.Use) []wire.Use {
 	k.mu.Lock()
 	group, lost := k.pending, k.lost
 	k.pending, k.lost = spare, 0
@@ -188,8 +188,8 @@ func (k *Keeper) write(spare []federation.Use) []federation.Use {
 }
 
 // wellFormed leaves out records that nobody would take: one of them would hold up all others of its home.
-func (k *Keeper) wellFormed(group []federation.Use) []federation.Use {
-	good := slices.DeleteFunc(group, func(u federation.Use) bool { return u.Check() != nil })
+func (k *Keeper) wellFormed(group []wire.Use) []wire.Use {
+	good := slices.DeleteFunc(group, func(u wire.Use) bool { return u.Check() != nil })
 	k.metrics.lose(lostRefused, len(group)-len(good))
 	return good
 }
@@ -205,30 +205,30 @@ func signer(view *registry.View, home trust.Province) trust.Province {
 }
 
 // Take is federation.Records.
-func (k *Keeper) Take(_ context.Context, told []federation.Use) (int, error) {
+func (k *Keeper) Receive(_ context.Context, told []wire.Use) (int, error) {
 	if !k.begin() {
 		return 0, errClosed
 	}
 	defer k.running.Done()
 	now := k.now()
-	good := make([]federation.Use, 0, len(told))
+	good := make([]wire.Use, 0, len(told))
 	for _, u := range told {
 		if u.Time >= now.Add(-k.cfg.Keep) && u.Time <= now.Add(ahead) {
 			good = append(good, u)
 		}
 	}
 	if !k.intake.admit(good, k.cfg.MaxBytes/intakeShare) {
-		return 0, fmt.Errorf("%w: the province has handed over too many records of use for now", federation.ErrBusy)
+		return 0, fmt.Errorf("%w: the province has handed over too many records of use for now", wire.ErrBusy)
 	}
 	if err := k.store.add(good, func(trust.Province) bool { return true }); err != nil {
-		return 0, errors.Join(federation.ErrBusy, err)
+		return 0, errors.Join(wire.ErrBusy, err)
 	}
 	k.metrics.events.WithLabelValues(eventReceived).Add(float64(len(good)))
 	return len(good), nil
 }
 
 // Held is federation.Records.
-func (k *Keeper) Held(ctx context.Context, q federation.UseQuestion) ([]federation.Use, error) {
+func (k *Keeper) Held(ctx context.Context, q wire.UseQuery) ([]wire.Use, error) {
 	if !k.begin() {
 		return nil, errClosed
 	}

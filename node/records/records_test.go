@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -33,10 +33,10 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 		}
 		u := got[0]
 		if u.Time != now || u.Verifier != sh || u.Asker != welfare || u.Home != sh || u.Authority != police ||
-			u.Result != federation.UseInvalid || !slices.Equal(u.Reasons, []string{"credential-revoked"}) || u.ID == [16]byte{} {
+			u.Result != wire.UseInvalid || !slices.Equal(u.Reasons, []string{"credential-revoked"}) || u.ID == [16]byte{} {
 			t.Errorf("record %+v", u)
 		}
-		if got := d.ask(sh, two, 10); len(got) != 1 || got[0].Asker != "" || got[0].Result != federation.UseValid {
+		if got := d.ask(sh, two, 10); len(got) != 1 || got[0].Asker != "" || got[0].Result != wire.UseValid {
 			t.Errorf("records %+v, want one of a valid credential that nobody named asked about", got)
 		}
 		if got := d.ask(zj, one, 10); len(got) != 0 {
@@ -57,7 +57,7 @@ func TestStoppingLosesNothing(t *testing.T) {
 		d.run(&provinces{})
 		d.Judged(judged(sh, one, verdict.Valid), "")
 		d.close()
-		if _, err := d.Take(t.Context(), []federation.Use{told(zj, one, 1, d.Since()+1)}); !errors.Is(err, errClosed) {
+		if _, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, d.Since()+1)}); !errors.Is(err, errClosed) {
 			t.Errorf("Take after Close = %v, want %v", err, errClosed)
 		}
 		again := open(t, sh, func(cfg *Config) { cfg.FS = d.cfg.FS })
@@ -73,14 +73,14 @@ func TestPages(t *testing.T) {
 		later(200 * 24 * time.Hour)
 		d := open(t, sh, asIs)
 		now := trust.TimeOf(time.Now())
-		var all []federation.Use
+		var all []wire.Use
 		for i := range 60 {
 			verifier := []trust.Province{zj, gd, "AT"}[i%3]
 			all = append(all, told(verifier, one, byte(i+1), now-trust.Time(i/2)*3*aDay)) // pairs at one time
 			all = append(all, told(verifier, two, byte(i+1), now))
 		}
 		for range 2 { // it came twice
-			if kept, err := d.Take(t.Context(), all); kept != len(all) || err != nil {
+			if kept, err := d.Receive(t.Context(), all); kept != len(all) || err != nil {
 				t.Fatalf("Take = %d, %v, want %d", kept, err, len(all))
 			}
 		}
@@ -107,7 +107,7 @@ func TestPages(t *testing.T) {
 			t.Errorf("%d records on all pages, want 60 different ones", len(ids))
 		}
 		q = about(sh, one, 100)
-		q.From, q.Before = now-10*aDay, federation.UsesUntil(now-3*aDay)
+		q.From, q.Before = now-10*aDay, wire.UsesUntil(now-3*aDay)
 		if got, err := d.Held(t.Context(), q); err != nil || len(got) != 6 {
 			t.Errorf("%d records, %v from 3 to 10 days ago, want 6", len(got), err)
 		}
@@ -120,7 +120,7 @@ func TestTimesAreBounded(t *testing.T) {
 		later(200 * 24 * time.Hour)
 		d := open(t, sh, asIs)
 		now := trust.TimeOf(time.Now())
-		kept, err := d.Take(t.Context(), []federation.Use{told(zj, one, 1, d.Since()-1), told(zj, one, 2, now.Add(ahead)+1), told(zj, one, 3, now)})
+		kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, d.Since()-1), told(zj, one, 2, now.Add(ahead)+1), told(zj, one, 3, now)})
 		if got := d.ask(sh, one, 10); kept != 1 || err != nil || len(got) != 1 || got[0].ID[0] != 3 {
 			t.Errorf("Take = %d, %v, records %v, want the third alone", kept, err, got)
 		}
@@ -132,7 +132,7 @@ func TestHandOver(t *testing.T) {
 		home, abroad := open(t, sh, asIs), open(t, zj, asIs)
 		to := &provinces{at: map[trust.Province]*desk{sh: home}, err: errors.New("out of reach")}
 		abroad.run(to)
-		const many = federation.MaxUses + 10
+		const many = wire.MaxUses + 10
 		for range many {
 			abroad.Judged(judged(sh, one, verdict.Valid), welfare)
 		}
@@ -229,7 +229,7 @@ func (f fellows) Mates() (ids []string) {
 	return ids
 }
 
-func (f fellows) AskUses(ctx context.Context, id string, q federation.UseQuestion) ([]federation.Use, error) {
+func (f fellows) AskUses(ctx context.Context, id string, q wire.UseQuery) ([]wire.Use, error) {
 	if f[id] == nil {
 		return nil, errors.New("out of reach")
 	}
@@ -245,7 +245,7 @@ func TestFind(t *testing.T) {
 			at *desk
 			id byte
 		}{{a, 1}, {a, 2}, {b, 2}, {b, 3}} { // the answer to the second was lost, and it went to the other node as well
-			if _, err := c.at.Take(t.Context(), []federation.Use{told(zj, one, c.id, now+trust.Time(c.id)-10)}); err != nil {
+			if _, err := c.at.Receive(t.Context(), []wire.Use{told(zj, one, c.id, now+trust.Time(c.id)-10)}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -279,7 +279,7 @@ func TestNothingElseIsWritten(t *testing.T) {
 			t.Fatalf("%d records wait, %v, want 1", len(uses), err)
 		}
 		uses[0].ID = [16]byte{}
-		want := federation.Use{Time: v.EvaluatedAt, Verifier: zj, Home: sh, Authority: police, Subject: one, Result: federation.UseInvalid, Reasons: []string{"credential-revoked"}}
+		want := wire.Use{Time: v.EvaluatedAt, Verifier: zj, Home: sh, Authority: police, Subject: one, Result: wire.UseInvalid, Reasons: []string{"credential-revoked"}}
 		if got := uses[0]; !slices.Equal(got.Reasons, want.Reasons) || got.Position() != want.Position() || got.Subject != want.Subject || got.Asker != "" {
 			t.Errorf("record %+v, want %+v", got, want)
 		}

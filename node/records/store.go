@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -123,14 +123,14 @@ func (s *store) room() error {
 }
 
 // add writes records, durably and all or none: those that are kept here, and those that wait to be handed over.
-func (s *store) add(uses []federation.Use, kept func(home trust.Province) bool) error {
+func (s *store) add(uses []wire.Use, kept func(home trust.Province) bool) error {
 	if len(uses) == 0 {
 		return nil
 	}
 	if err := s.room(); err != nil {
 		return err
 	}
-	slices.SortFunc(uses, func(a, b federation.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
+	slices.SortFunc(uses, func(a, b wire.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
 	return s.commit(func(b *pebble.Batch) error {
 		for i := range uses {
 			u := &uses[i]
@@ -200,7 +200,7 @@ func (s *store) owners(space byte) (all []owner, err error) {
 	return all, errors.Join(it.Error(), it.Close())
 }
 
-func read(it *pebble.Iterator) (u federation.Use, err error) {
+func read(it *pebble.Iterator) (u wire.Use, err error) {
 	value, err := it.ValueAndErr()
 	if err == nil {
 		err = cbor.Unmarshal(value, &u)

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -26,7 +26,7 @@ func TestCrash(t *testing.T) {
 		d.run(&provinces{})
 		d.Judged(judged(sh, one, verdict.Valid), "")
 		later(2 * behind)
-		if kept, err := d.Take(t.Context(), []federation.Use{told(zj, one, 9, trust.TimeOf(time.Now()))}); kept != 1 || err != nil {
+		if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 9, trust.TimeOf(time.Now()))}); kept != 1 || err != nil {
 			t.Fatalf("Take = %d, %v", kept, err)
 		}
 		crashed := fs.CrashClone(vfs.CrashCloneCfg{})
@@ -56,7 +56,7 @@ func TestFailingDisk(t *testing.T) {
 	if got := d.counted("hutong_use_records_lost_total", lostDisk); got != 3 {
 		t.Errorf("%v records are lost for the disk, want 3", got)
 	}
-	if kept, err := d.Take(t.Context(), []federation.Use{told(zj, one, 1, trust.TimeOf(time.Now()))}); err == nil {
+	if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, trust.TimeOf(time.Now()))}); err == nil {
 		t.Errorf("Take on a disk that fails = %d, nil: it would count as kept", kept)
 	}
 	if _, err := d.Held(t.Context(), about(sh, one, 1)); err == nil {
@@ -81,11 +81,11 @@ func TestFullDisk(t *testing.T) {
 		fs := smallDisk{vfs.NewMem(), &free}
 		now := trust.TimeOf(time.Now())
 		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if kept, err := d.Take(t.Context(), []federation.Use{told(zj, one, 1, now)}); kept != 1 || err != nil {
+		if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, now)}); kept != 1 || err != nil {
 			t.Fatalf("Take = %d, %v, want 1", kept, err)
 		}
 		free--
-		if kept, err := d.Take(t.Context(), []federation.Use{told(zj, one, 2, now)}); err == nil {
+		if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 2, now)}); err == nil {
 			t.Errorf("Take on a full disk = %d, nil: it would count as kept", kept)
 		}
 		if got := d.ask(sh, one, 10); len(got) != 1 {
@@ -93,7 +93,7 @@ func TestFullDisk(t *testing.T) {
 		}
 		d.close()
 		full := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if kept, err := full.Take(t.Context(), []federation.Use{told(zj, one, 3, now)}); err == nil {
+		if kept, err := full.Receive(t.Context(), []wire.Use{told(zj, one, 3, now)}); err == nil {
 			t.Errorf("Take of a store that was not opened = %d, nil", kept)
 		}
 		full.close()
@@ -129,11 +129,11 @@ func TestDamagedStore(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if _, err := d.Take(t.Context(), []federation.Use{told(zj, one, 1, trust.TimeOf(time.Now()))}); err != nil {
+		if _, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, trust.TimeOf(time.Now()))}); err != nil {
 			t.Fatal(err)
 		}
 		locked := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if kept, err := locked.Take(t.Context(), []federation.Use{told(zj, one, 2, trust.TimeOf(time.Now()))}); err == nil {
+		if kept, err := locked.Receive(t.Context(), []wire.Use{told(zj, one, 2, trust.TimeOf(time.Now()))}); err == nil {
 			t.Errorf("Take of a store that another one holds = %d, nil, want an error", kept)
 		}
 		d.close()
@@ -149,7 +149,7 @@ func TestDamagedStore(t *testing.T) {
 			}
 		}
 		anew := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if kept, err := anew.Take(t.Context(), []federation.Use{told(zj, one, 3, trust.TimeOf(time.Now()))}); kept != 1 || err != nil {
+		if kept, err := anew.Receive(t.Context(), []wire.Use{told(zj, one, 3, trust.TimeOf(time.Now()))}); kept != 1 || err != nil {
 			t.Errorf("Take of a store begun anew = %d, %v\n%s", kept, err, anew.log)
 		}
 		if _, err := fs.Stat("records.damaged"); err != nil {
@@ -179,7 +179,7 @@ func TestRetention(t *testing.T) {
 		d := open(t, sh, asIs)
 		now := trust.TimeOf(time.Now())
 		old, recent := told(zj, one, 1, d.Since()), told(zj, one, 2, now)
-		if _, err := d.Take(t.Context(), []federation.Use{old, recent}); err != nil {
+		if _, err := d.Receive(t.Context(), []wire.Use{old, recent}); err != nil {
 			t.Fatal(err)
 		}
 		later(time.Minute)
@@ -204,15 +204,15 @@ func TestFlood(t *testing.T) {
 		later(200 * 24 * time.Hour)
 		d := open(t, sh, asIs)
 		now := trust.TimeOf(time.Now())
-		if _, err := d.Take(t.Context(), []federation.Use{told(gd, one, 1, now-100*aDay)}); err != nil {
+		if _, err := d.Receive(t.Context(), []wire.Use{told(gd, one, 1, now-100*aDay)}); err != nil {
 			t.Fatal(err)
 		}
 		for day := range trust.Time(10) {
-			flood := make([]federation.Use, federation.MaxUses)
+			flood := make([]wire.Use, wire.MaxUses)
 			for i := range flood {
 				flood[i] = told(zj, trust.Subject{byte(i), byte(i >> 8), byte(day), byte(i * 7), byte(i * 13), 1}, byte(i), now-day*aDay)
 			}
-			if _, err := d.Take(t.Context(), flood); err != nil {
+			if _, err := d.Receive(t.Context(), flood); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -248,27 +248,27 @@ func TestFloodBetweenTidyings(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
 		now := trust.TimeOf(time.Now())
-		flood := make([]federation.Use, federation.MaxUses)
+		flood := make([]wire.Use, wire.MaxUses)
 		for i := range flood {
 			flood[i] = told(zj, trust.Subject{byte(i), byte(i >> 8)}, byte(i), now)
 		}
 		var err error
 		var taken int64
 		for err == nil && taken <= d.cfg.MaxBytes {
-			if _, err = d.Take(t.Context(), flood); err == nil {
+			if _, err = d.Receive(t.Context(), flood); err == nil {
 				taken += int64(len(flood)) * size(&flood[0])
 			}
 		}
-		if !errors.Is(err, federation.ErrBusy) || taken == 0 {
-			t.Errorf("Take after %d bytes of a flood = %v, want %v", taken, err, federation.ErrBusy)
+		if !errors.Is(err, wire.ErrBusy) || taken == 0 {
+			t.Errorf("Take after %d bytes of a flood = %v, want %v", taken, err, wire.ErrBusy)
 		}
-		if kept, err := d.Take(t.Context(), []federation.Use{told(gd, one, 1, now)}); kept != 1 || err != nil {
+		if kept, err := d.Receive(t.Context(), []wire.Use{told(gd, one, 1, now)}); kept != 1 || err != nil {
 			t.Errorf("Take of another province's record = %d, %v, want 1", kept, err)
 		}
 		if err := d.tidy(t.Context(), now); err != nil {
 			t.Fatal(err)
 		}
-		if kept, err := d.Take(t.Context(), flood); kept != len(flood) || err != nil {
+		if kept, err := d.Receive(t.Context(), flood); kept != len(flood) || err != nil {
 			t.Errorf("Take after the tidying = %d, %v, want %d", kept, err, len(flood))
 		}
 	})
@@ -279,14 +279,14 @@ func TestInventedAuthority(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, asIs)
 		now := trust.TimeOf(time.Now())
-		flood := make([]federation.Use, maxPassedOver)
+		flood := make([]wire.Use, maxPassedOver)
 		for i := range flood {
 			flood[i] = told(zj, one, 0, now)
 			binary.BigEndian.PutUint32(flood[i].ID[:], uint32(i))
 			flood[i].Authority = welfare
 		}
-		for _, uses := range [][]federation.Use{flood, {told(zj, one, 1, now-1), told(gd, one, 2, now-1)}} {
-			if _, err := d.Take(t.Context(), uses); err != nil {
+		for _, uses := range [][]wire.Use{flood, {told(zj, one, 1, now-1), told(gd, one, 2, now-1)}} {
+			if _, err := d.Receive(t.Context(), uses); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/records"
@@ -100,7 +100,7 @@ func (b beliefs) View() *registry.View {
 // ownRecords are those of a cluster of one node.
 type ownRecords struct{ *records.Keeper }
 
-func (r ownRecords) Find(ctx context.Context, q federation.UseQuestion) (found []federation.Use, missing []string, err error) {
+func (r ownRecords) Find(ctx context.Context, q wire.UseQuery) (found []wire.Use, missing []string, err error) {
 	found, err = r.Held(ctx, q)
 	return found, nil, err
 }

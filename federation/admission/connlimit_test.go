@@ -1,4 +1,4 @@
-package federation
+package admission
 
 import (
 	"fmt"
@@ -19,22 +19,22 @@ func at(i int) netip.Addr {
 	return netip.AddrFrom4([4]byte{192, 0, byte(i >> 8), byte(i)})
 }
 
-type doorCounts map[string]int
+type rejections map[string]int
 
-func (c doorCounts) count(reason string) { c[reason]++ }
+func (c rejections) count(reason string) { c[reason]++ }
 
 // Every province behind one address, which no list names, comes back at once after a failure of the network: all get in.
 func TestManyPeersBehindOneAddress(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	for _, peers := range []int{25, 34, 160, 1000} {
-		counts := doorCounts{}
-		d := newDoor(0, counts.count)
-		d.follow(peers, nil)
+		counts := rejections{}
+		d := newConnLimiter(counts.count)
+		d.resize(peers, nil)
 		gateway := netip.MustParseAddr("198.51.100.7")
 		in := 0
 		for range peers { // handshakes end as fast as they come, a quarter of the room at a time
 			if p := d.enter(gateway, now); p != nil {
-				p.introduced()
+				p.authenticated()
 				in++
 			}
 		}
@@ -44,7 +44,7 @@ func TestManyPeersBehindOneAddress(t *testing.T) {
 		again := 0
 		for range peers { // each dials once more while the first connection stands, as happens when both sides dial
 			if p := d.enter(gateway, now.Add(time.Minute)); p != nil {
-				p.introduced()
+				p.authenticated()
 				again++
 			}
 		}
@@ -55,14 +55,14 @@ func TestManyPeersBehindOneAddress(t *testing.T) {
 }
 
 // The bounds follow the lists while connections stand.
-func TestDoorFollowsTheLists(t *testing.T) {
+func TestConnLimiterFollowsTheLists(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	counts := doorCounts{}
-	d := newDoor(0, counts.count)
+	counts := rejections{}
+	d := newConnLimiter(counts.count)
 	come := func(n int) (in int) {
 		for range n {
 			if p := d.enter(at(1), now); p != nil {
-				p.introduced()
+				p.authenticated()
 				in++
 			}
 			now = now.Add(time.Second)
@@ -73,23 +73,23 @@ func TestDoorFollowsTheLists(t *testing.T) {
 	if got := come(1000); got != few {
 		t.Errorf("with no peers %d connections of one address came in, want %d", got, few)
 	}
-	d.follow(400, nil)
+	d.resize(400, nil)
 	many, _, _ := d.bounds(0)
 	if got := come(1000); got != many-few || many <= few {
 		t.Errorf("with 400 peers %d more came in, want %d more", got, many-few)
 	}
-	if counts[turnedAddressBusy] != 2000-many {
-		t.Errorf("refused = %v, want %d as %s", counts, 2000-many, turnedAddressBusy)
+	if counts[ReasonAddressBusy] != 2000-many {
+		t.Errorf("refused = %v, want %d as %s", counts, 2000-many, ReasonAddressBusy)
 	}
 }
 
 // Handshakes that never end, from one address or from many, leave room for the addresses in the lists.
 func TestFloodLeavesRoom(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	counts := doorCounts{}
-	d := newDoor(0, counts.count)
+	counts := rejections{}
+	d := newConnLimiter(counts.count)
 	listed := netip.MustParseAddr("10.0.0.1")
-	d.follow(20, map[netip.Addr]int{listed: 1})
+	d.resize(20, map[netip.Addr]int{listed: 1})
 	one := 0
 	for range 10_000 {
 		if d.enter(at(0), now) != nil {
@@ -97,7 +97,7 @@ func TestFloodLeavesRoom(t *testing.T) {
 		}
 		now = now.Add(10 * time.Millisecond)
 	}
-	if want := pendingRoom(20) / 4; one != want {
+	if want := maxPending(20) / 4; one != want {
 		t.Errorf("one address holds %d handshakes, want %d", one, want)
 	}
 	all := one
@@ -106,27 +106,27 @@ func TestFloodLeavesRoom(t *testing.T) {
 			all++
 		}
 	}
-	if want := pendingRoom(20) / 2; all != want {
+	if want := maxPending(20) / 2; all != want {
 		t.Errorf("all unknown addresses hold %d handshakes, want %d", all, want)
 	}
 	p := d.enter(listed, now)
 	if p == nil {
 		t.Fatalf("a listed address was turned away during a flood: %v", counts)
 	}
-	if len(d.ways) > mostDoorways {
-		t.Errorf("doorways = %d, want at most %d", len(d.ways), mostDoorways)
+	if len(d.addrs) > maxAddrs {
+		t.Errorf("addresses = %d, want at most %d", len(d.addrs), maxAddrs)
 	}
-	if len(counts) != 1 || counts[turnedAddressBusy] == 0 {
-		t.Errorf("refused = %v, want all as %s", counts, turnedAddressBusy)
+	if len(counts) != 1 || counts[ReasonAddressBusy] == 0 {
+		t.Errorf("refused = %v, want all as %s", counts, ReasonAddressBusy)
 	}
 }
 
 // A listed address can be flooded, too: it hurts who stands there and nobody else.
 func TestFloodFromAListedAddress(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	d := newDoor(0, doorCounts{}.count)
+	d := newConnLimiter(rejections{}.count)
 	bad, good := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
-	d.follow(20, map[netip.Addr]int{bad: 1, good: 1})
+	d.resize(20, map[netip.Addr]int{bad: 1, good: 1})
 	held := 0
 	for range 1000 {
 		if d.enter(bad, now) != nil {
@@ -143,10 +143,10 @@ func TestFloodFromAListedAddress(t *testing.T) {
 }
 
 // New connections that end at once are bounded by their rate, which recovers.
-func TestDoorRate(t *testing.T) {
+func TestConnLimiterRate(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	counts := doorCounts{}
-	d := newDoor(0, counts.count)
+	counts := rejections{}
+	d := newConnLimiter(counts.count)
 	in := 0
 	for range 1000 {
 		if p := d.enter(at(0), now); p != nil {
@@ -156,8 +156,8 @@ func TestDoorRate(t *testing.T) {
 		}
 	}
 	_, _, rate := d.bounds(0)
-	if in != int(rate.burst) || counts[turnedAddressRate] != 1000-in {
-		t.Errorf("of 1000 connections at once %d came in, refused %v; want %v", in, counts, rate.burst)
+	if in != int(rate.Burst) || counts[ReasonAddressRate] != 1000-in {
+		t.Errorf("of 1000 connections at once %d came in, refused %v; want %v", in, counts, rate.Burst)
 	}
 	if d.enter(at(1), now) == nil {
 		t.Error("another address was turned away")
@@ -165,47 +165,50 @@ func TestDoorRate(t *testing.T) {
 	if d.enter(at(0), now.Add(time.Second)) == nil {
 		t.Error("an address was turned away a second after its burst")
 	}
-	if w := d.ways[subscriber.Of(at(0))]; w.open != 1 || w.pending != 1 {
-		t.Errorf("doorway has %d open, %d pending, want 1 and 1", w.open, w.pending)
+	if w := d.addrs[subscriber.Of(at(0))]; w.open != 1 || w.pending != 1 {
+		t.Errorf("address has %d open, %d pending, want 1 and 1", w.open, w.pending)
 	}
 }
 
 // Addresses that went quiet are forgotten when the room for them runs out.
-func TestDoorForgets(t *testing.T) {
+func TestConnLimiterForgets(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	d := newDoor(0, doorCounts{}.count)
-	for i := range mostDoorways {
+	d := newConnLimiter(rejections{}.count)
+	for i := range maxAddrs {
 		d.enter(netip.AddrFrom4([4]byte{20, byte(i >> 16), byte(i >> 8), byte(i)}), now).leave()
 	}
 	if d.enter(at(0), now) != nil {
-		t.Errorf("one more than %d addresses at once came in", mostDoorways)
+		t.Errorf("one more than %d addresses at once came in", maxAddrs)
 	}
-	if p := d.enter(at(0), now.Add(time.Hour)); p == nil || len(d.ways) != 1 {
-		t.Errorf("an hour later: %v with %d addresses, want in and 1", p, len(d.ways))
+	if p := d.enter(at(0), now.Add(time.Hour)); p == nil || len(d.addrs) != 1 {
+		t.Errorf("an hour later: %v with %d addresses, want in and 1", p, len(d.addrs))
 	}
 }
 
 // Through libp2p's own manager: 25 peers behind one address connect, keep two connections each, and the limits of the
 // whole system follow the lists.
 func TestResourcesFollowTheLists(t *testing.T) {
-	listed := func(n int) *admission {
-		a := &admission{peers: make(map[peer.ID]*member)}
+	listed := func(n int) *Set {
+		a := &Set{Peers: make(map[peer.ID]*Peer)}
 		for i := range n {
-			id := must(peer.IDFromPublicKey(identityOf(fmt.Sprint("behind ", i)).GetPublic()))
-			a.peers[id] = &member{addrs: []multiaddr.Multiaddr{multiaddr.StringCast(fmt.Sprintf("/ip4/10.0.%d.%d/tcp/1", i/250, i%250))}}
+			id := peer.ID(fmt.Sprint("behind ", i))
+			a.Peers[id] = &Peer{Addrs: []multiaddr.Multiaddr{multiaddr.StringCast(fmt.Sprintf("/ip4/10.0.%d.%d/tcp/1", i/250, i%250))}}
 		}
 		return a
 	}
-	counts := doorCounts{}
+	counts := rejections{}
 	a := listed(25)
-	r, err := newResources(Limits{Memory: defaultMemory, Peers: 1}, a, counts.count)
+	r, err := NewResources(false, counts.count)
+	if err == nil {
+		err = r.Resize(a)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.Close()
 	var scopes []network.ConnManagementScope
-	connect := func(a *admission) (in int) {
-		for id := range a.peers {
+	connect := func(a *Set) (in int) {
+		for id := range a.Peers {
 			for range 2 {
 				scope, err := r.OpenConnection(network.DirInbound, true, multiaddr.StringCast("/ip4/198.51.100.7/tcp/4242"))
 				if err != nil {
@@ -227,7 +230,7 @@ func TestResourcesFollowTheLists(t *testing.T) {
 		s.Done()
 	}
 	many := listed(600)
-	if err := r.follow(many); err != nil {
+	if err := r.Resize(many); err != nil {
 		t.Fatal(err)
 	}
 	systemLimit := func() (n int) {
@@ -240,8 +243,8 @@ func TestResourcesFollowTheLists(t *testing.T) {
 	if got := systemLimit(); got != 4*600 {
 		t.Errorf("limit of connections after the list grew = %d, want %d", got, 4*600)
 	}
-	if w := r.door.ways[subscriber.Of(netip.MustParseAddr("198.51.100.7"))]; w.open != 0 || w.pending != 0 {
-		t.Errorf("doorway after all ended: %d open, %d pending, want none", w.open, w.pending)
+	if w := r.limiter.addrs[subscriber.Of(netip.MustParseAddr("198.51.100.7"))]; w.open != 0 || w.pending != 0 {
+		t.Errorf("address after all ended: %d open, %d pending, want none", w.open, w.pending)
 	}
 	scopes = nil
 	if got := connect(many); got < 600 {

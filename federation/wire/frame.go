@@ -1,4 +1,4 @@
-package federation
+package wire
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 const prefixSize = 4
 
 // maxElements bounds every array of a message; the leaves of one log answer are the most.
-const maxElements = 1 << 16
+const MaxElements = 1 << 16
 
 var (
 	// encoding is core deterministic (RFC 8949 section 4.2.1), with an absent list written as an empty one.
@@ -32,7 +32,7 @@ var (
 		IndefLength:       cbor.IndefLengthForbidden,
 		TagsMd:            cbor.TagsForbidden,
 		MaxNestedLevels:   4, // the deepest message, an exchange answer, has four
-		MaxArrayElements:  maxElements,
+		MaxArrayElements:  MaxElements,
 		MaxMapPairs:       16, // the least that the library takes; no message has a map
 		UTF8:              cbor.UTF8RejectInvalid,
 		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
@@ -47,7 +47,7 @@ func mustMode[M any](mode M, err error) M {
 }
 
 // A message is one of the frames of the wire protocol.
-type message interface {
+type Message interface {
 	// limit is the most bytes of the encoded message.
 	limit() int
 	// check holds the rules about this message alone.
@@ -55,7 +55,7 @@ type message interface {
 }
 
 // encode returns the bytes of m, refusing what decode would refuse.
-func encode(m message) ([]byte, error) {
+func encode(m Message) ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, fmt.Errorf("writing a message: %w", err)
 	}
@@ -70,7 +70,7 @@ func encode(m message) ([]byte, error) {
 }
 
 // decode reads body into m, a pointer to a zero message. Only the one deterministic encoding is taken.
-func decode(body []byte, m message) error {
+func decode(body []byte, m Message) error {
 	if len(body) > m.limit() {
 		return trust.Refuse(trust.TooLarge, "message of %d bytes, want at most %d", len(body), m.limit())
 	}
@@ -91,9 +91,8 @@ func decode(body []byte, m message) error {
 }
 
 // A ledger counts memory before it is used: a stream's scope, or nothing in tests.
-type ledger interface {
+type Scope interface {
 	ReserveMemory(size int, priority uint8) error
-	ReleaseMemory(size int)
 }
 
 // memoryPriority lets frames use all of a scope's memory but the part that libp2p keeps for its own connections.
@@ -104,7 +103,7 @@ const memoryPriority = 200
 const frameCopies = 3
 
 // writeFrame writes one message with its length.
-func writeFrame(w io.Writer, m message) error {
+func Write(w io.Writer, m Message) error {
 	body, err := encode(m)
 	if err != nil {
 		return err
@@ -118,7 +117,7 @@ func writeFrame(w io.Writer, m message) error {
 // readFrame reads one message. Its size is compared with the message's limit before anything is read, memory is
 // reserved in l, and the buffer grows with what really arrives, not with what the length claims. The reservation ends
 // with the stream.
-func readFrame(r io.Reader, l ledger, m message) error {
+func Read(r io.Reader, scope Scope, m Message) error {
 	var prefix [prefixSize]byte
 	if _, err := io.ReadFull(r, prefix[:]); err != nil {
 		return fmt.Errorf("reading a frame's length: %w", err)
@@ -127,8 +126,8 @@ func readFrame(r io.Reader, l ledger, m message) error {
 	if size == 0 || size > int64(m.limit()) {
 		return trust.Refuse(trust.TooLarge, "frame of %d bytes, want 1 to %d", size, m.limit())
 	}
-	if err := l.ReserveMemory(frameCopies*int(size), memoryPriority); err != nil {
-		return fmt.Errorf("reserving %d bytes for a frame: %w", size, errors.Join(ErrBusy, err))
+	if err := Reserve(scope, frameCopies*int(size)); err != nil {
+		return err
 	}
 	var body bytes.Buffer
 	if _, err := io.CopyN(&body, r, size); err != nil {
@@ -138,4 +137,15 @@ func readFrame(r io.Reader, l ledger, m message) error {
 		return fmt.Errorf("reading a frame of %d bytes: %w", size, err)
 	}
 	return decode(body.Bytes(), m)
+}
+
+// ErrBusy is returned when a limit on memory or streams is reached. A later attempt may succeed.
+var ErrBusy = errors.New("federation is busy")
+
+// Reserve reserves memory until the scope ends. Its error wraps ErrBusy.
+func Reserve(scope Scope, size int) error {
+	if err := scope.ReserveMemory(size, memoryPriority); err != nil {
+		return fmt.Errorf("reserving %d bytes for a frame: %w", size, errors.Join(ErrBusy, err))
+	}
+	return nil
 }

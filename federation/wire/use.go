@@ -1,4 +1,4 @@
-package federation
+package wire
 
 import (
 	"bytes"
@@ -112,7 +112,7 @@ func CheckUses(uses []Use) error {
 }
 
 // A UseQuestion asks for the records about one credential.
-type UseQuestion struct {
+type UseQuery struct {
 	_         struct{} `cbor:",toarray"`
 	Home      trust.Province
 	Authority string          // only of credentials that this one issued; "": of whoever issued it
@@ -123,7 +123,7 @@ type UseQuestion struct {
 }
 
 // Check returns an error if q is malformed or exceeds a limit.
-func (q *UseQuestion) Check() error {
+func (q *UseQuery) Check() error {
 	if n := len(q.Subjects); n == 0 || n > maxSubjects {
 		return trust.Refuse(trust.Malformed, "question about %d subjects, want 1 to %d", n, maxSubjects)
 	}
@@ -134,4 +134,34 @@ func (q *UseQuestion) Check() error {
 		return trust.Refuse(trust.Malformed, "question about records of use from time %d, with an authority of %d bytes", q.From, len(q.Authority))
 	}
 	return checkProvince(q.Home)
+}
+
+// A useMessage hands records over.
+type UseRequest struct {
+	_    struct{} `cbor:",toarray"`
+	Uses []Use
+}
+
+func (*UseRequest) limit() int { return MaxUses*maxUse + overhead }
+
+func (m *UseRequest) check() error {
+	if len(m.Uses) == 0 {
+		return trust.Refuse(trust.Malformed, "no records of use")
+	}
+	return CheckUses(m.Uses)
+}
+
+// A useAnswer says how many of them are kept, durably. The others are not to be sent again.
+type UseResponse struct {
+	_    struct{} `cbor:",toarray"`
+	Kept uint64
+}
+
+func (*UseResponse) limit() int { return 64 }
+
+func (m *UseResponse) check() error {
+	if m.Kept > MaxUses {
+		return trust.Refuse(trust.Malformed, "%d records kept, want at most %d", m.Kept, MaxUses)
+	}
+	return nil
 }

@@ -2,10 +2,10 @@ package federation
 
 import (
 	"context"
-	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
@@ -20,71 +20,51 @@ type Testimony struct {
 // QueryHeads exchanges with peers of other provinces and returns what those said that answered before ctx ended. It asks
 // every connected peer; unless connected is true it also asks, of each province of which none is connected, one peer
 // after the other until one answers. What the answers bring is taken as with every exchange, in the background.
-func (n *Node) QueryHeads(ctx context.Context, connected bool) []Testimony {
-	a := n.gate.current.Load()
-	answers := make(chan Testimony)
-	turns := make(chan struct{}, greetings)
-	var group sync.WaitGroup
-	ask := func(code trust.Province, id peer.ID) bool {
-		select {
-		case turns <- struct{}{}:
-			defer func() { <-turns }()
-		case <-ctx.Done():
+func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []Testimony) {
+	var mu sync.Mutex
+	slots := semaphore.NewWeighted(parallelExchanges)
+	query := func(code trust.Province, id peer.ID) bool {
+		if slots.Acquire(ctx, 1) != nil {
 			return false
 		}
-		reply, err := n.exchangeWith(ctx, id)
+		defer slots.Release(1)
+		reply, err := n.exchanger.exchangeWith(ctx, id)
 		if err != nil {
 			return false
 		}
-		n.start(func() { n.absorb(n.ctx, id, &reply.Summary, reply.Heads) })
-		select {
-		case answers <- Testimony{Province: code, Heads: enveloped(reply.Heads)}:
-		case <-ctx.Done():
-		}
+		n.net.Go(func() { n.exchanger.process(n.net.Context(), id, &reply.Summary, reply.Heads) })
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, Testimony{Province: code, Heads: enveloped(reply.Heads)})
 		return true
 	}
-	for _, code := range a.targets {
-		ids := n.peersOf(code)
-		live := slices.DeleteFunc(slices.Clone(ids), func(id peer.ID) bool { return !n.connected(id) })
+	var group sync.WaitGroup
+	for _, code := range n.net.Admitted().Targets {
+		live := n.net.ConnectedOf(code)
 		for _, id := range live {
-			group.Go(func() { ask(code, id) })
+			group.Go(func() { query(code, id) })
 		}
 		if len(live) == 0 && !connected {
 			group.Go(func() {
-				for _, id := range ids {
-					if ask(code, id) || ctx.Err() != nil {
+				for _, id := range n.net.PeersOf(code) {
+					if query(code, id) {
 						return
 					}
 				}
 			})
 		}
 	}
-	done := make(chan struct{})
-	go func() {
-		group.Wait()
-		close(done)
-	}()
-	var heard []Testimony
-	for {
-		select {
-		case t := <-answers:
-			heard = append(heard, t)
-		case <-done:
-			return heard
-		case <-ctx.Done():
-			<-done // every stream ends with ctx
-			return heard
-		}
-	}
+	group.Wait() // every stream ends with ctx
+	return all
 }
 
 // enveloped returns the envelopes of heads that came in the compact form. What cannot be read stays as it is: it is for who
 // looks at the testimony to refuse.
 func enveloped(heads [][]byte) [][]byte {
 	all := make([][]byte, len(heads))
-	for i, carried := range heads {
-		all[i] = carried
-		if doc, err := head.ReadCompact(carried); err == nil {
+	for i, compact := range heads {
+		all[i] = compact
+		if doc, err := head.ReadCompact(compact); err == nil {
 			all[i] = doc.Raw
 		}
 	}

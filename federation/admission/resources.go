@@ -1,4 +1,4 @@
-package federation
+package admission
 
 import (
 	"errors"
@@ -17,20 +17,29 @@ import (
 
 // resources bound connections, streams and memory. libp2p's own manager counts; its bounds by address, which are fixed
 // once it is made and know no peers, are switched off, and the door stands in their place.
-type resources struct {
+type Resources struct {
 	network.ResourceManager
-	door   *door
-	limits Limits
+	limiter       *connLimiter
+	limitLoopback bool
 }
 
 // errDoor is what libp2p sees of a connection that the door turned away; it is counted there.
-var errDoor = errors.New("too many connections from this address")
+var errConnLimit = errors.New("too many connections from this address")
 
-func newResources(limits Limits, a *admission, refused func(reason string)) (*resources, error) {
+const (
+	// maxMemory bounds all frames and connection buffers, in bytes. One peer may use a quarter, which must fit the largest frame.
+	maxMemory = 512 << 20
+	// plannedPeers is the number of peers that the system limits allow for when the lists name fewer.
+	plannedPeers = 160
+)
+
+// NewResources returns the limits for an empty Set. It calls rejected with the reason for each rejected connection. The limits by
+// address apply to loopback only if limitLoopback is set: a local attacker needs no network to do harm.
+func NewResources(limitLoopback bool, rejected func(reason string)) (*Resources, error) {
 	everything := func(prefix string) []rcmgr.NetworkPrefixLimit {
 		return []rcmgr.NetworkPrefixLimit{{Network: netip.MustParsePrefix(prefix), ConnCount: math.MaxInt}}
 	}
-	manager, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(concreteLimits(limits, len(a.peers))),
+	manager, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(concreteLimits(0)),
 		rcmgr.WithMetricsDisabled(), // libp2p's own figures are enough
 		rcmgr.WithNetworkPrefixLimit(everything("0.0.0.0/0"), everything("::/0")),
 		rcmgr.WithConnRateLimiters(new(rate.Limiter)), // no limit
@@ -38,43 +47,41 @@ func newResources(limits Limits, a *admission, refused func(reason string)) (*re
 	if err != nil {
 		return nil, fmt.Errorf("setting the limits of libp2p: %w", err)
 	}
-	r := &resources{ResourceManager: manager, door: newDoor(len(a.peers), refused), limits: limits}
-	r.door.follow(len(a.peers), a.addresses())
-	return r, nil
+	return &Resources{ResourceManager: manager, limiter: newConnLimiter(rejected), limitLoopback: limitLoopback}, nil
 }
 
 // concreteLimits returns libp2p's limits for so many listed peers.
-func concreteLimits(limits Limits, peers int) rcmgr.ConcreteLimitConfig {
-	conns := 4 * max(peers, limits.Peers)
-	pending := pendingRoom(peers)
+func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
+	conns := 4 * max(peers, plannedPeers)
+	pending := maxPending(peers)
 	return rcmgr.PartialLimitConfig{
 		System: rcmgr.ResourceLimits{
 			Conns: rcmgr.LimitVal(conns + pending), ConnsInbound: rcmgr.LimitVal(conns), ConnsOutbound: rcmgr.LimitVal(conns),
 			FD:      rcmgr.LimitVal(conns + pending),
 			Streams: rcmgr.LimitVal(16 * conns), StreamsInbound: rcmgr.LimitVal(8 * conns), StreamsOutbound: rcmgr.LimitVal(8 * conns),
-			Memory: rcmgr.LimitVal64(limits.Memory),
+			Memory: maxMemory,
 		},
 		Transient: rcmgr.ResourceLimits{
 			Conns: rcmgr.LimitVal(2 * pending), ConnsInbound: rcmgr.LimitVal(pending), ConnsOutbound: rcmgr.LimitVal(pending),
 			FD:      rcmgr.LimitVal(2 * pending),
 			Streams: rcmgr.LimitVal(4 * pending), StreamsInbound: rcmgr.LimitVal(2 * pending), StreamsOutbound: rcmgr.LimitVal(2 * pending),
-			Memory: rcmgr.LimitVal64(limits.Memory / 8),
+			Memory: maxMemory / 8,
 		},
 		PeerDefault: rcmgr.ResourceLimits{
 			Conns: 8, ConnsInbound: 8, ConnsOutbound: 8, FD: 8,
 			Streams: 192, StreamsInbound: 128, StreamsOutbound: 128,
-			Memory: rcmgr.LimitVal64(limits.Memory / 4),
+			Memory: maxMemory / 4,
 		},
-		ProtocolDefault:     rcmgr.ResourceLimits{Memory: rcmgr.LimitVal64(limits.Memory)},
-		ProtocolPeerDefault: rcmgr.ResourceLimits{Memory: rcmgr.LimitVal64(limits.Memory / 4)},
-		Stream:              rcmgr.ResourceLimits{Memory: rcmgr.LimitVal64(limits.Memory / 4)},
+		ProtocolDefault:     rcmgr.ResourceLimits{Memory: maxMemory},
+		ProtocolPeerDefault: rcmgr.ResourceLimits{Memory: maxMemory / 4},
+		Stream:              rcmgr.ResourceLimits{Memory: maxMemory / 4},
 	}.Build(rcmgr.DefaultLimits.AutoScale())
 }
 
 // follow sets the bounds for the peers that are admitted now, without a restart.
-func (r *resources) follow(a *admission) error {
-	r.door.follow(len(a.peers), a.addresses())
-	limiter := rcmgr.NewFixedLimiter(concreteLimits(r.limits, len(a.peers)))
+func (r *Resources) Resize(a *Set) error {
+	r.limiter.resize(len(a.Peers), a.addresses())
+	limiter := rcmgr.NewFixedLimiter(concreteLimits(len(a.Peers)))
 	set := func(limit rcmgr.Limit) func(network.ResourceScope) error {
 		return func(scope network.ResourceScope) error {
 			bounded, ok := scope.(rcmgr.ResourceScopeLimiter)
@@ -89,7 +96,7 @@ func (r *resources) follow(a *admission) error {
 }
 
 // OpenConnection books a connection. One from outside has to come through the door first.
-func (r *resources) OpenConnection(direction network.Direction, usesFD bool, endpoint multiaddr.Multiaddr) (network.ConnManagementScope, error) {
+func (r *Resources) OpenConnection(direction network.Direction, usesFD bool, endpoint multiaddr.Multiaddr) (network.ConnManagementScope, error) {
 	if direction != network.DirInbound {
 		return r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
 	}
@@ -97,38 +104,41 @@ func (r *resources) OpenConnection(direction network.Direction, usesFD bool, end
 	if !ok {
 		return nil, fmt.Errorf("connection from %s: it has no IP address", endpoint)
 	}
-	through := r.door.enter(addr, time.Now())
-	if through == nil {
-		return nil, errDoor
+	if addr.IsLoopback() && !r.limitLoopback {
+		return r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
+	}
+	conn := r.limiter.enter(addr, time.Now())
+	if conn == nil {
+		return nil, errConnLimit
 	}
 	scope, err := r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
 	if err != nil {
-		r.door.refused(turnedAddressBusy)
-		through.leave()
+		r.limiter.rejected(ReasonAddressBusy)
+		conn.leave()
 		return nil, err
 	}
-	return &doorScope{scope, through}, nil
+	return &inboundScope{scope, conn}, nil
 }
 
 // A doorScope tells the door what becomes of its connection.
-type doorScope struct {
+type inboundScope struct {
 	network.ConnManagementScope
-	passage *passage
+	conn *inbound
 }
 
 // SetPeer is called once the handshake has shown who is there and the gate has let it in.
-func (s *doorScope) SetPeer(id peer.ID) error {
+func (s *inboundScope) SetPeer(id peer.ID) error {
 	err := s.ConnManagementScope.SetPeer(id)
 	if err == nil {
-		s.passage.introduced()
+		s.conn.authenticated()
 	}
 	return err
 }
 
 // Done ends the connection; libp2p may call it more than once.
-func (s *doorScope) Done() {
+func (s *inboundScope) Done() {
 	s.ConnManagementScope.Done()
-	s.passage.leave()
+	s.conn.leave()
 }
 
 // addressOf returns the IP address that a multiaddress begins with.

@@ -1,4 +1,8 @@
-package federation
+// Package admission decides which peers may connect to a node and how much they may use.
+//
+// A Set is derived from the adopted lists alone. The Gate enforces it on connections, Resources limits connections and memory, and
+// Budgets and StreamCounts limit streams. docs/formats/federation.md lists the limits.
+package admission
 
 import (
 	"net/netip"
@@ -16,25 +20,24 @@ import (
 const maxPeers = 64
 
 // An admission says who may connect and for whom they speak. It does not change once made.
-type admission struct {
-	own     trust.Province
-	listed  bool // a list of the own province names this node
-	peers   map[peer.ID]*member
-	byCode  map[trust.Province][]peer.ID // in the order of the lists, entry peers first; without this node
-	targets []trust.Province             // whose clusters get our heads, in ascending order
+type Set struct {
+	Listed     bool // a list of the own province names this node
+	Peers      map[peer.ID]*Peer
+	ByProvince map[trust.Province][]peer.ID // in the order of the lists, entry peers first; without this node
+	Targets    []trust.Province             // whose clusters get our heads, in ascending order
 }
 
 // A member is an admitted peer.
-type member struct {
-	addrs []multiaddr.Multiaddr
+type Peer struct {
+	Addrs []multiaddr.Multiaddr
 	// provinces that name it; what it tells is put down to the first. A peer can speak for several: a host's nodes are
 	// named by those it hosts, too.
-	provinces []trust.Province
+	Provinces []trust.Province
 	// account is what its streams are booked on: the clusters behind the provinces that name it, all of them together.
 	// Nobody but they can put a peer on it, so who names another's node spends nothing of that other's.
-	account account
+	Account Account
 	// vouched: the cluster's records or the national list name it; then trust lists don't change its account.
-	vouched bool
+	entry bool
 }
 
 // admit derives the admission from a view. It admits the peers that the national list or an adopted trust list names for an admitted
@@ -43,8 +46,8 @@ type member struct {
 // A province may name any peer in its trust list. That peer may then speak for the province, and other provinces that name the same
 // peer lose nothing. Peers that the own province names are never admitted, because the nodes of a cluster use the Raft port. Thus a
 // removed node gets nothing here, and an own node cannot count as another province.
-func admit(view *registry.View, own trust.Province, self peer.ID) *admission {
-	a := &admission{own: own, peers: make(map[peer.ID]*member), byCode: make(map[trust.Province][]peer.ID)}
+func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
+	a := &Set{Peers: make(map[peer.ID]*Peer), ByProvince: make(map[trust.Province][]peer.ID)}
 	if view.National == nil {
 		return a
 	}
@@ -53,7 +56,7 @@ func admit(view *registry.View, own trust.Province, self peer.ID) *admission {
 		for _, p := range peers {
 			if id, err := peer.Decode(p.ID); err == nil {
 				barred[id] = true
-				a.listed = a.listed || id == self && code == own
+				a.Listed = a.Listed || id == self && code == own
 			}
 		}
 	}
@@ -69,8 +72,8 @@ func admit(view *registry.View, own trust.Province, self peer.ID) *admission {
 	for _, entry := range foreign {
 		a.addListed(entry.Peers, entry, barred)
 	}
-	for _, m := range a.peers {
-		m.vouched = true
+	for _, m := range a.Peers {
+		m.entry = true
 	}
 	if p := view.Provinces[own]; p != nil && p.List != nil {
 		bar(own, p.List.Peers)
@@ -80,16 +83,16 @@ func admit(view *registry.View, own trust.Province, self peer.ID) *admission {
 		if p := view.Provinces[entry.Code]; p != nil && p.List != nil && !p.ListKeysRevoked {
 			a.addListed(p.List.Peers, entry, barred)
 		}
-		if entry.Signer() == entry.Code && len(a.byCode[entry.Code]) > 0 {
-			a.targets = append(a.targets, entry.Code)
+		if entry.Signer() == entry.Code && len(a.ByProvince[entry.Code]) > 0 {
+			a.Targets = append(a.Targets, entry.Code)
 		}
 	}
-	slices.Sort(a.targets)
+	slices.Sort(a.Targets)
 	return a
 }
 
 // addListed adds the peers that a list names for a province, except the barred ones.
-func (a *admission) addListed(peers []national.Peer, entry *national.Province, barred map[peer.ID]bool) {
+func (a *Set) addListed(peers []national.Peer, entry *national.Province, barred map[peer.ID]bool) {
 	for _, listed := range peers[:min(len(peers), maxPeers)] {
 		id, err := peer.Decode(listed.ID)
 		if err != nil || barred[id] {
@@ -106,49 +109,41 @@ func (a *admission) addListed(peers []national.Peer, entry *national.Province, b
 }
 
 // add adds a peer that speaks for a province, whose heads signer's cluster signs.
-func (a *admission) add(id peer.ID, addrs []multiaddr.Multiaddr, code, signer trust.Province) {
-	m := a.peers[id]
+func (a *Set) add(id peer.ID, addrs []multiaddr.Multiaddr, code, signer trust.Province) {
+	m := a.Peers[id]
 	if m == nil {
-		m = new(member)
-		a.peers[id] = m
+		m = new(Peer)
+		a.Peers[id] = m
 	}
 	for _, addr := range addrs {
-		if !multiaddr.Contains(m.addrs, addr) {
-			m.addrs = append(m.addrs, addr)
+		if !multiaddr.Contains(m.Addrs, addr) {
+			m.Addrs = append(m.Addrs, addr)
 		}
 	}
-	if !m.vouched {
-		m.account = m.account.with(signer)
+	if !m.entry {
+		m.Account = m.Account.with(signer)
 	}
-	if !slices.Contains(m.provinces, code) {
-		m.provinces = append(m.provinces, code)
-		a.byCode[code] = append(a.byCode[code], id)
+	if !slices.Contains(m.Provinces, code) {
+		m.Provinces = append(m.Provinces, code)
+		a.ByProvince[code] = append(a.ByProvince[code], id)
 	}
-}
-
-// peer returns what is known of id; nil when it is not admitted, or there is no admission.
-func (a *admission) peer(id peer.ID) *member {
-	if a == nil {
-		return nil
-	}
-	return a.peers[id]
 }
 
 // home returns the province that what id tells is put down to, and whether id is admitted at all.
-func (a *admission) home(id peer.ID) (trust.Province, bool) {
-	m := a.peers[id]
+func (a *Set) Home(id peer.ID) (trust.Province, bool) {
+	m := a.Peers[id]
 	if m == nil {
 		return "", false
 	}
-	return m.provinces[0], true
+	return m.Provinces[0], true
 }
 
 // addresses returns the IP addresses under which peers are listed, with how many peers each. Names are not looked up.
-func (a *admission) addresses() map[netip.Addr]int {
+func (a *Set) addresses() map[netip.Addr]int {
 	known := make(map[netip.Addr]int)
-	for _, m := range a.peers {
+	for _, m := range a.Peers {
 		seen := make(map[netip.Addr]bool)
-		for _, listed := range m.addrs {
+		for _, listed := range m.Addrs {
 			if addr, ok := addressOf(listed); ok && !seen[addr] {
 				seen[addr] = true
 				known[addr]++
@@ -160,13 +155,13 @@ func (a *admission) addresses() map[netip.Addr]int {
 
 // mayDial reports whether id is listed at addr, or under a name with the same port. What a peer says of itself counts
 // for nothing: it could name any machine.
-func (a *admission) mayDial(id peer.ID, addr multiaddr.Multiaddr) bool {
-	m := a.peers[id]
+func (a *Set) mayDial(id peer.ID, addr multiaddr.Multiaddr) bool {
+	m := a.Peers[id]
 	if m == nil {
 		return false
 	}
 	_, port := multiaddr.SplitFirst(addr)
-	for _, listed := range m.addrs {
+	for _, listed := range m.Addrs {
 		if listed.Equal(addr) {
 			return true
 		}
@@ -189,7 +184,7 @@ func isName(c *multiaddr.Component) bool {
 }
 
 // speaksFor reports whether id is one of code's own peers.
-func (a *admission) speaksFor(id peer.ID, code trust.Province) bool {
-	m := a.peers[id]
-	return m != nil && slices.Contains(m.provinces, code)
+func (a *Set) SpeaksFor(id peer.ID, code trust.Province) bool {
+	m := a.Peers[id]
+	return m != nil && slices.Contains(m.Provinces, code)
 }

@@ -1,0 +1,58 @@
+package admission
+
+import (
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/hutong-project/hutong/federation/wire"
+)
+
+// Bytes count as well, and a province cannot have more by having more peers.
+func TestBudgetOfBytesAndProvinces(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	var b Budgets
+	ids := make([]peer.ID, 20)
+	for i := range ids {
+		ids[i] = peer.ID(string(rune('a' + i)))
+	}
+	if !b.Begin(ids[0], "310000", now) {
+		t.Fatal("a first stream was refused")
+	}
+	b.Charge(ids[0], "310000", int64(peerBytes.Burst)+1, now)
+	if b.Begin(ids[0], "310000", now) {
+		t.Error("a stream was begun by a peer whose bytes are spent")
+	}
+	if !b.Begin(ids[1], "310000", now) || !b.Begin(ids[2], "330000", now) {
+		t.Error("another peer was refused")
+	}
+	if !b.Begin(ids[0], "310000", now.Add(time.Second)) {
+		t.Error("a second later the peer is still refused")
+	}
+	for _, id := range ids[1:5] {
+		b.Charge(id, "310000", int64(peerBytes.Burst), now)
+	}
+	if b.Begin(ids[10], "310000", now) {
+		t.Error("a province whose bytes are spent got more by another peer")
+	}
+	if !b.Begin(ids[11], "330000", now) {
+		t.Error("another province was refused")
+	}
+	b.Prune(&Set{Peers: map[peer.ID]*Peer{ids[3]: {Account: "310000"}, ids[19]: {Account: "330000"}}})
+	if len(b.of) != 3 { // one peer, two provinces
+		t.Errorf("budgets kept = %d, want 3", len(b.of))
+	}
+}
+
+func TestStreamCountsAreReleased(t *testing.T) {
+	var counts StreamCounts
+	p := wire.Protocol{PerPeer: 1, PerAccount: 1}
+	leave, _ := counts.Enter(p, "a", "310000")
+	if _, ok := counts.Enter(p, "b", "310000"); ok {
+		t.Error("Enter() beyond the account's limit = true, want false")
+	}
+	if leave(); len(counts.open) != 0 {
+		t.Errorf("counts after the stream ended = %v, want none", counts.open)
+	}
+}

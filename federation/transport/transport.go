@@ -1,0 +1,152 @@
+// Package transport connects a node to the admitted peers of other provinces over libp2p.
+//
+// It bounds every stream in time, bytes and number, records how each peer responds, and ranks peers as sources. It does not interpret
+// messages.
+package transport
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
+	"github.com/multiformats/go-multiaddr"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/federation/admission"
+)
+
+// ErrClosed is returned by operations that Close interrupted or that started after it.
+var ErrClosed = errors.New("federation is closed")
+
+// Config configures a Transport. federation.Config describes the fields of the same name.
+type Config struct {
+	Identity   crypto.PrivKey
+	Listen     []string
+	Allow      []netip.Prefix
+	NetworkKey *[32]byte
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+	Rejected   func(reason string) // counts a rejected connection or stream
+
+	Host          host.Host // for tests: replaces the TCP host
+	LimitLoopback bool      // for tests: see admission.NewResources
+}
+
+// A Transport owns the libp2p host and the goroutines that use it. It is safe for concurrent use.
+type Transport struct {
+	host      host.Host
+	gate      *admission.Gate
+	resources *admission.Resources // nil with Config.Host
+	budgets   admission.Budgets
+	streams   admission.StreamCounts
+	log       *slog.Logger
+	rejected  func(reason string)
+
+	ctx    context.Context
+	cancel context.CancelFunc // called under mu
+
+	mu      sync.Mutex
+	running sync.WaitGroup // grows only until ctx is canceled
+	peers   map[peer.ID]PeerState
+}
+
+// Open starts listening. It rejects all peers until Admit is called.
+func Open(cfg Config) (t *Transport, err error) {
+	t = &Transport{
+		host: cfg.Host, gate: admission.NewGate(cfg.Allow, cfg.Rejected), log: cfg.Logger, rejected: cfg.Rejected,
+		peers: make(map[peer.ID]PeerState),
+	}
+	if t.host == nil {
+		if t.resources, err = admission.NewResources(cfg.LimitLoopback, cfg.Rejected); err != nil {
+			return nil, err
+		}
+		if t.host, err = newHost(cfg, t.gate, t.resources); err != nil {
+			return nil, errors.Join(err, t.resources.Close())
+		}
+	}
+	t.ctx, t.cancel = context.WithCancel(context.Background())
+	return t, nil
+}
+
+// Host returns the libp2p host.
+func (t *Transport) Host() host.Host { return t.host }
+
+// Context returns a context that Close cancels.
+func (t *Transport) Context() context.Context { return t.ctx }
+
+// Close closes all connections and waits for all streams and for the goroutines that Go started. It may be called again.
+func (t *Transport) Close() error {
+	t.mu.Lock()
+	t.cancel()
+	t.mu.Unlock()
+	err := t.host.Close()
+	t.running.Wait()
+	return err
+}
+
+// begin registers work that Close waits for. If it returns true, the caller must call t.running.Done.
+func (t *Transport) begin() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.ctx.Err() != nil {
+		return false
+	}
+	t.running.Add(1)
+	return true
+}
+
+// Go runs fn in a new goroutine, or returns false after Close. fn must return when Context is canceled.
+func (t *Transport) Go(fn func()) bool {
+	if !t.begin() {
+		return false
+	}
+	go func() {
+		defer t.running.Done()
+		fn()
+	}()
+	return true
+}
+
+// Admitted returns the admitted peers.
+func (t *Transport) Admitted() *admission.Set { return t.gate.Admitted() }
+
+// Admit replaces the admitted peers and disconnects all others. Calls must not overlap.
+func (t *Transport) Admit(a *admission.Set) {
+	store := t.host.Peerstore()
+	for id, old := range t.gate.Swap(a).Peers {
+		if p := a.Peers[id]; p == nil || !slices.EqualFunc(old.Addrs, p.Addrs, multiaddr.Multiaddr.Equal) {
+			store.ClearAddrs(id) // another machine may have the old address now
+		}
+	}
+	for id, p := range a.Peers {
+		store.AddAddrs(id, p.Addrs, peerstore.PermanentAddrTTL)
+	}
+	if t.resources != nil {
+		if err := t.resources.Resize(a); err != nil {
+			t.log.Error("cannot adjust the network limits to the lists", "error", err)
+		}
+	}
+	t.budgets.Prune(a)
+	t.Sweep()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.peers, func(id peer.ID, _ PeerState) bool { return a.Peers[id] == nil })
+}
+
+// Sweep disconnects peers that are not admitted. Such a peer may have connected while Admit was running.
+func (t *Transport) Sweep() {
+	for _, id := range t.host.Network().Peers() {
+		if t.Admitted().Peers[id] == nil {
+			t.log.Info("disconnecting a peer that is not admitted", "peer", id)
+			_ = t.host.Network().ClosePeer(id)
+		}
+	}
+}

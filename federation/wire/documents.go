@@ -1,0 +1,223 @@
+package wire
+
+import (
+	"cmp"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/characters"
+	"github.com/hutong-project/hutong/trust/compaction"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/tokenstatus"
+)
+
+// A nationalRequest asks for the chain of national lists from a number on.
+type NationalRequest struct {
+	_    struct{} `cbor:",toarray"`
+	From uint64
+}
+
+func (*NationalRequest) limit() int { return 64 }
+
+func (m *NationalRequest) check() error { return checkIntegers(m.From) }
+
+// A nationalAnswer holds consecutive lists from the number asked for on, as many as fit; none: not held.
+type NationalResponse struct {
+	_     struct{} `cbor:",toarray"`
+	Lists [][]byte
+}
+
+func (*NationalResponse) limit() int { return ChainBytes + MaxElements*5 + overhead }
+
+func (m *NationalResponse) check() error {
+	return checkItems("national list", m.Lists, national.MaxBytes)
+}
+
+// A listRequest asks for one trust list.
+type ListRequest struct {
+	_        struct{} `cbor:",toarray"`
+	Province trust.Province
+	Digest   trust.Digest
+}
+
+func (*ListRequest) limit() int { return 64 }
+
+func (m *ListRequest) check() error { return checkProvince(m.Province) }
+
+// A listAnswer holds the envelope asked for; empty: not held.
+type ListResponse struct {
+	_    struct{} `cbor:",toarray"`
+	List []byte
+}
+
+func (*ListResponse) limit() int { return list.MaxBytes + overhead }
+
+func (*ListResponse) check() error {
+	return nil
+}
+
+// A logRequest asks for the leaves [Index·2^Level, (Index+1)·2^Level) of one generation of a province's log, and for
+// their inclusion path in the tree of its first Size leaves.
+type LogRequest struct {
+	_            struct{} `cbor:",toarray"`
+	Province     trust.Province
+	Generation   uint64
+	Size         uint64
+	Level, Index uint64
+}
+
+func (*LogRequest) limit() int { return 64 }
+
+func (m *LogRequest) check() error {
+	if err := checkIntegers(m.Generation, m.Size, m.Index); err != nil {
+		return err
+	}
+	if m.Level > MaxLevel || m.Index >= m.Size>>m.Level {
+		return trust.Refuse(trust.Malformed, "subtree %d of level %d in a log of %d leaves, want one within, of level %d at most", m.Index, m.Level, m.Size, MaxLevel)
+	}
+	return checkProvince(m.Province)
+}
+
+// A logAnswer holds the leaves asked for, or those of the largest subtree that starts with them and fits, and the path
+// of that subtree. No leaves: not held.
+type LogResponse struct {
+	_      struct{} `cbor:",toarray"`
+	Level  uint64
+	Leaves [][]byte
+	Path   []trust.Digest
+}
+
+func (*LogResponse) limit() int {
+	return LeavesBytes + MaxElements*5 + maxPath*(trust.HashSize+2) + overhead
+}
+
+func (m *LogResponse) check() error {
+	if len(m.Leaves) == 0 {
+		if m.Level != 0 || len(m.Path) != 0 {
+			return trust.Refuse(trust.Malformed, "answer without leaves has level %d and a path of %d hashes", m.Level, len(m.Path))
+		}
+		return nil
+	}
+	if m.Level > MaxLevel || len(m.Leaves) != 1<<m.Level {
+		return trust.Refuse(trust.Malformed, "%d leaves in a subtree of level %d", len(m.Leaves), m.Level)
+	}
+	if len(m.Path) > maxPath {
+		return trust.Refuse(trust.Malformed, "path of %d hashes, want at most %d", len(m.Path), maxPath)
+	}
+	return checkItems("leaf", m.Leaves, maxLeaf)
+}
+
+// A compactionRequest asks for the statement that started a generation of a province's log.
+type CompactionRequest struct {
+	_          struct{} `cbor:",toarray"`
+	Province   trust.Province
+	Generation uint64
+}
+
+func (*CompactionRequest) limit() int { return 64 }
+
+func (m *CompactionRequest) check() error {
+	return cmp.Or(checkIntegers(m.Generation), checkProvince(m.Province))
+}
+
+// A compactionAnswer holds the envelope asked for; empty: not held.
+type CompactionResponse struct {
+	_         struct{} `cbor:",toarray"`
+	Statement []byte
+}
+
+func (*CompactionResponse) limit() int { return compaction.MaxBytes + overhead }
+
+func (*CompactionResponse) check() error {
+	return nil
+}
+
+// maxEvidence is the limit of a file with one proof: two leaves of the largest size, two heads, two paths, in base64.
+const maxEvidence = 3 << 20
+
+// An evidenceRequest asks for the proof that a province contradicted itself in a session.
+type EvidenceRequest struct {
+	_        struct{} `cbor:",toarray"`
+	Province trust.Province
+	Session  uint64
+}
+
+func (*EvidenceRequest) limit() int { return 64 }
+
+func (m *EvidenceRequest) check() error {
+	return cmp.Or(checkIntegers(m.Session), checkProvince(m.Province))
+}
+
+// An evidenceAnswer holds an evidence file with that one proof; empty: not held.
+type EvidenceResponse struct {
+	_    struct{} `cbor:",toarray"`
+	File []byte
+}
+
+func (*EvidenceResponse) limit() int { return maxEvidence + overhead }
+
+func (*EvidenceResponse) check() error { return nil }
+
+// A statusListRequest asks for the newest copy of a status list of a province.
+type StatusListRequest struct {
+	_        struct{} `cbor:",toarray"`
+	Province trust.Province
+	Address  string
+	Held     trust.Digest // SM3 of the asker's copy; zero: it has none
+}
+
+func (*StatusListRequest) limit() int { return tokenstatus.MaxAddress + 64 }
+
+func (m *StatusListRequest) check() error {
+	if len(m.Address) > tokenstatus.MaxAddress || !characters.ValidHTTPS(m.Address) {
+		return trust.Refuse(trust.Malformed, "the address of a status list is no https address of at most %d bytes", tokenstatus.MaxAddress)
+	}
+	return checkProvince(m.Province)
+}
+
+// A statusListAnswer holds the copy; empty: there is none, or it is the asker's.
+type StatusListResponse struct {
+	_    struct{} `cbor:",toarray"`
+	List []byte
+}
+
+func (*StatusListResponse) limit() int { return tokenstatus.MaxSize + overhead }
+
+func (m *StatusListResponse) check() error {
+	if n := len(m.List); n > tokenstatus.MaxSize {
+		return trust.Refuse(trust.TooLarge, "a status list of %d bytes, at most %d", n, tokenstatus.MaxSize)
+	}
+	return nil
+}
+
+// A subjectKeyRequest asks for the subject key of a province with that SM3.
+type SubjectKeyRequest struct {
+	_        struct{} `cbor:",toarray"`
+	Province trust.Province
+	Digest   trust.Digest
+}
+
+func (*SubjectKeyRequest) limit() int { return 64 }
+
+func (m *SubjectKeyRequest) check() error {
+	if m.Digest.IsZero() {
+		return trust.Refuse(trust.Malformed, "digest of a subject key is all zero")
+	}
+	return checkProvince(m.Province)
+}
+
+// A subjectKeyAnswer holds the key asked for; empty: not held, or not one that the province's list names.
+type SubjectKeyResponse struct {
+	_   struct{} `cbor:",toarray"`
+	Key []byte
+}
+
+func (*SubjectKeyResponse) limit() int { return 64 }
+
+func (m *SubjectKeyResponse) check() error {
+	if n := len(m.Key); n != 0 && n != statuslog.SubjectKeySize {
+		return trust.Refuse(trust.Malformed, "subject key of %d bytes, want %d", n, statuslog.SubjectKeySize)
+	}
+	return nil
+}

@@ -1,0 +1,341 @@
+package wire
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"reflect"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
+)
+
+// samples holds one of every message, with its bytes as docs/formats/federation.md has them.
+var samples = []struct {
+	m    Message
+	want string
+}{
+	{&Push{Head: []byte{1}, List: []byte{2, 3}, Generation: 4, From: 500, Leaves: [][]byte{{6}}}, "854101420203041901f4814106"},
+	{&Push{Head: []byte{1}}, "85410140000080"},
+	{&PushResponse{Outcome: Refused, Code: "rollback", Detail: "head 3"}, "830368726f6c6c6261636b66686561642033"},
+	{&Summary{NationalSequence: 7, NationalDigest: trust.Digest{0xaa}, Provinces: []ProvinceSummary{{Province: "310000", Session: 1, Sequence: 2, Digest: trust.Digest{0xbb}, Generation: 0, Size: 9}}, Reads: 1},
+		"84075820aa" + strings.Repeat("00", 31) + "8186663331303030300102" + "5820bb" + strings.Repeat("00", 31) + "000901"},
+	{&ExchangeResponse{Summary: Summary{Reads: 1}, Heads: [][]byte{{1}}, Time: 1000}, "8384005820" + strings.Repeat("00", 32) + "80018141011903e8"},
+	{&ExchangeRest{}, "8180"},
+	{&NationalRequest{From: 3}, "8103"},
+	{&NationalResponse{Lists: [][]byte{{1}, {2}}}, "818241014102"},
+	{&ListRequest{Province: "AT", Digest: trust.Digest{1}}, "82624154582001" + strings.Repeat("00", 31)},
+	{&ListResponse{List: []byte{1}}, "814101"},
+	{&CompactionRequest{Province: "310000", Generation: 1}, "8266333130303030" + "01"},
+	{&CompactionResponse{Statement: []byte{1}}, "814101"},
+	{&LogRequest{Province: "310000", Generation: 1, Size: 300, Level: 5, Index: 2}, "8566333130303030" + "0119012c0502"},
+	{&LogResponse{Level: 1, Leaves: [][]byte{{1}, {2}}, Path: []trust.Digest{{0xcc}}}, "830182410141028" + "15820cc" + strings.Repeat("00", 31)},
+	{&LogResponse{}, "83008080"},
+	{&EvidenceRequest{Province: "310000", Session: 2}, "826633313030303002"},
+	{&EvidenceResponse{File: []byte{1}}, "814101"},
+	{&SubjectKeyRequest{Province: "AT", Digest: trust.Digest{1}}, "82624154582001" + strings.Repeat("00", 31)},
+	{&UseRequest{Uses: []Use{sampleUse}}, "8181" + sampleUseBytes},
+	{&UseResponse{Kept: 1}, "8101"},
+	{&SubjectKeyResponse{}, "8140"},
+	{&StatusListRequest{Province: "AT", Address: "https://a.example/1", Held: trust.Digest{1}}, "836241547368747470733a2f2f612e6578616d706c652f31582001" + strings.Repeat("00", 31)},
+	{&StatusListResponse{List: []byte{1, 2}}, "81420102"},
+	{&SubjectKeyResponse{Key: bytes.Repeat([]byte{7}, 32)}, "815820" + strings.Repeat("07", 32)},
+}
+
+const sampleUseBytes = "8950070000000000000000000000000000001a6b49d200663333303030307231313333303030303030323438323336354166333130303030723131333130303030303032343230303834595820090000000000000000000000000000000000000000000000000000000000000002817263726564656e7469616c2d7265766f6b6564"
+
+func TestMessagesRoundTrip(t *testing.T) {
+	for _, s := range samples {
+		var wire bytes.Buffer
+		if err := Write(&wire, s.m); err != nil {
+			t.Errorf("writeFrame(%T) = %v", s.m, err)
+			continue
+		}
+		if got := hex.EncodeToString(wire.Bytes()[prefixSize:]); got != s.want {
+			t.Errorf("bytes of %T = %s, want %s", s.m, got, s.want)
+		}
+		back := reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message)
+		if err := Read(&wire, noScope{}, back); err != nil {
+			t.Errorf("readFrame(%T) = %v", s.m, err)
+			continue
+		}
+		again, err := encode(back)
+		if err != nil || hex.EncodeToString(again) != s.want {
+			t.Errorf("bytes of %T read and written = %x, %v; want %s", s.m, again, err, s.want)
+		}
+	}
+}
+
+// The page that specifies the wire shows exactly these bytes.
+func TestPageHasTheBytes(t *testing.T) {
+	raw, err := os.ReadFile("../../docs/formats/federation.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := strings.NewReplacer(" ", "", "\n", "").Replace(string(raw))
+	for _, s := range samples {
+		if !strings.Contains(page, s.want) {
+			t.Errorf("docs/formats/federation.md lacks the bytes of %T: %s", s.m, s.want)
+		}
+		if limit := grouped(s.m.limit()); !strings.Contains(string(raw), "at most "+limit+" bytes") {
+			t.Errorf("docs/formats/federation.md lacks the limit of %T: %s bytes", s.m, limit)
+		}
+	}
+}
+
+// grouped writes n with a comma before every three digits.
+func grouped(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
+	}
+	return fmt.Sprintf("%s,%03d", grouped(n/1000), n%1000)
+}
+
+// A chain of many small lists fills its answer and still fits.
+func TestManySmallListsFit(t *testing.T) {
+	m := &NationalResponse{Lists: Fit(make2(1<<20, make([]byte, 100)), ChainBytes)}
+	if body, err := encode(m); err != nil || len(body) < ChainBytes {
+		t.Errorf("answer of %d lists of 100 bytes = %d bytes, %v; want a full one", len(m.Lists), len(body), err)
+	}
+}
+
+// No other byte string than the one encoding is taken: every cut, every appended byte, and every changed byte either is
+// refused or reads as another message with exactly these bytes.
+func TestMessagesHaveOneEncoding(t *testing.T) {
+	for _, s := range samples {
+		body := must(encode(s.m))
+		fresh := func() Message { return reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message) }
+		for i := range body {
+			if err := decode(body[:i], fresh()); err == nil {
+				t.Errorf("decode(%T cut to %d bytes) = nil, want an error", s.m, i)
+			}
+		}
+		if err := decode(append(body[:len(body):len(body)], 0), fresh()); err == nil {
+			t.Errorf("decode(%T and a byte) = nil, want an error", s.m)
+		}
+		for i := range body {
+			for bit := range 8 {
+				changed := bytes.Clone(body)
+				changed[i] ^= 1 << bit
+				m := fresh()
+				if decode(changed, m) != nil {
+					continue
+				}
+				if again, err := encode(m); err != nil || !bytes.Equal(again, changed) {
+					t.Errorf("decode(%x) as %T is taken and written as %x, %v", changed, m, again, err)
+				}
+			}
+		}
+	}
+}
+
+func TestMessagesAreChecked(t *testing.T) {
+	big := uint64(1) << 53
+	for name, m := range map[string]Message{
+		"push without a head":           &Push{},
+		"push with a large head":        &Push{Head: make([]byte, head.MaxBytes+1)},
+		"push with large extras":        &Push{Head: []byte{1}, List: make([]byte, MaxAttached), Leaves: [][]byte{{1}}},
+		"push with an empty leaf":       &Push{Head: []byte{1}, Leaves: [][]byte{{}}},
+		"push with a large number":      &Push{Head: []byte{1}, From: big},
+		"answer 0":                      &PushResponse{},
+		"answer 5":                      &PushResponse{Outcome: 5},
+		"answer with odd code":          &PushResponse{Outcome: Refused, Code: "No Way"},
+		"answer with long detail":       &PushResponse{Outcome: Refused, Detail: strings.Repeat("x", MaxDetail+1)},
+		"summary out of order":          &Summary{Provinces: []ProvinceSummary{{Province: "330000"}, {Province: "310000"}}},
+		"summary with a province twice": &Summary{Provinces: []ProvinceSummary{{Province: "330000"}, {Province: "330000"}}},
+		"summary of no province":        &Summary{Provinces: []ProvinceSummary{{Province: "33"}}},
+		"summary of too many":           &Summary{Provinces: make([]ProvinceSummary, MaxProvinces+1)},
+		"summary with large number":     &Summary{Provinces: []ProvinceSummary{{Province: "330000", Size: big}}},
+		"exchange with empty head":      &ExchangeRest{Heads: [][]byte{{}}},
+		"exchange with large head":      &ExchangeRest{Heads: [][]byte{make([]byte, head.MaxBytes+1)}},
+		"exchange with many heads":      &ExchangeRest{Heads: make2(MaxProvinces+1, []byte{1})},
+		"exchange with bad summary":     &ExchangeResponse{Summary: Summary{NationalSequence: big}},
+		"exchange with a large time":    &ExchangeResponse{Time: big},
+		"national from a large number":  &NationalRequest{From: big},
+		"national with an empty list":   &NationalResponse{Lists: [][]byte{{}}},
+		"list of nobody":                &ListRequest{Province: "x"},
+		"subtree beyond the log":        &LogRequest{Province: "310000", Size: 4, Level: 1, Index: 2},
+		"subtree partly beyond":         &LogRequest{Province: "310000", Size: 3, Level: 1, Index: 1},
+		"subtree of an empty log":       &LogRequest{Province: "310000"},
+		"subtree too large":             &LogRequest{Province: "310000", Size: 1 << 20, Level: MaxLevel + 1},
+		"subtree of level 2^50":         &LogRequest{Province: "310000", Size: 1 << 20, Level: 1 << 50},
+		"log of a large size":           &LogRequest{Province: "310000", Size: big},
+		"leaves of nobody":              &LogRequest{Size: 1},
+		"leaf too large":                &LogResponse{Leaves: [][]byte{make([]byte, maxLeaf+1)}},
+		"empty leaf":                    &LogResponse{Leaves: [][]byte{{}}},
+		"three leaves of level 1":       &LogResponse{Level: 1, Leaves: [][]byte{{1}, {2}, {3}}},
+		"leaves of level 2^50":          &LogResponse{Level: 1 << 50, Leaves: [][]byte{{1}}},
+		"path without leaves":           &LogResponse{Path: make([]trust.Digest, 1)},
+		"path too long":                 &LogResponse{Leaves: [][]byte{{1}}, Path: make([]trust.Digest, maxPath+1)},
+		"no uses":                       &UseRequest{},
+		"too many uses":                 &UseRequest{Uses: slices.Repeat([]Use{sampleUse}, MaxUses+1)},
+		"use without a time":            &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Time = 0 })}},
+		"use before 1970":               &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Time = -1 })}},
+		"use without a result":          &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Result = 0 })}},
+		"use with result 4":             &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Result = 4 })}},
+		"use of nobody's credential":    &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Authority = "" })}},
+		"use of no subject":             &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Subject = trust.Subject{} })}},
+		"use with a long asker":         &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Asker = strings.Repeat("x", maxAuthority+1) })}},
+		"use at no province":            &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Verifier = "" })}},
+		"use of no province's":          &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Home = "x" })}},
+		"use with an odd reason":        &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Reasons = []string{"张三"} })}},
+		"use with many reasons":         &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Reasons = slices.Repeat([]string{"expired"}, MaxUseReasons+1) })}},
+		"more kept than were sent":      &UseResponse{Kept: MaxUses + 1},
+	} {
+		err := m.check()
+		if _, refused := trust.AsRefusal(err); !refused {
+			t.Errorf("check of %s = %v, want a refusal", name, err)
+		}
+		if body, err := encoding.Marshal(m); err == nil {
+			fresh := reflect.New(reflect.TypeOf(m).Elem()).Interface().(Message)
+			if decode(body, fresh) == nil {
+				t.Errorf("decode of %s = nil, want an error", name)
+			}
+		}
+	}
+}
+
+// The longest record that is taken fits into what a message reckons with.
+func TestLongUsesFit(t *testing.T) {
+	long := changedUse(func(u *Use) {
+		u.Time, u.Asker, u.Authority = maxInteger, strings.Repeat("x", maxAuthority), strings.Repeat("x", maxAuthority)
+		u.Reasons = slices.Repeat([]string{strings.Repeat("x", maxCode)}, MaxUseReasons)
+	})
+	if _, err := encode(&UseRequest{Uses: slices.Repeat([]Use{long}, MaxUses)}); err != nil {
+		t.Errorf("encode of %d records of the largest size = %v", MaxUses, err)
+	}
+}
+
+// The claimed size is not allocated before it arrives, and is refused before anything is read when it is too large.
+func TestFrameSizeIsCheckedFirst(t *testing.T) {
+	r := &countingReader{r: bytes.NewReader([]byte{0x7f, 0xff, 0xff, 0xff, 1, 2, 3})}
+	err := Read(r, noScope{}, new(NationalRequest))
+	if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.TooLarge || r.n != prefixSize {
+		t.Errorf("readFrame of 2 GiB = %v after %d bytes, want too-large after %d", err, r.n, prefixSize)
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	err = Read(bytes.NewReader([]byte{0, 0xf0, 0, 0, 1}), noScope{}, new(ListResponse))
+	runtime.ReadMemStats(&after)
+	if got := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, io.ErrUnexpectedEOF) || got > 1<<20 {
+		t.Errorf("a frame that claims 15 MiB and brings one byte = %v with %d bytes allocated, want io.ErrUnexpectedEOF with few", err, got)
+	}
+	err = Read(bytes.NewReader([]byte{0, 0, 0, 2, 0x81, 3}), fullScope{}, new(NationalRequest))
+	if !errors.Is(err, ErrBusy) {
+		t.Errorf("readFrame without memory left = %v, want ErrBusy", err)
+	}
+}
+
+func TestClip(t *testing.T) {
+	for _, test := range []struct {
+		s    string
+		max  int
+		want string
+	}{{"abc", 5, "abc"}, {"abcdef", 3, "abc"}, {"省份", 4, "省"}, {"a\xffb", 5, "ab"}, {"", 3, ""}} {
+		if got := Clip(test.s, test.max); got != test.want {
+			t.Errorf("clip(%q, %d) = %q, want %q", test.s, test.max, got, test.want)
+		}
+	}
+}
+
+func FuzzMessages(f *testing.F) {
+	for i, s := range samples {
+		f.Add(byte(i), must(encode(s.m)))
+	}
+	f.Add(byte(0), bytes.Repeat([]byte{0x81}, 1000))
+	f.Fuzz(func(t *testing.T, kind byte, body []byte) {
+		m := reflect.New(reflect.TypeOf(samples[int(kind)%len(samples)].m).Elem()).Interface().(Message)
+		if decode(body, m) != nil {
+			return
+		}
+		if again, err := encode(m); err != nil || !bytes.Equal(again, body) {
+			t.Errorf("decode(%x) as %T is taken and written as %x, %v", body, m, again, err)
+		}
+	})
+}
+
+func FuzzReadFrame(f *testing.F) {
+	for _, s := range samples {
+		var wire bytes.Buffer
+		_ = Write(&wire, s.m)
+		f.Add(wire.Bytes())
+	}
+	f.Fuzz(func(t *testing.T, wire []byte) {
+		for _, s := range samples {
+			m := reflect.New(reflect.TypeOf(s.m).Elem()).Interface().(Message)
+			r := bytes.NewReader(wire)
+			if Read(r, noScope{}, m) == nil && r.Len() == len(wire) {
+				t.Errorf("readFrame as %T took nothing and succeeded", m)
+			}
+		}
+	})
+}
+
+type noScope struct{}
+
+func (noScope) ReserveMemory(int, uint8) error { return nil }
+
+type fullScope struct{}
+
+func (fullScope) ReserveMemory(int, uint8) error { return errors.New("limit reached") }
+
+type countingReader struct {
+	r io.Reader
+	n int
+}
+
+func (c *countingReader) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.n += n
+	return n, err
+}
+
+func TestBadUseQuestions(t *testing.T) {
+	for what, q := range map[string]UseQuery{
+		"question about no subject":    {Home: "310000", Limit: 1},
+		"question about many subjects": {Home: "310000", Limit: 1, Subjects: make([]trust.Subject, maxSubjects+1)},
+		"question for no uses":         {Home: "310000", Subjects: make([]trust.Subject, 1)},
+		"question for too many uses":   {Home: "310000", Subjects: make([]trust.Subject, 1), Limit: MaxUses + 1},
+		"question about nobody's":      {Subjects: make([]trust.Subject, 1), Limit: 1},
+		"question from a large time":   {Home: "310000", Subjects: make([]trust.Subject, 1), Limit: 1, From: maxInteger + 1},
+	} {
+		if q.Check() == nil {
+			t.Errorf("Check(%s) = nil, want an error", what)
+		}
+	}
+}
+
+// sampleUse is the record that the page shows: 330000 found a credential of 310000 revoked.
+var sampleUse = Use{
+	ID: [16]byte{7}, Time: 1800000000, Verifier: "330000", Asker: "11330000002482365A", Home: "310000", Authority: "11310000002420084Y",
+	Subject: trust.Subject{9}, Result: UseInvalid, Reasons: []string{"credential-revoked"},
+}
+
+func changedUse(change func(*Use)) Use {
+	u := sampleUse
+	change(&u)
+	return u
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func make2(n int, item []byte) [][]byte {
+	items := make([][]byte, n)
+	for i := range items {
+		items[i] = item
+	}
+	return items
+}

@@ -1,0 +1,161 @@
+package wire
+
+import (
+	"cmp"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
+)
+
+// An answer says what became of a pushed head.
+type Outcome uint64
+
+const (
+	Accepted Outcome = 1 // adopted by the receiver's cluster, durably
+	Have     Outcome = 2 // the receiver holds this head or a later one of the same province
+	Refused  Outcome = 3 // a check failed; code says which
+	Retry    Outcome = 4 // could not be decided now
+)
+
+// String returns the name of a valid outcome.
+func (o Outcome) String() string {
+	return [...]string{Accepted: "accepted", Have: "have", Refused: "refused", Retry: "retry"}[o]
+}
+
+// A pushMessage carries a head of the pusher's own or hosted province. List and leaves are a gift: they spare the
+// receiver from asking when the pusher guessed rightly what it lacks.
+type Push struct {
+	_          struct{} `cbor:",toarray"`
+	Head       []byte   // in the compact form, or the envelope
+	List       []byte   // envelope of the trust list that the head pins; empty: not sent
+	Generation uint64
+	From       uint64   // index of the first of Leaves in the log
+	Leaves     [][]byte // up to the head's log size; empty: not sent
+}
+
+func (*Push) limit() int { return head.MaxBytes + MaxAttached + MaxElements*5 }
+
+func (m *Push) check() error {
+	if len(m.Head) == 0 || len(m.Head) > head.MaxBytes {
+		return trust.Refuse(trust.TooLarge, "pushed head of %d bytes, want 1 to %d", len(m.Head), head.MaxBytes)
+	}
+	extras := len(m.List)
+	for _, leaf := range m.Leaves {
+		if len(leaf) == 0 {
+			return trust.Refuse(trust.Malformed, "pushed leaf is empty")
+		}
+		extras += len(leaf)
+	}
+	if extras > MaxAttached {
+		return trust.Refuse(trust.TooLarge, "pushed list and leaves of %d bytes, want at most %d", extras, MaxAttached)
+	}
+	return checkIntegers(m.Generation, m.From)
+}
+
+// A pushAnswer is what the receiver says to a pushMessage.
+type PushResponse struct {
+	_       struct{} `cbor:",toarray"`
+	Outcome Outcome
+	Code    string // with answerRefused, a trust.RefusalCode
+	Detail  string
+}
+
+func (*PushResponse) limit() int { return overhead }
+
+func (m *PushResponse) check() error {
+	if m.Outcome < Accepted || m.Outcome > Retry {
+		return trust.Refuse(trust.Malformed, "answer %d to a head, want 1 to 4", m.Outcome)
+	}
+	return checkReason(m.Code, m.Detail)
+}
+
+// A provinceSummary is one line of what a cluster holds.
+type ProvinceSummary struct {
+	_          struct{} `cbor:",toarray"`
+	Province   trust.Province
+	Session    uint64
+	Sequence   uint64
+	Digest     trust.Digest // of the head's payload
+	Generation uint64       // of the log that the head pins
+	Size       uint64
+}
+
+// A summary says what a cluster holds, in ascending order of province.
+type Summary struct {
+	_                struct{} `cbor:",toarray"`
+	NationalSequence uint64
+	NationalDigest   trust.Digest
+	Provinces        []ProvinceSummary
+	Reads            uint64 // the newest format version by whose rules the node judges
+}
+
+func (*Summary) limit() int { return MaxProvinces*128 + overhead }
+
+func (m *Summary) check() error {
+	if len(m.Provinces) > MaxProvinces {
+		return trust.Refuse(trust.TooLarge, "summary of %d provinces, want at most %d", len(m.Provinces), MaxProvinces)
+	}
+	for i, p := range m.Provinces {
+		if !p.Province.Valid() {
+			return trust.Refuse(trust.Malformed, "summary names %.20q, which is no province code", string(p.Province))
+		}
+		if i > 0 && m.Provinces[i-1].Province >= p.Province {
+			return trust.Refuse(trust.Malformed, "summary is not in ascending order of province")
+		}
+		if err := checkIntegers(p.Session, p.Sequence, p.Generation, p.Size); err != nil {
+			return err
+		}
+	}
+	return checkIntegers(m.NationalSequence, m.Reads)
+}
+
+// An exchangeAnswer is the answerer's own summary with the heads that the asker lacks, in the
+// compact form or as envelopes, and what its clock says.
+type ExchangeResponse struct {
+	_       struct{} `cbor:",toarray"`
+	Summary Summary
+	Heads   [][]byte
+	Time    uint64 // milliseconds since 1970-01-01T00:00:00Z
+}
+
+func (*ExchangeResponse) limit() int {
+	return (*Summary).limit(nil) + (*ExchangeRest).limit(nil)
+}
+
+func (m *ExchangeResponse) check() error {
+	if err := m.Summary.check(); err != nil {
+		return err
+	}
+	return cmp.Or(checkHeads(m.Heads), checkIntegers(m.Time))
+}
+
+// An exchangeRest is the heads that the answerer lacks, in the same form.
+type ExchangeRest struct {
+	_     struct{} `cbor:",toarray"`
+	Heads [][]byte
+}
+
+// exchangeBytes bounds the heads of one message; one that does not fit comes with a later exchange.
+const ExchangeBytes = 1 << 20
+
+func (*ExchangeRest) limit() int     { return ExchangeBytes + MaxProvinces*5 + overhead }
+func (m *ExchangeRest) check() error { return checkHeads(m.Heads) }
+
+func checkReason(code, detail string) error {
+	if len(code) > maxCode || len(detail) > MaxDetail {
+		return trust.Refuse(trust.TooLarge, "reason of %d and %d bytes, want at most %d and %d", len(code), len(detail), maxCode, MaxDetail)
+	}
+	for _, c := range []byte(code) {
+		if c != '-' && (c < 'a' || c > 'z') {
+			return trust.Refuse(trust.Malformed, "code %.40q, want small letters and hyphens", code)
+		}
+	}
+	return nil
+}
+
+func checkHeads(heads [][]byte) error {
+	if len(heads) > MaxProvinces {
+		return trust.Refuse(trust.TooLarge, "%d heads, want at most %d", len(heads), MaxProvinces)
+	}
+	return checkItems("head", heads, head.MaxBytes)
+}

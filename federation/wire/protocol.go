@@ -1,0 +1,35 @@
+// Package wire defines the protocols and messages between provinces, as specified in docs/formats/federation.md.
+//
+// Each message has one accepted encoding and a size limit that is checked before it is read. The package verifies no signatures.
+package wire
+
+import (
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/protocol"
+)
+
+// A Protocol is a libp2p protocol and the limits on its streams.
+type Protocol struct {
+	ID protocol.ID
+	// Timeout bounds the lifetime of a stream on both sides.
+	Timeout time.Duration
+	// FirstByte bounds the wait for the first byte of the response, so that a silent peer is replaced early. Zero means Timeout.
+	FirstByte time.Duration
+	// PerPeer and PerAccount bound the open inbound streams of one peer and of all peers of one account.
+	PerPeer, PerAccount int
+}
+
+// The protocols. An incompatible change gets a new number.
+var (
+	HeadProtocol       = Protocol{"/hutong/head/2", 15 * time.Second, 0, 8, 16}
+	ExchangeProtocol   = Protocol{"/hutong/exchange/3", 10 * time.Second, 4 * time.Second, 2, 8}
+	NationalProtocol   = Protocol{"/hutong/national/1", 20 * time.Second, 4 * time.Second, 2, 8}
+	ListProtocol       = Protocol{"/hutong/list/1", 30 * time.Second, 4 * time.Second, 2, 8}
+	LogProtocol        = Protocol{"/hutong/log/1", 20 * time.Second, 4 * time.Second, 4, 16}
+	CompactionProtocol = Protocol{"/hutong/compaction/1", 30 * time.Second, 4 * time.Second, 2, 8}
+	EvidenceProtocol   = Protocol{"/hutong/evidence/1", 20 * time.Second, 4 * time.Second, 2, 8}
+	SubjectKeyProtocol = Protocol{"/hutong/subject-key/1", 10 * time.Second, 4 * time.Second, 2, 8}
+	StatusListProtocol = Protocol{"/hutong/status-list/1", 20 * time.Second, 4 * time.Second, 2, 8}
+	UseProtocol        = Protocol{"/hutong/use/1", 20 * time.Second, 15 * time.Second, 2, 8} // responds after a durable write
+)
