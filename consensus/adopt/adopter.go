@@ -1,7 +1,8 @@
-// Package adopt turns what comes signed from outside into commands: national lists, trust lists, batches of status events, and what other
-// provinces publish. The leader verifies all of it before it proposes anything, so that applying a command compares and stores, and no more.
+// Package adopt turns signed input into commands: national lists, trust lists, status batches and the updates of other provinces. The
+// leader verifies everything before it proposes a command, so that apply only compares and stores.
 //
-// Any node takes what comes, with a Client, and hands it to the leader, whose Adopter does not rely on what that node found out.
+// Any node accepts input through a Client and forwards it to the leader's Adopter. The Adopter reuses checks made in its own process
+// (see head.Verified), but never those of a forwarding node.
 package adopt
 
 import (
@@ -15,47 +16,46 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 )
 
-// Config is what an Adopter needs of its node.
+// Config contains the dependencies of an Adopter.
 type Config struct {
-	Own         trust.Province // whose registry it is
+	Own         trust.Province // this cluster's province
 	Pin         trust.Digest   // of the first national list
 	PublicLists string         // see consensus.Config
 	Now         func() trust.Time
 	Source      *reading.Source
 
-	// Write proposes the command that verify makes of the newest reading; nil: there is nothing to do. When the state has moved meanwhile verify
-	// is called again.
+	// Write calls verify with the newest reading and proposes the resulting command, unless it is nil. It retries if the state has moved.
 	Write func(ctx context.Context, verify func(*reading.Reading) (any, error)) (state.Reply, error)
 	// Propose proposes a command that needs no verification.
 	Propose func(ctx context.Context, command any) (state.Reply, error)
-	// NoticeLost looks whether a head is of the own province, which has lost it.
+	// NoticeLost starts recovery if this cluster signed the head and has lost it.
 	NoticeLost func(context.Context, *head.Document) error
 }
 
-// An Adopter verifies what came from outside and proposes it. Its node must lead. It may be used by many goroutines.
+// An Adopter verifies input and proposes it. It runs on the leader and is safe for concurrent use.
 type Adopter struct {
-	cfg        Config
-	updating   sync.Map      // by province, a chan struct{} that is full while an update is adopted
-	placing    chan struct{} // held while places in status lists are given
-	evaluating evaluating
-	baseless   baselessQuota
-	badLeaves  state.BadLeaves
+	cfg       Config
+	updating  sync.Map      // by province, a chan struct{} that is full while an update is adopted
+	placing   chan struct{} // full while places in status lists are assigned
+	evaluator evaluator
+	baseless  baselessQuota
+	badLeaves state.BadLeaves
 }
 
 // New returns an adopter.
 func New(cfg Config) *Adopter {
-	return &Adopter{cfg: cfg, placing: make(chan struct{}, 1), evaluating: evaluating{turn: make(chan struct{}, 1), known: map[evaluated]list.Findings{}}}
+	return &Adopter{cfg: cfg, placing: make(chan struct{}, 1), evaluator: evaluator{turn: make(chan struct{}, 1), known: map[findingsKey]list.Findings{}}}
 }
 
-// A Client has the leader, wherever it is, adopt what came from outside. It may be used by many goroutines.
+// A Client submits input to the leader from any node. It is safe for concurrent use.
 type Client struct {
 	own    trust.Province
 	now    func() trust.Time
 	source *reading.Source
-	hand   func(context.Context, Input) (state.Reply, error)
+	submit func(context.Context, Input) (state.Reply, error)
 }
 
-// NewClient returns a client. hand has the leader do what an input asks for, and may repeat it; what it refuses is an error.
-func NewClient(own trust.Province, now func() trust.Time, source *reading.Source, hand func(context.Context, Input) (state.Reply, error)) *Client {
-	return &Client{own, now, source, hand}
+// NewClient returns a client. submit delivers an input to the leader, possibly more than once, and returns a refusal as an error.
+func NewClient(own trust.Province, now func() trust.Time, source *reading.Source, submit func(context.Context, Input) (state.Reply, error)) *Client {
+	return &Client{own, now, source, submit}
 }

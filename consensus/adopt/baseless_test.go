@@ -8,10 +8,10 @@ import (
 
 const own, foreign trust.Province = "330000", "310000"
 
-// What was taken is forgotten at the pace of the trickle.
+// The quota refills at baselessRate.
 func TestBaselessQuota(t *testing.T) {
 	var b baselessQuota
-	if err := b.take(foreign, BaselessBurst, 1000); err != nil {
+	if err := b.charge(foreign, BaselessBurst, 1000); err != nil {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
@@ -26,7 +26,7 @@ func TestBaselessQuota(t *testing.T) {
 		{foreign, 10 * baselessRate, 1010, ""},
 		{foreign, 1, 1009, trust.Baseless}, // a clock that went back
 	} {
-		if got := codeOf(b.take(test.code, test.bytes, test.at)); got != test.want {
+		if got := codeOf(b.charge(test.code, test.bytes, test.at)); got != test.want {
 			t.Errorf("take(%s, %d) at %d = %q, want %q", test.code, test.bytes, test.at, got, test.want)
 		}
 	}

@@ -12,10 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// AppendBatch appends a batch that an authority signed to the own log and returns where it stands. It may be repeated:
-// the same bytes give the same receipt. Refusals: those of statuslog.ReadBatch and Batch.CheckNew, NotReady, ForeignProvince,
-// UnknownAuthority, UnknownKey, BadSignature, FromFuture, and a *NumberError for another number than the one
-// expected.
+// AppendBatch appends an authority's signed batch to this province's log. It is idempotent: the same bytes give the same receipt.
+// Refusals: those of statuslog.ReadBatch, Batch.CheckNew and SignedBatch.VerifyUnder, NotReady, ForeignProvince, FromFuture, and
+// *state.NumberError.
 func (c *Client) AppendBatch(ctx context.Context, signed []byte) (state.Receipt, error) {
 	s, err := statuslog.ReadBatch(signed)
 	if err != nil {
@@ -26,7 +25,7 @@ func (c *Client) AppendBatch(ctx context.Context, signed []byte) (state.Receipt,
 
 // AppendSigned is AppendBatch for a batch that the caller has already parsed.
 func (c *Client) AppendSigned(ctx context.Context, s *statuslog.SignedBatch) (state.Receipt, error) {
-	reply, err := c.hand(ctx, Input{Kind: KindBatch, Raws: [][]byte{s.Raw}, batch: s})
+	reply, err := c.submit(ctx, Input{Kind: KindBatch, Raws: [][]byte{s.Raw}, batch: s})
 	if err != nil {
 		return state.Receipt{}, fmt.Errorf("appending a batch: %w", err)
 	}
@@ -41,7 +40,7 @@ func (a *Adopter) appendBatch(ctx context.Context, in *Input) (_ state.Reply, er
 		}
 	}
 	if s.Operator {
-		return state.Reply{}, trust.Refuse(trust.UnknownKey, "batch %d of %s says that the operator signed it: those are made by the cluster alone", s.Number, s.Authority)
+		return state.Reply{}, trust.Refuse(trust.UnknownKey, "batch %d of %s claims the operator's signature: only the cluster creates such batches", s.Number, s.Authority)
 	}
 	return a.cfg.Write(ctx, func(d *reading.Reading) (any, error) {
 		verified, err := a.verifyBatch(d.View, s)

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// PlanCompaction returns the statement that drops from the own log, as far as the last head pins it, all that may go.
-// retention is in seconds. Nil: nothing may. It reads the whole log. Refusals: NotReady, and Malformed for the retention.
+// PlanCompaction returns a statement that drops all eligible leaves from the published part of this province's log, or nil if there are
+// none. It reads the whole log. retention is in seconds. Refusals: NotReady, and Malformed for a bad retention.
 func (c *Client) PlanCompaction(retention uint64) (*compaction.Statement, error) {
 	d := c.source.Reading()
 	defer d.Close()
@@ -30,10 +30,9 @@ func (c *Client) PlanCompaction(retention uint64) (*compaction.Statement, error)
 	return s, nil
 }
 
-// Compact starts the next generation of the own log as a signed statement says, and returns the index of a Raft entry with which
-// it is in force. Every node of the cluster checks the statement against the log and makes the generation, beside all
-// else that the cluster does. It may be repeated, also to wait on; the same payload with other signatures replaces the one held.
-// Refusals are those of package compaction, ForeignProvince and NotReady.
+// Compact starts the next generation of this province's log from a signed statement, and returns a Raft index at which it is in force.
+// Every node checks the statement and builds the generation in the background. A repeated call continues to wait. The same payload with
+// other signatures replaces the stored envelope. Refusals: those of package compaction, ForeignProvince and NotReady.
 func (c *Client) Compact(ctx context.Context, raw []byte) (index uint64, err error) {
 	doc, err := compaction.Read(raw)
 	if err != nil {
@@ -61,26 +60,26 @@ func (a *Adopter) compactLog(ctx context.Context, raw []byte) (state.Reply, erro
 		if err := doc.CheckSigned(entry); err != nil {
 			return nil, err
 		}
-		if held(p, doc) {
+		if alreadyProposed(p, doc) {
 			return nil, nil
 		}
 		return &state.Compact{Now: a.cfg.Now(), Basis: state.BasisOf(d.View), Raw: raw}, nil
 	})
 }
 
-// held reports whether there is nothing to propose: the generation is in force, under the same signatures, or being made.
-func held(p *registry.Province, doc *compaction.Document) bool {
+// alreadyProposed reports whether the generation is being built, or is in force with the same signatures.
+func alreadyProposed(p *registry.Province, doc *compaction.Document) bool {
 	return p.Compaction != nil && string(p.Compaction.Raw) == string(doc.Raw) ||
 		p.Next != nil && p.Next.Statement == doc.Digest && p.Next.Refusal == nil && !p.Next.InForce
 }
 
-// startGeneration has the leader propose a statement and waits until the log is in the generation that it starts, or the statement is refused.
+// startGeneration submits a statement and waits until its generation is in force or rejected.
 func (c *Client) startGeneration(ctx context.Context, doc *compaction.Document, in Input) (index uint64, err error) {
 	for {
 		if _, err := c.awaitNext(ctx, doc, func(n *registry.NextGeneration) bool { return n != nil && n.InForce }); err != nil {
-			return 0, err // what the one before dropped is removed first
+			return 0, err // the previous compaction must be swept first
 		}
-		reply, err := c.hand(ctx, in)
+		reply, err := c.submit(ctx, in)
 		if err == nil {
 			err = c.source.WaitApplied(ctx, reply.Index)
 		}
@@ -102,12 +101,11 @@ func (c *Client) startGeneration(ctx context.Context, doc *compaction.Document, 
 		case p.Next != nil && p.Next.Statement == doc.Digest && p.Next.Refusal != nil:
 			return 0, p.Next.Refusal
 		}
-		// The log, or what may go from it, changed under those who made the generation.
+		// The log or the trust list changed during the build. Try again.
 	}
 }
 
-// awaitNext waits for as long as the province's log is in another generation than doc starts, and on the way to one of which
-// waits says so. It returns the view that ended it.
+// awaitNext waits until doc's generation is in force or waits returns false. It returns the last view.
 func (c *Client) awaitNext(ctx context.Context, doc *compaction.Document, waits func(*registry.NextGeneration) bool) (*registry.View, error) {
 	var last *registry.View
 	err := c.source.Wait(ctx, func(v *registry.View) bool {
@@ -116,16 +114,15 @@ func (c *Client) awaitNext(ctx context.Context, doc *compaction.Document, waits 
 		return p == nil || p.Compaction != nil && p.Compaction.Digest == doc.Digest || !waits(p.Next)
 	})
 	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("%w: generation %d of the log of %s is still being made: %v", state.ErrBusy, doc.New.Generation, doc.Province, err)
+		err = fmt.Errorf("%w: generation %d of the log of %s is still being built: %v", state.ErrBusy, doc.New.Generation, doc.Province, err)
 	}
 	return last, err
 }
 
-// AdoptCompaction follows a province into the next generation of its log: u has the statement, a head of that
-// generation or a later one, and the list that the head pins if it is not held. What is held of the old generation
-// must be all that the statement speaks of, staged leaves included; it is checked against the rule and rewritten. Who
-// holds nothing takes the statement as it is. The head is adopted afterwards, by AdoptUpdate. Refusals: those of AdoptUpdate
-// and of package compaction; Incomplete when leaves of the old generation are missing. It may be repeated.
+// AdoptCompaction follows another province into the next generation of its log. u contains the statement, a head of that or a later
+// generation, and the pinned list unless it is stored. The stored and staged leaves must cover the compacted part; they are checked and
+// rewritten. A cluster without any leaves skips this check. The head itself needs a later AdoptUpdate. The call is idempotent.
+// Refusals: those of AdoptUpdate and of package compaction, and Incomplete if leaves of the old generation are missing.
 func (c *Client) AdoptCompaction(ctx context.Context, u registry.Update) error {
 	doc, err := compaction.Read(u.Compaction)
 	if err == nil && doc.Province != u.Province {
@@ -156,11 +153,11 @@ func (a *Adopter) adoptCompaction(ctx context.Context, u *parsedUpdate) error {
 		if err := doc.CheckSigned(p.Entry); err != nil {
 			return nil, err
 		}
-		if held(p, doc) {
+		if alreadyProposed(p, doc) {
 			return nil, nil
 		}
 		if n := p.Next; n != nil && n.Statement == doc.Digest && n.List == pinned.Digest && n.Refusal != nil && n.Refusal.Code == trust.WrongDrop {
-			return nil, n.Refusal // it comes again with every head, and looking at it costs every node a pass over the log
+			return nil, n.Refusal // the statement arrives with every head, and checking it costs each node a pass over the log
 		}
 		c := &state.Compact{Now: a.cfg.Now(), Basis: state.BasisOf(d.View), Raw: u.Compaction, Head: u.Head}
 		if u.list != nil {

@@ -12,29 +12,29 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// evaluating has one trust list evaluated at a time, so that the other cores serve everybody else, and remembers what was found
-// out: several nodes hand the same list to the leader, and a command that the state overtook comes again.
-type evaluating struct {
-	turn  chan struct{}               // holds one token while a list is evaluated
-	known map[evaluated]list.Findings // owned by who has the turn
-	order []evaluated                 // of known, the oldest first
+// evaluator evaluates one trust list at a time, to leave the other cores free. It caches the findings, because several nodes forward
+// the same list and commands are retried.
+type evaluator struct {
+	turn  chan struct{}                 // full while a list is evaluated
+	known map[findingsKey]list.Findings // guarded by turn
+	order []findingsKey                 // keys of known, oldest first
 }
 
-// An evaluated is a list, and what the findings about it rest on.
-type evaluated struct{ list, grounds trust.Digest }
+// A findingsKey identifies a list and the inputs of its evaluation.
+type findingsKey struct{ list, grounds trust.Digest }
 
-// maxEvaluated is how many findings are remembered: more than one for each province.
+// maxEvaluated is the size of the cache. It exceeds the number of provinces.
 const maxEvaluated = 64
 
 // find returns the findings about a list under a national list.
-func (e *evaluating) find(ctx context.Context, d *list.Document, entry *national.Province, n *national.Document) (list.Findings, error) {
+func (e *evaluator) find(ctx context.Context, d *list.Document, entry *national.Province, n *national.Document) (list.Findings, error) {
 	select {
 	case e.turn <- struct{}{}:
 		defer func() { <-e.turn }()
 	case <-ctx.Done():
 		return list.Findings{}, fmt.Errorf("%w: another trust list is being evaluated: %v", state.ErrBusy, ctx.Err())
 	}
-	this := evaluated{d.Digest, list.Grounds(entry, n.Roots)}
+	this := findingsKey{d.Digest, list.Grounds(entry, n.Roots)}
 	if f, known := e.known[this]; known {
 		f.ListKeysRevoked = d.CheckKeys(entry) != nil // copies of one list differ in their signatures
 		return f, nil
@@ -48,11 +48,10 @@ func (e *evaluating) find(ctx context.Context, d *list.Document, entry *national
 	return f, nil
 }
 
-// NewList finds out what is to be known about a list before it is adopted. verified are the indexes of leaves of the log whose signatures verify
-// under keys that are new in it. That takes up to some seconds for a list that a hostile province made, and holds up nobody else: nothing of
-// it is left for applying.
+// NewList computes everything that apply needs to know about a trust list. verified lists the indexes of stored leaves that verify
+// under the list's new keys. A hostile list can take seconds here, but does not delay other writes.
 func (a *Adopter) NewList(ctx context.Context, d *reading.Reading, p *registry.Province, doc *list.Document, verified []uint64) (*state.NewList, error) {
-	findings, err := a.evaluating.find(ctx, doc, p.Entry, d.View.National)
+	findings, err := a.evaluator.find(ctx, doc, p.Entry, d.View.National)
 	if err != nil {
 		return nil, err
 	}
@@ -69,13 +68,13 @@ func (a *Adopter) NewList(ctx context.Context, d *reading.Reading, p *registry.P
 	if n.Counted, err = state.Count(d.Store(), p, &n.Facts, verified); err != nil {
 		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", p.Code, doc.Number, err)
 	}
-	if n.Counted == nil && p.Log.Size > 0 && !p.Local { // every write would wait while applying counts them
+	if n.Counted == nil && p.Log.Size > 0 && !p.Local { // counting them in apply would block all writes
 		return nil, trust.Refuse(trust.TooCostly, "too many leaves of the log of %s would not count under its trust list %d", p.Code, doc.Number)
 	}
 	return n, nil
 }
 
-// compare notes what a list forgot of the one in force, and of the last one that forgot nothing.
+// compare records in n what doc omits from the list in force, and from the last list that omitted nothing.
 func compare(d *reading.Reading, p *registry.Province, doc *list.Document, n *state.NewList) error {
 	held := p.List.Evaluated().Document
 	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(held)); shrunk {
@@ -97,7 +96,7 @@ func compare(d *reading.Reading, p *registry.Province, doc *list.Document, n *st
 	return nil
 }
 
-// newFindings finds out anew about the trust lists in force for which a national list changes what is known.
+// newFindings evaluates again the trust lists that the national list n affects.
 func (a *Adopter) newFindings(ctx context.Context, v *registry.View, n *national.Document) (all []state.NewFindings, err error) {
 	for _, code := range v.Codes() {
 		held := v.Provinces[code].List
@@ -105,7 +104,7 @@ func (a *Adopter) newFindings(ctx context.Context, v *registry.View, n *national
 		if held == nil || !listed || held.Grounds == list.Grounds(entry, n.Roots) {
 			continue
 		}
-		f, err := a.evaluating.find(ctx, held.Evaluated().Document, entry, n)
+		f, err := a.evaluator.find(ctx, held.Evaluated().Document, entry, n)
 		if err != nil {
 			return nil, err
 		}

@@ -13,13 +13,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// AdoptProof keeps a proof that a foreign province contradicted itself in the session it is in: one that was found here, or
-// one that a peer handed on. From then on no head of that session is adopted. Of a session only the first proof is kept; another
-// one is no error. Refusals: those of evidence.Proof.Check under the national list in force, Malformed (it is about no
-// province), ForeignProvince (its heads are signed here), WrongSession (it is about another session), Incomplete (no head of the
-// province is held by which it could be judged).
+// AdoptProof stores a proof that another province equivocated in its current session. No further head of that session is adopted. Only
+// the first proof of a session is stored; later ones are ignored. Refusals: those of evidence.Proof.Check, Malformed (not about a
+// province), ForeignProvince (this cluster signs its heads), WrongSession, Incomplete (no head of the province is stored).
 func (c *Client) AdoptProof(ctx context.Context, proof evidence.Proof) error {
-	if _, err := c.hand(ctx, Input{Kind: KindProof, Proof: &proof}); err != nil {
+	if _, err := c.submit(ctx, Input{Kind: KindProof, Proof: &proof}); err != nil {
 		return fmt.Errorf("adopting a proof against %s: %w", proof.Province, err)
 	}
 	return nil
@@ -41,9 +39,9 @@ func (a *Adopter) adoptProof(ctx context.Context, proof evidence.Proof) (state.R
 func checkProof(n *national.Document, entry *national.Province, p *registry.Province, proof *evidence.Proof) error {
 	switch {
 	case p.Local:
-		return trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not taken from outside", entry.Code)
+		return trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside", entry.Code)
 	case p.Head == nil:
-		return trust.Refuse(trust.Incomplete, "no head of %s is held", entry.Code)
+		return trust.Refuse(trust.Incomplete, "no head of %s is stored", entry.Code)
 	}
 	if _, err := proof.Check(n); err != nil {
 		return err

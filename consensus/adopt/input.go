@@ -11,23 +11,22 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// An Input is what a write starts from, as it came from outside. Any node takes it and hands it to the leader, which verifies
-// all of it: what the node that hands it over thinks of it does not count.
+// An Input is an untrusted write request. Any node forwards it to the leader, which verifies all of it.
 type Input struct {
 	_      struct{} `cbor:",toarray"`
 	Kind   Kind
-	Raws   [][]byte        // signed documents, as carried; of KindPlaces a question that an access token goes with
+	Raws   [][]byte        // signed documents; for KindPlaces, a request that needs an access token
 	Update *Update         // of a foreign province
-	Proof  *evidence.Proof // that a province contradicted itself
+	Proof  *evidence.Proof // of equivocation
 
 	batch *statuslog.SignedBatch // Raws[0] of KindBatch, if this node has parsed it; not serialized
 }
 
-// A Kind says what is to be done with an input.
+// A Kind selects the operation for an input.
 type Kind uint8
 
 const (
-	// What to do, and what the input has to carry for it.
+	// The kinds, with the fields that they require.
 	KindNational          Kind = 1  // Raws: a chain of national lists
 	KindList              Kind = 2  // Raws: one trust list
 	KindBatch             Kind = 3  // Raws: one status batch
@@ -36,11 +35,11 @@ const (
 	KindLeaves            Kind = 6  // Update
 	KindForeignCompaction Kind = 7  // Update
 	KindProof             Kind = 8  // Proof
-	KindPlaces            Kind = 9  // Raws: one placesWanted
+	KindPlaces            Kind = 9  // Raws: one placesRequest
 	KindStatusList        Kind = 10 // Raws: the province whose trust list names it, and the status list
 )
 
-// An Update is a registry.Update as it travels.
+// An Update is the wire form of a registry.Update.
 type Update struct {
 	_          struct{} `cbor:",toarray"`
 	Province   trust.Province
@@ -67,10 +66,10 @@ func (u *Update) value() registry.Update {
 }
 
 func (in *Input) malformed() error {
-	return trust.Refuse(trust.Malformed, "an input of kind %d, or without what it needs", in.Kind)
+	return trust.Refuse(trust.Malformed, "input of kind %d is unknown or incomplete", in.Kind)
 }
 
-// Authority returns whose access token the one needs who hands the input in; empty: the signatures in it are enough.
+// Authority returns the authority whose access token the input requires. It is empty if the input's signatures suffice.
 func (in *Input) Authority() (string, error) {
 	if in.Kind != KindPlaces {
 		return "", nil
@@ -78,11 +77,12 @@ func (in *Input) Authority() (string, error) {
 	if len(in.Raws) != 1 {
 		return "", in.malformed()
 	}
-	wanted, err := readPlacesWanted(in.Raws[0])
+	wanted, err := readPlacesRequest(in.Raws[0])
 	return wanted.Authority, err
 }
 
-// Take does what an input asks for. What is refused is a reply, so that it travels. A node that has applied the reply's entry holds what came of it.
+// Take verifies and proposes an input. It returns a refusal as a reply, which can be sent to the forwarding node. A node sees the
+// result once it has applied reply.Index.
 func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err error) {
 	switch kind, raws := in.Kind, len(in.Raws); {
 	case kind == KindNational && raws > 0:
@@ -100,14 +100,14 @@ func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err e
 	case kind == KindStatusList && raws == 2:
 		reply, err = a.adoptStatusList(ctx, trust.Province(in.Raws[0]), in.Raws[1])
 	case (kind == KindUpdate || kind == KindLeaves || kind == KindForeignCompaction) && in.Update != nil:
-		err = a.takeUpdate(ctx, kind, in.Update.value())
+		err = a.handleUpdate(ctx, kind, in.Update.value())
 	default:
 		err = in.malformed()
 	}
-	if reply.Outcome != state.Applied { // err says the same
+	if reply.Outcome != state.Applied { // the reply already describes err
 		return reply, nil
 	}
-	if reply.Index == 0 { // there was nothing to write, or it was several entries
+	if reply.Index == 0 { // no entry was written, or several were
 		d := a.cfg.Source.Reading()
 		reply.Index = d.View.Applied
 		d.Close()
@@ -118,8 +118,8 @@ func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err e
 	return reply, nil
 }
 
-// takeUpdate takes one update of a province at a time.
-func (a *Adopter) takeUpdate(ctx context.Context, kind Kind, raw registry.Update) error {
+// handleUpdate parses and processes an update. Updates of one province run one at a time, or their staged leaves would mix.
+func (a *Adopter) handleUpdate(ctx context.Context, kind Kind, raw registry.Update) error {
 	unlock, err := a.Lock(ctx, raw.Province)
 	if err != nil {
 		return err

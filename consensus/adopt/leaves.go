@@ -13,24 +13,23 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A checkedLeaf is what the proposer found out about one leaf of a foreign log.
+// A checkedLeaf is the result of checking one leaf of a foreign log.
 type checkedLeaf struct {
 	position uint64
 	batch    trust.Digest
 	size     int
-	signed   bool // by a key that the list gives its signer, at whatever position
-	verified bool // by one that it gives it at this position
+	signed   bool // by a key that is listed for its signer at any position
+	verified bool // by a key that is listed for this position
 }
 
-// verifyLeaves verifies the signatures of leaves that p's head h pins and returns the indexes of those that do not
-// verify under a key that the list gives them. Such a leaf does not count and blocks nothing: what the province pinned
-// is the province's affair, as long as it does not fill everybody's disk. Leaves that cannot be read are refused.
+// verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that fail under l. These leaves are
+// stored, within the quota, but do not count. A malformed leaf is a refusal.
 func (a *Adopter) verifyLeaves(d *reading.Reading, p *registry.Province, h *head.Document, l *list.Document, from uint64, leaves [][]byte) ([]uint64, error) {
 	checked, err := checkLeaves(l, leaves)
 	if err != nil {
 		return nil, err
 	}
-	if err := a.checkFounded(d, p, h, checked); err != nil {
+	if err := a.checkQuota(d, p, h, checked); err != nil {
 		return nil, err
 	}
 	var unverified []uint64

@@ -13,22 +13,21 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// commandTarget is how many bytes of documents go into one command where they can be divided.
+// commandTarget is the size in bytes at which a chain of national lists is split into several commands.
 const commandTarget = 3 << 20
 
-// AdoptNational continues the chain of national lists with those in chain, in ascending order; lists already held
-// are passed over. The first list of a cluster must be the pinned one. Refusals are those of national; lists before
-// the refused one stay adopted. A second valid list with the number in force is refused as Equivocation, and kept:
-// the registry counts as contested from then on. It may be repeated.
+// AdoptNational appends national lists, given in ascending order, and skips those already stored. A cluster's first list must be the
+// pinned one. Refusals are those of package national; earlier lists may stay adopted. A second valid list with the sequence in force is
+// rejected as Equivocation but stored, and marks the registry as contested. The call is idempotent.
 func (c *Client) AdoptNational(ctx context.Context, chain [][]byte) error {
 	_, err := c.Adopt(ctx, chain)
 	return err
 }
 
-// Adopt is AdoptNational and returns the index of a Raft entry: a node that has applied it holds the lists.
+// Adopt is like AdoptNational and also returns a Raft index at which the lists are in force.
 func (c *Client) Adopt(ctx context.Context, chain [][]byte) (index uint64, err error) {
 	for _, run := range split(chain, commandTarget) {
-		reply, err := c.hand(ctx, Input{Kind: KindNational, Raws: run})
+		reply, err := c.submit(ctx, Input{Kind: KindNational, Raws: run})
 		if err != nil {
 			return 0, fmt.Errorf("adopting a national list: %w", err)
 		}
@@ -48,28 +47,28 @@ func (a *Adopter) adoptNational(ctx context.Context, chain [][]byte) (state.Repl
 	return a.cfg.Write(ctx, func(d *reading.Reading) (any, error) { return a.VerifyNational(ctx, d, docs) })
 }
 
-// VerifyNational returns the command that adopts what is news of a chain; nil: nothing is.
+// VerifyNational returns the command that adopts the new lists of a chain, or nil if none is new.
 func (a *Adopter) VerifyNational(ctx context.Context, d *reading.Reading, docs []*national.Document) (any, error) {
-	news, err := a.newNational(d, docs)
-	if err != nil || len(news) == 0 {
+	added, err := a.newNational(d, docs)
+	if err != nil || len(added) == 0 {
 		return nil, err
 	}
 	c := &state.AdoptNational{Now: a.cfg.Now(), Pin: a.cfg.Pin}
-	for _, doc := range news {
+	for _, doc := range added {
 		c.Raws = append(c.Raws, doc.Raw)
 	}
 	if last := d.View.National; last != nil {
 		c.Before = last.Digest
-		if news[0].Sequence == last.Sequence { // it contests the one in force, and comes into force itself nowhere
+		if added[0].Sequence == last.Sequence { // it contests the list in force and is not adopted
 			return c, nil
 		}
 	}
-	c.Findings, err = a.newFindings(ctx, d.View, news[len(news)-1])
+	c.Findings, err = a.newFindings(ctx, d.View, added[len(added)-1])
 	return c, err
 }
 
-// newNational returns which lists of a chain are news, and verifies them.
-func (a *Adopter) newNational(d *reading.Reading, docs []*national.Document) (news []*national.Document, err error) {
+// newNational verifies and returns the new lists of a chain.
+func (a *Adopter) newNational(d *reading.Reading, docs []*national.Document) (added []*national.Document, err error) {
 	last := d.View.National
 	for _, doc := range docs {
 		held, err := d.Store().Load(store.NationalKey(doc.Sequence))
@@ -81,7 +80,7 @@ func (a *Adopter) newNational(d *reading.Reading, docs []*national.Document) (ne
 			err = doc.CheckPinned(a.cfg.Pin)
 		case held != nil && sameNational(held, doc):
 			continue
-		case len(news) == 0 && doc.Sequence == last.Sequence:
+		case len(added) == 0 && doc.Sequence == last.Sequence:
 			return []*national.Document{doc}, checkRival(d.Store(), last, doc)
 		default:
 			err = doc.CheckFollows(last)
@@ -93,13 +92,12 @@ func (a *Adopter) newNational(d *reading.Reading, docs []*national.Document) (ne
 			return nil, err
 		}
 		last = doc
-		news = append(news, doc)
+		added = append(added, doc)
 	}
-	return news, nil
+	return added, nil
 }
 
-// checkRival returns nil for a second list with the number of the one in force, when the keys that may sign that number have
-// signed it. The state refuses it, and keeps it.
+// checkRival checks that a second list with the sequence in force is validly signed. Apply then rejects it and stores it as evidence.
 func checkRival(v store.Reader, last, doc *national.Document) error {
 	raw, err := v.Load(store.NationalKey(doc.Sequence - 1))
 	if err != nil {
@@ -124,16 +122,16 @@ func sameNational(raw []byte, doc *national.Document) bool {
 	return err == nil && held.Digest == doc.Digest
 }
 
-// PublishList puts a trust list of the own province, or of a jurisdiction that it hosts, in force. Refusals are
-// those of package list, ForeignProvince and NotReady. It may be repeated.
+// PublishList puts a trust list of this province, or of a hosted jurisdiction, in force. It is idempotent. Refusals: those of package
+// list, ForeignProvince and NotReady.
 func (c *Client) PublishList(ctx context.Context, raw []byte) error {
 	_, err := c.Publish(ctx, raw)
 	return err
 }
 
-// Publish is PublishList and returns the index of a Raft entry: a node that has applied it holds the list.
+// Publish is like PublishList and also returns a Raft index at which the list is in force.
 func (c *Client) Publish(ctx context.Context, raw []byte) (index uint64, err error) {
-	reply, err := c.hand(ctx, Input{Kind: KindList, Raws: [][]byte{raw}})
+	reply, err := c.submit(ctx, Input{Kind: KindList, Raws: [][]byte{raw}})
 	if err != nil {
 		return 0, fmt.Errorf("publishing a trust list: %w", err)
 	}
@@ -164,12 +162,12 @@ func (a *Adopter) publishList(ctx context.Context, raw []byte) (state.Reply, err
 		if c.New, err = a.NewList(ctx, d, p, doc, verified); err != nil {
 			return nil, err
 		}
-		c.Verified, err = a.markMost(ctx, p, verified)
+		c.Verified, err = a.markExcess(ctx, p, verified)
 		return c, err
 	})
 }
 
-// BasisOf names what a verification rests on, and the leaves that a new list makes verifiable.
+// BasisOf returns the basis of a verification, and the indexes of stored leaves that the new list l makes verifiable.
 func (a *Adopter) BasisOf(d *reading.Reading, p *registry.Province, l *list.Document) (state.Basis, []uint64, error) {
 	basis := state.Basis{National: d.View.National.Digest, Size: p.Log.Size}
 	if l == nil || p.List != nil && p.List.Digest == l.Digest {
@@ -179,12 +177,11 @@ func (a *Adopter) BasisOf(d *reading.Reading, p *registry.Province, l *list.Docu
 	return basis, positions, err
 }
 
-// markMost has the cluster note which stored leaves of a province verify under a new list, as many with each command as may hold up other
-// writes. It returns those that are left for the command that brings the list.
-func (a *Adopter) markMost(ctx context.Context, p *registry.Province, verified []uint64) ([]uint64, error) {
+// markExcess proposes MarkLeaves commands until the remaining indexes fit into the command with the list. It returns those.
+func (a *Adopter) markExcess(ctx context.Context, p *registry.Province, verified []uint64) ([]uint64, error) {
 	for len(verified) > state.MaxMarks {
 		if _, err := a.cfg.Propose(ctx, &state.MarkLeaves{Province: p.Code, Generation: p.Log.Generation, Verified: verified[:state.MaxMarks]}); err != nil {
-			return nil, fmt.Errorf("noting which leaves of %s verify: %w", p.Code, err)
+			return nil, fmt.Errorf("marking verified leaves of %s: %w", p.Code, err)
 		}
 		verified = verified[state.MaxMarks:]
 	}

@@ -16,17 +16,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// placesWanted is what GivePlaces hands to the leader.
-type placesWanted struct {
+// placesRequest is the request that GivePlaces submits to the leader.
+type placesRequest struct {
 	_         struct{} `cbor:",toarray"`
 	Authority string
 	Subjects  []trust.Subject
 }
 
-// GivePlaces returns the places of an authority's credentials in the lists that the province publishes, in the order of the subjects, of
-// which there are 1 to state.MaxPlaces. Who has none gets one: drawn at random, durable in the cluster, and kept for ever. It may be repeated.
-// Refusals: Malformed; UnknownAuthority and OverClaim for an authority whose credentials the status log does not cover; NotReady without a
-// trust list, without an address for the lists, or while the cluster is unsettled.
+// GivePlaces returns the places of 1 to state.MaxPlaces subjects in the province's public status lists, in the same order. A subject
+// without a place gets a random, permanent one. The call is idempotent. Refusals: Malformed; UnknownAuthority; OverClaim if the status
+// log does not cover the authority's credentials; NotReady without a trust list, without an address for the lists, or during recovery.
 func (c *Client) GivePlaces(ctx context.Context, authority string, subjects []trust.Subject) ([]reading.Place, error) {
 	if len(subjects) < 1 || len(subjects) > state.MaxPlaces {
 		return nil, trust.Refuse(trust.Malformed, "%d subjects, want 1 to %d", len(subjects), state.MaxPlaces)
@@ -34,21 +33,21 @@ func (c *Client) GivePlaces(ctx context.Context, authority string, subjects []tr
 	if places, err := c.placesOf(authority, subjects); err != nil || places != nil {
 		return places, err
 	}
-	raw, err := wire.Marshal(placesWanted{Authority: authority, Subjects: subjects})
+	raw, err := wire.Marshal(placesRequest{Authority: authority, Subjects: subjects})
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.hand(ctx, Input{Kind: KindPlaces, Raws: [][]byte{raw}}); err != nil {
-		return nil, fmt.Errorf("giving %d places: %w", len(subjects), err)
+	if _, err := c.submit(ctx, Input{Kind: KindPlaces, Raws: [][]byte{raw}}); err != nil {
+		return nil, fmt.Errorf("assigning %d places: %w", len(subjects), err)
 	}
 	places, err := c.placesOf(authority, subjects)
 	if err == nil && places == nil {
-		err = fmt.Errorf("%w: the places are given, and this node has not applied it yet", state.ErrUnknownOutcome)
+		err = fmt.Errorf("%w: the places are assigned, but this node has not applied the entry yet", state.ErrUnknownOutcome)
 	}
 	return places, err
 }
 
-// placesOf returns the places of subjects as this node knows them, or nil where one has none.
+// placesOf returns the places of subjects from this node's state, or nil if any subject lacks one.
 func (c *Client) placesOf(authority string, subjects []trust.Subject) ([]reading.Place, error) {
 	d := c.source.Reading()
 	defer d.Close()
@@ -63,9 +62,9 @@ func (c *Client) placesOf(authority string, subjects []trust.Subject) ([]reading
 	return places, nil
 }
 
-// drawPlaces gives places to those of the subjects that have none, on the leader, one request at a time.
+// drawPlaces assigns the missing places on the leader, one request at a time.
 func (a *Adopter) drawPlaces(ctx context.Context, raw []byte) (state.Reply, error) {
-	q, err := readPlacesWanted(raw)
+	q, err := readPlacesRequest(raw)
 	if err != nil {
 		return state.Reply{}, err
 	}
@@ -73,26 +72,26 @@ func (a *Adopter) drawPlaces(ctx context.Context, raw []byte) (state.Reply, erro
 	case a.placing <- struct{}{}:
 		defer func() { <-a.placing }()
 	case <-ctx.Done():
-		return state.Reply{}, fmt.Errorf("%w: other places are being given: %v", state.ErrBusy, ctx.Err())
+		return state.Reply{}, fmt.Errorf("%w: other places are being assigned: %v", state.ErrBusy, ctx.Err())
 	}
 	reply, err := a.cfg.Write(ctx, func(d *reading.Reading) (any, error) { return a.choosePlaces(d, q) })
 	if err == nil && reply.Index > 0 {
-		if err = a.cfg.Source.WaitApplied(ctx, reply.Index); err != nil { // who comes next must see that a list has begun
+		if err = a.cfg.Source.WaitApplied(ctx, reply.Index); err != nil { // the next request must see a newly started list
 			err = fmt.Errorf("%w: %v", state.ErrUnknownOutcome, err)
 		}
 	}
 	return reply, err
 }
 
-func readPlacesWanted(raw []byte) (q placesWanted, err error) {
+func readPlacesRequest(raw []byte) (q placesRequest, err error) {
 	if err := wire.Unmarshal(raw, &q); err != nil || len(q.Subjects) > state.MaxPlaces {
-		return q, trust.Refuse(trust.Malformed, "a question for places, or for %d at once", len(q.Subjects))
+		return q, trust.Refuse(trust.Malformed, "request for %d places is malformed or too large", len(q.Subjects))
 	}
 	return q, nil
 }
 
-// choosePlaces returns the command that gives the places, or nil when all subjects have one.
-func (a *Adopter) choosePlaces(d *reading.Reading, q placesWanted) (any, error) {
+// choosePlaces returns the command that assigns the missing places, or nil if none is missing.
+func (a *Adopter) choosePlaces(d *reading.Reading, q placesRequest) (any, error) {
 	if err := a.mayPlace(d.View, q.Authority); err != nil {
 		return nil, err
 	}
@@ -126,7 +125,7 @@ func (a *Adopter) choosePlaces(d *reading.Reading, q placesWanted) (any, error) 
 	return c, nil
 }
 
-// mayPlace refuses an authority for whose credentials the lists could not speak: they say valid where the log says nothing.
+// mayPlace requires that the status log covers the authority, because the lists report a credential without events as valid.
 func (a *Adopter) mayPlace(v *registry.View, authority string) error {
 	own := v.Provinces[a.cfg.Own]
 	switch {
@@ -151,8 +150,8 @@ func (a *Adopter) mayPlace(v *registry.View, authority string) error {
 	return trust.Refuse(trust.OverClaim, "the status log does not cover the credentials of %.40q: a list would call all of them valid; list the authority with coverage log first", authority)
 }
 
-// chooseList names a list with room, or a new one. Its number is random: a cluster that was restored never begins one that it had begun
-// before and does not remember.
+// chooseList selects an open list or starts a new one. Numbers are random, so that a restored cluster never reuses one that it has
+// lost.
 func (a *Adopter) chooseList(d *reading.Reading, c *state.GivePlaces) error {
 	all, err := state.PublicLists(d.Store())
 	if err != nil {
@@ -175,7 +174,7 @@ func (a *Adopter) listAddress(number uint64) string {
 	return fmt.Sprintf("%s/%016x", strings.TrimSuffix(a.cfg.PublicLists, "/"), number)
 }
 
-// freeIndex draws an index that nobody has.
+// freeIndex returns a random unassigned index.
 func freeIndex(d *reading.Reading, number uint64, drawn map[uint32]struct{}) (uint32, error) {
 	for {
 		var random [4]byte

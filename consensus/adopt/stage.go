@@ -10,15 +10,14 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// StageLeaves keeps leaves of a foreign log ahead of the update that adopts them, when the whole run is too large for
-// one call: u is that update as far as it has come, with its head, the list that the head pins, and some leaves. The
-// head and the list are checked as AdoptUpdate checks them, so nobody without the province's keys fills the disk; the
-// leaves are verified under the pinned list, and once more when the head that is adopted in the end pins another.
-// Staged leaves count for nothing until then; they stay, also over restarts and changes of leadership, until a head is
-// adopted that pins them, or another log than theirs. A call continues what is staged; what of it is staged already is
-// passed over when it is the same, and refused as root-mismatch when it is not. A call without leaves drops all.
+// StageLeaves stores leaves of a foreign log ahead of an update that is too large for one call. u contains that update's head, the
+// pinned list and some of the leaves. Head and list are checked as in AdoptUpdate, so staging requires the province's keys. Leaves that
+// fail under the pinned list are verified again if the adopted head pins another list.
+//
+// Staged leaves have no effect. They survive restarts and elections until an adopted head pins them or a different log. Leaves that are
+// already staged are skipped if equal, and rejected as RootMismatch otherwise. A call without leaves drops all staged ones.
 func (c *Client) StageLeaves(ctx context.Context, u registry.Update) error {
-	if _, err := c.hand(ctx, Input{Kind: KindLeaves, Update: updateOf(u)}); err != nil {
+	if _, err := c.submit(ctx, Input{Kind: KindLeaves, Update: updateOf(u)}); err != nil {
 		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)
 	}
 	return nil
@@ -31,7 +30,7 @@ func (a *Adopter) stageLeaves(ctx context.Context, u *parsedUpdate) error {
 	return a.stageRuns(ctx, u, u.From, split(u.Leaves, stageBytes))
 }
 
-// dropStaged drops all that is staged of a province, a part with each command: other writes go in between.
+// dropStaged drops a province's staged leaves in several commands, so that other writes can interleave.
 func (a *Adopter) dropStaged(ctx context.Context, u *parsedUpdate) error {
 	for {
 		reply, err := a.cfg.Write(ctx, func(d *reading.Reading) (any, error) { return a.verifyStage(d, u, u.From, nil) })
@@ -49,11 +48,10 @@ func (a *Adopter) dropStaged(ctx context.Context, u *parsedUpdate) error {
 	}
 }
 
-// stageBytes is how many bytes of leaves one command brings: enough for it not to matter what a command costs, and so
-// little that other writes hardly wait for it, and that one is verified while the one before is being applied.
+// stageBytes bounds the leaves in one command. It amortizes the cost of a command but hardly delays other writes.
 const stageBytes = 256 << 10
 
-// stageRuns proposes one piece after the other, and verifies the next ones meanwhile.
+// stageRuns proposes the runs in order, starting at index from. It verifies the next run while one is applied.
 func (a *Adopter) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, runs [][][]byte) error {
 	type verified struct {
 		command any

@@ -12,16 +12,16 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// AdoptStatusList keeps a copy of the status list that a province's trust list names at an address, wherever it came from. The same list again is no
-// error. Refusals: those of tokenstatus.Parse and registry.Province.CheckStatusList, Contradiction (it is another address's), FromFuture, Expired, Rollback (it is
-// older than the one held), Equivocation (the one held has the same iat and says something else; only a stricter one takes its place).
+// AdoptStatusList stores a copy of the status list that a province's trust list names at address. It is idempotent. Refusals: those of
+// tokenstatus.Parse and registry.Province.CheckStatusList, Contradiction (the list names another address), FromFuture, Expired,
+// Rollback (older than the stored copy), Equivocation (same iat, different content; only a stricter list replaces the stored one).
 func (c *Client) AdoptStatusList(ctx context.Context, code trust.Province, address string, raw []byte) error {
 	token, err := tokenstatus.Parse(raw)
 	if err == nil && token.Address != address {
 		err = trust.Refuse(trust.Contradiction, "the status list at %s says that it is %s", address, token.Address)
 	}
 	if err == nil {
-		_, err = c.hand(ctx, Input{Kind: KindStatusList, Raws: [][]byte{[]byte(code), raw}})
+		_, err = c.submit(ctx, Input{Kind: KindStatusList, Raws: [][]byte{[]byte(code), raw}})
 	}
 	if err != nil {
 		return fmt.Errorf("adopting a status list of %s: %w", code, err)
@@ -29,7 +29,7 @@ func (c *Client) AdoptStatusList(ctx context.Context, code trust.Province, addre
 	return nil
 }
 
-// adoptStatusList is AdoptStatusList on the leader. The list's own address is where it belongs.
+// adoptStatusList is the leader's side of AdoptStatusList. It stores the list under the address that the list names.
 func (a *Adopter) adoptStatusList(ctx context.Context, code trust.Province, raw []byte) (state.Reply, error) {
 	token, err := tokenstatus.Parse(raw)
 	if err != nil {
@@ -55,7 +55,7 @@ func (a *Adopter) newStatusList(d *reading.Reading, code trust.Province, token *
 	}
 	if held.Raw != nil {
 		if before := p.ReadStatusList(held.Raw); before != nil {
-			if news, err := token.Replaces(&before.List); !news {
+			if newer, err := token.Replaces(&before.List); !newer {
 				return nil, err
 			}
 		}
@@ -63,7 +63,7 @@ func (a *Adopter) newStatusList(d *reading.Reading, code trust.Province, token *
 	return &state.KeepStatusList{Province: code, List: p.List.Digest, Address: token.Address, Before: held.Digest, Digest: sm3.Sum(raw), Raw: raw}, nil
 }
 
-// DropStatusLists drops the copies of status lists that no trust list names any more. It is for the leader.
+// DropStatusLists deletes the copies of status lists that no trust list names any longer. Only the leader may call it.
 func (a *Adopter) DropStatusLists(ctx context.Context) error {
 	for {
 		reply, err := a.cfg.Write(ctx, unnamedStatusList)
@@ -73,7 +73,7 @@ func (a *Adopter) DropStatusLists(ctx context.Context) error {
 	}
 }
 
-// unnamedStatusList returns the command that drops one of them, or nil.
+// unnamedStatusList returns the command that deletes one such copy, or nil.
 func unnamedStatusList(d *reading.Reading) (any, error) {
 	for _, code := range d.View.Codes() {
 		p := d.View.Provinces[code]

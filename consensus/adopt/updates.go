@@ -13,14 +13,12 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// AdoptUpdate adopts what the federation brought of a foreign province, in the order of trust: the head (signed,
-// above the floor, in time), the list (signed, pinned by the head), the leaves (which give the root that the head
-// pins). All of it or nothing is adopted. Refusals name the step; Incomplete means that the list or leaves lack.
-// A head that contradicts the adopted one is refused as Equivocation, and both are kept as proof. A head of the own
-// province that is not held makes the cluster unsettled; from then on such heads are taken back like foreign ones. It
-// may be repeated; an update that is already adopted is no error.
+// AdoptUpdate atomically adopts another province's head, with the trust list and the leaves that it pins. It is idempotent. A refusal
+// names the failed check; Incomplete means that the list or leaves are missing. A head that contradicts the adopted one is rejected as
+// Equivocation, and both are stored as proof. An unknown head of this cluster's own starts recovery, during which such heads are
+// adopted like foreign ones.
 func (c *Client) AdoptUpdate(ctx context.Context, u registry.Update) error {
-	if _, err := c.hand(ctx, Input{Kind: KindUpdate, Update: updateOf(u)}); err != nil {
+	if _, err := c.submit(ctx, Input{Kind: KindUpdate, Update: updateOf(u)}); err != nil {
 		return fmt.Errorf("adopting an update of %s: %w", u.Province, err)
 	}
 	return nil
@@ -34,7 +32,7 @@ type parsedUpdate struct {
 }
 
 func (a *Adopter) adoptUpdate(ctx context.Context, u *parsedUpdate) error {
-	if err := a.stageMost(ctx, u); err != nil {
+	if err := a.stageExcess(ctx, u); err != nil {
 		return err
 	}
 	_, err := a.cfg.Write(ctx, func(d *reading.Reading) (any, error) { return a.verifyUpdate(ctx, d, u) })
@@ -44,7 +42,7 @@ func (a *Adopter) adoptUpdate(ctx context.Context, u *parsedUpdate) error {
 	return a.stillRefused(u.head)
 }
 
-// stillRefused gives the caller the refusal of a head whose contradiction has just been recorded.
+// stillRefused returns the refusal for a head whose contradiction has just been recorded.
 func (a *Adopter) stillRefused(h *head.Document) error {
 	d := a.cfg.Source.Reading()
 	defer d.Close()
@@ -55,8 +53,7 @@ func (a *Adopter) stillRefused(h *head.Document) error {
 	return trust.Refuse(trust.Equivocation, "%s: %s", h.Province, p.Equivocation.Why)
 }
 
-// VerifyUpdate returns the command that adopts u; nil when it is adopted already; or the command that records a
-// contradiction.
+// VerifyUpdate returns the command that adopts u or records a contradiction, or nil if u is already adopted. h and l are parsed from u.
 func (a *Adopter) VerifyUpdate(ctx context.Context, d *reading.Reading, u registry.Update, h *head.Document, l *list.Document) (any, error) {
 	return a.verifyUpdate(ctx, d, &parsedUpdate{u, h, l})
 }
@@ -106,11 +103,11 @@ func (a *Adopter) verifyUpdate(ctx context.Context, d *reading.Reading, u *parse
 			return nil, err
 		}
 	}
-	c.Verified, err = a.markMost(ctx, p, verified)
+	c.Verified, err = a.markExcess(ctx, p, verified)
 	return c, err
 }
 
-// verifyHead asks first who signed, then whether the head may follow.
+// verifyHead checks signature and succession. If the head contradicts the adopted one, it returns the command that records both.
 func (a *Adopter) verifyHead(d *reading.Reading, u *parsedUpdate) (*registry.Province, *state.RecordEquivocation, error) {
 	h := u.head
 	entry, p, err := d.View.Member(u.Province)
@@ -118,7 +115,7 @@ func (a *Adopter) verifyHead(d *reading.Reading, u *parsedUpdate) (*registry.Pro
 		return nil, nil, err
 	}
 	if p.Local && d.View.Recovering == nil {
-		return nil, nil, trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not taken from outside", u.Province)
+		return nil, nil, trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside", u.Province)
 	}
 	if u.Verified, err = h.Verify(entry, u.Verified); err != nil {
 		return nil, nil, err
@@ -151,11 +148,11 @@ func (a *Adopter) verifyPinned(d *reading.Reading, u *parsedUpdate) (*registry.P
 	return p, pinned, err
 }
 
-// verifyList returns the list that the head pins: the one in the update, verified, or the one held.
+// verifyList returns the list that the head pins. It verifies l, or uses the stored list if l is nil.
 func (a *Adopter) verifyList(d *reading.Reading, p *registry.Province, h *head.Document, l *list.Document) (*list.Document, error) {
 	if l == nil {
 		if p.List == nil || p.List.Digest != h.TrustList.Digest {
-			return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), which is not held", p.Code, h.TrustList.Number, h.TrustList.Digest.Short())
+			return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), which is not stored", p.Code, h.TrustList.Number, h.TrustList.Digest.Short())
 		}
 		return p.List.Evaluated().Document, nil
 	}
@@ -173,23 +170,23 @@ func (a *Adopter) verifyList(d *reading.Reading, p *registry.Province, h *head.D
 	return l, l.CheckTime(a.cfg.Now(), d.View.National.Policy.Skew)
 }
 
-// A tail is what an update adds to what is held.
+// A tail is the part of an update that is not stored yet.
 type tail struct {
 	stage  state.Log
-	from   uint64 // how much of the log that the head pins is held, staged leaves included
+	from   uint64 // number of pinned leaves that are stored or staged
 	leaves [][]byte
-	// other: what is staged is of another log, and goes before anything else.
+	// other is set if the staged leaves belong to a different log and must be dropped first.
 	other bool
 }
 
-// tailOf finds out what of the update is new, after making sure that it brings the log to the pinned root.
+// tailOf returns the new leaves of an update and checks that they lead to the pinned root.
 func tailOf(d *reading.Reading, u registry.Update, h *head.Document) (*tail, error) {
 	stage, _, err := state.LogOf(d.Store(), u.Province)
 	if err != nil {
 		return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
 	}
 	if (stage.Staged != nil || stage.Tree.Size() > 0) && stage.Generation != h.Log.Generation {
-		return nil, trust.Refuse(trust.Incomplete, "the log of %s is held in generation %d, the head pins %d", u.Province, stage.Generation, h.Log.Generation)
+		return nil, trust.Refuse(trust.Incomplete, "the log of %s is stored in generation %d, the head pins %d", u.Province, stage.Generation, h.Log.Generation)
 	}
 	base := stage.Tree
 	if stage.Staged != nil {
@@ -201,7 +198,7 @@ func tailOf(d *reading.Reading, u registry.Update, h *head.Document) (*tail, err
 		}
 	}
 	if u.From > base.Size() {
-		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is held up to %d", u.Province, u.From, base.Size())
+		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", u.Province, u.From, base.Size())
 	}
 	t := &tail{stage: stage, from: base.Size(), leaves: after(u, base)}
 	if _, err = base.Extend(t.leaves, h.Log.Size, h.Log.Root); err != nil && stage.Staged != nil && u.From <= stage.Tree.Size() {
@@ -211,7 +208,7 @@ func tailOf(d *reading.Reading, u registry.Update, h *head.Document) (*tail, err
 	return t, err
 }
 
-// nowVerifiable returns the positions of staged leaves whose signatures verify only under the list that the head pins.
+// nowVerifiable returns the indexes of staged leaves that verify only under the pinned list.
 func (t *tail) nowVerifiable(d *reading.Reading, pinned *list.Document, bad *state.BadLeaves) ([]uint64, error) {
 	if t.stage.Staged == nil || t.other || t.stage.StagedList == pinned.Digest {
 		return nil, nil
@@ -219,14 +216,14 @@ func (t *tail) nowVerifiable(d *reading.Reading, pinned *list.Document, bad *sta
 	return t.stage.StagedVerifiable(d.Store(), statuslog.NewCounter(&pinned.List), t.from, bad)
 }
 
-// after returns the leaves of u that stand beyond the tree.
+// after returns the leaves of u that t does not contain.
 func after(u registry.Update, t *statuslog.Tree) [][]byte {
 	return u.Leaves[min(uint64(len(u.Leaves)), t.Size()-u.From):]
 }
 
-// stageMost brings an update into a form that one command can adopt: what is staged of another log is dropped, and
-// leaves that are too many are staged, so that u has only the last of them.
-func (a *Adopter) stageMost(ctx context.Context, u *parsedUpdate) error {
+// stageExcess reduces u to the size of one command. It drops staged leaves of a different log and stages all but the last run of
+// leaves.
+func (a *Adopter) stageExcess(ctx context.Context, u *parsedUpdate) error {
 	d := a.cfg.Source.Reading()
 	if p := d.View.Provinces[u.Province]; p != nil && p.Staged.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
 		d.Close()
@@ -251,7 +248,7 @@ func (a *Adopter) stageMost(ctx context.Context, u *parsedUpdate) error {
 	return a.stageRuns(ctx, u, t.from, runs[:len(runs)-1])
 }
 
-// Lock waits until nothing is being adopted of a province, and keeps it so until unlock is called. state.ErrBusy: not before ctx ended.
+// Lock blocks the adoption of a province's updates until unlock is called. It returns state.ErrBusy if ctx ends first.
 func (a *Adopter) Lock(ctx context.Context, code trust.Province) (unlock func(), err error) {
 	stored, _ := a.updating.LoadOrStore(code, make(chan struct{}, 1))
 	slot := stored.(chan struct{})

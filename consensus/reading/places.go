@@ -5,10 +5,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Place is where the status of a credential stands for those who know Token Status Lists.
+// A Place locates a credential's status in a Token Status List.
 type Place struct {
 	Address string // of the list
-	List    uint64 // its number, with which Address ends
+	List    uint64 // its number, the last element of Address
 	Index   uint32
 }
 
@@ -30,7 +30,7 @@ func (d *Reading) PublicList(number uint64) (*state.PublicList, error) {
 	return state.PublicListAt(d.Store(), number)
 }
 
-// Places calls f with each place of a list that is somebody's, in the order of their indexes, until f returns an error.
+// Places calls f for each assigned place of a list, in index order, until f returns an error.
 func (d *Reading) Places(number uint64, f func(index uint32, of state.Placed) error) error {
 	return state.Places(d.Store(), number, f)
 }

@@ -1,6 +1,6 @@
-// Package reading hands out what a node has applied, one moment at a time: a View, and the events, lists and leaves that belong to it.
+// Package reading provides consistent snapshots of a node's applied state: a View with its events, lists and leaves.
 //
-// A Reading never changes, however much is applied meanwhile. It holds old files on disk until it is closed.
+// A Reading never changes. It keeps old database files on disk until it is closed.
 package reading
 
 import (
@@ -16,64 +16,63 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A moment is what readings of the same time share. The source holds it while it is the newest.
-type moment struct {
+// A snapshot is the reference-counted state that readings share. The source keeps a reference to the newest one.
+type snapshot struct {
 	applied   *registry.View
-	view      *registry.View // what applied is shown as; see New. Replaced under Source.mu
+	view      *registry.View // derived from applied; see New. Guarded by Source.mu
 	published *registry.View // like view
 	store     *store.View
 	users     atomic.Int64
 
-	// What the log says about certificates and CRLs, as it was looked up. Each verdict asks about those of its anchor's path,
-	// which are few and the same again and again, and for which there is hardly ever an event.
+	// Cache of events about certificates and CRLs. Verdicts look up the same few again and again, and rarely find an event.
 	mu           sync.RWMutex
 	certificates map[certificate][]statuslog.Entry
 
-	lists *statusLists // of all readings
+	lists *statusLists // shared by all snapshots
 }
 
-func newMoment(applied *registry.View, v *store.View, lists *statusLists) *moment {
-	m := &moment{applied: applied, view: applied, published: applied, store: v, certificates: map[certificate][]statuslog.Entry{}, lists: lists}
+func newSnapshot(applied *registry.View, v *store.View, lists *statusLists) *snapshot {
+	m := &snapshot{applied: applied, view: applied, published: applied, store: v, certificates: map[certificate][]statuslog.Entry{}, lists: lists}
 	m.users.Store(1)
 	return m
 }
 
 type certificate struct {
 	province  trust.Province
-	authority string         // that speaks; empty: all
-	kind      statuslog.Kind // certificate, or crl for the lists of the CA of that name
+	authority string         // empty: all authorities
+	kind      statuslog.Kind // certificate or crl
 	subject   trust.Subject
 }
 
-// maxCertificates bounds how many certificates a reading remembers.
+// maxCertificates bounds the cache of a snapshot.
 const maxCertificates = 4096
 
-func (m *moment) release() error {
+func (m *snapshot) release() error {
 	if m.users.Add(-1) > 0 {
 		return nil
 	}
 	return m.store.Close()
 }
 
-// A Reading is one moment of the registry: the View, and what belongs to it. It may be used by many
-// goroutines until it is closed; keep it for a request, not longer. Methods return state.ErrClosed after that.
+// A Reading is a snapshot of the registry. It is safe for concurrent use. Keep it for one request; after Close, methods return
+// state.ErrClosed.
 type Reading struct {
 	View *registry.View
 
 	published *registry.View
-	moment    *moment // nil after the source was closed
+	snapshot  *snapshot // nil after the source was closed
 	closed    atomic.Bool
 }
 
 var _ registry.StatusReader = (*Reading)(nil)
 
-// Of returns a reading of its own, for tests. Close closes v.
+// Of returns a reading without a source, for tests. Close closes v.
 func Of(view *registry.View, v *store.View) *Reading {
-	return &Reading{View: view, published: view, moment: newMoment(view, v, new(statusLists))}
+	return &Reading{View: view, published: view, snapshot: newSnapshot(view, v, new(statusLists))}
 }
 
-// Published returns the View as other provinces may see it: of an own or hosted province with the last head whose payload a
-// majority of the voters has made, too. So a cluster whose nodes disagree never contradicts itself.
+// Published returns the View that other provinces may see. For local provinces it has the last head whose payload a majority of the
+// voters has confirmed, so a split cluster never contradicts itself.
 func (d *Reading) Published() *registry.View {
 	if d.published == nil {
 		return d.View
@@ -81,15 +80,15 @@ func (d *Reading) Published() *registry.View {
 	return d.published
 }
 
-// Close lets go of the moment. A second call does nothing.
+// Close releases the snapshot. It is idempotent.
 func (d *Reading) Close() error {
-	if d.moment == nil || d.closed.Swap(true) {
+	if d.snapshot == nil || d.closed.Swap(true) {
 		return nil
 	}
-	return d.moment.release()
+	return d.snapshot.release()
 }
 
-// Events is registry.StatusReader.Events. The entries may be shared: the caller must not change them.
+// Events implements registry.StatusReader. The caller must not modify the entries.
 func (d *Reading) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
 	province := d.View.Provinces[p]
 	if province == nil {
@@ -100,13 +99,13 @@ func (d *Reading) Events(p trust.Province, authority string, kind statuslog.Kind
 		return nil, err
 	}
 	if kind == statuslog.KindCertificate || kind == statuslog.KindCRL {
-		return d.moment.certificateEvents(v, province, authority, kind, s)
+		return d.snapshot.certificateEvents(v, province, authority, kind, s)
 	}
 	return state.Events(v, province, authority, kind, s)
 }
 
-// Subjects calls f with each subject of a kind that an own or foreign log speaks of, and the events about it in log order,
-// until f returns an error. The entries are f's until it returns.
+// Subjects calls f for each subject of a kind in p's log, with its events in log order, until f returns an error. f must not retain
+// entries.
 func (d *Reading) Subjects(p trust.Province, kind statuslog.Kind, f func(s trust.Subject, entries []statuslog.Entry) error) error {
 	province := d.View.Provinces[p]
 	if province == nil {
@@ -115,7 +114,7 @@ func (d *Reading) Subjects(p trust.Province, kind statuslog.Kind, f func(s trust
 	return state.Subjects(d.Store(), province, kind, f)
 }
 
-func (m *moment) certificateEvents(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
+func (m *snapshot) certificateEvents(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
 	c := certificate{province: p.Code, authority: authority, kind: kind, subject: subject}
 	m.mu.RLock()
 	entries, known := m.certificates[c]
@@ -135,12 +134,12 @@ func (m *moment) certificateEvents(v *store.View, p *registry.Province, authorit
 	return entries, nil
 }
 
-// Database returns the view of the database that the reading belongs to.
+// Database returns the reading's view of the database.
 func (d *Reading) Database() (*store.View, error) {
-	if d.moment == nil || d.closed.Load() {
+	if d.snapshot == nil || d.closed.Load() {
 		return nil, state.ErrClosed
 	}
-	return d.moment.store, nil
+	return d.snapshot.store, nil
 }
 
 // Store is Database for callers that only load and scan. After Close, each read fails with state.ErrClosed.
@@ -156,8 +155,7 @@ type closedStore struct{}
 func (closedStore) Load([]byte) ([]byte, error)                             { return nil, state.ErrClosed }
 func (closedStore) Scan(_, _ []byte, _ func(key, value []byte) error) error { return state.ErrClosed }
 
-// Evidence returns every proof of equivocation that is held: of each province the first of each session, and a second
-// national list with the number in force.
+// Evidence returns all stored proofs of equivocation: the first one per province and session, and a contesting national list.
 func (d *Reading) Evidence() (*evidence.File, error) {
 	f := &evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{}}
 	v, err := d.Database()

@@ -13,29 +13,29 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// A Source hands out readings of one node. Its methods may be called by many goroutines.
+// A Source provides the readings of one node. Its other read methods use the newest reading. It is safe for concurrent use.
 type Source struct {
 	own  trust.Province
 	show func(applied *registry.View) (own, published *registry.View)
 
 	mu      sync.Mutex
-	newest  *moment       // nil: there is none yet, or any more
+	newest  *snapshot     // nil before the first Publish and after Close
 	changed chan struct{} // closed and replaced with each change
-	why     error         // of ended
+	why     error         // the argument of Writer.End
 
-	ended chan struct{} // closed when nothing new will come
+	ended chan struct{} // closed by Writer.End
 	lists statusLists
 }
 
-// New returns a source without a reading, and what fills it. show makes two views of what was applied: the one that this node judges by, and the one
-// that other provinces get. It must be quick, and must not use the source.
+// New returns an empty source and its writer. show derives two views from the applied state: one for this node's verdicts and one for
+// other provinces. It must be fast and must not call the source.
 func New(own trust.Province, show func(applied *registry.View) (own, published *registry.View)) (*Source, *Writer) {
 	s := &Source{own: own, show: show, changed: make(chan struct{}), ended: make(chan struct{})}
 	return s, &Writer{s}
 }
 
-// Reading returns the newest moment that this node has applied. It costs no look at the disk. After Close
-// the View is empty and everything else returns state.ErrClosed.
+// Reading returns the newest snapshot, without disk access. After Writer.Close its View is empty and its methods return
+// state.ErrClosed.
 func (s *Source) Reading() *Reading {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -43,19 +43,18 @@ func (s *Source) Reading() *Reading {
 		return &Reading{View: registry.New(registry.View{Own: s.own})}
 	}
 	s.newest.users.Add(1)
-	return &Reading{View: s.newest.view, published: s.newest.published, moment: s.newest}
+	return &Reading{View: s.newest.view, published: s.newest.published, snapshot: s.newest}
 }
 
-// Changed returns a channel that is closed when a newer Reading can be had, or when leadership changes. Take the
-// channel first and the Reading afterwards: nothing is then missed.
+// Changed returns a channel that is closed at the next change of state or leadership. Call it before Reading, so that no change is
+// missed.
 func (s *Source) Changed() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.changed
 }
 
-// WaitApplied waits until this node has applied the entry at index, as a receipt names it: who wrote then reads what
-// was written. state.ErrBusy: not before ctx ended.
+// WaitApplied waits until this node has applied the entry at index, for read-your-writes. It returns state.ErrBusy if ctx ends first.
 func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
 	err := s.Wait(ctx, func(v *registry.View) bool { return v.Applied >= index })
 	if err != nil && ctx.Err() != nil {
@@ -64,7 +63,7 @@ func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
 	return err
 }
 
-// Wait waits until done returns true for the newest view. It returns the error of ctx when that ends first, and that of Writer.End.
+// Wait waits until done returns true for the newest view. It fails with the error of ctx or of Writer.End.
 func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error {
 	for {
 		changed := s.Changed()
@@ -85,23 +84,22 @@ func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error
 	}
 }
 
-// NationalChain returns the national lists from a sequence on, as carried, as many as fit into maxBytes but at least
-// one where there is one.
+// NationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes. The first one may exceed the limit.
 func (s *Source) NationalChain(from uint64, maxBytes int) ([][]byte, error) {
 	d := s.Reading()
 	defer d.Close()
 	return state.NationalChain(d.Store(), from, maxBytes)
 }
 
-// ListRaw returns a trust list as carried, also one that is no longer in force, or nil where it is not held.
+// ListRaw returns the envelope of a current or earlier trust list, or nil if it is not stored.
 func (s *Source) ListRaw(p trust.Province, digest trust.Digest) ([]byte, error) {
 	d := s.Reading()
 	defer d.Close()
 	return state.ListRaw(d.Store(), p, digest)
 }
 
-// Leaves returns the leaves at [from, to) of a province's log as far as it is adopted, as many as fit into maxBytes
-// but at least one where there is one. Another generation than the one held gives none.
+// Leaves returns the adopted leaves at [from, to), up to maxBytes. The first one may exceed the limit. Only the current generation has
+// leaves.
 func (s *Source) Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
 	d := s.Reading()
 	defer d.Close()
@@ -116,9 +114,8 @@ func (s *Source) Leaves(p trust.Province, generation, from, to uint64, maxBytes 
 	return state.Leaves(v, p, generation, from, min(to, province.Log.Size), maxBytes)
 }
 
-// Subtree returns the leaves of p's log from index·2^level on, of that level or of a lower one where they would have
-// more than maxBytes, with their path in the tree of the first size leaves. Nil where they are not held: another
-// generation, or a size beyond the log as far as it is adopted.
+// Subtree returns the subtree of p's log that starts at index·2^level, with its path in the tree of the first size leaves. It lowers
+// the level to fit maxBytes. The result is nil for another generation, or for a size beyond the adopted log.
 func (s *Source) Subtree(p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
 	d := s.Reading()
 	defer d.Close()
@@ -133,15 +130,14 @@ func (s *Source) Subtree(p trust.Province, generation, size uint64, level uint, 
 	return state.Subtree(v, p, generation, size, level, index, maxBytes)
 }
 
-// Compaction returns the statement that started a generation of a province's log, as carried, or nil where it is not
-// held. All statements ever followed are held.
+// Compaction returns the signed statement that started a generation of p's log, or nil. All adopted statements are kept.
 func (s *Source) Compaction(p trust.Province, generation uint64) ([]byte, error) {
 	d := s.Reading()
 	defer d.Close()
 	return d.Store().Load(store.CompactionKey(p, generation))
 }
 
-// StatusListRaw returns the copy of a province's status list that is held, as its issuer signed it, and its SM3; nil: none is.
+// StatusListRaw returns the stored, signed copy of a province's status list and its SM3, or nil.
 func (s *Source) StatusListRaw(p trust.Province, address string) (raw []byte, digest trust.Digest, err error) {
 	d := s.Reading()
 	defer d.Close()
@@ -149,7 +145,7 @@ func (s *Source) StatusListRaw(p trust.Province, address string) (raw []byte, di
 	return held.Raw, held.Digest, err
 }
 
-// StatusList returns what Reading.StatusList does of the newest reading, and the SM3 of the copy that is held, whether it counts or not.
+// StatusList is like Reading.StatusList and also returns the SM3 of the stored copy, even if that copy is no longer valid.
 func (s *Source) StatusList(p trust.Province, address string) (*tokenstatus.List, trust.Digest, error) {
 	d := s.Reading()
 	defer d.Close()

@@ -9,27 +9,27 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// statusLists remembers status lists that verdicts asked for: unpacked, with their signature verified under the trust list in force.
+// statusLists caches decompressed status lists, verified under the trust list in force.
 type statusLists struct {
 	mu   sync.Mutex
-	read map[listPlace]readStatusList
+	read map[listKey]cachedList
 }
 
-type listPlace struct {
+type listKey struct {
 	province trust.Province
 	address  string
 }
 
-type readStatusList struct {
+type cachedList struct {
 	digest trust.Digest
 	under  *list.Held
-	list   *tokenstatus.List // nil: it does not count
+	list   *tokenstatus.List // nil: the copy is not valid
 }
 
-// maxStatusLists bounds how many are remembered, each with up to tokenstatus.MaxUnpacked.
+// maxStatusLists bounds the cache. An entry can be as large as a decompressed list.
 const maxStatusLists = 16
 
-// StatusList is registry.StatusReader.StatusList. A copy whose signer may no longer sign is as good as none.
+// StatusList implements registry.StatusReader. It ignores a copy whose signer is no longer authorized.
 func (d *Reading) StatusList(p trust.Province, address string) (*tokenstatus.List, error) {
 	l, _, err := d.statusList(p, address)
 	return l, err
@@ -45,18 +45,18 @@ func (d *Reading) statusList(p trust.Province, address string) (*tokenstatus.Lis
 	if err != nil || held.Raw == nil {
 		return nil, trust.Digest{}, err
 	}
-	lists, at := d.moment.lists, listPlace{p, address}
+	lists, at := d.snapshot.lists, listKey{p, address}
 	lists.mu.Lock()
-	defer lists.mu.Unlock() // while one is read, who asks for the same one waits instead of reading it too
+	defer lists.mu.Unlock() // concurrent callers wait instead of parsing the same list
 	if known := lists.read[at]; known.digest == held.Digest && known.under == province.List {
 		return known.list, held.Digest, nil
 	}
-	found := readStatusList{digest: held.Digest, under: province.List}
+	found := cachedList{digest: held.Digest, under: province.List}
 	if token := province.ReadStatusList(held.Raw); token != nil {
 		found.list = &token.List
 	}
 	if lists.read == nil {
-		lists.read = map[listPlace]readStatusList{}
+		lists.read = map[listKey]cachedList{}
 	}
 	for old := range lists.read {
 		if len(lists.read) < maxStatusLists {

@@ -5,7 +5,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A Writer fills a source. Its methods may be called by many goroutines, Publish by one.
+// A Writer updates a source. It is safe for concurrent use, but only one goroutine may call Publish.
 type Writer struct{ s *Source }
 
 // Announce closes the channel that Changed returned.
@@ -16,10 +16,9 @@ func (w *Writer) Announce() {
 	w.s.changed = make(chan struct{})
 }
 
-// Publish makes what was applied the newest reading, with the view of the database that it belongs to. The source closes that one. The error is
-// that of closing the reading before.
+// Publish makes applied and v the newest snapshot, and takes ownership of v. It returns the error from closing the previous snapshot.
 func (w *Writer) Publish(applied *registry.View, v *store.View) error {
-	next := newMoment(applied, v, &w.s.lists)
+	next := newSnapshot(applied, v, &w.s.lists)
 	w.s.mu.Lock()
 	old := w.s.newest
 	w.s.newest = next
@@ -32,7 +31,7 @@ func (w *Writer) Publish(applied *registry.View, v *store.View) error {
 	return old.release()
 }
 
-// Show has the views of the newest reading made anew, as what they rest on beside the state has changed.
+// Show derives the views of the newest snapshot again, after another input of the show function has changed.
 func (w *Writer) Show() {
 	w.s.mu.Lock()
 	defer w.s.mu.Unlock()
@@ -41,7 +40,7 @@ func (w *Writer) Show() {
 	}
 }
 
-// End lets nobody wait any longer for what will not come: who waits, now or later, gets why. The first call counts.
+// End makes all current and future waits fail with why. Only the first call has an effect.
 func (w *Writer) End(why error) {
 	w.s.mu.Lock()
 	defer w.s.mu.Unlock()
@@ -51,7 +50,7 @@ func (w *Writer) End(why error) {
 	}
 }
 
-// Close takes the newest reading away from the source. Open readings stay good until they are closed.
+// Close releases the source's snapshot. Open readings remain valid.
 func (w *Writer) Close() error {
 	w.s.mu.Lock()
 	old := w.s.newest

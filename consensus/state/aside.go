@@ -6,15 +6,14 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// asideLeaf is a leaf that stood beyond the last head when the cluster became unsettled.
+// asideLeaf is a leaf that was temporarily removed from this cluster's own log, by recovery or a new session.
 type asideLeaf struct {
 	_        struct{} `cbor:",toarray"`
 	Raw      []byte
 	Verified bool
 }
 
-// setAside takes the leaves from an index on out of the log, to be appended again later: the cluster may have
-// published something else there. A second call finds nothing. In a new session their positions are not given again.
+// setAside removes the leaves from an index on and saves them for appendAside. The cluster may have published other leaves there.
 func (l *statusLog) setAside(b *store.Batch, from uint64) error {
 	if from >= l.tree.Size() {
 		return nil
@@ -33,8 +32,8 @@ func (l *statusLog) setAside(b *store.Batch, from uint64) error {
 	return l.truncate(b, from)
 }
 
-// keepPositions makes sure that no position of the log, or of what was set aside, is given again.
-func (l *statusLog) keepPositions(b *store.Batch) error {
+// reservePositions prevents reuse of the positions in the log and of those that were set aside.
+func (l *statusLog) reservePositions(b *store.Batch) error {
 	l.given = max(l.given, l.end.Position)
 	lower, upper := store.AsideKeys(l.code)
 	return scan(b, lower, upper, func(_ []byte, a *asideLeaf) error {
@@ -47,18 +46,17 @@ func (l *statusLog) keepPositions(b *store.Batch) error {
 	})
 }
 
-// positionsPerSecond is more than any cluster can give. With it positions last until the year 2242.
+// positionsPerSecond exceeds the rate of any cluster. At this rate positions last until the year 2242.
 const positionsPerSecond = 1 << 20
 
-// skipUnknown makes sure that no position is given again that this cluster gave before a moment, although it may have lost
-// leaves that it published: heads tell how many there were, and neither their positions nor what earlier sessions and
-// generations had. So the next one lies beyond all that can have been given since 1970.
+// skipUnknown prevents reuse of the positions of lost leaves. Heads give only the number of leaves, not their positions, so it skips
+// every position that could have been assigned between 1970 and until.
 func (l *statusLog) skipUnknown(until trust.Time) {
 	l.given = max(l.given, min(uint64(max(until, 0))+1, statuslog.MaxNumber/positionsPerSecond)*positionsPerSecond)
 }
 
-// appendAside appends what was set aside and the log does not hold, in the old order. Where nothing was taken back,
-// every leaf gets its old position and time; else positions and times are new, and so receipts are for the old ones.
+// appendAside appends the leaves that were set aside, in their old order, unless the log contains their batches. They keep position and
+// time if the log is unchanged. Otherwise they get new ones, and earlier receipts are outdated.
 func (l *statusLog) appendAside(b *store.Batch, notBefore trust.Time) error {
 	lower, upper := store.AsideKeys(l.code)
 	aside, err := loadAll[asideLeaf](b, lower, upper)

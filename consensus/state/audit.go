@@ -35,9 +35,8 @@ func LogOf(v store.Reader, p trust.Province) (l Log, ok bool, err error) {
 // At returns the tree of the first size leaves, which may include staged ones. The leaves must be stored.
 func (l Log) At(v store.Reader, size uint64) (*statuslog.Tree, error) { return l.db.tree(v, size) }
 
-// CheckStored compares a stored leaf with all that the database derived from it: its mark and its events, which are
-// what verdicts read. It returns the leaf's batch and whether the mark says that its signature was verified. The
-// signature itself is not looked at.
+// CheckStored compares a stored leaf with the mark and the events derived from it. It returns the batch and whether the mark records a
+// verified signature. It does not verify the signature.
 func CheckStored(v store.Reader, p trust.Province, generation, index uint64, raw []byte) (*statuslog.SignedBatch, bool, error) {
 	leaf, s, err := readLeaf(raw)
 	if err != nil {
@@ -51,7 +50,7 @@ func CheckStored(v store.Reader, p trust.Province, generation, index uint64, raw
 		return nil, false, fmt.Errorf("reading its mark: %w", err)
 	}
 	if k != markOf(s, leaf.Position, k.Verified) {
-		return nil, false, fmt.Errorf("its mark says batch %d of %s, the leaf holds %d of %s", k.Number, k.Authority, s.Number, s.Authority)
+		return nil, false, fmt.Errorf("its mark says batch %d of %s, the leaf has %d of %s", k.Number, k.Authority, s.Number, s.Authority)
 	}
 	for _, e := range s.Entries(leaf.Position, leaf.Recorded) {
 		key, want := StoredEvent(p, &e)
@@ -60,26 +59,25 @@ func CheckStored(v store.Reader, p trust.Province, generation, index uint64, raw
 			return nil, false, fmt.Errorf("reading event %d: %w", e.Ref.Index, err)
 		}
 		if !bytes.Equal(held, want) {
-			return nil, false, fmt.Errorf("event %d is stored as another one than the leaf holds", e.Ref.Index)
+			return nil, false, fmt.Errorf("event %d is stored differently from the leaf", e.Ref.Index)
 		}
 	}
 	return s, k.Verified, nil
 }
 
-// CheckStoredNode compares the root of a perfect subtree of a log with the one that is stored for others to be given paths
-// from. Nil for those of levels that are not stored.
+// CheckStoredNode compares a computed tree node with the stored one. It returns nil for levels that are not stored.
 func CheckStoredNode(v store.Reader, p trust.Province, generation uint64, want statuslog.Node) error {
-	if want.Level < leastStored {
+	if want.Level < minStoredLevel {
 		return nil
 	}
 	got, err := logStore{p, generation}.nodes(v)(want.Level, want.Index)
 	if err == nil && got != want.Hash {
-		err = fmt.Errorf("it is stored as %s, the leaves below come to %s", got.Short(), want.Hash.Short())
+		err = fmt.Errorf("it is stored as %s, its leaves hash to %s", got.Short(), want.Hash.Short())
 	}
 	return err
 }
 
-// Proof returns the heads with which a province contradicted itself, in whatever session, as stored.
+// Proof returns the heads in a province's stored proofs of equivocation, from all sessions.
 func Proof(v store.Reader, p trust.Province) ([]*head.Document, error) {
 	proofs, err := Proofs(v, p)
 	if err != nil {

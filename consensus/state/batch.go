@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// appendBatches appends the batches one after the other until one is refused; those before it stay.
+// appendBatches appends the batches in order and stops at the first refusal. Earlier batches stay appended.
 func (m *Machine) appendBatches(b *store.Batch, c *AppendBatches) error {
 	p, err := m.appendable()
 	if err != nil {
@@ -28,7 +28,7 @@ func (m *Machine) appendBatches(b *store.Batch, c *AppendBatches) error {
 	return nil
 }
 
-// appendable returns the own province, whose log takes batches now.
+// appendable returns this cluster's province if its log accepts batches.
 func (m *Machine) appendable() (*province, error) {
 	p, err := m.local(m.own)
 	if err != nil {
@@ -55,12 +55,12 @@ func (p *province) appendBatch(b *store.Batch, s *statuslog.SignedBatch, now tru
 		return Receipt{}, err
 	}
 	r, err := p.log.append(b, s, max(now, p.lastIssued()), true)
-	p.log.keepCount(b)
+	p.log.checkpointCount(b)
 	return r, err
 }
 
-// checkBatch asks whether the batch would count at this position. The order is that of what a stranger may learn:
-// only a listed key is told the expected number.
+// checkBatch checks that the batch would count at the next position. The number is checked last, so only a listed key learns the
+// expected one.
 func (p *province) checkBatch(s *statuslog.SignedBatch, now trust.Time, skew time.Duration) error {
 	position := p.log.nextPosition()
 	if s.Province != p.code {
@@ -85,9 +85,8 @@ func (p *province) checkBatch(s *statuslog.SignedBatch, now trust.Time, skew tim
 	return nil
 }
 
-// checkCRLs refuses a batch that says of a CA's CRL that it was taken in, where that goes back behind what the authority
-// said before. Only those who write must keep to it: what stands in a log is read in the order of its times. What follows the last
-// one follows all, so the cost does not grow with what was said.
+// checkCRLs rejects a batch that imports an older CRL than the authority imported before. The rule binds only writers; readers order
+// CRLs by time. Comparing with the last event suffices, so the cost does not grow with the log.
 func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 	last := map[trust.Subject]*statuslog.Event{}
 	for i := range s.Events {
@@ -112,7 +111,7 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 	return nil
 }
 
-// lastCRL returns the last event that counts about a CA's lists by one authority, or nil.
+// lastCRL returns an authority's last counting event about a series of CRLs, or nil.
 func (p *province) lastCRL(b *store.Batch, subject trust.Subject, authority string) (last *statuslog.Event, err error) {
 	lower, upper := store.Spoken(p.code, uint8(statuslog.KindCRL), subject, authority)
 	err = b.ScanBack(lower, upper, func(key, value []byte) error {
@@ -129,8 +128,7 @@ func (p *province) lastCRL(b *store.Batch, subject trust.Subject, authority stri
 	return last, err
 }
 
-// PositionOf returns where a batch stands in a province's log, staged leaves included, and whether it does. One that the last compaction
-// dropped may still be told.
+// PositionOf returns the position of a stored or staged batch. It may still find a batch that the last compaction dropped.
 func PositionOf(r store.Reader, code trust.Province, digest trust.Digest) (position uint64, found bool, err error) {
 	found, err = loadOptional(r, store.BatchKey(code, digest), &position)
 	return position, found, err

@@ -9,15 +9,14 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A Digest sums up all that applying a log has decided up to an entry: SHA-256 over a canonical form. It says whether nodes
-// agree, not who is right, and never leaves the cluster.
+// A Digest is the SHA-256 of all decisions up to an entry, in a canonical form. It shows whether nodes agree and never leaves the
+// cluster.
 type Digest [sha256.Size]byte
 
 // String returns the first 12 hexadecimal digits, for logs.
 func (d Digest) String() string { return hex.EncodeToString(d[:6]) }
 
-// canon is a value in its canonical form: numbers in 8 bytes, big-endian; texts and lists with their length in front;
-// digests as they are. What a value is made of stands in the function that appends it, so two values never look alike.
+// canon builds an unambiguous encoding: numbers as 8 big-endian bytes, texts and lists with a length prefix, digests unchanged.
 type canon []byte
 
 func (c canon) number(n uint64) canon            { return binary.BigEndian.AppendUint64(c, n) }
@@ -35,7 +34,6 @@ func (c canon) flag(yes bool) canon {
 
 func (c canon) end(e logEnd) canon { return c.number(e.Position).time(e.Recorded) }
 
-// log appends how far a log reaches.
 func (c canon) log(t *statuslog.Tree, e logEnd) canon {
 	if t == nil {
 		return c.flag(false)
@@ -43,7 +41,7 @@ func (c canon) log(t *statuslog.Tree, e logEnd) canon {
 	return c.flag(true).number(t.Size()).digest(t.Root()).end(e)
 }
 
-// reply appends an outcome without its wording.
+// reply omits the message, which may differ between builds.
 func (c canon) reply(r *Reply) canon {
 	c = c.number(uint64(r.Outcome)).text(string(r.Code)).number(r.Got).number(r.Expected).number(uint64(len(r.Receipts)))
 	for i := range r.Receipts {
@@ -54,8 +52,8 @@ func (c canon) reply(r *Reply) canon {
 	return c
 }
 
-// anchors appends what was found out about the anchors of a list, as all nodes have it from its command.
-func (c canon) anchors(l *heldList) canon {
+// anchors appends the leader's findings about a list.
+func (c canon) anchors(l *storedList) canon {
 	if l == nil {
 		return c.flag(false)
 	}
@@ -63,7 +61,6 @@ func (c canon) anchors(l *heldList) canon {
 	return c.flag(true).number(f.Version).digest(f.Grounds).flag(f.ListKeysRevoked).number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
 }
 
-// event appends an event as it was read from its batch.
 func (c canon) event(e *statuslog.Event) canon {
 	c = append(c, byte(e.Kind)).digest(e.Subject).text(string(e.Status)).text(e.Reason).text(e.SourceCode).time(e.Effective).time(e.Expires)
 	for _, l := range []*statuslog.Link{e.Predecessor, e.Successor} {
@@ -77,7 +74,6 @@ func (c canon) event(e *statuslog.Event) canon {
 	return c
 }
 
-// member appends a node that joined or was removed.
 func (c canon) member(m *Member) canon {
 	return c.text(m.ID).text(m.Address).text(m.Peer).text(m.P2P).flag(m.Removed)
 }

@@ -23,7 +23,7 @@ var (
 	}.DecMode()
 )
 
-// encode gives one value one encoding (RFC 8949, section 4.2.1). The types of this package cannot fail to encode.
+// encode returns the deterministic encoding of v (RFC 8949, section 4.2.1). It cannot fail for the types of this package.
 func encode(v any) []byte {
 	b, err := encoder.Marshal(v)
 	if err != nil {
@@ -41,11 +41,11 @@ type command struct {
 	Body    cbor.RawMessage
 }
 
-// Encode returns the bytes of a command, which is a pointer to or a value of one of the types above.
+// Encode encodes a pointer to a command.
 func Encode(body any) ([]byte, error) {
 	def := definitionOf(body)
 	if def == nil {
-		return nil, fmt.Errorf("encoding a command: %T is none", body)
+		return nil, fmt.Errorf("encoding a command: %T is not a command", body)
 	}
 	b := encode(command{Version: Version, Kind: def.kind, Body: encode(body)})
 	if len(b) > MaxCommandBytes {
@@ -54,15 +54,14 @@ func Encode(body any) ([]byte, error) {
 	return b, nil
 }
 
-// Decode reads a command and returns a pointer to one of the types above. The error is ErrUnknown for a version or
-// kind that is not known; any other means that the bytes are no command.
+// Decode returns a pointer to the decoded command. The error wraps ErrUnknown for an unknown version or kind.
 func Decode(b []byte) (any, error) {
 	if len(b) > MaxCommandBytes {
 		return nil, fmt.Errorf("reading a command: %d bytes, want at most %d", len(b), MaxCommandBytes)
 	}
 	var c command
 	if kind := kindAt(b); kind != 0 {
-		c.Version, c.Kind, c.Body = Version, kind, b[3:] // a trust list in it is copied once less
+		c.Version, c.Kind, c.Body = Version, kind, b[3:] // saves a copy of a large trust list
 	} else if err := decode(b, &c); err != nil {
 		return nil, fmt.Errorf("reading a command: %w", err)
 	}
@@ -80,7 +79,7 @@ func Decode(b []byte) (any, error) {
 	return body, nil
 }
 
-// kindAt returns the kind of a command below 24, as CBOR has it in one byte, or 0.
+// kindAt returns the kind of an encoded command if it is below 24, which CBOR encodes in one byte. Otherwise it returns 0.
 func kindAt(b []byte) Kind {
 	const array3 = 0x83
 	if len(b) > 3 && b[0] == array3 && b[1] == Version && b[2] < 24 {

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The bytes of a command are part of the Raft log: a change of them needs another version.
+// The encoding of a command is part of the Raft log. Changing it requires a new version.
 func TestCommandBytes(t *testing.T) {
 	got, err := Encode(&CutHead{Now: 946684800, Province: "310000"})
 	want := "830104821a386d438066333130303030"

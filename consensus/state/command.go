@@ -13,27 +13,27 @@ import (
 // Version is the version of commands that this package writes, and the only one it applies.
 const Version = 1
 
-// Limits of a command. A trust list travels in one piece; leaves travel in pieces.
+// Limits of a command. A trust list must fit into one command; leaves can be split.
 const (
-	MaxCommandBytes = 24 << 20 // of any command: a list of 16 MiB and what goes with it
+	MaxCommandBytes = 24 << 20 // a list of 16 MiB and its metadata
 	MaxBatches      = 256      // in one command
 )
 
-// ErrUnknown is returned when a command is of a version or kind that this program does not know: another node
-// runs a newer one. Skipping it would make the replicas differ, so the node must stop.
+// ErrUnknown is returned for a command of an unknown version or kind. The node must stop, because skipping it would make replicas
+// diverge.
 var ErrUnknown = errors.New("unknown command: this node runs an older version than the one that wrote it")
 
-// AdoptNational continues the chain of national lists. The first one of a cluster is the one with digest Pin.
+// AdoptNational extends the chain of national lists. A cluster's first list must have the digest Pin.
 type AdoptNational struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
 	Pin      trust.Digest
 	Raws     [][]byte      // envelopes, in ascending order
 	Before   trust.Digest  // of the list in force that the signatures were verified against; zero: none
-	Findings []NewFindings // about the trust lists for which the last of Raws changes what the findings rest on
+	Findings []NewFindings // for the trust lists that the last of Raws affects
 }
 
-// NewFindings are what the leader found out anew about a trust list in force.
+// NewFindings is the leader's new evaluation of a trust list in force.
 type NewFindings struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
@@ -41,11 +41,11 @@ type NewFindings struct {
 	Findings list.Findings
 }
 
-// Basis is what a verification of signatures rested on.
+// Basis identifies the state against which the leader verified signatures.
 type Basis struct {
 	_        struct{}     `cbor:",toarray"`
 	National trust.Digest // of the national list that named the keys
-	Size     uint64       // of the province's log, staged leaves included, when its unverified leaves were looked at again
+	Size     uint64       // of the log, including staged leaves, when its unverified leaves were rechecked
 }
 
 // BasisOf returns the basis of a verification against v, which must have a national list.
@@ -56,26 +56,26 @@ type PublishList struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
 	Basis    Basis
-	Raw      []byte   // as carried, and packed by the leader: see PackList
+	Raw      []byte   // the envelope; see CompressList
 	Verified []uint64 // indexes below Basis.Size whose signatures verify under keys that are new in the list
 	New      *NewList // set by the leader
 }
 
-// AppendBatches appends signed batches to the own log. Their signatures verify under the keys that they name.
+// AppendBatches appends batches to this province's log. The leader has verified their signatures.
 type AppendBatches struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
 	Batches [][]byte
 }
 
-// CutHead makes the next head of a province whose heads this cluster signs, from the state as it is then.
+// CutHead creates the payload of a local province's next head from the current state.
 type CutHead struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
 	Province trust.Province
 }
 
-// SignHead brings the signature of the head that was cut.
+// SignHead supplies the signed envelope of the pending head.
 type SignHead struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
@@ -95,7 +95,7 @@ type AdoptUpdate struct {
 	Basis      Basis
 	Province   trust.Province
 	Head       []byte
-	List       []byte // like PublishList.Raw; nil: the one that is held
+	List       []byte // like PublishList.Raw; nil: the stored list
 	Generation uint64
 	From       uint64 // index of the first leaf
 	Leaves     [][]byte
@@ -105,8 +105,7 @@ type AdoptUpdate struct {
 	New        *NewList     // about List, set by the leader; nil: without List
 }
 
-// StageLeaves stores leaves of a foreign log ahead of the head that pins them. They count once it is adopted. What is
-// staged already is passed over; without leaves, all that is staged is dropped.
+// StageLeaves stores leaves of a foreign log ahead of the head that pins them. Without leaves, it drops staged ones.
 type StageLeaves struct {
 	_          struct{} `cbor:",toarray"`
 	Now        trust.Time
@@ -118,31 +117,29 @@ type StageLeaves struct {
 	Unverified []uint64
 }
 
-// Compact takes the statement that starts the next generation of a province's log, which every node then makes beside applying. Of
-// a log that is written elsewhere it comes with a head of that generation or a later one.
+// Compact makes every node build the next generation of a log in the background. A foreign log needs a head of that or a later
+// generation.
 type Compact struct {
 	_     struct{} `cbor:",toarray"`
 	Now   trust.Time
 	Basis Basis
 	Raw   []byte // the statement, as carried
 	Head  []byte // nil: the log is written here
-	List  []byte // that the head pins, like PublishList.Raw; nil: the one that is held
+	List  []byte // pinned by Head, like PublishList.Raw; nil: the stored list
 
 	Brought *list.Summary // of List, set by the leader; nil: without List
 }
 
-// ChangeGeneration ends the making of a log's next generation, about which most nodes have come to the same: it takes the place of
-// the old one, or the statement is refused.
+// ChangeGeneration applies the majority's result for a generation: it switches to that generation or rejects the statement.
 type ChangeGeneration struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
-	Since    uint64            // index of the entry that took the statement
-	Code     trust.RefusalCode // empty: the generation is made
+	Since    uint64            // index of the entry with the Compact command
+	Code     trust.RefusalCode // empty: the generation was built
 	Detail   string
 }
 
-// MarkLeaves notes stored leaves whose signatures verify under keys that a new trust list brings, ahead of that list. It changes nothing that
-// counts: the keys are not listed yet.
+// MarkLeaves marks stored leaves as verified under the keys of an upcoming trust list. They do not count until that list is in force.
 type MarkLeaves struct {
 	_          struct{} `cbor:",toarray"`
 	Province   trust.Province
@@ -150,16 +147,17 @@ type MarkLeaves struct {
 	Verified   []uint64 // indexes in the log, staged leaves included; at most MaxMarks
 }
 
-// MaxMarks is how many leaves one command may mark as verified: another province decides how many there are, and every write would wait for it.
+// MaxMarks bounds the leaves that one command marks as verified. Another province controls their number and could otherwise stall all
+// writes.
 const MaxMarks = 4096
 
-// SweepLog removes a part of what the last compaction dropped. Nothing reads it any more.
+// SweepLog deletes a part of the data that the last compaction dropped.
 type SweepLog struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
 }
 
-// RecordEquivocation keeps two heads of one session, both signed by the province, that contradict each other.
+// RecordEquivocation stores two validly signed heads of one session that contradict each other.
 type RecordEquivocation struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
@@ -168,43 +166,42 @@ type RecordEquivocation struct {
 	A, B     []byte
 }
 
-// RecordProof keeps a proof that a foreign province contradicted itself, as it was found or handed on: two heads of one
-// session, which contradict each other by themselves or pin logs that hold different leaves at one index.
+// RecordProof stores a proof against another province: two heads of one session that contradict each other or pin forked logs.
 type RecordProof struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
 	Basis    Basis
 	Province trust.Province
 	A, B     []byte
-	Fork     *fork // nil: the heads say enough
+	Fork     *fork // nil: the heads alone contradict each other
 }
 
-// NewRecordProof returns the command.
+// NewRecordProof returns the command for a proof that was verified under basis.
 func NewRecordProof(now trust.Time, basis Basis, p *evidence.Proof) *RecordProof {
 	return &RecordProof{Now: now, Basis: basis, Province: p.Province, A: p.A, B: p.B, Fork: forkOf(p.Fork)}
 }
 
-// Unsettle says that a peer holds an own head that the state may lack, or, without a head, how far an unsettled
-// cluster has come.
+// StartRecovery reports that a peer has a head of this cluster's that the state may lack. Without a head, it records the progress of
+// recovery.
 type StartRecovery struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
 	Basis   Basis
 	Head    []byte // validly signed; nil: none
-	Trouble string // why the cluster is not settled yet
-	Stuck   bool   // only a new session helps
+	Trouble string // why recovery has not finished
+	Stuck   bool   // recovery needs a new session
 }
 
-// Settle ends the unsettled state.
+// FinishRecovery ends recovery.
 type FinishRecovery struct {
 	_      struct{} `cbor:",toarray"`
 	Now    trust.Time
 	Basis  Basis
-	Floors [][]byte // the highest heads that others hold, validly signed: of own provinces taken back, of others floors
+	Floors [][]byte // the highest verified heads that peers have; local ones must be adopted, foreign ones become floors
 }
 
-// ResetTime puts the latest time of the registry back to Now. Leaders whose clocks were wrong left one that is still to come: all nodes
-// would doubt their own clocks until then. Heads and leaves that carry such a time stay as they are: others may hold them.
+// ResetTime sets the registry's clock back to Now. A leader with a wrong clock may have left a future time, which makes all nodes
+// distrust their own clocks. Heads and leaves with such a time are unchanged, because other provinces may have them.
 type ResetTime struct {
 	_   struct{} `cbor:",toarray"`
 	Now trust.Time

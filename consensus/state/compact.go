@@ -8,8 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 )
 
-// compact takes the statement that starts a generation of a log. Here stand the checks that cost nothing. What grows with the log
-// is done by Making.
+// compact runs the cheap checks of a compaction statement. A Builder does the work that grows with the log.
 func (m *Machine) compact(b *store.Batch, c *Compact) error {
 	d, err := compaction.Read(c.Raw)
 	if err != nil {
@@ -20,10 +19,10 @@ func (m *Machine) compact(b *store.Batch, c *Compact) error {
 		return err
 	}
 	if p.log.compaction != nil && p.log.compaction.Digest == d.Digest {
-		p.log.keepCompaction(b, d) // it may be signed by other keys now
+		p.log.setCompaction(b, d) // it may be signed by other keys now
 		return nil
 	}
-	if n := p.log.next; n != nil && n.making != nil && n.digest == d.Digest {
+	if n := p.log.next; n != nil && n.builder != nil && n.digest == d.Digest {
 		return nil
 	}
 	if d.Session > p.entry.Session {
@@ -32,32 +31,31 @@ func (m *Machine) compact(b *store.Batch, c *Compact) error {
 	if err := d.CheckTime(c.Now, m.national.list.Policy.Skew); err != nil {
 		return err
 	}
-	l, err := m.judgedBy(p, c, d)
+	l, err := m.compactionList(p, c, d)
 	if err != nil {
 		return err
 	}
 	held, end := p.log.stagedTree()
 	if held.Size() == 0 {
-		return p.log.startOver(b, d)
+		return p.log.startGeneration(b, d)
 	}
 	if d.Old.Generation > p.log.generation && p.head != nil && p.head.Issued <= d.HistoryFrom {
-		return p.log.beginAnew(b, d, p.local) // generations were missed that cannot be followed any more
+		return p.log.restart(b, d, p.local) // the missed generations can no longer be followed
 	}
 	if err := p.log.checkNext(d); err != nil {
 		return err
 	}
 	if held.Size() < d.Old.Size {
-		return p.compactLess(b, d, end)
+		return p.compactPartial(b, d, end)
 	}
-	return m.startMaking(b, p, c, d, l)
+	return m.startBuilding(b, p, c, d, l)
 }
 
-// judgedBy returns the trust list under which the old log is looked at. Of a log that is written here it is the one in
-// force, and the part that is compacted must have been published. Of any other it is the one that a head pins, which may
-// follow what is held.
-func (m *Machine) judgedBy(p *province, c *Compact, d *compaction.Document) (*list.Summary, error) {
+// compactionList returns the trust list under which the old log is checked. For a local log this is the list in force, and the
+// compacted part must be published. For a foreign log it is the list that c.Head pins.
+func (m *Machine) compactionList(p *province, c *Compact, d *compaction.Document) (*list.Summary, error) {
 	if p.local && !m.recovery.active() {
-		return p.ownToCompact(d)
+		return p.ownCompactionList(d)
 	}
 	if _, err := m.adoptable(d.Province); err != nil {
 		return nil, err
@@ -82,7 +80,7 @@ func (m *Machine) judgedBy(p *province, c *Compact, d *compaction.Document) (*li
 	return l, l.CheckTime(c.Now, m.national.list.Policy.Skew)
 }
 
-func (p *province) ownToCompact(d *compaction.Document) (*list.Summary, error) {
+func (p *province) ownCompactionList(d *compaction.Document) (*list.Summary, error) {
 	switch {
 	case p.log.diverged || p.list == nil || p.head == nil || p.head.Session != p.session:
 		return nil, trust.Refuse(trust.NotReady, "%s has not signed a head in session %d", p.code, p.session)
@@ -96,50 +94,50 @@ func (p *province) ownToCompact(d *compaction.Document) (*list.Summary, error) {
 	return &p.list.Summary, nil
 }
 
-// checkNext asks whether the statement continues what is held.
+// checkNext checks that the statement continues the stored generation.
 func (l *statusLog) checkNext(d *compaction.Document) error {
 	if l.compaction != nil {
 		return d.CheckFollows(&l.compaction.Statement)
 	}
 	if d.Old.Generation != l.generation {
-		return trust.Refuse(trust.WrongSuccession, "compaction of generation %d of the log of %s, held is %d", d.Old.Generation, l.code, l.generation)
+		return trust.Refuse(trust.WrongSuccession, "compaction of generation %d of the log of %s, the stored one is %d", d.Old.Generation, l.code, l.generation)
 	}
 	return nil
 }
 
-// startOver takes the statement for a log of which nothing is held.
-func (l *statusLog) startOver(b *store.Batch, d *compaction.Document) error {
+// startGeneration adopts the statement for an empty log.
+func (l *statusLog) startGeneration(b *store.Batch, d *compaction.Document) error {
 	if l.compaction != nil && d.New.Generation < l.compaction.New.Generation {
 		return trust.Refuse(trust.Rollback, "generation %d of the log of %s, below %d", d.New.Generation, l.code, l.compaction.New.Generation)
 	}
 	l.generation = d.New.Generation
-	l.keepCompaction(b, d)
+	l.setCompaction(b, d)
 	return l.recount(b)
 }
 
-// compactLess: less is held than was compacted. The missing leaves are to be fetched first, unless some of them were
-// dropped; then this cluster was away for longer than the retention time, cannot check anything, and begins with the new
-// generation like one that joins.
-func (p *province) compactLess(b *store.Batch, d *compaction.Document, end logEnd) error {
+// compactPartial handles a statement that covers more leaves than are stored. Normally the missing leaves must be fetched first. If
+// some were dropped and this cluster was offline for longer than the retention time, it cannot check the statement and restarts the
+// log.
+func (p *province) compactPartial(b *store.Batch, d *compaction.Document, end logEnd) error {
 	held, _ := p.log.stagedTree()
 	if last := d.Dropped[len(d.Dropped)-1].Until; last <= end.Position || p.head == nil || p.head.Issued > d.HistoryFrom {
-		return trust.Refuse(trust.Incomplete, "compaction of %d leaves of %s, held are %d", d.Old.Size, p.code, held.Size())
+		return trust.Refuse(trust.Incomplete, "compaction of %d leaves of %s, only %d are stored", d.Old.Size, p.code, held.Size())
 	}
-	return p.log.beginAnew(b, d, p.local)
+	return p.log.restart(b, d, p.local)
 }
 
-// beginAnew forgets the log and takes the statement like who joins.
-func (l *statusLog) beginAnew(b *store.Batch, d *compaction.Document, own bool) error {
+// restart deletes the log and adopts the statement, like a cluster that has just joined.
+func (l *statusLog) restart(b *store.Batch, d *compaction.Document, own bool) error {
 	if own {
-		if err := l.keepPositions(b); err != nil {
+		if err := l.reservePositions(b); err != nil {
 			return err
 		}
 	}
-	l.dropLog(b)
-	return l.startOver(b, d)
+	l.clear(b)
+	return l.startGeneration(b, d)
 }
 
-func (l *statusLog) keepCompaction(b *store.Batch, d *compaction.Document) {
+func (l *statusLog) setCompaction(b *store.Batch, d *compaction.Document) {
 	l.compaction, l.dirty = d, true
 	b.Set(store.CompactionKey(l.code, d.New.Generation), d.Raw)
 }
@@ -150,15 +148,15 @@ func (l *statusLog) loadCompaction(r store.Reader) (err error) {
 	return err
 }
 
-// checkBeginning refuses leaves of a generation whose statement is not held, and a log that does not begin as the
-// statement says. The log is to be the first base leaves that are stored and raws.
-func (l *statusLog) checkBeginning(r store.Reader, generation, base uint64, raws [][]byte) error {
+// checkPrefix checks that the generation's statement is stored, and that the log starts with the root in that statement. The log
+// consists of the first base stored leaves, followed by raws.
+func (l *statusLog) checkPrefix(r store.Reader, generation, base uint64, raws [][]byte) error {
 	if generation == 0 {
 		return nil
 	}
 	s := l.compaction
 	if s == nil || s.New.Generation != generation {
-		return trust.Refuse(trust.Incomplete, "the statement that started generation %d of the log of %s is not held", generation, l.code)
+		return trust.Refuse(trust.Incomplete, "the statement that started generation %d of the log of %s is not stored", generation, l.code)
 	}
 	size := s.New.Size
 	if l.tree.Size() >= size {

@@ -8,19 +8,18 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Each entry has a digest: of the digest before it, the command, its outcome, and everything that is in force afterwards. Two
-// nodes have the same one exactly when they have decided alike up to there. It is made of values, never of stored bytes or
-// of wording, so it does not depend on the storage layout. docs/decisions/0018 says why.
+// The digest of an entry covers the previous digest, the command, its outcome and the resulting state. Two nodes have the same digest
+// exactly when all their decisions were the same. It depends neither on the storage layout nor on messages (docs/decisions/0018).
 
 const (
-	// digestForm is the version of the canonical form. Like the payload of heads the form belongs to Version, the version of
-	// commands: a new one begins with the first command of a new version, which is the same entry on all nodes.
+	// digestForm is the version of the canonical form. It may change only with the first command of a new Version, so all nodes switch
+	// together.
 	digestForm = 1
-	// DigestsKept is how many entries back digests are kept: more than the Raft log holds for a node that is behind.
+	// DigestsKept is the number of recent entries whose digests are kept. It exceeds the Raft log that is retained for a lagging node.
 	DigestsKept = 1 << 15
 )
 
-// A Decided is what a node had decided when it had applied an entry.
+// A Decided records the digest after one entry.
 type Decided struct {
 	_      struct{} `cbor:",toarray"`
 	Index  uint64   // of the entry
@@ -28,8 +27,8 @@ type Decided struct {
 	Digest Digest   // of all decisions up to and including this entry
 }
 
-// DecidedAt returns the digest of the last entry up to index that has one. ok is false when the node keeps none that
-// old. Nodes that have applied up to index name the same entry.
+// DecidedAt returns the last digest at or before index. ok is false if it is no longer kept. All nodes that applied index return the
+// same entry.
 func DecidedAt(r store.Reader, index uint64) (d Decided, ok bool, err error) {
 	for at := index; at > 0 && index-at < DigestsKept; at-- {
 		found, err := loadOptional(r, store.DecidedKey(at%DigestsKept), &d)
@@ -43,29 +42,29 @@ func DecidedAt(r store.Reader, index uint64) (d Decided, ok bool, err error) {
 	return Decided{}, false, nil
 }
 
-// A covering says how the digest has what a table of the database holds.
+// A covering describes how the digest covers a table of the database.
 type covering uint8
 
 const (
 	byNothing  covering = iota
-	bySummary           // it is in force: in the summary of the state, and compared again with each entry
-	byMembers           // the same, of the records of nodes and join tokens
-	byCommand           // it follows from the command and the outcome
-	byDecision          // it is noted in the entry's digest alone
+	bySummary           // through the summary of the state, with every entry
+	byMembers           // likewise, through the summary of nodes and join tokens
+	byCommand           // through the command and its outcome
+	byDecision          // through a note in the entry's digest
 )
 
-// covered names the tables by the first byte of their keys (docs/consensus.md, "Keys"). A command that writes to a table that
-// is missing here stops the node, so its first test finds that the digest does not have its effects.
+// covered lists the tables by the first byte of their keys (see docs/consensus.md). A write to an unlisted table stops the node, so the
+// first test of a new command reveals missing coverage.
 var covered = [256]covering{
 	'm': bySummary, 'n': bySummary, 'r': bySummary, 'p': bySummary, 'l': bySummary, 'x': bySummary, 'h': bySummary, 'w': bySummary, 'q': bySummary,
-	'f': bySummary, 'z': bySummary, 'v': bySummary, 'g': bySummary, // of 'g' the proof of the present session; earlier ones were in the summary then
+	'f': bySummary, 'z': bySummary, 'v': bySummary, 'g': bySummary, // 'g': each proof is in the summary during its session
 	'b': bySummary, 's': bySummary, 'i': bySummary, 'I': bySummary, 'd': bySummary, // the root of the log, and which leaves do not count
-	'a': bySummary, // the digest before is in each digest
+	'a': bySummary, // each digest includes the previous one
 	'c': byMembers, 't': byMembers, 'y': byMembers,
 	'L': byCommand, // copies of status lists
 	'j': byCommand, // pieces of a command that has no effect yet
-	'u': byCommand, // leaves that left the log with this entry or come back with it
-	// The command has the places, and the outcome says whether they were given.
+	'u': byCommand, // leaves that are set aside
+	// The command lists the places, and the outcome shows whether they were assigned.
 	'T': byCommand, 'P': byCommand, 'S': byCommand,
 	'e': byDecision, 'k': byDecision, 'o': byDecision,
 }
@@ -112,10 +111,10 @@ func (f *digestChain) append(b *store.Batch, entry Decided, command []byte, repl
 	return nil
 }
 
-// Digest returns the digest of all that was decided up to AppliedIndex.
+// Digest returns the digest of all decisions up to AppliedIndex.
 func (m *Machine) Digest() Digest { return m.digests.last }
 
-// summary appends what is in force in the whole registry.
+// summary appends and resets the digests of the events that this entry stored. It then appends the state of the whole registry.
 func (m *Machine) summary(c canon) canon {
 	for _, p := range m.order {
 		if p.log.read != (Digest{}) {
@@ -139,7 +138,7 @@ func (m *Machine) summary(c canon) canon {
 	return c
 }
 
-// summary appends what is in force of the province.
+// summary appends the state of the province.
 func (p *province) summary(c canon) canon {
 	if p.anchors.of != p.list {
 		p.anchors.of, p.anchors.sum = p.list, canon(nil).anchors(p.list).sum()
@@ -175,19 +174,19 @@ func (p *province) summarize() {
 	p.sum = p.summary(make(canon, 0, 1024)).sum()
 }
 
-// anchorsOf remembers the sum of which anchors count: a list may have thousands.
-type anchorsOf struct {
-	of  *heldList
+// anchorsCache caches the digest of a list's findings, because a list may have thousands of anchors.
+type anchorsCache struct {
+	of  *storedList
 	sum Digest
 }
 
-// summarizeMembers sums up the records of nodes and join tokens, which are few.
+// summarizeMembers hashes the few records of nodes and join tokens.
 func (f *digestChain) summarizeMembers(r store.Reader) error {
 	members, err := Members(r)
 	if err != nil {
 		return err
 	}
-	standings, err := Registrations(r)
+	registrations, err := Registrations(r)
 	if err != nil {
 		return err
 	}
@@ -196,8 +195,8 @@ func (f *digestChain) summarizeMembers(r store.Reader) error {
 	for i := range members {
 		c = c.member(&members[i])
 	}
-	c = c.number(uint64(len(standings)))
-	for _, s := range standings {
+	c = c.number(uint64(len(registrations)))
+	for _, s := range registrations {
 		c = append(c.text(s.ID), s.Incarnation[:]...).flag(s.Reader)
 	}
 	lower, upper := store.AllTokens()

@@ -19,8 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// TestSummaryHasEveryField: whatever a province is made of changes its summary, so a node for which it differs is noticed with
-// the next entry, whatever made it differ. A new field fails here until it stands in the summary or has its reason.
+// Every field of a province must affect its summary, so that the next entry reveals a diverged node. A new field fails this test until
+// it is in the summary or has a documented exemption.
 func TestSummaryHasEveryField(t *testing.T) {
 	digest := trust.Digest{7}
 	longer := func() *statuslog.Tree { tree := statuslog.NewTree(); tree.Append([]byte{1}); return tree }
@@ -36,7 +36,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"stagedList": func(p *province) { p.log.stagedList = digest },
 		"diverged":   func(p *province) { p.log.diverged = true },
 		"given":      func(p *province) { p.log.given++ },
-		"list":       func(p *province) { p.list = hold(nil, &Facts{Summary: list.Summary{Digest: digest}}, nil) },
+		"list":       func(p *province) { p.list = newStoredList(nil, &Facts{Summary: list.Summary{Digest: digest}}, nil) },
 		"shrunk":     func(p *province) { p.shrunk = "an anchor" },
 		"keeper":     func(p *province) { p.keeper = digest },
 		"head":       func(p *province) { p.head = &head.Document{Digest: digest} },
@@ -124,8 +124,7 @@ func (p *pair) apply(body any) (same bool) {
 	return p.nodes[0].Digest() == p.nodes[1].Digest()
 }
 
-// TestDigestTellsDecisionsApart: the digests of two nodes part with the entry about which they decide differently, stay apart,
-// also after restarts, and tell which entry it was.
+// Digests diverge at the first entry with different outcomes, identify that entry, and stay different after restarts.
 func TestDigestTellsDecisionsApart(t *testing.T) {
 	w := consensustest.New()
 	p := newPair(t)
@@ -166,7 +165,7 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 	}
 }
 
-// TestDigestCoversTables: a command that writes where the digest does not look cannot go unnoticed.
+// A write to a table that the digest does not cover is an error.
 func TestDigestCoversTables(t *testing.T) {
 	p := newPair(t)
 	b := p.stores[0].NewBatch()

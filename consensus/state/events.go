@@ -12,18 +12,16 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// maxEvents bounds the events that are read about one subject: thousands in which an authority says the same again must not fill
-// the memory of those who check its credentials. It is several years of a CA's hourly CRLs.
+// maxEvents bounds the events read for one subject, so that an authority cannot exhaust a verifier's memory. It allows years of hourly
+// CRLs.
 const maxEvents = 1 << 16
 
-// maxOfEach bounds those of each authority where all are asked for: one that has more is left out, and takes nothing from what the
-// others said.
+// maxOfEach bounds the events per authority in a query for all authorities. An authority with more is omitted and cannot crowd out the
+// others.
 const maxOfEach = 1 << 10
 
-// Events returns what the counting leaves of a province's log say about a subject, in log order: those of one authority, or of
-// all together where none is named. Leaves beyond the size that the province's head pins are stored already and not yet
-// believed: they are passed over. More than 65,536 events of the one authority are an error; of all together those with more than
-// 1,024 are left out. v must be the view of the database that p was made from.
+// Events returns an authority's counting events about a subject, in log order. It ignores staged leaves. More than 65,536 events are an
+// error. An empty authority selects all authorities that have at most 1,024 events. v must be the database view that p belongs to.
 func Events(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
 	if authority == "" {
 		return eventsOfAll(v, p, kind, subject)
@@ -65,7 +63,7 @@ func eventsOfAll(v *store.View, p *registry.Province, kind statuslog.Kind, subje
 	return entries, nil
 }
 
-// inLogOrder sorts what is stored by authority.
+// inLogOrder sorts entries, which the database orders by authority.
 func inLogOrder(entries []statuslog.Entry) {
 	slices.SortFunc(entries, func(a, b statuslog.Entry) int {
 		return cmp.Or(cmp.Compare(a.Ref.Position, b.Ref.Position), cmp.Compare(a.Ref.Index, b.Ref.Index))
@@ -84,8 +82,8 @@ func readEvent(key, value []byte, kind statuslog.Kind, subject trust.Subject) (s
 	return e.entry(statuslog.EventRef{Position: position, Index: index}, kind, subject), nil
 }
 
-// Subjects calls f with each subject of a kind that the counting leaves of a province's log speak of, and the entries
-// about it in log order, which are f's until it returns. What Events says of leaves holds here, too.
+// Subjects calls f for each subject of a kind with its counting events, in log order. It ignores staged leaves. f must not retain
+// entries.
 func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, f func(s trust.Subject, entries []statuslog.Entry) error) error {
 	var entries []statuslog.Entry
 	flush := func() error {
@@ -127,13 +125,13 @@ func countedEvent(p *registry.Province, kind statuslog.Kind, key, value []byte) 
 		return e, false, err
 	}
 	if p.NotCounting.Has(position) || p.Compaction != nil && p.Compaction.Drops(position) {
-		return e, false, nil // what was dropped is removed little by little
+		return e, false, nil // dropped events remain stored until they are swept
 	}
 	e, err = readEvent(key, value, kind, store.EventSubject(key))
 	return e, err == nil, err
 }
 
-// eventValue is one event as it is stored: a subject's events are read without their batches.
+// eventValue is the stored form of an event. It allows reading a subject's events without their batches.
 type eventValue struct {
 	_           struct{} `cbor:",toarray"`
 	Authority   string
@@ -162,12 +160,12 @@ type refValue struct {
 	Index    uint32
 }
 
-// StoredEvent returns the key and the value as which the state holds one event of a province's log.
+// StoredEvent returns the database key and value of an event.
 func StoredEvent(p trust.Province, e *statuslog.Entry) (key, value []byte) {
 	return store.EventKey(p, uint8(e.Kind), e.Subject, e.Authority, e.Ref.Position, e.Ref.Index), encode(valueOf(e))
 }
 
-// byKey returns the places of the entries of one leaf in the order of their keys.
+// byKey returns the indexes of a leaf's entries in key order.
 func byKey(entries []statuslog.Entry) []int32 {
 	order := make([]int32, len(entries))
 	for i := range order {

@@ -11,11 +11,11 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// proof is how two contradicting heads are stored.
+// proof is the stored form of two contradicting heads.
 type proof struct {
 	_    struct{} `cbor:",toarray"`
 	A, B []byte
-	Fork *fork // nil: the heads say enough
+	Fork *fork // nil: the heads alone contradict each other
 }
 
 // fork is statuslog.Fork, as stored and proposed.
@@ -62,21 +62,21 @@ func contradicts(a, b *head.Document) (why string, yes bool) {
 	return head.Contradicts(a, b)
 }
 
-// recordEquivocation keeps two heads that the province signed and that cannot both stand. From then on, until the
-// coordinator names a new session, no head of the province is adopted: it is judged by the last one that was.
+// recordEquivocation stores two contradicting heads. Until a new session, no further head is adopted and verdicts use the last adopted
+// one.
 func (p *province) recordEquivocation(b *store.Batch, c *RecordEquivocation) error {
 	return p.record(b, &proof{A: c.A, B: c.B})
 }
 
-// recordProof is recordEquivocation for any proof, of a foreign province. It needs a head that the province can be judged by.
+// recordProof is like recordEquivocation for any kind of proof. It requires an adopted head for verdicts to use.
 func (p *province) recordProof(b *store.Batch, c *RecordProof) error {
 	if p.head == nil {
-		return trust.Refuse(trust.Incomplete, "no head of %s is held", c.Province)
+		return trust.Refuse(trust.Incomplete, "no head of %s is stored", c.Province)
 	}
 	return p.record(b, &proof{A: c.A, B: c.B, Fork: c.Fork})
 }
 
-// record keeps a proof whose signatures were verified.
+// record stores a proof whose signatures the leader has verified.
 func (p *province) record(b *store.Batch, proven *proof) error {
 	e, err := proven.read()
 	switch {
@@ -87,13 +87,12 @@ func (p *province) record(b *store.Batch, proven *proof) error {
 	case e.A.Session != p.entry.Session:
 		return trust.Refuse(trust.WrongSession, "heads of session %d of %s, which is in %d", e.A.Session, p.code, p.entry.Session)
 	}
-	p.keepEvidence(b, e)
+	p.setEvidence(b, e)
 	return nil
 }
 
-// keepEvidence stores the first proof of a session: for the session under the province's key, and for ever under the
-// session's.
-func (p *province) keepEvidence(b *store.Batch, e *registry.Evidence) {
+// setEvidence stores the first proof of a session twice: as the current evidence, and permanently under the session's key.
+func (p *province) setEvidence(b *store.Batch, e *registry.Evidence) {
 	if p.evidence != nil {
 		return
 	}
@@ -103,7 +102,7 @@ func (p *province) keepEvidence(b *store.Batch, e *registry.Evidence) {
 	b.Set(store.PastEvidenceKey(p.code, e.A.Session), stored)
 }
 
-// Proofs returns the proofs of contradiction of a province, one a session at most, oldest first.
+// Proofs returns a province's proofs of equivocation, at most one per session, oldest first.
 func Proofs(v store.Reader, code trust.Province) ([]*registry.Evidence, error) {
 	var all []*registry.Evidence
 	lower, upper := store.PastEvidence(code)
@@ -118,5 +117,5 @@ func Proofs(v store.Reader, code trust.Province) ([]*registry.Evidence, error) {
 	return all, nil
 }
 
-// Rival returns the national list that contests the one in force, as carried; nil where there is none.
+// Rival returns the envelope of the national list that contests the one in force, or nil.
 func Rival(v store.Reader) ([]byte, error) { return v.Load(store.RivalKey()) }

@@ -10,16 +10,16 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// Facts are what a leader found out about a trust list before it proposed it. Applying believes them, as it believes that
-// signatures were verified, and stores them beside the list; the audit of each node finds them out again.
+// Facts are the leader's evaluation of a trust list. Apply trusts them and stores them with the list. Each node's audit recomputes
+// them.
 type Facts struct {
 	_        struct{} `cbor:",toarray"`
 	Summary  list.Summary
-	Signers  []byte // CBOR of list.Signers, read when the first leaf is to be counted
+	Signers  []byte // CBOR of list.Signers, decoded on first use
 	Findings list.Findings
 }
 
-// NewFacts finds out what is to be known about d under a national list. It takes about a signature check an anchor.
+// NewFacts evaluates d under a national list. It costs about one signature check per anchor.
 func NewFacts(d *list.Document, entry *national.Province, roots []*certs.Certificate) *Facts {
 	return FactsOf(d, list.Find(d, entry, roots))
 }
@@ -29,45 +29,45 @@ func FactsOf(d *list.Document, f list.Findings) *Facts {
 	return &Facts{Summary: *d.Summary(), Signers: encode(d.Signers()), Findings: f}
 }
 
-// NewList is what a leader adds to a trust list that it proposes.
+// NewList is the metadata that the leader proposes with a trust list.
 type NewList struct {
 	_       struct{} `cbor:",toarray"`
 	Facts   Facts
 	Before  trust.Digest // of the list in force that it was compared with; zero: none
-	Forgets string       // what it forgot of that; empty: nothing. The own cluster takes no such list
-	Shrunk  string       // what it forgot of Keeper, the last list that forgot nothing
-	Keeper  trust.Digest // zero: with nothing forgotten
-	Counted *Counted     // how the log counts under it; nil: applying counts it
+	Forgets string       // describes what it omits from Before; empty: nothing. A local list must omit nothing
+	Shrunk  string       // describes what it omits from Keeper
+	Keeper  trust.Digest // the last list that omitted nothing; zero if Shrunk is empty
+	Counted *Counted     // the tally under the new list; nil: apply counts the log
 }
 
-// heldList is a trust list in force, with what counting leaves needs of it.
-type heldList struct {
+// storedList is a trust list in force, with its facts.
+type storedList struct {
 	*list.Held
-	facts  *Facts
-	packed []byte // see PackList
+	facts      *Facts
+	compressed []byte // see CompressList
 }
 
-func hold(packed []byte, f *Facts, roots []*certs.Certificate) *heldList {
-	read := func() (*list.Document, error) { return ReadList(packed) }
-	return &heldList{list.Hold(read, &f.Summary, &f.Findings, roots), f, packed}
+func newStoredList(compressed []byte, f *Facts, roots []*certs.Certificate) *storedList {
+	read := func() (*list.Document, error) { return ReadList(compressed) }
+	return &storedList{list.Hold(read, &f.Summary, &f.Findings, roots), f, compressed}
 }
 
 // put writes a list and its facts.
-func (l *heldList) put(b *store.Batch) {
-	b.Set(store.ListKey(l.Province, l.Digest), l.packed)
+func (l *storedList) put(b *store.Batch) {
+	b.Set(store.ListKey(l.Province, l.Digest), l.compressed)
 	l.putFacts(b)
 }
 
-func (l *heldList) putFacts(b *store.Batch) { b.Set(store.FactsKey(l.Province), encode(l.facts)) }
+func (l *storedList) putFacts(b *store.Batch) { b.Set(store.FactsKey(l.Province), encode(l.facts)) }
 
-// under returns the list with what was found out about it anew.
-func (l *heldList) under(f *list.Findings, roots []*certs.Certificate) *heldList {
+// under returns a copy of the list with new findings.
+func (l *storedList) under(f *list.Findings, roots []*certs.Certificate) *storedList {
 	facts := *l.facts
 	facts.Findings = *f
-	return hold(l.packed, &facts, roots)
+	return newStoredList(l.compressed, &facts, roots)
 }
 
-// StoredFacts returns what is stored about a province's trust list in force, or nil.
+// StoredFacts returns the facts about a province's trust list in force, or nil.
 func StoredFacts(r store.Reader, p trust.Province) (*Facts, error) {
 	raw, err := r.Load(store.FactsKey(p))
 	if err != nil || raw == nil {
@@ -75,16 +75,15 @@ func StoredFacts(r store.Reader, p trust.Province) (*Facts, error) {
 	}
 	f := new(Facts)
 	if err := decode(raw, f); err != nil {
-		return nil, fmt.Errorf("reading what is known of the trust list of %s: %w", p, err)
+		return nil, fmt.Errorf("reading the facts about the trust list of %s: %w", p, err)
 	}
 	return f, nil
 }
 
-// CheckFacts compares facts that are stored with those that were found out again. Texts for people are not compared: another
-// build may word them differently.
+// CheckFacts compares stored facts with recomputed ones. It ignores messages, which may differ between builds.
 func CheckFacts(stored, again *Facts) error {
 	if string(encode(stored.Summary)) != string(encode(again.Summary)) || string(stored.Signers) != string(again.Signers) {
-		return fmt.Errorf("what is stored of it is not what the list says")
+		return fmt.Errorf("the stored facts do not match the list")
 	}
 	if stored.Findings.Grounds != again.Findings.Grounds {
 		return fmt.Errorf("it was evaluated under another national list")
@@ -92,7 +91,7 @@ func CheckFacts(stored, again *Facts) error {
 	return stored.Findings.Check(&again.Findings)
 }
 
-// Keeper returns the last list of a province that forgot nothing, as carried, where the one in force did.
+// Keeper returns the envelope of a province's last list that omitted nothing. It applies only if the list in force has shrunk.
 func Keeper(v store.Reader, p trust.Province) ([]byte, error) {
 	var r record
 	if err := loadInto(v, store.ProvinceKey(p), &r); err != nil {

@@ -13,9 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// TestApplyingVerifiesNothing: what a trust list costs was paid before it was proposed. Neither applying nor a restart nor the
-// next national list reads it, so a text that is no list at all is taken for what its leader said; the same with national lists that
-// nobody signed. (A node finds such a lie in its audit.)
+// Apply, restart and the next national list never parse a trust list, so they accept garbage with the leader's facts. They also accept
+// unsigned national lists. The audit detects both.
 func TestApplyingVerifiesNothing(t *testing.T) {
 	s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {

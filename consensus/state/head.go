@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// cutHead makes the payload of the next head. All nodes make the same bytes, and only these are ever signed, by
-// whoever leads then: two leaders cannot pin two different states under one sequence.
+// cutHead creates the payload of the next head. All nodes compute the same bytes, and any leader signs only those. So two leaders
+// cannot pin different states under one sequence.
 func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
 	p, err := m.local(c.Province)
 	if err != nil {
@@ -44,7 +44,7 @@ func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
 	return nil
 }
 
-// mayCut says why there can be no head at the moment.
+// mayCut returns NotReady if the province cannot have a new head now.
 func (p *province) mayCut() error {
 	switch {
 	case p.entry.Status == national.Withdrawn:
@@ -86,10 +86,11 @@ func (p *province) setHead(b *store.Batch, d *head.Document) {
 	b.Set(store.HeadKey(p.code), d.Raw)
 }
 
-// Pending returns the payload of a province's head that is agreed and not signed, or nil.
+// Pending returns the payload of a province's agreed but unsigned head, or nil.
 func Pending(v store.Reader, p trust.Province) ([]byte, error) { return v.Load(store.PendingKey(p)) }
 
-// headSize returns how much of the log the last head pins, or the session started with; all of it where less is held.
+// headSize returns the number of leaves that the last head pins or that the session started with. If fewer are stored, it returns
+// those.
 func (p *province) headSize() uint64 {
 	switch {
 	case p.head != nil && p.head.Session == p.session:
@@ -105,7 +106,7 @@ func (p *province) headSize() uint64 {
 	return 0
 }
 
-// sizeOf returns how many leaves of the log a head pins, also one of the generation before.
+// sizeOf returns the number of current leaves that h pins. h may belong to the previous generation.
 func (p *province) sizeOf(h *head.Document) uint64 {
 	switch s := p.log.compaction; {
 	case s == nil || h.Log.Generation == p.log.generation:
@@ -116,8 +117,8 @@ func (p *province) sizeOf(h *head.Document) uint64 {
 	return p.log.tree.Size()
 }
 
-// publishedUntil returns the time of the last signed head of the session. One that is agreed and not signed is made of
-// the very leaves that are appended again, so it does not count; heads of an earlier session pinned them, too.
+// publishedUntil returns the time of the session's last signed head. It ignores a pending head and heads of earlier sessions, because
+// those already pin the leaves that are appended again.
 func (p *province) publishedUntil() (issued trust.Time) {
 	if p.head != nil && p.head.Session == p.session {
 		issued = p.head.Issued
@@ -125,8 +126,8 @@ func (p *province) publishedUntil() (issued trust.Time) {
 	return issued
 }
 
-// forgetPending drops a head that was agreed and not signed when one with its number or a higher one was taken back.
-func (p *province) forgetPending(b *store.Batch, h *head.Document) error {
+// dropPending drops the pending head if the recovered head h has the same or a higher sequence.
+func (p *province) dropPending(b *store.Batch, h *head.Document) error {
 	if p.pending == nil {
 		return nil
 	}
@@ -141,7 +142,7 @@ func (p *province) forgetPending(b *store.Batch, h *head.Document) error {
 	return nil
 }
 
-// lastIssued returns the time of the last head, signed or agreed. A leaf that it lacks must not seem older.
+// lastIssued returns the time of the last signed or pending head. A new leaf must not predate it.
 func (p *province) lastIssued() trust.Time {
 	var t trust.Time
 	if p.head != nil {

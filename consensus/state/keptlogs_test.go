@@ -13,11 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// TestKeptLogs: each build decides about the kept logs what the build that kept them did, entry for entry. The nodes of a cluster
-// have different builds while they are upgraded, and one that decides otherwise splits it. .ci/builds runs this with other toolchains
-// and settings of the process.
+// TestKeptLogs replays recorded logs and compares the digest of every entry. Nodes run different builds during an upgrade, and a
+// different decision would split the cluster. .ci/builds runs this test with other toolchains and settings.
 //
-// Who changes on purpose what commands do, or the form of the digest, makes the logs anew: go test ./consensus -run TestKeepLogs -keep
+// After an intended change to commands or digests, record the logs again: go test ./consensus -run TestKeepLogs -keep
 func TestKeptLogs(t *testing.T) {
 	logs := consensustest.Must(consensustest.ReadLogs(consensustest.Must(os.ReadFile("testdata/logs.gz"))))
 	entries := 0

@@ -47,19 +47,18 @@ func (l Log) StagedVerifiable(v store.Reader, c *statuslog.Counter, to uint64, b
 	return indexes, err
 }
 
-// BadLeaves remembers leaves whose signature does not verify under the key that they name. A province may publish many of them, and
-// a new trust list as often as it likes: each is verified once and not again for each list. The zero value is ready; it may be used by
-// many goroutines.
+// BadLeaves caches leaves with invalid signatures. A province may publish many of them and many trust lists, but each leaf is verified
+// only once. The zero value is ready, and it is safe for concurrent use.
 type BadLeaves struct {
 	mu       sync.Mutex
 	known    map[Digest]struct{} // by SHA-256 of the leaf, which names the key
-	verified int                 // how many signatures were looked at
+	verified int                 // number of signature checks
 }
 
-// maxBadLeaves bounds what is remembered. Then it begins anew.
+// maxBadLeaves is the size at which the cache is cleared.
 const maxBadLeaves = 1 << 19
 
-// verify reports whether the signature of a leaf verifies under key.
+// verify reports whether a leaf that is marked as unverified verifies under the keys of c.
 func (b *BadLeaves) verify(v store.Reader, leafKey []byte, k *mark, c *statuslog.Counter) (bool, error) {
 	key, _ := c.Key(k.meta())
 	if k.Verified || key == nil {
@@ -106,7 +105,7 @@ func (m *Machine) markLeaves(b *store.Batch, c *MarkLeaves) error {
 	return p.log.setVerified(b, c.Verified)
 }
 
-// checkIndexes refuses more marks than a command may make, and those of leaves that are not there.
+// checkIndexes rejects more than MaxMarks indexes, and indexes beyond the log.
 func checkIndexes(indexes []uint64, size uint64) error {
 	if len(indexes) > MaxMarks {
 		return trust.Refuse(trust.Malformed, "%d leaves verified with one command, want at most %d", len(indexes), MaxMarks)
@@ -119,10 +118,10 @@ func checkIndexes(indexes []uint64, size uint64) error {
 	return nil
 }
 
-// setVerified notes which stored leaves verify under keys that a new list brings. The indexes were checked.
+// setVerified marks stored leaves as verified. The caller has checked the indexes.
 func (l *statusLog) setVerified(b *store.Batch, indexes []uint64) error {
 	if len(indexes) > 0 {
-		l.stopMaking(b)
+		l.stopBuilding(b)
 	}
 	for _, index := range indexes {
 		var k mark
@@ -136,8 +135,7 @@ func (l *statusLog) setVerified(b *store.Batch, indexes []uint64) error {
 	return nil
 }
 
-// checkVerified refuses as moved when the leaves among which the proposer looked for those that a new list makes
-// verifiable are not the first size leaves.
+// checkVerified returns errMoved unless the leader searched exactly the first size leaves for newly verifiable ones.
 func checkVerified(basis Basis, size uint64, indexes []uint64) error {
 	if basis.Size != size {
 		return errMoved

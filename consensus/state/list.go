@@ -8,7 +8,7 @@ import (
 
 func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
 	if c.New == nil {
-		return errMoved // no leader proposes a list that it has not evaluated
+		return errMoved // a leader always evaluates a list before proposing it
 	}
 	d := &c.New.Facts.Summary
 	p, err := m.local(d.Province)
@@ -19,7 +19,7 @@ func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
 		return trust.Refuse(trust.WrongSession, "trust list of %s in session %d, want %d", d.Province, d.Session, p.entry.Session)
 	}
 	if p.list != nil && p.list.Digest == d.Digest {
-		p.keepSigned(b, c.Raw, c.New, m.national.list.Roots)
+		p.replaceEnvelope(b, c.Raw, c.New, m.national.list.Roots)
 		return nil
 	}
 	if err := m.recovery.check(); err != nil {
@@ -41,7 +41,7 @@ func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
 	}
 	size := p.log.tree.Size()
 	if n := c.New.Counted; n != nil {
-		size = n.Size // leaves that came since were verified when they came
+		size = n.Size // later leaves were verified on arrival
 	}
 	if err := checkVerified(c.Basis, size, c.Verified); err != nil {
 		return err
@@ -49,10 +49,10 @@ func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
 	if err := p.log.setVerified(b, c.Verified); err != nil {
 		return err
 	}
-	return p.takeList(b, c.Raw, c.New, m.national.list.Roots)
+	return p.setList(b, c.Raw, c.New, m.national.list.Roots)
 }
 
-// check refuses as moved what was compared with another list than the one in force, or counted of another log.
+// check returns errMoved if n was computed against another list in force or another log.
 func (n *NewList) check(r store.Reader, p *province) error {
 	var held trust.Digest
 	if p.list != nil {
@@ -64,30 +64,29 @@ func (n *NewList) check(r store.Reader, p *province) error {
 	return p.log.checkCounted(r, n.Counted)
 }
 
-// takeList puts a list in force that every check has passed. What a province signed is taken as it is, but that an anchor
-// vanished, or a key, changes answers about the past: it is shown until a list has all of it again.
-func (p *province) takeList(b *store.Batch, raw []byte, n *NewList, roots []*certs.Certificate) error {
-	if p.log.next != nil && p.log.next.local { // what may go is judged under the list in force
-		p.log.stopMaking(b)
+// setList puts a checked list in force. Omitting an anchor or key changes verdicts about the past, so the province is reported as
+// shrunk until a later list restores it.
+func (p *province) setList(b *store.Batch, raw []byte, n *NewList, roots []*certs.Certificate) error {
+	if p.log.next != nil && p.log.next.local { // the compaction depends on the list in force
+		p.log.stopBuilding(b)
 	}
 	p.shrunk, p.keeper = n.Shrunk, n.Keeper
-	p.list = hold(raw, &n.Facts, roots)
+	p.list = newStoredList(raw, &n.Facts, roots)
 	p.list.put(b)
 	p.log.tally.facts, p.dirty = &n.Facts, true
-	if err := p.log.takeCount(b, n.Counted); err != nil {
+	if err := p.log.restoreCount(b, n.Counted); err != nil {
 		return err
 	}
-	p.log.keepCount(b)
+	p.log.checkpointCount(b)
 	return nil
 }
 
-// keepSigned takes another copy of the list in force, when too few of the keys that signed the one held are listed any more and
-// enough of this one's are. A digest says nothing of signatures: who handed the list on may have left some out, and
-// clusters must not differ for ever by the copy that came first.
-func (p *province) keepSigned(b *store.Batch, raw []byte, n *NewList, roots []*certs.Certificate) {
+// replaceEnvelope replaces the stored envelope when its signatures no longer meet the threshold and those of raw do. The payload is the
+// same. A relay may have stripped signatures, and clusters must not disagree for ever because of the copy that arrived first.
+func (p *province) replaceEnvelope(b *store.Batch, raw []byte, n *NewList, roots []*certs.Certificate) {
 	if !p.list.ListKeysRevoked || n.Facts.Findings.ListKeysRevoked {
 		return
 	}
-	p.list, p.dirty = hold(raw, &n.Facts, roots), true
+	p.list, p.dirty = newStoredList(raw, &n.Facts, roots), true
 	p.list.put(b)
 }

@@ -29,14 +29,13 @@ type statusLog struct {
 	read  Digest // of the events that the current entry has stored; zero: none
 }
 
-// logEnd is where the next leaf of a log may stand: not below a position, not before a time.
+// logEnd is the lowest position and the earliest time that the next leaf may have.
 type logEnd struct {
 	_        struct{} `cbor:",toarray"`
 	Position uint64
 	Recorded trust.Time
 }
 
-// endAfter returns where the leaf after this one may stand.
 func endAfter(leaf statuslog.Leaf) logEnd {
 	return logEnd{Position: leaf.Position + 1, Recorded: leaf.Recorded}
 }
@@ -47,7 +46,6 @@ func (l *statusLog) state() national.LogState {
 	return national.LogState{Generation: l.generation, Size: l.tree.Size(), Root: l.tree.Root()}
 }
 
-// nextPosition returns the position of the next leaf of the own log.
 func (l *statusLog) nextPosition() uint64 { return max(l.end.Position, l.given) }
 
 // A newLeaf is a parsed leaf that is about to be stored.
@@ -99,7 +97,7 @@ func (l *statusLog) append(b *store.Batch, s *statuslog.SignedBatch, notBefore t
 
 // truncate deletes the leaves from index size on. There must be at least one.
 func (l *statusLog) truncate(b *store.Batch, size uint64) (err error) {
-	l.stopMaking(b)
+	l.stopBuilding(b)
 	for index := size; index < l.tree.Size(); index++ {
 		if _, err := l.db().dropLeaf(b, index); err != nil {
 			return err
@@ -112,9 +110,9 @@ func (l *statusLog) truncate(b *store.Batch, size uint64) (err error) {
 	return l.recount(b)
 }
 
-// dropLog forgets the whole log, of whatever size, at once.
-func (l *statusLog) dropLog(b *store.Batch) {
-	l.stopMaking(b)
+// clear deletes the whole log in constant time.
+func (l *statusLog) clear(b *store.Batch) {
+	l.stopBuilding(b)
 	for _, bounds := range store.WholeLog(l.code) {
 		b.DeleteRange(bounds[0], bounds[1])
 	}
@@ -124,13 +122,13 @@ func (l *statusLog) dropLog(b *store.Batch) {
 	l.dirty = true
 }
 
-// cutLog brings the log back to a state that the coordinator named, and sets aside what an own one has beyond. A foreign
-// log that never had that state is fetched anew; the own one is kept as it is, and takes nothing until the coordinator
-// has named a state that it has.
-func (l *statusLog) cutLog(b *store.Batch, want national.LogState, own bool) error {
+// rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it are set aside. If the log never
+// had that state, a foreign log is fetched again. The own log is kept instead, and accepts nothing until the coordinator names a valid
+// state.
+func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) error {
 	l.diverged = false
 	if own {
-		if err := l.keepPositions(b); err != nil {
+		if err := l.reservePositions(b); err != nil {
 			return err
 		}
 	}
@@ -153,7 +151,7 @@ func (l *statusLog) cutLog(b *store.Batch, want national.LogState, own bool) err
 		l.diverged = true
 		return nil
 	}
-	l.dropLog(b)
+	l.clear(b)
 	l.generation = want.Generation
 	if err := l.loadCompaction(b); err != nil {
 		return err

@@ -18,7 +18,7 @@ type logStore struct {
 func (s logStore) leafKey(index uint64) []byte { return store.LeafKey(s.code, s.generation, index) }
 func (s logStore) markKey(index uint64) []byte { return store.MarkKey(s.code, s.generation, index) }
 
-// mark is what counting a leaf needs, so that a changed list does not mean reading all leaves.
+// A mark contains the data needed to count a leaf, so that a new trust list does not require parsing all leaves.
 type mark struct {
 	_         struct{} `cbor:",toarray"`
 	Province  trust.Province
@@ -27,7 +27,7 @@ type mark struct {
 	KeyID     trust.KeyID
 	Operator  bool
 	Verified  bool   // the signature verifies under the key with this id
-	Position  uint64 // of the leaf; at least its index in the log, which is what the mark's own key holds
+	Position  uint64 // at least the leaf's index, which is in the mark's key
 }
 
 func markOf(s *statuslog.SignedBatch, position uint64, verified bool) mark {
@@ -94,7 +94,7 @@ func (s logStore) eachMark(r store.Reader, from, to uint64, f func(index uint64,
 		return f(index-1, k)
 	})
 	if err == nil && index != to {
-		err = fmt.Errorf("the database holds marks of %s up to %d, want %d", s.code, index, to)
+		err = fmt.Errorf("the database has marks of %s up to %d, want %d", s.code, index, to)
 	}
 	return err
 }
@@ -182,8 +182,8 @@ func (s logStore) dropAll(b *store.Batch) {
 	}
 }
 
-// checkHeld refuses leaves that are not those held from an index on: two nodes of a cluster may fetch the same ones.
-func (s logStore) checkHeld(r store.Reader, from uint64, raws [][]byte) error {
+// checkSame checks that raws equal the stored leaves from an index on. Two nodes of a cluster may fetch the same leaves.
+func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 	for i, raw := range raws {
 		held, err := r.Load(s.leafKey(from + uint64(i)))
 		if err != nil {

@@ -15,12 +15,12 @@ import (
 var (
 	clockKey = store.MetaKey("clock")
 
-	// errMoved: the state is no longer the one that the proposer verified against.
+	// errMoved means that the state has changed since the leader verified the command.
 	errMoved = errors.New("the state has moved")
 )
 
-// A Machine applies commands. What it holds in memory follows from the database alone, so a machine loaded from a
-// database equals the one that wrote it. It is used by one goroutine.
+// A Machine applies commands. Its memory follows from the database, so a reloaded machine equals the original. It is not safe for
+// concurrent use.
 type Machine struct {
 	own     trust.Province
 	applied uint64
@@ -39,7 +39,7 @@ type Machine struct {
 	judge func(command any) error // see Judge
 }
 
-// Load reads the state of the cluster of a province from a view of its database.
+// Load reads the state of own's cluster from its database.
 func Load(own trust.Province, v *store.View) (*Machine, error) {
 	m := &Machine{own: own, provinces: map[trust.Province]*province{}}
 	var err error
@@ -57,7 +57,7 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 		return nil, fmt.Errorf("loading the national list: %w", err)
 	}
 	if err := m.recovery.load(v); err != nil {
-		return nil, fmt.Errorf("loading whether the cluster is settled: %w", err)
+		return nil, fmt.Errorf("loading the recovery state: %w", err)
 	}
 	lower, upper := store.AllProvinces()
 	err = scan(v, lower, upper, func(key []byte, r *record) error {
@@ -81,11 +81,10 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 	return m, nil
 }
 
-// Judge makes the machine refuse commands that judge refuses and others accept, as a faulty build would. For tests.
+// Judge makes the machine reject the commands that judge rejects. Tests use it to simulate a faulty build.
 func (m *Machine) Judge(judge func(command any) error) { m.judge = judge }
 
-// FormatVersion returns the version whose rules decide about the next entry: that of the national list in force. It is 1 before there
-// is a list.
+// FormatVersion returns the format version for the next entry: that of the national list in force, or 1 without a list.
 func (m *Machine) FormatVersion() int {
 	if m.national.list == nil {
 		return 1
@@ -96,8 +95,8 @@ func (m *Machine) FormatVersion() int {
 // AppliedIndex returns the index of the last entry that was applied.
 func (m *Machine) AppliedIndex() uint64 { return m.applied }
 
-// Apply applies the entry at index and adds its effect to b. An error means that the node must stop: what it would
-// do is not what other nodes do, or its disk cannot be read. After an error the machine must not be used again.
+// Apply applies the entry at index and adds its writes to b. An error means that this node would diverge or cannot read its disk. The
+// node must then stop, and the machine must not be used again.
 func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply, error) {
 	if index <= m.applied {
 		return Reply{}, fmt.Errorf("applying entry %d after %d", index, m.applied)
@@ -122,7 +121,7 @@ func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply,
 	return reply, nil
 }
 
-// Skip notes an entry that does not concern the registry. An error means that the node must stop.
+// Skip records an entry that is not a command. An error means that the node must stop.
 func (m *Machine) Skip(b *store.Batch, index, term uint64, data []byte) error {
 	return m.finish(b, index, term, 0, data, &Reply{})
 }
@@ -135,7 +134,7 @@ func (m *Machine) finish(b *store.Batch, index, term uint64, kind Kind, data []b
 		}
 	}
 	if err := m.digests.append(b, Decided{Index: index, Kind: kind}, data, reply, m.summary); err != nil {
-		return fmt.Errorf("summing up entry %d: %w", index, err)
+		return fmt.Errorf("computing the digest of entry %d: %w", index, err)
 	}
 	m.applied = index
 	b.SetApplied(index, term)
@@ -181,7 +180,7 @@ func (m *Machine) resetTime(b *store.Batch, c *ResetTime) error {
 	return nil
 }
 
-// member returns the entry and the record of a province of the national list.
+// member returns a province that is in the national list.
 func (m *Machine) member(code trust.Province) (*province, error) {
 	if m.national.list == nil {
 		return nil, trust.Refuse(trust.NotReady, "no national list has been adopted")
@@ -193,7 +192,7 @@ func (m *Machine) member(code trust.Province) (*province, error) {
 	return p, nil
 }
 
-// local is member for a province whose heads this cluster signs.
+// local is like member, but requires that this cluster signs the province's heads.
 func (m *Machine) local(code trust.Province) (*province, error) {
 	p, err := m.member(code)
 	if err == nil && !p.local {
@@ -202,11 +201,11 @@ func (m *Machine) local(code trust.Province) (*province, error) {
 	return p, err
 }
 
-// foreign is member for a province whose heads come from elsewhere.
+// foreign is like member, but requires that another cluster signs the province's heads.
 func (m *Machine) foreign(code trust.Province) (*province, error) {
 	p, err := m.member(code)
 	if err == nil && p.local {
-		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not taken from outside", code)
+		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside", code)
 	}
 	return p, err
 }

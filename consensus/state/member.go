@@ -11,19 +11,18 @@ import (
 // Limits of join tokens.
 const (
 	maxTokens = 64
-	// remembered is how long a token that has expired is told from one that never was, in seconds.
-	remembered = 7 * 24 * 3600
+	// tokenRetention is how long an expired token is still recognized, in seconds.
+	tokenRetention = 7 * 24 * 3600
 )
 
-// A Member is a node that joined a running cluster, or any node that was removed. Nodes that the cluster was started
-// with stand in no record: their configurations name them.
+// A Member is a node that joined a running cluster or was removed. Founding nodes have no record; their configurations name them.
 type Member struct {
 	_       struct{} `cbor:",toarray"`
 	ID      string
 	Address string // host:port of its Raft traffic
 	Peer    string // no longer written; part of the stored format
 	P2P     string // likewise
-	Removed bool   // for good: an id never comes back
+	Removed bool   // permanent: an id is never reused
 }
 
 // clashes reports whether m and other share an address or, in old log entries, a libp2p identity.
@@ -31,14 +30,14 @@ func (m Member) clashes(other Member) bool {
 	return m.Address == other.Address || m.Peer != "" && (m.Peer == other.Peer || m.P2P == other.P2P)
 }
 
-// token is a join token as it is kept.
+// token is the stored form of a join token.
 type token struct {
 	_       struct{} `cbor:",toarray"`
 	Expires trust.Time
 	UsedBy  *Member // nil: not used yet
 }
 
-// AddToken makes a token good for one node to join.
+// AddToken adds a token with which one node may join.
 type AddToken struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
@@ -52,10 +51,10 @@ type Enroll struct {
 	Now    trust.Time
 	Token  trust.Digest
 	Member Member
-	Reader bool // it is meant to stay without a vote
+	Reader bool // it stays a non-voter
 }
 
-// Retire records that a node was removed, with what it was known by: of one that joined that stands in its record already.
+// Retire records that a node was removed. The addresses are used only if the node has no record yet.
 type Retire struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
@@ -65,7 +64,7 @@ type Retire struct {
 	P2P     string
 }
 
-// Relocate records the new address of a node that joined. Of those that the cluster was started with there is no record.
+// Relocate records the new address of a node that joined. It has no effect for a founding node.
 type Relocate struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
@@ -87,27 +86,27 @@ type roster struct {
 }
 
 func (r roster) addToken(c *AddToken) error {
-	held, err := r.forgetTokens()
+	held, err := r.expireTokens()
 	if err != nil {
 		return err
 	}
-	// A command whose answer was lost is handed in again: by then a node may have used the token.
+	// The command may be a retry, and a node may have used the token since.
 	if raw, err := r.batch.Load(store.TokenKey(c.Token)); err != nil || raw != nil {
 		return err
 	}
 	if held >= maxTokens {
-		return trust.Refuse(trust.BadToken, "%d join tokens wait to be used or forgotten, at most %d may", held, maxTokens)
+		return trust.Refuse(trust.BadToken, "%d join tokens are unused, the limit is %d", held, maxTokens)
 	}
 	r.batch.Set(store.TokenKey(c.Token), encode(token{Expires: c.Expires}))
 	return nil
 }
 
-// forgetTokens drops tokens that expired long ago and returns how many are left.
-func (r roster) forgetTokens() (held int, err error) {
+// expireTokens deletes tokens that expired long ago, and returns the number of usable ones.
+func (r roster) expireTokens() (held int, err error) {
 	var old [][]byte
 	lower, upper := store.AllTokens()
 	err = scan(r.batch, lower, upper, func(key []byte, t *token) error {
-		if t.Expires+remembered < r.now {
+		if t.Expires+tokenRetention < r.now {
 			old = append(old, append([]byte{}, key...))
 		} else if t.Expires >= r.now && t.UsedBy == nil {
 			held++
@@ -136,9 +135,9 @@ func (r roster) enroll(c *Enroll) error {
 	}
 	if t.UsedBy != nil {
 		if *t.UsedBy == c.Member && slices.Contains(all, c.Member) {
-			return nil // the same node, whose answer was lost
+			return nil // a retry by the same node
 		}
-		return trust.Refuse(trust.BadToken, "the join token was used by %s; each is good for one node", t.UsedBy.ID)
+		return trust.Refuse(trust.BadToken, "the join token was used by %s; each admits one node", t.UsedBy.ID)
 	}
 	if t.Expires < r.now {
 		return trust.Refuse(trust.BadToken, "the join token expired %s", t.Expires)
@@ -146,7 +145,7 @@ func (r roster) enroll(c *Enroll) error {
 	for _, other := range all {
 		switch {
 		case other.ID == c.Member.ID:
-			return trust.Refuse(trust.MemberExists, "%s is the id of a node that is or was in the cluster; a node whose data was lost comes back under a new id", other.ID)
+			return trust.Refuse(trust.MemberExists, "%s is the id of a node that is or was in the cluster; a node that lost its data must join under a new id", other.ID)
 		case !other.Removed && other.clashes(c.Member):
 			return trust.Refuse(trust.MemberExists, "peer or address are those of %s", other.ID)
 		}
@@ -154,7 +153,7 @@ func (r roster) enroll(c *Enroll) error {
 	t.UsedBy = &c.Member
 	r.batch.Set(key, encode(t))
 	r.batch.Set(store.MemberKey(c.Member.ID), encode(c.Member))
-	setStanding(r.batch, Registration{ID: c.Member.ID, Reader: c.Reader})
+	saveRegistration(r.batch, Registration{ID: c.Member.ID, Reader: c.Reader})
 	return nil
 }
 

@@ -45,8 +45,7 @@ func (n *nationalChain) append(b *store.Batch, d *national.Document) {
 	n.list, n.contested = d, false
 }
 
-// contest keeps a second list with the number of the one in force, which the keys that may sign that number have signed.
-// Neither then follows the other.
+// contest stores a second validly signed list with the sequence in force, and returns Equivocation.
 func (n *nationalChain) contest(b *store.Batch, d *national.Document) error {
 	if !n.contested {
 		n.contested = true
@@ -55,7 +54,7 @@ func (n *nationalChain) contest(b *store.Batch, d *national.Document) error {
 	return trust.Refuse(trust.Equivocation, "a second national list %d, %s, beside %s: both are kept", d.Sequence, d.Digest, n.list.Digest)
 }
 
-// checkBasis refuses as moved what was verified against another national list than the one in force.
+// checkBasis returns errMoved unless b names the national list in force.
 func (n *nationalChain) checkBasis(b Basis) error {
 	if n.list == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been adopted")
@@ -76,8 +75,7 @@ func (n *nationalChain) digest() trust.Digest {
 // skew returns how far ahead a signed time may be.
 func (n *nationalChain) skew() time.Duration { return time.Duration(n.list.Policy.Skew) * time.Second }
 
-// adoptNational takes all lists of the command or none. Their signatures, and what they change about the trust lists in force,
-// the leader has looked at: both rest on the national list that was in force then.
+// adoptNational adopts all lists of the command or none. The leader has verified them and evaluated the affected trust lists.
 func (m *Machine) adoptNational(b *store.Batch, c *AdoptNational) error {
 	if len(c.Raws) == 0 {
 		return nil
@@ -134,10 +132,9 @@ func checkNational(last, d *national.Document, c *AdoptNational) error {
 	return d.CheckTime(c.Now, d.Policy.Skew)
 }
 
-// listsUnder returns the trust lists in force for which n changes what their findings rest on, with the new ones. It refuses
-// as moved where the leader did not find out about one of them, as another list was in force then.
-func listsUnder(provinces []*province, n *national.Document, found []NewFindings) (map[trust.Province]*heldList, error) {
-	changed := map[trust.Province]*heldList{}
+// listsUnder returns the trust lists that n affects, with their new findings. It returns errMoved if the findings for one are missing.
+func listsUnder(provinces []*province, n *national.Document, found []NewFindings) (map[trust.Province]*storedList, error) {
+	changed := map[trust.Province]*storedList{}
 	for _, p := range provinces {
 		code, held := p.code, p.list
 		entry, listed := n.Province(code)
@@ -159,7 +156,7 @@ func listsUnder(provinces []*province, n *national.Document, found []NewFindings
 	return changed, nil
 }
 
-// follow brings all provinces in line with the national list in force.
+// follow adds the provinces and starts the sessions that are new in the national list.
 func (m *Machine) follow(b *store.Batch) error {
 	for i := range m.national.list.Provinces {
 		entry := &m.national.list.Provinces[i]
@@ -183,11 +180,10 @@ func (p *province) setEntry(n *national.Document, own trust.Province) {
 	p.local, p.dirty = p.entry != nil && p.entry.Signer() == own, true
 }
 
-// startSession ends what belonged to the old session: the head that waits for its signature, proofs of
-// contradiction, staged leaves, and the part of the log beyond the state that the coordinator named. What of that the
-// authorities signed for this cluster is appended again, under positions that were never given before.
+// startSession drops the old session's pending head, evidence and staged leaves, and rewinds the log to the state in entry. Batches
+// removed from this province's own log are appended again at unused positions.
 func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Province) error {
-	p.log.stopMaking(b)
+	p.log.stopBuilding(b)
 	p.session, p.dirty = entry.Session, true
 	p.pending, p.evidence = nil, nil
 	if u := m.recovery.status; u != nil && entry.Signer() == m.own && u.Stuck {
@@ -205,10 +201,10 @@ func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Prov
 		p.log.skipUnknown(m.newest)
 	}
 	if entry.LogState != nil {
-		if err := p.log.cutLog(b, *entry.LogState, entry.Code == m.own); err != nil {
+		if err := p.log.rewind(b, *entry.LogState, entry.Code == m.own); err != nil {
 			return err
 		}
-		if entry.Code == m.own && !m.recovery.active() { // else it is appended when the cluster has settled
+		if entry.Code == m.own && !m.recovery.active() { // otherwise finishRecovery appends them
 			if err := p.log.appendAside(b, p.publishedUntil()); err != nil {
 				return err
 			}

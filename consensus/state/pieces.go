@@ -7,13 +7,11 @@ import (
 	"github.com/hutong-project/hutong/consensus/store"
 )
 
-// PieceBytes is how much of a large command goes into one entry of the Raft log: what a line of 10 Mbit/s carries in a
-// fifth of a second.
+// PieceBytes is the size of one piece of a large command. A link of 10 Mbit/s carries it in 0.2 s.
 const PieceBytes = 256 << 10
 
-// A Piece is a part of a command that is too large for one entry. Pieces come in order, with other commands in between. The
-// last one has the command take effect. Pieces of one command at a time are kept: the first piece of another drops them,
-// and what is left of the dropped one is answered with Moved.
+// A Piece is a part of a command that is too large for one entry. Pieces arrive in order, between other commands, and the last one
+// applies the command. The first piece of another command discards the stored pieces; the remaining ones then have the outcome Moved.
 type Piece struct {
 	_     struct{} `cbor:",toarray"`
 	Of    Digest   // of the whole command
@@ -22,7 +20,7 @@ type Piece struct {
 	Data  []byte
 }
 
-// Pieces cuts a command as it was encoded.
+// Pieces splits an encoded command.
 func Pieces(command []byte) []*Piece {
 	of, count := Digest(sha256.Sum256(command)), (len(command)+PieceBytes-1)/PieceBytes
 	all := make([]*Piece, count)
@@ -33,19 +31,18 @@ func Pieces(command []byte) []*Piece {
 	return all
 }
 
-// keptPiece is a piece as it is stored.
-type keptPiece struct {
+type storedPiece struct {
 	_    struct{} `cbor:",toarray"`
 	Of   Digest
 	Data []byte
 }
 
-// takePiece keeps a piece. With the last one it applies the whole command.
+// addPiece stores a piece. For the last piece it returns the whole command, and otherwise nil.
 func addPiece(b *store.Batch, c *Piece) (any, error) {
 	if c.Index == 0 {
 		b.DeleteRange(store.AllPieces())
 	} else {
-		var before keptPiece
+		var before storedPiece
 		found, err := loadOptional(b, store.PieceKey(c.Index-1), &before)
 		if err != nil {
 			return nil, err
@@ -55,12 +52,12 @@ func addPiece(b *store.Batch, c *Piece) (any, error) {
 		}
 	}
 	if c.Index+1 < c.Count {
-		b.Set(store.PieceKey(c.Index), encode(keptPiece{Of: c.Of, Data: c.Data}))
+		b.Set(store.PieceKey(c.Index), encode(storedPiece{Of: c.Of, Data: c.Data}))
 		return nil, nil
 	}
 	var command []byte
 	lower, upper := store.AllPieces()
-	err := scan(b, lower, upper, func(_ []byte, p *keptPiece) error {
+	err := scan(b, lower, upper, func(_ []byte, p *storedPiece) error {
 		command = append(command, p.Data...)
 		return nil
 	})

@@ -6,28 +6,28 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// The province publishes what its status log says as Token Status Lists too. A credential has a place in one of them for ever. The
-// places are drawn at random by the leader, so that neighbours have nothing in common.
+// The province also publishes its status log as Token Status Lists. A credential's place, a list and an index, is permanent. The leader
+// chooses indexes at random, so that neighbouring places are unrelated.
 const (
-	// PublicListSize is how many places a list has.
+	// PublicListSize is the number of places in a list.
 	PublicListSize = 1 << 20
-	// publicListFull is how many of them are given: up to there a place that is drawn is free every second time at least.
+	// publicListFull is the number of places that are assigned. Up to it, at least every second random index is free.
 	publicListFull = PublicListSize / 2
-	// MaxPlaces is how many places one command gives: all other writes wait for it.
+	// MaxPlaces bounds the places in one command, because all other writes wait for it.
 	MaxPlaces = 1024
 )
 
-// GivePlaces gives credentials of one authority places in a list, which begins with the first of them.
+// GivePlaces assigns places in one list to credentials of one authority. It creates the list if necessary.
 type GivePlaces struct {
 	_         struct{} `cbor:",toarray"`
 	Now       trust.Time
-	List      uint64 // its number, drawn at random when it begins
-	Address   string // of the list; of one that has begun it stays what it is
+	List      uint64 // a random number
+	Address   string // of the list; ignored if the list exists
 	Authority string
 	Places    []NewPlace // 1 to MaxPlaces, in ascending order of Index
 }
 
-// NewPlace is one place to be given.
+// NewPlace is one place to be assigned.
 type NewPlace struct {
 	_       struct{} `cbor:",toarray"`
 	Index   uint32
@@ -37,33 +37,33 @@ type NewPlace struct {
 // A PublicList is a Token Status List that the province publishes.
 type PublicList struct {
 	_       struct{} `cbor:",toarray"`
-	Address string   // https address, with which credentials name it
-	Given   uint32   // places
-	// Cut: the cluster was restored while places were given, and may have forgotten some. None is given any more.
+	Address string   // the https address that credentials refer to
+	Given   uint32   // number of assigned places
+	// Cut closes the list after a restore, because the cluster may have lost assignments.
 	Cut bool
 }
 
-// Open reports whether the list has places to give.
+// Open reports whether more places may be assigned.
 func (l *PublicList) Open() bool { return !l.Cut && l.Given < publicListFull }
 
-// A Place is where in a list a credential's status stands.
+// A Place locates a credential's status in a list.
 type Place struct {
 	_     struct{} `cbor:",toarray"`
 	List  uint64
 	Index uint32
 }
 
-// A Placed is whose place it is.
+// A Placed is the owner of a place.
 type Placed struct {
 	_         struct{} `cbor:",toarray"`
 	Authority string
 	Subject   trust.Subject
 }
 
-// digest is what the place is found by. An authority's code holds no zero byte.
+// digest is the look-up key. It is unambiguous because an authority's code contains no zero byte.
 func (p *Placed) digest() trust.Digest { return sm3.Sum([]byte(p.Authority), []byte{0}, p.Subject[:]) }
 
-// givePlaces gives all of the places or none. When one of them is taken, or a subject has one, the leader draws again.
+// givePlaces assigns all places or none. It returns errMoved if a place is taken or a subject already has one.
 func givePlaces(b *store.Batch, c *GivePlaces) error {
 	if n := len(c.Places); n < 1 || n > MaxPlaces {
 		return trust.Refuse(trust.Malformed, "%d places, want 1 to %d", n, MaxPlaces)
@@ -103,8 +103,7 @@ func givePlaces(b *store.Batch, c *GivePlaces) error {
 	return nil
 }
 
-// closeLists ends the lists that still had places to give when the cluster lost what it had agreed on last: a place that was given
-// then would be given again, to somebody else. New places come from new lists, whose numbers nobody has drawn before.
+// closeLists closes all open lists after recovery. Otherwise a place whose assignment was lost could go to a second credential.
 func closeLists(b *store.Batch) error {
 	all, err := PublicLists(b)
 	if err != nil {
@@ -155,13 +154,13 @@ func PlaceOf(r store.Reader, authority string, s trust.Subject) (*Place, error) 
 	return p, nil
 }
 
-// Taken reports whether a place is somebody's.
+// Taken reports whether a place is assigned.
 func Taken(r store.Reader, p Place) (bool, error) {
 	raw, err := r.Load(store.PlaceKey(p.List, p.Index))
 	return raw != nil, err
 }
 
-// Places calls f with each place of a list that is somebody's, in the order of their indexes, until f returns an error.
+// Places calls f for each assigned place of a list, in index order, until f returns an error.
 func Places(r store.Reader, number uint64, f func(index uint32, of Placed) error) error {
 	lower, upper := store.Places(number)
 	return scan(r, lower, upper, func(key []byte, of *Placed) error { return f(store.PlaceIndex(key), *of) })

@@ -11,21 +11,21 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// record is what the database holds of a province beside its documents and leaves.
+// record is the stored form of a province, without documents and leaves. See province and statusLog for the fields.
 type record struct {
 	_          struct{} `cbor:",toarray"`
-	Session    uint64   // of the national entry when the record was written
+	Session    uint64
 	List       trust.Digest
 	Generation uint64
-	Tree       []byte       // the log's tree: of a local province all leaves, of a foreign one those that its head pins
-	End        logEnd       // of Tree
-	Staged     []byte       // tree with the staged leaves; empty: none are staged
-	StagedEnd  logEnd       // of Staged
-	StagedList trust.Digest // under which the staged leaves were verified; zero: under several
-	Diverged   bool         // the coordinator named a log state that the own log does not have
-	Given      uint64       // no position below it is ever given again
-	Shrunk     string       // what the list in force forgot of an earlier one; empty: nothing
-	Keeper     trust.Digest // with Shrunk: that list
+	Tree       []byte // all leaves of a local province; the pinned leaves of a foreign one
+	End        logEnd
+	Staged     []byte // empty: nothing is staged
+	StagedEnd  logEnd
+	StagedList trust.Digest
+	Diverged   bool
+	Given      uint64
+	Shrunk     string
+	Keeper     trust.Digest
 }
 
 func (r *record) trees() (tree, staged *statuslog.Tree, err error) {
@@ -44,7 +44,7 @@ type province struct {
 	session uint64
 	log     statusLog
 
-	list   *heldList    // in force; nil: none yet
+	list   *storedList  // in force; nil: none yet
 	shrunk string       // describes the entries of an earlier list that list omits; empty: none
 	keeper trust.Digest // that earlier list
 
@@ -58,7 +58,7 @@ type province struct {
 	dirty   bool   // changed by the current entry; Machine.finish then saves the record and updates sum
 	unseen  bool   // changed since the last view
 	sum     Digest // of summary
-	anchors anchorsOf
+	anchors anchorsCache
 }
 
 func newProvince(code trust.Province) *province {
@@ -107,7 +107,7 @@ func (p *province) load(v *store.View, r *record, n *national.Document) (err err
 	return p.log.loadCount(v)
 }
 
-// loadList takes the list as it is stored: what is known of it was found out before it was adopted.
+// loadList loads the list with its stored facts and does not evaluate it again.
 func (p *province) loadList(v *store.View, digest trust.Digest, n *national.Document) error {
 	raw, err := v.Load(store.ListKey(p.code, digest))
 	if err != nil {
@@ -118,9 +118,9 @@ func (p *province) loadList(v *store.View, digest trust.Digest, n *national.Docu
 		return err
 	}
 	if raw == nil || facts == nil || facts.Summary.Digest != digest || n == nil {
-		return fmt.Errorf("the database lacks trust list %s, or what is known of it", digest.Short())
+		return fmt.Errorf("the database lacks trust list %s or its facts", digest.Short())
 	}
-	p.list, p.log.tally.facts = hold(raw, facts, n.Roots), facts
+	p.list, p.log.tally.facts = newStoredList(raw, facts, n.Roots), facts
 	return nil
 }
 

@@ -6,18 +6,18 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Outcome is what became of a command.
+// Outcome is the result of a command.
 type Outcome uint8
 
 // The outcomes, as encoded.
 const (
-	Applied     Outcome = 0 // the state has what was asked for, now or already before
+	Applied     Outcome = 0 // the command took effect, now or earlier
 	Refused     Outcome = 1 // a check failed; Code and Detail say which
 	Moved       Outcome = 2 // the state has moved since the proposer verified: verify again
 	NumberWrong Outcome = 3 // a batch's number is not the one expected
 )
 
-// A Reply is the answer to a command. It is the same on every node.
+// A Reply is the response to a command. It is the same on every node.
 type Reply struct {
 	_        struct{} `cbor:",toarray"`
 	Index    uint64   // of the command in the Raft log
@@ -29,8 +29,7 @@ type Reply struct {
 	Receipts []Receipt
 }
 
-// A Receipt says where a batch stands in the log. The same batch gets the same position and time as long as the log is
-// not cut back by a new session or taken back from other provinces; then it is appended again under a new position.
+// A Receipt locates a batch in the log. Position and time are stable, unless a new session or recovery appends the batch again.
 type Receipt struct {
 	_         struct{} `cbor:",toarray"`
 	Province  trust.Province
@@ -38,14 +37,14 @@ type Receipt struct {
 	Number    uint64
 	Position  uint64
 	Recorded  trust.Time
-	Index     uint64 // of the command that was answered: a node that has applied it knows the batch
+	Index     uint64 // Raft index of the command; a node that has applied it has the batch
 	Digest    trust.Digest
-	Leaf      uint64 // index of the leaf in the log: a head that pins more leaves pins this one; a new session may move it
+	Leaf      uint64 // index of the leaf, which a head with a larger size pins; a new session may change it
 	First     uint32 // index in the batch of the request's first event
-	Count     uint32 // events of the request: of a signed batch all of them
+	Count     uint32 // number of the request's events; for a signed batch, all of them
 }
 
-// A NumberError is returned when a batch's number is not the one that its authority's next batch must have.
+// A NumberError is returned when a batch does not have its authority's next number.
 type NumberError struct {
 	Authority     string
 	Got, Expected uint64
@@ -61,10 +60,10 @@ func (e *NumberError) Unwrap() error {
 	return &trust.Refusal{Code: trust.WrongNumber, Detail: fmt.Sprintf("number %d, want %d", e.Got, e.Expected)}
 }
 
-// Encode returns the bytes in which a reply travels between the nodes of a cluster.
+// Encode returns the wire form of a reply within a cluster.
 func (r Reply) Encode() []byte { return encode(r) }
 
-// DecodeReply reads what Encode wrote.
+// DecodeReply reverses Encode.
 func DecodeReply(b []byte) (r Reply, err error) {
 	if err = decode(b, &r); err != nil {
 		err = fmt.Errorf("reading a reply: %w", err)
@@ -72,7 +71,7 @@ func DecodeReply(b []byte) (r Reply, err error) {
 	return r, err
 }
 
-// Err returns the refusal that the reply tells of, or nil. Moved has no error: the caller verifies again.
+// Err returns the reply's refusal, or nil. Moved is not an error: the caller verifies again.
 func (r Reply) Err() error {
 	switch r.Outcome {
 	case Refused:
@@ -83,7 +82,7 @@ func (r Reply) Err() error {
 	return nil
 }
 
-// replyTo turns the outcome of applying into a reply. What is no refusal is a fault and ends the node.
+// replyTo converts the result of apply into a reply. An error that it returns is fatal.
 func replyTo(err error) (Reply, error) {
 	if number, ok := err.(*NumberError); ok {
 		return Reply{Outcome: NumberWrong, Detail: number.Authority, Got: number.Got, Expected: number.Expected}, nil
@@ -94,7 +93,7 @@ func replyTo(err error) (Reply, error) {
 	return Refusal(err)
 }
 
-// Refusal returns the reply that carries a refusal to the node that asked. Other errors stay errors.
+// Refusal converts a refusal into a reply. It returns other errors, and nil, unchanged.
 func Refusal(err error) (Reply, error) {
 	if refused, ok := trust.AsRefusal(err); ok {
 		return Reply{Outcome: Refused, Code: refused.Code, Detail: refused.Detail}, nil
@@ -102,10 +101,10 @@ func Refusal(err error) (Reply, error) {
 	return Reply{}, err
 }
 
-// Receipt returns the receipt of the one batch that r is about.
+// Receipt returns the reply's only receipt.
 func (r Reply) Receipt() (Receipt, error) {
 	if len(r.Receipts) != 1 {
-		return Receipt{}, fmt.Errorf("appending a batch: the cluster's answer holds %d receipts", len(r.Receipts))
+		return Receipt{}, fmt.Errorf("appending a batch: the cluster's response has %d receipts", len(r.Receipts))
 	}
 	return r.Receipts[0], nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// stagedTree returns the tree with the staged leaves, which is at least the log's tree.
+// stagedTree returns the tree and the end of the log including staged leaves.
 func (l *statusLog) stagedTree() (*statuslog.Tree, logEnd) {
 	if l.staged == nil {
 		return l.tree, l.end
@@ -17,8 +17,7 @@ func (l *statusLog) stagedTree() (*statuslog.Tree, logEnd) {
 	return l.staged, l.stagedEnd
 }
 
-// stageLeaves stores leaves that no adopted head pins yet. They lie beyond the log's size, where nothing reads them,
-// and stay until a head that pins them is adopted, or one that proves that they are of another log.
+// stageLeaves stores leaves beyond the log's size, where readers ignore them. They remain until a head pins them or a different log.
 func (m *Machine) stageLeaves(b *store.Batch, c *StageLeaves) error {
 	p, err := m.adoptable(c.Province)
 	if err != nil {
@@ -30,21 +29,21 @@ func (m *Machine) stageLeaves(b *store.Batch, c *StageLeaves) error {
 // stage stores the leaves of c, which must be recorded between notBefore and until.
 func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust.Time) error {
 	if len(c.Leaves) == 0 {
-		_, err := l.dropStaged(b) // who asked for it asks again
+		_, err := l.dropStaged(b) // the leader repeats the command until none is left
 		return err
 	}
 	base, end := l.stagedTree()
 	if c.Generation != l.generation && base.Size() > 0 {
-		return trust.Refuse(trust.Incomplete, "leaves of generation %d of %s, held is %d", c.Generation, l.code, l.generation)
+		return trust.Refuse(trust.Incomplete, "leaves of generation %d of %s, the stored one is %d", c.Generation, l.code, l.generation)
 	}
 	if c.Generation > 0 && (l.compaction == nil || l.compaction.New.Generation != c.Generation) {
-		return trust.Refuse(trust.Incomplete, "the statement that started generation %d of the log of %s is not held", c.Generation, l.code)
+		return trust.Refuse(trust.Incomplete, "the statement that started generation %d of the log of %s is not stored", c.Generation, l.code)
 	}
 	if c.From > base.Size() {
-		return trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is held up to %d", l.code, c.From, base.Size())
+		return trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", l.code, c.From, base.Size())
 	}
 	held := min(uint64(len(c.Leaves)), base.Size()-c.From)
-	if err := l.db().checkHeld(b, c.From, c.Leaves[:held]); err != nil {
+	if err := l.db().checkSame(b, c.From, c.Leaves[:held]); err != nil {
 		return err
 	}
 	raws := c.Leaves[held:]
@@ -71,8 +70,7 @@ func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust
 	return nil
 }
 
-// withinStaged returns the log up to the size that h pins, when that lies within what is staged and has the pinned
-// root. Nil: what is staged is of another log than the one that h pins.
+// withinStaged returns the tail for a head that pins only a part of the staged leaves, or nil if the head pins a different log.
 func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error) {
 	if h.Log.Size < l.tree.Size() {
 		return nil, nil
@@ -100,7 +98,7 @@ func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error
 		return nil, err
 	}
 	stays := next.Recorded >= h.Issued
-	if !stays { // a leaf that is older than the head that lacks it must not follow it
+	if !stays { // a leaf must not predate a head that lacks it
 		if done, err := l.trimStaged(b, h.Log.Size); err != nil || !done {
 			return nil, cmp.Or(err, errMoved)
 		}
@@ -108,18 +106,18 @@ func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error
 	return &tail{base: h.Log.Size, tree: tree, end: end, stays: stays}, nil
 }
 
-// dropStaged removes leaves that no head has pinned, as many as one command may, and reports whether none is left.
+// dropStaged is trimStaged for all staged leaves.
 func (l *statusLog) dropStaged(b *store.Batch) (done bool, err error) {
 	return l.trimStaged(b, l.tree.Size())
 }
 
-// trimStaged removes staged leaves from the last one on, until size leaves are left or as much has gone as one command may remove:
-// another province decides how much is staged, and every write would wait for it. It reports whether size leaves are left.
+// trimStaged deletes staged leaves from the end and reports whether the log is down to size. It stops after sweepSteps keys, because
+// another province controls the amount and could otherwise stall all writes.
 func (l *statusLog) trimStaged(b *store.Batch, size uint64) (done bool, err error) {
 	if l.staged == nil || l.staged.Size() <= size {
 		return true, nil
 	}
-	l.stopMaking(b)
+	l.stopBuilding(b)
 	to := l.staged.Size()
 	from := to
 	for keys := 0; from > size && keys < sweepSteps; from-- {

@@ -9,13 +9,13 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// TestStagedLeavesGoInParts: another province decides how much is staged of its log, and when that turns out to be of no use. One
-// command removes no more of it than one leaf may have, however much there is.
+// Another province controls how much is staged and when it becomes useless. One command deletes at most as much as the largest leaf
+// contains.
 func TestStagedLeavesGoInParts(t *testing.T) {
-	const large = 4 // leaves with as many events as one may have
+	const large = 4 // leaves with the maximum number of events
 	for name, c := range map[string]struct {
-		adopts bool       // a head is adopted; else it is asked for
-		issued trust.Time // the head, after the staged leaves were recorded. It pins the first of them; at 0 it pins another leaf
+		adopts bool       // true: a head causes the drop; false: it is requested
+		issued trust.Time // seconds between the staged leaves and the head, which pins the first of them; at 0 it pins another leaf
 	}{
 		"asked for":         {},
 		"of another log":    {adopts: true},
@@ -34,7 +34,7 @@ func TestStagedLeavesGoInParts(t *testing.T) {
 				}
 				p.Append(consensustest.Start, p.Batch(number+2, events...))
 			}
-			most := 0 // what it takes to store the largest leaf
+			most := 0 // bytes written for the largest leaf
 			for i, leaf := range p.Leaves {
 				r.apply(&StageLeaves{Now: later, Province: p.Code, List: doc.Digest, From: uint64(i), Leaves: [][]byte{leaf}})
 				most = max(most, r.last)
@@ -61,7 +61,7 @@ func TestStagedLeavesGoInParts(t *testing.T) {
 				if r.last > most {
 					t.Errorf("command %d writes %d bytes, want at most %d", commands, r.last, most)
 				}
-				r.all[1].reload() // what is left stands on the disk
+				r.all[1].reload() // the remainder must be on disk
 				done = r.all[0].provinces[p.Code].log.staged == nil
 				if want := map[bool]Outcome{true: Applied, false: Moved}[done || !c.adopts]; reply.Outcome != want {
 					t.Fatalf("command %d = %+v, want outcome %d", commands, reply, want)
@@ -75,7 +75,7 @@ func TestStagedLeavesGoInParts(t *testing.T) {
 	}
 }
 
-// TestBadSignaturesAreLookedAtOnce: a province may publish as many bad leaves and as many trust lists as it likes.
+// A province may publish any number of bad leaves and trust lists.
 func TestBadSignaturesAreLookedAtOnce(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	p := r.world.Provinces[consensustest.Foreign]

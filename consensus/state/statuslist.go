@@ -7,25 +7,24 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// KeepStatusList puts a copy of a status list that a province's trust list names in the place of the one that is held. The leader has
-// found out that it may.
+// KeepStatusList replaces the stored copy of a status list that a province's trust list names. The leader has verified it.
 type KeepStatusList struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
-	List     trust.Digest // the trust list under which the leader judged
+	List     trust.Digest // the trust list under which the leader verified it
 	Address  string
-	Before   trust.Digest // SM3 of the copy that is held; zero: none
+	Before   trust.Digest // SM3 of the stored copy; zero: none
 	Digest   trust.Digest // SM3 of Raw
-	Raw      []byte       // as its issuer signed it; empty: none is kept any more
+	Raw      []byte       // as signed by its issuer; empty: delete the copy
 }
 
-// A StatusList is a copy of a status list, as it is held.
+// A StatusList is the stored copy of a status list.
 type StatusList struct {
-	Digest trust.Digest // SM3 of Raw; zero: none is held
+	Digest trust.Digest // SM3 of Raw; zero: there is no copy
 	Raw    []byte       // as its issuer signed it
 }
 
-// keepStatusList compares and stores. The digest stands before the copy, so that nothing is summed up here.
+// keepStatusList stores the digest in front of the copy, so that apply need not hash it.
 func (p *province) keepStatusList(b *store.Batch, c *KeepStatusList) error {
 	held, err := StatusListAt(b, c.Province, c.Address)
 	if err != nil {
@@ -43,7 +42,7 @@ func (p *province) keepStatusList(b *store.Batch, c *KeepStatusList) error {
 	return nil
 }
 
-// StatusListAt returns the copy that is held of a province's status list.
+// StatusListAt returns the stored copy of a province's status list.
 func StatusListAt(r store.Reader, p trust.Province, address string) (l StatusList, err error) {
 	value, err := r.Load(store.StatusListKey(p, address))
 	if err != nil || value == nil {
@@ -57,7 +56,7 @@ func StatusListAt(r store.Reader, p trust.Province, address string) (l StatusLis
 	return l, nil
 }
 
-// StatusListAddresses returns the addresses of a province's status lists of which a copy is held, in ascending order.
+// StatusListAddresses returns the sorted addresses of a province's stored status lists.
 func StatusListAddresses(r store.Reader, p trust.Province) (all []string, err error) {
 	lower, upper := store.StatusLists(p)
 	err = r.Scan(lower, upper, func(key, _ []byte) error {

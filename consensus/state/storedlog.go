@@ -8,16 +8,16 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// storedLog is a log in the database as package compaction reads it.
+// storedLog implements compaction.Log over the database.
 type storedLog struct {
 	r      store.Reader
 	db     logStore
-	size   uint64               // leaves held, staged ones included
-	before *compaction.Document // that started the generation; nil: none did. Events that it dropped may still be stored
-	stop   func() error         // an error of it ends the reading; nil: nothing does
+	size   uint64               // including staged leaves
+	before *compaction.Document // the statement that started the generation, or nil. Its dropped events may still be stored
+	stop   func() error         // polled during scans; an error aborts them
 }
 
-// StoredLog returns a province's log as it is in v, which p was made from.
+// StoredLog returns a province's log. v must be the database view that p belongs to.
 func StoredLog(v store.Reader, p *registry.Province) compaction.Log {
 	return &storedLog{r: v, db: logStore{p.Code, p.Log.Generation}, size: p.Log.Size, before: p.Compaction, stop: func() error { return nil }}
 }

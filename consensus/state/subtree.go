@@ -9,39 +9,39 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// leastStored is the lowest level at which the roots of perfect subtrees are stored. Those below are hashed anew from
-// at most four leaves; storing them too would cost each single event two more keys.
-const leastStored = 3
+// minStoredLevel is the lowest level of stored tree nodes. Lower ones are recomputed from at most four leaves, which saves two keys per
+// leaf.
+const minStoredLevel = 3
 
 // putNodes returns a function that stores the roots of completed perfect subtrees.
 func (s logStore) putNodes(b *store.Batch) func(statuslog.Node) {
 	return func(n statuslog.Node) {
-		if n.Level >= leastStored {
+		if n.Level >= minStoredLevel {
 			b.Set(store.NodeKey(s.code, s.generation, n.Level, n.Index), n.Hash[:])
 		}
 	}
 }
 
-// dropNodes removes the roots over leaves at [from, to), the last of the log.
+// dropNodes deletes the tree nodes above the leaves at [from, to), which must be the last ones.
 func (s logStore) dropNodes(b *store.Batch, from, to uint64) {
-	for level := uint(leastStored); to>>level > 0; level++ {
+	for level := uint(minStoredLevel); to>>level > 0; level++ {
 		for index := from >> level; index < to>>level; index++ {
 			b.Delete(store.NodeKey(s.code, s.generation, level, index))
 		}
 	}
 }
 
-// nodesOf reads the roots of perfect subtrees.
+// nodes returns a reader for the roots of perfect subtrees.
 func (s logStore) nodes(r store.Reader) statuslog.Nodes {
 	return func(level uint, index uint64) (trust.Digest, error) {
-		if level < leastStored {
+		if level < minStoredLevel {
 			tree := statuslog.NewTree()
 			err := r.Scan(s.leafKey(index<<level), s.leafKey((index+1)<<level), func(_, raw []byte) error {
 				tree.Append(raw)
 				return nil
 			})
 			if err == nil && tree.Size() != 1<<level {
-				err = fmt.Errorf("the database holds %d leaves of %s from %d on, want %d", tree.Size(), s.code, index<<level, 1<<level)
+				err = fmt.Errorf("the database has %d leaves of %s from %d on, want %d", tree.Size(), s.code, index<<level, 1<<level)
 			}
 			return tree.Root(), err
 		}
@@ -56,7 +56,7 @@ func (s logStore) nodes(r store.Reader) statuslog.Nodes {
 	}
 }
 
-// treeAt returns the tree of the first size leaves of a log, all of which are held.
+// tree returns the tree of the first size leaves, which must be stored.
 func (s logStore) tree(r store.Reader, size uint64) (*statuslog.Tree, error) {
 	nodes := s.nodes(r)
 	var roots []statuslog.Node
@@ -72,9 +72,8 @@ func (s logStore) tree(r store.Reader, size uint64) (*statuslog.Tree, error) {
 	return statuslog.TreeOf(size, roots)
 }
 
-// Subtree returns the largest subtree that begins where the one at (level, index) does, is of that level or a lower
-// one, and whose leaves have at most maxBytes together, or one leaf, with its path in the tree of the first size
-// leaves. Nil: the place does not lie in the first size leaves. All of them must be held.
+// Subtree returns the subtree at (level, index) with its path in the tree of the first size leaves, which must be stored. It lowers the
+// level, down to a single leaf, to fit size and maxBytes. The result is nil if the subtree starts beyond size.
 func Subtree(v store.Reader, p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
 	if level > statuslog.MaxLevel || index >= (size+1<<level-1)>>level {
 		return nil, nil

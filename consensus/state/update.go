@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// adoptUpdate checks in the order of trust: head, list, leaves. Nothing is written before all have passed.
+// adoptUpdate checks head, list and leaves against the state, in this order. It adopts nothing unless all checks pass.
 func (m *Machine) adoptUpdate(b *store.Batch, c *AdoptUpdate) error {
 	p, err := m.adoptable(c.Province)
 	if err != nil {
@@ -24,7 +24,7 @@ func (m *Machine) adoptUpdate(b *store.Batch, c *AdoptUpdate) error {
 	}
 	if err := h.CheckFollows(p.head, p.entry, c.Now, m.national.list.Policy); err != nil {
 		if why, yes := contradicts(p.head, h); yes && !p.local {
-			p.keepEvidence(b, &registry.Evidence{A: p.head, B: h, Why: why})
+			p.setEvidence(b, &registry.Evidence{A: p.head, B: h, Why: why})
 		}
 		return err
 	}
@@ -61,34 +61,34 @@ func (m *Machine) adoptUpdate(b *store.Batch, c *AdoptUpdate) error {
 	if p.log.staged != nil && c.StagedList != p.log.stagedList {
 		return errMoved
 	}
-	return p.take(b, c, h, tail, m.national.list.Roots)
+	return p.applyUpdate(b, c, h, tail, m.national.list.Roots)
 }
 
-// take puts an update in force that every check has passed.
-func (p *province) take(b *store.Batch, c *AdoptUpdate, h *head.Document, tail *tail, roots []*certs.Certificate) error {
+// applyUpdate puts a checked update in force.
+func (p *province) applyUpdate(b *store.Batch, c *AdoptUpdate, h *head.Document, tail *tail, roots []*certs.Certificate) error {
 	if err := p.log.setVerified(b, c.Verified); err != nil {
 		return err
 	}
 	from := p.log.tree.Size()
 	p.log.extend(b, h.Log.Generation, tail, c.Unverified)
 	p.setHead(b, h)
-	if err := p.forgetPending(b, h); err != nil {
+	if err := p.dropPending(b, h); err != nil {
 		return err
 	}
 	if c.List != nil && (p.list == nil || p.list.Digest != c.New.Facts.Summary.Digest) {
-		return p.takeList(b, c.List, c.New, roots)
+		return p.setList(b, c.List, c.New, roots)
 	}
 	if c.List != nil {
-		p.keepSigned(b, c.List, c.New, roots)
+		p.replaceEnvelope(b, c.List, c.New, roots)
 	}
 	if err := p.log.countFrom(b, from); err != nil {
 		return err
 	}
-	p.log.keepCount(b)
+	p.log.checkpointCount(b)
 	return nil
 }
 
-// pinnedList returns the list that the head pins: the one that was brought, or without one the one held.
+// pinnedList returns the list that the head pins: brought, or the stored list if brought is nil.
 func (p *province) pinnedList(brought *list.Summary, h *head.Document) (*list.Summary, error) {
 	var held *list.Summary
 	if p.list != nil {
@@ -100,11 +100,11 @@ func (p *province) pinnedList(brought *list.Summary, h *head.Document) (*list.Su
 	}
 	switch {
 	case d == nil:
-		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d, which is not held", p.code, h.TrustList.Number)
+		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d, which is not stored", p.code, h.TrustList.Number)
 	case brought != nil && (d.Province != p.code || d.Session != h.Session):
 		return nil, trust.Refuse(trust.WrongSession, "trust list of %s in session %d, want of %s in %d", d.Province, d.Session, p.code, h.Session)
 	case brought == nil && d.Digest != h.TrustList.Digest:
-		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), held is %d", p.code, h.TrustList.Number, h.TrustList.Digest.Short(), d.Number)
+		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), the stored one is %d", p.code, h.TrustList.Number, h.TrustList.Digest.Short(), d.Number)
 	case d.Digest != h.TrustList.Digest:
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", p.code, d.Digest.Short(), h.TrustList.Digest.Short())
 	case d.Number != h.TrustList.Number:
@@ -113,17 +113,17 @@ func (p *province) pinnedList(brought *list.Summary, h *head.Document) (*list.Su
 	return d, d.CheckFollows(held)
 }
 
-// tail is what an update brings the log to.
+// A tail is a checked extension of the log.
 type tail struct {
-	base  uint64 // leaves held before, staged ones included, as far as the head pins them
+	base  uint64 // number of pinned leaves that were already stored or staged
 	tree  *statuslog.Tree
 	end   logEnd
 	store []newLeaf
 	nodes []statuslog.Node
-	stays bool // what is staged beyond the tree stays so; else it is dropped
+	stays bool // leaves staged beyond tree remain staged
 }
 
-// pinnedLeaves returns the log with what is staged and the leaves of the update, whose root must be the head's.
+// pinnedLeaves checks that the staged leaves and those of c lead to the root in h, and returns the extension.
 func (l *statusLog) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Document, notBefore trust.Time) (*tail, error) {
 	if c.Generation != h.Log.Generation {
 		return nil, trust.Refuse(trust.Incomplete, "leaves of generation %d, the head of %s pins %d", c.Generation, l.code, h.Log.Generation)
@@ -135,28 +135,28 @@ func (l *statusLog) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Documen
 	if l.staged != nil && h.Log.Size < l.staged.Size() {
 		t, err := l.withinStaged(b, h)
 		if t != nil && err == nil {
-			err = l.checkBeginning(b, h.Log.Generation, h.Log.Size, nil)
+			err = l.checkPrefix(b, h.Log.Generation, h.Log.Size, nil)
 		}
 		if t != nil || err != nil {
 			return t, err
 		}
 	}
 	if l.staged != nil && (h.Log.Size < l.staged.Size() || h.Log.Size == base.Size() && base.Root() != h.Log.Root || end.Recorded > h.Issued) {
-		// What was staged belongs to no log that this head pins.
+		// The staged leaves belong to a different log.
 		if done, err := l.dropStaged(b); err != nil || !done {
 			return nil, cmp.Or(err, errMoved)
 		}
 		base, end = l.tree, l.end
 	}
 	if c.From > base.Size() {
-		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is held up to %d", l.code, c.From, base.Size())
+		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", l.code, c.From, base.Size())
 	}
 	raws := c.Leaves[min(uint64(len(c.Leaves)), base.Size()-c.From):]
 	leaves, end, err := l.readLeaves(raws, base.Size(), end, notBefore, h.Issued)
 	if err != nil {
 		return nil, err
 	}
-	if err := l.checkBeginning(b, h.Log.Generation, base.Size(), raws); err != nil {
+	if err := l.checkPrefix(b, h.Log.Generation, base.Size(), raws); err != nil {
 		return nil, err
 	}
 	var nodes []statuslog.Node
@@ -170,9 +170,8 @@ func (l *statusLog) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Documen
 	return &tail{base: base.Size(), tree: tree, end: end, store: leaves, nodes: nodes}, nil
 }
 
-// readLeaves parses leaves that are to stand from an index on, after the end of what is held. Their positions rise, by
-// more than one where positions were given to leaves that a new session forgot. Their times do not fall, do not pass
-// the head that pins them, and do not lie before the head that lacked them.
+// readLeaves parses the leaves from index from on, which follow end. Positions must rise but may have gaps. Times must not fall and
+// must be between notBefore and until.
 func (l *statusLog) readLeaves(raws [][]byte, from uint64, end logEnd, notBefore, until trust.Time) ([]newLeaf, logEnd, error) {
 	last := end
 	end.Recorded = max(end.Recorded, notBefore)
@@ -206,7 +205,7 @@ func (l *statusLog) extend(b *store.Batch, generation uint64, tail *tail, unveri
 		l.db().putNodes(b)(n)
 	}
 	l.tree, l.end = tail.tree, tail.end
-	l.diverged = false // an own log that was taken back is the one that others hold
+	l.diverged = false // a recovered log is the one that peers have
 	if !tail.stays {
 		l.staged, l.stagedEnd, l.stagedList = nil, logEnd{}, trust.Digest{}
 	}

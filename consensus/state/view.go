@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// View returns what the cluster believes now. Provinces that did not change since the last call are shared with it.
+// View returns the current state. Unchanged provinces are shared with the previous view.
 func (m *Machine) View() *registry.View {
 	v := registry.View{
 		Own: m.own, National: m.national.list, Contested: m.national.contested, Newest: m.newest, Applied: m.applied, Recovering: m.recovery.status,
@@ -24,15 +24,15 @@ func (m *Machine) View() *registry.View {
 		if !p.unseen && v.Provinces[p.code] != nil {
 			continue
 		}
-		v.Provinces[p.code] = p.picture(v.Provinces[p.code])
+		v.Provinces[p.code] = p.view(v.Provinces[p.code])
 		p.unseen = false
 	}
 	m.view = registry.New(v)
 	return m.view
 }
 
-// picture returns the province as others see it; before, which may be nil, lends its search index.
-func (p *province) picture(before *registry.Province) *registry.Province {
+// view returns the province's part of a View. It reuses the search index of before, which may be nil.
+func (p *province) view(before *registry.Province) *registry.Province {
 	var q registry.Province
 	if before != nil {
 		q = *before
@@ -52,7 +52,7 @@ func (p *province) picture(before *registry.Province) *registry.Province {
 	if q.Compaction = p.log.compaction; q.Compaction != nil {
 		q.Log.HistoryFrom = q.Compaction.HistoryFrom
 	}
-	q.Next = p.log.next.picture()
+	q.Next = p.log.next.view()
 	q.Diverged, q.Shrunk, q.HeadEntry = p.log.diverged, p.shrunk, p.headEntry
 	return &q
 }

@@ -1,8 +1,8 @@
-// Package dsse is the signed envelope around national lists, trust lists and heads: DSSE v1.0.2 in strict JSON,
-// with SM2 signatures. docs/formats/envelope.md specifies it to the byte.
+// Package dsse implements the signed envelope of national lists, trust lists and heads: DSSE v1.0.2 in strict JSON, with SM2
+// signatures. docs/formats/envelope.md specifies it.
 //
-// It promises that a payload counts as signed only when a threshold of distinct listed keys signed exactly these
-// bytes under exactly this payload type. It does not read the payload, nor know which keys stand in which list.
+// A payload is accepted only if a threshold of distinct listed keys signed exactly these bytes with exactly this payload type. The
+// package does not parse payloads, and the caller supplies the keys.
 package dsse
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// MaxSignatures is how many signatures an envelope may carry: it bounds the work of verifying one.
+// MaxSignatures bounds the signatures in an envelope, and so the cost of verifying it.
 const MaxSignatures = 64
 
 // maxPayloadType is the length in bytes of the longest payload type.
@@ -24,19 +24,19 @@ const maxPayloadType = 255
 
 // A Signature is one key's signature of the pre-authentication encoding.
 type Signature struct {
-	// KeyID names the key as trust.KeyID's text does. It is a hint that says which key to try and is not signed.
+	// KeyID is the text form of a trust.KeyID. It is an unsigned hint for selecting the key.
 	KeyID string `json:"keyid"`
 	// Sig is DER SEQUENCE{r, s}.
 	Sig []byte `json:"sig"`
 }
 
-// An Envelope is a payload, what it is, and who signed it. Sign changes it; otherwise it is safe for concurrent use.
+// An Envelope is a payload with its type and signatures. All methods except Sign are safe for concurrent use.
 type Envelope struct {
 	// PayloadType is a media type, such as application/vnd.hutong.head+json. It is signed together with the payload.
 	PayloadType string `json:"payloadType"`
-	// Payload is the signed bytes, as carried: they are never written anew.
+	// Payload is the signed bytes. They are never re-encoded.
 	Payload []byte `json:"payload"`
-	// Signatures may be empty while an envelope is on its way from signer to signer.
+	// Signatures may be empty while signatures are being collected.
 	Signatures []Signature `json:"signatures"`
 }
 
@@ -60,7 +60,7 @@ func Parse(data []byte, max int) (*Envelope, error) {
 	return e, nil
 }
 
-// Marshal returns the JSON form. What Parse would refuse is refused here.
+// Marshal returns the JSON form. It rejects the same envelopes as Parse.
 func (e *Envelope) Marshal() ([]byte, error) {
 	if err := e.check(); err != nil {
 		return nil, fmt.Errorf("writing an envelope: %w", err)
@@ -80,7 +80,7 @@ func (e *Envelope) check() error {
 	return nil
 }
 
-// Digest returns the SM3 of the payload's bytes, by which others refer to the statement.
+// Digest returns the SM3 of the payload. Other documents refer to this one by it.
 func (e *Envelope) Digest() trust.Digest { return sm3.Sum(e.Payload) }
 
 // PAE returns the DSSE v1 pre-authentication encoding, which is what is signed:
@@ -89,7 +89,7 @@ func PAE(payloadType string, payload []byte) []byte {
 	return append(fmt.Appendf(nil, "DSSEv1 %d %s %d ", len(payloadType), payloadType, len(payload)), payload...)
 }
 
-// Sign adds k's signature in place of any that stand under k's id. The envelope is as it was when it fails.
+// Sign adds k's signature and removes earlier ones with k's id. On failure the envelope is unchanged.
 func (e *Envelope) Sign(k *sm2sig.PrivateKey) error {
 	sig, err := k.Sign(PAE(e.PayloadType, e.Payload))
 	if err != nil {

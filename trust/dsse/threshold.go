@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// ErrPayloadType is returned when an envelope holds another kind of statement than the caller expects.
+// ErrPayloadType is returned when an envelope has an unexpected payload type.
 var ErrPayloadType = errors.New("payload type does not match")
 
 // A ThresholdError is returned when too few of the listed keys signed.
@@ -19,17 +19,16 @@ type ThresholdError struct {
 	Signers []trust.KeyID
 }
 
-// Error says how many signatures counted and how many were wanted.
+// Error reports both numbers.
 func (e *ThresholdError) Error() string {
 	return fmt.Sprintf("%d valid signatures of distinct listed keys, want %d", e.Got, e.Want)
 }
 
-// Verify returns the listed keys that signed the envelope, in the order of keys, when they are at least threshold.
+// Verify checks that at least threshold of the keys signed the envelope, and returns the signers in the order of keys.
 //
-// A key counts once by its own SM3, however often it stands in keys or signed. A signature is tried under the listed
-// key that its keyid names; one under another keyid is passed over, and one that does not verify takes nothing
-// from the others. Errors: ErrPayloadType, *ThresholdError, and a plain one when keys and threshold contradict
-// each other (a threshold below 1 or above the number of distinct keys). On an error no signers are returned.
+// Each key counts once, even if it is listed twice or signed twice. A signature is tried only under the key that its keyid names.
+// Unknown and invalid signatures are ignored. Errors: ErrPayloadType, *ThresholdError, and a plain error if threshold is below 1 or
+// above the number of distinct keys. On error, signers is nil.
 func (e *Envelope) Verify(payloadType string, keys []*sm2sig.PublicKey, threshold int) (signers []trust.KeyID, err error) {
 	if e.PayloadType != payloadType {
 		return nil, fmt.Errorf("verifying an envelope: %w: got %.100q, want %q", ErrPayloadType, e.PayloadType, payloadType)
@@ -59,7 +58,7 @@ func (e *Envelope) Verify(payloadType string, keys []*sm2sig.PublicKey, threshol
 	for _, key := range keys {
 		if signed[key.ID()] {
 			signers = append(signers, key.ID())
-			delete(signed, key.ID()) // named once, also when listed twice
+			delete(signed, key.ID()) // report a duplicate key once
 		}
 	}
 	if len(signers) < threshold {

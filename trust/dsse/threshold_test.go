@@ -140,7 +140,7 @@ func TestVerifyBindsTypeAndPayload(t *testing.T) {
 			t.Errorf("Verify with bit %d of the payload flipped = %v, want a ThresholdError", bit, err)
 		}
 	}
-	// A signature of the bare payload, without the encoding before it, is none.
+	// A signature of the bare payload, without the PAE, is invalid.
 	sig, err := k.Sign(e.Payload)
 	if err != nil {
 		t.Fatal(err)

@@ -11,8 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// A compact is what a head travels as between peers: what the JSON of the payload and of the envelope says, without the
-// JSON. The reader writes both anew, and what was signed is what it wrote.
+// compact is the form in which peers exchange a head. The receiver rebuilds the JSON of payload and envelope from it.
 type compact struct {
 	_                struct{} `cbor:",toarray"`
 	Version          int
@@ -44,16 +43,16 @@ var (
 	compactDecoding, _ = cbor.DecOptions{
 		IndefLength:       cbor.IndefLengthForbidden,
 		TagsMd:            cbor.TagsForbidden,
-		MaxNestedLevels:   4, // the least that the library takes; there are three
+		MaxNestedLevels:   4, // the library's minimum; three are used
 		MaxArrayElements:  dsse.MaxSignatures,
-		MaxMapPairs:       16, // the least that the library takes; there is no map
+		MaxMapPairs:       16, // the library's minimum; the form has no map
 		UTF8:              cbor.UTF8RejectInvalid,
 		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
 	}.DecMode()
 )
 
-// Compact returns d in the compact form, about a quarter of the envelope's size, from which ReadCompact makes Raw again,
-// byte for byte. Of an envelope that is written in another way than this package does it returns Raw itself.
+// Compact returns d in the compact form, about a quarter of the envelope's size. ReadCompact restores Raw from it byte for byte. If the
+// envelope is formatted differently from this package's output, Compact returns Raw.
 func (d *Document) Compact() []byte {
 	c := compact{
 		Version: d.Version, Province: d.Province, Session: d.Session, Sequence: d.Sequence, Issued: int64(d.Issued),
@@ -79,8 +78,7 @@ func (d *Document) Compact() []byte {
 	return carried
 }
 
-// ReadCompact is Read of a head in the compact form, or in its envelope. Refusals are those of Read; a compact form that
-// is not in deterministic encoding is Malformed.
+// ReadCompact is like Read but also accepts the compact form. A compact form that is not deterministically encoded is Malformed.
 func ReadCompact(carried []byte) (*Document, error) {
 	const array13 = 0x80 | 13 // an envelope begins with a brace
 	if len(carried) == 0 || carried[0] != array13 {

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/head"
 )
 
-// What comes out of the compact form is the envelope that went in, byte for byte, signatures included.
+// The compact form restores the envelope byte for byte, including signatures.
 func TestCompactStandsForTheEnvelope(t *testing.T) {
 	twice := must(dsse.Parse(must(first().Sign(keys()[0])), head.MaxBytes))
 	if err := twice.Sign(keys()[1]); err != nil {
@@ -36,7 +36,7 @@ func TestCompactStandsForTheEnvelope(t *testing.T) {
 	}
 }
 
-// An envelope that another program wrote in another way travels as it is, so that its signature stays good.
+// An envelope with another program's formatting is sent unchanged, so its signature stays valid.
 func TestCompactOfAnotherWriting(t *testing.T) {
 	payload := string(must(first().Payload()))
 	other := dsse.New(head.PayloadType, []byte(strings.Replace(payload, `,"province"`, `, "province"`, 1)))
@@ -90,7 +90,7 @@ func TestReadCompactIsStrict(t *testing.T) {
 	}
 }
 
-// No bit of the compact form can change without the head being refused.
+// Flipping any bit of the compact form gets the head rejected.
 func TestFlippedBitsOfCompact(t *testing.T) {
 	carried := must(head.Read(must(first().Sign(keys()[0])))).Compact()
 	for i := range 8 * len(carried) {

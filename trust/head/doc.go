@@ -1,12 +1,7 @@
-// Package head holds the head: what a province's cluster signs at least every headInterval to pin its trust list and
-// its status log and to prove that it is alive. docs/formats/head.md specifies it to the byte. It is the timestamp and
-// snapshot of TUF 1.0 and the checkpoint of a transparency log in one.
+// Package head implements heads. A province's cluster signs a head at least every headInterval, to pin its trust list and status log
+// and to prove that it is alive. A head combines the timestamp and snapshot of TUF 1.0 with the checkpoint of a transparency log.
+// docs/formats/head.md specifies the format.
 //
-// It promises that a Document which Read returned obeys every rule about one head alone, that CheckFollows lets no
-// number fall or run ahead of time, and that Contradicts finds everything that two heads alone can prove against
-// their signer.
-//
-// Between peers a head travels in a compact form that stands for the envelope byte for byte; nothing else reads it.
-//
-// It does not fetch or compare what a head pins; whoever holds list and log does that. It reads no clock.
+// Read validates a single head, Verified defines the order of the further checks, and Contradicts detects every equivocation that two
+// heads alone can prove. The package does not fetch or compare the pinned data, and it reads no clock.
 package head

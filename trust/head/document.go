@@ -12,8 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// A Document is a head as it was read: structurally valid, not yet believed. It must not be changed and is then safe
-// for concurrent use.
+// A Document is a parsed head: well-formed but not verified. It must not be modified and is safe for concurrent use.
 type Document struct {
 	Head
 	Digest trust.Digest // SM3 of the payload as carried
@@ -22,8 +21,8 @@ type Document struct {
 	envelope dsse.Envelope
 }
 
-// Read reads an enveloped head and checks every rule about the head alone. It copies raw. Signatures are not verified.
-// Refusals: TooLarge, Malformed, Contradiction.
+// Read parses and validates an enveloped head. It copies raw and does not verify signatures. Refusals: TooLarge, Malformed,
+// Contradiction.
 func Read(raw []byte) (*Document, error) {
 	if len(raw) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "head: %d bytes, want at most %d", len(raw), MaxBytes)
@@ -42,8 +41,7 @@ func Read(raw []byte) (*Document, error) {
 	return &Document{Head: *h, Digest: envelope.Digest(), Raw: bytes.Clone(raw), envelope: *envelope}, nil
 }
 
-// ReadPayload reads what an envelope holds, or will hold: a cluster agrees on a head's payload before it signs it.
-// Refusals are those of Read.
+// ReadPayload is Read for a bare payload. A cluster agrees on the payload before it signs it.
 func ReadPayload(payload []byte) (*Head, error) {
 	if len(payload) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "head: %d bytes, want at most %d", len(payload), MaxBytes)
@@ -59,8 +57,7 @@ func ReadPayload(payload []byte) (*Head, error) {
 	return h, nil
 }
 
-// Payload returns the JSON to be signed; the same head always gives the same bytes. What Read would refuse is refused
-// here with the same code.
+// Payload returns the JSON to be signed, which is deterministic. It rejects the same heads as Read, with the same codes.
 func (h *Head) Payload() ([]byte, error) {
 	payload, err := strictjson.Marshal(h)
 	if err != nil {
@@ -81,7 +78,7 @@ func (h *Head) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	return SignPayload(payload, key)
 }
 
-// SignPayload returns an agreed payload, byte for byte, in an envelope signed by key. It does not read the payload.
+// SignPayload returns an agreed payload, unchanged and unparsed, in an envelope signed by key.
 func SignPayload(payload []byte, key *sm2sig.PrivateKey) ([]byte, error) {
 	envelope := dsse.New(PayloadType, payload)
 	if err := envelope.Sign(key); err != nil {
@@ -114,5 +111,5 @@ func malformed(at, format string, args ...any) error {
 	return trust.Refuse(trust.Malformed, "%s: %s", at, fmt.Sprintf(format, args...))
 }
 
-// Age returns how long before now the head was issued, not below zero.
+// Age returns the time since the head was issued, or zero for a head from the future.
 func (h *Head) Age(now trust.Time) time.Duration { return max(0, now.Sub(h.Issued)) }

@@ -141,7 +141,7 @@ func TestReadIsStrict(t *testing.T) {
 	}
 }
 
-// TestFlippedBits: no bit of an envelope can change without the head being refused.
+// Flipping any bit of an envelope gets the head rejected.
 func TestFlippedBits(t *testing.T) {
 	raw := must(first().Sign(keys()[0]))
 	for i := range 8 * len(raw) {

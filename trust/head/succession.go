@@ -8,19 +8,18 @@ import (
 	"github.com/hutong-project/hutong/trust/probe"
 )
 
-// RisePerSecond is how many heads a province may sign a second: one every 100 ms.
+// RisePerSecond is the number of heads that a province may sign per second.
 const RisePerSecond = 10
 
-// CheckFollows says whether d may be adopted after prev, the head held (nil: none), at now. It returns nil too when d
-// is prev itself: no news. prev may be older than any age: a head that ran out is still the floor. The signature is
-// CheckSigned's matter; it must have been asked first.
+// CheckFollows checks that d may be adopted after prev at time now. prev is the adopted head or nil; it remains the floor even after it
+// has expired. A head follows itself. The caller must have verified the signature.
 //
-// The sequence may rise by RisePerSecond for each started second of issued since prev. Without a prev of this session
-// it counts from when the province joined the federation.
+// The sequence may rise by RisePerSecond for each started second between the two issue times. If prev is nil or from an earlier
+// session, the time counts from when the province joined the federation.
 //
-// Refusals: ForeignProvince, WrongSession (not the entry's), FromFuture, Rollback (a number or time below prev's, or a
-// log below the session's start), Equivocation (see Contradicts), FastForward, RootMismatch (the log that the session
-// started with has another root), WrongSuccession and DigestMismatch (a withdrawn province's heads end with lastHead).
+// Refusals: ForeignProvince, WrongSession, FromFuture, Rollback (a number or time below prev's, or a log below the session's start),
+// Equivocation (see Contradicts), FastForward, RootMismatch (wrong root at the session's start), WrongSuccession and DigestMismatch
+// (the heads of a withdrawn province end with lastHead).
 func (d *Document) CheckFollows(prev *Document, entry *national.Province, now trust.Time, policy national.Policy) error {
 	probe.Note(probe.Succession, d.envelope.Payload)
 	switch {
@@ -68,7 +67,7 @@ func (d *Document) checkAbove(prev *Document) error {
 	return d.checkRise(prev.Sequence, prev.Issued)
 }
 
-// checkRise: times have whole seconds, so a second that was begun counts as whole; docs/decisions/0002 has the reason.
+// checkRise counts a started second as a whole one, because times have no fractions (docs/decisions/0002).
 func (d *Document) checkRise(floor uint64, since trust.Time) error {
 	seconds := uint64(max(0, d.Issued-since)) + 1
 	if rise := d.Sequence - floor; rise > RisePerSecond*seconds {
@@ -77,7 +76,7 @@ func (d *Document) checkRise(floor uint64, since trust.Time) error {
 	return nil
 }
 
-// checkLogState: a session's log continues the state that the national list names.
+// checkLogState checks that a session's log continues the state in the national list.
 func (d *Document) checkLogState(start *national.LogState) error {
 	switch {
 	case start == nil:
@@ -103,10 +102,9 @@ func (d *Document) checkLastHead(entry *national.Province) error {
 	return nil
 }
 
-// Contradicts reports whether two heads of one province and session cannot both stand, and why: another payload under
-// one sequence; or, from the lower sequence to the higher, a version, generation or size that falls, or another list
-// or root under an unchanged one. The order of a and b does not matter. That both are signed by listed keys is for the
-// caller to check. Heads of different provinces or sessions never contradict each other.
+// Contradicts reports whether two heads of one province and session contradict each other, and why. They do if they have the same
+// sequence and different payloads, if the later one has a lower list version, generation or size, or if they pin different contents
+// under the same numbers. The order of a and b does not matter. The caller verifies the signatures.
 func Contradicts(a, b *Document) (why string, yes bool) {
 	if a.Province != b.Province || a.Session != b.Session || a.Digest == b.Digest {
 		return "", false

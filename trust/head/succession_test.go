@@ -77,7 +77,7 @@ func TestCheckFollows(t *testing.T) {
 	}
 }
 
-// TestNewSession: the way out of a stolen key that jumped to the largest number.
+// A new session recovers from a stolen key that jumped to the largest sequence.
 func TestNewSession(t *testing.T) {
 	e := entry()
 	e.Session, e.LogState = 2, &national.LogState{Generation: 1, Size: 40, Root: trust.Digest{40}}
@@ -108,7 +108,7 @@ func TestNewSession(t *testing.T) {
 	}
 }
 
-// TestJoinerCountsFromTheFirstStatus: a suspension today must not make yesterday's thousands of heads too many.
+// The rate limit counts from admission, so a later suspension does not invalidate earlier heads.
 func TestJoinerCountsFromTheFirstStatus(t *testing.T) {
 	e := entry()
 	e.History = []national.Period{{Status: national.Admitted, Since: e.Since}}

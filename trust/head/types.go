@@ -8,7 +8,7 @@ import (
 // PayloadType is the envelope's payload type of a head.
 const PayloadType = "application/vnd.hutong.head+json"
 
-// FormatVersion is the one payload version that this package reads and writes.
+// FormatVersion is the only payload version that this package reads and writes.
 const FormatVersion = 1
 
 // MaxBytes bounds an enveloped head as carried.

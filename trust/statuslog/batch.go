@@ -16,7 +16,7 @@ import (
 // sign1Tag is the CBOR tag of COSE_Sign1 (RFC 9052, section 2).
 const sign1Tag = 18
 
-// sign1 is a COSE_Sign1. The unprotected map is empty: nothing that no signature covers is taken.
+// sign1 is a COSE_Sign1. The unprotected map must be empty, because the signature does not cover it.
 type sign1 struct {
 	_           struct{} `cbor:",toarray"`
 	Protected   []byte
@@ -25,14 +25,14 @@ type sign1 struct {
 	Signature   []byte
 }
 
-// protectedMap are the protected headers; all three are required.
+// protectedMap contains the protected headers. All three are required.
 type protectedMap struct {
 	Algorithm int64  `cbor:"1,keyasint"`
 	KeyID     []byte `cbor:"4,keyasint"`
 	Type      string `cbor:"16,keyasint"`
 }
 
-// sigStructure is what is signed (RFC 9052, section 4.4).
+// sigStructure is the input of the signature (RFC 9052, section 4.4).
 type sigStructure struct {
 	_           struct{} `cbor:",toarray"`
 	Context     string
@@ -47,8 +47,8 @@ func toBeSigned(protected, payload []byte) []byte {
 	})
 }
 
-// Sign returns the signed form of b after checking b by the rules that ReadBatch applies; a breach is a refusal.
-// Two calls give two different signatures: keep the bytes that were sent, a repetition must send the same ones.
+// Sign validates b like ReadBatch and returns its signed form. Each call gives a different signature, so a retry must resend the same
+// bytes.
 func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	if key == nil {
 		return nil, errors.New("signing a status batch: no key was set")
@@ -71,20 +71,18 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	return signed, nil
 }
 
-// A SignedBatch is a batch as carried: parsed, structurally valid, and not yet believed. KeyID says which key it
-// claims; Verify says whether that is true.
+// A SignedBatch is a parsed batch: well-formed but not verified. KeyID is the key that it claims to be signed with.
 type SignedBatch struct {
 	Batch
 	KeyID  trust.KeyID
 	Digest trust.Digest // SM3 of Raw
 	Raw    []byte       // the COSE_Sign1 as carried
 
-	message   []byte // what was signed
+	message   []byte // input of the signature
 	signature []byte
 }
 
-// ReadBatch reads a signed batch: size limit, strict parse, the rules about one batch alone. It does not verify the
-// signature. Every error is a refusal. Raw is a copy, so the caller may use signed again.
+// ReadBatch parses and validates a signed batch. It copies signed and does not verify the signature. Every error is a refusal.
 func ReadBatch(signed []byte) (*SignedBatch, error) {
 	if len(signed) > MaxBatchBytes {
 		return nil, trust.Refuse(trust.TooLarge, "status batch of %d bytes, want at most %d", len(signed), MaxBatchBytes)
@@ -118,14 +116,14 @@ func ReadBatch(signed []byte) (*SignedBatch, error) {
 	}, nil
 }
 
-// Verify reports whether key is the one that the batch names and its signature verifies under it. It does not say
-// that key may speak for the authority: that is the Counter's work. Safe for concurrent use.
+// Verify reports whether the batch names key and is signed with it. A Counter decides whether that key may sign for the authority.
+// Verify is safe for concurrent use.
 func (s *SignedBatch) Verify(key *sm2sig.PublicKey) bool {
 	probe.Note(probe.Signature, s.Raw)
 	return key != nil && s.KeyID == key.ID() && key.VerifyRaw(s.message, s.signature)
 }
 
-// Entries returns the batch's events as they stand in a log whose leaf at position holds the batch.
+// Entries returns the batch's events as log entries, for a leaf at position.
 func (s *SignedBatch) Entries(position uint64, recorded trust.Time) []Entry {
 	entries := make([]Entry, len(s.Events))
 	for i, e := range s.Events {
@@ -160,7 +158,7 @@ func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
 	case i < 0 && !known:
 		return VerifiedBatch{}, trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q", l.Province, s.Authority)
 	case i < 0:
-		return VerifiedBatch{}, trust.Refuse(trust.UnknownKey, "key %s is no status key of the authority %.40q", s.KeyID.Short(), s.Authority)
+		return VerifiedBatch{}, trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q", s.KeyID.Short(), s.Authority)
 	case !s.Verify(keys[i].Key):
 		return VerifiedBatch{}, trust.Refuse(trust.BadSignature, "batch %d of %s: the signature of key %s does not verify", s.Number, s.Authority, s.KeyID.Short())
 	}

@@ -32,7 +32,7 @@ func newKey(t testing.TB) *sm2sig.PrivateKey {
 
 func subjectOf(n int) trust.Subject { return HandleSubject(fmt.Appendf(nil, "handle %09d", n)) }
 
-// fullBatch uses every member of the format.
+// fullBatch uses every field of the format.
 func fullBatch() *Batch {
 	return &Batch{
 		Province: "310000", Authority: "11310000MB2F30373R", Number: 7, Time: monday, Operator: true,
@@ -211,7 +211,7 @@ func TestEventRules(t *testing.T) {
 			tt.change(b, &b.Events[1])
 			_, err := b.Sign(key)
 			checkRefusal(t, "Sign", err, tt.code, tt.says)
-			// The reader must not rely on the writer: the same bytes, signed without asking, come out alike.
+			// ReadBatch must give the same result for a batch that was signed without validation.
 			if _, readErr := ReadBatch(signAnyway(t, encodeBatch(b), key)); !strings.Contains(tt.name, "UTF-8") {
 				checkRefusal(t, "ReadBatch", readErr, tt.code, tt.says)
 			} else if readErr == nil {
@@ -305,7 +305,7 @@ func TestOneEncodingOnly(t *testing.T) {
 		"text keys":               replaced("a7010102", "a76131"+"0102"),
 		"events of a huge length": replaced("06f40781", "06f4079a00ffffff"),
 	}
-	// A member left out, and members that should be: the head of the map changes as well as its end.
+	// Missing and superfluous fields also change the map's header.
 	payloads["no operator"] = bytes.Replace(replaced("a7010102", "a6010102"), []byte{0x06, 0xf4, 0x07}, []byte{0x07}, 1)
 	payloads["no version"] = replaced("a7010102", "a602")
 	payloads["expires zero written"] = append(replaced("0781a4", "0781a5"), 0x05, 0x00)
@@ -366,7 +366,7 @@ func TestOneEncodingOnly(t *testing.T) {
 	}
 }
 
-// TestEveryFlippedBitIsNoticed: whatever bit changes, the batch is refused or its signature does not verify.
+// After any bit flip, the batch is rejected or its signature is invalid.
 func TestEveryFlippedBitIsNoticed(t *testing.T) {
 	key := newKey(t)
 	raw := signed(t, &Batch{Province: "310000", Authority: "A", Number: 1, Time: monday, Events: []Event{

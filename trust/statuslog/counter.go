@@ -9,22 +9,22 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// Why says in one of a closed set of words why a leaf does not count.
+// Why is the reason why a leaf does not count.
 type Why string
 
 // The reasons. A leaf that counts has none.
 const (
-	Counts           Why = ""                     // it counts
-	WrongProvince    Why = "wrong-province"       // the batch names another province than the list
+	Counts           Why = ""
+	WrongProvince    Why = "wrong-province"       // batch and list name different provinces
 	UnknownAuthority Why = "unknown-authority"    // no anchor of the list has the batch's authority
 	NoKey            Why = "no-key"               // the authority has no status key with this id
 	NotOperated      Why = "operator-not-allowed" // no anchor of the authority lets the operator sign
 	NoOperatorKey    Why = "no-operator-key"      // no operator status key has this id
-	OutsideSpan      Why = "outside-span"         // the key is listed, and its spans do not hold the position
+	OutsideSpan      Why = "outside-span"         // the key is listed, but none of its spans contains the position
 	NumberNotAbove   Why = "number-not-above"     // at or below the number of the last leaf that counted
 )
 
-// LeafMeta is what counting needs to know of a leaf: its position and the head of its batch.
+// LeafMeta is the input of a Counter: a leaf's position and the header of its batch.
 type LeafMeta struct {
 	Position  uint64
 	Province  trust.Province
@@ -34,7 +34,7 @@ type LeafMeta struct {
 	Operator  bool
 }
 
-// Meta returns what a Counter needs to know of the leaf at position that holds s.
+// Meta returns the LeafMeta of s for a leaf at position.
 func (s *SignedBatch) Meta(position uint64) LeafMeta {
 	return LeafMeta{
 		Position: position, Province: s.Province, Authority: s.Authority, Number: s.Number,
@@ -42,8 +42,7 @@ func (s *SignedBatch) Meta(position uint64) LeafMeta {
 	}
 }
 
-// A Gap is an alarm: the leaf at Position counts, but the numbers from Expected to Got − 1 of its authority do not
-// stand in the log. Either somebody withholds batches, or they do not count.
+// A Gap reports that the leaf at Position counts, but that its authority's batches Expected to Got − 1 are withheld or do not count.
 type Gap struct {
 	Authority string
 	Position  uint64
@@ -51,17 +50,16 @@ type Gap struct {
 	Got       uint64
 }
 
-// A Counter says of the leaves of one log, given in log order, which count under one trust list. It depends on the
-// list and the leaves alone. It is not safe for concurrent use.
+// A Counter decides which leaves of a log count under one trust list. It depends on nothing else and is not safe for concurrent use.
 type Counter struct {
 	province trust.Province
 	keys     map[signer]listedKey
-	operated map[string]bool // authorities; true: the operator may sign for it
+	operated map[string]bool // by authority: whether the operator may sign for it
 	last     map[string]uint64
 	gaps     []Gap
 }
 
-// signer is who may sign: an authority under a key of its own, or the operator (no authority).
+// signer identifies a key of an authority, or of the operator if authority is empty.
 type signer struct {
 	authority string
 	key       trust.KeyID
@@ -72,7 +70,8 @@ type listedKey struct {
 	spans []list.KeySpan
 }
 
-// CounterOf is ResumeCounter for who has the ids of the keys alone: Key and Signer return no key.
+// CounterOf returns a counter that knows only key ids, so Key and Signer return nil keys. It resumes from last, the result of Last
+// under the same list. Under a different list, pass nil and count from the first leaf.
 func CounterOf(s *list.Signers, last map[string]uint64) *Counter {
 	c := &Counter{province: s.Province, keys: map[signer]listedKey{}, operated: map[string]bool{}, last: map[string]uint64{}}
 	maps.Copy(c.last, last)
@@ -120,8 +119,7 @@ func (c *Counter) addSpan(authority string, key *sm2sig.PublicKey, k list.KeySpa
 	c.keys[who] = listedKey{key: key, spans: append(held.spans, k)}
 }
 
-// Key returns the key under which the leaf's signature must verify for the leaf to count, or nil and the reason
-// why no key will do. It looks at the list alone, not at numbers, and changes nothing.
+// Key returns the key that must have signed the leaf, or the reason why there is none. It ignores numbers and does not change c.
 func (c *Counter) Key(m LeafMeta) (*sm2sig.PublicKey, Why) {
 	listed, why := c.listed(m)
 	if why != Counts {
@@ -135,8 +133,8 @@ func (c *Counter) Key(m LeafMeta) (*sm2sig.PublicKey, Why) {
 	return nil, OutsideSpan
 }
 
-// CheckSigner refuses a batch that would not count at this position, whatever its number: with UnknownAuthority or UnknownKey, and
-// list.ErrOutsideSpan in the chain where the key is listed for other positions.
+// CheckSigner is like Key but returns a refusal: ForeignProvince, UnknownAuthority or UnknownKey. The error also wraps
+// list.ErrOutsideSpan if the key is listed for other positions.
 func (c *Counter) CheckSigner(m LeafMeta) error {
 	switch _, why := c.Key(m); why {
 	case Counts:
@@ -150,11 +148,11 @@ func (c *Counter) CheckSigner(m LeafMeta) error {
 	case WrongProvince:
 		return trust.Refuse(trust.ForeignProvince, "status batch of %s, want of %s", m.Province, c.province)
 	}
-	return trust.Refuse(trust.UnknownKey, "key %s is no status key of the authority %.40q", m.KeyID.Short(), m.Authority)
+	return trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q", m.KeyID.Short(), m.Authority)
 }
 
-// Signer returns the key that the list gives the leaf's signer at any position, or nil. Keys do not vanish from lists, so
-// without one the leaf was never taken in by a cluster that looks at signatures.
+// Signer returns the key that the list gives the leaf's signer at any position, or nil. Keys are never removed from lists, so nil means
+// that no honest cluster has accepted the leaf.
 func (c *Counter) Signer(m LeafMeta) *sm2sig.PublicKey {
 	listed, _ := c.listed(m)
 	return listed.key
@@ -183,9 +181,8 @@ func (c *Counter) listed(m LeafMeta) (listedKey, Why) {
 	return listed, Counts
 }
 
-// Next reports whether the next leaf of the log counts, and if not, why. Leaves come in log order, each once. The
-// caller has verified the leaf's signature under the key that Key returns: a leaf whose signature is bad, or was
-// never checked because its key was not listed when it came, must not be given to Next.
+// Next reports whether the next leaf counts, and if not, why. Pass each leaf once, in log order, and only if its signature has been
+// verified under the key that Key returns.
 func (c *Counter) Next(m LeafMeta) (counts bool, why Why) {
 	if _, why := c.Key(m); why != Counts {
 		return false, why
@@ -201,12 +198,11 @@ func (c *Counter) Next(m LeafMeta) (counts bool, why Why) {
 	return true, Counts
 }
 
-// Last returns, for each authority that has one, the number of its last leaf that counted. With the list it is the
-// whole state of a counter.
+// Last returns the number of each authority's last counting leaf. Together with the list, this is the whole state of a counter.
 func (c *Counter) Last() map[string]uint64 { return maps.Clone(c.last) }
 
 // Expected returns the number that the authority's next batch should have.
 func (c *Counter) Expected(authority string) uint64 { return c.last[authority] + 1 }
 
-// Gaps returns the gaps that this counter has met since it was made, in log order.
+// Gaps returns the gaps found since the counter was created, in log order.
 func (c *Counter) Gaps() []Gap { return append([]Gap(nil), c.gaps...) }

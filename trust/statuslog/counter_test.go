@@ -88,13 +88,13 @@ func TestCounterNumbers(t *testing.T) {
 	}
 	leaves := []LeafMeta{
 		leaf(10, "A", 1, own),
-		leaf(11, "A", 2, stranger), // takes no number away
+		leaf(11, "A", 2, stranger), // consumes no number
 		leaf(12, "A", 2, own),
 		leaf(13, "A", 2, own), // the same again
 		leaf(14, "A", 1, own),
 		leaf(15, "B", 3, operator), // a gap from the start
 		leaf(16, "A", 9, own),      // a gap
-		leaf(17, "A", 3, own),      // what was withheld comes too late
+		leaf(17, "A", 3, own),      // a withheld batch arrives too late
 		leaf(18, "A", 10, own),
 		leaf(19, "B", 4, operator),
 	}

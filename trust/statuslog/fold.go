@@ -7,34 +7,31 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A State is where one subject stands at one time, by what one authority has said about it.
+// A State is the status of one subject at one time, according to one authority.
 type State struct {
-	Status  Status     // zero: nothing is said that is effective by then
-	Since   trust.Time // effective time of the event that decided
-	Final   bool       // only a correction takes it back
-	Expires trust.Time // as stated by the event of the latest effective time that states one; zero: 长期 or not known
-	Entry   *Entry     // the event that decided, in the slice given to Fold; nil when Status is zero
+	Status  Status     // zero: no event is effective yet
+	Since   trust.Time // effective time of the deciding event
+	Final   bool       // only a correction reverses it
+	Expires trust.Time // from the latest effective event that has one; zero: 长期 or unknown
+	Entry   *Entry     // the deciding event, in the slice passed to Fold; nil if Status is zero
 
-	// Successor is what the last 转出 or re-issue named, until the subject is valid again. With Status transferred
-	// the transfer is pending until the other province names this subject: the old credential has neither ended
-	// nor is it certain to stand.
+	// Successor is named by the last 转出 or re-issue, and is cleared when the subject becomes valid again. A transfer is pending until the
+	// other province names this subject. Until then the old credential is neither valid nor invalid.
 	Successor *Link
-	// Predecessor is what the subject came from, by the event of the latest effective time that names it.
+	// Predecessor is taken from the latest effective event that names one.
 	Predecessor *Link
 }
 
-// Fold reads entries in log order and returns the state at time at. All entries count (see Counter) and are of one
-// authority, kind and subject; the result depends on them and on at alone.
+// Fold returns the state at time at. The entries must be in log order, must count (see Counter), and must share authority, kind and
+// subject.
 //
-// An event speaks from its effective time on; when it was recorded plays no part. A final event stands whatever
-// comes after it, unless a later event of the same authority and subject corrects it. Among the others the later
-// word replaces the earlier one, except that a word with an earlier effective time than the one in force changes
-// something only when it turns a valid subject into one that is not: so 有效 sent late lifts no 暂扣 of a later day,
-// and a 暂扣 that was dated back still holds. docs/formats/status-log.md has the rule in full.
+// An event applies from its effective time; its recorded time is ignored. A final event prevails unless a later event corrects it.
+// Otherwise a later event replaces an earlier one. A backdated event is the exception: it applies only if it ends a valid status. So a
+// late 有效 does not lift a newer 暂扣, but a backdated 暂扣 applies. docs/formats/status-log.md has the full rule.
 func Fold(entries []Entry, at trust.Time) State {
 	var standing, final, expiring, descending *Entry
 	var successor *Link
-	withdrawn := takenBack(entries, at)
+	withdrawn := corrected(entries, at)
 	for i := range entries {
 		e := &entries[i]
 		if e.Effective > at || withdrawn[i] {
@@ -80,11 +77,9 @@ func Fold(entries []Entry, at trust.Time) State {
 	return state
 }
 
-// takenBack marks the entries that a correction effective by at names. A correction must stand later in the log and
-// be of the same authority, kind and subject; one that names anything else takes nothing back and is read like any
-// other event. What was taken back stays so, also when the correction is itself corrected: a new event is needed
-// to say it again.
-func takenBack(entries []Entry, at trust.Time) map[int]bool {
+// corrected marks the entries that are reversed by a correction effective at time at. A correction reverses only an earlier entry with
+// the same authority, kind and subject. Correcting a correction does not restore the original entry.
+func corrected(entries []Entry, at trust.Time) map[int]bool {
 	var marked map[int]bool
 	for i := range entries {
 		c := &entries[i]

@@ -8,8 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// ev makes the event of a story: what is said, from which day on, and what it takes back (by its place in the
-// story, from 1).
+// ev returns an event with a status, an effective day and optionally the number, from 1, of the event that it corrects.
 func ev(s Status, from trust.Time, corrects ...int) Event {
 	e := Event{Kind: KindCredential, Subject: subjectOf(1), Status: s, Effective: from * day}
 	if len(corrects) > 0 {
@@ -166,9 +165,8 @@ func TestFoldExpires(t *testing.T) {
 	}
 }
 
-// TestFoldNeverReadsADoubtAsValid: whatever an authority says in whatever order, a final event that is effective and
-// that no correction names rules out every answer but a final one, and a suspension rules out valid unless a word of
-// the same or a later day stands after it, or a correction names it.
+// For any order of events, an effective and uncorrected final event gives a final status. An uncorrected suspension excludes valid,
+// unless an event of the same or a later day follows it.
 func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	statuses := []Status{StatusValid, StatusValid, StatusSuspended, StatusRevoked, StatusTransferred, StatusOther, StatusNotActive, StatusSuperseded}

@@ -5,8 +5,7 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// An Inclusion shows that a leaf stands at some index of a log: its bytes, and the hashes beside its path to the root,
-// from the leaf upwards (RFC 6962, section 2.1.1).
+// An Inclusion is a leaf with its inclusion path, from the leaf upwards (RFC 6962, section 2.1.1).
 type Inclusion struct {
 	Leaf []byte         `json:"leaf"`
 	Path []trust.Digest `json:"path"`
@@ -18,11 +17,11 @@ const MaxPath = 53
 // A LogSide is one of two logs that are compared.
 type LogSide struct {
 	Log national.LogState
-	// Leaf returns a leaf of the log and its path in the tree of all of it. It need not be honest.
+	// Leaf returns a leaf and its path in the whole tree. Its results are untrusted.
 	Leaf func(index uint64) (Inclusion, error)
 }
 
-// at returns a leaf that its path proves to stand at index, and the root of what stands before it.
+// at returns the verified leaf at index and the root of the leaves before it.
 func (s *LogSide) at(index uint64) (leaf Inclusion, before trust.Digest, err error) {
 	if leaf, err = s.Leaf(index); err != nil {
 		return leaf, before, err
@@ -34,22 +33,21 @@ func (s *LogSide) at(index uint64) (leaf Inclusion, before trust.Digest, err err
 	return leaf, tree.Root(), nil
 }
 
-// verify checks that the leaf stands at index in a log, and returns the tree of what stands before it.
+// verify checks that log contains the leaf at index, and returns the tree of the leaves before it.
 func (i *Inclusion) verify(index uint64, log national.LogState) (before *Tree, err error) {
 	return (&Subtree{Index: index, Leaves: [][]byte{i.Leaf}, Path: i.Path}).Verify(log.Size, log.Root)
 }
 
-// A Fork is two different leaves at one index of one generation of a log: proof that its owner showed two logs.
+// A Fork is two different leaves at the same index and generation. It proves that the owner published two logs.
 type Fork struct {
 	Index uint64    `json:"index"`
 	A     Inclusion `json:"a"` // in the log that the first head pins
 	B     Inclusion `json:"b"` // in the log that the second head pins
 }
 
-// FindFork returns the first place where two logs of one generation differ, a fork between them; nil where one
-// continues the other. The path of a leaf tells the root of all leaves before it, so the place is found by halving: it
-// asks each side for one leaf for every bit of the shorter log's size, and holds two of them at a time. Errors are those of
-// the sides, and the refusals of Subtree.Verify for a leaf that does not stand where it should.
+// FindFork returns the first difference between two logs of one generation, or nil if one extends the other. A leaf's path yields the
+// root of all earlier leaves, so a binary search needs one leaf from each side per bit of the shorter log's size. FindFork returns the
+// errors of the sides and the refusals of Subtree.Verify.
 func FindFork(a, b LogSide) (*Fork, error) {
 	from, to := uint64(0), min(a.Log.Size, b.Log.Size) // the leaves before from are equal
 	for from < to {
@@ -73,8 +71,8 @@ func FindFork(a, b LogSide) (*Fork, error) {
 	return nil, nil
 }
 
-// Check says whether the fork proves that the two log states cannot both be of one log. Refusals: Malformed (sizes and
-// paths do not fit, or it proves nothing), Contradiction (two generations), RootMismatch (a leaf does not stand there).
+// Check verifies that the fork proves a and b to be different logs. Refusals: Malformed (equal leaves, or paths that do not fit the
+// sizes), Contradiction (different generations), RootMismatch (a leaf is not in its log).
 func (f *Fork) Check(a, b national.LogState) error {
 	if a.Generation != b.Generation {
 		return trust.Refuse(trust.Contradiction, "leaves of generations %d and %d prove nothing against each other", a.Generation, b.Generation)

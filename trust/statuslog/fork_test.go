@@ -20,8 +20,7 @@ func leavesOf(n int, mark string) (leaves [][]byte) {
 	return leaves
 }
 
-// Wherever two logs part, the place is found with one leaf of each for every bit of the shorter one's size; where one
-// continues the other, none is.
+// FindFork needs one leaf from each log per bit of the shorter size. It finds nothing if one log extends the other.
 func TestFindFork(t *testing.T) {
 	common := leavesOf(40, "a")
 	for _, test := range []struct{ common, a, b int }{
@@ -49,7 +48,7 @@ func TestFindFork(t *testing.T) {
 	}
 }
 
-// A side that gives a leaf which its own root does not have is found out, and so is one that cannot answer.
+// FindFork fails if a side returns an error or a leaf that does not match its root.
 func TestFindForkOfALiar(t *testing.T) {
 	honest := statuslogtest.Side(t, leavesOf(9, "a"))
 	for name, test := range map[string]struct {
@@ -95,7 +94,7 @@ func TestFork(t *testing.T) {
 	}
 }
 
-// codeOf returns the refusal's code, "" for nil and "error" for what is no refusal.
+// codeOf returns the refusal's code, "" for nil and "error" for any other error.
 func codeOf(err error) trust.RefusalCode {
 	if err == nil {
 		return ""

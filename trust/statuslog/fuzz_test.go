@@ -7,8 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// FuzzReadBatch: no panic; every error is a refusal; what is read is written back to the same bytes, so one batch
-// has one encoding, and passes the rules it was read by.
+// FuzzReadBatch checks that every error is a refusal, and that an accepted batch is valid and encodes to the same bytes.
 func FuzzReadBatch(f *testing.F) {
 	key := newKey(f)
 	small := &Batch{Province: "310000", Authority: "A", Number: 1, Time: monday, Events: []Event{

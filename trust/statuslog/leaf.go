@@ -2,7 +2,7 @@ package statuslog
 
 import "github.com/hutong-project/hutong/trust"
 
-// MaxLeafBytes bounds the bytes of a leaf: a batch, two integers of nine bytes and two heads.
+// MaxLeafBytes bounds an encoded leaf: a batch, two integers of nine bytes and two CBOR headers.
 const MaxLeafBytes = MaxBatchBytes + 32
 
 type leafTriple struct {
@@ -17,8 +17,7 @@ func (l Leaf) Marshal() []byte {
 	return encode(&leafTriple{Position: l.Position, Recorded: int64(l.Recorded), Signed: l.Signed})
 }
 
-// ReadLeaf reads the bytes of a leaf: size limit, strict parse. It does not look into the batch. Every error is a
-// refusal. Signed is a copy.
+// ReadLeaf parses a leaf, but not the batch in it. Signed is a copy. Every error is a refusal.
 func ReadLeaf(b []byte) (Leaf, error) {
 	if len(b) > MaxLeafBytes {
 		return Leaf{}, trust.Refuse(trust.TooLarge, "leaf of %d bytes, want at most %d", len(b), MaxLeafBytes)
@@ -31,11 +30,11 @@ func ReadLeaf(b []byte) (Leaf, error) {
 	case t.Position > MaxNumber:
 		return Leaf{}, trust.Refuse(trust.Malformed, "position %d of a leaf, want at most %d", t.Position, uint64(MaxNumber))
 	case t.Recorded <= 0 || t.Recorded > int64(maxTime):
-		return Leaf{}, trust.Refuse(trust.Malformed, "recorded time %d of a leaf lies outside 1970 to 9999", t.Recorded)
+		return Leaf{}, trust.Refuse(trust.Malformed, "recorded time %d of a leaf is outside 1970 to 9999", t.Recorded)
 	case len(t.Signed) == 0:
-		return Leaf{}, trust.Refuse(trust.Malformed, "leaf at position %d holds no batch", t.Position)
+		return Leaf{}, trust.Refuse(trust.Malformed, "leaf at position %d has no batch", t.Position)
 	case len(t.Signed) > MaxBatchBytes:
-		return Leaf{}, trust.Refuse(trust.TooLarge, "leaf at position %d holds a batch of %d bytes, want at most %d",
+		return Leaf{}, trust.Refuse(trust.TooLarge, "leaf at position %d has a batch of %d bytes, want at most %d",
 			t.Position, len(t.Signed), MaxBatchBytes)
 	}
 	return Leaf{Position: t.Position, Recorded: trust.Time(t.Recorded), Signed: t.Signed}, nil

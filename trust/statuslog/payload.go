@@ -9,9 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The CDDL of these maps stands in docs/formats/status-batch.md. A key that may be absent is absent when its field
-// is zero; every other key is always written, so a text that leaves one out does not survive the comparison with
-// its re-encoding.
+// docs/formats/status-batch.md has the CDDL of these maps. Required keys are always encoded, so decode detects a missing one.
 
 type batchMap struct {
 	Version   uint64     `cbor:"1,keyasint"`
@@ -48,8 +46,7 @@ type refPair struct {
 	Index    uint32
 }
 
-// One reader and one writer for all forms of this package. The reader's bounds keep a hostile text from asking for
-// more memory than its length earns; that there is one encoding only is what the comparison ensures.
+// The reader's bounds keep memory proportional to the input. The options are constant, so an error would fail every test.
 var (
 	reader, _ = cbor.DecOptions{
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
@@ -72,7 +69,7 @@ var (
 	}()
 )
 
-// encode writes v, which consists of integers, strings and bytes alone, so nothing can go wrong.
+// encode cannot fail, because v consists only of integers, strings and bytes.
 func encode(v any) []byte {
 	b, err := writer.Marshal(v)
 	if err != nil {
@@ -81,13 +78,13 @@ func encode(v any) []byte {
 	return b
 }
 
-// decode reads b into v and refuses whatever is not the one deterministic encoding of what was read.
+// decode parses b into v. It rejects b unless b is the deterministic encoding of the result.
 func decode(b []byte, v any, what string) error {
 	if err := reader.Unmarshal(b, v); err != nil {
 		return trust.Refuse(trust.Malformed, "reading %s: %.200s", what, err)
 	}
 	if !bytes.Equal(encode(v), b) {
-		return trust.Refuse(trust.Malformed, "%s is not in the one deterministic encoding, or a required member is missing", what)
+		return trust.Refuse(trust.Malformed, "%s is not in the deterministic encoding, or a required field is missing", what)
 	}
 	return nil
 }
@@ -111,7 +108,7 @@ func encodeBatch(b *Batch) []byte {
 	return encode(&m)
 }
 
-// decodeBatch reads a payload and applies the rules about one batch alone.
+// decodeBatch parses and validates a payload.
 func decodeBatch(payload []byte) (Batch, error) {
 	var m batchMap
 	if err := decode(payload, &m, "the payload of a status batch"); err != nil {

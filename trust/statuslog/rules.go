@@ -8,16 +8,16 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Years 1 to 9999, the only ones that the text form of a time can hold.
+// The text form of a time covers only the years 1 to 9999.
 const (
 	minTime trust.Time = -62135596800
 	maxTime trust.Time = 253402300799
 )
 
-// check applies the rules about one batch alone. Sign and ReadBatch both apply them.
+// check validates a single batch, for both Sign and ReadBatch.
 func (b *Batch) check() error {
 	if !b.Province.Valid() {
-		return trust.Refuse(trust.Malformed, "province %.20q of a status batch is no province code", string(b.Province))
+		return trust.Refuse(trust.Malformed, "province %.20q of a status batch is not a province code", string(b.Province))
 	}
 	if err := checkAuthority(b.Authority); err != nil {
 		return err
@@ -26,7 +26,7 @@ func (b *Batch) check() error {
 		return trust.Refuse(trust.Malformed, "number %d of a status batch, want 1 to %d", b.Number, uint64(MaxNumber))
 	}
 	if b.Time <= 0 || b.Time > maxTime {
-		return trust.Refuse(trust.Malformed, "time %d of a status batch lies outside 1970 to 9999", int64(b.Time))
+		return trust.Refuse(trust.Malformed, "time %d of a status batch is outside 1970 to 9999", int64(b.Time))
 	}
 	if len(b.Events) < 1 || len(b.Events) > MaxEvents {
 		return trust.Refuse(trust.Malformed, "%d events in a status batch, want 1 to %d", len(b.Events), MaxEvents)
@@ -39,8 +39,7 @@ func (b *Batch) check() error {
 	return b.checkContradictions()
 }
 
-// checkContradictions refuses two events about one subject with one effective time: nothing would say which of the
-// two the authority means to stand. Events about one subject with different times are its history and welcome.
+// checkContradictions rejects two events with the same subject and effective time, because the intended status would be ambiguous.
 func (b *Batch) checkContradictions() error {
 	type moment struct {
 		kind      Kind
@@ -52,14 +51,14 @@ func (b *Batch) checkContradictions() error {
 		e := &b.Events[i]
 		m := moment{e.Kind, e.Subject, e.Effective}
 		if first, twice := seen[m]; twice {
-			return trust.Refuse(trust.Contradiction, "events %d and %d speak of one subject with one effective time", first, i)
+			return trust.Refuse(trust.Contradiction, "events %d and %d have the same subject and effective time", first, i)
 		}
 		seen[m] = i
 	}
 	return nil
 }
 
-// check applies the rules about one event; i is its index, for messages.
+// check validates the event with index i.
 func (e *Event) check(home trust.Province, i int) error {
 	switch {
 	case !e.Kind.Known():
@@ -71,7 +70,7 @@ func (e *Event) check(home trust.Province, i int) error {
 	case e.Effective.IsZero() || e.Effective < minTime || e.Effective > maxTime:
 		return trust.Refuse(trust.Malformed, "effective %d of event %d, want a time in the years 1 to 9999 other than zero", int64(e.Effective), i)
 	case e.Expires < minTime || e.Expires > maxTime:
-		return trust.Refuse(trust.Malformed, "expires %d of event %d lies outside the years 1 to 9999", int64(e.Expires), i)
+		return trust.Refuse(trust.Malformed, "expires %d of event %d is outside the years 1 to 9999", int64(e.Expires), i)
 	case !plainText(e.Reason, MaxReasonBytes):
 		return trust.Refuse(trust.Malformed, "reason of event %d, want UTF-8 without control or direction characters, at most %d bytes", i, MaxReasonBytes)
 	case !plainText(e.SourceCode, MaxSourceCodeBytes):
@@ -83,8 +82,7 @@ func (e *Event) check(home trust.Province, i int) error {
 	return e.checkLinks(home, i)
 }
 
-// checkLinks refuses links where they mean nothing: a predecessor of what is not newly valid, a successor of what
-// was neither handed over nor replaced, and a subject that names itself.
+// checkLinks validates predecessor, successor and correction.
 func (e *Event) checkLinks(home trust.Province, i int) error {
 	if e.Predecessor != nil && e.Status != StatusValid {
 		return trust.Refuse(trust.Malformed, "event %d has a predecessor and status %s, want status valid", i, e.Status)
@@ -96,7 +94,7 @@ func (e *Event) checkLinks(home trust.Province, i int) error {
 		switch {
 		case link == nil:
 		case !link.Province.Valid():
-			return trust.Refuse(trust.Malformed, "link of event %d: %.20q is no province code", i, string(link.Province))
+			return trust.Refuse(trust.Malformed, "link of event %d: %.20q is not a province code", i, string(link.Province))
 		case link.Subject.IsZero():
 			return trust.Refuse(trust.Malformed, "link of event %d: the subject is all zeros", i)
 		case link.Province == home && link.Subject == e.Subject:
@@ -109,7 +107,7 @@ func (e *Event) checkLinks(home trust.Province, i int) error {
 	return nil
 }
 
-// checkCRL: an event of kind crl says that a CRL was taken in, and nothing else.
+// checkCRL validates an event of kind crl, which only records that a CRL was imported.
 func (e *Event) checkCRL(i int) error {
 	switch {
 	case e.Status != StatusValid:
@@ -125,8 +123,7 @@ func (e *Event) checkCRL(i int) error {
 	return nil
 }
 
-// CheckTime refuses, with code from-future, a batch whose own time or one of whose effective times lies more than
-// skew ahead of now. It is the check of whoever takes the batch in, not of whoever reads it later.
+// CheckTime returns FromFuture if the batch's time or an effective time is more than skew after now. It applies only to new batches.
 func (b *Batch) CheckTime(now trust.Time, skew time.Duration) error {
 	limit := now.Add(skew)
 	if b.Time > limit {
@@ -140,22 +137,21 @@ func (b *Batch) CheckTime(now trust.Time, skew time.Duration) error {
 	return nil
 }
 
-// CheckNew refuses a batch with an event that no log takes any more, as Event.CheckNew does. Like CheckTime it is the check
-// of whoever takes the batch in: those that stand in a log already must stay readable, as other provinces have pinned them.
+// CheckNew applies Event.CheckNew to all events of a new batch. Logged batches must stay readable, because heads have pinned them.
 func (b *Batch) CheckNew() error {
 	for i := range b.Events {
-		if why := b.Events[i].notTaken(); why != "" {
+		if why := b.Events[i].whyRejected(); why != "" {
 			return trust.Refuse(trust.Malformed, "event %d: %s", i, why)
 		}
 	}
 	return nil
 }
 
-// CheckNew refuses an event about a seal, and dates that databases write for "no date" (0001-01-01, 1900-01-01, 1970-01-01 in any zone). As
-// expires, not after effective, one would say that the credential was over before anything was said of it; as effective of a suspension, that
-// an older reinstatement lifts it.
+// CheckNew rejects events about seals, and the placeholders that databases use for "no date" (0001-01-01, 1900-01-01, 1970-01-01 in any
+// zone). As expires, a placeholder would end the credential before the event. As effective, it would let an older reinstatement lift a
+// suspension.
 func (e *Event) CheckNew() error {
-	if why := e.notTaken(); why != "" {
+	if why := e.whyRejected(); why != "" {
 		return trust.Refuse(trust.Malformed, "%s", why)
 	}
 	return nil
@@ -163,20 +159,19 @@ func (e *Event) CheckNew() error {
 
 const firstEffective trust.Time = 86400 // 1970-01-02T00:00:00Z
 
-func (e *Event) notTaken() string {
+func (e *Event) whyRejected() string {
 	switch {
 	case e.Kind == KindSeal:
-		return sealsNotTaken
+		return sealsRejected
 	case !e.Expires.IsZero() && e.Expires <= e.Effective:
 		return "expires is not after effective; leave it out where there is no such date"
-	case e.Kind == KindCredential && e.Effective < firstEffective: // CAs may date what they revoke as they like
+	case e.Kind == KindCredential && e.Effective < firstEffective: // CAs may use any revocation date
 		return "effective is before 1970-01-02; leave it out where there is no such date"
 	}
 	return ""
 }
 
-// CheckPosition refuses a batch that is about to stand at position and corrects an event that does not stand
-// before it.
+// CheckPosition checks that a batch to be appended at position corrects only earlier events.
 func (b *Batch) CheckPosition(position uint64) error {
 	for i := range b.Events {
 		if c := b.Events[i].Corrects; c != nil && c.Position >= position {
@@ -186,8 +181,7 @@ func (b *Batch) CheckPosition(position uint64) error {
 	return nil
 }
 
-// checkAuthority: a 统一社会信用代码, or a partner's own code. It takes whatever a trust list may name and more, so
-// that which authority is known is a question to the list alone.
+// checkAuthority validates a 统一社会信用代码 or a partner's own code. It is lenient: the trust list decides which authorities exist.
 func checkAuthority(s string) error {
 	if s == "" || !plainText(s, MaxAuthorityBytes) {
 		return trust.Refuse(trust.Malformed, "authority of %d bytes, want 1 to %d bytes of UTF-8 without control or direction characters", len(s), MaxAuthorityBytes)
@@ -195,9 +189,8 @@ func checkAuthority(s string) error {
 	return nil
 }
 
-// plainText reports whether s is UTF-8 of at most limit bytes without characters that could forge what is shown:
-// control characters, line separators, marks that turn the direction. The ranges are fixed here because all nodes,
-// of whatever release, must read alike, and the classes of the Unicode tables grow with their version.
+// plainText reports whether s is UTF-8 of at most limit bytes without control characters, line separators and direction marks, which
+// could spoof the display. The ranges are fixed because Unicode tables change between releases, and all nodes must agree.
 func plainText(s string, limit int) bool {
 	if len(s) > limit || !utf8.ValidString(s) {
 		return false

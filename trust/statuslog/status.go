@@ -6,15 +6,15 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Kind is what an event speaks of.
+// Kind is the type of an event's subject.
 type Kind uint8
 
 // The kinds, as encoded.
 const (
 	KindCredential  Kind = 1
 	KindCertificate Kind = 2
-	KindSeal        Kind = 3 // stands in logs, and is taken no more: see Event.CheckNew
-	KindCRL         Kind = 4 // a CA's CRL that was taken in
+	KindSeal        Kind = 3 // occurs only in old logs; see Event.CheckNew
+	KindCRL         Kind = 4 // an imported CRL of a CA
 )
 
 var kindWords = map[Kind]string{
@@ -27,7 +27,7 @@ var kindWords = map[Kind]string{
 // Known reports whether k is one of the kinds.
 func (k Kind) Known() bool { return k >= KindCredential && k <= KindCRL }
 
-// String returns the kind's word, as JSON carries it.
+// String returns the kind's name in JSON.
 func (k Kind) String() string {
 	if w := kindWords[k]; w != "" {
 		return w
@@ -35,21 +35,21 @@ func (k Kind) String() string {
 	return fmt.Sprintf("kind %d", uint8(k))
 }
 
-// sealsNotTaken says why a new event about a seal is refused: its receipt would promise what nobody does.
-const sealsNotTaken = "kind seal is not taken: no verdict looks at the status of a seal, only at that of its signer's certificate"
+// sealsRejected explains why new events about seals are rejected: a receipt would suggest an effect that they do not have.
+const sealsRejected = "kind seal is not accepted: verdicts check the status of the signer's certificate, not of the seal"
 
-// ParseKind reads the kind of an event that is to be made. Seals are refused, as Event.CheckNew does.
+// ParseKind parses the kind of a new event. Like Event.CheckNew, it rejects seals.
 func ParseKind(s string) (k Kind, err error) {
 	if k.UnmarshalText([]byte(s)) != nil {
 		return 0, trust.Refuse(trust.Malformed, "kind %.40q, want credential, certificate or crl", s)
 	}
 	if k == KindSeal {
-		return 0, trust.Refuse(trust.Malformed, sealsNotTaken)
+		return 0, trust.Refuse(trust.Malformed, sealsRejected)
 	}
 	return k, nil
 }
 
-// MarshalText returns the kind's word and an error for an unknown kind.
+// MarshalText returns the kind's name. It fails for an unknown kind.
 func (k Kind) MarshalText() ([]byte, error) {
 	if !k.Known() {
 		return nil, fmt.Errorf("writing a kind of event: %s is unknown", k)
@@ -57,7 +57,7 @@ func (k Kind) MarshalText() ([]byte, error) {
 	return []byte(k.String()), nil
 }
 
-// UnmarshalText reads the word of any kind that a log may hold.
+// UnmarshalText parses the name of any kind that a log may contain.
 func (k *Kind) UnmarshalText(text []byte) error {
 	for known, w := range kindWords {
 		if w == string(text) {
@@ -68,8 +68,7 @@ func (k *Kind) UnmarshalText(text []byte) error {
 	return trust.Refuse(trust.Malformed, "kind %.40q is unknown", text)
 }
 
-// Status is where a subject stands: the vocabulary of the status codes in use (住建部 certState), and what
-// re-issue needs. The zero Status is none of them and means "no event".
+// Status is the status of a subject. The values are those of 住建部 certState, plus those needed for re-issue. Zero means "no event".
 type Status uint8
 
 // The statuses, as encoded.
@@ -81,13 +80,12 @@ const (
 	StatusLapsed      Status = 5  // 失效
 	StatusTransferred Status = 6  // 转出
 	StatusRevoked     Status = 7  // 吊销
-	StatusSuperseded  Status = 8  // 变更、延续: a successor stands
+	StatusSuperseded  Status = 8  // 变更、延续: replaced by a successor
 	StatusNotActive   Status = 9  // 未激活
 	StatusOther       Status = 99 // 其他
 )
 
-// statusWords is the one table of the words: English, Chinese, the two-digit certState code ("" when it has none)
-// and other forms that sources use. Order is that of the numbers.
+// statusWords lists each status with its English and Chinese name, its certState code if any, and other spellings that sources use.
 var statusWords = []struct {
 	status           Status
 	english, chinese string
@@ -101,13 +99,13 @@ var statusWords = []struct {
 	{StatusLapsed, "lapsed", "失效", "05", nil},
 	{StatusTransferred, "transferred", "转出", "06", []string{"办理转出"}},
 	{StatusRevoked, "revoked", "吊销", "07", nil},
-	// 延续 alone is refused: sources use it for the operation that makes the new record, which is valid.
+	// 延续 alone is rejected: sources use it for the operation that creates the new, valid record.
 	{StatusSuperseded, "superseded", "已变更", "", []string{"变更", "已延续"}},
 	{StatusNotActive, "not-active", "未激活", "", nil},
 	{StatusOther, "other", "其他", "99", nil},
 }
 
-// parsed maps every accepted form to its status; printed holds the English and the Chinese word.
+// parsed maps every accepted spelling to its status. printed maps a status to its English and Chinese name.
 var parsed, printed = func() (map[string]Status, map[Status][2]string) {
 	in, out := map[string]Status{}, map[Status][2]string{}
 	for _, w := range statusWords {
@@ -121,8 +119,7 @@ var parsed, printed = func() (map[string]Status, map[Status][2]string) {
 	return in, out
 }()
 
-// ParseStatus reads a status by its English word ("revoked"), its Chinese word ("吊销") or its two-digit code of
-// certState ("07"), in exactly that spelling.
+// ParseStatus parses an exact English name ("revoked"), Chinese name ("吊销") or two-digit certState code ("07").
 func ParseStatus(s string) (Status, error) {
 	if v, ok := parsed[s]; ok {
 		return v, nil
@@ -133,7 +130,7 @@ func ParseStatus(s string) (Status, error) {
 // Known reports whether s is one of the statuses.
 func (s Status) Known() bool { return s >= StatusValid && s <= StatusNotActive || s == StatusOther }
 
-// String returns the English word, as JSON carries it; "none" for the zero Status.
+// String returns the English name, as in JSON, or "none" for the zero Status.
 func (s Status) String() string {
 	if w, ok := printed[s]; ok {
 		return w[0]
@@ -144,7 +141,7 @@ func (s Status) String() string {
 	return fmt.Sprintf("status %d", uint8(s))
 }
 
-// Chinese returns the Chinese word; "无" for the zero Status.
+// Chinese returns the Chinese name, or "无" for the zero Status.
 func (s Status) Chinese() string {
 	if w, ok := printed[s]; ok {
 		return w[1]
@@ -155,8 +152,8 @@ func (s Status) Chinese() string {
 	return fmt.Sprintf("状态 %d", uint8(s))
 }
 
-// Final reports whether only a correction takes s back. 转出 is not final: until the other province names the old
-// credential the transfer may be called off.
+// Final reports whether only a correction reverses s. 转出 is not final: it may be cancelled until the other province names the old
+// credential.
 func (s Status) Final() bool {
 	switch s {
 	case StatusRescinded, StatusCancelled, StatusLapsed, StatusRevoked, StatusSuperseded:
@@ -165,7 +162,7 @@ func (s Status) Final() bool {
 	return false
 }
 
-// MarshalText returns the English word and an error for an unknown status.
+// MarshalText returns the English name. It fails for an unknown status.
 func (s Status) MarshalText() ([]byte, error) {
 	if !s.Known() {
 		return nil, fmt.Errorf("writing a status: %s is unknown", s)
@@ -173,7 +170,7 @@ func (s Status) MarshalText() ([]byte, error) {
 	return []byte(s.String()), nil
 }
 
-// UnmarshalText reads what ParseStatus reads.
+// UnmarshalText accepts the same spellings as ParseStatus.
 func (s *Status) UnmarshalText(text []byte) error {
 	v, err := ParseStatus(string(text))
 	*s = v

@@ -12,24 +12,24 @@ import (
 // SubjectKeySize is the length in bytes of a province's subject key.
 const SubjectKeySize = 32
 
-// MaxIdentifierBytes bounds an identifier that has a subject. The longest that GB/T 36904 has is 129 bytes.
+// MaxIdentifierBytes bounds an identifier. The longest one in GB/T 36904 has 129 bytes.
 const MaxIdentifierBytes = 256
 
-// A SubjectKey is a province's secret under which the identifiers of its credentials become subjects. Who has it can try
-// identifiers out, so it goes to admitted nodes and to the province's authorities alone; everybody knows its Digest from
-// the trust list. It prints as its digest's first digits. It must not be changed and is then safe for concurrent use.
+// A SubjectKey is the secret with which a province derives subjects from identifiers. It allows guessing identifiers, so only admitted
+// nodes and the province's authorities receive it. The trust list publishes its Digest. It is immutable and prints as a prefix of that
+// digest.
 type SubjectKey struct{ secret [SubjectKeySize]byte }
 
-// NewSubjectKey draws a key from random.
+// NewSubjectKey generates a key from random.
 func NewSubjectKey(random io.Reader) (*SubjectKey, error) {
 	k := new(SubjectKey)
 	if _, err := io.ReadFull(random, k.secret[:]); err != nil {
-		return nil, fmt.Errorf("drawing a subject key: %w", err)
+		return nil, fmt.Errorf("generating a subject key: %w", err)
 	}
 	return k, nil
 }
 
-// ReadSubjectKey takes the bytes of a key. It refuses, as Malformed, another length and a key that is all zero.
+// ReadSubjectKey returns the key with these bytes. A wrong length or an all-zero key is Malformed.
 func ReadSubjectKey(secret []byte) (*SubjectKey, error) {
 	if len(secret) != SubjectKeySize {
 		return nil, trust.Refuse(trust.Malformed, "subject key: %d bytes, want %d", len(secret), SubjectKeySize)
@@ -58,15 +58,14 @@ func (k *SubjectKey) Subject(identifier string) trust.Subject {
 // String returns the first digits of the digest.
 func (k *SubjectKey) String() string { return "subject key " + k.Digest().Short() }
 
-// GoString returns what String returns.
+// GoString is String, so that %#v does not reveal the secret.
 func (k *SubjectKey) GoString() string { return k.String() }
 
-// LogValue returns what String returns.
+// LogValue is String, so that logs do not reveal the secret.
 func (k *SubjectKey) LogValue() slog.Value { return slog.StringValue(k.String()) }
 
-// CheckIdentifier refuses, as Malformed, what can be no credential's identifier: it has 1 to MaxIdentifierBytes visible
-// ASCII characters, no blank among them. The error does not repeat it. Whether it has the form of GB/T 36904 is not asked:
-// identifiers that depart from it are in use, and have a status too.
+// CheckIdentifier returns Malformed unless identifier has 1 to MaxIdentifierBytes visible ASCII characters. The error does not quote
+// it. The form of GB/T 36904 is not required, because other identifiers are in use.
 func CheckIdentifier(identifier string) error {
 	good := identifier != "" && len(identifier) <= MaxIdentifierBytes
 	for i := 0; good && i < len(identifier); i++ {

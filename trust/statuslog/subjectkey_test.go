@@ -38,7 +38,7 @@ func TestSubjectKey(t *testing.T) {
 	}
 }
 
-// TestSubjectKeyIsNotPrinted: whatever prints a key prints none of it.
+// No form of printing reveals the secret.
 func TestSubjectKeyIsNotPrinted(t *testing.T) {
 	k, err := ReadSubjectKey(bytes.Repeat([]byte{0xA7}, SubjectKeySize))
 	if err != nil {

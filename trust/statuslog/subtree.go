@@ -9,24 +9,22 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// A Node is the root of a perfect subtree: that of the 2^Level leaves from Index·2^Level on. It never changes once all
-// of them are there.
+// A Node is the root of the perfect subtree with the 2^Level leaves from Index·2^Level on. It never changes.
 type Node struct {
 	Level uint
 	Index uint64
 	Hash  trust.Digest
 }
 
-// Start returns the index in the log of the first leaf below.
+// Start returns the log index of the subtree's first leaf.
 func (n Node) Start() uint64 { return n.Index << n.Level }
 
-// A Subtree is a run of leaves that is aligned to its own length, which is a power of two, with the inclusion path of
-// its root (RFC 6962, section 2.1.1) in the tree of one size. The same place of one log always has the same leaves;
-// only the path depends on the size.
+// A Subtree is an aligned run of 2^Level leaves with the inclusion path of its root (RFC 6962, section 2.1.1). Only the path depends on
+// the size of the log.
 type Subtree struct {
 	Level  uint           // there are 2^Level leaves
 	Index  uint64         // the first leaf has index Index·2^Level in the log
-	Leaves [][]byte       // their bytes
+	Leaves [][]byte       // encoded
 	Path   []trust.Digest // siblings of the root on the way up, the lowest first
 }
 
@@ -39,12 +37,10 @@ func (s *Subtree) Start() uint64 { return s.Index << s.Level }
 // End returns the index in the log after the last leaf.
 func (s *Subtree) End() uint64 { return (s.Index + 1) << s.Level }
 
-// Verify checks that the leaves stand at their place in the log that has the given size and root, which a head pins.
-// It returns what the path says about the log before them: a tree of Start() leaves, whose last leaves the caller may
-// already hold. Refused with malformed: a place outside of the log, or another number of leaves or hashes than belongs
-// to it; with root-mismatch: leaves or hashes that do not give the root.
+// Verify checks that the log with the given size and root contains the leaves. It returns the tree of the Start() earlier leaves, as
+// derived from the path. Refusals: Malformed (outside the log, or a wrong number of leaves or hashes) and RootMismatch.
 func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err error) {
-	if !holds(size, s.Level, s.Index) {
+	if !contains(size, s.Level, s.Index) {
 		return nil, trust.Refuse(trust.Malformed, "subtree %d of level %d in a log of %d leaves", s.Index, s.Level, size)
 	}
 	if want := uint64(1) << s.Level; uint64(len(s.Leaves)) != want {
@@ -76,13 +72,13 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err erro
 	return &Tree{edge: edge}, nil
 }
 
-// Nodes returns the root of the perfect subtree at a place, all of whose leaves are in the log.
+// Nodes returns the root of a complete perfect subtree.
 type Nodes func(level uint, index uint64) (trust.Digest, error)
 
-// SubtreePath returns the inclusion path of the subtree at a place in the tree of the first size leaves. Its errors
-// are those of nodes, and that the place is not inside the tree.
+// SubtreePath returns the inclusion path of a subtree in the tree of the first size leaves. It fails if nodes fails or the subtree is
+// outside.
 func SubtreePath(level uint, index, size uint64, nodes Nodes) ([]trust.Digest, error) {
-	if !holds(size, level, index) {
+	if !contains(size, level, index) {
 		return nil, fmt.Errorf("making the path of subtree %d of level %d: the log has %d leaves", index, level, size)
 	}
 	var path []trust.Digest
@@ -96,8 +92,8 @@ func SubtreePath(level uint, index, size uint64, nodes Nodes) ([]trust.Digest, e
 	return path, nil
 }
 
-// Largest returns the level of the largest subtree that starts at from, ends at or before to, and has at most level
-// most. from lies before to.
+// Largest returns the level, capped at most, of the largest subtree that starts at from and ends at or before to. It requires from <
+// to.
 func Largest(from, to uint64, most uint) uint {
 	level := min(uint(bits.Len64(to-from)-1), most)
 	if from > 0 {
@@ -106,19 +102,19 @@ func Largest(from, to uint64, most uint) uint {
 	return level
 }
 
-// holds reports whether all leaves of a place are in a log of so many leaves.
-func holds(size uint64, level uint, index uint64) bool {
+// contains reports whether a log of size leaves contains the whole subtree.
+func contains(size uint64, level uint, index uint64) bool {
 	return size <= MaxNumber && level <= MaxLevel && index < size>>level
 }
 
-// A step is the sibling of a node on the way up: the leaves from start to end, to its right or to its left.
+// A step is a sibling on the path to the root. It covers the leaves at [start, end).
 type step struct {
 	start, end uint64
 	right      bool
 }
 
-// climb returns the siblings on the way from a subtree to the root of a tree of size leaves. Where a node is the last
-// of its level and has no sibling, its parent is the node itself.
+// climb returns the siblings on the path from a subtree to the root of a tree of size leaves. A node without a sibling is its own
+// parent.
 func climb(level uint, index, size uint64) []step {
 	var steps []step
 	for ; (size-1)>>level > 0; level, index = level+1, index/2 {
@@ -130,8 +126,7 @@ func climb(level uint, index, size uint64) []step {
 	return steps
 }
 
-// rangeRoot returns the root over the leaves from start to end, which start at a multiple of the power of two at or
-// above their number.
+// rangeRoot returns the root of the leaves at [start, end). start must be aligned to a power of two that is at least their number.
 func rangeRoot(start, end uint64, nodes Nodes) (trust.Digest, error) {
 	var parts []trust.Digest
 	for at := start; at < end; {
@@ -165,8 +160,8 @@ func perfectRoot(leaves [][]byte) trust.Digest {
 	return level[0]
 }
 
-// TreeOf returns the tree of a log of so many leaves from the roots of its perfect subtrees, left to right: one for
-// each bit that is set in size. Others give an error.
+// TreeOf builds the tree of size leaves from the roots of its perfect subtrees. It requires one root per set bit of size, left to
+// right.
 func TreeOf(size uint64, roots []Node) (*Tree, error) {
 	hashes := make([][]byte, len(roots))
 	at := uint64(0)

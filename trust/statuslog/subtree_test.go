@@ -43,8 +43,7 @@ func nodesOf(noted map[[2]uint64]trust.Digest) Nodes {
 	}
 }
 
-// Every aligned subtree of every small log: its path verifies, tells the tree before it, and at level 0 is what the
-// library takes for an inclusion proof.
+// For every aligned subtree of every small log, the path verifies and yields the preceding tree. At level 0 the library accepts it too.
 func TestSubtreesOfSmallLogs(t *testing.T) {
 	leaves := leavesUpTo(70)
 	nodes := nodesOf(notedNodes(leaves)) // also of leaves beyond the size: paths must not use them
@@ -172,7 +171,7 @@ func TestLargestCutsARange(t *testing.T) {
 	}
 }
 
-// FuzzSubtree: whatever place, path and leaves are given, what verifies is what the log holds there.
+// FuzzSubtree checks that only the log's true leaves verify.
 func FuzzSubtree(f *testing.F) {
 	const size = 45
 	leaves := leavesUpTo(size)

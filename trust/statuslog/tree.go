@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// The prefixes of RFC 6962, section 2.1: no leaf can pass for a node.
+// Domain separation of leaves and nodes (RFC 6962, section 2.1).
 var (
 	leafPrefix = []byte{0x00}
 	nodePrefix = []byte{0x01}
@@ -25,7 +25,7 @@ func LeafHash(leaf []byte) trust.Digest { return sm3.Sum(leafPrefix, leaf) }
 // NodeHash returns the tree's hash of two subtrees.
 func NodeHash(left, right trust.Digest) trust.Digest { return sm3.Sum(nodePrefix, left[:], right[:]) }
 
-// EmptyRoot returns the root of a log without leaves: SM3 of nothing.
+// EmptyRoot returns the root of an empty log: the SM3 of the empty string.
 func EmptyRoot() trust.Digest { return sm3.Sum() }
 
 var ranges = &compact.RangeFactory{Hash: func(left, right []byte) []byte {
@@ -33,8 +33,8 @@ var ranges = &compact.RangeFactory{Hash: func(left, right []byte) []byte {
 	return d[:]
 }}
 
-// A Tree is the right edge of a log's Merkle tree: what is needed to append leaves and to give the root, at most 53
-// hashes. It is not safe for concurrent use; NewTree and UnmarshalTree make one, the zero Tree is none.
+// A Tree is the right edge of a log's Merkle tree, at most 53 hashes. That suffices to append leaves and compute the root. It is not
+// safe for concurrent use. The zero Tree is invalid; use NewTree or UnmarshalTree.
 type Tree struct {
 	edge *compact.Range
 }
@@ -45,11 +45,11 @@ func NewTree() *Tree { return &Tree{edge: ranges.NewEmptyRange(0)} }
 // Size returns the number of leaves appended.
 func (t *Tree) Size() uint64 { return t.edge.End() }
 
-// Append adds one leaf, given by its bytes.
+// Append adds an encoded leaf.
 func (t *Tree) Append(leaf []byte) { t.AppendNoting(leaf, nil) }
 
-// AppendNoting adds one leaf and calls note, which may be nil, with the root of every perfect subtree that the leaf
-// completes, the leaf's own hash first.
+// AppendNoting is like Append and calls note, if not nil, for every perfect subtree that the leaf completes, starting with the leaf
+// itself.
 func (t *Tree) AppendNoting(leaf []byte, note func(Node)) {
 	var visit compact.VisitFn
 	h := LeafHash(leaf)
@@ -59,12 +59,11 @@ func (t *Tree) AppendNoting(leaf []byte, note func(Node)) {
 		}
 	}
 	if err := t.edge.Append(h[:], visit); err != nil {
-		panic(fmt.Sprintf("statuslog: appending leaf %d: %v", t.Size(), err)) // UnmarshalTree admits no edge that could do this
+		panic(fmt.Sprintf("statuslog: appending leaf %d: %v", t.Size(), err)) // UnmarshalTree rejects edges that could cause this
 	}
 }
 
-// Root returns the Merkle tree hash of all leaves appended. The library's own answer for no leaves is nil, which
-// RFC 6962 does not know.
+// Root returns the Merkle tree hash. For an empty tree it follows RFC 6962, where the library would return nil.
 func (t *Tree) Root() trust.Digest {
 	if t.Size() == 0 {
 		return EmptyRoot()
@@ -76,7 +75,7 @@ func (t *Tree) Root() trust.Digest {
 	return trust.Digest(root)
 }
 
-// Clone returns a tree that grows apart from t.
+// Clone returns an independent copy.
 func (t *Tree) Clone() *Tree {
 	edge, err := ranges.NewRange(0, t.Size(), append([][]byte(nil), t.edge.Hashes()...))
 	if err != nil {
@@ -85,16 +84,15 @@ func (t *Tree) Clone() *Tree {
 	return &Tree{edge: edge}
 }
 
-// Extend returns the tree that t becomes with leaves appended, and refuses with root-mismatch when it has not the
-// given size and root, which a head pins. t stays as it is.
+// Extend returns a copy of t with leaves appended. It returns RootMismatch unless the result has the given size and root.
 func (t *Tree) Extend(leaves [][]byte, size uint64, root trust.Digest) (*Tree, error) {
 	return t.ExtendNoting(leaves, size, root, nil)
 }
 
-// ExtendNoting is Extend that calls note, which may be nil, as AppendNoting does, also when it refuses in the end.
+// ExtendNoting is like Extend and calls note like AppendNoting, even if the root turns out to be wrong.
 func (t *Tree) ExtendNoting(leaves [][]byte, size uint64, root trust.Digest, note func(Node)) (*Tree, error) {
 	if have := t.Size() + uint64(len(leaves)); have != size {
-		return nil, trust.Refuse(trust.RootMismatch, "%d leaves held and %d received make a log of %d, want %d",
+		return nil, trust.Refuse(trust.RootMismatch, "%d leaves stored and %d received make a log of %d, want %d",
 			t.Size(), len(leaves), have, size)
 	}
 	longer := t.Clone()
@@ -110,9 +108,8 @@ func (t *Tree) ExtendNoting(leaves [][]byte, size uint64, root trust.Digest, not
 // treeForm is the first byte of a stored tree.
 const treeForm = 1
 
-// MarshalBinary returns the stored form: the byte 1, the size in 8 bytes, big-endian, and the 32-byte hashes of the
-// perfect subtrees, left to right, one for each bit that is set in the size. Equal trees give equal bytes. The
-// error is always nil.
+// MarshalBinary returns the canonical stored form: the byte 1, the size in 8 big-endian bytes, and the 32-byte roots of the perfect
+// subtrees from left to right, one per set bit of the size. The error is always nil.
 func (t *Tree) MarshalBinary() ([]byte, error) {
 	hashes := t.edge.Hashes()
 	out := make([]byte, 0, 9+len(hashes)*trust.HashSize)
@@ -124,7 +121,7 @@ func (t *Tree) MarshalBinary() ([]byte, error) {
 	return out, nil
 }
 
-// UnmarshalTree reads the stored form and refuses every other length, form or size above MaxNumber.
+// UnmarshalTree parses the stored form. It rejects a wrong length, an unknown form and a size above MaxNumber.
 func UnmarshalTree(b []byte) (*Tree, error) {
 	if len(b) < 9 || b[0] != treeForm {
 		return nil, trust.Refuse(trust.Malformed, "stored tree of %d bytes, want form %d and a size", len(b), treeForm)

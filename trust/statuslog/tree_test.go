@@ -45,7 +45,7 @@ func TestTreeAgainstTheDefinition(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tree, err = UnmarshalTree(stored) // go on with what was stored
+		tree, err = UnmarshalTree(stored) // continue with the stored form
 		if err != nil {
 			t.Fatalf("UnmarshalTree of %d leaves: %v", n, err)
 		}

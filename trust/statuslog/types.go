@@ -8,11 +8,11 @@ const (
 	MaxBatchBytes      = 1 << 20   // a signed batch as carried
 	MaxReasonBytes     = 256       // an event's reason
 	MaxSourceCodeBytes = 64        // an event's source code
-	MaxAuthorityBytes  = 512       // a batch's authority: the 128 characters of a trust list's
+	MaxAuthorityBytes  = 512       // a batch's authority: a trust list allows 128 characters
 	MaxNumber          = 1<<53 - 1 // any number or position, so that JSON readers keep it exact
 )
 
-// FormatVersion is the one payload version that this package reads and writes.
+// FormatVersion is the only payload version that this package reads and writes.
 const FormatVersion = 1
 
 // PayloadType is both the protected typ and the external_aad of a signed batch.
@@ -33,7 +33,7 @@ type EventRef struct {
 	Index    uint32 `json:"index"`
 }
 
-// Before reports whether r stands before other in log order.
+// Before reports whether r precedes other in the log.
 func (r EventRef) Before(other EventRef) bool {
 	return r.Position < other.Position || r.Position == other.Position && r.Index < other.Index
 }
@@ -45,14 +45,14 @@ type Event struct {
 	Status      Status
 	Reason      string     // for people; no personal data; at most MaxReasonBytes
 	SourceCode  string     // the source's own status code, verbatim; no personal data; at most MaxSourceCodeBytes
-	Effective   trust.Time // may lie in the past, not beyond skew ahead
+	Effective   trust.Time // may be in the past, and at most skew in the future
 	Expires     trust.Time // of the credential; zero: 长期 or not known. Of a CRL: its next update
-	Predecessor *Link      // of a 转入 or of what a re-issue replaced
+	Predecessor *Link      // the origin of a 转入, or the credential that a re-issue replaces
 	Successor   *Link      // of a 转出 or a re-issue
-	Corrects    *EventRef  // the event, as a rule a final one, that this one takes back
+	Corrects    *EventRef  // the event that this one reverses, usually a final one
 }
 
-// A Batch is what one authority says at one time. Number starts at 1 and rises by one per authority.
+// A Batch is a set of events that one authority signs together. Number starts at 1 and rises by one per authority.
 type Batch struct {
 	Province  trust.Province
 	Authority string
@@ -69,7 +69,7 @@ type Leaf struct {
 	Signed   []byte // the COSE_Sign1 of a Batch, as carried
 }
 
-// An Entry is one event as it stands in a log.
+// An Entry is an event together with its location in a log.
 type Entry struct {
 	Ref       EventRef
 	Authority string

@@ -11,41 +11,39 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A Making is the next generation of a log as this node makes it, beside applying: it judges what is dropped, then copies what
-// stays to keys that nothing reads yet, a piece at a time. A node that was restarted begins anew. Advance is called by one
-// goroutine; all other methods may be called by any.
+// A Builder builds the next generation of a log outside apply. It checks the statement, then copies the remaining leaves piece by piece
+// to unused keys. A restarted node starts over. Only one goroutine may call Advance; the other methods are safe for concurrent use.
 type Builder struct {
 	Province  trust.Province
-	Since     uint64 // index of the entry that took the statement
+	Since     uint64 // index of the entry with the Compact command
 	Statement *compaction.Document
 
 	lists  []trust.Digest
-	before *compaction.Document // that started the old generation; nil: none did
-	piece  int                  // bytes of leaves that are looked at at a time
+	before *compaction.Document // the statement that started the old generation, or nil
+	piece  int                  // bytes of leaves per step
 
 	mu          sync.Mutex
-	ended       bool // given up, or in force: nothing more is written
+	ended       bool // abandoned or in force: no more writes
 	judged      bool
 	refusal     *trust.Refusal
-	copied      uint64          // leaves of the old generation that were looked at
-	tree        *statuslog.Tree // of what was copied
+	copied      uint64          // number of old leaves processed
+	tree        *statuslog.Tree // of the copied leaves
 	root        trust.Digest    // of the first Statement.New.Size leaves
 	counted     *tally          // of the first countedSize copied leaves; nil: not counted yet
 	countedSize uint64
 }
 
-func newMaking(before, d *compaction.Document, since uint64, lists []trust.Digest) *Builder {
+func newBuilder(before, d *compaction.Document, since uint64, lists []trust.Digest) *Builder {
 	return &Builder{Province: d.Province, Since: since, Statement: d, lists: lists, before: before, piece: pieceBytes, tree: statuslog.NewTree()}
 }
 
-// Makings returns the generations that are being made, for the goroutine that makes them, and the provinces whose logs are
-// still to be swept.
+// Builders returns the generations in progress, and the provinces whose logs still need sweeping.
 func (m *Machine) Builders() (all []*Builder, sweep []trust.Province) {
 	for _, p := range m.order {
 		switch n := p.log.next; {
 		case n == nil:
-		case n.making != nil:
-			all = append(all, n.making)
+		case n.builder != nil:
+			all = append(all, n.builder)
 		case n.sweep > 0:
 			sweep = append(sweep, p.code)
 		}
@@ -53,11 +51,11 @@ func (m *Machine) Builders() (all []*Builder, sweep []trust.Province) {
 	return all, sweep
 }
 
-// pieceBytes is how many bytes of leaves are copied at a time: what a command that ends the making may have to wait for.
+// pieceBytes bounds one step of copying, which a command that stops the builder may have to wait for.
 const pieceBytes = 1 << 20
 
-// Advance does the next piece and reports whether there is more to do now. Leaves that come later are for later calls. An error
-// of stop ends it early, and is returned. Any other error is one of reading or writing the state.
+// Advance performs one step and reports whether more work is ready. New leaves need further calls. It polls stop and returns its error.
+// All other errors come from the database.
 func (g *Builder) Advance(s *store.Store, stop func() error) (more bool, err error) {
 	v, err := s.View()
 	if err != nil {
@@ -69,7 +67,7 @@ func (g *Builder) Advance(s *store.Store, stop func() error) (more bool, err err
 	g.mu.Unlock()
 	if !judged {
 		refusal, err := g.judge(v, stop)
-		if err != nil && g.hasEnded() { // the log changed under it
+		if err != nil && g.hasEnded() { // the log changed meanwhile
 			return false, nil
 		}
 		if err != nil {
@@ -96,22 +94,21 @@ func (g *Builder) hasEnded() bool {
 	return g.ended
 }
 
-// Outcome returns what this node has come to: the root of what the compacted part becomes, or why the statement is refused.
-// done is false as long as it is not known.
+// Outcome returns this node's result: the new root of the compacted part, or a refusal. done is false until it is known.
 func (g *Builder) Outcome() (root trust.Digest, refusal *trust.Refusal, done bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.root, g.refusal, g.refusal != nil || g.counted != nil
 }
 
-// End makes sure that nothing more is written.
+// End stops all further writes.
 func (g *Builder) End() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.ended = true
 }
 
-// judge asks whether the log may become what the statement says.
+// judge checks the statement against the log.
 func (g *Builder) judge(r store.Reader, stop func() error) (refusal *trust.Refusal, err error) {
 	log := &storedLog{r: r, db: logStore{g.Province, g.Statement.Old.Generation}, size: anySize, before: g.before, stop: stop}
 	for _, digest := range g.lists {
@@ -138,11 +135,11 @@ func (g *Builder) judge(r store.Reader, stop func() error) (refusal *trust.Refus
 	return refusal, nil
 }
 
-// copyPiece writes the next leaves of the old generation that stay to out, and reports whether there are more.
+// copyPiece copies the next remaining leaves and reports whether there are more. It commits or drops out.
 func (g *Builder) copyPiece(r store.Reader, out *store.Batch) (more bool, err error) {
 	d := g.Statement
 	old, made := d.Old.Generation, g.target()
-	if g.copied == 0 { // a restart may have left a part of it
+	if g.copied == 0 { // a restart may have left a partial copy
 		made.dropAll(out)
 	}
 	read := 0
@@ -176,8 +173,7 @@ func (g *Builder) copyPiece(r store.Reader, out *store.Batch) (more bool, err er
 	return err == errEnough, out.Commit()
 }
 
-// Count decides which of the copied leaves count, so that it need not be done when the generation is put in force. held is the
-// province as it is now, in a view that has all that was copied.
+// Count counts the copied leaves ahead of the switch. v must contain all copied leaves, and held is the province in that view.
 func (g *Builder) Count(v *store.View, held *registry.Province) error {
 	t, size := new(tally), held.Log.Size-g.Statement.DropsBelow(held.Log.End)
 	facts, err := StoredFacts(v, g.Province)
@@ -191,7 +187,7 @@ func (g *Builder) Count(v *store.View, held *registry.Province) error {
 		t.facts = facts
 	}
 	err = t.addStored(v, g.target(), 0, size)
-	if err != nil && g.hasEnded() { // what was copied is gone
+	if err != nil && g.hasEnded() { // the copy was deleted
 		return nil
 	}
 	if err != nil {
@@ -203,21 +199,20 @@ func (g *Builder) Count(v *store.View, held *registry.Province) error {
 	return nil
 }
 
-// Counted reports whether it is known which leaves count under the list that held has.
+// Counted reports whether Count has finished under the trust list of held.
 func (g *Builder) Counted(held *registry.Province) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.counted != nil && (held.List == nil || g.counted.under(held.List.Digest))
 }
 
-// finish copies what is left, for the goroutine that applies. Whether the statement may drop what it drops most nodes have found out: a
-// node that has not come to that believes them, and compares the root.
+// finish copies the rest within apply. A node that has not checked the statement yet trusts the majority and only compares the root.
 func (g *Builder) finish(b *store.Batch) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.judged = true
 	if g.refusal != nil {
-		return fmt.Errorf("most nodes have made generation %d of the log of %s, this one refuses it: %v", g.Statement.New.Generation, g.Province, g.refusal)
+		return fmt.Errorf("most nodes have built generation %d of the log of %s, this one refuses it: %v", g.Statement.New.Generation, g.Province, g.refusal)
 	}
 	for more := true; more; {
 		var err error

@@ -22,7 +22,7 @@ func TestPackedList(t *testing.T) {
 	for name, bad := range map[string][]byte{
 		"cut off":                         packed[:len(packed)-1],
 		"its beginning":                   packed[:4],
-		"more than once":                  append(bytes.Clone(packed), packedMagic...),
+		"more than once":                  append(bytes.Clone(packed), zstdMagic...),
 		"a larger list than any may be":   CompressList(make([]byte, list.MaxBytes+1)),
 		"two that are too large together": append(CompressList(make([]byte, list.MaxBytes)), CompressList(make([]byte, 1))...),
 	} {

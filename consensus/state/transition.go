@@ -8,20 +8,20 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// next is how far a log has come on the way to another generation. First every node makes the generation beside applying (Making).
-// Then one command puts it in force, or notes why it is refused. What was dropped is removed afterwards, little by little.
+// A transition tracks a change of generation. First every node runs a Builder. Then ChangeGeneration switches to the result or records
+// a refusal. Finally SweepLog commands delete the dropped data.
 type transition struct {
-	since   uint64 // index of the entry that took the statement
+	since   uint64 // index of the entry with the Compact command
 	digest  trust.Digest
-	lists   []trust.Digest // under which what may go is judged: the first that lets it is enough
+	lists   []trust.Digest // the statement must be valid under one of these trust lists
 	local   bool           // the log is written here
-	refusal *trust.Refusal // why the generation was refused; nil: it was not
-	sweep   uint64         // 1 + the position from which on dropped batches are still stored; 0: the generation is not in force yet
+	refusal *trust.Refusal // nil unless the statement was rejected
+	sweep   uint64         // 1 + the first position that is not swept yet; 0: the generation is not in force yet
 
-	making *Builder // nil: it is refused or in force
+	builder *Builder // nil once rejected or in force
 }
 
-// nextRecord is how next is stored. The statement itself is stored as all that started a generation are.
+// nextRecord is the stored form of a transition. The statement is stored under its store.CompactionKey.
 type nextRecord struct {
 	_          struct{} `cbor:",toarray"`
 	Since      uint64
@@ -37,8 +37,8 @@ type nextRecord struct {
 func (l *statusLog) saveNext(b *store.Batch) {
 	n := l.next
 	r := nextRecord{Since: n.since, Digest: n.digest, Lists: n.lists, Local: n.local, Sweep: n.sweep}
-	if n.making != nil {
-		r.Generation = n.making.Statement.New.Generation
+	if n.builder != nil {
+		r.Generation = n.builder.Statement.New.Generation
 	}
 	if n.refusal != nil {
 		r.Code, r.Detail = n.refusal.Code, n.refusal.Detail
@@ -66,12 +66,12 @@ func (l *statusLog) loadNext(v *store.View) error {
 		if err != nil {
 			return fault(err)
 		}
-		l.next.making = newMaking(l.compaction, d, r.Since, r.Lists)
+		l.next.builder = newBuilder(l.compaction, d, r.Since, r.Lists)
 	}
 	return nil
 }
 
-// next appends how far a log has come on the way to another generation. It stands last in a summary, and mostly there is nothing.
+// next appends nothing for nil, so it must come last in a summary.
 func (c canon) next(n *transition) canon {
 	if n == nil {
 		return c
@@ -83,41 +83,39 @@ func (c canon) next(n *transition) canon {
 	return c
 }
 
-// picture returns it as others see it.
-func (n *transition) picture() *registry.NextGeneration {
+func (n *transition) view() *registry.NextGeneration {
 	if n == nil {
 		return nil
 	}
 	return &registry.NextGeneration{Statement: n.digest, List: n.lists[0], Since: n.since, Refusal: n.refusal, InForce: n.sweep > 0}
 }
 
-// startMaking takes a statement that every cheap check has passed.
-func (m *Machine) startMaking(b *store.Batch, p *province, c *Compact, d *compaction.Document, l *list.Summary) error {
+// startBuilding starts a transition for a statement that has passed the cheap checks.
+func (m *Machine) startBuilding(b *store.Batch, p *province, c *Compact, d *compaction.Document, l *list.Summary) error {
 	switch n := p.log.next; {
-	case n == nil, n.refusal != nil, n.local && m.recovery.active(): // the last was taken before the cluster lost what it had published
+	case n == nil, n.refusal != nil, n.local && m.recovery.active(): // in the last case, the transition predates the loss of state
 	case n.sweep > 0:
-		return trust.Refuse(trust.NotReady, "what generation %d of the log of %s dropped is still being removed", p.log.generation, p.code)
+		return trust.Refuse(trust.NotReady, "the leaves that generation %d of the log of %s dropped are still being removed", p.log.generation, p.code)
 	default:
-		return trust.Refuse(trust.NotReady, "generation %d of the log of %s is being made by another statement", d.New.Generation, p.code)
+		return trust.Refuse(trust.NotReady, "generation %d of the log of %s is being built from another statement", d.New.Generation, p.code)
 	}
-	p.log.stopMaking(b)
+	p.log.stopBuilding(b)
 	lists := []trust.Digest{l.Digest}
 	if c.List != nil {
 		b.Set(store.ListKey(p.code, l.Digest), c.List)
 	}
 	if p.list != nil && p.list.Digest != l.Digest {
-		lists = append(lists, p.list.Digest) // a later list may have closed the span of a key that signed what was dropped
+		lists = append(lists, p.list.Digest) // a later list may have closed the span of a key that signed dropped leaves
 	}
 	b.Set(store.CompactionKey(p.code, d.New.Generation), d.Raw)
-	p.log.next = &transition{since: m.entry, digest: d.Digest, lists: lists, local: p.local && !m.recovery.active(), making: newMaking(p.log.compaction, d, m.entry, lists)}
+	p.log.next = &transition{since: m.entry, digest: d.Digest, lists: lists, local: p.local && !m.recovery.active(), builder: newBuilder(p.log.compaction, d, m.entry, lists)}
 	p.log.saveNext(b)
 	return nil
 }
 
-// stopMaking gives up a generation that is being made: the log is no longer the one that it is made of, or what may go is
-// judged otherwise now. Whoever wants it proposes the statement again.
-func (l *statusLog) stopMaking(b *store.Batch) {
-	if l.next == nil || l.next.making == nil {
+// stopBuilding abandons a generation in progress, because the log or the trust list has changed. The statement must be proposed again.
+func (l *statusLog) stopBuilding(b *store.Batch) {
+	if l.next == nil || l.next.builder == nil {
 		return
 	}
 	l.next.discard(b)
@@ -127,22 +125,22 @@ func (l *statusLog) stopMaking(b *store.Batch) {
 
 // discard stops the builder and deletes its output.
 func (n *transition) discard(b *store.Batch) {
-	built := n.making.target()
-	n.making.End()
-	n.making = nil
+	built := n.builder.target()
+	n.builder.End()
+	n.builder = nil
 	b.Delete(store.CompactionKey(built.code, built.generation))
 	built.dropAll(b)
 }
 
-// changeGeneration puts the generation in force that most nodes have made. A node that has not finished finishes here, by
-// itself: the others do not wait for it. One that comes to something else stops.
+// changeGeneration switches to the generation that a majority has built. A slower node finishes it here, and stops if its result
+// differs.
 func (m *Machine) changeGeneration(b *store.Batch, c *ChangeGeneration) error {
 	p := m.provinces[c.Province]
-	if p == nil || p.log.next == nil || p.log.next.since != c.Since || p.log.next.making == nil {
-		return nil // it was changed, or given up
+	if p == nil || p.log.next == nil || p.log.next.since != c.Since || p.log.next.builder == nil {
+		return nil // already switched or abandoned
 	}
-	if p.log.next.local && m.recovery.active() { // others may hold heads of the old generation that this cluster lacks
-		p.log.stopMaking(b)
+	if p.log.next.local && m.recovery.active() { // peers may have heads of the old generation that this cluster lacks
+		p.log.stopBuilding(b)
 		return nil
 	}
 	if c.Code != "" {
@@ -154,14 +152,14 @@ func (m *Machine) changeGeneration(b *store.Batch, c *ChangeGeneration) error {
 	if p.pending != nil {
 		return trust.Refuse(trust.NotReady, "a head of %s waits for its signature", p.code)
 	}
-	made := p.log.next.making
+	made := p.log.next.builder
 	if err := made.finish(b); err != nil {
 		return err
 	}
-	return p.log.putInForce(b, made)
+	return p.log.switchGeneration(b, made)
 }
 
-func (l *statusLog) putInForce(b *store.Batch, made *Builder) error {
+func (l *statusLog) switchGeneration(b *store.Batch, made *Builder) error {
 	d := made.Statement
 	staged := l.staged != nil
 	size := l.tree.Size() - d.DropsBelow(l.end.Position)
@@ -178,14 +176,14 @@ func (l *statusLog) putInForce(b *store.Batch, made *Builder) error {
 	if err := made.recount(b, l); err != nil {
 		return err
 	}
-	l.keepCount(b)
+	l.checkpointCount(b)
 	return nil
 }
 
-// sweepSteps bounds what one command removes of what was dropped: events, and 16 for each search for a leaf.
+// sweepSteps bounds the deletions of one command. A key counts 1, and a search for a leaf counts 16.
 const sweepSteps = 4096
 
-// sweepLog removes a part of what the last compaction dropped, and in the end the old generation.
+// sweepLog deletes a part of the dropped events. The last call also deletes the old generation.
 func (m *Machine) sweepLog(b *store.Batch, c *SweepLog) error {
 	p := m.provinces[c.Province]
 	if p == nil || p.log.next == nil || p.log.next.sweep == 0 {

@@ -7,39 +7,36 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// What a request wrote under an idempotency key is remembered, so that the request may be sent again without counting
-// twice. Keys are one authority's own. The memory is bounded and forgets by what the cluster agreed on alone: its
-// committed clock and the order of the entries.
+// Idempotency keys let an authority repeat a request safely. Each authority has its own bounded set of keys. Expiry depends only on the
+// registry's clock and the order of entries.
 const (
 	// MaxKeyBytes bounds an idempotency key.
 	MaxKeyBytes = 64
-	// keysKept is how long a key is kept at least, in seconds by the latest time that a command carried, unless the
-	// authority uses more than maxKeys meanwhile.
+	// keysKept is the minimum lifetime of a key in seconds, unless the authority exceeds maxKeys.
 	keysKept = 24 * 3600
-	// maxKeys is how many keys of one authority are kept at most: the oldest make room. About 160 bytes each.
+	// maxKeys bounds the keys of one authority, at about 160 bytes each. The oldest are evicted first.
 	maxKeys = 1 << 20
-	// expireAtOnce is how many batches' keys one entry forgets for their age: more than it adds, so age always wins.
+	// expireAtOnce is the number of batches whose keys one entry expires. An entry adds only one, so expiry keeps up.
 	expireAtOnce = 2
 )
 
-// AppendEvents appends one batch that the operator signed, made of the events of several requests. Its signature
-// verifies.
+// AppendEvents appends one operator-signed batch with the events of several requests. The leader has verified its signature.
 type AppendEvents struct {
 	_      struct{} `cbor:",toarray"`
 	Now    trust.Time
 	Signed []byte
-	Parts  []Part // of the batch's events, in order; together they are all of them
+	Parts  []Part // partition the batch's events, in order
 }
 
 // A Part is one request's share of a batch.
 type Part struct {
 	_       struct{}     `cbor:",toarray"`
 	Key     string       // idempotency key; empty: none
-	Content trust.Digest // of what was asked for under the key
+	Content trust.Digest // digest of the request
 	Count   uint32       // events
 }
 
-// use is what a key was used for.
+// use records the request that used a key.
 type use struct {
 	_       struct{} `cbor:",toarray"`
 	Serial  uint64   // of the usedKeys that name it
@@ -49,28 +46,28 @@ type use struct {
 	Count   uint32
 }
 
-// usedKeys are the keys of one batch, to be forgotten together.
+// usedKeys are the keys of one batch, which expire together.
 type usedKeys struct {
 	_    struct{} `cbor:",toarray"`
 	At   trust.Time
 	Keys []trust.Digest
 }
 
-// keyQueue says which usedKeys of an authority there are: those from Oldest up to Next.
+// keyQueue gives the serials [Oldest, Next) of an authority's usedKeys.
 type keyQueue struct {
 	_            struct{} `cbor:",toarray"`
 	Oldest, Next uint64
 	Held         uint64 // keys in them
 }
 
-// An Answered is what became of an earlier request with the same key.
+// A PriorResult is the result of an earlier request with the same key.
 type PriorResult struct {
 	Content trust.Digest
 	Receipt Receipt // without Index
 }
 
-// AnsweredBefore returns what was written under an authority's key into the log of p, or nil when nothing was, when it
-// is forgotten, or when the log has lost it since (a session that begins with a shorter log).
+// PriorResultOf returns the result for an authority's key. It returns nil if the key is unused or expired, or if p's log has lost the
+// batch.
 func PriorResultOf(r store.Reader, p trust.Province, generation uint64, authority, key string) (*PriorResult, error) {
 	var u use
 	found, err := loadOptional(r, store.UsedKey(keyDigest(authority, key)), &u)
@@ -85,13 +82,12 @@ func PriorResultOf(r store.Reader, p trust.Province, generation uint64, authorit
 	return &PriorResult{Content: u.Content, Receipt: receipt}, nil
 }
 
-// keyDigest is what a key is known by. An authority's code holds no zero byte.
+// keyDigest is unambiguous because an authority's code contains no zero byte.
 func keyDigest(authority, key string) trust.Digest {
 	return sm3.Sum([]byte(authority), []byte{0}, []byte(key))
 }
 
-// appendEvents appends a batch under several requests' keys and returns a receipt a part. When one of the keys was
-// used meanwhile the proposer looks again.
+// appendEvents appends the batch and produces one receipt per part. It returns errMoved if one of the keys was used meanwhile.
 func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) error {
 	p, err := m.appendable()
 	if err != nil {
@@ -130,7 +126,7 @@ func checkParts(b *store.Batch, db logStore, s *statuslog.SignedBatch, parts []P
 			continue
 		}
 		if keys[part.Key] {
-			return trust.Refuse(trust.Malformed, "one idempotency key stands twice in a batch")
+			return trust.Refuse(trust.Malformed, "an idempotency key occurs twice in a batch")
 		}
 		keys[part.Key] = true
 		before, err := PriorResultOf(b, db.code, db.generation, s.Authority, part.Key)
@@ -153,26 +149,26 @@ type keyRetention struct {
 	now   trust.Time // the registry's clock
 }
 
-// remember notes the keys of a batch that was appended, and forgets those that are due.
+// record stores the keys of an appended batch, expires old ones, and returns the number that the authority has left.
 func (k keyRetention) record(b *store.Batch, s *statuslog.SignedBatch, parts []Part) (kept uint64, err error) {
 	authority := sm3.Sum([]byte(s.Authority))
 	var q keyQueue
 	if _, err := loadOptional(b, store.KeyQueueKey(authority), &q); err != nil {
 		return 0, err
 	}
-	news := usedKeys{At: k.now}
+	added := usedKeys{At: k.now}
 	first := uint32(0)
 	for _, part := range parts {
 		if part.Key != "" {
 			d := keyDigest(s.Authority, part.Key)
 			b.Set(store.UsedKey(d), encode(use{Serial: q.Next, Content: part.Content, Batch: s.Digest, First: first, Count: part.Count}))
-			news.Keys = append(news.Keys, d)
+			added.Keys = append(added.Keys, d)
 		}
 		first += part.Count
 	}
-	if len(news.Keys) > 0 {
-		b.Set(store.KeyQueueEntry(authority, q.Next), encode(news))
-		q.Next, q.Held = q.Next+1, q.Held+uint64(len(news.Keys))
+	if len(added.Keys) > 0 {
+		b.Set(store.KeyQueueEntry(authority, q.Next), encode(added))
+		q.Next, q.Held = q.Next+1, q.Held+uint64(len(added.Keys))
 	}
 	if err := k.expire(b, authority, &q); err != nil {
 		return 0, err
@@ -196,7 +192,7 @@ func (k keyRetention) expire(b *store.Batch, authority trust.Digest, q *keyQueue
 			}
 			expired++
 		}
-		if err := forgetUses(b, q.Oldest, old.Keys); err != nil {
+		if err := deleteUses(b, q.Oldest, old.Keys); err != nil {
 			return err
 		}
 		b.Delete(entry)
@@ -205,8 +201,8 @@ func (k keyRetention) expire(b *store.Batch, authority trust.Digest, q *keyQueue
 	return nil
 }
 
-// forgetUses drops keys that have not been used anew since, which they may be when the log has lost their batch.
-func forgetUses(b *store.Batch, serial uint64, keys []trust.Digest) error {
+// deleteUses deletes keys unless they were used again, which is possible after the log has lost their batch.
+func deleteUses(b *store.Batch, serial uint64, keys []trust.Digest) error {
 	for _, d := range keys {
 		var u use
 		found, err := loadOptional(b, store.UsedKey(d), &u)

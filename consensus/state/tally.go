@@ -14,8 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// badSignature is why a leaf does not count whose signature does not verify, or was not verified because its key
-// was not listed when the leaf came. The other reasons are statuslog's.
+// badSignature is the reason for a leaf whose signature is invalid, or whose key was not listed when it arrived.
 const badSignature statuslog.Why = "not-verified"
 
 // A tally tracks which leaves of a log count under one trust list.
@@ -75,42 +74,42 @@ func (t *tally) under(list trust.Digest) bool {
 	return t.facts != nil && t.facts.Summary.Digest == list
 }
 
-// Counted is how the leaves of a log count under a new trust list. The leader passes over the log before it proposes the list, so that
-// applying looks at none of them again.
+// Counted is the serialized tally of a log under a trust list. The leader computes it for a new list, so that apply need not scan the
+// log.
 type Counted struct {
 	_     struct{} `cbor:",toarray"`
-	Size  uint64   // of the log that was looked at
+	Size  uint64   // number of leaves covered
 	Root  trust.Digest
 	Last  []lastNumber // in the order of the authorities
 	Whys  []string     // the reasons that occur in Not
-	Not   []byte       // of each leaf that does not count: uvarint of 16 times its distance from the one before, plus the place of its reason in Whys
-	Sum   Digest       // of them, as the digest of decisions has it
-	Count uint64       // how many there are
+	Not   []byte       // per leaf that does not count, a uvarint: 16 × distance from the previous such leaf + index in Whys
+	Sum   Digest       // of these leaves, for the digest of decisions
+	Count uint64       // number of these leaves
 }
 
-// lastNumber is that of the last batch of an authority that counts.
+// lastNumber is the number of an authority's last counting batch.
 type lastNumber struct {
 	_         struct{} `cbor:",toarray"`
 	Authority string
 	Number    uint64
 }
 
-// maxUncounted bounds Counted.Not: more than four million leaves. A log with more of them is counted by applying.
+// maxUncounted bounds Counted.Not, at about four million leaves. Beyond that, apply counts the log itself.
 const maxUncounted = 4 << 20
 
-// Count finds out how the leaves that p has count under a new list. verified are the indexes of those that verify under keys that are new
-// in it. Nil: there are no leaves, or too many that do not count.
+// Count counts p's leaves under a new list. verified lists the indexes of leaves that verify under its new keys. The result is nil if
+// the log is empty or too many leaves do not count.
 func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*Counted, error) {
 	if p.Log.Size == 0 {
 		return nil, nil
 	}
 	t := tally{facts: f}
-	news := make(map[uint64]bool, len(verified))
+	added := make(map[uint64]bool, len(verified))
 	for _, index := range verified {
-		news[index] = true
+		added[index] = true
 	}
 	err := logStore{p.Code, p.Log.Generation}.eachMark(v, 0, p.Log.Size, func(index uint64, k *mark) error {
-		k.Verified = k.Verified || news[index]
+		k.Verified = k.Verified || added[index]
 		return t.add(k)
 	})
 	if err != nil {
@@ -119,7 +118,7 @@ func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*
 	return t.export(p.Log.Size, p.Log.Root), nil
 }
 
-// countOf returns how the first size leaves count, all of which p has counted. Nil: too many do not.
+// export serializes a tally that covers size leaves. It returns nil if too many do not count.
 func (t *tally) export(size uint64, root trust.Digest) *Counted {
 	c := &Counted{Size: size, Root: root, Sum: t.sum, Count: uint64(len(t.notCounting))}
 	numbers := t.last
@@ -161,7 +160,7 @@ func (c *Counted) uncounted() (registry.Uncounted, error) {
 	return all, nil
 }
 
-// check refuses as moved what was counted of another log than the one held. That may have grown since.
+// checkCounted returns errMoved unless c is nil or covers a prefix of the log.
 func (l *statusLog) checkCounted(r store.Reader, c *Counted) error {
 	if c == nil {
 		return nil
@@ -182,8 +181,8 @@ func (l *statusLog) checkCounted(r store.Reader, c *Counted) error {
 	return nil
 }
 
-// takeCount puts in force how the leaves count under a new list: those that the leader has looked at as it said, the others by looking.
-func (l *statusLog) takeCount(r store.Reader, c *Counted) error {
+// restoreCount sets the tally from c, which may be nil, and counts the remaining leaves.
+func (l *statusLog) restoreCount(r store.Reader, c *Counted) error {
 	if c == nil {
 		return l.recount(r)
 	}
@@ -198,43 +197,43 @@ func (l *statusLog) takeCount(r store.Reader, c *Counted) error {
 	return l.countFrom(r, c.Size)
 }
 
-// countStep is by how many leaves a log grows until it is kept again how they count. A start passes over fewer than that, in some 15 ms.
+// countStep is the number of leaves between checkpoints of a tally. A restart counts fewer than that, in about 15 ms.
 const countStep = 1 << 14
 
-// keptCount is how the first leaves of a log count, as the database keeps it for the next start.
-type keptCount struct {
+// countCheckpoint is a tally that is stored for the next restart.
+type countCheckpoint struct {
 	_          struct{} `cbor:",toarray"`
 	List       trust.Digest
 	Generation uint64
 	Counted    Counted
 }
 
-// keepCount keeps how the leaves count, when it is due. All of them must be counted.
-func (l *statusLog) keepCount(b *store.Batch) {
+// checkpointCount stores the tally if a checkpoint is due. All leaves must be counted.
+func (l *statusLog) checkpointCount(b *store.Batch) {
 	if l.tally.facts == nil || l.tree.Size() < l.tally.saved+countStep {
 		return
 	}
 	l.tally.saved = l.tree.Size()
 	if c := l.tally.export(l.tally.saved, l.tree.Root()); c != nil {
-		value := encode(keptCount{List: l.tally.facts.Summary.Digest, Generation: l.generation, Counted: *c})
+		value := encode(countCheckpoint{List: l.tally.facts.Summary.Digest, Generation: l.generation, Counted: *c})
 		sum := sha256.Sum256(value)
 		b.Set(store.CountKey(l.code), append(value, sum[:]...))
 	}
 }
 
-// loadCount finds out how the leaves count after a start: from what was kept, if that is of this log under this list, and whole.
+// loadCount rebuilds the tally after a restart. It uses the checkpoint if that is intact and matches log and list.
 func (l *statusLog) loadCount(v store.Reader) error {
 	raw, err := v.Load(store.CountKey(l.code))
 	if err != nil {
 		return err
 	}
-	var k keptCount
+	var k countCheckpoint
 	at := len(raw) - sha256.Size
 	if at < 0 || sha256.Sum256(raw[:at]) != [sha256.Size]byte(raw[at:]) || decode(raw[:at], &k) != nil ||
 		!l.tally.under(k.List) || k.Generation != l.generation || l.checkCounted(v, &k.Counted) != nil {
 		return l.recount(v)
 	}
-	if err := l.takeCount(v, &k.Counted); err != nil {
+	if err := l.restoreCount(v, &k.Counted); err != nil {
 		return err
 	}
 	l.tally.saved = k.Counted.Size

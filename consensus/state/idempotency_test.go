@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// An authority that uses more keys than are kept loses the oldest, batch by batch; another's stay. What is kept is
-// bounded also when many small batches are followed by large ones.
+// An authority above the limit loses its oldest keys, batch by batch. Other authorities keep theirs. The bound is independent of batch
+// sizes.
 func TestKeysAreBounded(t *testing.T) {
 	s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -69,7 +69,7 @@ func TestKeysAreBounded(t *testing.T) {
 	if used("A", "key-11") || !used("A", "key-12") || rows('k') != 12 {
 		t.Errorf("key 11 is kept: %v, key 12: %v, %d rows; want the last ten of A and two of B", used("A", "key-11"), used("A", "key-12"), rows('k'))
 	}
-	write("A", 11) // more than are kept, at once
+	write("A", 11) // one batch above the limit
 	if rows('k') != 2 {
 		t.Errorf("%d keys are kept, want B's two: a batch is forgotten as a whole", rows('k'))
 	}
@@ -77,7 +77,7 @@ func TestKeysAreBounded(t *testing.T) {
 		t.Errorf("keys of B are gone, want them kept")
 	}
 	m.now += keysKept + 1
-	write("B", 0) // a batch without keys forgets, too
+	write("B", 0) // a batch without keys also triggers expiry
 	if rows('k') != 0 || rows('o') != 2 {
 		t.Errorf("%d keys in %d rows a day later, want none in two", rows('k'), rows('o'))
 	}

@@ -22,14 +22,14 @@ const (
 	later   = consensustest.Start + 2*dayLong
 )
 
-// A replica applies what the others apply, and makes generations at its own pace.
+// A replica applies the same commands as the others and builds generations at its own pace.
 type replica struct {
 	t     *testing.T
 	store *store.Store
 	*Machine
 }
 
-// reload is a restart: what was made stays half made on the disk.
+// reload simulates a restart. A partly built generation stays on disk.
 func (r *replica) reload() {
 	r.t.Helper()
 	v := consensustest.Must(r.store.View())
@@ -37,7 +37,7 @@ func (r *replica) reload() {
 	r.Machine = consensustest.Must(Load(consensustest.Own, v))
 }
 
-// advance does at most so many pieces of what is to be made, and reports whether it is made.
+// advance runs the builder for at most pieces steps and reports whether it has finished.
 func (r *replica) advance(pieces int) (made bool) {
 	r.t.Helper()
 	all, _ := r.Builders()
@@ -75,10 +75,10 @@ type replicas struct {
 	world *consensustest.World
 	all   []*replica
 	index uint64
-	last  int // bytes that the first replica's batch had for the last command
+	last  int // bytes that the first replica wrote for the last command
 }
 
-// newReplicas starts machines whose own log has batches that may go, and one that must stay, and publishes it.
+// newReplicas starts n machines with a published log. All but its last batch are eligible for compaction.
 func newReplicas(t *testing.T, n, batches int) *replicas {
 	r := &replicas{t: t, world: consensustest.New()}
 	for range n {
@@ -128,7 +128,7 @@ func (r *replicas) cutHead(now trust.Time) {
 	r.apply(&SignHead{Province: consensustest.Own, Basis: r.basis(), Raw: raw})
 }
 
-// apply applies a command everywhere. It must be taken.
+// apply applies a command on all replicas and requires success.
 func (r *replicas) apply(body any) {
 	r.t.Helper()
 	if reply := r.try(body); reply.Outcome != Applied {
@@ -155,7 +155,7 @@ func (r *replicas) try(body any) (reply Reply) {
 	return reply
 }
 
-// plan returns the statement that drops what may go, a day's retention after the batches were recorded.
+// plan returns a statement that drops all eligible batches, with a retention of one day.
 func (r *replicas) plan(change func(*compaction.Statement)) *Compact {
 	r.t.Helper()
 	m := r.all[0]
@@ -172,7 +172,7 @@ func (r *replicas) plan(change func(*compaction.Statement)) *Compact {
 	return &Compact{Now: later, Basis: r.basis(), Raw: consensustest.Must(s.Sign(r.world.Provinces[consensustest.Own].ListKey()))}
 }
 
-// change puts what was made in force, and sweeps.
+// change switches to the built generation and sweeps.
 func (r *replicas) change() {
 	r.t.Helper()
 	r.apply(&ChangeGeneration{Province: consensustest.Own, Since: r.all[0].provinces[consensustest.Own].log.next.since})
@@ -192,8 +192,8 @@ func (r *replicas) checkEqual(what string) {
 	}
 }
 
-// TestNodesMakeTheSameGeneration: one node has made it, one was restarted after each piece, one did nothing until it was to be in
-// force. Batches come, heads are cut meanwhile. All have the same bytes afterwards.
+// One node builds the generation, one restarts after each piece, and one does nothing before the switch. Batches and heads arrive
+// meanwhile. All nodes end with the same bytes.
 func TestNodesMakeTheSameGeneration(t *testing.T) {
 	const batches = 8
 	pieces := 0
@@ -225,7 +225,7 @@ func TestNodesMakeTheSameGeneration(t *testing.T) {
 	}
 }
 
-// TestCompactionIsCheapToApply: what other commands wait for does not grow with the log.
+// The work inside apply does not grow with the log.
 func TestCompactionIsCheapToApply(t *testing.T) {
 	var sizes [2][2]int
 	for i, batches := range []int{20, 400} {
@@ -251,8 +251,7 @@ func TestCompactionIsCheapToApply(t *testing.T) {
 	}
 }
 
-// TestMakingIsGivenUp: what is being made is forgotten, with all that was written, when the log or the rule changes under it, and can
-// be begun again.
+// A change of log or trust list abandons a build and deletes its output. The build can then start again.
 func TestMakingIsGivenUp(t *testing.T) {
 	r := newReplicas(t, 2, 8)
 	c := r.plan(nil)
@@ -280,7 +279,6 @@ func TestMakingIsGivenUp(t *testing.T) {
 	r.checkEqual("after the third attempt")
 }
 
-// TestNodeThatMadeAnotherGenerationStops: it must not go on beside the others.
 func TestNodeThatMadeAnotherGenerationStops(t *testing.T) {
 	r := newReplicas(t, 1, 8)
 	r.apply(r.plan(func(s *compaction.Statement) { s.New.Root[0]++ }))

@@ -9,13 +9,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// An unsettled cluster may lack what it published: it takes no events, no lists and signs nothing, takes its own heads
-// back with their leaves as it takes foreign ones, and goes on above the highest that others hold.
+// A recovering cluster may have lost data that it published. It accepts no events or lists and signs nothing. It adopts its own heads
+// and leaves from peers like foreign ones, and then continues after the highest head.
 
-var unsettledKey = store.MetaKey("unsettled")
+var recoveryKey = store.MetaKey("unsettled")
 
-// unsettledRecord is how the mark is stored.
-type unsettledRecord struct {
+// recoveryRecord is the stored form of registry.Recovering.
+type recoveryRecord struct {
 	_               struct{} `cbor:",toarray"`
 	Since           trust.Time
 	Why             string
@@ -24,10 +24,10 @@ type unsettledRecord struct {
 	Stuck           bool
 }
 
-// MarkUnsettled marks a database that was brought back from a copy, before its cluster starts. noPeers: the operator
-// states that no other province holds anything.
+// MarkRecovering marks a restored database before its cluster starts. noPeers is the operator's statement that no other province has
+// its data.
 func MarkRecovering(b *store.Batch, since trust.Time, why string, noPeers bool) {
-	b.Set(unsettledKey, encode(unsettledRecord{Since: since, Why: why, NoOtherProvince: noPeers}))
+	b.Set(recoveryKey, encode(recoveryRecord{Since: since, Why: why, NoOtherProvince: noPeers}))
 }
 
 // recovery tracks whether the cluster is recovering.
@@ -36,8 +36,8 @@ type recovery struct {
 }
 
 func (r *recovery) load(v *store.View) error {
-	var u unsettledRecord
-	found, err := loadOptional(v, unsettledKey, &u)
+	var u recoveryRecord
+	found, err := loadOptional(v, recoveryKey, &u)
 	if found {
 		r.status = &registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Trouble: u.Trouble, Stuck: u.Stuck}
 	}
@@ -46,34 +46,32 @@ func (r *recovery) load(v *store.View) error {
 
 func (r *recovery) active() bool { return r.status != nil }
 
-// setUnsettled replaces what the machine holds: a view may have the old value.
 func (r *recovery) set(b *store.Batch, u registry.Recovering) {
 	r.status = &u
-	b.Set(unsettledKey, encode(unsettledRecord{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Trouble: u.Trouble, Stuck: u.Stuck}))
+	b.Set(recoveryKey, encode(recoveryRecord{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Trouble: u.Trouble, Stuck: u.Stuck}))
 }
 
-// checkSettled refuses what an unsettled cluster does not do.
+// check returns NotReady during recovery.
 func (r *recovery) check() error {
 	if !r.active() {
 		return nil
 	}
-	return trust.Refuse(trust.NotReady, "the cluster is unsettled: %s", r.status.Why)
+	return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", r.status.Why)
 }
 
-// adoptable is member for a province whose heads are taken from outside: a foreign one, or, while the cluster is
-// unsettled, an own or hosted one, once what stood beyond its last head has been set aside.
+// adoptable is like foreign. During recovery it also accepts a local province whose unpublished leaves have been set aside.
 func (m *Machine) adoptable(code trust.Province) (*province, error) {
 	if !m.recovery.active() {
 		return m.foreign(code)
 	}
 	p, err := m.member(code)
 	if err == nil && p.local && p.log.tree.Size() != p.headSize() {
-		err = trust.Refuse(trust.NotReady, "what the log of %s holds beyond its last head has not been set aside yet", code)
+		err = trust.Refuse(trust.NotReady, "the leaves of %s beyond its last head have not been set aside yet", code)
 	}
 	return p, err
 }
 
-// checkFloor refuses heads below the one that settling found to exist. A head from the floor on has passed it.
+// checkFloor rejects a head that contradicts, or is below, the highest head seen during recovery.
 func (p *province) checkFloor(h *head.Document) error {
 	if p.floor == nil || p.floor.Session != h.Session || p.floor.Digest == h.Digest {
 		return nil
@@ -87,8 +85,8 @@ func (p *province) checkFloor(h *head.Document) error {
 	return nil
 }
 
-// unsettle ends the cluster's own voice because of a head that it signed and does not hold; without a head it notes
-// how far settling has come. While the cluster is unsettled, it sets aside what no head has published.
+// startRecovery starts recovery if the cluster has lost c.Head. During recovery it records the progress and sets unpublished leaves
+// aside.
 func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
 	if c.Head != nil && !m.recovery.active() {
 		if err := m.checkLost(b, c); err != nil {
@@ -113,7 +111,7 @@ func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
 	return nil
 }
 
-// checkLost looks at a validly signed own head that a peer showed, and marks the state when it does not hold it.
+// checkLost marks the cluster as recovering if it lacks c.Head, a verified head of its own.
 func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 	if err := m.national.checkBasis(c.Basis); err != nil {
 		return err
@@ -131,16 +129,16 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 	}
 	if p.head != nil && p.head.Session == h.Session && p.head.Sequence >= h.Sequence {
 		if _, conflict := head.Contradicts(p.head, h); !conflict {
-			return nil // held meanwhile, or overtaken
+			return nil // stored meanwhile, or superseded
 		}
 	}
 	m.recovery.set(b, registry.Recovering{
-		Since: c.Now, Why: fmt.Sprintf("a peer holds head %d of %s, which this cluster signed and does not hold", h.Sequence, h.Province),
+		Since: c.Now, Why: fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", h.Sequence, h.Province),
 	})
 	return nil
 }
 
-// settle ends the unsettled state: floors are raised to the heads that others hold, and what was set aside is appended.
+// finishRecovery raises the floors to the heads that peers have, and appends the leaves that were set aside.
 func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	if !m.recovery.active() {
 		return nil
@@ -173,11 +171,11 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 		}
 	}
 	m.recovery.status = nil
-	b.Delete(unsettledKey)
+	b.Delete(recoveryKey)
 	return closeLists(b)
 }
 
-// raiseFloor makes h a floor. An own head that is above what is held stops settling: it is to be taken back first.
+// raiseFloor makes a foreign head the floor. A local head must already be adopted, or recovery cannot finish.
 func (p *province) raiseFloor(b *store.Batch, h *head.Document) error {
 	if h.Session != p.entry.Session {
 		return nil
@@ -185,7 +183,7 @@ func (p *province) raiseFloor(b *store.Batch, h *head.Document) error {
 	held := p.head != nil && p.head.Session == h.Session && p.head.Sequence >= h.Sequence
 	if p.local {
 		if _, conflict := contradicts(p.head, h); !held || conflict {
-			return trust.Refuse(trust.NotReady, "head %d of %s has not been taken back", h.Sequence, h.Province)
+			return trust.Refuse(trust.NotReady, "head %d of %s has not been recovered", h.Sequence, h.Province)
 		}
 		return nil
 	}

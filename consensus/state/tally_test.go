@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 )
 
-// TestNewListIsCountedBeforehand: under a new list that ends the life of a key in the past, applying takes what the leader counted and reads
-// no leaf again; leaves that came meanwhile it counts itself. A node that starts then comes to the same by reading all.
+// A new list closes a key's span in the past. Apply uses the leader's tally and counts only the leaves that arrived since. A restarted
+// node, which reads all leaves, gets the same result.
 func TestNewListIsCountedBeforehand(t *testing.T) {
 	const code = consensustest.Own
 	r := newReplicas(t, 2, 6)
@@ -49,7 +49,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := m.store.Apart()
-	b.DeleteRange(first, last) // whoever looks for them fails
+	b.DeleteRange(first, last) // reading them now fails
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
@@ -73,8 +73,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	}
 }
 
-// TestStartPassesOverFewLeaves: how a long log counts is kept now and then, and a start reads only the leaves after that. What is
-// damaged, or of another list, is not believed.
+// A restart reads only the leaves after the tally's last checkpoint. It ignores a damaged checkpoint.
 func TestStartPassesOverFewLeaves(t *testing.T) {
 	const code = consensustest.Own
 	r := newReplicas(t, 2, 2)
@@ -109,7 +108,7 @@ func TestStartPassesOverFewLeaves(t *testing.T) {
 
 	change(func(b *store.Batch) {
 		b.Set(key, kept)
-		b.DeleteRange(store.MarkKey(code, 0, 0), store.MarkKey(code, 0, countStep)) // whoever looks for them fails
+		b.DeleteRange(store.MarkKey(code, 0, 0), store.MarkKey(code, 0, countStep)) // reading them now fails
 	})
 	m.reload()
 	r.cutHead(later + 2)

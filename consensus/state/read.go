@@ -12,7 +12,7 @@ import (
 // errEnough ends a scan early.
 var errEnough = errors.New("enough")
 
-// loadOptional decodes a key's value into v, where there is one.
+// loadOptional decodes the value of key into v and reports whether the key exists.
 func loadOptional(r store.Reader, key []byte, v any) (bool, error) {
 	raw, err := r.Load(key)
 	if err != nil || raw == nil {
@@ -66,7 +66,7 @@ func fault(err error) error {
 		return nil
 	}
 	if _, ok := trust.AsRefusal(err); ok {
-		return errors.New("the database holds what cannot be read: " + err.Error())
+		return errors.New("the database contains unreadable data: " + err.Error())
 	}
 	return fmt.Errorf("reading the database: %w", err)
 }
@@ -87,8 +87,7 @@ func collect(v store.Reader, lower, upper []byte, maxBytes int) (values [][]byte
 	return values, err
 }
 
-// NationalChain returns the national lists from a sequence on, as carried, as many as fit into maxBytes but at least
-// one.
+// NationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes. The first one may exceed the limit.
 func NationalChain(v store.Reader, from uint64, maxBytes int) ([][]byte, error) {
 	lists, err := collect(v, store.NationalKey(from), store.NationalEnd(), maxBytes)
 	if err != nil {
@@ -97,7 +96,7 @@ func NationalChain(v store.Reader, from uint64, maxBytes int) ([][]byte, error) 
 	return lists, nil
 }
 
-// Leaves returns the leaves at [from, to) of a generation, as many as fit into maxBytes but at least one.
+// Leaves returns the leaves at [from, to) of a generation, up to maxBytes. The first one may exceed the limit.
 func Leaves(v store.Reader, p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
 	if from >= to {
 		return nil, nil

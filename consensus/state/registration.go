@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// An Incarnation tells one data directory of a node from every other: a random value, made with the directory.
+// An Incarnation is a random value that identifies one data directory of a node.
 type Incarnation [16]byte
 
 // IsZero reports whether it names no directory.
@@ -17,7 +17,7 @@ func (i Incarnation) IsZero() bool { return i == Incarnation{} }
 // MarshalText returns lower-case hexadecimal digits.
 func (i Incarnation) MarshalText() ([]byte, error) { return []byte(hex.EncodeToString(i[:])), nil }
 
-// UnmarshalText reads what MarshalText wrote.
+// UnmarshalText reverses MarshalText.
 func (i *Incarnation) UnmarshalText(text []byte) error {
 	b, err := hex.DecodeString(string(text))
 	if err != nil || len(b) != len(i) || hex.EncodeToString(b) != string(text) {
@@ -27,16 +27,16 @@ func (i *Incarnation) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// A Standing is what the cluster keeps of a node beside Raft's configuration.
+// A Registration is the cluster's record of a node, in addition to Raft's configuration.
 type Registration struct {
 	_           struct{} `cbor:",toarray"`
 	ID          string
 	Incarnation Incarnation // of its data directory; zero: not registered yet
-	Reader      bool        // it is meant to stay without a vote
+	Reader      bool        // it stays a non-voter
 }
 
-// Register records the data directory with which a node takes part. Another one under the same id is refused from then
-// on: it would have forgotten whom the node voted for.
+// Register records a node's data directory. Another directory with the same node id is then rejected, because it would lack the node's
+// votes.
 type Register struct {
 	_           struct{} `cbor:",toarray"`
 	Now         trust.Time
@@ -44,7 +44,7 @@ type Register struct {
 	Incarnation Incarnation
 }
 
-// SetReader records whether a node is meant to stay without a vote.
+// SetReader records whether a node stays a non-voter.
 type SetReader struct {
 	_      struct{} `cbor:",toarray"`
 	Now    trust.Time
@@ -52,22 +52,22 @@ type SetReader struct {
 	Reader bool
 }
 
-// Standings returns what is kept of all nodes, in the order of their ids.
+// Registrations returns the registrations of all nodes, ordered by id.
 func Registrations(r store.Reader) ([]Registration, error) {
 	lower, upper := store.AllStandings()
 	return loadAll[Registration](r, lower, upper)
 }
 
-func standing(b *store.Batch, id string) (Registration, error) {
+func loadRegistration(b *store.Batch, id string) (Registration, error) {
 	s := Registration{ID: id}
 	_, err := loadOptional(b, store.StandingKey(id), &s)
 	return s, err
 }
 
-func setStanding(b *store.Batch, s Registration) { b.Set(store.StandingKey(s.ID), encode(s)) }
+func saveRegistration(b *store.Batch, s Registration) { b.Set(store.StandingKey(s.ID), encode(s)) }
 
 func (r roster) register(c *Register) error {
-	s, err := standing(r.batch, c.ID)
+	s, err := loadRegistration(r.batch, c.ID)
 	if err != nil {
 		return err
 	}
@@ -75,33 +75,31 @@ func (r roster) register(c *Register) error {
 		return trust.Refuse(trust.MemberExists, "%s took part with another data directory", c.ID)
 	}
 	s.Incarnation = c.Incarnation
-	setStanding(r.batch, s)
+	saveRegistration(r.batch, s)
 	return nil
 }
 
 func (r roster) setReader(c *SetReader) error {
-	s, err := standing(r.batch, c.ID)
+	s, err := loadRegistration(r.batch, c.ID)
 	if err != nil {
 		return err
 	}
 	s.Reader = c.Reader
-	setStanding(r.batch, s)
+	saveRegistration(r.batch, s)
 	return nil
 }
 
-// ForgetIncarnations takes the incarnations out of a database that was brought back from a copy, before its cluster
-// starts: the data directories are all new.
+// ForgetIncarnations clears all incarnations in a restored database before its cluster starts, because all data directories are new.
 func ForgetIncarnations(b *store.Batch) error {
 	all, err := Registrations(b)
 	for _, s := range all {
 		s.Incarnation = Incarnation{}
-		setStanding(b, s)
+		saveRegistration(b, s)
 	}
 	return err
 }
 
-// MarkAlone records that a node goes on without others, in a database that is brought back before its cluster starts:
-// they count as removed, and the node is meant to have a vote.
+// MarkAlone is like MarkGone and also makes the remaining node id a voter.
 func MarkAlone(b *store.Batch, id string, gone []string) error {
 	if err := (roster{batch: b}).setReader(&SetReader{ID: id}); err != nil {
 		return err
@@ -109,7 +107,7 @@ func MarkAlone(b *store.Batch, id string, gone []string) error {
 	return MarkGone(b, gone)
 }
 
-// MarkGone records that nodes do not come back, in a database that is brought back before its cluster starts.
+// MarkGone marks nodes as removed in a restored database, before its cluster starts.
 func MarkGone(b *store.Batch, gone []string) error {
 	for _, id := range gone {
 		if err := (roster{batch: b}).retire(&Retire{ID: id}); err != nil {
