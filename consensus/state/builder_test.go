@@ -194,7 +194,7 @@ func (r *replicas) checkEqual(what string) {
 
 // One node builds the generation, one restarts after each piece, and one does nothing before the switch. Batches and heads arrive
 // meanwhile. All nodes end with the same bytes.
-func TestNodesMakeTheSameGeneration(t *testing.T) {
+func TestNodesBuildTheSameGeneration(t *testing.T) {
 	const batches = 8
 	pieces := 0
 	for crash := 0; crash <= pieces; crash++ {
@@ -252,7 +252,7 @@ func TestCompactionIsCheapToApply(t *testing.T) {
 }
 
 // A change of log or trust list abandons a build and deletes its output. The build can then start again.
-func TestMakingIsGivenUp(t *testing.T) {
+func TestBuildIsAbandoned(t *testing.T) {
 	r := newReplicas(t, 2, 8)
 	c := r.plan(nil)
 	r.apply(c)
@@ -279,7 +279,7 @@ func TestMakingIsGivenUp(t *testing.T) {
 	r.checkEqual("after the third attempt")
 }
 
-func TestNodeThatMadeAnotherGenerationStops(t *testing.T) {
+func TestNodeWithDifferentGenerationStops(t *testing.T) {
 	r := newReplicas(t, 1, 8)
 	r.apply(r.plan(func(s *compaction.Statement) { s.New.Root[0]++ }))
 	m := r.all[0]

@@ -76,3 +76,21 @@ func FuzzReply(f *testing.F) {
 		}
 	})
 }
+
+// Every row of the table has its own number and type, and its command can be applied to an empty registry.
+func TestCommandTable(t *testing.T) {
+	p := newPair(t)
+	for i := range commands {
+		def := &commands[i]
+		body := reflect.New(def.body.Elem()).Interface()
+		if def.kind.definition() != def || definitionOf(body) != def {
+			t.Errorf("command %d, a %T, shares its number or type with another", def.kind, body)
+		}
+		if piece, ok := body.(*Piece); ok {
+			piece.Count = 2
+		}
+		if !p.apply(body) {
+			t.Errorf("two machines disagree about a %T", body)
+		}
+	}
+}

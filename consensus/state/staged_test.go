@@ -11,7 +11,7 @@ import (
 
 // Another province controls how much is staged and when it becomes useless. One command deletes at most as much as the largest leaf
 // contains.
-func TestStagedLeavesGoInParts(t *testing.T) {
+func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 	const large = 4 // leaves with the maximum number of events
 	for name, c := range map[string]struct {
 		adopts bool       // true: a head causes the drop; false: it is requested
@@ -76,7 +76,7 @@ func TestStagedLeavesGoInParts(t *testing.T) {
 }
 
 // A province may publish any number of bad leaves and trust lists.
-func TestBadSignaturesAreLookedAtOnce(t *testing.T) {
+func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	p := r.world.Provinces[consensustest.Foreign]
 	doc := p.NextList(nil)

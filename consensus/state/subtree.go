@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"math/bits"
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
@@ -58,18 +57,7 @@ func (s logStore) nodes(r store.Reader) statuslog.Nodes {
 
 // tree returns the tree of the first size leaves, which must be stored.
 func (s logStore) tree(r store.Reader, size uint64) (*statuslog.Tree, error) {
-	nodes := s.nodes(r)
-	var roots []statuslog.Node
-	for at := uint64(0); at < size; {
-		level := uint(bits.Len64(size-at) - 1)
-		hash, err := nodes(level, at>>level)
-		if err != nil {
-			return nil, err
-		}
-		roots = append(roots, statuslog.Node{Level: level, Index: at >> level, Hash: hash})
-		at += 1 << level
-	}
-	return statuslog.TreeOf(size, roots)
+	return s.nodes(r).Tree(0, size)
 }
 
 // Subtree returns the subtree at (level, index) with its path in the tree of the first size leaves, which must be stored. It lowers the

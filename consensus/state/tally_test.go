@@ -74,7 +74,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 }
 
 // A restart reads only the leaves after the tally's last checkpoint. It ignores a damaged checkpoint.
-func TestStartPassesOverFewLeaves(t *testing.T) {
+func TestRestartCountsFewLeaves(t *testing.T) {
 	const code = consensustest.Own
 	r := newReplicas(t, 2, 2)
 	m, p := r.all[0], r.world.Provinces[code]

@@ -37,14 +37,14 @@ func (m *Machine) adoptUpdate(b *store.Batch, c *AdoptUpdate) error {
 	if err := p.checkFloor(h); err != nil {
 		return err
 	}
-	var brought *list.Summary
+	var attached *list.Summary
 	if c.List != nil {
 		if err := c.New.check(b, p); err != nil {
 			return err
 		}
-		brought = &c.New.Facts.Summary
+		attached = &c.New.Facts.Summary
 	}
-	d, err := p.pinnedList(brought, h)
+	d, err := p.pinnedList(attached, h)
 	if err != nil {
 		return err
 	}
@@ -88,22 +88,19 @@ func (p *province) applyUpdate(b *store.Batch, c *AdoptUpdate, h *head.Document,
 	return nil
 }
 
-// pinnedList returns the list that the head pins: brought, or the stored list if brought is nil.
-func (p *province) pinnedList(brought *list.Summary, h *head.Document) (*list.Summary, error) {
+// pinnedList returns the list that the head pins: attached, or the stored list if attached is nil.
+func (p *province) pinnedList(attached *list.Summary, h *head.Document) (*list.Summary, error) {
 	var held *list.Summary
 	if p.list != nil {
 		held = &p.list.Summary
 	}
-	d := brought
-	if d == nil {
-		d = held
-	}
+	d := cmp.Or(attached, held)
 	switch {
 	case d == nil:
 		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d, which is not stored", p.code, h.TrustList.Number)
-	case brought != nil && (d.Province != p.code || d.Session != h.Session):
+	case attached != nil && (d.Province != p.code || d.Session != h.Session):
 		return nil, trust.Refuse(trust.WrongSession, "trust list of %s in session %d, want of %s in %d", d.Province, d.Session, p.code, h.Session)
-	case brought == nil && d.Digest != h.TrustList.Digest:
+	case attached == nil && d.Digest != h.TrustList.Digest:
 		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), the stored one is %d", p.code, h.TrustList.Number, h.TrustList.Digest.Short(), d.Number)
 	case d.Digest != h.TrustList.Digest:
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", p.code, d.Digest.Short(), h.TrustList.Digest.Short())

@@ -52,8 +52,8 @@ func TestBadBatches(t *testing.T) {
 		{"the second event says the same of the same", events(func(e []Event) { e[1].Handle = handle }), 422, "contradiction", "events 0 and 1"},
 		{"the second event links to nowhere", events(func(e []Event) { e[1].Predecessor = &Link{Province: "330000", Subject: trust.Subject{1}} }), 400, "malformed", "event 1"},
 		{"the second event corrects what is to come", events(func(e []Event) { e[1].Corrects = &Position{Position: 1 << 40} }), 400, "malformed", ""},
-		{"the second event is about a seal", events(func(e []Event) { e[1].Kind = "seal" }), 400, "malformed", "kind seal is not taken"},
-		{"signed: the second event is about a seal", signed(func(b *statuslog.Batch) { b.Events[1].Kind = statuslog.KindSeal }), 400, "malformed", "event 1: kind seal is not taken"},
+		{"the second event is about a seal", events(func(e []Event) { e[1].Kind = "seal" }), 400, "malformed", "kind seal is not accepted"},
+		{"signed: the second event is about a seal", signed(func(b *statuslog.Batch) { b.Events[1].Kind = statuslog.KindSeal }), 400, "malformed", "event 1: kind seal is not accepted"},
 		{"the second event ended before it began", events(func(e []Event) { e[1].Expires = -2208988800 }), 400, "malformed", "event 1: expires is not after effective"},
 		{"signed: the second event ends as it begins", signed(func(b *statuslog.Batch) { b.Events[1].Expires = b.Events[1].Effective }), 400, "malformed", "event 1: expires is not after effective"},
 		{"signed: the second event is of the year 1", signed(func(b *statuslog.Batch) { b.Events[1].Effective = -62135596800 }), 400, "malformed", "event 1: effective is before 1970-01-02"},
@@ -64,7 +64,7 @@ func TestBadBatches(t *testing.T) {
 		{"another authority's", signed(func(b *statuslog.Batch) { b.Authority = w.operated.Authority }), 403, "forbidden", ""},
 		{"one number too far", signed(func(b *statuslog.Batch) { b.Number++ }), 409, "wrong-number", ""},
 		{"one number too low", signed(func(b *statuslog.Batch) { b.Number = max(number, 2) - 1 }), 409, "wrong-number", ""},
-		{"as if the operator had signed", signed(func(b *statuslog.Batch) { b.Operator = true }), 403, "unknown-key", "the cluster alone"},
+		{"as if the operator had signed", signed(func(b *statuslog.Batch) { b.Operator = true }), 403, "unknown-key", "only the cluster"},
 	} {
 		if c.name == "one number too low" && number == 1 {
 			continue // there is none below 1

@@ -11,7 +11,7 @@ import (
 )
 
 // The compact form restores the envelope byte for byte, including signatures.
-func TestCompactStandsForTheEnvelope(t *testing.T) {
+func TestCompactRoundTrip(t *testing.T) {
 	twice := must(dsse.Parse(must(first().Sign(keys()[0])), head.MaxBytes))
 	if err := twice.Sign(keys()[1]); err != nil {
 		t.Fatal(err)
@@ -37,7 +37,7 @@ func TestCompactStandsForTheEnvelope(t *testing.T) {
 }
 
 // An envelope with another program's formatting is sent unchanged, so its signature stays valid.
-func TestCompactOfAnotherWriting(t *testing.T) {
+func TestCompactKeepsForeignFormatting(t *testing.T) {
 	payload := string(must(first().Payload()))
 	other := dsse.New(head.PayloadType, []byte(strings.Replace(payload, `,"province"`, `, "province"`, 1)))
 	if err := other.Sign(keys()[0]); err != nil {

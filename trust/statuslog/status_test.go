@@ -84,7 +84,7 @@ func TestKindWords(t *testing.T) {
 	_, err := ParseKind("Credential")
 	checkRefusal(t, "ParseKind(Credential)", err, trust.Malformed, "kind")
 	_, err = ParseKind("seal")
-	checkRefusal(t, "ParseKind(seal)", err, trust.Malformed, "not taken")
+	checkRefusal(t, "ParseKind(seal)", err, trust.Malformed, "not accepted")
 }
 
 func TestStatusInJSON(t *testing.T) {

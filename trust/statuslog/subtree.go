@@ -5,8 +5,9 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/transparency-dev/merkle/compact"
+
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm3"
 )
 
 // A Node is the root of the perfect subtree with the 2^Level leaves from Index·2^Level on. It never changes.
@@ -83,11 +84,11 @@ func SubtreePath(level uint, index, size uint64, nodes Nodes) ([]trust.Digest, e
 	}
 	var path []trust.Digest
 	for _, step := range climb(level, index, size) {
-		hash, err := rangeRoot(step.start, step.end, nodes)
+		sibling, err := nodes.Tree(step.start, step.end)
 		if err != nil {
 			return nil, err
 		}
-		path = append(path, hash)
+		path = append(path, sibling.Root())
 	}
 	return path, nil
 }
@@ -126,30 +127,28 @@ func climb(level uint, index, size uint64) []step {
 	return steps
 }
 
-// rangeRoot returns the root of the leaves at [start, end). start must be aligned to a power of two that is at least their number.
-func rangeRoot(start, end uint64, nodes Nodes) (trust.Digest, error) {
-	var parts []trust.Digest
-	for at := start; at < end; {
-		level := uint(bits.Len64(end-at) - 1)
-		hash, err := nodes(level, at>>level)
+// Tree returns the tree of the leaves at [start, end). start must be aligned to a power of two that is at least their number.
+func (nodes Nodes) Tree(start, end uint64) (*Tree, error) {
+	var hashes [][]byte
+	for _, id := range compact.RangeNodes(start, end, nil) {
+		hash, err := nodes(id.Level, id.Index)
 		if err != nil {
-			return trust.Digest{}, err
+			return nil, err
 		}
-		parts = append(parts, hash)
-		at += 1 << level
+		hashes = append(hashes, hash[:])
 	}
-	root := parts[len(parts)-1]
-	for i := len(parts) - 2; i >= 0; i-- {
-		root = NodeHash(parts[i], root)
+	edge, err := ranges.NewRange(0, end-start, hashes)
+	if err != nil {
+		return nil, fmt.Errorf("building the tree of leaves %d to %d: %w", start, end, err)
 	}
-	return root, nil
+	return &Tree{edge: edge}, nil
 }
 
 // perfectRoot returns the root over leaves whose number is a power of two.
 func perfectRoot(leaves [][]byte) trust.Digest {
 	level := make([]trust.Digest, len(leaves))
 	for i, leaf := range leaves {
-		level[i] = sm3.Sum(leafPrefix, leaf)
+		level[i] = LeafHash(leaf)
 	}
 	for len(level) > 1 {
 		for i := range len(level) / 2 {
@@ -158,27 +157,4 @@ func perfectRoot(leaves [][]byte) trust.Digest {
 		level = level[:len(level)/2]
 	}
 	return level[0]
-}
-
-// TreeOf builds the tree of size leaves from the roots of its perfect subtrees. It requires one root per set bit of size, left to
-// right.
-func TreeOf(size uint64, roots []Node) (*Tree, error) {
-	hashes := make([][]byte, len(roots))
-	at := uint64(0)
-	for i := range roots {
-		n := &roots[i]
-		if at >= size || n.Start() != at || n.Level != uint(bits.Len64(size-at)-1) {
-			return nil, fmt.Errorf("making the tree of %d leaves: subtree %d of level %d follows leaf %d", size, n.Index, n.Level, at)
-		}
-		hashes[i] = n.Hash[:]
-		at += 1 << n.Level
-	}
-	if at != size {
-		return nil, fmt.Errorf("making the tree of %d leaves: subtrees reach to %d", size, at)
-	}
-	edge, err := ranges.NewRange(0, size, hashes)
-	if err != nil {
-		return nil, fmt.Errorf("making the tree of %d leaves: %w", size, err)
-	}
-	return &Tree{edge: edge}, nil
 }

@@ -81,7 +81,7 @@ func TestTreeKnownAnswers(t *testing.T) {
 	}
 }
 
-func TestCloneGrowsApart(t *testing.T) {
+func TestCloneIsIndependent(t *testing.T) {
 	leaves := leavesUpTo(40)
 	for n := range 33 {
 		base := NewTree()
