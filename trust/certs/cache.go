@@ -6,33 +6,31 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// maxChecks is how many results a Checks holds: about 300 KiB.
+// maxCached is the capacity of a SignatureCache in entries, about 300 KiB.
 const maxCached = 2048
 
-// Checks remembers signatures that held: of certificates by their issuers, of seals by their makers. The same ones come with
-// every credential of an issuer.
+// A SignatureCache caches valid signatures on certificates and seals, which recur in every credential of an issuer.
 //
-// What is remembered is that these bytes are signed by this key, which no list and no status can change; dates, standing,
-// revocation and whose key it is are judged anew each time. It is kept all the same no longer than the trust list that it was
-// needed under (see registry.Province), so that nothing outlives what brought it in. Signatures that do not hold are not
-// remembered: anybody can make those, without end. When it is full the oldest result goes.
+// An entry records only that a key signed certain bytes, which no trust list or status can change. Callers check dates, grants,
+// revocation and key ownership every time. Even so, a cache is discarded with its trust list (see registry.Province). Invalid
+// signatures are not cached, because anyone can create any number of them. A full cache evicts its oldest entry.
 //
-// The zero Checks and nil are ready for use; nil remembers nothing. It may be used by many goroutines at once.
+// The zero value is ready to use, and a nil cache stores nothing. It is safe for concurrent use.
 type SignatureCache struct {
 	mu    sync.Mutex
 	known map[cacheKey]bool
-	order []cacheKey // of known, a ring once it is full
-	next  int        // the place in order of the oldest
+	order []cacheKey // insertion order; a ring buffer once full
+	next  int        // index of the oldest entry in order
 }
 
-// A check says that what has this digest is signed by the key with this id.
+// A cacheKey identifies a signed object and the key that signed it.
 type cacheKey struct {
 	kind   signedKind
-	digest [32]byte // a digest that binds message and signature
+	digest [32]byte // covers message and signature
 	key    trust.KeyID
 }
 
-// A checkKind keeps a certificate from passing for a seal.
+// A signedKind separates certificates from seals in the cache.
 type signedKind byte
 
 const (
@@ -40,8 +38,8 @@ const (
 	kindSeal
 )
 
-// Seal reports whether a seal is signed by the maker's key: verify is asked unless the answer is known to be yes. digest is of
-// the seal's whole DER, under any hash that cannot be made to collide, always the same one.
+// Seal reports whether the maker's key signed a seal. It calls verify unless a success is cached. digest must cover the seal's entire
+// DER, always with the same collision-resistant hash.
 func (k *SignatureCache) Seal(digest [32]byte, maker *Certificate, verify func() bool) bool {
 	return k.once(cacheKey{kindSeal, digest, maker.keyID}, verify)
 }

@@ -14,15 +14,15 @@ import (
 	"github.com/hutong-project/hutong/trust/der"
 )
 
-// A Name is what an X.509 name says, whatever kinds of strings it is written in: two names say the same exactly where their
-// Names are equal. It is the name's DER written anew (docs/formats/certificates.md): strings as UTF8String, ASCII letters in lower
-// case, blanks at the ends dropped and others single. No table of Unicode plays a part, so every build gives the same.
+// A Name is an X.509 name in canonical DER (docs/formats/certificates.md), so equivalent names compare equal. Strings become
+// UTF8String, ASCII letters become lower case, and whitespace is trimmed and collapsed. No Unicode tables are used, so all builds
+// agree.
 type Name string
 
-// emptyName names nobody.
+// emptyName never matches an issuer.
 const emptyName Name = "\x30\x00"
 
-// NameOf returns what a name in DER says. One that is malformed says itself.
+// NameOf returns the canonical form of a DER name. It returns a malformed name unchanged.
 func NameOf(raw []byte) Name {
 	parts, ok := canonicalRDNs(raw, foldedText)
 	if !ok {
@@ -31,8 +31,8 @@ func NameOf(raw []byte) Name {
 	return Name(der.Sequence(parts...))
 }
 
-// SameName reports whether two names in DER have the same parts, whatever their order, also where one of them is in GB 18030. Certificates
-// compare by their Names; this is for structures in which somebody wrote a name anew.
+// SameName reports whether two DER names have the same RDNs in any order, even if one uses GB 18030. It is for structures that
+// re-encode a name. Certificates are compared by Name.
 func SameName(a, b []byte) bool {
 	ours, ok := canonicalRDNs(a, anyText)
 	theirs, ok2 := canonicalRDNs(b, anyText)
@@ -41,7 +41,7 @@ func SameName(a, b []byte) bool {
 	return ok && ok2 && len(ours) > 0 && slices.EqualFunc(ours, theirs, bytes.Equal)
 }
 
-// contentOf returns the relative names, each written anew, in the order of the name. Empty ones, which occur, are passed over.
+// canonicalRDNs returns the re-encoded relative distinguished names in order. It skips empty ones, which occur in practice.
 func canonicalRDNs(raw []byte, read stringDecoder) (parts [][]byte, ok bool) {
 	input := cryptobyte.String(raw)
 	var list cryptobyte.String
@@ -65,7 +65,7 @@ func canonicalRDNs(raw []byte, read stringDecoder) (parts [][]byte, ok bool) {
 	return parts, true
 }
 
-// partContent writes one relative name anew. Its attributes are in the order of their new bytes, as DER has it.
+// canonicalRDN re-encodes one RDN and sorts its attributes by their new encoding, as DER requires.
 func canonicalRDN(set cryptobyte.String, read stringDecoder) (raw []byte, ok bool) {
 	var attributes [][]byte
 	for !set.Empty() {
@@ -91,7 +91,7 @@ func canonicalRDN(set cryptobyte.String, read stringDecoder) (raw []byte, ok boo
 	return der.Set(attributes...), true
 }
 
-// The kinds of strings that golang.org/x/crypto/cryptobyte has no names for.
+// String types that cryptobyte does not define.
 const (
 	numericString   asn1.Tag = 18
 	visibleString   asn1.Tag = 26
@@ -99,16 +99,16 @@ const (
 	bmpString       asn1.Tag = 30
 )
 
-// A reader returns a string of a name in UTF-8; ok is false for what it does not read.
+// A stringDecoder converts an attribute value to UTF-8. It reports false if it cannot.
 type stringDecoder func(tag asn1.Tag, value []byte) (utf []byte, ok bool)
 
-// foldedText is how certificates and CRLs compare strings.
+// foldedText is the stringDecoder for names in certificates and CRLs.
 func foldedText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 	utf, ok = text(tag, value)
 	return fold(utf), ok
 }
 
-// anyText is text, and reads GB 18030 where a string is not in UTF-8.
+// anyText is like text, but falls back to GB 18030.
 func anyText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 	if utf, ok = text(tag, value); ok || !slices.Contains(stringTypes, tag) || tag == bmpString {
 		return utf, ok
@@ -117,7 +117,7 @@ func anyText(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 	return []byte(decoded), ok
 }
 
-// text returns a string of any kind in UTF-8; ok is false for what is no string, or is in an encoding that its kind does not say.
+// text converts a string of any ASN.1 type to UTF-8. It reports false for other types and for invalid encodings.
 func text(tag asn1.Tag, value []byte) (utf []byte, ok bool) {
 	switch tag {
 	case asn1.UTF8String, asn1.PrintableString, asn1.T61String, asn1.IA5String, numericString, visibleString:
@@ -154,8 +154,8 @@ func fromUTF16(value []byte) (utf []byte, ok bool) {
 	return utf, len(value) == 0
 }
 
-// fold brings ASCII letters to lower case, drops blanks at both ends and leaves one of several in a row. A blank is U+0020 or one
-// of U+0009 to U+000D. All other characters stay as they are.
+// fold lower-cases ASCII letters, trims whitespace and collapses each inner run to one space. Whitespace is U+0020 and U+0009 to
+// U+000D.
 func fold(text []byte) []byte {
 	folded := make([]byte, 0, len(text))
 	blank := false

@@ -12,52 +12,51 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// MaxCRLSize is the largest CRL that is read, in bytes of DER: about 900,000 entries with a reason each.
+// MaxCRLSize is the maximum size of a DER CRL in bytes. It allows about 900,000 entries with reason codes.
 const MaxCRLSize = 32 << 20
 
-// A CRL is one certificate revocation list of one CA (RFC 5280, section 5). Its fields are for reading only. It does not change after ParseCRL and may be used by many goroutines at once.
+// A CRL is a CA's certificate revocation list (RFC 5280, section 5). It is read-only and safe for concurrent use.
 type CRL struct {
 	Raw       []byte // the whole DER
 	RawIssuer []byte // DER of the issuer's name
 
-	// IssuerText is for people: RFC 4514 order, nothing unprintable.
+	// IssuerText is for display: RFC 4514 order, printable characters only.
 	IssuerText string
 
-	// Part says of which part of the CA's certificates the list is: its issuingDistributionPoint, as carried. Nil: of all.
+	// Part is the raw issuingDistributionPoint of a partitioned CRL. It is nil if the CRL covers all of the CA's certificates.
 	Part []byte
 
-	// Number is the CRL number in decimal digits without leading zeros, "" where there is none.
+	// Number is the decimal CRL number without leading zeros, or "" if absent.
 	Number string
 
-	ThisUpdate     trust.Time // when the CA made it
-	NextUpdate     trust.Time // until when the CA makes the next one; always there, and later than ThisUpdate
-	AuthorityKeyID []byte     // nil where absent
-	Len            int        // how many certificates are in it
+	ThisUpdate     trust.Time // when the CA issued the CRL
+	NextUpdate     trust.Time // when the next CRL is due; always after ThisUpdate
+	AuthorityKeyID []byte     // nil if absent
+	Len            int        // number of distinct certificates
 
-	// Defects are departures from the standard that change nothing of what is said, in words for an operator.
+	// Defects describes, for operators, deviations from the standard that do not affect the meaning.
 	Defects []string
 
 	envelope
 	entries  cryptobyte.String        // content of revokedCertificates
-	repeated map[string]*RevokedEntry // what the entries say together that are for one serial number, by its DER
+	repeated map[string]*RevokedEntry // merged entries for duplicate serial numbers, by SerialDER
 	content  trust.Digest
 	issuer   Name
 }
 
-// Issuer returns what the issuer's name says.
+// Issuer returns the canonical issuer name.
 func (c *CRL) Issuer() Name { return c.issuer }
 
-// Content returns the SM3 of what the CA signed. Signed anew, which gives other bytes with SM2, a list stays the same.
+// Content returns the SM3 of the signed part. It stays the same if the CA signs the CRL again, although SM2 signatures are randomized.
 func (c *CRL) Content() trust.Digest { return c.content }
 
-// ParseCRL reads one CRL in DER. What it refuses is a *trust.Refusal: TooLarge before anything is read, Malformed for all
-// else, the detail naming the member.
+// ParseCRL parses a DER CRL. The error is a *trust.Refusal: TooLarge before parsing, or Malformed with the name of the field.
 //
-// A list of one CA's own certificates is taken, of all or of a part of them: a delta CRL and an indirect one are refused by
-// name, as is every other critical extension. A next update is required; a number is not, as some CAs write none. Of several
-// entries for one serial number the worst is made.
+// It accepts full and partitioned CRLs for a CA's own certificates. It rejects delta CRLs, indirect CRLs and unknown critical
+// extensions. nextUpdate is required. The CRL number is optional, because some CAs omit it. Duplicate entries are merged into the most
+// severe one.
 //
-// The CRL keeps der, which must not change any more. What is needed beside it is eight bytes an entry, while it is read.
+// The CRL retains der, which the caller must not modify. Parsing temporarily needs eight more bytes per entry.
 func ParseCRL(der []byte) (*CRL, error) {
 	if len(der) > MaxCRLSize {
 		return nil, trust.Refuse(trust.TooLarge, "CRL of %d bytes, want at most %d", len(der), MaxCRLSize)
@@ -81,7 +80,7 @@ func parseCRL(der []byte) (*CRL, error) {
 	return c, nil
 }
 
-// checkWhole tells a list that broke off, and one with something behind it, from one that is malformed.
+// checkLength gives specific errors for truncated CRLs and for trailing bytes.
 func checkLength(der []byte) error {
 	if len(der) < 2 || der[0] != 0x30 {
 		return errors.New("no SEQUENCE at the start")
@@ -99,7 +98,7 @@ func checkLength(der []byte) error {
 	}
 	switch have := len(der) - header; {
 	case have < length:
-		return fmt.Errorf("it is cut off: %d bytes are announced, %d are there", length, have)
+		return fmt.Errorf("truncated: the header declares %d bytes, got %d", length, have)
 	case have > length:
 		return fmt.Errorf("%d bytes after its end", have-length)
 	}
@@ -107,7 +106,7 @@ func checkLength(der []byte) error {
 }
 
 func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error) {
-	version := 1 // that of version 2
+	version := 1 // encodes version 2
 	if !tbs.ReadASN1(&tbs, asn1.SEQUENCE) {
 		return nil, errors.New("malformed tbsCertList")
 	}
@@ -134,10 +133,10 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 			return nil, errors.New("malformed revokedCertificates")
 		}
 		if c.entries.Empty() {
-			c.Defects = append(c.Defects, "revokedCertificates is there and empty")
+			c.Defects = append(c.Defects, "revokedCertificates is present but empty")
 		}
 	}
-	// Extensions come before the entries are looked at: what the list is not complete by is said first.
+	// Read the extensions before the entries, so that a delta or indirect CRL is reported as such.
 	if first && !tbs.Empty() {
 		return nil, errors.New("extensions in a list of version 1")
 	}
@@ -161,18 +160,17 @@ func (c *CRL) readTimes(tbs *cryptobyte.String) (err error) {
 		return fmt.Errorf("reading nextUpdate: %w", err)
 	}
 	if c.ThisUpdate <= 0 || c.NextUpdate <= c.ThisUpdate {
-		return fmt.Errorf("nextUpdate %s is not after thisUpdate %s, or that is not after 1970", c.NextUpdate, c.ThisUpdate)
+		return fmt.Errorf("nextUpdate %s is not after thisUpdate %s, or thisUpdate is not after 1970", c.NextUpdate, c.ThisUpdate)
 	}
 	return nil
 }
 
-// ErrNotCRLSigner is returned when the supposed issuer may not sign CRLs: its keyUsage extension lacks cRLSign, or it has none
-// and is no CA. Some CAs have a certificate under their name for the key of their lists alone.
+// ErrNotCRLSigner is returned when the issuer may not sign CRLs. An issuer with keyUsage needs cRLSign, and one without must be a CA.
+// Some CAs sign CRLs with a separate key that has a non-CA certificate.
 var ErrNotCRLSigner = errors.New("issuer may not sign CRLs")
 
-// CheckSignatureFrom returns nil if ca made c: its subject is the issuer that c names, it may
-// sign CRLs, and c's signature verifies under its key. The errors are ErrIssuerName, ErrNotCRLSigner,
-// ErrCriticalExtension and ErrSignature. Time and revocation are not looked at.
+// CheckSignatureFrom checks that ca is the CRL's named issuer, may sign CRLs, and made the signature. It does not check time or
+// revocation. The errors are ErrIssuerName, ErrNotCRLSigner, ErrCriticalExtension and ErrSignature.
 func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 	if c.Issuer() != ca.subject {
 		return ErrIssuerName
@@ -190,7 +188,7 @@ func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 		return nil
 	}
 	if rs, _ := sm2sig.Normalize(c.signature); ca.key.sm2.SignedWithoutID(c.rawTBS, rs) {
-		return fmt.Errorf("%w under the user id 1234567812345678, but under an empty one: the CA has to name that id when it signs (OpenSSL: -sigopt distid:1234567812345678)", ErrSignature)
+		return fmt.Errorf("%w: the CA signed with an empty user ID and must use 1234567812345678 (OpenSSL: -sigopt distid:1234567812345678)", ErrSignature)
 	}
 	return ErrSignature
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Reason is why a certificate stands in a CRL (CRLReason of RFC 5280, section 5.3.1), by its number there.
+// A Reason is a CRLReason code (RFC 5280, section 5.3.1).
 type Reason uint8
 
-// The reasons.
+// Revocation reasons.
 const (
-	Unspecified          Reason = 0 // also where the CA names none
+	Unspecified          Reason = 0 // also used if the CA gives no reason
 	KeyCompromise        Reason = 1
 	CACompromise         Reason = 2
 	AffiliationChanged   Reason = 3
@@ -47,14 +47,14 @@ func (r Reason) String() string {
 
 // A RevokedEntry is one entry of a CRL.
 type RevokedEntry struct {
-	SerialDER []byte     // DER INTEGER with tag and length, in the shortest form, as Certificate.SerialDER; not to be changed
+	SerialDER []byte     // normalized like Certificate.SerialDER; read-only
 	Revoked   trust.Time // revocationDate
 	Reason    Reason
-	Invalid   trust.Time // invalidityDate, from when on the key may have been another's; zero where absent
+	Invalid   trust.Time // invalidityDate: when the key may have been compromised; zero if absent
 }
 
-// Entries goes through the entries in their order, without holding more than one. Each serial number comes once: of several entries
-// for one the worst is made, at the place of the first.
+// Entries iterates over the entries in order, parsing one at a time. Duplicates of a serial number are merged into the most severe
+// entry, which appears at the position of the first.
 func (c *CRL) Entries() iter.Seq[RevokedEntry] {
 	return func(yield func(RevokedEntry) bool) {
 		given := map[string]bool{}
@@ -72,20 +72,20 @@ func (c *CRL) Entries() iter.Seq[RevokedEntry] {
 	}
 }
 
-// carried goes through the entries as they stand in the list.
+// rawEntries iterates over the entries without merging duplicates.
 func (c *CRL) rawEntries() iter.Seq[RevokedEntry] {
 	return func(yield func(RevokedEntry) bool) {
 		rest := c.entries
 		for !rest.Empty() {
 			e, _, err := readEntry(&rest)
-			if err != nil || !yield(e) { // ParseCRL has read all of them: there is no error
+			if err != nil || !yield(e) { // cannot fail: ParseCRL checked every entry
 				return
 			}
 		}
 	}
 }
 
-// entryDefects are the departures of one entry, as a set.
+// entryDefects is a bit set of an entry's defects.
 type entryDefects uint8
 
 const (
@@ -97,13 +97,13 @@ const (
 
 var entryDefectTexts = []string{
 	"serial number is not in its shortest form", "serial number is negative or zero",
-	"reason is none of the standard's, read as unspecified", "removeFromCRL in a complete CRL",
+	"unknown reason code, read as unspecified", "removeFromCRL in a complete CRL",
 }
 
-// checkEntries reads every entry once, counts them and finds serial numbers that stand twice.
+// checkEntries validates and counts the entries and merges duplicates.
 func (c *CRL) checkEntries() error {
 	seed := maphash.MakeSeed()
-	var sums []uint64 // of the serial numbers
+	var sums []uint64 // hashes of the serial numbers
 	counts := make([]int, len(entryDefectTexts))
 	late := 0
 	rest := c.entries
@@ -132,10 +132,10 @@ func (c *CRL) checkEntries() error {
 	return c.mergeRepeated(seed, sums)
 }
 
-// maxRepeated is how many serial numbers of a list may stand twice. CAs that write one so for each change of its state do it rarely.
+// maxRepeated limits the duplicate serial numbers in a CRL. Some CAs add an entry for each status change, but such changes are rare.
 const maxRepeated = 1000
 
-// mergeRepeated makes one entry of those that a list has for one serial number. Only those whose sums meet are compared themselves.
+// mergeRepeated merges entries with the same serial number. It compares only entries whose hashes collide.
 func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
 	slices.Sort(sums)
 	met := map[uint64]bool{}
@@ -148,7 +148,7 @@ func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
 	case len(met) == 0:
 		return nil
 	case len(met) > maxRepeated:
-		return fmt.Errorf("%d serial numbers stand twice, want at most %d", len(met), maxRepeated)
+		return fmt.Errorf("%d serial numbers appear twice, want at most %d", len(met), maxRepeated)
 	}
 	seen := map[string]*RevokedEntry{}
 	c.repeated = map[string]*RevokedEntry{}
@@ -166,12 +166,12 @@ func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
 		seen[serial] = &e
 	}
 	if len(c.repeated) > 0 {
-		c.Defects = append(c.Defects, fmt.Sprintf("%d serial numbers stand twice: the worst that is said of each counts", len(c.repeated)))
+		c.Defects = append(c.Defects, fmt.Sprintf("%d serial numbers appear twice: the most severe entry applies", len(c.repeated)))
 	}
 	return nil
 }
 
-// worsen takes from another entry for the same certificate what is worse: earlier dates, and the graver reason.
+// merge combines two entries for one certificate, keeping the earlier dates and the more severe reason.
 func (e *RevokedEntry) merge(other *RevokedEntry) {
 	e.Revoked = min(e.Revoked, other.Revoked)
 	if e.Invalid.IsZero() || !other.Invalid.IsZero() && other.Invalid < e.Invalid {
@@ -182,7 +182,7 @@ func (e *RevokedEntry) merge(other *RevokedEntry) {
 	}
 }
 
-// gravity orders reasons by what they mean for who relies on the certificate.
+// severity ranks reasons by their risk to a relying party.
 func (r Reason) severity() int {
 	switch r {
 	case RemoveFromCRL:
@@ -191,7 +191,7 @@ func (r Reason) severity() int {
 		return 1
 	case AffiliationChanged, Superseded, CessationOfOperation, PrivilegeWithdrawn:
 		return 2
-	case Unspecified: // it can be any
+	case Unspecified: // could be any reason
 		return 3
 	}
 	return 4
@@ -248,7 +248,7 @@ func (e *RevokedEntry) readExtension(id string, critical bool, value cryptobyte.
 	return nil
 }
 
-// readEntrySerial takes the whole element and brings it to its shortest form, copying only where it is not.
+// readEntrySerial normalizes an INTEGER element to its minimal encoding. It copies only if the encoding changes.
 func readEntrySerial(element cryptobyte.String) (der []byte, defects entryDefects, err error) {
 	whole := []byte(element)
 	var serial cryptobyte.String
@@ -265,7 +265,7 @@ func readEntrySerial(element cryptobyte.String) (der []byte, defects entryDefect
 	return append([]byte{byte(asn1.INTEGER), byte(len(shortest))}, shortest...), defects | serialNotShortest, nil
 }
 
-// shortestInteger strips what the content of a DER INTEGER has too much in front.
+// shortestInteger strips redundant leading bytes from the content of an INTEGER.
 func shortestInteger(content []byte) []byte {
 	for len(content) > 1 && (content[0] == 0 && content[1] < 0x80 || content[0] == 0xff && content[1] >= 0x80) {
 		content = content[1:]

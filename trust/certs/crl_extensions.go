@@ -10,7 +10,7 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// The extensions of a CRL and of its entries that are read (RFC 5280, sections 5.2 and 5.3).
+// Recognized CRL and entry extensions (RFC 5280, sections 5.2 and 5.3).
 const (
 	oidIssuerAltName     = "2.5.29.18"
 	oidCRLNumber         = "2.5.29.20"
@@ -24,7 +24,7 @@ const (
 	maxEntryExtensions   = 16
 )
 
-// readExtensions reads crlExtensions; tbs holds what follows the entries.
+// readExtensions reads crlExtensions from the part of tbs after the entries.
 func (c *CRL) readExtensions(tbs cryptobyte.String) error {
 	var raw, list cryptobyte.String
 	var present bool
@@ -40,7 +40,7 @@ func (c *CRL) readExtensions(tbs cryptobyte.String) error {
 		}
 	}
 	if c.Number == "" {
-		c.Defects = append(c.Defects, "no CRL number: order can be told by thisUpdate alone")
+		c.Defects = append(c.Defects, "no CRL number: CRLs are ordered by thisUpdate only")
 	}
 	if c.AuthorityKeyID == nil {
 		c.Defects = append(c.Defects, "no authority key identifier")
@@ -68,7 +68,7 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 		}
 		c.AuthorityKeyID = bytes.Clone(keyID)
 	case oidFreshestCRL:
-		c.Defects = append(c.Defects, "names delta CRLs (freshestCRL), which are not taken")
+		c.Defects = append(c.Defects, "names delta CRLs (freshestCRL), which are not supported")
 	case oidIssuerAltName:
 	default:
 		if critical {
@@ -78,9 +78,8 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 	return nil
 }
 
-// readPart reads issuingDistributionPoint (RFC 5280, 5.2.5): a distribution point, certificates of users or of CAs only, some
-// reasons only. A list of other CAs' certificates, or of attribute certificates, speaks of things that no serial number here
-// names.
+// readPart reads issuingDistributionPoint (RFC 5280, 5.2.5). It accepts partitions by distribution point, certificate type or reason.
+// It rejects indirect and attribute-certificate CRLs, whose serial numbers do not identify this CA's certificates.
 func (c *CRL) readPart(value cryptobyte.String) error {
 	c.Part = bytes.Clone(value)
 	var point cryptobyte.String

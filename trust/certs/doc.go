@@ -1,15 +1,12 @@
-// Package certs reads X.509 certificates as Chinese and partner authorities really make them, verifies signatures
-// with the keys in them, builds paths to what is trusted, reads and verifies CRLs, and makes certificates and CRLs for
-// tools and tests. It is the one place that has rules about chains of certificates: docs/formats/certificates.md has them in words.
+// Package certs parses the X.509 certificates and CRLs that Chinese and partner CAs issue in practice, verifies signatures, and builds
+// certification paths. It also creates certificates and CRLs for tools and tests. All chain rules of the project are implemented here
+// and described in docs/formats/certificates.md.
 //
-// It promises that every field of a Certificate and a CRL is taken from the bytes that the issuer signed, that two readers of
-// one certificate see the same fields, that a key is used only with the algorithm that fits it, and that building a
-// path is bounded work whatever certificates are thrown in. A Certificate does not change after Parse and may be
-// used by many goroutines at once.
+// Every field of a Certificate or CRL comes from the signed bytes, and parsing is deterministic. A key is used only with its own
+// algorithm. Path building does bounded work for any input. A Certificate is immutable and safe for concurrent use.
 //
-// It does not judge revocation (the status log knows) or what an authority may issue (the trust list knows). It fetches nothing.
+// The package fetches nothing. The status log decides revocation, and the trust list decides what an authority may issue.
 //
-// Implemented: RFC 5280 in part, GM/T 0015 and GB/T 20518 profile with SM2-with-SM3 (1.2.156.10197.1.501) under the
-// default user id, ECDSA and RSA for partner authorities. Name constraints and policy constraints are not
-// implemented: a path through a certificate with the first, or with the second as critical, is refused.
+// It implements parts of RFC 5280 and the GM/T 0015 and GB/T 20518 profile, with SM2-with-SM3 (1.2.156.10197.1.501, default user ID),
+// and ECDSA and RSA for partners. It rejects paths with name constraints or critical policy constraints, which it does not implement.
 package certs

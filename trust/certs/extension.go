@@ -11,12 +11,12 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// The extensions that are read.
+// Recognized extensions.
 const (
 	oidSubjectKeyID      = "2.5.29.14"
 	oidKeyUsage          = "2.5.29.15"
 	oidSubjectAltName    = "2.5.29.17"
-	oidNameConstraints   = "2.5.29.30" // whoever writes them wants them kept, critical or not
+	oidNameConstraints   = "2.5.29.30" // always treated as critical
 	oidBasicConstraints  = "2.5.29.19"
 	oidCertPolicies      = "2.5.29.32"
 	oidAuthorityKeyID    = "2.5.29.35"
@@ -27,8 +27,8 @@ const (
 	maxExtendedKeyUsages = 32
 )
 
-// Critical extensions that need nothing more than to be known: alternative names are never matched here, policies
-// are not demanded, and extended key usage is judged whether it is critical or not.
+// harmlessCritical lists extensions that need no extra handling when critical. This package never matches alternative names, requires
+// no policies, and always checks extended key usage.
 var harmlessCritical = map[string]bool{oidSubjectAltName: true, oidCertPolicies: true, oidExtendedKeyUsage: true,
 	oidSubjectKeyID: true, oidAuthorityKeyID: true, oidOrganizationCode: true}
 
@@ -40,10 +40,10 @@ func (c *Certificate) readExtensions(raw cryptobyte.String) error {
 	return eachExtension(list, maxExtensions, c.readExtension)
 }
 
-// eachExtension reads a list of at most limit extensions, each of which stands once.
+// eachExtension calls read for each of at most limit extensions. It rejects duplicates.
 func eachExtension(list cryptobyte.String, limit int, read func(id string, critical bool, value cryptobyte.String) error) error {
-	var room [8]string // enough for all real ones without allocating
-	seen := room[:0]
+	var buf [8]string // avoids an allocation for typical input
+	seen := buf[:0]
 	for !list.Empty() {
 		var extension, value cryptobyte.String
 		var oid stdasn1.ObjectIdentifier
@@ -59,7 +59,7 @@ func eachExtension(list cryptobyte.String, limit int, read func(id string, criti
 		}
 		id := oid.String()
 		if slices.Contains(seen, id) {
-			return fmt.Errorf("extension %s stands twice", id)
+			return fmt.Errorf("extension %s appears twice", id)
 		}
 		if seen = append(seen, id); len(seen) > limit {
 			return fmt.Errorf("more than %d extensions", limit)
@@ -113,7 +113,7 @@ func (c *Certificate) readBasicConstraints(value cryptobyte.String) error {
 		return errors.New("malformed cA")
 	}
 	if sequence.PeekASN1Tag(asn1.INTEGER) {
-		// A limit beyond what any path can reach reads like a large one; a negative one has no meaning.
+		// A limit above MaxPathLength is harmless. A negative one is invalid.
 		if !sequence.ReadASN1Integer(&c.PathLen) || c.PathLen < 0 {
 			return errors.New("malformed pathLenConstraint")
 		}
@@ -136,7 +136,7 @@ func (c *Certificate) readKeyUsage(value cryptobyte.String) error {
 	return nil
 }
 
-// readExtendedKeyUsage leaves an extension that it cannot read without purposes, so that it allows nothing.
+// readExtendedKeyUsage records no purposes for a malformed extension, so the key may be used for nothing.
 func (c *Certificate) readExtendedKeyUsage(value cryptobyte.String) {
 	var list cryptobyte.String
 	c.ExtendedKeyUsagePresent = true
@@ -153,8 +153,8 @@ func (c *Certificate) readExtendedKeyUsage(value cryptobyte.String) {
 	}
 }
 
-// organizationCode reads the extension's value: a PrintableString, as the standard has it, UTF8String or IA5String,
-// or the bare characters, which some authorities write without a tag.
+// organizationCode parses the extension value. The standard specifies a PrintableString. Some CAs write a UTF8String, an IA5String, or
+// bare characters without a tag.
 func organizationCode(value cryptobyte.String) (string, bool) {
 	text := []byte(value)
 	for _, tag := range []asn1.Tag{asn1.PrintableString, asn1.UTF8String, asn1.IA5String} {

@@ -10,24 +10,21 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// What stands here reads files as CAs hand them out and as people save them: DER, PEM with text around it, or the base64 of DER
-// alone, each perhaps behind a mark of byte order. What is read is the same certificate or CRL in each form, so that the form
-// decides nothing.
-
-// A fileForm is how a file carries DER.
+// A fileForm is the encoding of a certificate or CRL file. It does not affect the parsed result.
 type fileForm int
 
 const (
 	formUnknown fileForm = iota
-	formDER              // also what was base64
+	formDER              // including decoded base64
 	formPEM
 )
 
-// fileContent returns the DER, or the text with PEM in it, that a file holds. A form that is not known leaves data as it is.
+// fileContent detects DER, base64 of DER, and PEM with surrounding text. Text may start with a byte order mark. It returns the DER or
+// the PEM text, or data unchanged if the form is unknown.
 func fileContent(data []byte) ([]byte, fileForm) {
 	text := bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))
 	switch {
-	case len(data) > 1 && data[0] == 0x30 && data[1] >= 0x80: // no text has this
+	case len(data) > 1 && data[0] == 0x30 && data[1] >= 0x80: // text never starts like this
 		return data, formDER
 	case bytes.Contains(text, []byte("-----BEGIN ")):
 		return text, formPEM
@@ -48,8 +45,8 @@ func ParseFile(data []byte) ([]*Certificate, error) {
 	case form == formUnknown:
 		return nil, errors.New("parsing a file with certificates: it is neither PEM, DER nor base64 of DER")
 	case isBundle(content, form):
-		return nil, errors.New("parsing a file with certificates: it is a PKCS #7 bundle (.p7b); take the certificates out first: " +
-			"openssl pkcs7 -print_certs -in FILE -out certificates.pem (with -inform DER where it is no text)")
+		return nil, errors.New("parsing a file with certificates: it is a PKCS #7 bundle (.p7b); extract the certificates first: " +
+			"openssl pkcs7 -print_certs -in FILE -out certificates.pem (add -inform DER for a binary file)")
 	case form == formPEM:
 		return ParsePEM(content)
 	}
@@ -60,7 +57,7 @@ func ParseFile(data []byte) ([]*Certificate, error) {
 	return []*Certificate{c}, nil
 }
 
-// isBundle reports whether content is a PKCS #7 message, as a .p7b is.
+// isBundle reports whether content is a PKCS #7 message, such as a .p7b file.
 func isBundle(content []byte, form fileForm) bool {
 	if form == formPEM {
 		block, _ := pem.Decode(content)
@@ -70,8 +67,7 @@ func isBundle(content []byte, form fileForm) bool {
 	return bytes.Contains(content[:min(len(content), 32)], signedData)
 }
 
-// CRLFromFile returns the DER in a file of one CRL: PEM, DER or its base64. What is none of them comes back as it is, for ParseCRL
-// to refuse.
+// CRLFromFile returns the DER of the single CRL in a PEM, DER or base64 file. It returns other data unchanged, for ParseCRL to reject.
 func CRLFromFile(data []byte) ([]byte, error) {
 	content, form := fileContent(data)
 	if form != formPEM {
@@ -80,13 +76,13 @@ func CRLFromFile(data []byte) ([]byte, error) {
 	block, rest := pem.Decode(content)
 	switch {
 	case block == nil:
-		return nil, trust.Refuse(trust.Malformed, "CRL: the PEM block is not whole")
+		return nil, trust.Refuse(trust.Malformed, "CRL: the PEM block is incomplete")
 	case block.Type != "X509 CRL":
 		return nil, trust.Refuse(trust.Malformed, "CRL: the PEM block is %.40q, want X509 CRL", block.Type)
 	case bytes.Contains(rest, []byte("-----BEGIN ")):
-		return nil, trust.Refuse(trust.Malformed, "CRL: a second PEM block after the first, want one CRL a file")
+		return nil, trust.Refuse(trust.Malformed, "CRL: a second PEM block after the first, want one CRL per file")
 	case bytes.Count(content, []byte("-----BEGIN ")) > 1:
-		return nil, trust.Refuse(trust.Malformed, "CRL: a PEM block before it is not whole")
+		return nil, trust.Refuse(trust.Malformed, "CRL: an earlier PEM block is incomplete")
 	}
 	return block.Bytes, nil
 }

@@ -5,24 +5,23 @@ import (
 	"fmt"
 )
 
-// Why a certificate may not stand where a path has it.
+// Errors about the issuer of a certificate.
 var (
 	// ErrNotCA is returned when the supposed issuer may not sign certificates: basicConstraints without cA, or a
 	// keyUsage extension without keyCertSign.
 	ErrNotCA = errors.New("issuer may not sign certificates")
-	// ErrPathLength is returned when a CA certificate allows fewer CAs below it than there are. It is an ErrNotCA, too.
-	ErrPathLength = fmt.Errorf("%w: more CAs stand below it than its path length allows", ErrNotCA)
-	// ErrSignature is returned when the signature does not verify under the issuer's key, or was made with an
-	// algorithm that is not admitted or does not fit the key.
+	// ErrPathLength is returned when a path violates a CA's path length constraint. It wraps ErrNotCA.
+	ErrPathLength = fmt.Errorf("%w: path length constraint exceeded", ErrNotCA)
+	// ErrSignature is returned when the signature is invalid, or its algorithm is unsupported or does not match the issuer's key.
 	ErrSignature = errors.New("signature does not verify under the issuer's key")
 	// ErrIssuerName is returned when the certificate names another issuer.
-	ErrIssuerName = errors.New("issuer's name is another one")
+	ErrIssuerName = errors.New("issuer name does not match")
 )
 
-// allows is what every certificate of a path must fulfil, the first one included.
+// allows checks the rules that apply to every certificate in a path, including the leaf.
 func (c *Certificate) allows(a PathOptions) error {
 	if !a.At.IsZero() && !c.InForce(a.At) {
-		return fmt.Errorf("%w at %s: it runs from %s to %s", ErrNotInForce, a.At, c.NotBefore, c.NotAfter)
+		return fmt.Errorf("%w at %s: it is valid from %s to %s", ErrNotInForce, a.At, c.NotBefore, c.NotAfter)
 	}
 	if err := c.checkCritical(); err != nil {
 		return err
@@ -30,7 +29,7 @@ func (c *Certificate) allows(a PathOptions) error {
 	return c.checkUse(a.Use)
 }
 
-// mayIssue is what a certificate above others must fulfil; below is how many CAs its path length counts.
+// mayIssue checks the rules for an issuer. below is the number of CAs that count against its path length.
 func (c *Certificate) mayIssue(below int, a PathOptions) error {
 	if !c.CA {
 		return fmt.Errorf("%w: it is not marked as a CA", ErrNotCA)
@@ -39,7 +38,7 @@ func (c *Certificate) mayIssue(below int, a PathOptions) error {
 		return fmt.Errorf("%w: its key usage lacks keyCertSign", ErrNotCA)
 	}
 	if c.PathLen >= 0 && below > c.PathLen {
-		return fmt.Errorf("%w: %d, got %d", ErrPathLength, c.PathLen, below)
+		return fmt.Errorf("%w: want at most %d CAs below it, got %d", ErrPathLength, c.PathLen, below)
 	}
 	return c.allows(a)
 }
@@ -48,8 +47,8 @@ func (c *Certificate) mayIssue(below int, a PathOptions) error {
 // such certificates.
 func (c *Certificate) selfIssued() bool { return c.issuer == c.subject }
 
-// CheckSignatureFrom returns nil if parent issued c: parent's subject is the issuer that c names, parent is a CA that may sign
-// certificates, and c's signature verifies under its key. Validity, the length of the path and revocation are not looked at.
+// CheckSignatureFrom checks that parent is the named issuer of c, may sign certificates, and made the signature. It does not check
+// validity, path length or revocation.
 func (c *Certificate) CheckSignatureFrom(parent *Certificate) error {
 	if c.issuer != parent.subject || c.issuer == emptyName {
 		return ErrIssuerName
@@ -63,9 +62,8 @@ func (c *Certificate) CheckSignatureFrom(parent *Certificate) error {
 	return nil
 }
 
-// VerifiesUnder reports whether c's signature verifies under parent's key, and nothing else: not whether parent may
-// sign certificates, nor whether it is the issuer that c names. It is for telling a forgery from a CA certificate with
-// the wrong extensions; no path is built with it.
+// VerifiesUnder reports whether c's signature verifies under parent's key. It checks neither names nor extensions, so it is not enough
+// to establish trust. It distinguishes a forgery from a CA certificate with the wrong extensions.
 func (c *Certificate) VerifiesUnder(parent *Certificate) bool {
 	return c.signatureAlg.verify(parent.key, c.rawTBS, c.signature)
 }

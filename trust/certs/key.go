@@ -13,17 +13,17 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// An Algorithm names how a credential is signed.
+// An Algorithm is a signature algorithm for credentials.
 type Algorithm string
 
-// The admitted algorithms. ES256 and PS256 are for partners.
+// Supported algorithms. ES256 and PS256 are for partners.
 const (
 	SM2   Algorithm = "SM2"   // SM2-with-SM3, default user id
-	ES256 Algorithm = "ES256" // ECDSA with SHA-256 on P-256, and on no other curve
+	ES256 Algorithm = "ES256" // ECDSA with SHA-256, P-256 only
 	PS256 Algorithm = "PS256" // RSASSA-PSS with SHA-256, salt of 32 bytes
 )
 
-// A publicKey holds at most one key; with none it verifies nothing.
+// A publicKey contains at most one key. The zero value rejects all signatures.
 type publicKey struct {
 	id  trust.KeyID // see identify
 	sm2 *sm2sig.PublicKey
@@ -31,8 +31,8 @@ type publicKey struct {
 	rsa *rsa.PublicKey
 }
 
-// identify returns the SM3 of the key in its one usual encoding, so that certificates which encode it otherwise have the same key: of the
-// keys that can be used, only those for SM2 have others. What cannot be used is identified as carried.
+// identify returns the SM3 of the key's canonical encoding. Only SM2 keys have several accepted encodings. All other keys, including
+// unusable ones, are hashed as encoded.
 func (k publicKey) identify(spki []byte) trust.KeyID {
 	if k.sm2 != nil {
 		return k.sm2.ID()
@@ -74,13 +74,13 @@ func (k publicKey) verify(alg Algorithm, message, signature []byte) bool {
 	return false
 }
 
-// VerifyUnder is Certificate.Verify under a key without a certificate, a SubjectPublicKeyInfo in DER. One that cannot be used verifies nothing.
+// VerifyUnder is like Certificate.Verify for a DER SubjectPublicKeyInfo. It returns false for an unusable key.
 func VerifyUnder(spki []byte, alg Algorithm, message, signature []byte) bool {
 	key, _ := parseKey(spki)
 	return key.verify(alg, message, signature)
 }
 
-// UsableKey reports whether a SubjectPublicKeyInfo in DER is a key under which VerifyUnder can verify something.
+// UsableKey reports whether VerifyUnder supports the DER SubjectPublicKeyInfo.
 func UsableKey(spki []byte) bool {
 	key, _ := parseKey(spki)
 	_, ok := key.algorithm()

@@ -18,26 +18,26 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// A Template says what a new certificate is to hold.
+// A Template describes a certificate to create.
 type Template struct {
 	CommonName   string
 	Organization string
 	Country      string // empty means CN
 
-	// OrganizationCode goes into extension 1.2.156.10260.4.1.4 where not empty: a 统一社会信用代码.
+	// OrganizationCode is an optional 统一社会信用代码 for extension 1.2.156.10260.4.1.4.
 	OrganizationCode string
 
 	NotBefore, NotAfter trust.Time
 
 	CA      bool
-	PathLen int // for a CA: how many CAs may stand between it and an end entity; negative for no limit
+	PathLen int // maximum number of CAs between this CA and an end entity; negative for no limit
 
 	ExtendedKeyUsage []string // object identifiers, dotted, such as TimeStamping; nil: no such extension
 
 	Serial []byte // big-endian, positive, at most 20 bytes; nil for 16 random bytes
 }
 
-// SelfSigned makes a certificate for key, signed by key: a root where t.CA is set, else an end entity to be pinned.
+// SelfSigned creates a self-signed certificate: a root if t.CA is set, otherwise an end-entity certificate for pinning.
 func SelfSigned(rand io.Reader, t Template, key *sm2sig.PrivateKey) ([]byte, error) {
 	signed, err := t.fill(rand, key.Public())
 	if err != nil {
@@ -47,8 +47,8 @@ func SelfSigned(rand io.Reader, t Template, key *sm2sig.PrivateKey) ([]byte, err
 	return create(rand, signed, signed, key.Public(), key)
 }
 
-// Issue makes a certificate for public, signed by issuerKey in the name of issuer. It refuses what no reader would
-// accept: an issuer that is no CA, another key than the issuer's, a CA below an issuer whose path length forbids it.
+// Issue creates a certificate for public. It fails if issuer is not a CA, if issuerKey does not match issuer, or if the issuer's path
+// length forbids the new certificate.
 func Issue(rand io.Reader, t Template, public *sm2sig.PublicKey, issuer *Certificate, issuerKey *sm2sig.PrivateKey) ([]byte, error) {
 	signed, err := t.fill(rand, public)
 	switch {
@@ -85,7 +85,7 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 		return nil, errors.New("the common name is empty")
 	}
 	if t.NotAfter <= t.NotBefore {
-		return nil, fmt.Errorf("it would end at %v, which is not after its begin %v", t.NotAfter, t.NotBefore)
+		return nil, fmt.Errorf("the validity ends at %v, which is not after its start %v", t.NotAfter, t.NotBefore)
 	}
 	serial, err := t.serial(rand)
 	if err != nil {
@@ -114,7 +114,7 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 		for arc := range strings.SplitSeq(purpose, ".") {
 			n, err := strconv.Atoi(arc)
 			if err != nil {
-				return nil, fmt.Errorf("extended key usage %.60q is no object identifier", purpose)
+				return nil, fmt.Errorf("extended key usage %.60q is not an object identifier", purpose)
 			}
 			oid = append(oid, n)
 		}
@@ -138,10 +138,10 @@ func (t Template) serial(rand io.Reader) (*big.Int, error) {
 	if raw == nil {
 		raw = make([]byte, 16)
 		if _, err := io.ReadFull(rand, raw); err != nil {
-			return nil, fmt.Errorf("drawing a serial number: %w", err)
+			return nil, fmt.Errorf("generating a serial number: %w", err)
 		}
-		raw[0] &= 0x7f // 16 bytes as DER too
-		raw[0] |= 0x40 // and never short, never zero
+		raw[0] &= 0x7f // no sign byte in DER
+		raw[0] |= 0x40 // no leading zero
 	}
 	serial := new(big.Int).SetBytes(raw)
 	if serial.Sign() == 0 || len(raw) > 20 {

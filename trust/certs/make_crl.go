@@ -13,16 +13,15 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// A CRLTemplate says what a new CRL is to hold.
+// A CRLTemplate describes a CRL to create.
 type CRLTemplate struct {
 	Number                 *big.Int // nil: none
 	ThisUpdate, NextUpdate trust.Time
 	Entries                []RevokedEntry
-	Extra                  []pkix.Extension // after the number and the key identifier
+	Extra                  []pkix.Extension // appended to the key identifier and number; the OIDs must be valid
 }
 
-// MakeCRL makes a CRL, signed by key in the name of issuer, for tools and tests. It writes what it is told, also what no
-// reader takes.
+// MakeCRL creates a signed CRL for tools and tests. It does not validate t, so it can create CRLs that ParseCRL rejects.
 func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte, error) {
 	if issuer.key.sm2 == nil || !issuer.key.sm2.Equal(key.Public()) {
 		return nil, errors.New("making a CRL: the signing key is not the one in the issuer's certificate")

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/charset"
 )
 
-// Bounds of what a name shows: a name is not a place to hide a document.
+// Limits on the display form of a name.
 const (
 	maxNameText  = 512 // bytes of the whole text
 	maxValueText = 128 // runes of one value
@@ -29,8 +29,7 @@ var attributeNames = map[string]string{
 	"0.9.2342.19200300.100.1.25": "DC", "1.2.840.113549.1.9.1": "EMAIL",
 }
 
-// nameText renders a name for people: last part first as RFC 4514 has it, values of any string type, whatever is
-// not printable replaced. Empty relative names, which occur, are passed over.
+// nameText formats a name for display in RFC 4514 order. It replaces unprintable characters and skips empty RDNs.
 func nameText(raw []byte) (string, error) {
 	parts, err := nameParts(raw)
 	if err != nil {
@@ -45,7 +44,7 @@ func nameText(raw []byte) (string, error) {
 	return text, nil
 }
 
-// nameParts returns the relative names, each as text, in the order of the name.
+// nameParts returns the text of each RDN in encoded order.
 func nameParts(raw []byte) ([]string, error) {
 	var list cryptobyte.String
 	input := cryptobyte.String(raw)
@@ -80,7 +79,7 @@ func readAttribute(set *cryptobyte.String) (oid stdasn1.ObjectIdentifier, tag as
 	return oid, tag, value, ok
 }
 
-// stringKinds are those in which a name's values are written.
+// stringTypes lists the ASN.1 string types used in names.
 var stringTypes = []asn1.Tag{asn1.UTF8String, asn1.PrintableString, asn1.T61String, asn1.IA5String, bmpString}
 
 func attributeText(oid stdasn1.ObjectIdentifier, tag asn1.Tag, value []byte) string {

@@ -13,21 +13,20 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// MaxSize is the largest certificate that is read, in bytes. Real ones have 0.6 to 3 KiB.
+// MaxSize is the maximum size of a certificate in bytes. Real certificates have 0.6 to 3 KiB.
 const MaxSize = 64 << 10
 
-// MaxPEMSize is the largest PEM file that is read, in bytes.
+// MaxPEMSize is the maximum size of a PEM file in bytes.
 const MaxPEMSize = 4 << 20
 
-// maxSerial is the most bytes in a serial number; RFC 5280 allows 20.
+// maxSerial is the maximum size of a serial number in bytes. RFC 5280 allows 20.
 const maxSerial = 64
 
-// Parse reads one certificate in DER.
+// Parse parses a DER certificate.
 //
-// Real signer certificates of government authorities are refused by strict parsers for characters in a name or an
-// alternative name that nothing here depends on. So one tolerant walk over the TBSCertificate supplies every field,
-// for all certificates alike; what a strict parser would say, CheckConformity tells. What a decision rests on (basicConstraints,
-// keyUsage, repeated extensions, algorithm identifiers that differ, bytes after the end) is read strictly and refused when malformed.
+// Strict parsers reject some real government certificates for characters in a name or alternative name. Parse tolerates these, and
+// CheckConformity reports them. Parse is strict about everything that affects a decision: it rejects malformed basicConstraints and
+// keyUsage, duplicate extensions, mismatched algorithm identifiers and trailing bytes.
 func Parse(der []byte) (*Certificate, error) {
 	if len(der) > MaxSize {
 		return nil, fmt.Errorf("parsing a certificate: %d bytes, want at most %d", len(der), MaxSize)
@@ -40,9 +39,8 @@ func Parse(der []byte) (*Certificate, error) {
 	return c, nil
 }
 
-// ParsePEM reads every certificate of a PEM file, in order. Text between the blocks is passed over; a block that is
-// damaged or is no certificate is refused, as a file with one certificate less than its author thought is worse than
-// an error.
+// ParsePEM parses all certificates in a PEM file, in order, and ignores text between them. A damaged block or a block of another type
+// is an error, so that no certificate is silently dropped.
 func ParsePEM(data []byte) ([]*Certificate, error) {
 	if len(data) > MaxPEMSize {
 		return nil, fmt.Errorf("parsing a PEM file: %d bytes, want at most %d", len(data), MaxPEMSize)
@@ -67,12 +65,12 @@ func ParsePEM(data []byte) ([]*Certificate, error) {
 		return nil, errors.New("parsing a PEM file: it has no certificate")
 	}
 	if len(all) != begun {
-		return nil, fmt.Errorf("parsing a PEM file: %d blocks begin, but only %d are whole", begun, len(all))
+		return nil, fmt.Errorf("parsing a PEM file: %d blocks begin, but only %d are complete", begun, len(all))
 	}
 	return all, nil
 }
 
-// walk reads the parts of a certificate that mean something here. The certificate keeps der.
+// parseCertificate parses the fields that this package uses. The result retains der.
 func parseCertificate(der []byte) (*Certificate, error) {
 	c := &Certificate{Raw: der, PathLen: -1}
 	if err := c.envelope.parse(der, "tbsCertificate", c.parseTBS); err != nil {
@@ -134,7 +132,7 @@ func (c *Certificate) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, er
 			return nil, err
 		}
 	}
-	// Names are compared by NameOf; what they show is for people and decides nothing.
+	// These texts are for display only. Comparisons use NameOf.
 	if c.SubjectText, err = nameText(c.RawSubject); err != nil {
 		c.Defects = append(c.Defects, fmt.Sprintf("unreadable subject name: %v", err))
 	}

@@ -8,33 +8,31 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// MaxPathLength is the most certificates in a path, leaf and root included. Real chains have two to four.
+// MaxPathLength is the maximum number of certificates in a path, including leaf and root. Real chains have two to four.
 const MaxPathLength = 6
 
 // Errors of Path.
 var (
 	// ErrNoPath is returned when no path leads from the certificate to a root.
 	ErrNoPath = errors.New("no path to a root")
-	// ErrNotInForce is returned, wrapped in ErrNoPath, when a certificate was not in force at the moment asked about, and no other
-	// one of that CA was.
+	// ErrNotInForce is returned together with ErrNoPath when neither a certificate nor any renewal of it is in force at the given time.
 	ErrNotInForce = errors.New("not in force")
 )
 
-// An Ask says what a path is to be good for.
+// PathOptions are the requirements on a path.
 type PathOptions struct {
-	At     trust.Time // all certificates are in force then; zero: dates are not looked at
-	Use    Use        // what the certificate and those above it must allow
-	Issuer bool       // the certificate is to issue others: where it is a CA's, path lengths above count it
-	// Renewed: the path may begin with any certificate that the CA has under the same name and key.
+	At     trust.Time // all certificates must be in force at this time; zero skips the check
+	Use    Use        // all certificates must allow this use
+	Issuer bool       // the first certificate acts as an issuer: if it is a CA, it counts against path lengths
+	// Renewed allows the path to start at any certificate with the same name and key.
 	Renewed bool
 }
 
-// Path returns a shortest path from c to a root, c first. The rules are those of docs/formats/certificates.md. A certificate that
-// is a root is a path of one.
+// Path returns a shortest path from c to a root, starting with c, by the rules of docs/formats/certificates.md. If c is a root, the
+// path contains only c.
 //
-// An error is ErrNoPath with the reason, or one of b: whether there is a path is then not known. Each signature is verified
-// once as long as the pool lives, and each issuer is passed at most MaxPathLength times, whatever certificates are thrown in. A
-// nil b has no bound.
+// The error wraps ErrNoPath and the reason, or an error from b. After a budget error, a path may still exist. A nil b is unlimited. For
+// any input, the pool verifies each signature at most once, and a search visits each issuer at most MaxPathLength times.
 func (p *Pool) Path(c *Certificate, a PathOptions, b *budget.Budget) ([]*Certificate, error) {
 	s := search{pool: p, options: a, fewest: make(map[*issuer]int), reason: ErrIssuerName}
 	level, root := s.begin(c)
@@ -59,7 +57,7 @@ func (p *Pool) Path(c *Certificate, a PathOptions, b *budget.Budget) ([]*Certifi
 	return nil, fmt.Errorf("%w: %w", ErrNoPath, s.reason)
 }
 
-// begin returns the first steps, or the one that is a root already.
+// begin returns the starting steps, or a starting step that is already a root.
 func (s *search) begin(c *Certificate) (first []*step, root *step) {
 	if by := s.pool.issuers[issuerID{c.subject, c.key.id}]; s.options.Renewed && by != nil {
 		return s.climb(&step{}, by)
@@ -78,24 +76,24 @@ func (s *search) begin(c *Certificate) (first []*step, root *step) {
 	return []*step{own}, nil
 }
 
-// A search goes breadth first from a certificate upwards, from issuer to issuer.
+// A search is a breadth-first search from a certificate towards the roots.
 type search struct {
 	pool    *Pool
 	options PathOptions
-	// fewest is with how many CAs below it each issuer was reached. Only fewer lead further than before: path lengths limit
-	// nothing else, and what is reached later has the longer path. So no path goes in circles.
+	// fewest records the lowest number of CAs below each visited issuer. A later visit has a longer path, so it only helps if it has fewer
+	// CAs. This also prevents cycles.
 	fewest map[*issuer]int
-	reason error // the reason nearest to a path
+	reason error // why the most advanced attempt failed
 }
 
-// A step is one certificate of a path, with what stands below it.
+// A step is a certificate in a partial path, linked to the step below it.
 type step struct {
 	certificate *Certificate
 	below       *step
-	cas         int // how many CAs a path length of the next one counts: this one and those below it, without the self-issued
+	cas         int // CAs at or below this step, excluding self-issued ones
 }
 
-// path returns the certificates from the lowest step up; length is how many they are.
+// path returns the length certificates of the path, leaf first.
 func (s *step) path(length int) []*Certificate {
 	path := make([]*Certificate, length)
 	for i := length - 1; i >= 0; i-- {
@@ -104,7 +102,7 @@ func (s *step) path(length int) []*Certificate {
 	return path
 }
 
-// climb returns the steps from one certificate to those of its issuer, or the one to a root.
+// climb extends a path by each usable certificate of an issuer. It stops at the first root.
 func (s *search) climb(below *step, by *issuer) (above []*step, root *step) {
 	if by == nil {
 		if below.below == nil && len(s.pool.byName[below.certificate.issuer]) > 0 {
@@ -138,8 +136,7 @@ func (s *search) climb(below *step, by *issuer) (above []*step, root *step) {
 
 var errNoRoot = errors.New("its issuer's own issuer is not among the roots")
 
-// CheckPath returns nil if the certificates of a path, which was put together from parts, may stand in this order. That each
-// is signed by the next, the parts have shown.
+// CheckPath checks the constraints of a path that was assembled from verified segments. It does not verify signatures.
 func CheckPath(path []*Certificate, a PathOptions) error {
 	if len(path) > MaxPathLength {
 		return fmt.Errorf("%w: %d certificates, at most %d", ErrNoPath, len(path), MaxPathLength)
@@ -160,8 +157,7 @@ func CheckPath(path []*Certificate, a PathOptions) error {
 	return nil
 }
 
-// WindowsContain reports whether at lies in the validity of every certificate of path, and if not, which is the first
-// that was not in force.
+// AllInForce reports whether every certificate in path is in force at the given time. If not, it returns the first that fails.
 func AllInForce(path []*Certificate, at trust.Time) (bad *Certificate, ok bool) {
 	for _, c := range path {
 		if !c.InForce(at) {

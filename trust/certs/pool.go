@@ -8,20 +8,18 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// A Pool knows the certificates that paths may lead through, and who signed whom. It is the one place that builds paths:
-// see Path.
+// A Pool is a set of certificates from which Path builds certification paths.
 //
-// All certificates with one name and one key are one issuer here: a CA that renewed its certificate signs as before. So a
-// signature is verified at most once for each pair of certificate and issuer, and a certificate that has an issuer is
-// tried against no other.
+// Certificates with the same name and key form one issuer, because a renewal does not change a CA's signatures. The pool verifies each
+// pair of certificate and issuer at most once, and stops at the first issuer that matches.
 //
-// A pool may be used by one goroutine at a time until it is settled, and by many from then on.
+// A Pool is safe for concurrent use only after Freeze.
 type Pool struct {
 	roots   map[trust.Digest]bool
 	issuers map[issuerID]*issuer
 	byName  map[Name][]*issuer
-	byKeyID map[string]*issuer           // by name and subject key identifier: which to try first
-	signer  map[trust.Digest]trust.KeyID // whose key signed a certificate; zero: no issuer of the pool
+	byKeyID map[string]*issuer           // by name and subject key identifier; tried first
+	signer  map[trust.Digest]trust.KeyID // the key that signed each certificate; zero if it is not in the pool
 	cache   *SignatureCache
 	frozen  bool
 }
@@ -31,17 +29,16 @@ type issuerID struct {
 	key  trust.KeyID
 }
 
-// An issuer is all certificates with one name and one key.
+// An issuer groups the certificates with the same name and key.
 type issuer struct {
 	issuerID
-	certificates []*Certificate // each once, roots first
+	certificates []*Certificate // without duplicates, roots first
 }
 
-// NewPool returns a pool with the certificates that are trusted for themselves, and others that may stand between them and
-// an end entity. The order matters only where several paths are equally short.
+// NewPool returns a pool of trusted roots and untrusted intermediates. Their order only breaks ties between equally short paths.
 func NewPool(roots, others []*Certificate) *Pool { return (*SignatureCache)(nil).Pool(roots, others) }
 
-// Pool is NewPool, for a pool that does not verify again what k remembers.
+// Pool is like NewPool, but the pool uses k to avoid repeated verification.
 func (k *SignatureCache) Pool(roots, others []*Certificate) *Pool {
 	p := &Pool{
 		roots: make(map[trust.Digest]bool, len(roots)), issuers: make(map[issuerID]*issuer), byName: make(map[Name][]*issuer),
@@ -74,8 +71,7 @@ func (p *Pool) add(c *Certificate) {
 	}
 }
 
-// Renewals returns all certificates of the pool that the CA with this certificate has under the same key, itself among them if
-// it is there. The caller must not change them.
+// Renewals returns the certificates in the pool that have the same name and key as ca, possibly including ca. The result is read-only.
 func (p *Pool) Renewals(ca *Certificate) []*Certificate {
 	if by := p.issuers[issuerID{ca.subject, ca.key.id}]; by != nil {
 		return by.certificates
@@ -83,13 +79,13 @@ func (p *Pool) Renewals(ca *Certificate) []*Certificate {
 	return nil
 }
 
-// A Link says with whose key a certificate is signed. It stays true for ever.
+// A Link records which key signed a certificate. It never becomes stale.
 type Link struct {
 	Certificate trust.Digest
 	Issuer      trust.KeyID
 }
 
-// Links returns what the pool has verified or learned, in ascending order of certificates.
+// Links returns all verified and added links, sorted by certificate digest.
 func (p *Pool) Links() []Link {
 	links := make([]Link, 0, len(p.signer))
 	for certificate, key := range p.signer {
@@ -101,19 +97,18 @@ func (p *Pool) Links() []Link {
 	return links
 }
 
-// Learn takes over links that were verified before, by somebody who is believed. What they say is not verified again.
+// AddLinks adds links without verifying them. They must come from a trusted source.
 func (p *Pool) AddLinks(links []Link) {
 	for _, l := range links {
 		p.signer[l.Certificate] = l.Issuer
 	}
 }
 
-// Settle ends all verifying: from now on the links that the pool has are all there are, and a search costs no signature and no
-// budget.
+// Freeze stops all verification. Later searches use only the existing links and consume no budget.
 func (p *Pool) Freeze() { p.frozen = true }
 
-// issuerOf returns who signed c, nil where nobody of the pool did. The search costs budget.Element for each issuer that is
-// looked at and budget.Signature for each signature that is verified; an error is one of b.
+// issuerOf returns the issuer in the pool that signed c, or nil. It charges budget.Element for each candidate and budget.Signature for
+// each verification. It returns only errors from b.
 func (p *Pool) issuerOf(c *Certificate, b *budget.Budget) (*issuer, error) {
 	if key, known := p.signer[c.digest]; known || p.frozen {
 		return p.issuers[issuerID{c.issuer, key}], nil

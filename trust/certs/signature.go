@@ -52,7 +52,7 @@ func (e *envelope) parse(input cryptobyte.String, tbsName string, parseTBS func(
 	return nil
 }
 
-// A signatureScheme is how a certificate was signed. The zero value is one that is not admitted.
+// A signatureScheme is the signature algorithm of a certificate or CRL. The zero value means unsupported.
 type signatureScheme struct {
 	kind keyKind
 	hash crypto.Hash // 0 for SM2, whose hash is always SM3
@@ -81,8 +81,8 @@ var schemes = map[string]signatureScheme{
 
 const oidRSAPSS = "1.2.840.113549.1.1.10"
 
-// parseScheme reads the content of an AlgorithmIdentifier. What is not admitted gives the zero scheme, under which
-// nothing verifies.
+// parseScheme parses the content of an AlgorithmIdentifier. An unsupported algorithm gives the zero scheme, which rejects all
+// signatures.
 func parseScheme(alg cryptobyte.String) signatureScheme {
 	var oid stdasn1.ObjectIdentifier
 	if !alg.ReadASN1ObjectIdentifier(&oid) {
@@ -97,14 +97,14 @@ func parseScheme(alg cryptobyte.String) signatureScheme {
 	return schemes[oid.String()]
 }
 
-// sameAlgorithm reports whether two AlgorithmIdentifiers, the signed and the unsigned one, say the same. Some CAs write the
-// parameters NULL in one of them and leave them out of the other.
+// sameAlgorithm reports whether the signed and unsigned AlgorithmIdentifiers are equivalent. Some CAs write NULL parameters in only
+// one.
 func sameAlgorithm(a, b cryptobyte.String) bool {
 	return bytes.Equal(bytes.TrimSuffix(a, stdasn1.NullBytes), bytes.TrimSuffix(b, stdasn1.NullBytes))
 }
 
-// pssHashes maps the DER of RSASSA-PSS-params with one hash throughout and a salt as long as the hash, in the two
-// spellings of the hash's parameters (NULL and absent), to the hash.
+// pssHashes maps each accepted encoding of RSASSA-PSS-params to its hash. The message and MGF1 must use the same hash, and the salt
+// must be as long as the digest. The hash parameters may be NULL or absent.
 var pssHashes = func() map[string]crypto.Hash {
 	known := make(map[string]crypto.Hash)
 	for last, hash := range map[int]crypto.Hash{1: crypto.SHA256, 2: crypto.SHA384, 3: crypto.SHA512} {
@@ -125,13 +125,12 @@ func parsePSS(params cryptobyte.String) signatureScheme {
 	return signatureScheme{kind: rsaKey, hash: hash, pss: true}
 }
 
-// fits reports whether a key is of the scheme's kind.
+// fits reports whether the key type matches the scheme.
 func (s signatureScheme) fits(key publicKey) bool {
 	return s.kind == sm2Key && key.sm2 != nil || s.kind == ecKey && key.ec != nil || s.kind == rsaKey && key.rsa != nil
 }
 
-// verify checks a certificate's signature by key. The kind of the key and of the scheme must be the same: an ECDSA
-// signature never verifies under an SM2 key, nor the other way round.
+// verify checks a signature. The key type must match the scheme, so ECDSA and SM2 cannot be confused.
 func (s signatureScheme) verify(key publicKey, signed, signature []byte) bool {
 	switch {
 	case s.kind == sm2Key && key.sm2 != nil:

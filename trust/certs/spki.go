@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// RSA keys outside these bounds are not used. A modulus below is too weak, one above costs too much to check; the rest is FIPS 186-5,
-// sections 5.1 and 5.4. The library has bounds of its own, which change with settings of the process; none is narrower.
+// Bounds on usable RSA keys. Smaller moduli are too weak and larger ones too slow. The other rules follow FIPS 186-5, sections 5.1 and
+// 5.4. The standard library's own bounds depend on process settings, but are never narrower.
 const (
 	minRSABits     = 2048
 	maxRSABits     = 8192
@@ -24,7 +24,7 @@ const (
 	maxRSAExponent = 1<<31 - 1
 )
 
-// The algorithms and curves of keys.
+// OIDs of key algorithms and curves.
 const (
 	oidRSA          = "1.2.840.113549.1.1.1"
 	oidEC           = "1.2.840.10045.2.1"
@@ -36,10 +36,9 @@ var curves = map[string]elliptic.Curve{
 	"1.2.840.10045.3.1.7": elliptic.P256(), "1.3.132.0.34": elliptic.P384(), "1.3.132.0.35": elliptic.P521(),
 }
 
-// parseKey reads a SubjectPublicKeyInfo. What it cannot use is told as a defect, not an error: the certificate
-// around it can still be shown and named.
+// parseKey parses a SubjectPublicKeyInfo. An unusable key is only a defect, so the certificate can still be displayed and identified.
 func parseKey(spki []byte) (key publicKey, defects []string) {
-	if own, err := sm2sig.ParsePublicKey(spki); err == nil { // nearly all are SM2 keys in their one encoding
+	if own, err := sm2sig.ParsePublicKey(spki); err == nil { // fast path: a canonical SM2 key
 		return publicKey{sm2: own}, nil
 	}
 	key, defect, err := readKey(spki)
@@ -69,15 +68,15 @@ func readKey(spki cryptobyte.String) (key publicKey, defect string, err error) {
 		defect = "non-canonical encoding of the public key"
 		key.sm2, err = sm2sig.FromPoint(data)
 	case id == oidEC && named && curve.String() == oidSM2Signature:
-		defect = "public key names the SM2 signature where its curve belongs"
+		defect = "public key names the SM2 signature as its curve"
 		key.sm2, err = sm2sig.FromPoint(data)
 	case id == oidEC && named && curves[curve.String()] != nil:
 		key.ec, err = ecdsa.ParseUncompressedPublicKey(curves[curve.String()], data)
-	case id == oidSM2Curve, id == oidSM2Signature: // where id-ecPublicKey with the curve as its parameter belongs
-		defect = "public key names the SM2 curve where its algorithm belongs"
+	case id == oidSM2Curve, id == oidSM2Signature: // instead of id-ecPublicKey with a curve parameter
+		defect = "public key names the SM2 curve as its algorithm"
 		key.sm2, err = sm2sig.FromPoint(data)
 	default:
-		err = fmt.Errorf("algorithm %s with other parameters than are read", id)
+		err = fmt.Errorf("algorithm %s or its parameters are not supported", id)
 	}
 	return key, defect, err
 }

@@ -13,8 +13,8 @@ import (
 
 var errTime = errors.New("neither a UTCTime nor a GeneralizedTime with whole seconds")
 
-// readTime reads a UTCTime or GeneralizedTime element off s, as certificates, CRLs and seals have them: RFC 5280, section
-// 4.1.2.5, and the offsets from UTC and the missing seconds of a UTCTime that older CAs write.
+// readTime reads a UTCTime or GeneralizedTime (RFC 5280, section 4.1.2.5). It also accepts UTC offsets and a UTCTime without seconds,
+// which older CAs write.
 func readTime(s *cryptobyte.String) (trust.Time, error) {
 	var content cryptobyte.String
 	var tag asn1.Tag
@@ -44,10 +44,10 @@ func readTime(s *cryptobyte.String) (trust.Time, error) {
 	return trust.TimeOf(t), nil
 }
 
-// A digitReader takes pairs of digits off the front of rest.
+// A digitReader consumes pairs of digits from rest.
 type digitReader struct {
 	rest []byte
-	bad  bool // something else stood there
+	bad  bool // set on unexpected input
 }
 
 func (r *digitReader) pair() int {
@@ -60,7 +60,7 @@ func (r *digitReader) pair() int {
 	return n
 }
 
-// zone takes Z, or an offset from UTC that is not zero.
+// zone reads Z or a non-zero UTC offset.
 func (r *digitReader) zone() time.Duration {
 	if len(r.rest) == 0 {
 		r.bad = true

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// A Use is what a key is used for, as far as extended key usage (RFC 5280, 4.2.1.12) tells uses apart.
+// A Use is a purpose that extended key usage (RFC 5280, 4.2.1.12) can allow or forbid.
 type Use uint8
 
-// The uses.
+// Key purposes.
 const (
-	AnyUse        Use = iota // extended key usage is not looked at
+	AnyUse        Use = iota // ignore extended key usage
 	SignDocuments            // credentials, documents and seals
 	StampTime                // time stamps (RFC 3161)
 )
@@ -22,44 +22,43 @@ var (
 	// ErrKeyUsage is returned when the keyUsage extension does not allow the key to sign documents.
 	ErrKeyUsage = errors.New("key usage has neither digitalSignature nor nonRepudiation")
 	// ErrExtendedUsage is returned when the extended key usage does not allow the use.
-	ErrExtendedUsage = errors.New("extended key usage is for something else")
-	// ErrKeyAlgorithm is returned when the key fits none of the admitted algorithms.
-	ErrKeyAlgorithm = errors.New("public key fits none of SM2, ES256 (P-256) and PS256 (RSA of 2048 bits or more)")
+	ErrExtendedUsage = errors.New("extended key usage does not allow this use")
+	// ErrKeyAlgorithm is returned when no supported algorithm can use the key.
+	ErrKeyAlgorithm = errors.New("public key is not usable for SM2, ES256 (P-256) or PS256 (RSA of 2048 bits or more)")
 	// ErrCriticalExtension is returned when a critical extension is not understood.
 	ErrCriticalExtension = errors.New("critical extension is not understood")
-	// ErrCredentialType is returned when the extended key usage names the credential types of the key, and not this one.
+	// ErrCredentialType is returned when the extended key usage restricts the key to other credential types.
 	ErrCredentialType = errors.New("extended key usage is for other credential types")
 )
 
-// Purposes of RFC 5280 and of others that need to be told apart.
+// Extended key usage OIDs from RFC 5280.
 const (
 	anyPurpose      = "2.5.29.37.0"
-	pkixPurposes    = "1.3.6.1.5.5.7.3." // the arc of the standard's purposes
+	pkixPurposes    = "1.3.6.1.5.5.7.3." // id-kp
 	clientAuth      = pkixPurposes + "2"
 	emailProtection = pkixPurposes + "4"
 )
 
-// Purposes that certificates are made with here.
+// Purposes for Template.ExtendedKeyUsage.
 const (
-	TimeStamping    = pkixPurposes + "8"  // RFC 3161 demands it
+	TimeStamping    = pkixPurposes + "8"  // required by RFC 3161
 	DocumentSigning = pkixPurposes + "36" // RFC 9336
 )
 
-// foreignPurposes are those outside pkixPurposes that say that a certificate is a web server's or signs programs.
+// serverAndCodePurposes lists the web server and code signing purposes outside pkixPurposes.
 var serverAndCodePurposes = []string{"1.3.6.1.4.1.311.10.3.3", "2.16.840.1.113730.4.1", "1.3.6.1.4.1.311.2.1.21", "1.3.6.1.4.1.311.2.1.22"}
 
-// healthPurposes are what the EU's digital COVID certificates limit their signers by. Both arcs occur: the specification has the
-// second, most certificates have the first.
+// healthPurposes maps the EU DCC purposes to credential types. The specification uses the second arc, but most certificates use the
+// first.
 var healthPurposes = map[string]string{
 	"1.3.6.1.4.1.0.1847.2021.1.1": "test", "1.3.6.1.4.1.1847.2021.1.1": "test",
 	"1.3.6.1.4.1.0.1847.2021.1.2": "vaccination", "1.3.6.1.4.1.1847.2021.1.2": "vaccination",
 	"1.3.6.1.4.1.0.1847.2021.1.3": "recovery", "1.3.6.1.4.1.1847.2021.1.3": "recovery",
 }
 
-// CanSign returns nil if the key may be used so as far as its certificate says: an admitted algorithm, digitalSignature or
-// nonRepudiation if there is a keyUsage extension (real tax certificates set all bits at once, so nothing asks for "signing
-// only"), an extended key usage that allows it, and no critical extension beyond understanding. Who stamps time needs the extended
-// key usage for it.
+// CanSign checks that the certificate allows its key to sign for u. It requires a supported algorithm, a matching extended key usage,
+// and no unknown critical extension. StampTime must be listed explicitly. If keyUsage is present, it must include digitalSignature or
+// nonRepudiation. Other bits are allowed, because real tax certificates set all of them.
 func (c *Certificate) CanSign(u Use) error {
 	if _, ok := c.Algorithm(); !ok {
 		return ErrKeyAlgorithm
@@ -76,7 +75,7 @@ func (c *Certificate) CanSign(u Use) error {
 	return c.checkCritical()
 }
 
-// checkUse holds for every certificate of a path: a CA that names purposes certifies for no others.
+// checkUse applies to every certificate in a path, so a CA's extended key usage restricts the certificates below it.
 func (c *Certificate) checkUse(u Use) error {
 	if u == AnyUse || !c.ExtendedKeyUsagePresent || slices.Contains(c.ExtendedKeyUsage, anyPurpose) {
 		return nil
@@ -94,8 +93,9 @@ func (c *Certificate) checkUse(u Use) error {
 	return nil
 }
 
-// signsDocuments reports whether one of the purposes may mean documents: mail, documents, or an authority's own purpose. People and
-// organizations have certificates for logging in alone and sign with them, but a server's names that purpose, too.
+// signsDocuments reports whether the purposes allow signing documents. Email protection, document signing and private purposes do. So
+// does clientAuth on its own, because people and organizations sign with login certificates. It does not count next to other purposes,
+// because server certificates list it too.
 func signsDocuments(purposes []string) bool {
 	login, foreign := false, false
 	for _, p := range purposes {
@@ -113,8 +113,7 @@ func signsDocuments(purposes []string) bool {
 	return login && !foreign
 }
 
-// CredentialTypes returns the credential types that the extended key usage limits the key to, in ascending order. Nil: it
-// limits nothing.
+// CredentialTypes returns the sorted credential types to which the extended key usage restricts the key, or nil if it is unrestricted.
 func (c *Certificate) CredentialTypes() []string {
 	var types []string
 	for _, p := range c.ExtendedKeyUsage {
@@ -126,7 +125,7 @@ func (c *Certificate) CredentialTypes() []string {
 	return types
 }
 
-// CanIssueType returns nil if the certificate does not limit its key to other credential types.
+// CanIssueType returns ErrCredentialType if the key is restricted to other credential types.
 func (c *Certificate) CanIssueType(credentialType string) error {
 	if types := c.CredentialTypes(); types != nil && !slices.Contains(types, credentialType) {
 		return fmt.Errorf("%w: %s", ErrCredentialType, strings.Join(types, ", "))

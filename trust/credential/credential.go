@@ -1,9 +1,7 @@
-// Package credential holds what every credential format is read into: one struct that the steps of a verdict can
-// work on without knowing the format.
+// Package credential defines the format-independent form of a credential, on which verdicts operate.
 //
-// The packages below it parse one format each. They promise that a Credential's fields were read from bytes that
-// the signature covers, except where a field's comment says otherwise, and that nothing in it has been believed
-// yet: the signature is not verified, no date is compared, no issuer is looked up. That is package verdict's work.
+// Each subpackage parses one format. The fields of a Credential come from signed bytes unless their comment says otherwise. They are
+// still untrusted: package verdict verifies the signature, checks the dates and looks up the issuer.
 package credential
 
 import (
@@ -11,8 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 )
 
-// A KIDRule says how a format derives the key hint that a token carries. A hint only narrows the search for the
-// anchor; what decides is the signature.
+// A KIDRule describes how a format derives its key hint. The hint only narrows the search for an anchor. The signature decides.
 type KIDRule int
 
 const (
@@ -37,25 +34,24 @@ func (r KIDRule) String() string {
 	return "unknown"
 }
 
-// A Claim is one line of what a credential shows on its face, in the order in which the issuer wrote it.
-// It is personal data: it never goes into logs, metrics or errors.
+// A Claim is a field that a credential displays. It is personal data and must not appear in logs, metrics or errors.
 type Claim struct{ Name, Value string }
 
-// A StatusPlace is an entry of a Token Status List (docs/formats/status-list.md).
+// A StatusReference points to an entry of a Token Status List (docs/formats/status-list.md).
 type StatusReference struct {
 	Address string // of the list
 	Index   uint64
 }
 
-// A Defect is a departure from the format that does not make the credential wrong. It is reported, and fails nothing.
+// A Defect is a tolerated deviation from the format. It is reported but does not affect the verdict.
 type Defect struct {
 	Code   string // a short lower-case name from the format's bounded set
 	Detail string // one English sentence without personal data
 }
 
-// A Credential is one parsed credential or presentation code, in whatever format it came.
+// A Credential is a parsed credential or presentation code of any format.
 type Credential struct {
-	Format       string         // "HT1", "HC1", "OFD" …: what an anchor's formats[] names
+	Format       string         // as in an anchor's formats[]: "HT1", "HC1", "OFD" …
 	Presentation bool           // a short-lived presentation code, not the credential itself
 	Province     trust.Province // the signed issuing province or jurisdiction; "" when the format leaves it out
 	Anchor       string         // signed anchor id; "" when the format has none
@@ -63,49 +59,46 @@ type Credential struct {
 	Authority    string         // 颁发机构代码 that the credential names; "" when none
 	Handle       []byte         // 16-byte random status handle; nil when none
 
-	// Identifier is what a credential without a handle is known by, as carried: its status is kept under the province's
-	// subject key. "" when it has none. Its serial may be a person's number: it never goes into logs, metrics or errors.
+	// Identifier is the unmodified identifier of a credential without a handle, or "". The status lookup combines it with the province's
+	// subject key. It may contain a citizen number and must not appear in logs, metrics or errors.
 	Identifier string
 
-	// StatusNamed: the issuer says in the credential itself where its status stands. What neither the status log nor that place tells is
-	// then unknown, not good.
+	// StatusNamed reports that the credential has a status claim. Its status is then unknown unless the status log or that source provides
+	// it.
 	StatusNamed bool
-	// StatusList is that place where it is one that can be looked up, else nil.
+	// StatusList is the source named by the status claim, or nil if that source is unsupported.
 	StatusList *StatusReference
 
-	// Issued, NotBefore and Expires are zero where the credential has none. No Expires means 长期, for ever.
+	// Issued, NotBefore and Expires are zero if absent. A credential without Expires never expires (长期).
 	Issued, NotBefore, Expires trust.Time
 
-	// CopyUntil is when this copy, which was made for one purpose (加注件), ends; the credential itself may go on. Zero: it is no copy.
+	// CopyUntil is the expiry of an annotated copy (加注件), which the credential itself may outlive. It is zero for originals.
 	CopyUntil trust.Time
 
-	// KID is the key hint as carried (it may come from bytes that no signature covers) and KIDRule says what
-	// it should equal.
+	// KID is the key hint, which may be unsigned. KIDRule describes how to match it.
 	KID     []byte
 	KIDRule KIDRule
 
-	Algorithm string   // "SM2", "ES256", "PS256" as the token claims it; the verifier decides by the anchor's key
-	Chain     [][]byte // certificates carried, DER, leaf first; at most 3; not covered by the signature unless the format says so
+	Algorithm string   // the claimed algorithm ("SM2", "ES256", "PS256"); the anchor's key decides
+	Chain     [][]byte // up to 3 embedded DER certificates, leaf first; unsigned in some formats
 
-	// Signer is the first certificate of Chain where its format's reader has read it already; nil: it is still to be read.
+	// Signer is Chain[0] if the format's parser has already parsed it, and nil otherwise.
 	Signer *certs.Certificate
 
-	// Message is the exact bytes signed (for COSE the Sig_structure) and Signature the signature over them: raw r‖s
-	// for SM2 and ES256, RSASSA-PSS for PS256. HT1 promises 64 bytes; under HC1 a Signature of any length arrives
-	// here as it was carried, so whoever verifies checks its length.
+	// Message is the exact signed bytes (the Sig_structure for COSE). Signature is raw r ‖ s for SM2 and ES256, and RSASSA-PSS for PS256.
+	// HT1 guarantees 64 bytes, but HC1 passes on any length, so verifiers must check it.
 	Message, Signature []byte
 
-	// Holder checks the holder's proof. Nil: the credential is bound to nobody and no proof came.
+	// Holder checks the holder's proof. It is nil if the credential has neither a holder key nor a proof.
 	Holder Holder
 
-	// Sealed checks what a sealed document has beyond the issuer's signature. Nil: the format has nothing of that kind.
+	// Sealed performs the additional checks of a sealed document. It is nil for other formats.
 	Sealed Sealed
 
-	Face    []Claim  // what the credential shows, in order
-	Defects []Defect // departures from the format that were tolerated
+	Face    []Claim  // displayed claims, in the issuer's order
+	Defects []Defect // tolerated deviations from the format
 
-	// Digest identifies this token in caches and records: for COSE the SM3 of the COSE_Sign1 bytes,
-	// for OFD one over the files in the package.
+	// Digest identifies the token in caches and records. It is an SM3 over the COSE_Sign1, the SD-JWT text or the files of the OFD package.
 	Digest trust.Digest
 }
 

@@ -2,31 +2,30 @@ package credential
 
 import "errors"
 
-// Foreign is the error of what is no credential: it says what it seems to be instead, in English and Chinese. It is an ErrUnknown.
+// NotCredential is the error for recognized input that is not a credential. It describes the input in English and Chinese.
 type NotCredential string
 
-// Error is error.Error.
+// Error implements error.
 func (f NotCredential) Error() string { return "this seems to be " + string(f) }
 
-// Is makes a Foreign an ErrUnknown.
+// Is reports whether target is ErrUnknown.
 func (f NotCredential) Is(target error) bool { return target == ErrUnknown }
 
-// UnreadPicture is the error of a picture whose format is not read, and the format's name.
+// UnsupportedImage is the error for an unsupported image format. Its value is the name of the format.
 type UnsupportedImage string
 
-// Error is error.Error.
-func (p UnsupportedImage) Error() string { return string(p) + " pictures are not read" }
+// Error implements error.
+func (p UnsupportedImage) Error() string { return string(p) + " images are not supported" }
 
-// The reasons for which a picture, though it can be read, shows nothing to judge. They say nothing about the credential
-// that somebody meant to show.
+// Errors for a readable image that does not show exactly one code. They imply nothing about the credential.
 var (
-	ErrNoCode    = errors.New("no QR code can be read in the picture; take it closer, sharper and in even light")
-	ErrManyCodes = errors.New("the picture shows more than one QR code; show one")
+	ErrNoCode    = errors.New("no QR code can be read in the image; retake it closer, in focus and in even light")
+	ErrManyCodes = errors.New("the image shows more than one QR code; show only one")
 )
 
-// The errors of readers that are no refusal of what a format has, but say that there is nothing to judge.
+// Errors for input that does not contain exactly one signed credential.
 var (
 	ErrUnsigned = errors.New("the file has no signature")
-	ErrUnknown  = errors.New("neither an OFD file, an SD-JWT, the text of a code, nor a picture of one")
-	ErrSeveral  = errors.New("it holds more than one credential")
+	ErrUnknown  = errors.New("not an OFD file, an SD-JWT, or the text or image of a QR code")
+	ErrSeveral  = errors.New("the input contains more than one credential")
 )

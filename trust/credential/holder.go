@@ -7,31 +7,31 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Holder is how a format lets a holder prove that he is the one to whom a credential was issued.
+// A Holder verifies that the presenter of a credential is the holder to whom it was issued.
 type Holder interface {
-	// CheckBinding reports whether the proof that came with the credential holds. The error is one of those below,
-	// perhaps wrapped. It says nothing about who issued the credential.
+	// CheckBinding verifies the proof presented with the credential. The error wraps ErrNotBound or one of the ErrBinding errors. It does
+	// not check the issuer.
 	CheckBinding(Expected) error
 }
 
-// Expected is what a verifier asked the holder for.
+// Expected describes the proof that a verifier requested.
 type Expected struct {
 	Now      trust.Time
-	Nonce    string        // what the verifier gave the holder; "" is not compared
-	Audience string        // who the verifier is; "" is not compared
-	Skew     time.Duration // how far ahead of Now the proof's time may lie
+	Nonce    string        // the verifier's challenge; "" skips the check
+	Audience string        // the verifier's identity; "" skips the check
+	Skew     time.Duration // tolerated clock difference
 }
 
-// MaxBindingAge is how old a holder's proof may be.
+// MaxBindingAge is the maximum age of a holder's proof.
 const MaxBindingAge = 5 * time.Minute
 
-// The reasons for which a proof does not hold.
+// Errors returned by CheckBinding.
 var (
-	ErrBindingAbsent    = errors.New("the holder proved nothing")                              // none came
-	ErrNotBound         = errors.New("a proof came with a credential that is bound to nobody") // no key of a holder
-	ErrBindingSignature = errors.New("the proof is not signed with the key of the credential") // or under another algorithm
+	ErrBindingAbsent    = errors.New("the holder presented no proof")
+	ErrNotBound         = errors.New("a proof was presented, but the credential has no holder key")
+	ErrBindingSignature = errors.New("the proof is not signed with the key of the credential") // or uses the wrong algorithm
 	ErrBindingHash      = errors.New("the proof belongs to another credential or presentation")
-	ErrBindingNonce     = errors.New("the proof answers another question")
+	ErrBindingNonce     = errors.New("the proof has the wrong nonce")
 	ErrBindingAudience  = errors.New("the proof was made for another verifier")
 	ErrBindingTime      = errors.New("the proof is too old, or from the future")
 )

@@ -10,23 +10,23 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// Base64 is the one encoding of RFC 7515, section 2: base64url, no padding, the unused bits zero.
+// Base64 is the canonical encoding of RFC 7515, section 2: base64url without padding and with zero unused bits.
 var Base64 = base64.RawURLEncoding.Strict()
 
-// Decode reads base64url. The library passes over line ends; they are refused here.
+// Decode decodes canonical base64url. Unlike encoding/base64, it rejects line breaks.
 func Decode(text []byte, what string) ([]byte, error) {
 	if bytes.ContainsAny(text, "\r\n") {
-		return nil, trust.Refuse(trust.Malformed, "%s holds a line end", what)
+		return nil, trust.Refuse(trust.Malformed, "%s contains a line break", what)
 	}
 	data := make([]byte, Base64.DecodedLen(len(text)))
 	n, err := Base64.Decode(data, text)
 	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "%s is not base64url in its one form", what)
+		return nil, trust.Refuse(trust.Malformed, "%s is not canonical base64url", what)
 	}
 	return data[:n], nil
 }
 
-// decodeObject reads a base64url-encoded JSON object. What is wrong with it is told without repeating any of it.
+// decodeObject decodes a base64url-encoded JSON object. Errors do not quote the input.
 func decodeObject(text []byte, what string) (*strictjson.Value, error) {
 	data, err := Decode(text, what)
 	if err != nil {
@@ -34,18 +34,18 @@ func decodeObject(text []byte, what string) (*strictjson.Value, error) {
 	}
 	v, err := strictjson.ReadValue(data)
 	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "%s is not JSON, or names a member twice, or nests too deep", what)
+		return nil, trust.Refuse(trust.Malformed, "%s is not JSON, has a duplicate field, or is nested too deeply", what)
 	}
 	if v.Kind != strictjson.Object {
-		return nil, trust.Refuse(trust.Malformed, "%s is no JSON object", what)
+		return nil, trust.Refuse(trust.Malformed, "%s is not a JSON object", what)
 	}
 	return &v, nil
 }
 
-// MaxTime is 9999-12-31T23:59:59Z, the last second that a trust.Time is written in.
+// MaxTime is 9999-12-31T23:59:59Z, the latest trust.Time that can be formatted.
 const MaxTime = 253402300799
 
-// Time reads a NumericDate (RFC 7519, section 2), whose fraction of a second is dropped. Zero: absent.
+// Time parses a NumericDate claim (RFC 7519, section 2) and drops any fraction. It returns zero if the claim is absent.
 func Time(claims *strictjson.Value, name string) (trust.Time, error) {
 	v, found := claims.Member(name)
 	if !found {
@@ -63,7 +63,7 @@ func Object(members ...strictjson.Member) strictjson.Value {
 	return strictjson.Value{Kind: strictjson.Object, Members: members}
 }
 
-// Member returns a member of an object.
+// Member returns a field of a JSON object.
 func Member(name string, v strictjson.Value) strictjson.Member {
 	return strictjson.Member{Name: name, Value: v}
 }

@@ -1,8 +1,7 @@
-// Package jws reads and writes what JSON Web Tokens are made of: a JWS in compact serialization (RFC 7515, section 7.1) with a JSON
-// object as payload.
+// Package jws parses and writes compact JSON Web Signatures (RFC 7515, section 7.1) whose payload is a JSON object.
 //
-// It promises one encoding of everything, base64url and JSON alike, and repeats nothing of a token in its errors but names of header
-// parameters. It verifies no signature and knows no claim.
+// It accepts only canonical base64url and strict JSON. Errors quote only header parameter names. It does not verify signatures or
+// interpret claims.
 package jws
 
 import (
@@ -12,19 +11,19 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// A Token is one JWS as it was read. It does not change.
+// A Token is a parsed JWS. It is immutable.
 type Token struct {
 	Header, Payload *strictjson.Value // objects
-	Algorithm       string            // "SM2", "ES256" or "PS256", as the token claims it
-	// Message is what was signed (header, a dot, payload, as carried), Signature the raw signature over it.
+	Algorithm       string            // the claimed algorithm: "SM2", "ES256" or "PS256"
+	// Message is the signed text, header.payload. Signature is the raw signature over it.
 	Message, Signature []byte
 }
 
-// Read reads a JWS of at most so many bytes. What names it in errors, such as "the issuer's part". The error is a trust.Refusal
-// (too-large or malformed). Read keeps no part of text.
-func Read(text []byte, most int, what string) (*Token, error) {
-	if len(text) > most {
-		return nil, trust.Refuse(trust.TooLarge, "%s has %d bytes, at most %d", what, len(text), most)
+// Read parses a JWS of at most limit bytes and does not retain text. The argument what names the token in errors. The error is a
+// trust.Refusal (TooLarge or Malformed).
+func Read(text []byte, limit int, what string) (*Token, error) {
+	if len(text) > limit {
+		return nil, trust.Refuse(trust.TooLarge, "%s has %d bytes, at most %d", what, len(text), limit)
 	}
 	parts := bytes.Split(text, []byte{'.'})
 	if len(parts) != 3 {
@@ -50,9 +49,9 @@ func Read(text []byte, most int, what string) (*Token, error) {
 	switch t.Algorithm {
 	case "SM2", "ES256", "PS256":
 	default:
-		return nil, trust.Refuse(trust.Malformed, "the algorithm of %s is none of SM2, ES256, PS256", what)
+		return nil, trust.Refuse(trust.Malformed, "the algorithm of %s is not SM2, ES256 or PS256", what)
 	}
-	for _, name := range []string{"crit", "b64", "zip"} { // extensions that change how the rest is to be read
+	for _, name := range []string{"crit", "b64", "zip"} { // extensions that change how the token is parsed
 		if _, found := header.Member(name); found {
 			return nil, trust.Refuse(trust.Malformed, "the header of %s has %s, which is not understood", what, name)
 		}
@@ -60,7 +59,7 @@ func Read(text []byte, most int, what string) (*Token, error) {
 	return t, nil
 }
 
-// Text returns a header parameter that must be text of 1 to 256 bytes where it is there, else "".
+// Text returns a header parameter, or "" if it is absent. The parameter must be a string of 1 to 256 bytes.
 func (t *Token) Text(name string) (string, error) {
 	v, found := t.Header.Member(name)
 	if !found {
@@ -72,7 +71,7 @@ func (t *Token) Text(name string) (string, error) {
 	return v.Text, nil
 }
 
-// Sign returns the token of header and payload, which are objects. sign returns the raw signature over the message that it gets.
+// Sign returns the compact JWS of the objects header and payload. sign must return a raw signature.
 func Sign(header, payload strictjson.Value, sign func(message []byte) ([]byte, error)) ([]byte, error) {
 	token := Base64.AppendEncode(nil, header.AppendTo(nil))
 	token = append(token, '.')

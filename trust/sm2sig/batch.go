@@ -10,16 +10,15 @@ import (
 type Signed struct {
 	Key       *PublicKey
 	Message   []byte
-	Signature []byte // r ‖ s, as VerifyRaw takes it
+	Signature []byte // r ‖ s, as for VerifyRaw
 }
 
 // batchSize is how many signatures are prepared at a time.
 const batchSize = 64
 
-// VerifyBatch sets good[i] to what VerifyRaw says of signatures[i]. Those under known keys are verified together, at about
-// two thirds of what each costs alone; keys may differ. Each answer rests on its own signature: no other one in the batch
-// can change it, however it was made. good must be as long as signatures. The memory needed does not depend on how many
-// there are.
+// VerifyBatch sets good[i] to the result of VerifyRaw for signatures[i]. good must be as long as signatures. Signatures under known
+// keys, which may differ, are verified together at about two thirds of the individual cost. No signature can affect the result of
+// another. Memory use does not depend on the number of signatures.
 func VerifyBatch(signatures []Signed, good []bool) {
 	_ = good[:len(signatures)]
 	for len(signatures) > 0 {
@@ -31,7 +30,7 @@ func VerifyBatch(signatures []Signed, good []bool) {
 
 func verifyBatch(signatures []Signed, good []bool) {
 	var checks [batchSize]fixedbase.Check
-	var at [batchSize]int // of each check, in signatures
+	var at [batchSize]int // index of each check in signatures
 	n := 0
 	for i := range signatures {
 		s := &signatures[i]

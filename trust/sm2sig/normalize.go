@@ -5,19 +5,19 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// A Form is how a structure that others made carries a signature.
+// A Form is the encoding of a signature in a third-party structure.
 type Form int
 
-// The forms that occur. Whatever this project makes or names by its digest is taken in one form alone: Verify, VerifyRaw.
+// Encodings seen in practice. Hutong's own formats accept only one encoding each: see Verify and VerifyRaw.
 const (
-	FormNone  Form = iota // no signature at all
-	FormDER               // SEQUENCE{r, s}, as GB/T 35276 has it
+	FormNone  Form = iota // not a signature
+	FormDER               // SEQUENCE{r, s}, as in GB/T 35276
 	FormRaw               // r ‖ s in 64 bytes
-	FormLoose             // SEQUENCE{r, s} whose integers lack their sign byte, or have zeros in front
+	FormLoose             // SEQUENCE{r, s} with missing sign bytes or extra leading zeros
 )
 
-// Carried returns a signature as certificates, seals and signed messages carry it in the form that VerifyRaw takes, and how
-// it was carried. What is DER is DER; of the rest, what has exactly 64 bytes is r ‖ s.
+// Normalize converts a signature from a certificate, seal or signed message to r ‖ s and reports its original form. Valid DER takes
+// precedence. Any other value of exactly 64 bytes is treated as r ‖ s.
 func Normalize(value []byte) (rs []byte, form Form) {
 	var r, s, content cryptobyte.String
 	input := cryptobyte.String(value)
@@ -41,7 +41,7 @@ func isShortest(n []byte) bool {
 	return len(n) > 0 && n[0] < 0x80 && (len(n) == 1 || n[0] != 0 || n[1] >= 0x80)
 }
 
-// pad writes n, read as positive, into dst.
+// pad right-aligns the unsigned integer n in dst and reports whether it fits.
 func pad(dst, n []byte) bool {
 	if len(n) == 0 {
 		return false

@@ -12,22 +12,22 @@ import (
 	"github.com/emmansun/gmsm/pkcs8"
 )
 
-// ErrPassphrase is returned when a key does not open. CBC has no integrity, so the two cases cannot be told apart.
+// ErrPassphrase is returned when decryption fails. CBC is unauthenticated, so a wrong passphrase looks the same as a damaged file.
 var ErrPassphrase = errors.New("wrong passphrase or damaged file")
 
-// ErrNotEncrypted is returned for a private key that lies in the clear, which is never taken.
+// ErrNotEncrypted is returned for an unencrypted private key.
 var ErrNotEncrypted = errors.New("private key is not encrypted")
 
 const (
 	encryptedType = "ENCRYPTED PRIVATE KEY"
 
-	// rounds and saltSize of PBKDF2-HMAC-SHA256 in the keys that we write: about 45 ms a try.
+	// PBKDF2-HMAC-SHA256 parameters of EncryptPEM. One derivation takes about 45 ms.
 	rounds   = 100_000
 	saltSize = 16
 
-	// maxRounds bounds the work that a key file can ask for, about one second; OpenSSL writes 2,048 by default.
+	// maxRounds limits the key derivation to about one second. OpenSSL's default is 2,048.
 	maxRounds = 2_000_000
-	// maxPEMSize is far above the 400 or so bytes of a key.
+	// maxPEMSize is generous: a key has about 400 bytes.
 	maxPEMSize = 16 << 10
 )
 
@@ -36,8 +36,8 @@ var (
 	oidPBKDF2 = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 12}
 )
 
-// EncryptPEM returns k as PKCS#8 under PBES2 with PBKDF2-HMAC-SHA256 and SM4-CBC, in PEM, which OpenSSL 3 reads too.
-// An empty passphrase is refused.
+// EncryptPEM returns k as PEM-encoded PKCS#8, using PBES2 with PBKDF2-HMAC-SHA256 and SM4-CBC. OpenSSL 3 can read it. The passphrase
+// must not be empty.
 func (k *PrivateKey) EncryptPEM(passphrase []byte) ([]byte, error) {
 	if k == nil || k.key == nil {
 		return nil, errors.New("encrypting a private key: no key was set")
@@ -45,8 +45,7 @@ func (k *PrivateKey) EncryptPEM(passphrase []byte) ([]byte, error) {
 	if len(passphrase) == 0 {
 		return nil, errors.New("encrypting a private key: the passphrase is empty")
 	}
-	// The encrypter is named because nil would mean AES-256 with 2,048 rounds; SHA-256 because OpenSSL 3.0 knows no
-	// HMAC-SM3 here.
+	// The default encrypter would use AES-256 with 2,048 rounds. OpenSSL 3.0 does not support HMAC-SM3 here, so use SHA-256.
 	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, saltSize, rounds))
 	der, err := pkcs8.MarshalPrivateKey(k.key, passphrase, encrypter)
 	if err != nil {
@@ -55,9 +54,8 @@ func (k *PrivateKey) EncryptPEM(passphrase []byte) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: encryptedType, Bytes: der}), nil
 }
 
-// DecryptPEM reads one PEM block as EncryptPEM or `openssl pkcs8 -topk8` writes it: PBES2 with PBKDF2 of at most
-// two million rounds. It returns ErrNotEncrypted for a key in the clear, and ErrPassphrase when the key does not
-// open or the passphrase is empty.
+// DecryptPEM parses one PEM block from EncryptPEM or `openssl pkcs8 -topk8`: PBES2 with at most two million PBKDF2 rounds. It returns
+// ErrNotEncrypted for an unencrypted key, and ErrPassphrase if decryption fails or the passphrase is empty.
 func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	if len(data) > maxPEMSize {
 		return nil, fmt.Errorf("reading a private key: %d bytes, want at most %d", len(data), maxPEMSize)
@@ -79,20 +77,20 @@ func DecryptPEM(data, passphrase []byte) (*PrivateKey, error) {
 	if err := checkEncryption(block.Bytes); err != nil {
 		return nil, fmt.Errorf("reading a private key: %w", err)
 	}
-	if len(passphrase) == 0 { // the library would take the block for a key in the clear
+	if len(passphrase) == 0 { // the library would parse the block as an unencrypted key
 		return nil, fmt.Errorf("reading a private key: %w", ErrPassphrase)
 	}
 	key, err := pkcs8.ParsePKCS8PrivateKeySM2(block.Bytes, passphrase)
 	if errors.Is(err, pkcs8.ErrUnexpectedKeyType) {
-		return nil, errors.New("reading a private key: it opened, but is not an SM2 key")
+		return nil, errors.New("reading a private key: the decrypted key is not an SM2 key")
 	}
-	if err != nil { // its text tells padding from key errors, which is nobody's business
+	if err != nil { // hide the library's error, which distinguishes bad padding from a bad key
 		return nil, fmt.Errorf("reading a private key: %w", ErrPassphrase)
 	}
 	return newPrivateKey(key)
 }
 
-// checkEncryption looks at the algorithm and the rounds before any work is done on the passphrase.
+// checkEncryption validates the algorithm and round count before the key derivation runs.
 func checkEncryption(der []byte) error {
 	var info struct {
 		Algorithm pkix.AlgorithmIdentifier

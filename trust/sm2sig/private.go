@@ -11,8 +11,8 @@ import (
 	"github.com/emmansun/gmsm/sm2"
 )
 
-// A PrivateKey signs. It is safe for concurrent use, and no way of printing it shows more than its public key's id;
-// the only way out is EncryptPEM. The zero PrivateKey signs nothing.
+// A PrivateKey is an SM2 signing key. It is safe for concurrent use. Printing it shows only the public key ID, and only EncryptPEM
+// exports it. The zero value cannot sign.
 type PrivateKey struct {
 	key    *sm2.PrivateKey
 	public *PublicKey
@@ -41,13 +41,12 @@ func newPrivateKey(key *sm2.PrivateKey) (*PrivateKey, error) {
 // Public returns the public key.
 func (k *PrivateKey) Public() *PublicKey { return k.public }
 
-// Sign signs message (not a digest of it) and returns DER, as envelopes and certificates carry it.
-// An empty message is refused.
+// Sign signs message, which is not a digest and must not be empty. It returns DER, as used in envelopes and certificates.
 func (k *PrivateKey) Sign(message []byte) ([]byte, error) {
 	if k == nil || k.key == nil {
 		return nil, errors.New("signing: no key was set")
 	}
-	// The option is what makes the library hash: without it, it takes message for a digest and cuts it.
+	// Without this option, the library treats message as a digest and truncates it.
 	der, err := k.key.Sign(rand.Reader, message, sm2.NewSM2SignerOption(true, nil))
 	if err != nil {
 		return nil, fmt.Errorf("signing with key %s: %w", k.public.ID().Short(), err)
@@ -55,7 +54,7 @@ func (k *PrivateKey) Sign(message []byte) ([]byte, error) {
 	return der, nil
 }
 
-// SignRaw signs message and returns the 64 bytes r ‖ s, as COSE carries them. An empty message is refused.
+// SignRaw is like Sign, but returns the 64 bytes r ‖ s, as used in COSE.
 func (k *PrivateKey) SignRaw(message []byte) ([]byte, error) {
 	der, err := k.Sign(message)
 	if err != nil {
@@ -63,13 +62,13 @@ func (k *PrivateKey) SignRaw(message []byte) ([]byte, error) {
 	}
 	rs, form := Normalize(der)
 	if form != FormDER {
-		return nil, fmt.Errorf("signing with key %s: the library returned %d bytes that are no signature", k.public.ID().Short(), len(der))
+		return nil, fmt.Errorf("signing with key %s: the library returned a malformed signature of %d bytes", k.public.ID().Short(), len(der))
 	}
 	return rs, nil
 }
 
-// CryptoSigner returns k as certificate makers take it. Its Public is an *ecdsa.PublicKey on sm2p256v1; its Sign
-// takes the message and refuses options that announce a digest.
+// CryptoSigner adapts k for creating certificates. Its Public returns an *ecdsa.PublicKey on sm2p256v1. Its Sign expects the full
+// message and rejects options that specify a hash.
 func (k *PrivateKey) CryptoSigner() crypto.Signer { return cryptoSigner{k} }
 
 type cryptoSigner struct{ *PrivateKey }
@@ -83,7 +82,7 @@ func (s cryptoSigner) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) 
 	return s.PrivateKey.Sign(message)
 }
 
-// String returns a text without the key.
+// String describes the key without revealing it.
 func (k PrivateKey) String() string {
 	if k.public == nil {
 		return "SM2 private key (none)"
@@ -91,16 +90,16 @@ func (k PrivateKey) String() string {
 	return "SM2 private key of " + k.public.ID().String()
 }
 
-// GoString returns what String returns.
+// GoString is the same as String.
 func (k PrivateKey) GoString() string { return k.String() }
 
-// Format writes what String returns, whatever the verb: %d or %x would else walk into the key.
+// Format writes String for every verb. Otherwise %d and %x would print the secret.
 func (k PrivateKey) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, k.String()) }
 
-// LogValue returns what String returns.
+// LogValue returns String as a log value.
 func (k PrivateKey) LogValue() slog.Value { return slog.StringValue(k.String()) }
 
-// MarshalText refuses: a private key leaves only through EncryptPEM.
+// MarshalText always fails. Use EncryptPEM to export a private key.
 func (k PrivateKey) MarshalText() ([]byte, error) {
 	return nil, errors.New("writing a private key as text: only its encrypted PEM form may be written")
 }

@@ -1,14 +1,12 @@
-// Package sm2sig makes and checks SM2 signatures (GB/T 32918.2, with SM3 and the default user id
-// 1234567812345678) and keeps SM2 keys.
+// Package sm2sig implements SM2 keys and signatures (GB/T 32918.2, with SM3 and the default user ID 1234567812345678).
 //
-// It promises that one key has one encoding, one signature form is taken at a time, and a private key is never
-// shown. Which key may sign what is not its business: statement, statuslog and the credential formats say that.
+// Each key has one encoding, each verification function accepts one signature form, and private keys are never printed. Packages dsse
+// and statuslog and the credential formats decide which key may sign what.
 //
-// Signatures under keys that are known in advance can be verified with tables (Tables), about four times as fast; what a
-// table cannot decide the library does.
+// Tables speeds up verification under known keys about fourfold. It falls back to the library in exceptional cases.
 //
-// No other package signs or verifies with the SM2 library (trust/certs uses it for chains): the library's Sign
-// without options takes the message for a digest and cuts it to 32 bytes, so that one signature fits many messages.
+// Other packages must not sign or verify with the SM2 library directly (trust/certs uses it for certificates). Without options, the
+// library's Sign treats the message as a digest and truncates it to 32 bytes, so one signature would match many messages.
 package sm2sig
 
 import (
@@ -35,8 +33,8 @@ const pointSize = 65 // 0x04, x, y
 // curve sm2p256v1 1.2.156.10197.1.301, then a BIT STRING of 66 bytes with no unused bits.
 const spkiPrefix = "\x30\x59\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x81\x1c\xcf\x55\x01\x82\x2d\x03\x42\x00"
 
-// zaPrefix is what GB/T 32918.2 puts before the key in the hash that starts every message: the length of the default user id in
-// bits, that id, and the curve's a, b and base point.
+// zaPrefix is the input to ZA (GB/T 32918.2) before the public key: the bit length of the default user ID, the ID, and the curve's a, b
+// and base point.
 var zaPrefix = func() []byte {
 	curve := sm2.P256().Params()
 	prefix := append([]byte{0x00, 0x80}, "1234567812345678"...)
@@ -47,19 +45,18 @@ var zaPrefix = func() []byte {
 	return prefix
 }()
 
-// A PublicKey is a point on sm2p256v1. It does not change once read and is safe for concurrent use.
-// The zero PublicKey verifies nothing.
+// A PublicKey is a point on sm2p256v1. It is immutable and safe for concurrent use. The zero value rejects all signatures.
 type PublicKey struct {
 	point *ecdsa.PublicKey
 	spki  [SPKISize]byte
 	id    trust.KeyID
 	za    trust.Digest // SM3 of user id, curve and point: the start of every hash under this key
 
-	known atomic.Pointer[knownKey] // set by Tables.Adopt; changes how fast the key verifies, nothing else
+	known atomic.Pointer[knownKey] // set by Tables.Adopt; affects only speed
 }
 
-// ParsePublicKey reads a SubjectPublicKeyInfo in DER. There is one encoding of a key: a compressed point, another
-// curve or algorithm, a longer length form, bytes after the end, and a point that is not on the curve are refused.
+// ParsePublicKey parses a canonical DER SubjectPublicKeyInfo. It rejects compressed points, other curves and algorithms, non-minimal
+// lengths, trailing bytes and points that are not on the curve.
 func ParsePublicKey(spki []byte) (*PublicKey, error) {
 	k := new(PublicKey)
 	if err := k.parse(spki); err != nil {
@@ -89,15 +86,15 @@ func (k *PublicKey) parse(spki []byte) error {
 	return nil
 }
 
-// FromECDSA takes a key as certificates carry it. A key on another curve, or no point of the curve, is refused.
+// FromECDSA converts an ecdsa.PublicKey. It fails unless the key is a point on sm2p256v1.
 func FromECDSA(key *ecdsa.PublicKey) (*PublicKey, error) {
-	//lint:ignore SA1019 only whether coordinates are there at all; the library's check would panic without them
+	//lint:ignore SA1019 this only checks that the coordinates are set; the library's check would panic without them
 	if key == nil || key.X == nil || key.Y == nil || !sm2.IsSM2PublicKey(key) {
-		return nil, errors.New("taking an SM2 public key: not a key on sm2p256v1")
+		return nil, errors.New("converting an SM2 public key: not a key on sm2p256v1")
 	}
 	point, err := sm2.PublicKeyToECDH(key)
 	if err != nil {
-		return nil, fmt.Errorf("taking an SM2 public key: %w", err)
+		return nil, fmt.Errorf("converting an SM2 public key: %w", err)
 	}
 	return ParsePublicKey(append([]byte(spkiPrefix), point.Bytes()...))
 }
@@ -113,7 +110,7 @@ func (k *PublicKey) Equal(other *PublicKey) bool {
 	return k != nil && other != nil && k.point != nil && k.spki == other.spki
 }
 
-// String returns the key id; a log that names a key needs no more.
+// String returns the key ID.
 func (k *PublicKey) String() string { return k.id.String() }
 
 // MarshalText returns the SubjectPublicKeyInfo DER in standard base64 with padding.
@@ -124,11 +121,10 @@ func (k *PublicKey) MarshalText() ([]byte, error) {
 	return base64.StdEncoding.AppendEncode(nil, k.spki[:]), nil
 }
 
-// UnmarshalText reads exactly the form that MarshalText writes into a zero PublicKey. A key that is set already
-// does not change.
+// UnmarshalText parses exactly the output of MarshalText. It fails if k is already set.
 func (k *PublicKey) UnmarshalText(text []byte) error {
 	if k.point != nil {
-		return errors.New("reading an SM2 public key: the receiver holds a key, and a key does not change")
+		return errors.New("reading an SM2 public key: the receiver is already set")
 	}
 	if want := base64.StdEncoding.EncodedLen(SPKISize); len(text) != want {
 		return fmt.Errorf("reading an SM2 public key: %d characters, want %d of standard base64", len(text), want)
@@ -143,11 +139,10 @@ func (k *PublicKey) UnmarshalText(text []byte) error {
 	return k.parse(spki)
 }
 
-// FromPoint takes an uncompressed point: 0x04, then x and y of 32 bytes each, big-endian. What is no point of the curve is
-// refused.
+// FromPoint parses an uncompressed point: 0x04, then big-endian x and y of 32 bytes each. The point must be on the curve.
 func FromPoint(point []byte) (*PublicKey, error) {
 	return ParsePublicKey(append([]byte(spkiPrefix), point...))
 }
 
-// Point returns the key as FromPoint takes it, for forms that hold coordinates.
+// Point returns the uncompressed point, as FromPoint expects it.
 func (k *PublicKey) Point() []byte { return append([]byte(nil), k.spki[len(spkiPrefix):]...) }

@@ -2,13 +2,12 @@ package sm2sig
 
 import "github.com/emmansun/gmsm/sm2"
 
-// ReferenceVerify is the library's own whole verification of a DER signature: user id, hash and curve, nothing of
-// this package. It is what benchmarks and tests measure Verify against; it decides nothing else.
+// ReferenceVerify verifies a DER signature using only the library. It is the baseline for tests and benchmarks of Verify.
 func ReferenceVerify(k *PublicKey, message, der []byte) bool {
 	return k != nil && k.point != nil && sm2.VerifyASN1WithSM2(k.point, nil, message, der)
 }
 
-// DER returns the DER form of a raw signature, as Verify and ReferenceVerify take it, or nil for another length.
+// DER converts a raw signature to DER. It returns nil if rs has the wrong length.
 func DER(rs []byte) []byte {
 	if len(rs) != RawSize {
 		return nil

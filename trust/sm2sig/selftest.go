@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig/fixedbase"
 )
 
-// ErrSelfTest is returned when verification with tables does not answer as it must.
-var ErrSelfTest = errors.New("verification with tables of known keys gave a wrong answer")
+// ErrSelfTest is returned when table-based verification fails its self-test.
+var ErrSelfTest = errors.New("verification with tables of known keys gave a wrong result")
 
 // The sample of GB/T 32918.5-2017 on sm2p256v1: public key, digest e and signature.
 const (
@@ -23,15 +23,15 @@ const (
 		"b1b6aa29df212fd8763182bc0d421ca1bb9038fd1f7f42d4840b69c485bbc1aa"
 )
 
-// selfTestRounds is how many signatures of a random key are compared: more than a batch, so that two of its parts are.
+// selfTestRounds is the number of random signatures in the self-test. It spans more than one batch.
 const selfTestRounds = batchSize + 8
 
-// selfTest compares the outcomes of tables with the sample of the standard and with the library, alone and in batches. It
-// takes some 10 ms, and as long again for the table of G.
+// selfTest checks single and batch verification against the standard's sample and the library. It takes about 10 ms, plus 10 ms to
+// build the table of G.
 func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error)) error {
 	var checks []fixedbase.Check
 	var want []fixedbase.Outcome
-	both := func(table *fixedbase.Table, e [32]byte, sig fixedbase.Signature) { // as it is, and with a bit of e flipped
+	both := func(table *fixedbase.Table, e [32]byte, sig fixedbase.Signature) { // unchanged, and with one bit of e flipped
 		checks = append(checks, fixedbase.Check{Table: table, Digest: e, Signature: sig})
 		e[len(checks)%len(e)] ^= 1 << (len(checks) % 8)
 		checks = append(checks, fixedbase.Check{Table: table, Digest: e, Signature: sig})
@@ -39,36 +39,36 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 	}
 	table, err := newTable(fromHex(samplePoint), fixedbase.KeyWindow)
 	if err != nil {
-		return fmt.Errorf("testing itself: %w: %w", ErrSelfTest, err)
+		return fmt.Errorf("running the self-test: %w: %w", ErrSelfTest, err)
 	}
 	sig, ok := fixedbase.ParseRaw(fromHex(sampleSignature))
 	if !ok {
-		return fmt.Errorf("testing itself: %w: the sample was not read", ErrSelfTest)
+		return fmt.Errorf("running the self-test: %w: the sample does not parse", ErrSelfTest)
 	}
 	e := [32]byte(fromHex(sampleDigest))
 	both(table, e, sig)
 
 	k, err := Generate(nil)
 	if err != nil {
-		return fmt.Errorf("testing itself: %w", err)
+		return fmt.Errorf("running the self-test: %w", err)
 	}
 	if table, err = newTable(k.public.Point()[1:], fixedbase.KeyWindow); err != nil {
-		return fmt.Errorf("testing itself: %w: %w", ErrSelfTest, err)
+		return fmt.Errorf("running the self-test: %w: %w", ErrSelfTest, err)
 	}
 	for range selfTestRounds {
 		if _, err := rand.Read(e[:]); err != nil {
-			return fmt.Errorf("testing itself: %w", err)
+			return fmt.Errorf("running the self-test: %w", err)
 		}
-		// Without options the library signs e as it is, which is wanted here alone.
+		// Without options the library signs e as a digest. Only the self-test may do this.
 		der, err := k.key.Sign(rand.Reader, e[:], nil)
 		if err != nil {
-			return fmt.Errorf("testing itself: %w", err)
+			return fmt.Errorf("running the self-test: %w", err)
 		}
 		if !sm2.VerifyASN1(k.public.point, e[:], der) {
-			return errors.New("testing itself: the library does not verify what it signed")
+			return errors.New("running the self-test: the library rejects its own signature")
 		}
 		if sig, ok = fixedbase.ParseDER(der); !ok {
-			return fmt.Errorf("testing itself: %w: a good signature was not read", ErrSelfTest)
+			return fmt.Errorf("running the self-test: %w: a valid signature does not parse", ErrSelfTest)
 		}
 		both(table, e, sig)
 	}
@@ -76,7 +76,7 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 	fixedbase.VerifyBatch(checks, outcomes)
 	for i := range checks {
 		if got := checks[i].Table.Verify(&checks[i].Digest, &checks[i].Signature); got != want[i] || outcomes[i] != want[i] {
-			return fmt.Errorf("testing itself: %w: signature %d came out as %d, and %d in a batch, want %d", ErrSelfTest, i, got, outcomes[i], want[i])
+			return fmt.Errorf("running the self-test: %w: signature %d gave %d alone and %d in a batch, want %d", ErrSelfTest, i, got, outcomes[i], want[i])
 		}
 	}
 	return nil

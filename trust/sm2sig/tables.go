@@ -9,37 +9,34 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig/fixedbase"
 )
 
-// TableSize is what the table of one known key takes of a budget, in bytes.
+// TableSize is the size of one key's table in bytes.
 const TableSize int64 = 256 << 10
 
-// worthwhile is how many verifications under a key without a table let it compete for the table of another: a table
-// costs about 45 of them to build.
+// missThreshold is the number of verifications without a table after which a key may evict another key's table. Building a table costs
+// about 45 verifications.
 const missThreshold = 64
 
-// Tables keeps the tables with which signatures under known keys are verified about four times as fast, within a budget
-// of bytes. Which keys are known is for the caller to say (Adopt); so is when a table is built (BuildNext), as that takes
-// about 3 ms. A key without a table is verified as any other; what a table changes is the time that an answer takes,
-// never the answer.
+// Tables manages precomputed tables within a memory budget. A table makes verification under its key about four times as fast and never
+// changes the result. The caller selects the keys with Adopt and builds the tables with BuildNext, which takes about 3 ms each.
 //
-// While the budget has room, each known key gets a table in the order of adoption. When it is used up, a key that was
-// verified 64 times without one takes the place of the table that was not used for longest, provided that was not used
-// at all meanwhile: among keys in equal use none drives out another.
+// Keys get tables in adoption order until the budget is full. After that, a key with 64 misses evicts the least recently used table,
+// but only if that table was unused during those misses. Equally busy keys therefore do not evict each other.
 //
-// It is safe for concurrent use and starts no goroutine.
+// Tables is safe for concurrent use and starts no goroutine.
 type Tables struct {
-	clock atomic.Int64  // verifications under known keys without a table
-	wake  chan struct{} // holds one token while BuildNext may have something to do
+	clock atomic.Int64  // logical clock: counts misses
+	wake  chan struct{} // signals that BuildNext may have work
 
-	mu      sync.Mutex // held for no longer than a walk over the keys
+	mu      sync.Mutex // held for at most one pass over the keys
 	budget  int64
-	used    int64 // bytes of the tables that are there or being built
+	used    int64 // bytes, including tables being built
 	known   map[trust.KeyID]*knownKey
-	order   []*knownKey // of adoption
+	order   []*knownKey // adoption order
 	waiting []*knownKey // for BuildNext
 	built   []*knownKey // those with a table
 }
 
-// A knownKey is shared by all PublicKeys of one key.
+// A knownKey is shared by all PublicKey values for the same point.
 type knownKey struct {
 	tables *Tables
 	point  [fixedbase.PointSize]byte
@@ -47,14 +44,13 @@ type knownKey struct {
 
 	lastUse atomic.Int64 // clock at the last use of the table
 	misses  atomic.Int64 // verifications without a table since it last competed for one
-	since   atomic.Int64 // clock at the first of those
+	since   atomic.Int64 // clock at the first of those misses
 
 	building, removed bool // owned by tables.mu
 }
 
-// NewTables returns tables of at most budget bytes in all, for no keys yet; 0 switches them off. Before, it compares this
-// way of verifying with the library's on known and random signatures. An error says that they differ: then this machine
-// or this build must not use it.
+// NewTables returns an empty Tables limited to budget bytes. A budget of 0 disables tables. NewTables first runs a self-test against
+// the library. If that fails, tables must not be used with this machine or build.
 func NewTables(budget int64) (*Tables, error) {
 	if err := selfTest(fixedbase.NewTable); err != nil {
 		return nil, err
@@ -62,8 +58,8 @@ func NewTables(budget int64) (*Tables, error) {
 	return &Tables{budget: max(budget, 0), known: make(map[trust.KeyID]*knownKey), wake: make(chan struct{}, 1)}, nil
 }
 
-// Adopt says which keys are known from now on. Those known before keep their table, the tables of others are dropped.
-// Several PublicKeys may be one key. Zero keys are skipped.
+// Adopt replaces the set of known keys. Keys that remain keep their tables, and the other tables are dropped. Duplicates are allowed,
+// and zero keys are skipped.
 func (t *Tables) Adopt(keys []*PublicKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -93,8 +89,8 @@ func (t *Tables) Adopt(keys []*PublicKey) {
 	t.enqueueAll()
 }
 
-// SetBudget changes the bytes that all tables may take; 0 switches them off. Tables beyond it are dropped at once, the one
-// not used for longest first; verifications under way end with the table that they have.
+// SetBudget changes the memory budget in bytes. A budget of 0 disables tables. Excess tables are dropped immediately, least recently
+// used first. Running verifications finish with their current table.
 func (t *Tables) SetBudget(budget int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -108,7 +104,7 @@ func (t *Tables) SetBudget(budget int64) {
 	}
 }
 
-// waitAll has all keys without a table wait for one, in the order of adoption: there may be room for them now.
+// enqueueAll queues every key without a table, in adoption order.
 func (t *Tables) enqueueAll() {
 	t.waiting = nil
 	for _, n := range t.order {
@@ -119,11 +115,10 @@ func (t *Tables) enqueueAll() {
 	t.wakeUp()
 }
 
-// Wake returns a channel that holds a token when BuildNext may have something to do.
+// Wake returns a channel that signals when BuildNext may have work.
 func (t *Tables) Wake() <-chan struct{} { return t.wake }
 
-// BuildNext builds the table of one key that should have one. It returns false when there is none left to build, as far
-// as the budget reaches.
+// BuildNext builds the table of the next queued key. It returns false if no queued key fits the budget.
 func (t *Tables) BuildNext() bool {
 	n := t.next()
 	if n == nil {
@@ -133,7 +128,7 @@ func (t *Tables) BuildNext() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n.building = false
-	// The key's point was checked when it was read, so an error cannot be; a key without a table is well served anyhow.
+	// NewTable cannot fail, because the point was validated when parsed. If it did, the key would still work without a table.
 	if err != nil || n.removed || t.used > t.budget {
 		t.used -= TableSize
 		return true
@@ -144,7 +139,7 @@ func (t *Tables) BuildNext() bool {
 	return true
 }
 
-// next takes the next key out of those waiting and reserves the room for its table.
+// next dequeues a key and reserves memory for its table.
 func (t *Tables) next() *knownKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -162,7 +157,7 @@ func (t *Tables) next() *knownKey {
 	return nil
 }
 
-// makeRoom reports whether there is room for n's table, if need be in place of one that was not used while n was.
+// makeRoom reports whether n's table fits the budget. It may evict a table that was unused during n's misses.
 func (t *Tables) makeRoom(n *knownKey) bool {
 	competes := n.misses.Swap(0) >= missThreshold
 	if t.used+TableSize <= t.budget {
@@ -179,7 +174,7 @@ func (t *Tables) makeRoom(n *knownKey) bool {
 	return t.used+TableSize <= t.budget
 }
 
-// idlest returns the key whose table was not used for longest; there is one.
+// leastRecentlyUsed requires at least one built table.
 func (t *Tables) leastRecentlyUsed() *knownKey {
 	return slices.MinFunc(t.built, func(a, b *knownKey) int { return int(a.lastUse.Load() - b.lastUse.Load()) })
 }
@@ -199,14 +194,14 @@ func (t *Tables) drop(n *knownKey) {
 func (t *Tables) wakeUp() {
 	select {
 	case t.wake <- struct{}{}:
-	default: // there is a token already
+	default: // already signalled
 	}
 }
 
-// use returns the table of a known key, or nil where it has none and the library must serve.
+// use records a use of the key and returns its table, or nil on a miss.
 func (n *knownKey) use() *fixedbase.Table {
 	if table := n.table.Load(); table != nil {
-		// The clock stands still while all keys in use have a table, so this is no contended write.
+		// The clock advances only on misses, so this write is rare and uncontended.
 		if now := n.tables.clock.Load(); n.lastUse.Load() != now {
 			n.lastUse.Store(now)
 		}
@@ -222,7 +217,7 @@ func (n *knownKey) use() *fixedbase.Table {
 	return nil
 }
 
-// want lets n compete for a table.
+// enqueue lets n compete for a table.
 func (t *Tables) enqueue(n *knownKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -234,16 +229,16 @@ func (t *Tables) enqueue(n *knownKey) {
 	t.wakeUp()
 }
 
-// A TablesStats says what Tables hold.
+// TablesStats describes the state of Tables.
 type TablesStats struct {
 	Known  int    // keys
-	Tables int    // of them with a table
-	Bytes  int64  // of the tables, also of one being built
-	Budget int64  // in bytes; 0: switched off
+	Tables int    // keys with a table
+	Bytes  int64  // including tables being built
+	Budget int64  // in bytes; 0 if disabled
 	Missed uint64 // verifications under known keys that had no table
 }
 
-// Stats returns what t holds now.
+// Stats returns the current statistics.
 func (t *Tables) Stats() TablesStats {
 	t.mu.Lock()
 	defer t.mu.Unlock()

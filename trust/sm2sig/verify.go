@@ -14,13 +14,12 @@ const RawSize = 64
 // maxDERSize is the length of the longest signature in DER: both integers with a leading zero byte.
 const maxDERSize = 72
 
-// Verify reports whether der is a signature of message under k: a DER SEQUENCE of the integers r and s, in its
-// only encoding, with r and s in [1, n−1]. The raw form is refused.
+// Verify reports whether der is a valid signature of message under k. It accepts only a canonical DER SEQUENCE of r and s in [1, n−1].
 func (k *PublicKey) Verify(message, der []byte) bool {
 	if k == nil || k.point == nil || len(der) > maxDERSize {
 		return false
 	}
-	// ZA was computed when the key was read; the library would look it up and hash the same.
+	// ZA was precomputed when the key was parsed.
 	return k.verifyHash(sm3.Sum(k.za[:], message), der)
 }
 
@@ -38,8 +37,7 @@ func (k *PublicKey) verifyHash(e trust.Digest, der []byte) bool {
 	return sm2.VerifyASN1(k.point, e[:], der)
 }
 
-// VerifyRaw reports whether rs is a signature of message under k: exactly 64 bytes r ‖ s, both in [1, n−1].
-// The DER form is refused.
+// VerifyRaw reports whether rs is a valid signature of message under k. It accepts only the 64 bytes r ‖ s, both in [1, n−1].
 func (k *PublicKey) VerifyRaw(message, rs []byte) bool {
 	if k == nil || k.point == nil || len(rs) != RawSize {
 		return false
@@ -61,8 +59,8 @@ func (k *PublicKey) verifyRawHash(e trust.Digest, rs []byte) bool {
 	return k.libraryRaw(e, rs)
 }
 
-// SignedWithoutID reports whether rs is a signature of message under k and the empty user id, which OpenSSL before 4.0 takes where it
-// is told none (its option distid). No such signature counts anywhere: this is for telling its maker.
+// SignedWithoutID reports whether rs is valid under the empty user ID, which OpenSSL before 4.0 uses unless distid is set. Such
+// signatures are never accepted. Use this only to explain a failure.
 func (k *PublicKey) SignedWithoutID(message, rs []byte) bool {
 	if k == nil || k.point == nil || len(rs) != RawSize {
 		return false
@@ -72,13 +70,13 @@ func (k *PublicKey) SignedWithoutID(message, rs []byte) bool {
 	return k.libraryRaw(sm3.Sum(za[:], message), rs)
 }
 
-// libraryRaw has the library check the 64 bytes rs against e.
+// libraryRaw verifies the 64 bytes rs against e using the library.
 func (k *PublicKey) libraryRaw(e trust.Digest, rs []byte) bool {
 	var buf [maxDERSize]byte
 	return sm2.VerifyASN1(k.point, e[:], appendDER(buf[:0], (*[RawSize]byte)(rs)))
 }
 
-// table returns k's table where k is a known key that has one.
+// table returns k's table, or nil.
 func (k *PublicKey) table() *fixedbase.Table {
 	if known := k.known.Load(); known != nil {
 		return known.use()
@@ -86,8 +84,7 @@ func (k *PublicKey) table() *fixedbase.Table {
 	return nil
 }
 
-// appendDER appends the DER of a raw signature. A zero integer, which no signature has, keeps its one zero byte
-// and is refused by the check of the range.
+// appendDER appends the DER of a raw signature. A zero integer is encoded as one zero byte and later fails the range check.
 func appendDER(dst []byte, rs *[RawSize]byte) []byte {
 	start := len(dst)
 	dst = append(dst, 0x30, 0)

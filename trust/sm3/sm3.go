@@ -1,7 +1,6 @@
-// Package sm3 is the hash of everything in Hutong: SM3 (GB/T 32905-2016, GM/T 0004) and HMAC-SM3 (GM/T 0042).
+// Package sm3 provides SM3 (GB/T 32905-2016, GM/T 0004) and HMAC-SM3 (GM/T 0042).
 //
-// It promises digests of the project's own types and keeps the library behind one door. It does not say what is
-// hashed: prefixes that keep one use from passing for another stand where the use is.
+// It wraps the library and returns Hutong's own digest type. Callers add their own domain separation prefixes.
 package sm3
 
 import (
@@ -13,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Sum returns the SM3 of the parts, one after the other. Nothing stands between the parts: a caller whose parts
-// vary in length puts a separator or a length in, or two inputs share a digest. It is safe for concurrent use.
+// Sum returns the SM3 of the concatenated parts. Callers must add separators or lengths to variable-length parts, or different inputs
+// can share a digest. Sum is safe for concurrent use.
 func Sum(parts ...[]byte) trust.Digest {
 	if len(parts) == 1 {
 		return sm3.Sum(parts[0])
@@ -28,11 +27,11 @@ func Sum(parts ...[]byte) trust.Digest {
 	return d
 }
 
-// New returns a running SM3, for input that comes in pieces. One hash serves one goroutine.
+// New returns a streaming SM3 hash. The hash is not safe for concurrent use.
 func New() hash.Hash { return sm3.New() }
 
-// HMAC returns the HMAC-SM3 under key of the parts, one after the other, as Sum joins them. A key of any length
-// is taken (one above 64 bytes is hashed first); whether it is long enough is the caller's to check.
+// HMAC returns the HMAC-SM3 of the concatenated parts. It accepts a key of any length and hashes keys above 64 bytes first. The caller
+// must ensure that the key is long enough.
 func HMAC(key []byte, parts ...[]byte) [32]byte {
 	h := hmac.New(sm3.New, key)
 	for _, part := range parts {

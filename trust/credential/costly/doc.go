@@ -1,3 +1,3 @@
-// Package costly makes files that cost as much to judge as their size lets them: what a stranger may send to keep a node busy.
-// It is for tests and for `hutong-bench hostile`, which show that the cost is bounded; docs/costs.md has the figures.
+// Package costly builds small files that are expensive to verify, as an attacker might send to keep a node busy. Tests and
+// `hutong-bench hostile` use them to show that the cost is bounded. See docs/costs.md for figures.
 package costly

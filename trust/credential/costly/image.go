@@ -10,21 +10,21 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// Stripes returns a PNG of dark and light stripes from top to bottom, as wide as those of a QR code's corner: in each row
-// corners seem to stand side by side, and who follows their columns goes through the whole picture each time.
+// Stripes returns a PNG of vertical stripes in the proportions of a QR finder pattern. Every row contains many candidates, and a naive
+// detector scans the full height of the image for each.
 func Stripes(t ofdtest.T, width, height int) []byte {
 	t.Helper()
-	const module = 8 // pixels: two are left where a large picture is looked at in a quarter of its size
+	const module = 8 // pixels; two remain when the image is scaled down to a quarter
 	stripes := image.NewGray(image.Rect(0, 0, width, height))
 	for i := range stripes.Pix {
-		if at := i % width / module % 8; at == 1 || at == 5 || at == 7 { // 1:1:3:1:1, and one light between
+		if at := i % width / module % 8; at == 1 || at == 5 || at == 7 { // 1:1:3:1:1, then one light module
 			stripes.Pix[i] = 255
 		}
 	}
 	return encode(t, stripes)
 }
 
-// Deep returns a PNG of one colour with so many pixels of 16 bits a channel, the dearest to unpack.
+// Deep returns a single-colour PNG with 16 bits per channel, the most expensive kind to decode.
 func Deep(t ofdtest.T, width, height int) []byte {
 	t.Helper()
 	deep := image.NewNRGBA64(image.Rect(0, 0, width, height))
@@ -36,16 +36,16 @@ func Deep(t ofdtest.T, width, height int) []byte {
 	return encode(t, deep)
 }
 
-func encode(t ofdtest.T, picture image.Image) []byte {
+func encode(t ofdtest.T, img image.Image) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	if err := png.Encode(&b, picture); err != nil {
+	if err := png.Encode(&b, img); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()
 }
 
-// Passes returns a progressive JPEG of one colour that goes over all its pixels so many times. Each pass takes 40 bytes.
+// Passes returns a single-colour progressive JPEG with the given number of scans over all pixels. Each scan adds 40 bytes.
 func Passes(width, height, passes int) []byte {
 	data := []byte{0xff, 0xd8}
 	segment := func(marker byte, content ...byte) {
@@ -55,11 +55,11 @@ func Passes(width, height, passes int) []byte {
 	}
 	segment(0xdb, append([]byte{0}, bytes.Repeat([]byte{1}, 64)...)...) // a quantization table
 	segment(0xc2, 8, byte(height>>8), byte(height), byte(width>>8), byte(width), 1, 1, 0x11, 0)
-	// A Huffman table of one code, the bit 0: "as many blocks as the next 14 bits say, and 16,384 more, hold nothing new".
+	// A Huffman table with the single code 0, which means "skip 16,384 blocks plus the number in the next 14 bits".
 	segment(0xc4, append(append([]byte{0x10, 1}, make([]byte, 15)...), 0xe0)...)
 	blocks := (width + 7) / 8 * ((height + 7) / 8)
 	for range passes {
-		segment(0xda, 1, 1, 0x00, 1, 63, 0x10) // refines what is there by one bit
+		segment(0xda, 1, 1, 0x00, 1, 63, 0x10) // a one-bit refinement scan
 		var bits bitWriter
 		for left := blocks; left > 0; left -= 1<<15 - 1 {
 			bits.write(1<<14-1, 15)
@@ -69,7 +69,7 @@ func Passes(width, height, passes int) []byte {
 	return append(data, 0xff, 0xd9)
 }
 
-// A bitWriter writes the data of a JPEG's pass.
+// A bitWriter writes the entropy-coded data of a JPEG scan.
 type bitWriter struct {
 	out  []byte
 	held uint32
@@ -81,7 +81,7 @@ func (w *bitWriter) write(bits uint32, n int) {
 	for ; w.n >= 8; w.n -= 8 {
 		b := byte(w.held >> (w.n - 8))
 		if w.out = append(w.out, b); b == 0xff {
-			w.out = append(w.out, 0) // no marker
+			w.out = append(w.out, 0) // byte stuffing
 		}
 	}
 }

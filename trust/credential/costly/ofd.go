@@ -7,11 +7,11 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// signaturesEach is how many signatures each list of OFD names.
+// signaturesEach is the number of signatures in each list that OFD builds.
 const signaturesEach = 4
 
-// OFD returns a package with so many lists of signatures (at most 16), which all name the same four Signature.xml of so many
-// elements each. It has some kilobytes; who reads a file each time that it is named reads 4 × lists × elements elements.
+// OFD returns a package of a few kilobytes with the given number of signature lists (at most 16). All lists name the same four
+// Signature.xml files. A reader that parses a file every time it is named processes 4 × lists × elements XML elements.
 func OFD(t ofdtest.T, lists, elements int) []byte {
 	t.Helper()
 	files := ofdtest.Document()

@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
-// kinds are the beginnings of files that people show instead of a credential.
+// otherFiles lists the magic numbers of files that users submit by mistake.
 var otherFiles = []struct{ begin, what string }{
 	{"%PDF-", "a PDF document (PDF 文档)"},
 	{"\xd0\xcf\x11\xe0", "an Office document (Office 文档)"},
@@ -16,21 +16,21 @@ var otherFiles = []struct{ begin, what string }{
 	{"\x1f\x8b", "a gzip archive (gzip 压缩包)"},
 }
 
-// offices are the folders in which the parts of Office documents lie (ECMA-376), which are zip archives.
+// officeDirs lists the directories that identify a zip archive as an Office document (ECMA-376).
 var officeDirs = []struct {
-	folder string
-	what   credential.NotCredential
+	dir  string
+	what credential.NotCredential
 }{
 	{"word/", "a Word document (Word 文档)"},
 	{"xl/", "an Excel document (Excel 表格)"},
 	{"ppt/", "a PowerPoint document (PowerPoint 演示文稿)"},
 }
 
-// foreignArchive names an archive without an OFD file.
+// describeArchive describes an archive that contains no OFD file.
 func describeArchive(archive *zip.Reader) credential.NotCredential {
 	for _, entry := range archive.File {
 		for _, o := range officeDirs {
-			if strings.HasPrefix(entry.Name, o.folder) {
+			if strings.HasPrefix(entry.Name, o.dir) {
 				return o.what
 			}
 		}
@@ -38,12 +38,12 @@ func describeArchive(archive *zip.Reader) credential.NotCredential {
 	return "a zip archive without an OFD file (没有 OFD 文件的压缩包)"
 }
 
-// pictures are the beginnings of pictures that are not read.
+// unsupportedImages lists the magic numbers of unsupported image formats.
 var unsupportedImages = []struct{ begin, name string }{
 	{"GIF8", "GIF"}, {"II*\x00", "TIFF"}, {"MM\x00*", "TIFF"},
 }
 
-// foreignFile returns the error that names the file whose bytes data begins, or nil.
+// describeFile returns an error that describes the unsupported file starting with data, or nil if the type is unknown.
 func describeFile(data string) error {
 	for _, k := range otherFiles {
 		if strings.HasPrefix(data, k.begin) {
@@ -70,7 +70,7 @@ func describeFile(data string) error {
 	return nil
 }
 
-// foreign returns the error that names what a text, or a file, is that is no credential; nil for what may be one.
+// describeText returns an error that describes text or a file, or nil if the input may be a credential.
 func describeText(text string) error {
 	if len(text) > 3 && text[3] == ':' {
 		return nil
@@ -81,13 +81,13 @@ func describeText(text string) error {
 	lower := strings.ToLower(text[:min(len(text), 16)])
 	switch {
 	case text == "":
-		return credential.NotCredential("nothing: no text and no file came (没有收到内容)")
+		return credential.NotCredential("nothing: no text or file was received (没有收到内容)")
 	case strings.HasPrefix(lower, "http://"), strings.HasPrefix(lower, "https://"), strings.HasPrefix(lower, "www."):
 		return credential.NotCredential("a web address (网址)")
 	case strings.HasPrefix(text, "<"):
 		return credential.NotCredential("a web page or XML (网页或 XML)")
 	case len(text) <= 20 && strings.Trim(text, "0123456789") == "":
-		return credential.NotCredential("a number, as the barcodes of goods hold (数字，如商品条码)")
+		return credential.NotCredential("a number, such as a product barcode (数字，如商品条码)")
 	}
 	return nil
 }

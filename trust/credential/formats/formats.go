@@ -1,8 +1,8 @@
-// Package formats reads a credential whatever its format, and whatever it is handed on in: the one place that tells formats apart.
+// Package formats detects the format of a credential, unwraps it and parses it.
 //
-// What is unambiguous is read: a code typed in lower case or in full-width characters, with blanks around it; a file or text as base64 or
-// inside JSON, as sharing interfaces (GB/T 36906) hand it out; an OFD file inside a zip archive or an e-mail. Nothing inside a text is
-// joined or guessed, and of two credentials none is chosen. A signature covers whatever is read so.
+// It accepts unambiguous variants: codes in lower case or full-width characters, surrounding whitespace, base64 or JSON as returned by
+// sharing interfaces (GB/T 36906), and OFD files in a zip archive or e-mail. It never joins or guesses text, and it rejects input with
+// more than one credential. The signature covers the unwrapped result.
 package formats
 
 import (
@@ -20,23 +20,23 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 )
 
-// MaxFile is the largest file that any format has, in bytes.
+// MaxFile is the maximum file size of any format, in bytes.
 const MaxFile = ofd.MaxPackage
 
-// The media types of what Read reads, beside those of pictures in package photo.
+// Media types of the input to Read. Package photo defines the image types.
 const (
 	OFDType   = "application/ofd"
 	SDJWTType = "application/" + sdjwt.Format
-	TextType  = "text/plain" // what a QR code holds
+	TextType  = "text/plain" // the text of a QR code
 
 	UnknownType = "application/octet-stream"
 )
 
-// zipMagic begins every OFD file, and no text.
+// zipMagic starts every OFD file.
 const zipMagic = "PK\x03\x04"
 
-// MediaType returns the media type that text, or the bytes of a file, seems to be of; UnknownType for what is no text either.
-// It looks at how it begins, and for the ~ that stands in every SD-JWT and in no code.
+// MediaType guesses the media type of text or of a file from its first bytes and from "~", which occurs in every SD-JWT and in no QR
+// code. It returns UnknownType for unrecognized binary data.
 func MediaType(text string) string {
 	if strings.HasPrefix(text, zipMagic) {
 		return OFDType
@@ -55,37 +55,36 @@ func MediaType(text string) string {
 	return TextType
 }
 
-// IsFile reports whether text is the bytes of a file, or may hold one: it may be long, and reading it takes memory in proportion. Codes
-// and SD-JWTs are none.
+// IsFile reports whether text is a file or may wrap one. Such input can be large and needs memory in proportion. IsFile is false for QR
+// texts and SD-JWTs.
 func IsFile(text string) bool {
 	return strings.HasPrefix(text, zipMagic) || photo.Kind(text) != "" || wrapped(strings.TrimFunc(text, blank))
 }
 
-// Read reads the text of an SD-JWT, the text that a QR code holds, the bytes of an OFD file, or those of a picture of a
-// QR code, and each of them in what it was handed on in. Files draw from b what their reading costs; texts are too short to cost much. Of a
-// sealed document the rest of the judgement draws from b, too. The errors are those of b and of the format's own reader, and those of
-// package credential for what is none; they repeat nothing personal.
+// Read parses an SD-JWT, an OFD file, or the text or image of a QR code, after removing any wrapping. It charges b for files, including
+// the later checks of a sealed document. Texts are too short to need a budget. Errors come from b, the format's parser or package
+// credential, and contain no personal data.
 func Read(text string, b *budget.Budget) (*credential.Credential, error) {
 	c, err := read(text, b, 0)
-	if spent := b.Err(); spent != nil { // whatever a reader made of what it could not finish
+	if spent := b.Err(); spent != nil { // overrides the result of an interrupted parser
 		return nil, spent
 	}
 	return c, err
 }
 
-// maxWraps is how many wrappings may lie around a credential: an OFD file in a zip archive in an e-mail in base64 has three.
+// maxWraps limits the layers around a credential. A zipped OFD file in a base64 e-mail attachment has three.
 const maxWraps = 4
 
 func read(text string, b *budget.Budget, depth int) (*credential.Credential, error) {
 	if depth > maxWraps {
-		return nil, trust.Refuse(trust.Malformed, "more than %d wrappings lie around it", maxWraps)
+		return nil, trust.Refuse(trust.Malformed, "more than %d layers of wrapping", maxWraps)
 	}
 	if strings.HasPrefix(text, zipMagic) {
 		return readArchive(text, b, depth)
 	}
 	if photo.Kind(text) != "" {
 		if endsAsZip(text) {
-			return nil, fmt.Errorf("%w: it is a picture and an archive at once", credential.ErrSeveral)
+			return nil, fmt.Errorf("%w: it is both an image and an archive", credential.ErrSeveral)
 		}
 		shown, err := photo.Read([]byte(text), func(shown string) bool { return isCredential(normalize(shown)) }, b)
 		if err != nil {
@@ -100,8 +99,8 @@ func read(text string, b *budget.Budget, depth int) (*credential.Credential, err
 	return readText(text)
 }
 
-// endsAsZip reports whether a file ends like a zip archive, whatever it begins with: other programs would read another document than this
-// one. The last record of an archive says how long the comment is that follows it (APPNOTE.TXT, 4.3.16).
+// endsAsZip reports whether file ends with a zip end record and its comment (APPNOTE.TXT, 4.3.16). Other programs would open such an
+// image as an archive and show a different document.
 func endsAsZip(file string) bool {
 	const record = 22
 	for tail := file[max(0, len(file)-record-1<<16):]; ; tail = tail[1:] {
@@ -115,7 +114,7 @@ func endsAsZip(file string) bool {
 	}
 }
 
-// readArchive reads an OFD file, or the one in a zip archive: only what is no OFD file itself is searched for others.
+// readArchive parses an OFD file. If the archive is not an OFD file itself, it looks for one inside.
 func readArchive(file string, b *budget.Budget, depth int) (*credential.Credential, error) {
 	c, err := ofd.Read(bytesOf(file), b)
 	if _, refused := trust.AsRefusal(err); !refused || b.Err() != nil {
@@ -131,7 +130,7 @@ func readArchive(file string, b *budget.Budget, depth int) (*credential.Credenti
 	return read(inner, b, depth+1)
 }
 
-// readText reads what is no file: what a picture shows is never one.
+// readText parses a QR text or an SD-JWT. It never treats text as a file, so a QR code cannot contain one.
 func readText(text string) (*credential.Credential, error) {
 	if what := describeText(text); what != nil {
 		return nil, what

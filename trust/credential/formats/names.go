@@ -9,10 +9,10 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 )
 
-// Names are the formats that Read reads, as the anchors of a trust list name them.
+// Names lists the supported formats as they appear in trust list anchors.
 var Names = []string{qrcode.FormatHT1, qrcode.FormatHC1, ofd.Format, sdjwt.Format}
 
-// Named returns the one of Names that people mean: in small letters, too, and sd-jwt for short. An error names all.
+// Named returns the element of Names that matches name, ignoring case. It accepts the alias "sd-jwt". The error lists all formats.
 func Named(name string) (string, error) {
 	if strings.EqualFold(name, "sd-jwt") {
 		return sdjwt.Format, nil

@@ -8,29 +8,27 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 )
 
-// blank reports whether r is no part of any credential where it stands before or after it. The text of a code never ends in a blank, though
-// its alphabet (RFC 9285) has one: no group of base45 that is in range has it as its last character.
+// blank reports whether r can be trimmed from around a credential. Base45 (RFC 9285) includes the space, but no valid group ends in
+// one.
 func blank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' }
 
-// tidy takes off what lies around a text, and gives back its form to the text of a code that went through a keyboard: some scanners type
-// what they read, and Caps Lock and input methods change letters' case, and characters, the blank too, into their full-width or Chinese forms.
-// Base45 has neither, so each stands for one character only.
+// normalize trims text and undoes keyboard effects on a QR text. Some scanners emulate a keyboard, so Caps Lock and input methods can
+// produce lower-case, full-width or Chinese characters. Base45 has none of these, so the mapping is unambiguous.
 func normalize(text string) string {
 	text = withoutSymbology(strings.TrimFunc(text, blank))
 	if len(text) > 3*qrcode.MaxText || isUpperASCII(text) {
 		return text
 	}
 	if prefix := strings.Map(toBase45, text[:min(len(text), 12)]); len(prefix) < 4 || prefix[3] != ':' {
-		return text // no code
+		return text // not a QR text
 	}
 	return strings.Map(toBase45, text)
 }
 
-// withoutSymbology takes off what scanners that are set so send before a text, to say what they read it from (ISO/IEC 15424): ]Q0 to ]Q6 for a QR
-// code, ]d0 to ]d6 for a Data Matrix code.
+// withoutSymbology removes a scanner's symbology identifier (ISO/IEC 15424): ]Q0 to ]Q6 for QR, and ]d0 to ]d6 for Data Matrix.
 func withoutSymbology(text string) string {
 	rest := text
-	for _, allowed := range []string{"]】", "QD", "0123456"} { // the other bracket is that of a Chinese input method
+	for _, allowed := range []string{"]】", "QD", "0123456"} { // Chinese input methods turn ] into 】
 		r, size := utf8.DecodeRuneInString(rest)
 		if size == 0 || !strings.ContainsRune(allowed, toBase45(r)) {
 			return text
@@ -40,7 +38,7 @@ func withoutSymbology(text string) string {
 	return rest
 }
 
-// plain reports whether typed would change nothing: most texts come so, and there are many.
+// isUpperASCII reports whether text is ASCII without lower-case letters. This is the common case, which needs no mapping.
 func isUpperASCII(text string) bool {
 	for i := range len(text) {
 		if c := text[i]; c >= 'a' && c <= 'z' || c >= 0x80 {
@@ -50,7 +48,7 @@ func isUpperASCII(text string) bool {
 	return true
 }
 
-// typed returns the character of base45 that r was typed for.
+// toBase45 maps a typed character to the intended base45 character.
 func toBase45(r rune) rune {
 	switch {
 	case r >= '！' && r <= '～': // the full-width forms of ASCII
@@ -61,7 +59,7 @@ func toBase45(r rune) rune {
 		return '.'
 	case r == '、':
 		return '/'
-	case r == '\u3000', r == '\u00a0': // full-width, and as copied out of a web page
+	case r == '\u3000', r == '\u00a0': // full-width and non-breaking space
 		return ' '
 	}
 	if r >= 'a' && r <= 'z' {

@@ -22,29 +22,29 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/photo"
 )
 
-// wrapped reports whether a text, without blanks around it, is one in which a credential may be handed on.
+// wrapped reports whether trimmed text is JSON, base64 or an e-mail that may contain a credential.
 func wrapped(text string) bool {
 	return !isCredential(text) && (isJSON(text) || isBase64(text) || isMail(text))
 }
 
-// readWrapped reads the credential in a text in which one is handed on.
+// readWrapped unwraps and parses a credential.
 func readWrapped(text string, b *budget.Budget, depth int) (*credential.Credential, error) {
 	c, err := readInner(text, b, depth)
 	if err == nil || b.Err() != nil || isJSON(text) || !isBase64(text) || !strings.Contains(text, " ") || strings.Contains(text, "+") {
 		return c, err
 	}
-	// In a form, whose encoding has + for a blank, each + of a text that was not encoded arrives as a blank.
-	mended, other := readInner(strings.ReplaceAll(text, " ", "+"), b, depth)
+	// Form decoding turns each unescaped + into a space.
+	fixed, other := readInner(strings.ReplaceAll(text, " ", "+"), b, depth)
 	if _, refused := trust.AsRefusal(other); refused {
 		return nil, err
 	}
-	if mended != nil {
-		mended.Defects = append(mended.Defects, credential.Defect{Code: DefectBlanks, Detail: "the base64 around it has blanks in place of +, as from a form that did not encode it"})
+	if fixed != nil {
+		fixed.Defects = append(fixed.Defects, credential.Defect{Code: DefectBlanks, Detail: "the base64 has spaces in place of +, probably from a form that did not escape it"})
 	}
-	return mended, other
+	return fixed, other
 }
 
-// DefectBlanks is the code of the defect that base64 lost each + on its way.
+// DefectBlanks is the defect code for base64 in which each + became a space.
 const DefectBlanks = "base64_blanks"
 
 func readInner(text string, b *budget.Budget, depth int) (*credential.Credential, error) {
@@ -55,7 +55,7 @@ func readInner(text string, b *budget.Budget, depth int) (*credential.Credential
 	return read(inner, b, depth+1)
 }
 
-// unwrap returns the one credential that a text of these holds.
+// unwrap removes one layer of JSON, base64 or e-mail.
 func unwrap(text string, b *budget.Budget) (string, error) {
 	if err := b.Take(len(text), budget.Byte); err != nil {
 		return "", err
@@ -71,35 +71,35 @@ func unwrap(text string, b *budget.Budget) (string, error) {
 
 func isJSON(text string) bool { return text != "" && (text[0] == '{' || text[0] == '[') }
 
-// IsAnswer reports whether text is the answer of a sharing interface (GB/T 36906): a JSON object that has head and data, and nothing else. So
-// no question of another interface, with its parameters, is taken for one.
+// IsSharingResponse reports whether text is a response of a sharing interface (GB/T 36906). The JSON object must have exactly the
+// fields head and data, so that a request with other parameters is not mistaken for one.
 func IsSharingResponse(text []byte) bool {
-	var members map[string]json.RawMessage
-	return json.Unmarshal(text, &members) == nil && len(members) == 2 && members["head"] != nil && members["data"] != nil
+	var fields map[string]json.RawMessage
+	return json.Unmarshal(text, &fields) == nil && len(fields) == 2 && fields["head"] != nil && fields["data"] != nil
 }
 
-// inJSON returns the one string in a JSON text that is a credential, wherever it stands; JSON inside a string is searched, too. Pictures count
-// only where there is nothing else: a credential's data may come with a portrait.
+// inJSON returns the only credential among the strings of a JSON text, including JSON nested in strings. It considers images only if it
+// finds nothing else, because a credential may come with a portrait.
 func inJSON(text string, b *budget.Budget) (string, error) {
-	var found, pictures []string
+	var found, images []string
 	if err := searchJSON(text, 0, b, func(s string) {
 		if photo.Kind(decodePrefix(s)) != "" {
-			pictures = appendDistinct(pictures, s)
+			images = appendDistinct(images, s)
 		} else {
 			found = appendDistinct(found, s)
 		}
 	}); errors.Is(err, budget.ErrSpent) {
 		return "", err
 	} else if err != nil {
-		return "", trust.Refuse(trust.Malformed, "the JSON around it is damaged or cut off")
+		return "", trust.Refuse(trust.Malformed, "the enclosing JSON is damaged or truncated")
 	}
 	if len(found) == 0 {
-		found = pictures
+		found = images
 	}
 	return exactlyOne(found, "JSON without a credential (没有证照的 JSON)")
 }
 
-// another adds s where it is a new one, and two are not enough to say that there are several.
+// appendDistinct appends s if it is new. It stops at two elements, which is enough to detect ambiguity.
 func appendDistinct(found []string, s string) []string {
 	if len(found) > 1 || slices.Contains(found, s) {
 		return found
@@ -107,7 +107,7 @@ func appendDistinct(found []string, s string) []string {
 	return append(found, s)
 }
 
-func searchJSON(text string, depth int, b *budget.Budget, tell func(string)) error {
+func searchJSON(text string, depth int, b *budget.Budget, visit func(string)) error {
 	tokens := json.NewDecoder(strings.NewReader(text))
 	tokens.UseNumber()
 	for {
@@ -128,14 +128,14 @@ func searchJSON(text string, depth int, b *budget.Budget, tell func(string)) err
 		s = normalize(s)
 		switch {
 		case isJSON(s) && depth < maxWraps:
-			_ = searchJSON(s, depth+1, b, tell) // text that only begins like JSON holds nothing
+			_ = searchJSON(s, depth+1, b, visit) // ignore strings that only look like JSON
 		case isCredential(s) || isBase64(s):
-			tell(s)
+			visit(s)
 		}
 	}
 }
 
-// one returns the only one of what was found.
+// exactlyOne returns the only element of found, or an error.
 func exactlyOne(found []string, none credential.NotCredential) (string, error) {
 	switch len(found) {
 	case 0:
@@ -146,21 +146,21 @@ func exactlyOne(found []string, none credential.NotCredential) (string, error) {
 	return "", credential.ErrSeveral
 }
 
-// isCredential reports whether text begins as a code or an SD-JWT does.
+// isCredential reports whether text looks like a QR text or an SD-JWT.
 func isCredential(text string) bool {
 	return strings.HasPrefix(text, "HT1:") || strings.HasPrefix(text, "HC1:") || strings.HasPrefix(text, "eyJ") && strings.Contains(text, "~")
 }
 
-// isBase64 reports whether text is, or begins as, the base64 of a file, of a code or of an SD-JWT.
+// isBase64 reports whether text starts like the base64 of a known file type, a QR text or an SD-JWT.
 func isBase64(text string) bool {
 	head := decodePrefix(text)
 	return strings.HasPrefix(head, zipMagic) || photo.Kind(head) != "" || describeFile(head) != nil ||
 		strings.HasPrefix(head, "HT1:") || strings.HasPrefix(head, "HC1:") || strings.HasPrefix(head, "eyJ")
 }
 
-// begin returns the first bytes of what a base64 text stands for, or "" for what is none.
+// decodePrefix decodes the start of a base64 text. It returns "" if the text is not base64.
 func decodePrefix(text string) string {
-	const enough = 32 // characters, of which 24 bytes come
+	const enough = 32 // characters, which decode to 24 bytes
 	text = strings.Map(toStandardBase64, trimDataURL(text[:min(len(text), enough+64)]))
 	text = strings.TrimRight(text[:min(len(text), enough)], "=")
 	head, err := base64.RawStdEncoding.DecodeString(text[:len(text)/4*4])
@@ -170,7 +170,7 @@ func decodePrefix(text string) string {
 	return string(head)
 }
 
-// payload takes the beginning of a data URL (RFC 2397) off.
+// trimDataURL removes the header of a data URL (RFC 2397).
 func trimDataURL(text string) string {
 	if strings.HasPrefix(text, "data:") {
 		if _, data, ok := strings.Cut(text, ";base64,"); ok {
@@ -180,7 +180,7 @@ func trimDataURL(text string) string {
 	return text
 }
 
-// standard makes the URL alphabet of base64 the standard one (RFC 4648), and drops the breaks between lines.
+// toStandardBase64 maps the URL alphabet to the standard alphabet (RFC 4648) and drops whitespace.
 func toStandardBase64(r rune) rune {
 	switch r {
 	case '-':
@@ -197,12 +197,12 @@ func fromBase64(text string) (string, error) {
 	text = strings.TrimRight(strings.Map(toStandardBase64, trimDataURL(text)), "=")
 	data, err := base64.RawStdEncoding.DecodeString(text)
 	if err != nil {
-		return "", trust.Refuse(trust.Malformed, "the base64 around it is damaged or cut off: %v", err)
+		return "", trust.Refuse(trust.Malformed, "the enclosing base64 is damaged or truncated: %v", err)
 	}
 	return string(data), nil
 }
 
-// errOFD is what inArchive returns for an OFD file.
+// errOFD is returned by inArchive when the archive is itself an OFD file.
 var errOFD = errors.New("it is an OFD file itself")
 
 // inArchive returns the one OFD file in a zip archive.
@@ -215,7 +215,7 @@ func inArchive(file string, b *budget.Budget) (string, error) {
 	}
 	archive, err := zip.NewReader(strings.NewReader(file), int64(len(file)))
 	if err != nil {
-		return "", errOFD // a damaged one, as far as anybody can tell
+		return "", errOFD // assume a damaged OFD file
 	}
 	var found []string
 	for _, entry := range archive.File {
@@ -225,7 +225,7 @@ func inArchive(file string, b *budget.Budget) (string, error) {
 	}
 	for _, entry := range archive.File {
 		if !strings.EqualFold(path.Ext(entry.Name), ".ofd") || strings.HasPrefix(path.Base(entry.Name), "._") {
-			continue // the latter is what macOS packs beside each file: its attributes, as AppleDouble
+			continue // macOS adds an AppleDouble "._" file for each file
 		}
 		if len(found) > 0 {
 			return "", credential.ErrSeveral
@@ -250,14 +250,14 @@ func extract(entry *zip.File, b *budget.Budget) (string, error) {
 	if err == nil {
 		defer content.Close()
 		var data strings.Builder
-		if _, err = io.Copy(&data, content); err == nil { // never more than the size that it states
+		if _, err = io.Copy(&data, content); err == nil { // archive/zip enforces the declared size
 			return data.String(), nil
 		}
 	}
-	return "", trust.Refuse(trust.Malformed, "the archive around the OFD file is damaged or locked: %.100s", err.Error())
+	return "", trust.Refuse(trust.Malformed, "the archive around the OFD file is damaged or encrypted: %.100s", err.Error())
 }
 
-// isMail reports whether text is an e-mail (RFC 5322) as programs save it.
+// isMail reports whether text is a saved MIME e-mail (RFC 5322).
 func isMail(text string) bool {
 	if strings.IndexByte(text, '\n') < 0 {
 		return false
@@ -266,7 +266,7 @@ func isMail(text string) bool {
 	return strings.Contains(strings.ToLower(header), "\nmime-version:") || len(header) > 13 && strings.EqualFold(header[:13], "mime-version:")
 }
 
-// inMail returns the one OFD file, alone or in an archive, that an e-mail brings.
+// inMail returns the only OFD file attached to an e-mail, directly or in an archive.
 func inMail(text string, b *budget.Budget) (string, error) {
 	message, err := mail.ReadMessage(strings.NewReader(text))
 	if err != nil {
@@ -288,7 +288,7 @@ func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, 
 		for parts := multipart.NewReader(body, parameters["boundary"]); ; {
 			part, err := parts.NextRawPart()
 			if err != nil {
-				return nil // the end, or where it was cut off: what was found is whole
+				return nil // end or truncation; the attachments found so far are complete
 			}
 			if err := attachments(part.Header, part, b, depth+1, found); err != nil {
 				return err
@@ -303,7 +303,7 @@ func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, 
 	}
 	var data strings.Builder
 	if _, err := io.Copy(&data, body); err != nil || !strings.HasPrefix(data.String(), zipMagic) {
-		return nil // a cut-off attachment is no credential
+		return nil // skip truncated and non-zip attachments
 	}
 	file := data.String()
 	inner, err := inArchive(file, b)

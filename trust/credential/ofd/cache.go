@@ -9,47 +9,46 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Credentials of one type share most of their bytes: fonts, backgrounds, templates, the seal. What stands here keeps such files with their
-// SM3, so that later packages that have them need neither unpack nor hash them; and the certificates of signers and of seals' makers as they
-// were read. It changes how long reading takes and nothing else:
-// a file or a certificate is the same only if all its bytes are, and its package's budget pays for it as ever.
+// Credentials of one type share most of their bytes: fonts, backgrounds, templates and the seal. The cache stores such files with their
+// SM3, which saves decompressing and hashing them. It also stores parsed signer and maker certificates. It affects only speed: a hit
+// requires identical bytes, and the budget is charged either way.
 //
-// Whoever sends a file can measure whether parts of it are known. So nothing that belongs to one person is kept: only what the documents
-// of three different holders had in common, each of which a verdict had found valid.
+// A client can detect cache hits by timing, so the cache must not store personal data. It admits a file or certificate only after
+// seeing it in valid documents of three different holders.
 
 const (
-	maxCacheBytes = 64 << 20 // bytes of files, packed and unpacked
-	minCachedFile = 1 << 10  // bytes of a file; a smaller one is hashed as fast as it is found
-	maxSightings  = 1 << 16  // files that fewer than three holders had until now: some 4 MiB
+	maxCacheBytes = 64 << 20 // compressed plus uncompressed
+	minCachedFile = 1 << 10  // bytes; hashing a smaller file is as fast as a lookup
+	maxSightings  = 1 << 16  // candidates seen with fewer than three holders; about 4 MiB
 	holdersNeeded = 3
 
 	maxCertificates = 4096
-	maxCertificate  = 4 << 10 // bytes of one; real ones have 0.6 to 3 KiB
+	maxCertificate  = 4 << 10 // bytes; real certificates have 0.6 to 3 KiB
 )
 
-// remembered serves all packages of the process.
+// sharedCache serves the whole process.
 var sharedCache = newCache(maxCacheBytes)
 
-// A memory holds files in two generations: when the new one is full it becomes the old one, and what nobody had asked for in that goes.
-// It may be used by many goroutines at once.
+// A cache stores files in two generations. When the young one is full, it replaces the old one. A hit moves a file to the young
+// generation. A cache is safe for concurrent use.
 type cache struct {
 	limit int          // bytes of both generations
-	seed  maphash.Seed // nobody can choose what meets in sighted
+	seed  maphash.Seed // prevents chosen collisions in sighted
 
 	mu         sync.RWMutex
 	young, old map[fileKey]*cachedFile
 	size       int                 // bytes of young
-	sighted    map[uint64][]uint64 // for the sum of a file or certificate those of its holders
+	sighted    map[uint64][]uint64 // hash of a candidate → hashes of its holders
 
 	certificates map[string]*certificate // by their DER
 }
 
-// A fileKey says where to look for a file. It proves nothing.
+// A fileKey is only a lookup hint. Callers must compare the bytes.
 type fileKey struct{ size, crc uint32 }
 
-// A known is a file that many documents have. It does not change.
+// A cachedFile is a file that many documents share. It is immutable.
 type cachedFile struct {
-	compressed []byte // deflated, as the document had it from which it was learnt
+	compressed []byte // as in the document that added it
 	data       []byte
 	digest     trust.Digest
 }
@@ -58,8 +57,8 @@ func newCache(limit int) *cache {
 	return &cache{limit: limit, seed: maphash.MakeSeed(), young: map[fileKey]*cachedFile{}, sighted: map[uint64][]uint64{}, certificates: map[string]*certificate{}}
 }
 
-// find returns the known file with this key that is the right one, or nil.
-func (m *cache) find(key fileKey, right func(*cachedFile) bool) *cachedFile {
+// find returns the cached file for key if match accepts it, or nil.
+func (m *cache) find(key fileKey, match func(*cachedFile) bool) *cachedFile {
 	if key.size < minCachedFile {
 		return nil
 	}
@@ -69,7 +68,7 @@ func (m *cache) find(key fileKey, right func(*cachedFile) bool) *cachedFile {
 		k = m.old[key]
 	}
 	m.mu.RUnlock()
-	if k == nil || !right(k) {
+	if k == nil || !match(k) {
 		return nil
 	}
 	if !isYoung {
@@ -80,7 +79,7 @@ func (m *cache) find(key fileKey, right func(*cachedFile) bool) *cachedFile {
 	return k
 }
 
-// keep puts a file into the new generation. The caller holds mu.
+// put adds a file to the young generation. The caller holds mu.
 func (m *cache) put(key fileKey, k *cachedFile) {
 	size := len(k.compressed) + len(k.data)
 	if m.young[key] != nil || size > m.limit/16 {
@@ -92,7 +91,7 @@ func (m *cache) put(key fileKey, k *cachedFile) {
 	m.young[key], m.size = k, m.size+size
 }
 
-// learn is told that a valid document of a holder has this file, whose SM3 is known.
+// observe records that a valid document of holder contains e, which must be hashed.
 func (m *cache) observe(e *entry, holder string) {
 	if e.cached || e.key.size < minCachedFile {
 		return
@@ -104,8 +103,7 @@ func (m *cache) observe(e *entry, holder string) {
 	}
 }
 
-// isShared notes that a document of a holder has what this digest names, and reports whether those of enough holders have it. The caller
-// holds mu.
+// isShared records that holder has the object with this digest, and reports whether enough holders have it. The caller holds mu.
 func (m *cache) isShared(digest []byte, holder string) bool {
 	what, whose := maphash.Bytes(m.seed, digest), maphash.String(m.seed, holder)
 	holders := m.sighted[what]
@@ -122,14 +120,14 @@ func (m *cache) isShared(digest []byte, holder string) bool {
 	return false
 }
 
-// certificate returns the known certificate with this DER, or nil.
+// certificate returns the cached certificate with this DER, or nil.
 func (m *cache) certificate(der []byte) *certificate {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.certificates[string(der)]
 }
 
-// learnCertificate is told that a valid document of a holder brings this certificate.
+// observeCertificate records that a valid document of holder contains c.
 func (m *cache) observeCertificate(c *certificate, holder string) {
 	if c == nil || len(c.Raw) > maxCertificate || m.certificate(c.Raw) != nil {
 		return
@@ -148,32 +146,32 @@ func (m *cache) observeCertificate(c *certificate, holder string) {
 
 // An entry is one file of a package.
 type entry struct {
-	path string // with a leading slash, as references have it
+	path string // with a leading slash, as in references
 	data []byte
 
 	key        fileKey
-	compressed []byte       // as carried, where it is deflated and nothing else
+	compressed []byte       // set only for plain deflate data
 	digest     trust.Digest // SM3 of data, if hashed
 	hashed     bool
-	cached     bool // data and digest are those of a known file
+	cached     bool // data and digest come from the cache
 }
 
-// fill unpacks the entry, unless a known file has its bytes.
+// fill loads the entry from the cache or decompresses it.
 func (e *entry) fill(h *header, file []byte) error {
 	e.key = fileKey{h.uncompressed, h.crc}
-	packed := file[h.begin:h.end]
+	compressed := file[h.begin:h.end]
 	k := sharedCache.find(e.key, func(k *cachedFile) bool {
-		return h.method == deflated && k.compressed != nil && bytes.Equal(k.compressed, packed)
+		return h.method == deflated && k.compressed != nil && bytes.Equal(k.compressed, compressed)
 	})
 	if k == nil {
 		data, err := h.decompress(file)
 		if err != nil {
 			return err
 		}
-		if k = sharedCache.find(e.key, func(k *cachedFile) bool { return bytes.Equal(k.data, data) }); k == nil { // packers differ
+		if k = sharedCache.find(e.key, func(k *cachedFile) bool { return bytes.Equal(k.data, data) }); k == nil { // compressors differ
 			e.data = data
 			if h.method == deflated && !h.checksum {
-				e.compressed = packed
+				e.compressed = compressed
 			}
 			return nil
 		}

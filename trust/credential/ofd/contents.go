@@ -10,19 +10,19 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// A reading is what a package's files say, whatever is trusted: its signatures with their forms, the certificates that they
-// bring, and the digests of what they reference. It is made once and does not change.
+// contents is the part of a package's analysis that does not depend on trust: parsed signatures, embedded certificates and reference
+// digests. It is computed once and is immutable.
 type contents struct {
 	metadata      *Metadata
 	unsupported   string
-	signatures    []*verification // before anything was judged that depends on trust
+	signatures    []*verification // without the checks that depend on trust
 	lists         map[string]bool
-	roots         map[string]bool // files with which a reader begins
+	roots         map[string]bool // files at which a viewer starts
 	structural    map[string]bool // the entry file, the lists and the signatures' own files
-	signatureDirs map[string]bool // that hold files of signatures
+	signatureDirs map[string]bool // directories that contain signature files
 }
 
-// read returns what the files of the package say. The error is that of Verify.
+// read parses the package on first use. It returns the same errors as Verify.
 func (p *Package) read() (*contents, error) {
 	p.once.Do(func() { p.contents, p.readErr = p.readAll() })
 	return p.contents, p.readErr
@@ -72,7 +72,7 @@ func (p *Package) readAll() (*contents, error) {
 		if err := p.budget.Err(); err != nil {
 			return nil, err
 		}
-		// Whoever judges it appends to a copy of its own.
+		// Clip the slices so that each call of Verify appends to its own copy.
 		j.Checks, j.Defects = slices.Clip(j.Checks), slices.Clip(j.Defects)
 	}
 	for file := range r.structural {
@@ -83,9 +83,9 @@ func (p *Package) readAll() (*contents, error) {
 	return r, nil
 }
 
-// unshown reports whether no page shows a file although it is in the package: the shell, and data that a signing tool left
-// beside a signature, such as signFilePaths.dat. The entry file may itself be covered by nothing, and then anybody can have
-// it name any file as the document: what it names is shown, whatever it is called. From there on covered files say what is.
+// unshown reports whether a file is never displayed. That applies to structural files and to data that signing tools leave next to a
+// signature, such as signFilePaths.dat. The entry file may be unsigned, so an attacker can make any file the document root. Roots
+// therefore always count as displayed, and covered files determine the rest.
 func (r *contents) unshown(file string) bool {
 	if r.roots[file] {
 		return false
@@ -94,8 +94,8 @@ func (r *contents) unshown(file string) bool {
 	return r.structural[file] || (ext == ".dat" || ext == ".esl") && r.signatureDirs[path.Dir(file)]
 }
 
-// digest names the document: SM3 over the paths and digests of all files, in their order. Almost all of them were hashed for the
-// references, so this spares hashing the package; and it does not change when the same files are packed anew.
+// digest identifies the document by an SM3 over the paths and digests of all files, in order. It reuses the digests computed for the
+// references, and it does not change when the files are recompressed.
 func (r *contents) digest(p *Package) trust.Digest {
 	h := sm3.New()
 	h.Write([]byte("hutong/ofd/v1\x00"))

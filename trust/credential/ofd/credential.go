@@ -12,15 +12,17 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// Format is what an anchor's formats[] names.
+// Format is the name of this format in an anchor's formats[].
 const Format = "OFD"
 
-// Read reads an OFD file as a credential. The issuer's signature is the first with a seal that covers the metadata, else
-// the first with a certificate; or a later one of the same signer that covers everything, where that one does not. What the credential says of itself is its metadata; the time of issue is the signing
-// time as the signer states it; a time stamp is judged with the verdict. It has no status handle: its status is looked up by its identifier, where it has one.
+// Read parses an OFD file as a credential. The issuer's signature is the first sealed signature that covers the metadata, or else the
+// first signature with a certificate. If it leaves files uncovered, a later one by the same signer that covers everything replaces it.
 //
-// All that is done with the file, CheckSeals too, draws from b. The error is b's, credential.ErrUnsigned or a trust.Refusal: no OFD, no signature with a certificate, or metadata that contradicts itself in what a
-// decision rests on.
+// The claims come from the metadata. The issue time is the signing time that the signer claims; the verdict checks any time stamp. The
+// credential has no status handle, so its status is looked up by its identifier, if any.
+//
+// All work on the file, including CheckSeals, is charged to b. The error is a budget error, credential.ErrUnsigned or a trust.Refusal.
+// Read rejects malformed packages, files without a signer's certificate, and contradictory metadata.
 func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	p, err := Open(file, b)
 	if err != nil {
@@ -35,7 +37,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	}
 	chosen := r.issuer(p)
 	if chosen < 0 {
-		return nil, malformed("no signature of the file can be read with a certificate of its signer")
+		return nil, malformed("the file has no readable signature with a signer's certificate")
 	}
 	s := &r.signatures[chosen].Signature
 	keyID := s.Signer.KeyID()
@@ -70,9 +72,8 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	return c, nil
 }
 
-// issuer returns the place of the signature that the issuer is looked for by, −1 where there is none: the first with a seal that
-// covers the metadata, else the first that has a signer. Where that one leaves something out which a later one of the same signer
-// covers, with all else that is shown, the later one is taken: everything then rests on a signature that is judged in every step.
+// issuer returns the index of the issuer's signature as described at Read, or −1. Preferring a later signature that covers everything
+// ensures that all content depends on the signature that the verdict checks in full.
 func (r *contents) issuer(p *Package) int {
 	signed := func(s *verification) bool { return s.Signer != nil && s.Value != nil }
 	first := slices.IndexFunc(r.signatures, func(s *verification) bool {
@@ -93,13 +94,12 @@ func (r *contents) issuer(p *Package) int {
 	return first
 }
 
-// signedAgain reports whether the signature at a place covers everything, and one before it does not.
-func (r *contents) signedAgain(p *Package, place int) bool {
-	return r.coversAll(p, r.signatures[place]) && slices.ContainsFunc(r.signatures[:place], func(s *verification) bool { return !r.coversAll(p, s) })
+// signedAgain reports whether the given signature covers everything while an earlier one does not.
+func (r *contents) signedAgain(p *Package, index int) bool {
+	return r.coversAll(p, r.signatures[index]) && slices.ContainsFunc(r.signatures[:index], func(s *verification) bool { return !r.coversAll(p, s) })
 }
 
-// coversAll reports whether the references of a signature match the metadata and all that is shown, and whether all that it references
-// is there unchanged.
+// coversAll reports whether s covers the metadata and all displayed files, and all its references are intact.
 func (r *contents) coversAll(p *Package, s *verification) bool {
 	if !s.hashed() || s.Missing > 0 || len(s.Altered) > 0 {
 		return false
@@ -111,12 +111,12 @@ func (r *contents) coversAll(p *Package, s *verification) bool {
 	return !slices.ContainsFunc(p.entries, func(e entry) bool { return !covered[e.path] && !r.unshown(e.path) })
 }
 
-// sealed is the credential.Sealed of a package.
+// sealed implements credential.Sealed.
 type sealed struct {
 	p      *Package
-	issuer int // the place of the signature that steps 2 to 4 of a verdict judge
+	issuer int // index of the signature that verdict steps 2 to 4 check
 	value  *eseal.Signature
-	holder string // says whose document it is
+	holder string // identifies the holder for the cache
 }
 
 func trustOf(t credential.SealTrust) Trust {
@@ -141,7 +141,7 @@ func (x *sealed) Stamped(by func() credential.SealTrust) trust.Time {
 	return at
 }
 
-// judgedElsewhere are the steps of the issuer's signature that every verdict takes.
+// checkedByVerdict lists the steps that package verdict performs itself for the issuer's signature.
 var checkedByVerdict = []Step{StepSignature, StepSigner, StepTime, StepRevocation}
 
 // CheckSeals implements credential.Sealed.
@@ -152,7 +152,7 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 	if errors.Is(err, budget.ErrSpent) {
 		return []credential.SealFinding{{Code: credential.ContentUndecided, Detail: err.Error()}}
 	}
-	if err != nil { // it was readable before
+	if err != nil { // unexpected: Read has parsed the package
 		return []credential.SealFinding{{Code: credential.ContentAltered, Detail: err.Error()}}
 	}
 	note := func(code credential.SealCode, detail string) {
@@ -169,7 +169,7 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 			case outcome == Failed:
 				note(credential.OtherSignatureBad, "signature "+quote(s.ID))
 			case outcome == Unknown && i < x.issuer && whole && s.appendedTo():
-				// Its document was added to, and the issuer has signed all of that.
+				// The document was extended, and the issuer signed the result.
 			case outcome == Unknown:
 				note(credential.OtherSignatureOpen, "signature "+quote(s.ID))
 			}
@@ -179,13 +179,13 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 			note(credential.ContentUndecided, "no signing time")
 		}
 		if s.SigningTime > t.Now+t.Skew {
-			note(credential.ContentUndecided, "the signing time lies in the future")
+			note(credential.ContentUndecided, "the signing time is in the future")
 		}
 		if r.Metadata != nil && !slices.Contains(s.Covered, r.Metadata.File) {
 			note(credential.ContentNotCovered, "the metadata")
 		}
 		if s.Has(CodeAlgorithm) {
-			// It verifies as SM2 with SM3, and says of itself that it is something else.
+			// The signature verifies as SM2-with-SM3 but declares a different algorithm.
 			note(credential.ContentUndecided, "the signature or its seal names another algorithm")
 		}
 		for _, c := range s.Checks {
@@ -197,7 +197,7 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 	return found
 }
 
-// Remember implements credential.Sealed: what the issuer signed, the seal, and the certificates of both are learnt as the holder's.
+// CacheSharedParts implements credential.Sealed. It offers the cache the files that the issuer signed, the seal and both certificates.
 func (x *sealed) CacheSharedParts() {
 	j := x.p.contents.signatures[x.issuer]
 	for i := range x.p.entries {
@@ -209,7 +209,7 @@ func (x *sealed) CacheSharedParts() {
 	sharedCache.observeCertificate(j.value.maker, x.holder)
 }
 
-// sealCode returns what a check of the issuer's signature means for a verdict, "" where it says nothing.
+// sealCode maps a check of the issuer's signature to a finding for the verdict, or to "" if there is nothing to report.
 func sealCode(c Check) credential.SealCode {
 	maker := c.Step == StepSealMaker || c.Step == StepSealSigner || c.Step == StepSealTime
 	switch {

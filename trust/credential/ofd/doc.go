@@ -1,13 +1,10 @@
-// Package ofd reads OFD files (GB/T 33190-2016) with electronic seals as Chinese electronic credentials come, and
-// judges their signatures by the flow of GM/T 0031-2014, 6.2.3.
+// Package ofd parses sealed OFD files (GB/T 33190-2016), the format of Chinese electronic credentials, and verifies their signatures
+// following GM/T 0031-2014, 6.2.3.
 //
-// It promises that a package passes hard limits before anything in it is parsed, that nothing unpacked is larger than
-// its limit, that a digest is always that of the entry's bytes as stored, and that a signature which verifies is never
-// reported as more than that: every check has its own outcome, and what no reference covers is listed. Bytes go in,
-// values come out; what is trusted, the status of certificates and the time are the caller's.
+// Hard limits apply before parsing and during decompression. Digests are always computed over an entry's exact bytes. A valid signature
+// value alone never makes a file pass: each check has its own outcome, and the report lists uncovered files. The caller supplies the
+// trusted certificates, their status and the time.
 //
-// It does not render, does not look inside attachments, and verifies no time stamps. Encrypted packages and integrity
-// protocols of GM/T 0099-2020 are recognised and reported as unsupported.
-//
-// docs/formats/ofd.md says what is accepted, with the departures seen in practice.
+// The package does not render pages or inspect attachments. It reports the encryption and integrity protocols of GM/T 0099-2020 as
+// unsupported. docs/formats/ofd.md describes the accepted input, including deviations seen in practice.
 package ofd

@@ -11,7 +11,7 @@ import (
 // entryFile is the main entry of a package.
 const entryFile = "/OFD.xml"
 
-// Limits of what the entry file and the lists of signatures may name.
+// Limits on the entry file and the signature lists.
 const (
 	maxDocuments  = 16
 	maxSignatures = 64
@@ -21,16 +21,16 @@ const (
 
 // A document is one DocBody of the entry file.
 type document struct {
-	signatures string   // the path of its list of signatures; "" where it names none
-	roots      []string // the paths of the files with which a reader begins: its root, and those of its versions
+	signatures string   // path of the signature list; "" if none
+	roots      []string // paths at which a viewer starts: the document root and its versions
 }
 
-// maxRef is the longest reference that may lead to a file, in bytes: a path with some steps up and down again.
+// maxRef is the maximum length of a reference in bytes. It allows for some ".." segments.
 const maxRef = 2 * maxName
 
-// resolve returns the path of the file that ref names, seen from the file base. A leading slash is the root of the
-// package. Without one, makers mean the folder of base, as the standard has it, or the root: whichever exists, and where
-// neither does, a folder between. Where two files could be meant, nothing says which, and found is false.
+// resolve returns the path that ref names relative to the file base. A leading slash means the package root. Otherwise vendors mean
+// either the directory of base (as the standard says) or the root. If neither has the file, resolve tries the directories in between.
+// found is false if the reference is ambiguous.
 func (p *Package) resolve(base, ref string) (file string, found bool) {
 	ref = strings.TrimSpace(ref)
 	if ref == "" || len(ref) > maxRef || strings.ContainsRune(ref, '\\') {
@@ -76,7 +76,7 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 	root := ""
 	err = scan(data, p.budget, "OFD.xml", func(e *element) error {
 		if !bytes.Contains(e.path, []byte("/")) && string(e.path) != "OFD" {
-			return malformed("the root of OFD.xml is another element than OFD")
+			return malformed("the root element of OFD.xml is not OFD")
 		}
 		if string(e.path) == body {
 			if len(documents) == maxDocuments {
@@ -135,7 +135,7 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 	return documents, items, err
 }
 
-// unsupported names what of GM/T 0099-2020 the package uses that is not read here, "" for nothing.
+// unsupported returns the unsupported GM/T 0099-2020 feature that the package uses, or "".
 func (p *Package) unsupported() string {
 	for _, e := range p.entries {
 		switch strings.ToLower(e.path) {

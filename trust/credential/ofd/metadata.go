@@ -14,26 +14,25 @@ import (
 	"github.com/hutong-project/hutong/trust/identifier"
 )
 
-// An Item is one line of metadata as carried. It is personal data: it never goes into logs, metrics or errors.
+// An Item is a raw metadata field. It is personal data and must not appear in logs, metrics or errors.
 type Item struct{ Name, Value string }
 
-// Metadata is what a file says about the credential (GB/T 36903-2018). Nothing in it is believed: whether a signature
-// covers its file is asked separately.
+// Metadata describes the credential (GB/T 36903-2018). It is untrusted until the caller has checked that a signature covers File.
 type Metadata struct {
-	File  string // the path of the file that it stands in
+	File  string // path of the file that contains it
 	Items []Item // all, in order
 
-	TypeCode      string     // 证照类型代码, from the identifier where it is not stated
-	Identifier    string     // 证照标识, as carried; "" where there is none
-	AuthorityCode string     // 证照颁发机构代码, from the identifier where it is not stated
+	TypeCode      string     // 证照类型代码; defaults to the code in the identifier
+	Identifier    string     // 证照标识, unmodified; "" if absent
+	AuthorityCode string     // 证照颁发机构代码; defaults to the code in the identifier
 	Issued        trust.Time // 证照颁发日期, 00:00 in China; 0: not stated
 	From          trust.Time // 有效期起始日期, its first second
 	Until         trust.Time // 有效期截止日期, its last second; 0: not stated, or 长期
-	CopyUntil     trust.Time // 加注件有效期截止日期, its last second; 0: no annotated copy
-	Defects       []string   // an identifier's own by their code, and what contradicts itself or cannot be read
+	CopyUntil     trust.Time // 加注件有效期截止日期, its last second; 0: not an annotated copy
+	Defects       []string   // identifier defects, contradictions and unreadable fields
 }
 
-// The fields that mean something here, by the names under which they occur: Chinese, English, pinyin.
+// fieldNames maps Chinese, English and pinyin names to the fields that this package interprets.
 var fieldNames = func() map[string]string {
 	names := make(map[string]string)
 	for field, list := range map[string]string{
@@ -52,26 +51,26 @@ var fieldNames = func() map[string]string {
 	return names
 }()
 
-// nameMarks are left out of names: certificate_type_code is CertificateTypeCode.
+// nameMarks removes separators, so that certificate_type_code matches CertificateTypeCode.
 var nameMarks = strings.NewReplacer(" ", "", "\u3000", "", ":", "", "\uff1a", "", "_", "", "-", "")
 
-// appendItem appends what a CustomData element says, also where its name is misspelt as one vendor does.
+// appendItem appends e if it is a CustomData element. It accepts one vendor's misspelling.
 func appendItem(items *[]Item, e *element) error {
 	name := e.path[bytes.LastIndexByte(e.path, '/')+1:]
 	if string(name) != "CustomData" && string(name) != "CuslomData" {
 		return nil
 	}
 	if len(*items) == maxCustomData {
-		return trust.Refuse(trust.TooLarge, "more than %d lines of metadata", maxCustomData)
+		return trust.Refuse(trust.TooLarge, "more than %d metadata fields", maxCustomData)
 	}
 	*items = append(*items, Item{strings.TrimSpace(e.attr("Name")), e.text})
 	return nil
 }
 
-// sideFile matches the name of a file of its own that metadata stands in.
+// sideFile matches the name of a separate metadata file.
 var sideFile = regexp.MustCompile(`(?i)^cus[tl]omdatas?\.xml$`)
 
-// readMetadata returns what the entry file says, or else a file of its own; nil where there is nothing.
+// readMetadata returns the metadata from the entry file, or else from a separate file. It returns nil if there is none.
 func (p *Package) readMetadata(items []Item) *Metadata {
 	m := &Metadata{File: entryFile, Items: items}
 	for i := 0; i < len(p.entries) && len(m.Items) == 0; i++ {
@@ -119,7 +118,7 @@ func (m *Metadata) readFields() {
 		m.Defects = append(m.Defects, "identifier: "+string(d))
 	}
 	if err != nil && !slices.ContainsFunc(defects, hidesCodes) {
-		// The check character, the serial or the version is wrong, which is told above; type and issuer are there all the same.
+		// Only the check character, serial or version is wrong, as reported above. Type and issuer are still usable.
 		pieces := strings.Split(m.Identifier, ".")
 		licence.Type, licence.Issuer = pieces[5], pieces[6]
 	} else if err != nil {
@@ -132,13 +131,13 @@ func (m *Metadata) readFields() {
 	})
 }
 
-// hidesCodes reports whether an identifier with this defect names no type and issuer that could be read.
+// hidesCodes reports whether the defect makes an identifier's type or issuer unreadable.
 func hidesCodes(d identifier.Defect) bool {
 	return d == identifier.NotAnIdentifier || d == identifier.WrongRoot || d == identifier.MalformedType || d == identifier.MalformedIssuer
 }
 
-// agree returns the code that the metadata states and the identifier holds. Where they differ they contradict each other, unless
-// one of them is no sound code: identifiers with a region in place of the authority were given out, and local type codes.
+// reconcile chooses between a stated code and the code in the identifier. Different codes are a contradiction only if both are
+// well-formed. Real documents use local type codes, and identifiers with a region in place of the authority.
 func (m *Metadata) reconcile(field, stated, inIdentifier string, sound func(string) bool) string {
 	switch {
 	case stated == "" || stated == inIdentifier:
@@ -147,15 +146,15 @@ func (m *Metadata) reconcile(field, stated, inIdentifier string, sound func(stri
 		m.Defects = append(m.Defects, "metadata-contradiction: "+field)
 		return stated
 	}
-	m.Defects = append(m.Defects, "identifier: it names the "+field+" otherwise")
+	m.Defects = append(m.Defects, "identifier: it names a different "+field)
 	if sound(inIdentifier) {
 		return inIdentifier
 	}
 	return stated
 }
 
-// holder returns what tells the holder of this document from those of others: the holder's code, else the identifier without its version,
-// which copies and renewals have in common.
+// holder identifies the document's holder. It returns the holder code, or else the identifier without its version, which copies and
+// renewals share.
 func (m *Metadata) holder() string {
 	if m == nil {
 		return ""
@@ -170,15 +169,15 @@ func (m *Metadata) holder() string {
 	return strings.Join(parts[:max(1, len(parts)-2)], ".")
 }
 
-// Contradicts reports whether the metadata says two things about what a decision rests on.
+// Contradicts reports whether a field that affects the verdict is contradictory or unreadable.
 func (m *Metadata) Contradicts() bool {
 	return slices.ContainsFunc(m.Defects, func(d string) bool { return strings.HasPrefix(d, "metadata-") })
 }
 
-// dateText matches a day, or a moment whose time of day is kept.
+// dateText matches a date with an optional time of day.
 var dateText = regexp.MustCompile(`^(\d{4})[-/.年]?(\d{1,2})[-/.月]?(\d{1,2})日?(?:[ T]?(\d{2}):?(\d{2})(?::?(\d{2}))?(?:\.\d+)?)?$`)
 
-// readDate reads a day of China, or a moment there. last asks for the last second of a day.
+// readDate parses a date or time in China's time zone. If last is set, a date means the last second of that day.
 func (m *Metadata) readDate(values map[string]string, field string, last bool) trust.Time {
 	text := strings.TrimSpace(values[field])
 	switch text {
@@ -187,7 +186,7 @@ func (m *Metadata) readDate(values map[string]string, field string, last bool) t
 	}
 	unreadable := "metadata-unreadable: " + field
 	if field == "issued" {
-		unreadable = "unreadable: " + field // no decision rests on it: the signature has a time of its own
+		unreadable = "unreadable: " + field // harmless: the verdict uses the signing time
 	}
 	parts := dateText.FindStringSubmatch(text)
 	if parts == nil {

@@ -17,30 +17,28 @@ const (
 	MaxPackage      = 32 << 20  // bytes of the file
 	MaxUncompressed = 128 << 20 // bytes of all entries together
 	MaxEntries      = 4096
-	MaxRatio        = 200 // all entries to the file, where they have more than MaxPackage: below, a white page costs no more than any other
+	MaxRatio        = 200 // compression ratio; applies only above MaxPackage uncompressed bytes, to allow blank scans
 	maxName         = 512 // bytes of an entry's path
 	maxPathDepth    = 16  // levels of an entry's path
 )
 
-// A Package is an unpacked OFD file. Its files do not change after Open, and it may be used by many goroutines at once.
+// A Package is a decompressed OFD file. Its files are immutable, and it is safe for concurrent use.
 type Package struct {
-	budget  *budget.Budget // of all that is done with the package
+	budget  *budget.Budget // charged for all work on the package
 	entries []entry
 	byPath  map[string]int
-	defects []string // of the package itself, as those of a Signature
+	defects []string // defects of the archive itself
 
-	once     sync.Once // guards what read returns
+	once     sync.Once // guards contents and readErr
 	contents *contents
 	readErr  error
 }
 
-// Open unpacks an OFD file. All that is done with the package, its verification too, draws from b. The error is b's, or a
-// trust.Refusal (too large, or malformed): it names the rule that was broken, never what a file holds.
+// Open decompresses an OFD file. All work on the package, including Verify, is charged to b. The error is a budget error or a
+// trust.Refusal (TooLarge or Malformed). It names the violated rule and never quotes file content.
 //
-// A reader that resolves an ambiguity otherwise than another one shows other content than was verified. So whatever
-// two readers could take differently is refused: paths that occur twice, or differ only in letter case, or lead
-// upwards; entries that share bytes; bytes between them, before them or after the end; local headers that contradict the
-// directory.
+// If an archive is ambiguous, a viewer could display content that was not verified. Open therefore rejects duplicate paths, paths that
+// differ only in case or contain "..", overlapping entries, bytes outside the entries, and local headers that contradict the directory.
 func Open(file []byte, b *budget.Budget) (*Package, error) {
 	if len(file) > MaxPackage {
 		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), MaxPackage)
@@ -54,21 +52,21 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 	}
 	p := &Package{budget: b, byPath: make(map[string]int)}
 	folded := make(map[string]string)
-	folders := make(map[string]bool)
+	dirs := make(map[string]bool)
 	var total uint64
 	for i := range headers {
 		h := &headers[i]
-		name, isFolder, err := checkName(h.name)
+		name, isDir, err := checkName(h.name)
 		if err != nil {
 			return nil, err
 		}
-		if isFolder {
+		if isDir {
 			if h.uncompressed != 0 {
-				return nil, malformed("folder entry %d holds %d bytes", i, h.uncompressed)
+				return nil, malformed("directory entry %d contains %d bytes", i, h.uncompressed)
 			}
 			continue
 		}
-		key := strings.ToLower(strings.ToUpper(name)) // both ways: some letters have two lower forms
+		key := strings.ToLower(strings.ToUpper(name)) // some letters have two lower-case forms
 		if other, twice := folded[key]; twice {
 			if other == name {
 				return nil, malformed("two entries have the path %q", name)
@@ -77,38 +75,38 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		}
 		folded[key] = name
 		for dir := path.Dir(name); dir != "/"; dir = path.Dir(dir) {
-			folders[strings.ToLower(strings.ToUpper(dir))] = true
+			dirs[strings.ToLower(strings.ToUpper(dir))] = true
 		}
 		if total += uint64(h.uncompressed); total > MaxUncompressed {
-			return nil, trust.Refuse(trust.TooLarge, "the entries unpack to more than %d bytes", MaxUncompressed)
+			return nil, trust.Refuse(trust.TooLarge, "the entries decompress to more than %d bytes", MaxUncompressed)
 		}
 		if total > MaxPackage && total > MaxRatio*uint64(len(file)) {
-			return nil, trust.Refuse(trust.TooLarge, "the entries unpack to more than %d bytes and %d times the file", MaxPackage, MaxRatio)
+			return nil, trust.Refuse(trust.TooLarge, "the entries decompress to more than %d bytes and %d times the file size", MaxPackage, MaxRatio)
 		}
 		p.byPath[name] = len(p.entries)
 		p.entries = append(p.entries, entry{path: name})
 	}
 	for key, name := range folded {
-		if folders[key] {
-			return nil, malformed("%q is a file and a folder", name)
+		if dirs[key] {
+			return nil, malformed("%q is a file and a directory", name)
 		}
 	}
 	if _, ok := p.byPath["/OFD.xml"]; !ok {
 		return nil, malformed("no OFD.xml at the root of the package")
 	}
-	// Only now is anything unpacked.
+	// Decompress only after all paths and sizes have passed.
 	at := 0
 	for i := range headers {
 		h := &headers[i]
-		isFolder := strings.HasSuffix(h.name, "/")
-		if isFolder && h.compressed == 0 {
+		isDir := strings.HasSuffix(h.name, "/")
+		if isDir && h.compressed == 0 {
 			continue
 		}
 		if err := b.Take(int(h.uncompressed), budget.Byte); err != nil {
 			return nil, err
 		}
-		e := new(entry) // of a folder, too: what is packed may be more than nothing
-		if !isFolder {
+		e := new(entry) // check directories too: their compressed data could hide content
+		if !isDir {
 			e, at = &p.entries[at], at+1
 		}
 		if err := e.fill(h, file); err != nil {
@@ -130,15 +128,15 @@ func (p *Package) File(path string) ([]byte, bool) {
 	return p.entries[i].data, true
 }
 
-// checkName returns the path of an entry with a leading slash, and whether it is a folder.
-func checkName(name string) (clean string, isFolder bool, err error) {
+// checkName validates an entry name. It returns the path with a leading slash and reports whether it is a directory.
+func checkName(name string) (clean string, isDir bool, err error) {
 	switch {
 	case name == "" || len(name) > maxName:
 		return "", false, malformed("a path of %d bytes, want 1 to %d", len(name), maxName)
 	case !utf8.ValidString(name):
 		return "", false, malformed("a path that is neither UTF-8 nor GB 18030")
 	case strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsGraphic(r) }):
-		return "", false, malformed("the path %q has characters that cannot be shown", name)
+		return "", false, malformed("the path %q has unprintable characters", name)
 	case strings.ContainsRune(name, '\\'):
 		return "", false, malformed("the path %q has a backslash", name)
 	case strings.HasPrefix(name, "/"), len(name) > 1 && name[1] == ':':

@@ -12,38 +12,38 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// parts are the files of signatures as they were read, by their paths. Each is read once, however many signatures name it.
+// parts stores parsed signature files by path, so each is parsed once even if many signatures name it.
 type parts struct {
 	xmls   map[string]*signatureXML
 	values map[string]*signedValue
 }
 
-// A signatureXML is one Signature.xml, with what became of the files that it references.
+// A signatureXML is a parsed Signature.xml with the result of checking its references.
 type signatureXML struct {
 	data       []byte
 	digest     trust.Digest
 	info       *signedInfo
-	err        error // why there is no info
+	err        error // set if info is nil
 	references references
 }
 
-// references says which files of a package are those that a Signature.xml names. The zero value: they cannot be compared.
+// references is the result of comparing the digests in a Signature.xml with the files. The zero value means they were not compared.
 type references struct {
 	compared         bool
 	covered, altered map[string]bool
-	missing          int // lead to nothing
+	missing          int // unresolved references
 }
 
-// A signedValue is one SignedValue file with the certificates that it brings.
+// A signedValue is a parsed SignedValue file with its embedded certificates.
 type signedValue struct {
 	*eseal.Value
-	err        error        // why there is no value
-	signer     *certificate // nil: it brings none that can be read
-	unreadable bool         // a certificate for the signer
-	maker      *certificate // of the seal; nil: there is none, or it cannot be read
+	err        error        // set if Value is nil
+	signer     *certificate // nil if absent or malformed
+	unreadable bool         // a candidate for the signer's certificate is malformed
+	maker      *certificate // nil if absent or malformed
 }
 
-// A certificate is one with all that people are told of its departures from the standards. It does not change.
+// A certificate is a parsed certificate with all defects to report. It is immutable.
 type certificate struct {
 	*certs.Certificate
 	defects []string
@@ -104,7 +104,7 @@ func (p *Package) signedValue(of *parts, file string) *signedValue {
 	return v
 }
 
-// certificate reads a certificate, which takes half the time of a signature. Nil: it cannot be read.
+// certificate parses a certificate and returns nil on failure. Parsing takes half as long as verifying a signature.
 func (p *Package) certificate(der []byte) *certificate {
 	if p.budget.Take(1, budget.Signature) != nil {
 		return nil
@@ -119,19 +119,19 @@ func (p *Package) certificate(der []byte) *certificate {
 	return newCertificate(c)
 }
 
-// digest returns the SM3 of a file of the package, which is computed once. Only read and those below it may call it.
+// digest returns the SM3 of a file and stores it for later calls. It may only be called from within read.
 func (p *Package) digest(file string) trust.Digest {
 	e := &p.entries[p.byPath[file]]
 	if !e.hashed {
-		e.digest, e.hashed = sm3.Sum(e.data), true // its bytes were paid for when it was unpacked
+		e.digest, e.hashed = sm3.Sum(e.data), true // Open already charged the budget for these bytes
 	}
 	return e.digest
 }
 
-// sm3Names are the names under which SM3 occurs as a CheckMethod.
+// sm3Names lists the CheckMethod values that mean SM3.
 var sm3Names = []string{"SM3", "1.2.156.10197.1.401", "1.2.156.10197.1.401.1"}
 
-// compare hashes what a Signature.xml references.
+// compare checks the digests of the files that a Signature.xml references.
 func (p *Package) compare(from string, info *signedInfo) (r references) {
 	if !slices.Contains(sm3Names, strings.ToUpper(strings.TrimSpace(info.checkMethod))) {
 		return r

@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// later is what the signatures say that follow one in the lists: those that verify, with all that they reference unchanged.
+// laterSignatures summarizes the intact signatures that follow the current one in the lists.
 type laterSignatures struct {
-	found   bool // there is one
+	found   bool // at least one exists
 	covered map[string]bool
 }
 
-// add adds a signature, if it is one of those.
+// add includes j if it is intact.
 func (l *laterSignatures) add(j *verification) {
 	if !j.intact() {
 		return
@@ -22,11 +22,11 @@ func (l *laterSignatures) add(j *verification) {
 	}
 }
 
-// takeReferences takes over what the Signature.xml's references lead to.
+// setReferences copies the result of the reference check into the report.
 func (j *verification) setReferences() {
 	r := &j.xml.references
 	if !r.compared {
-		// With a key that no one has (HMAC), broken (MD5, SHA-1), or not stated: nothing can be said.
+		// The method is missing, broken (MD5, SHA-1) or needs an unknown key (HMAC).
 		j.record(StepReferences, Unknown, CodeCheckMethod, "check method "+quote(j.xml.info.checkMethod)+", want SM3")
 		return
 	}
@@ -41,12 +41,12 @@ func (j *verification) setReferences() {
 	}
 }
 
-// hashed reports whether the references could be compared at all.
+// hashed reports whether the reference digests were compared.
 func (j *verification) hashed() bool { return j.readable && !j.Has(CodeCheckMethod) }
 
-// judgeReferences says what the mismatches mean. A later signature changes the list of signatures, and may change the
-// entry file; whoever signs "the whole document" breaks by that. It is told from an alteration of the document, but not
-// passed: the entry file also holds the metadata.
+// checkReferences classifies digest mismatches. A later signature changes the signature list and possibly the entry file, which breaks
+// an earlier signature over the whole document. That case is reported separately from tampering. It still does not pass, because the
+// entry file contains the metadata.
 func (j *verification) checkReferences(later *laterSignatures, lists map[string]bool) {
 	if !j.hashed() {
 		return
@@ -56,17 +56,17 @@ func (j *verification) checkReferences(later *laterSignatures, lists map[string]
 	case references == 0:
 		j.record(StepReferences, Failed, CodeNoReferences, "the signature references nothing")
 	case j.Missing > 0:
-		j.record(StepReferences, Failed, CodeReferenceMissing, fmt.Sprintf("%d references of %d lead to nothing", j.Missing, references))
+		j.record(StepReferences, Failed, CodeReferenceMissing, fmt.Sprintf("%d of %d referenced files are missing", j.Missing, references))
 	case len(j.Altered) == 0:
 		j.pass(StepReferences)
 	case later.found && !slices.ContainsFunc(j.Altered, func(file string) bool { return file != entryFile && !lists[file] }):
 		j.record(StepReferences, Unknown, CodeAppended, "a later signature changed the list of signatures or the entry file, which this one covers")
 	default:
-		j.record(StepReferences, Failed, CodeAltered, fmt.Sprintf("%d files of %d are not those that were signed", len(j.Altered), references))
+		j.record(StepReferences, Failed, CodeAltered, fmt.Sprintf("%d of %d files differ from the signed ones", len(j.Altered), references))
 	}
 }
 
-// stands reports whether the signature verifies and all that it references is unchanged.
+// intact reports whether the signature verifies and all referenced files are unchanged.
 func (j *verification) intact() bool {
 	signed, checked := j.Step(StepSignature)
 	referenced, compared := j.Step(StepReferences)
@@ -74,7 +74,7 @@ func (j *verification) intact() bool {
 	return checked && compared && signed == Passed && referenced == Passed && content == Passed
 }
 
-// judgeCoverage finds what no reference covers.
+// checkCoverage finds the files that the signature does not reference.
 func (j *verification) checkCoverage(later *laterSignatures, unshown func(file string) bool) {
 	if !j.hashed() {
 		return
@@ -96,8 +96,8 @@ func (j *verification) checkCoverage(later *laterSignatures, unshown func(file s
 	case len(j.Uncovered) == 0:
 		j.pass(StepCoverage)
 	case appended:
-		j.record(StepCoverage, Unknown, CodeAppended, fmt.Sprintf("%d files came with later signatures", len(j.Uncovered)))
+		j.record(StepCoverage, Unknown, CodeAppended, fmt.Sprintf("%d files were added with later signatures", len(j.Uncovered)))
 	default:
-		j.record(StepCoverage, Unknown, CodePartiallyCovered, fmt.Sprintf("%d files are covered by no reference", len(j.Uncovered)))
+		j.record(StepCoverage, Unknown, CodePartiallyCovered, fmt.Sprintf("%d files are not covered by any reference", len(j.Uncovered)))
 	}
 }

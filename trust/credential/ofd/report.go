@@ -8,10 +8,10 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 )
 
-// An Outcome is how a check ended.
+// An Outcome is the result of a check.
 type Outcome int
 
-// The outcomes, the worst last.
+// Outcomes, from best to worst.
 const (
 	Passed  Outcome = iota
 	Unknown         // could not be decided
@@ -23,48 +23,48 @@ func (o Outcome) String() string {
 	return [...]string{"passed", "unknown", "failed"}[o]
 }
 
-// A Step is one of the checks of a signature, in the order of GM/T 0031-2014, 6.2.3, with those that OFD adds.
+// A Step is a check on a signature. Steps follow GM/T 0031-2014, 6.2.3, with additions for OFD.
 type Step string
 
-// The steps.
+// Steps. The letters refer to the items of 6.2.3.
 const (
 	StepStructure  Step = "structure"   // a: the signature and its seal have a known form
 	StepSignature  Step = "signature"   // b: the value verifies under the signer's certificate
-	StepSigner     Step = "signer"      // c: the signer's certificate chains to what is trusted, and may sign
+	StepSigner     Step = "signer"      // c: the signer's certificate chains to an anchor and may sign
 	StepTime       Step = "time"        // d: it was in force at the signing time
-	StepRevocation Step = "revocation"  // d: it was not revoked before
-	StepContent    Step = "content"     // e: the signature is one of this Signature.xml
-	StepReferences Step = "references"  // e: each file that is referenced is the one that was signed
-	StepCoverage   Step = "coverage"    // the references leave nothing out that is shown
+	StepRevocation Step = "revocation"  // d: it was not revoked before the signing time
+	StepContent    Step = "content"     // e: the signature covers this Signature.xml
+	StepReferences Step = "references"  // e: all referenced files are unchanged
+	StepCoverage   Step = "coverage"    // the references cover all displayed files
 	StepSealMaker  Step = "seal-maker"  // f: the maker's signature, and the maker's certificate
-	StepSealTime   Step = "seal-time"   // f: the signing time lies in the seal's validity
-	StepSealSigner Step = "seal-signer" // 6.2.2 c: the signer stands in the seal's list
-	StepSealFile   Step = "seal-file"   // the seal file beside the signature is the seal in it
-	StepTimeStamp  Step = "time-stamp"  // d: a time stamp over the signature value, where it has one
+	StepSealTime   Step = "seal-time"   // f: the seal was in force at the signing time
+	StepSealSigner Step = "seal-signer" // 6.2.2 c: the seal lists the signer
+	StepSealFile   Step = "seal-file"   // the seal file equals the embedded seal
+	StepTimeStamp  Step = "time-stamp"  // d: the optional time stamp over the signature value
 	StepBase       Step = "base"        // the signature that this one builds on is good
 )
 
-// A Code says in one of a closed set of words what was found.
+// A Code identifies a finding.
 type Code string
 
-// The codes.
+// Finding codes.
 const (
 	CodeMalformed            Code = "malformed"
 	CodeUnsupported          Code = "unsupported"
 	CodeSignatureInvalid     Code = "signature-invalid"
 	CodeAlgorithm            Code = "algorithm-unsupported"
-	CodeSignerUnknown        Code = "signer-unknown"        // the signature brings no certificate, and none that is given fits
+	CodeSignerUnknown        Code = "signer-unknown"        // no embedded certificate, and none of Trust.Signers matches
 	CodeCertificate          Code = "certificate-malformed" // a certificate cannot be read
 	CodeNotAnchored          Code = "not-anchored"
-	CodeNotListed            Code = "not-listed" // it chains to what is trusted, and is not among those that count
-	CodeNoAnchors            Code = "no-anchors" // nothing is given to chain to
+	CodeNotListed            Code = "not-listed" // the chain is valid, but MaySign or MayMake rejects the certificate
+	CodeNoAnchors            Code = "no-anchors" // the caller supplied no anchors
 	CodeMayNotSign           Code = "may-not-sign"
 	CodeNotInForce           Code = "not-in-force"
 	CodeTimeAbsent           Code = "time-absent"
 	CodeTimeFuture           Code = "time-future"
 	CodeRevokedBefore        Code = "revoked-before-signing"
 	CodeRevokedAfter         Code = "revoked-after-signing"
-	CodeCompromisedUnproven  Code = "compromised-unproven" // revoked later for a lost key: the signer writes the signing time
+	CodeCompromisedUnproven  Code = "compromised-unproven" // the key was compromised later, and the signing time is unproven
 	CodeRevocationUnknown    Code = "revocation-unknown"
 	CodeContentDiffers       Code = "content-differs"
 	CodeCheckMethod          Code = "check-method-unsupported"
@@ -82,13 +82,12 @@ const (
 	CodeSealDiffers          Code = "seal-file-differs"
 	CodeSealMissing          Code = "seal-file-missing"
 	CodeStamped              Code = "stamped"
-	CodeStampNotCounted      Code = "stamp-not-counted" // it cannot be read, or nobody who is trusted made it
-	CodeStampInvalid         Code = "stamp-invalid"     // it is one of something else, or its signature does not verify
+	CodeStampNotCounted      Code = "stamp-not-counted" // malformed, or from an untrusted authority
+	CodeStampInvalid         Code = "stamp-invalid"     // wrong imprint or invalid signature
 	CodeBaseNotGood          Code = "base-not-good"
 )
 
-// A Check is one finding about one step. A step can have several; the worst counts. A passed check has a code where
-// there is something to say.
+// A Check is a finding about a step. If a step has several, the worst applies. A passed check may have an informational code.
 type Check struct {
 	Step    Step
 	Outcome Outcome
@@ -100,26 +99,26 @@ type Check struct {
 type Signature struct {
 	ID   string
 	Type string // "Seal" or "Sign"
-	Form string // "v1", "v4", "v5", "message" (GB/T 35275), "bare"; "" where it could not be read
+	Form string // "v1", "v4", "v5", "message" (GB/T 35275) or "bare"; "" if malformed
 	File string // the path of its Signature.xml
 
-	Signer      *certs.Certificate // nil where there is none, or it cannot be read
-	Seal        *eseal.Seal        // nil where the form has none
-	SigningTime trust.Time         // of a time stamp that counts, else as the signer states it; 0: nowhere
+	Signer      *certs.Certificate // nil if absent or malformed
+	Seal        *eseal.Seal        // nil if the form has no seal
+	SigningTime trust.Time         // from a trusted time stamp, otherwise as claimed by the signer; 0 if unknown
 	TimeSource  string             // "time-stamp", "signature", "xml", or ""
-	Stamped     trust.Time         // the moment of a time stamp that counts; SigningTime is that then; 0: none
+	Stamped     trust.Time         // time of a trusted time stamp; 0 if none
 
 	Checks    []Check
 	Covered   []string // paths whose references match
 	Altered   []string // paths whose references do not match
-	Missing   int      // references to nothing
-	Uncovered []string // paths of what is shown that no matching reference covers
-	Unshown   []string // the like of signature files and OFD.xml: not covered, and shown by nothing
+	Missing   int      // number of unresolved references
+	Uncovered []string // displayed files without a reference
+	Unshown   []string // undisplayed files without a reference, such as signature files and OFD.xml
 	Defects   []string
 
 	sealed *eseal.Signature // nil in other forms
 
-	// What the verifier of a verdict needs: the exact bytes signed, and the value as r ‖ s.
+	// Message is the exact signed bytes, and Value is the signature as r ‖ s.
 	Message, Value []byte
 }
 
@@ -132,7 +131,7 @@ func (s *Signature) Outcome() Outcome {
 	return worst
 }
 
-// appendedTo reports whether nothing is to be said against the signature but that its document was added to.
+// appendedTo reports whether the only problem is that the document was extended after signing.
 func (s *Signature) appendedTo() bool {
 	return s.Outcome() == Unknown && !slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Outcome != Passed && c.Code != CodeAppended })
 }
@@ -147,7 +146,7 @@ func (s *Signature) Step(step Step) (worst Outcome, checked bool) {
 	return worst, checked
 }
 
-// Has reports whether a check ended with this code.
+// Has reports whether any check has this code.
 func (s *Signature) Has(code Code) bool {
 	return slices.ContainsFunc(s.Checks, func(c Check) bool { return c.Code == code })
 }
@@ -160,18 +159,17 @@ func (s *Signature) pass(step Step) { s.record(step, Passed, "", "") }
 
 func (s *Signature) defect(text string) { s.Defects = append(s.Defects, text) }
 
-// A Report is what Verify found in a package.
+// A Report is the result of Verify.
 type Report struct {
 	Signatures []Signature // in the order of the lists
-	Metadata   *Metadata   // nil where there is none
+	Metadata   *Metadata   // nil if absent
 
-	// MetadataCovered says that a signature whose checks all passed covers the file that the metadata is in.
+	// MetadataCovered reports that a signature passed all checks and covers the metadata file.
 	MetadataCovered bool
-	Unsupported     string // what in the package is not read here; "" for nothing
+	Unsupported     string // an unsupported feature of the package, or ""
 }
 
-// Outcome returns the worst outcome of all signatures. A package without any, or with something that is not supported,
-// is not decided.
+// Outcome returns the worst outcome of all signatures. It is at best Unknown if the package is unsigned or uses an unsupported feature.
 func (r *Report) Outcome() Outcome {
 	worst := Passed
 	if len(r.Signatures) == 0 || r.Unsupported != "" {

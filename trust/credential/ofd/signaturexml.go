@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 )
 
-// A listed is one entry of a list of signatures.
+// A listEntry is an entry of a signature list.
 type listEntry struct {
 	id       string
 	kind     string // "Seal", the default, or "Sign"
@@ -35,7 +35,7 @@ func (p *Package) readList(file string) (all []listEntry, err error) {
 				l.kind = "Seal"
 			}
 			if l.id == "" || len(l.id) > 128 || seen[l.id] {
-				return malformed("%s has an entry without an id, or two with one", what)
+				return malformed("%s has an entry with a missing, overlong or duplicate ID", what)
 			}
 			seen[l.id] = true
 			var found bool
@@ -50,7 +50,7 @@ func (p *Package) readList(file string) (all []listEntry, err error) {
 			all = append(all, l)
 		default:
 			if !bytes.HasPrefix(e.path, []byte("Signatures/")) {
-				return malformed("the root of %s is another element than Signatures", what)
+				return malformed("the root element of %s is not Signatures", what)
 			}
 		}
 		return nil
@@ -58,10 +58,10 @@ func (p *Package) readList(file string) (all []listEntry, err error) {
 	return all, err
 }
 
-// A signedInfo is what a Signature.xml says.
+// A signedInfo is the content of a Signature.xml.
 type signedInfo struct {
 	method      string
-	time        trust.Time // of SignatureDateTime; 0: none that can be read
+	time        trust.Time // SignatureDateTime; 0 if absent or malformed
 	timeText    string
 	checkMethod string
 	references  []reference
@@ -74,7 +74,7 @@ type reference struct {
 	value string // base64, as written
 }
 
-// readSignature reads a Signature.xml. What could be read in two ways (a part that stands twice) is refused.
+// readSignature parses a Signature.xml. It rejects duplicate elements as ambiguous.
 func readSignature(data []byte, b *budget.Budget) (*signedInfo, error) {
 	const what = "a Signature.xml"
 	s := new(signedInfo)
@@ -95,7 +95,7 @@ func readSignature(data []byte, b *budget.Budget) (*signedInfo, error) {
 			s.references = append(s.references, reference{file: e.attr("FileRef")})
 		default:
 			if !bytes.HasPrefix(e.path, []byte("Signature/")) {
-				return malformed("the root of %s is another element than Signature", what)
+				return malformed("the root element of %s is not Signature", what)
 			}
 		}
 		return nil
@@ -131,7 +131,7 @@ func readSignature(data []byte, b *budget.Budget) (*signedInfo, error) {
 	return s, nil
 }
 
-// decodeValue reads a CheckValue: base64, in lines or with padding left out, as some makers write it.
+// decodeValue decodes a base64 CheckValue. Some vendors wrap lines or omit the padding.
 func decodeValue(text string) ([]byte, bool) {
 	text = strings.TrimRight(strings.Join(strings.Fields(text), ""), "=")
 	raw, err := base64.RawStdEncoding.DecodeString(text)

@@ -7,9 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 )
 
-// judgeStamp takes the moment of a time stamp that counts as the signing time: its authority's word weighs more than the
-// signer's. A stamp that does not count changes nothing, since whoever carries the file could leave it out; one by a
-// trusted authority that is not over this signature, or does not verify, fails.
+// checkStamp replaces the claimed signing time with the time of a trusted time stamp. An untrusted stamp has no effect, because anyone
+// could remove it from the file. A stamp that names a trusted authority fails if its signature or imprint is wrong.
 func (j *verification) checkStamp(t *Trust) {
 	if j.sealed == nil || j.sealed.TimeStamp == nil {
 		return
@@ -24,14 +23,14 @@ func (j *verification) checkStamp(t *Trust) {
 		return
 	}
 	if j.SigningTime > at+t.Skew+timeSlack {
-		j.defect("the signer's own time lies after the time stamp")
+		j.defect("the claimed signing time is after the time stamp")
 	}
 	j.record(StepTimeStamp, Passed, code, detail)
 	j.Stamped, j.SigningTime, j.TimeSource = at, at, "time-stamp"
 }
 
-// stamp verifies the time stamp of a sealed signature, which is over the signature value as carried (GB/T 38540). The
-// code is CodeStamped, CodeStampNotCounted or CodeStampInvalid.
+// stamp verifies the time stamp over the encoded signature value (GB/T 38540). It returns CodeStamped, CodeStampNotCounted or
+// CodeStampInvalid.
 func (t *Trust) stamp(s *eseal.Signature) (at trust.Time, code Code, detail string) {
 	if err := t.budget.Verify(len(s.TimeStamp)); err != nil {
 		return 0, CodeStampNotCounted, err.Error()
@@ -41,13 +40,13 @@ func (t *Trust) stamp(s *eseal.Signature) (at trust.Time, code Code, detail stri
 	case err != nil:
 		return 0, CodeStampNotCounted, err.Error()
 	case stamp.Time > t.Now+t.Skew:
-		return 0, CodeStampNotCounted, fmt.Sprintf("it says %s, now %s", stamp.Time, t.Now)
+		return 0, CodeStampNotCounted, fmt.Sprintf("the time stamp is in the future: stamped %s, now %s", stamp.Time, t.Now)
 	case t.TimeStampers == nil:
 		return 0, CodeStampNotCounted, "no time-stamping authority is given"
 	}
 	authority := stamp.Signer(t.TimeStampers(stamp.Time))
 	if authority == nil {
-		return 0, CodeStampNotCounted, fmt.Sprintf("nobody who was trusted at %s to stamp made it", stamp.Time)
+		return 0, CodeStampNotCounted, fmt.Sprintf("its signer was not a trusted time-stamping authority at %s", stamp.Time)
 	}
 	switch err := stamp.Verify(authority); {
 	case err == eseal.ErrAlgorithm:
@@ -55,7 +54,7 @@ func (t *Trust) stamp(s *eseal.Signature) (at trust.Time, code Code, detail stri
 	case err != nil:
 		return 0, CodeStampInvalid, err.Error()
 	case !stamp.Covers(s.Value()):
-		return 0, CodeStampInvalid, "it is over another signature"
+		return 0, CodeStampInvalid, "the time stamp covers a different signature"
 	}
 	return stamp.Time, CodeStamped, fmt.Sprintf("stamped %s", stamp.Time)
 }

@@ -10,46 +10,44 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 )
 
-// Trust is what a verification rests on. Nothing that a package brings is believed without it.
+// Trust is the trusted input of a verification. Everything in the package is untrusted.
 type Trust struct {
 	Now  trust.Time
-	Skew trust.Time // seconds that a signing time may lie ahead of Now
+	Skew trust.Time // how many seconds a signing time may be ahead of Now
 
-	// Issuers are the CAs whose certificates may sign documents, or single signers' certificates that are pinned; Makers
-	// the same for those who make seals. Intermediates may stand between, and are not trusted for themselves.
+	// Issuers are the anchors for document signers, either CAs or pinned certificates. Makers are the anchors for seal makers.
+	// Intermediates may appear in paths but are not trusted.
 	Issuers, Makers, Intermediates []*certs.Certificate
 
-	// Signers are tried where a signature brings no certificate. At most 128 are.
+	// Signers are candidates for signatures without an embedded certificate. Only the first 128 are tried.
 	Signers []*certs.Certificate
 
-	// TimeStampers returns the certificates of the time-stamping authorities that are trusted to have stamped at a
-	// moment: granted and in force then, and not revoked since. Nil: none are.
+	// TimeStampers returns the time-stamping authorities that were granted and in force at the given time and have not been revoked since.
+	// If it is nil, no time stamp is trusted.
 	TimeStampers func(at trust.Time) []*certs.Certificate
 
-	// Status says whether a certificate was revoked. Nil, or an error: not known.
+	// Status returns a certificate's revocation status. The status is unknown if Status is nil or fails.
 	Status func(*certs.Certificate) (Revocation, error)
 
-	// MaySign and MayMake say of a certificate that chains to one of Issuers or Makers whether it is among those whose
-	// signatures and seals count. Nil: all are.
+	// MaySign and MayMake report whether a certificate that chains to Issuers or Makers is authorized. A nil function authorizes all.
 	MaySign, MayMake func(*certs.Certificate) bool
 
-	// Checks remembers signatures of certificates and seals that held. Nil: all are verified.
+	// Checks optionally caches valid signatures on certificates and seals.
 	Checks *certs.SignatureCache
 
 	budget *budget.Budget // the package's
-	proved int            // the place, from 1, of the signature that is known to verify under its signer's key; 0: none
+	proved int            // 1-based index of a signature that the caller already verified; 0 if none
 }
 
-// A Revocation is what is known of a certificate's revocation.
+// A Revocation is a certificate's revocation status.
 type Revocation struct {
 	Since       trust.Time // the earlier of revocation and invalidity date; 0: not revoked
-	Compromised bool       // the key was lost, so that signing times written with it prove nothing
+	Compromised bool       // the key was compromised, so signing times claimed with it are unreliable
 }
 
 const maxSigners = 128
 
-// judgeSigner is c and d of the flow, for the signer's certificate: chain, key usage, validity and revocation against the
-// signing time.
+// checkSigner performs steps c and d. It checks the signer's chain, key usage, validity and revocation at the signing time.
 func (t *Trust) checkSigner(s *Signature) {
 	path := t.checkPath(s, StepSigner, s.Signer, s.SigningTime, t.Issuers, t.MaySign)
 	if s.SigningTime == 0 {
@@ -66,9 +64,9 @@ func (t *Trust) checkSigner(s *Signature) {
 	t.checkRevocation(s, StepRevocation, path, s.SigningTime)
 }
 
-// judgeMaker is f of the flow, for the certificate of the seal's maker, at the time when the seal was made. Seals that are dated some
-// days before that certificate begins are in use: their date is that of an order or of an earlier certificate. Such a seal counts as made
-// when the certificate began, if that was before the document was signed.
+// checkMaker performs step f for the maker's certificate, at the seal's creation time. Some real seals predate that certificate by
+// days, because they carry the date of an order or of an earlier certificate. For those it uses the certificate's start, provided that
+// the document was not signed earlier.
 func (t *Trust) checkMaker(s *Signature, maker *certs.Certificate) {
 	at := s.Seal.Created
 	if datedBefore(s.Seal, maker) && maker.NotBefore <= s.SigningTime {
@@ -87,13 +85,13 @@ func datedBefore(seal *eseal.Seal, maker *certs.Certificate) bool {
 	return seal.Created < maker.NotBefore
 }
 
-// judgePath returns the chain to what is trusted, or nil where there is none: one that was in force at that moment, else any.
+// checkPath returns a path from c to an anchor, or nil. It prefers a path that was in force at the given time.
 func (t *Trust) checkPath(s *Signature, step Step, c *certs.Certificate, at trust.Time, anchors []*certs.Certificate, may func(*certs.Certificate) bool) []*certs.Certificate {
 	if err := c.CanSign(certs.SignDocuments); err != nil {
 		s.record(step, Failed, CodeMayNotSign, err.Error())
 	}
 	if len(anchors) == 0 {
-		s.record(step, Unknown, CodeNoAnchors, "no certificate is given to chain to")
+		s.record(step, Unknown, CodeNoAnchors, "no trust anchors are given")
 		return nil
 	}
 	pool := t.Checks.Pool(anchors, t.Intermediates)
@@ -109,7 +107,7 @@ func (t *Trust) checkPath(s *Signature, step Step, c *certs.Certificate, at trus
 		s.record(step, Failed, CodeNotAnchored, err.Error())
 		return nil
 	case may != nil && !may(c):
-		s.record(step, Failed, CodeNotListed, "no listed authority speaks for the certificate's subject")
+		s.record(step, Failed, CodeNotListed, "no listed authority covers the certificate's subject")
 		return path
 	}
 	s.pass(step)
@@ -118,26 +116,26 @@ func (t *Trust) checkPath(s *Signature, step Step, c *certs.Certificate, at trus
 
 func (t *Trust) checkValidity(s *Signature, step Step, path []*certs.Certificate, at trust.Time) {
 	if bad, ok := certs.AllInForce(path, at); !ok {
-		s.record(step, Failed, CodeNotInForce, fmt.Sprintf("a certificate of the chain runs from %s to %s, asked about %s", bad.NotBefore, bad.NotAfter, at))
+		s.record(step, Failed, CodeNotInForce, fmt.Sprintf("a certificate of the chain is valid from %s to %s, not at %s", bad.NotBefore, bad.NotAfter, at))
 		return
 	}
 	if bad, ok := certs.AllInForce(path, t.Now); !ok {
-		s.record(step, Passed, CodeCertificateEnded, fmt.Sprintf("a certificate of the chain ended %s, after %s", bad.NotAfter, at))
+		s.record(step, Passed, CodeCertificateEnded, fmt.Sprintf("a certificate of the chain expired %s, after %s", bad.NotAfter, at))
 		return
 	}
 	s.pass(step)
 }
 
-// judgeRevocation is d (3) and (4): revoked before the moment fails, after it does not. The moment is the signer's own word,
-// so after the loss of a key it needs a witness.
+// checkRevocation performs steps d (3) and (4). A revocation up to the given time fails, and a later one passes. After a key
+// compromise, a time stamp must prove the signing time.
 func (t *Trust) checkRevocation(s *Signature, step Step, path []*certs.Certificate, at trust.Time) {
 	if t.Status == nil {
-		s.record(step, Unknown, CodeRevocationUnknown, "no status of certificates is given")
+		s.record(step, Unknown, CodeRevocationUnknown, "no certificate status is available")
 		return
 	}
 	for i, c := range path {
 		if i > 0 && i == len(path)-1 {
-			break // what is trusted is the caller's own choice
+			break // the caller vouches for the anchor
 		}
 		r, err := t.Status(c)
 		switch {
@@ -145,13 +143,13 @@ func (t *Trust) checkRevocation(s *Signature, step Step, path []*certs.Certifica
 			s.record(step, Unknown, CodeRevocationUnknown, err.Error())
 		case r.Since == 0:
 		case r.Since <= at:
-			s.record(step, Failed, CodeRevokedBefore, fmt.Sprintf("since %s, asked about %s", r.Since, at))
+			s.record(step, Failed, CodeRevokedBefore, fmt.Sprintf("since %s, checked at %s", r.Since, at))
 		case r.Compromised && (s.Stamped == 0 || s.Stamped >= r.Since):
-			s.record(step, Unknown, CodeCompromisedUnproven, fmt.Sprintf("since %s, signed %s by the signer's own word", r.Since, at))
+			s.record(step, Unknown, CodeCompromisedUnproven, fmt.Sprintf("since %s, claimed signing time %s", r.Since, at))
 		case s.Stamped != 0 && s.Stamped < r.Since:
 			s.record(step, Passed, CodeRevokedAfter, fmt.Sprintf("since %s, stamped %s", r.Since, s.Stamped))
 		default:
-			s.record(step, Passed, CodeRevokedAfter, fmt.Sprintf("since %s, signed %s by the signer's own word", r.Since, at))
+			s.record(step, Passed, CodeRevokedAfter, fmt.Sprintf("since %s, claimed signing time %s", r.Since, at))
 		}
 	}
 	if _, checked := s.Step(step); !checked {

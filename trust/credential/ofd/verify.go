@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 )
 
-// Verify judges every signature of the package by itself, and reads the metadata. The error is a trust.Refusal (the
-// entry file or a list of signatures cannot be read), or one of the package's budget. What is wrong with one signature stands in its report.
+// Verify checks each signature and reads the metadata. Problems with a signature appear in the report. The error is a budget error, or
+// a trust.Refusal if the entry file or a signature list cannot be parsed.
 func (p *Package) Verify(t Trust) (*Report, error) {
 	t.budget = p.budget
 	read, err := p.read()
@@ -22,15 +22,15 @@ func (p *Package) Verify(t Trust) (*Report, error) {
 	r := &Report{Metadata: read.metadata, Unsupported: read.unsupported}
 	all := make([]*verification, len(read.signatures))
 	for i, j := range read.signatures {
-		own := *j // its slices have no room, so that appending to them copies
+		own := *j // its slices are clipped, so appending copies them
 		own.run(&t, t.proved == i+1)
 		all[i] = &own
 	}
-	// The last first: what was appended is told by the later signatures that cover it.
+	// Iterate backwards, because later signatures show which files were appended.
 	later := &laterSignatures{covered: make(map[string]bool)}
 	for _, j := range slices.Backward(all) {
 		if err := p.budget.Take(len(p.entries), budget.Element); err != nil {
-			return nil, err // whatever was found until then: a step may have ended for want of work
+			return nil, err // discard the findings: a step may have stopped early when the budget was exhausted
 		}
 		j.checkReferences(later, read.lists)
 		j.checkCoverage(later, read.unshown)
@@ -46,7 +46,7 @@ func (p *Package) Verify(t Trust) (*Report, error) {
 	return r, nil
 }
 
-// A judged is one signature while it is being judged.
+// A verification is the working state for one signature.
 type verification struct {
 	Signature
 	p      *Package
@@ -54,12 +54,12 @@ type verification struct {
 
 	xml      *signatureXML
 	value    *signedValue
-	files    []string // the signature's own files, as far as they are what they should be
-	sealFile string   // the one of them that is the seal; "" where there is none
+	files    []string // the signature's own files that are well-formed
+	sealFile string   // the seal file among them, or ""
 	readable bool
 }
 
-// read is a of the flow: the forms.
+// read performs step a: it parses the signature.
 func (j *verification) read(of *parts) {
 	j.ID, j.Type, j.File = j.listed.id, j.listed.kind, j.listed.file
 	if j.xml = j.p.signatureXML(of, j.File); j.xml.err != nil {
@@ -105,7 +105,7 @@ func (j *verification) read(of *parts) {
 	j.readExtensions()
 }
 
-// readExtensions: a critical extension asks that who does not know it does not go on. None is known here.
+// readExtensions reports every critical extension as unsupported, because this package implements none.
 func (j *verification) readExtensions() {
 	if j.Seal == nil {
 		return
@@ -117,14 +117,13 @@ func (j *verification) readExtensions() {
 	}
 }
 
-// eightHours is how far a local time that is labelled UTC lies ahead.
+// eightHours is the error of a China time that is mislabelled as UTC.
 const (
 	eightHours = trust.Time(8 * 3600)
-	timeSlack  = trust.Time(5 * 60) // the two times of one signature are written at two moments
+	timeSlack  = trust.Time(5 * 60) // the two times of a signature are not written simultaneously
 )
 
-// takeTime prefers the time that the signature's own structure states to that of the XML, and reports where they differ by
-// more than the eight hours of a local time.
+// setTime prefers the time in the signed value to the time in the XML. It reports a defect unless they differ by about 0 or 8 hours.
 func (j *verification) setTime(own trust.Time) {
 	if own == 0 {
 		return
@@ -148,12 +147,12 @@ func (j *verification) readSealFile() {
 	}
 	file, found := j.p.resolve(j.File, j.xml.info.seal)
 	if !found {
-		j.record(StepSealFile, Passed, CodeSealMissing, "the seal file is not in the package; the embedded seal counts")
+		j.record(StepSealFile, Passed, CodeSealMissing, "the seal file is not in the package; the embedded seal is used")
 		return
 	}
 	data, _ := j.p.File(file)
 	if !bytes.Equal(data, j.Seal.Raw) {
-		j.record(StepSealFile, Failed, CodeSealDiffers, "the seal file is another one than the embedded seal")
+		j.record(StepSealFile, Failed, CodeSealDiffers, "the seal file differs from the embedded seal")
 		return
 	}
 	j.files, j.sealFile = append(j.files, file), file
@@ -161,8 +160,8 @@ func (j *verification) readSealFile() {
 	j.pass(StepSealFile)
 }
 
-// judge is b to f of the flow, but for what later signatures can explain. proved says that the signature is known to verify
-// under the key of its signer, and that c and d are judged elsewhere.
+// run performs the parts of steps b to f that depend on trust. If proved is set, the caller has verified the signature value and
+// performs steps c and d itself.
 func (j *verification) run(t *Trust, proved bool) {
 	if !j.readable || t.budget.Err() != nil {
 		return
@@ -186,7 +185,7 @@ func (j *verification) run(t *Trust, proved bool) {
 		default:
 			j.record(StepSignature, Failed, CodeSignatureInvalid, err.Error())
 		}
-		if !proved { // else every step of the verdict judges the signer
+		if !proved { // otherwise the verdict checks the signer
 			t.checkSigner(&j.Signature)
 		}
 	}
@@ -195,7 +194,7 @@ func (j *verification) run(t *Trust, proved bool) {
 	}
 }
 
-// judgeContent is e: the signature is one of this very Signature.xml.
+// checkContent performs step e: it checks that the signature covers this Signature.xml.
 func (j *verification) checkContent() {
 	switch v := j.value; {
 	case v.Sealed != nil:
@@ -204,7 +203,7 @@ func (j *verification) checkContent() {
 			return
 		}
 		if file, _ := j.p.resolve("/", v.Sealed.Property); file != j.File {
-			j.defect("propertyInfo names another file than the Signature.xml")
+			j.defect("propertyInfo does not name the Signature.xml")
 		}
 	case v.Message != nil:
 		if j.p.budget.Take(len(j.xml.data)+len(v.Message.Content), budget.Byte) != nil {
@@ -215,10 +214,10 @@ func (j *verification) checkContent() {
 			return
 		}
 	}
-	j.pass(StepContent) // a bare signature is over the bytes of the XML: step b says whether
+	j.pass(StepContent) // a bare signature covers the XML directly, which step b checks
 }
 
-// takeCertificates takes the certificates that the signature brings: of its signer, and of the seal's maker.
+// setCertificates records the embedded signer and maker certificates and their defects.
 func (j *verification) setCertificates() {
 	if j.value.signer != nil {
 		j.setSigner(j.value.signer)
@@ -245,7 +244,7 @@ func (j *verification) certificateDefects(whose string, c *certificate) {
 	}
 }
 
-// findSigner finds the certificate among those that are given, where the signature brings none.
+// findSigner searches t.Signers for the signer of a signature without an embedded certificate.
 func (j *verification) findSigner(t *Trust) {
 	if j.value.unreadable {
 		j.record(StepSigner, Failed, CodeCertificate, "the signer's certificate cannot be read")
@@ -266,13 +265,13 @@ func (j *verification) findSigner(t *Trust) {
 			return
 		}
 	}
-	j.record(StepSigner, Unknown, CodeSignerUnknown, "the signature brings no certificate, and none that is given fits")
+	j.record(StepSigner, Unknown, CodeSignerUnknown, "the signature has no certificate, and no given certificate matches")
 }
 
-// judgeSeal is f, and 6.2.2 c.
+// checkSeal performs step f and 6.2.2 c.
 func (j *verification) checkSeal(t *Trust) {
 	maker := j.value.maker
-	if t.budget.Verify(2*len(j.Seal.Raw)) != nil { // hashed once for its name, once for the signature
+	if t.budget.Verify(2*len(j.Seal.Raw)) != nil { // hashed for the cache key and again for the signature
 		return
 	}
 	if maker == nil {
@@ -297,9 +296,9 @@ func (j *verification) checkSeal(t *Trust) {
 	case at == 0:
 		j.record(StepSealTime, Unknown, CodeTimeAbsent, "neither the signature nor its XML states a time")
 	case at < j.Seal.From || at > j.Seal.Until:
-		j.record(StepSealTime, Failed, CodeSealNotInForce, fmt.Sprintf("the seal runs from %s to %s, signed %s", j.Seal.From, j.Seal.Until, at))
+		j.record(StepSealTime, Failed, CodeSealNotInForce, fmt.Sprintf("the seal is valid from %s to %s, signed %s", j.Seal.From, j.Seal.Until, at))
 	case t.Now > j.Seal.Until:
-		j.record(StepSealTime, Passed, CodeSealExpiredSince, fmt.Sprintf("the seal ended %s, signed %s", j.Seal.Until, at))
+		j.record(StepSealTime, Passed, CodeSealExpiredSince, fmt.Sprintf("the seal expired %s, signed %s", j.Seal.Until, at))
 	default:
 		j.pass(StepSealTime)
 	}
@@ -313,8 +312,8 @@ func (j *verification) checkSeal(t *Trust) {
 	}
 }
 
-// judgeBases holds a signature that builds on another one to that one's outcome (OFD 2.0, Relative). That its document was added to since
-// is what this signature is for, if it covers what was added.
+// checkBases propagates the outcome of a base signature (OFD 2.0, Relative) to the signatures that build on it. Additions after the
+// base are acceptable if the later signature is intact and covers them.
 func checkBases(all []*verification) {
 	for _, j := range all {
 		if j.listed.relative == "" {
@@ -337,5 +336,5 @@ func checkBases(all []*verification) {
 	}
 }
 
-// quote makes a file's own short text fit for a message.
+// quote truncates and quotes untrusted text for a message.
 func quote(s string) string { return fmt.Sprintf("%.32q", s) }

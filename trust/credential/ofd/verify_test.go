@@ -94,7 +94,7 @@ func TestFormsPass(t *testing.T) {
 		{name: "local time", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "2025-01-01 00:00:07"}},
 		{name: "local time labelled Z", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "20250101000001.763Z"}},
 		{name: "another time", form: "v4", defect: "SignatureDateTime and the signed time differ", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "2025-01-03 00:00:07"}},
-		{name: "another property", form: "v4", defect: "propertyInfo names another file than the Signature.xml", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, Property: "/elsewhere"})}},
+		{name: "another property", form: "v4", defect: "propertyInfo does not name the Signature.xml", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, Property: "/elsewhere"})}},
 		{name: "message detached", form: "message", s: ofdtest.Signing{Value: message(ofdtest.Value{})}},
 		{name: "message attributes", form: "message", s: ofdtest.Signing{Value: message(ofdtest.Value{Attributes: true})}},
 		{name: "message attributes out of order", form: "message", s: ofdtest.Signing{Value: message(ofdtest.Value{Attributes: true, Unsorted: true})}},

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/charset"
 )
 
-// Limits of the XML files that are read: OFD.xml, the document, the list of signatures, and each signature.
+// Limits on each parsed XML file.
 const (
 	maxXML      = 8 << 20 // bytes
 	maxDepth    = 32
@@ -22,17 +22,16 @@ const (
 	maxNameSize = 128      // bytes of an element's name
 )
 
-// An element is one XML element while it is being read. Names are local: real files use either of two name spaces, or
-// none.
+// An element is an open XML element. Names are local, because real files use one of two namespaces or none.
 type element struct {
-	path  []byte // local names from the root, joined by slashes; elements inside one another share it
+	path  []byte // local names from the root, joined by slashes; nested elements share the buffer
 	attrs []xml.Attr
 	text  string // its own text, trimmed; set at the end of the element
 
-	raw []byte // what has been read of the text
+	raw []byte // text read so far
 }
 
-// attr returns the attribute with this local name, "" where there is none.
+// attr returns the value of the attribute with this local name, or "".
 func (e *element) attr(name string) string {
 	for i := range e.attrs {
 		if e.attrs[i].Name.Local == name {
@@ -42,10 +41,9 @@ func (e *element) attr(name string) string {
 	return ""
 }
 
-// scan reads an XML file and calls begin at the start of each element, and end at its end, where the text is known.
-// It keeps nothing, so memory does not grow with the file. A document type, an entity of the file's own, an encoding
-// other than UTF-8 and GB 18030, more than one root, or more than a limit is refused: the error is a trust.Refusal that says
-// which, or one of the budget.
+// scan parses an XML file and calls begin and end for each element. The text is available in end. scan retains only the open elements.
+// It rejects document types, custom entities, encodings other than UTF-8 and GB 18030, multiple roots, and input beyond the limits. The
+// error is a trust.Refusal or a budget error.
 func scan(data []byte, b *budget.Budget, what string, begin, end func(*element) error) error {
 	if len(data) > maxXML {
 		return trust.Refuse(trust.TooLarge, "%s has %d bytes, want at most %d", what, len(data), maxXML)
@@ -69,7 +67,7 @@ func scan(data []byte, b *budget.Budget, what string, begin, end func(*element) 
 			break
 		}
 		if err != nil {
-			return malformed("%s is not well-formed XML in UTF-8, or in GB 18030 that it names", what)
+			return malformed("%s is not well-formed XML in UTF-8 or declared GB 18030", what)
 		}
 		switch t := token.(type) {
 		case xml.Directive:
@@ -130,7 +128,7 @@ func scan(data []byte, b *budget.Budget, what string, begin, end func(*element) 
 	return nil
 }
 
-// checkAttributes refuses two attributes of one local name, which the decoder lets through.
+// checkAttributes rejects attributes with the same local name, which encoding/xml allows.
 func checkAttributes(attrs []xml.Attr, what string) error {
 	for i := range attrs {
 		if attrs[i].Name.Space == "xmlns" {

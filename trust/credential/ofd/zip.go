@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/charset"
 )
 
-// The parts of a zip file (APPNOTE.TXT 6.3.10) that are read. Encryption, several disks and methods other than stored and
-// deflated have no place in an OFD; zip64 forms do occur in files of a few KiB, from tools that write while they pack.
+// Constants of the zip format (APPNOTE.TXT 6.3.10). OFD does not use encryption, multiple disks, or methods other than stored and
+// deflated. Streaming writers use zip64 even for small files.
 const (
 	endSize       = 22 // end of central directory, without its comment
 	directorySize = 46 // an entry of the central directory, without its names
@@ -24,7 +24,7 @@ const (
 	maxComment    = 1<<16 - 1
 	zip64Mark     = 0xffffffff
 	zip64Extra    = 1      // id of the extra field
-	pathExtra     = 0x7075 // id of one that holds the path in UTF-8
+	pathExtra     = 0x7075 // ID of the Unicode path extra field
 	locatorSize   = 20     // of the zip64 end record
 	zip64EndSize  = 56     // of the zip64 end record, without extensions
 
@@ -38,24 +38,24 @@ const (
 	flagMasked     = 1 << 13
 )
 
-// deflateRatio is the most that deflate can unpack a byte to; a directory that claims more lies.
+// deflateRatio is the maximum compression ratio that deflate can achieve.
 const deflateRatio = 1032
 
-// A header is what the central directory says of an entry, agreed with by its local header.
+// A header is a central directory entry that has been checked against its local header.
 type header struct {
-	name                     string // as text
-	rawName                  []byte // as carried
+	name                     string // decoded
+	rawName                  []byte // as encoded
 	method                   int
 	compressed, uncompressed uint32
 	crc                      uint32
 	offset, begin            int  // of the local header, and of the data
 	end                      int  // after the data
 	hasDescriptor            bool // the local header says that a data descriptor follows
-	endUnknown               bool // who reads no directory can only guess where the data end
-	checksum                 bool // one stands behind the deflated data, as part of them: told by unpack
+	endUnknown               bool // a streaming reader must guess where the data ends
+	checksum                 bool // the data ends with a zlib checksum; set by decompress
 }
 
-// readDirectory reads the central directory, and the local headers against it.
+// readDirectory reads the central directory and checks the local headers against it.
 func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	at, err := findEnd(file)
 	if err != nil {
@@ -63,7 +63,7 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	}
 	end := file[at:]
 	if u16(end[4:]) != 0 || u16(end[6:]) != 0 || u16(end[8:]) != u16(end[10:]) {
-		return nil, malformed("the zip file is one of several disks")
+		return nil, malformed("the zip file spans several disks")
 	}
 	count, size, begin := uint64(u16(end[10:])), uint64(u32(end[12:])), uint64(u32(end[16:]))
 	if locator := at - locatorSize; locator >= 0 && bytes.HasPrefix(file[locator:], []byte("PK\x06\x07")) {
@@ -96,7 +96,7 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	if err := checkExtents(file[:begin], headers); err != nil {
 		return nil, err
 	}
-	for i := range headers { // no two share bytes by now: each byte is searched once
+	for i := range headers { // entries do not overlap, so each byte is searched once
 		if err := headers[i].checkRecords(file[:begin]); err != nil {
 			return nil, err
 		}
@@ -104,8 +104,8 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	return headers, nil
 }
 
-// readZip64End reads the zip64 end record, whose locator is at the end of before. Its numbers must be those of the end
-// record, where that has numbers. at is where it begins.
+// readZip64End reads the zip64 end record, whose locator ends before, and returns its offset and values. The values must match those of
+// the ordinary end record, except for zip64 markers.
 func readZip64End(before []byte, count, size, begin uint64) (at int, count64, size64, begin64 uint64, err error) {
 	locator := before[len(before)-locatorSize:]
 	offset := binary.LittleEndian.Uint64(locator[8:])
@@ -124,8 +124,7 @@ func readZip64End(before []byte, count, size, begin uint64) (at int, count64, si
 	return at, count64, size64, begin64, nil
 }
 
-// readZip64 replaces those numbers that are marked as too large by those of the zip64 extra field, which holds only them,
-// in this order.
+// readZip64 replaces each zip64 marker in numbers with the next value from the zip64 extra field.
 func readZip64(extra []byte, numbers ...*uint32) bool {
 	for len(extra) >= 4 {
 		id, size := u16(extra), u16(extra[2:])
@@ -157,7 +156,7 @@ func readZip64(extra []byte, numbers ...*uint32) bool {
 	return true
 }
 
-// otherPath reports whether extra fields name another path than the header: some readers take theirs.
+// otherPath reports whether an extra field names a different path. Some readers prefer that path.
 func otherPath(extra []byte, path string) bool {
 	const before = 5 // version, and the CRC of the header's path
 	for len(extra) >= 4 {
@@ -173,13 +172,13 @@ func otherPath(extra []byte, path string) bool {
 	return false
 }
 
-// findEnd finds the end record, whose comment must reach to the end of the file. Only the last one counts: some readers take
-// it without a look at its comment, so that none may hide in the comment of another.
+// findEnd finds the last end record, whose comment must extend to the end of the file. Some readers use the last record without
+// checking the comment, so a record must not hide in the comment of another.
 func findEnd(file []byte) (int, error) {
 	lowest := max(0, len(file)-endSize-maxComment)
 	at := lowest + bytes.LastIndex(file[lowest:], []byte("PK\x05\x06"))
 	if at < lowest || at+endSize > len(file) || at+endSize+u16(file[at+20:]) != len(file) {
-		return 0, malformed("no zip file, or a truncated one: no end of the central directory")
+		return 0, malformed("not a zip file, or truncated: no end of the central directory")
 	}
 	return at, nil
 }
@@ -197,7 +196,7 @@ func readEntry(rest []byte) (h header, length int, err error) {
 		compressed: u32(rest[20:]), uncompressed: u32(rest[24:]),
 	}
 	h.name = string(h.rawName)
-	if u16(rest[8:])&flagUTF8 == 0 { // Chinese tools write GB 18030 then
+	if u16(rest[8:])&flagUTF8 == 0 { // without the flag, Chinese tools write GB 18030
 		if text, ok := charset.Decode(h.rawName); ok {
 			h.name = text
 		}
@@ -224,26 +223,26 @@ func readEntry(rest []byte) (h header, length int, err error) {
 
 const checksumSize = 4
 
-// endsInChecksum reports whether the last bytes of the packed entry are the checksum of zlib (RFC 1950), which some makers leave
-// behind the deflated data. No zip record may begin in them: who reads on from the end of the deflated data would find it.
+// endsInChecksum reports whether the compressed entry ends with the zlib checksum (RFC 1950), which some vendors leave in. No zip
+// record may start in those bytes, because a streaming reader would find it.
 func (h *header) endsInChecksum(file, data []byte) bool {
 	at := h.end - checksumSize
 	return binary.BigEndian.Uint32(file[at:]) == adler32.Checksum(data) && !containsRecord(file[at:min(h.end+3, len(file))])
 }
 
-// inflaters holds readers between uses: each has tables and a window of some 40 KiB.
-// One of our own, from memory to memory, would spare a tenth of a verdict on a large font: too little for more code that reads what strangers send.
+// inflaters pools flate readers, which need about 40 KiB each. A custom in-memory inflater would make a verdict on a large font 10%
+// faster, which does not justify more code that parses untrusted input.
 var inflaters = sync.Pool{New: func() any { return flate.NewReader(bytes.NewReader(nil)) }}
 
-// unpack returns the entry's bytes: exactly as many as the directory says, with the CRC that it says.
+// decompress returns the entry's content after checking its size and CRC against the directory.
 func (h *header) decompress(file []byte) (data []byte, err error) {
-	packed := file[h.begin:h.end]
-	data = packed
+	compressed := file[h.begin:h.end]
+	data = compressed
 	if h.method == deflated {
-		if uint64(h.uncompressed) > deflateRatio*uint64(len(packed)) {
+		if uint64(h.uncompressed) > deflateRatio*uint64(len(compressed)) {
 			return nil, malformed("the entry %.64q claims a size that its data cannot have", h.name)
 		}
-		source := bytes.NewReader(packed)
+		source := bytes.NewReader(compressed)
 		r := inflaters.Get().(io.Reader)
 		defer inflaters.Put(r)
 		if err := r.(flate.Resetter).Reset(source, nil); err != nil {
@@ -257,11 +256,11 @@ func (h *header) decompress(file []byte) (data []byte, err error) {
 		n, err := r.Read(more[:])
 		h.checksum = source.Len() == checksumSize && h.endsInChecksum(file, data)
 		if n != 0 || err != io.EOF || source.Len() != 0 && !h.checksum {
-			return nil, malformed("the entry %.64q is not as long as it says", h.name)
+			return nil, malformed("the entry %.64q does not have its declared size", h.name)
 		}
 	}
 	if crc32.ChecksumIEEE(data) != h.crc {
-		return nil, malformed("the entry %.64q is damaged: its CRC is another one", h.name)
+		return nil, malformed("the entry %.64q is damaged: CRC mismatch", h.name)
 	}
 	return data, nil
 }

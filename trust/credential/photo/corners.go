@@ -11,16 +11,16 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// maxCorners bounds what looks like the corner of a code: finding three that belong together takes time in the third power of
-// how many there are. A code has three, and hardly ever more than a dozen by accident.
+// maxCorners limits the candidate corners (finder patterns), because matching triples takes cubic time. A code has three, and images
+// rarely have more than a dozen false ones.
 const maxCorners = 96
 
-// rowStep is how many rows lie between two that are searched. The heart of a corner has three modules.
+// rowStep is the distance between searched rows. The centre of a finder pattern is three modules high.
 const rowStep = 3
 
-// findCorners looks for the corners of codes: dark, light, dark, light, dark in the ratio 1:1:3:1:1, in rows, columns and
-// diagonals. It goes through the rows as the library's own search does, which cannot be stopped, and looks along whole columns wherever
-// a row fits: minutes for a picture of stripes. The error is the budget's, or errCrowded.
+// findCorners searches for finder patterns: alternating dark and light runs in the ratio 1:1:3:1:1 across rows, columns and diagonals.
+// It replaces the library's row scan, which cannot be interrupted and takes minutes on a striped image because it follows whole
+// columns. The error is a budget error or errCrowded.
 func findCorners(matrix *gozxing.BitMatrix, b *budget.Budget) (*detector.FinderPatternFinder, error) {
 	finder := detector.NewFinderPatternFinder(matrix, nil)
 	width := matrix.GetWidth()
@@ -29,7 +29,7 @@ func findCorners(matrix *gozxing.BitMatrix, b *budget.Budget) (*detector.FinderP
 			return nil, err
 		}
 		runs := make([]int, 5) // the lengths of the last runs of one colour, a dark one first
-		at := 0                // the run that grows
+		at := 0                // index of the current run
 		for x := 0; x <= width; x++ {
 			dark := x < width && matrix.Get(x, y)
 			if x < width && dark == (at%2 == 0) {
@@ -37,7 +37,7 @@ func findCorners(matrix *gozxing.BitMatrix, b *budget.Budget) (*detector.FinderP
 				continue
 			}
 			if at < 4 {
-				if runs[0] > 0 { // before the first dark pixel nothing has begun
+				if runs[0] > 0 { // skip leading light pixels
 					at++
 					runs[at]++
 				}
@@ -63,11 +63,11 @@ func findCorners(matrix *gozxing.BitMatrix, b *budget.Budget) (*detector.FinderP
 	return finder, nil
 }
 
-// fitsColumn reports whether the dark heart of what fits in a row, which ends before x, also ends above and below as a corner's does.
+// fitsColumn reports whether the dark centre of the row match that ends before x is short enough vertically for a finder pattern.
 func fitsColumn(matrix *gozxing.BitMatrix, runs []int, x, y int) bool {
 	all := runs[0] + runs[1] + runs[2] + runs[3] + runs[4]
 	center := x - runs[4] - runs[3] - (runs[2]+1)/2
-	most := all + all/2 // the library refuses columns that differ by two fifths
+	most := all + all/2 // the library rejects columns that differ by two fifths
 	height := 1
 	for up := y - 1; up >= 0 && height <= most && matrix.Get(center, up); up-- {
 		height++
@@ -78,8 +78,8 @@ func fitsColumn(matrix *gozxing.BitMatrix, runs []int, x, y int) bool {
 	return height <= most
 }
 
-// threes returns the corners that may belong to one code: alike in size, in a right angle with legs of one length, and as far
-// apart as the smallest and the largest code has them. Those of the best angle come first.
+// triples returns the sets of three corners that may form a code, best fit first. The corners must have similar sizes and form a right
+// isosceles triangle of a plausible size.
 func triples(corners []*detector.FinderPattern) []*detector.FinderPatternInfo {
 	type fit struct {
 		three *detector.FinderPatternInfo
@@ -110,15 +110,15 @@ func triples(corners []*detector.FinderPattern) []*detector.FinderPatternInfo {
 	return all
 }
 
-// alike reports whether two corners have modules of about one size.
+// alike reports whether two corners have similar module sizes.
 func alike(a, b *detector.FinderPattern) bool {
 	x, y := a.GetEstimatedModuleSize(), b.GetEstimatedModuleSize()
 	return math.Abs(x-y) <= max(0.5, 0.05*min(x, y))
 }
 
-// offSquare returns by what share three corners miss those of a square, and whether they may be a code's.
+// offSquare returns the relative deviation of three corners from a square and reports whether they may form a code.
 func offSquare(three *detector.FinderPatternInfo) (off float64, fits bool) {
-	const least, most = 9, 180 // modules between corners, with room for error: codes have 14 to 170
+	const least, most = 9, 180 // modules between corners: 14 to 170, plus a margin
 	right := gozxing.ResultPoint_Distance(three.GetTopLeft(), three.GetTopRight())
 	down := gozxing.ResultPoint_Distance(three.GetTopLeft(), three.GetBottomLeft())
 	across := gozxing.ResultPoint_Distance(three.GetTopRight(), three.GetBottomLeft())
@@ -129,7 +129,7 @@ func offSquare(three *detector.FinderPatternInfo) (off float64, fits bool) {
 	return max(legs, angle), modules >= least && modules <= most && legs < 0.1 && angle < 0.1
 }
 
-// order returns three corners by their places in a code.
+// order assigns three corners to their positions in a code.
 func order(a, b, c *detector.FinderPattern) *detector.FinderPatternInfo {
 	bottomLeft, topLeft, topRight := gozxing.ResultPoint_OrderBestPatterns(a, b, c)
 	return detector.NewFinderPatternInfo(bottomLeft.(*detector.FinderPattern), topLeft.(*detector.FinderPattern), topRight.(*detector.FinderPattern))

@@ -8,10 +8,11 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// half reads a JPEG photo in gray at half its width and height: of each block of 8 × 8 pixels it unpacks the 4 × 4 coarsest of the 64 waves
-// that the block is made of, and makes 4 × 4 pixels of them. That takes a sixth of the memory that the standard library needs, which only
-// reads whole pictures, and less than half of its time. It reads what cameras write: sequential JPEG of 8 bits under Huffman codes (ITU-T
-// T.81, SOF0 and SOF1), all components in one scan. Any other is refused as too large.
+// decodeHalfSize decodes a JPEG to grayscale at half its width and height. It turns the 4 × 4 lowest DCT coefficients of each 8 × 8
+// block into 4 × 4 pixels. This needs a sixth of the memory of image/jpeg and less than half the time.
+//
+// It supports the format that cameras write: sequential 8-bit Huffman JPEG (ITU-T T.81, SOF0 and SOF1) with all components in one scan.
+// It rejects other variants as too large.
 func decodeHalfSize(data []byte, b *budget.Budget) (gray, error) {
 	p := jpegDecoder{data: data}
 	for {
@@ -29,7 +30,7 @@ func decodeHalfSize(data []byte, b *budget.Budget) (gray, error) {
 		case marker == 0xc0, marker == 0xc1:
 			err = p.readFrame(segment)
 		case marker > 0xc1 && marker <= 0xcf:
-			return gray{}, trust.Refuse(trust.TooLarge, "a picture of so many pixels is read as sequential JPEG only, the form that cameras write")
+			return gray{}, trust.Refuse(trust.TooLarge, "an image this large must be a sequential JPEG, as cameras write it")
 		case marker == 0xda:
 			if err := p.readScanHeader(segment); err != nil {
 				return gray{}, err
@@ -42,37 +43,37 @@ func decodeHalfSize(data []byte, b *budget.Budget) (gray, error) {
 	}
 }
 
-// A photoReader is a JPEG file that is being read.
+// A jpegDecoder is the state of decodeHalfSize.
 type jpegDecoder struct {
-	data          []byte // what is left of it
+	data          []byte // unread input
 	width, height int
 	components    []component
-	quantization  [4][64]int       // of quantization, in the order of the file
-	huffman       [8]*huffmanTable // those of mean values, then those of the other waves
-	restart       int              // units between restarts; 0: none
+	quantization  [4][64]int       // in zigzag order
+	huffman       [8]*huffmanTable // four DC tables, then four AC tables
+	restart       int              // restart interval in MCUs; 0 if none
 
-	bits   uint64 // that were taken from data and not used yet, from the highest
-	have   int    // how many
-	padded int    // bytes that were not there any more
+	bits   uint64 // buffered bits, left-aligned
+	have   int    // number of buffered bits
+	padded int    // zero bytes supplied after the end of the input
 }
 
 // A component is one channel. The first is the luminance.
 type component struct {
-	id, across, down int // blocks in a unit
+	id, across, down int // across and down are the blocks per MCU
 	table            int
 	dcTable, acTable *huffmanTable
-	dc               int // of the block before
+	dc               int // DC value of the previous block
 }
 
 func damaged(what string) error {
-	return trust.Refuse(trust.Malformed, "the picture cannot be read: %s", what)
+	return trust.Refuse(trust.Malformed, "the image cannot be read: %s", what)
 }
 
 // next returns the next marker and its segment.
 func (p *jpegDecoder) next() (marker byte, segment []byte, err error) {
 	for len(p.data) >= 2 {
 		if p.data[0] != 0xff {
-			return 0, nil, damaged("no marker where one belongs")
+			return 0, nil, damaged("missing marker")
 		}
 		marker = p.data[1]
 		if marker == 0xff { // fill bytes
@@ -93,14 +94,14 @@ func (p *jpegDecoder) next() (marker byte, segment []byte, err error) {
 		segment, p.data = p.data[2:size], p.data[size:]
 		return marker, segment, nil
 	}
-	return 0, nil, damaged("it is cut off")
+	return 0, nil, damaged("it is truncated")
 }
 
 func (p *jpegDecoder) readQuantization(s []byte) error {
 	for len(s) > 0 {
 		wide, id := int(s[0]>>4), int(s[0]&15)
 		if wide > 1 || id > 3 || len(s) < 1+64*(1+wide) {
-			return damaged("a table of quantization is damaged")
+			return damaged("damaged quantization table")
 		}
 		for i := range 64 {
 			p.quantization[id][i] = int(s[1+i])
@@ -115,25 +116,25 @@ func (p *jpegDecoder) readQuantization(s []byte) error {
 
 func (p *jpegDecoder) readFrame(s []byte) error {
 	if len(s) < 6 || s[0] != 8 || len(s) != 6+3*int(s[5]) || s[5] != 1 && s[5] != 3 || p.components != nil {
-		return damaged("a frame of another form")
+		return damaged("unsupported frame format")
 	}
 	p.height, p.width = int(binary.BigEndian.Uint16(s[1:])), int(binary.BigEndian.Uint16(s[3:]))
 	if p.width < 2 || p.height < 2 || p.width > MaxPhoto/p.height {
-		return damaged("a frame of another size")
+		return damaged("unsupported frame size")
 	}
 	for s = s[6:]; len(s) > 0; s = s[3:] {
 		c := component{id: int(s[0]), across: int(s[1] >> 4), down: int(s[1] & 15), table: int(s[2])}
 		if c.across < 1 || c.across > 4 || c.down < 1 || c.down > 4 || c.table > 3 {
-			return damaged("a frame of another form")
+			return damaged("unsupported frame format")
 		}
 		p.components = append(p.components, c)
 	}
 	if len(p.components) == 1 {
-		p.components[0].across, p.components[0].down = 1, 1 // blocks of one component alone are not interleaved
+		p.components[0].across, p.components[0].down = 1, 1 // a single component is not interleaved
 	}
 	for _, c := range p.components {
 		if c.across > p.components[0].across || c.down > p.components[0].down {
-			return damaged("colours finer than the luminance")
+			return damaged("chroma resolution exceeds luminance resolution")
 		}
 	}
 	return nil
@@ -141,27 +142,27 @@ func (p *jpegDecoder) readFrame(s []byte) error {
 
 func (p *jpegDecoder) readScanHeader(s []byte) error {
 	if len(p.components) == 0 || len(s) != 4+2*len(p.components) || int(s[0]) != len(p.components) {
-		return trust.Refuse(trust.TooLarge, "a picture of so many pixels is read with all colours in one scan only, the form that cameras write")
+		return trust.Refuse(trust.TooLarge, "an image this large must have all colours in one scan, as cameras write it")
 	}
 	for i := range p.components {
 		c := &p.components[i]
-		means, waves := s[2+2*i]>>4, s[2+2*i]&15
-		if int(s[1+2*i]) != c.id || means > 3 || waves > 3 || p.huffman[means] == nil || p.huffman[4+waves] == nil {
+		dc, ac := s[2+2*i]>>4, s[2+2*i]&15
+		if int(s[1+2*i]) != c.id || dc > 3 || ac > 3 || p.huffman[dc] == nil || p.huffman[4+ac] == nil {
 			return damaged("a scan without its tables")
 		}
-		c.dcTable, c.acTable = p.huffman[means], p.huffman[4+waves]
+		c.dcTable, c.acTable = p.huffman[dc], p.huffman[4+ac]
 	}
 	return nil
 }
 
-// pixelOfPhoto is the price of a pixel of the whole picture that half reads at half its size.
+// halfSizeCost is the cost of decodeHalfSize per pixel of the full image.
 const halfSizeCost = 5 * budget.Look
 
 func (p *jpegDecoder) readScan(b *budget.Budget) (gray, error) {
 	first := &p.components[0]
-	wide, high := (p.width+8*first.across-1)/(8*first.across), (p.height+8*first.down-1)/(8*first.down) // units
+	wide, high := (p.width+8*first.across-1)/(8*first.across), (p.height+8*first.down-1)/(8*first.down) // in MCUs
 	stride := wide * first.across * 4
-	shades := make([]byte, stride*high*first.down*4)
+	pixels := make([]byte, stride*high*first.down*4)
 	left := p.restart
 	for y := range high {
 		if err := b.Take(wide*first.across*first.down*64, halfSizeCost); err != nil {
@@ -180,21 +181,21 @@ func (p *jpegDecoder) readScan(b *budget.Budget) (gray, error) {
 						p.readBlock(c, nil)
 						continue
 					}
-					var waves [16]int
-					p.readBlock(c, &waves)
+					var coefficients [16]int
+					p.readBlock(c, &coefficients)
 					at := ((y*c.down+block/c.across)*stride + x*c.across + block%c.across) * 4
-					inverseDCT(&waves, shades[at:], stride)
+					inverseDCT(&coefficients, pixels[at:], stride)
 				}
 			}
 		}
 		if p.padded > 16 {
-			return gray{}, damaged("it is cut off")
+			return gray{}, damaged("it is truncated")
 		}
 	}
-	return gray{pixels: shades, width: stride, height: high * first.down * 4}.crop(p.width/2, p.height/2), nil
+	return gray{pixels: pixels, width: stride, height: high * first.down * 4}.crop(p.width/2, p.height/2), nil
 }
 
-// cut returns the upper left part of a picture.
+// crop returns the top left part of g. It overwrites g's pixels.
 func (g gray) crop(width, height int) gray {
 	for y := range height {
 		copy(g.pixels[y*width:(y+1)*width], g.pixels[y*g.width:])
@@ -202,7 +203,7 @@ func (g gray) crop(width, height int) gray {
 	return gray{pixels: g.pixels[:width*height], width: width, height: height}
 }
 
-// resume goes on behind the next restart marker.
+// resume continues after the next restart marker.
 func (p *jpegDecoder) resume() {
 	p.bits, p.have = 0, 0
 	for i := 0; i+1 < len(p.data); i++ {
@@ -211,7 +212,7 @@ func (p *jpegDecoder) resume() {
 			break
 		}
 		if p.data[i] == 0xff && p.data[i+1] != 0 && p.data[i+1] != 0xff {
-			break // another marker: the end
+			break // any other marker ends the scan
 		}
 	}
 	for i := range p.components {
@@ -219,16 +220,16 @@ func (p *jpegDecoder) resume() {
 	}
 }
 
-// coarse tells of each place in the order of the file where it stands among the 4 × 4 coarsest waves, plus 1; 0: it is finer (T.81, figure 5).
+// lowFrequency maps a zigzag index (T.81, figure 5) to a 1-based index among the 4 × 4 lowest coefficients, or to 0 for the others.
 var lowFrequency = [64]int{
 	0: 1, 1: 2, 2: 5, 3: 9, 4: 6, 5: 3, 6: 4, 7: 7, 8: 10, 9: 13, 11: 14, 12: 11, 13: 8, 17: 12, 18: 15, 24: 16,
 }
 
-// readBlock reads the waves of a block, or only passes over them.
-func (p *jpegDecoder) readBlock(c *component, waves *[16]int) {
+// readBlock reads the coefficients of a block. It discards them if coefficients is nil.
+func (p *jpegDecoder) readBlock(c *component, coefficients *[16]int) {
 	c.dc += p.value(int(p.code(c.dcTable) & 15))
-	if waves != nil {
-		waves[0] = c.dc * p.quantization[c.table][0]
+	if coefficients != nil {
+		coefficients[0] = c.dc * p.quantization[c.table][0]
 	}
 	for k := 1; k < 64; k++ {
 		code := p.code(c.acTable)
@@ -242,13 +243,13 @@ func (p *jpegDecoder) readBlock(c *component, waves *[16]int) {
 		}
 		k += skip
 		value := p.value(size)
-		if waves != nil && k < 64 && lowFrequency[k] > 0 {
-			waves[lowFrequency[k]-1] = value * p.quantization[c.table][k]
+		if coefficients != nil && k < 64 && lowFrequency[k] > 0 {
+			coefficients[lowFrequency[k]-1] = value * p.quantization[c.table][k]
 		}
 	}
 }
 
-// fill makes sure that there are 32 bits at least, zeros behind the end.
+// fill buffers at least 32 bits. It supplies zeros after the end of the input.
 func (p *jpegDecoder) fill() {
 	for p.have <= 56 {
 		var next byte
@@ -260,7 +261,7 @@ func (p *jpegDecoder) fill() {
 		default:
 			p.padded++
 			if p.restart > 0 && len(p.data) > 1 {
-				p.padded-- // a restart marker: resume passes it
+				p.padded-- // a restart marker, which resume skips
 			}
 		}
 		p.bits |= uint64(next) << (56 - p.have)
@@ -275,7 +276,7 @@ func (p *jpegDecoder) take(n int) uint64 {
 	return taken
 }
 
-// value reads a number of so many bits; its highest tells the sign (T.81, F.2.2.1).
+// value reads a signed number of size bits (T.81, F.2.2.1).
 func (p *jpegDecoder) value(size int) int {
 	if size == 0 {
 		return 0
@@ -290,14 +291,13 @@ func (p *jpegDecoder) value(size int) int {
 	return v
 }
 
-// quick is the length of the codes that are looked up in one step.
+// lookupBits is the maximum length of a code in the direct lookup table.
 const lookupBits = 9
 
-// codes is a table of Huffman codes.
 type huffmanTable struct {
-	short   [1 << lookupBits]uint16 // by the next bits: the length above 8 bits of value; 0: a longer code
+	short   [1 << lookupBits]uint16 // length<<8 | value, indexed by the next bits; 0 for longer codes
 	maxCode [17]int                 // the highest code of each length, or -1
-	offset  [17]int                 // from a code to its value's place
+	offset  [17]int                 // added to a code to index values
 	values  []byte
 }
 
@@ -305,13 +305,13 @@ func (p *jpegDecoder) readHuffman(s []byte) error {
 	for len(s) > 0 {
 		class, id, all := s[0]>>4, s[0]&15, 0
 		if len(s) < 17 || class > 1 || id > 3 {
-			return damaged("a table of codes is damaged")
+			return damaged("damaged Huffman table")
 		}
 		for _, n := range s[1:17] {
 			all += int(n)
 		}
 		if all > 256 || len(s) < 17+all {
-			return damaged("a table of codes is damaged")
+			return damaged("damaged Huffman table")
 		}
 		c := &huffmanTable{values: s[17 : 17+all]}
 		code, at := 0, 0
@@ -319,7 +319,7 @@ func (p *jpegDecoder) readHuffman(s []byte) error {
 			n := int(s[length])
 			c.offset[length] = at - code
 			if code+n > 1<<length {
-				return damaged("a table of codes is damaged")
+				return damaged("damaged Huffman table")
 			}
 			if length <= lookupBits {
 				for i := range n << (lookupBits - length) {
@@ -339,7 +339,7 @@ func (p *jpegDecoder) readHuffman(s []byte) error {
 	return nil
 }
 
-// code reads the next code's value. What is no code reads as 0, and the picture looks like it.
+// code decodes the next Huffman symbol. An invalid code gives 0, which only garbles the image.
 func (p *jpegDecoder) code(c *huffmanTable) byte {
 	if p.have < 16 {
 		p.fill()
@@ -358,7 +358,7 @@ func (p *jpegDecoder) code(c *huffmanTable) byte {
 	return 0
 }
 
-// cosines holds the inverse transform of 4 points, in 4096ths: by wave and place.
+// cosines is the 4-point inverse DCT matrix, scaled by 4096 and indexed by frequency and position.
 var cosines = func() (t [4][4]int) {
 	for x := range 4 {
 		t[0][x] = 2048
@@ -369,11 +369,11 @@ var cosines = func() (t [4][4]int) {
 	return t
 }()
 
-// paint makes 4 × 4 pixels of the coarsest waves of a block. The transform of 8 points is twice as strong as that of 4.
-func inverseDCT(waves *[16]int, to []byte, stride int) {
+// inverseDCT turns 4 × 4 coefficients into 4 × 4 pixels. It halves the result, because the coefficients come from an 8-point transform.
+func inverseDCT(coefficients *[16]int, to []byte, stride int) {
 	var rows [16]int
 	for v := range 4 {
-		w := waves[4*v : 4*v+4]
+		w := coefficients[4*v : 4*v+4]
 		if w[0]|w[1]|w[2]|w[3] == 0 {
 			continue
 		}

@@ -4,11 +4,11 @@ import (
 	"image"
 )
 
-// sides are the longest sides, in pixels, to which a picture is made smaller, the larger one first. Most codes are found in the smallest
-// at once, and without the noise of a camera; the small codes of scans in the whole picture only.
+// sides lists the longest sides of the downscaled copies in pixels, in descending order. Most codes are found in the smallest copy,
+// which also has the least camera noise. Small codes in scans need the full image.
 var sides = [...]int{2400, 1200}
 
-// A gray is a picture in shades from 0, black, to 255, white, row by row.
+// A gray is a grayscale image in row-major order, from 0 (black) to 255 (white).
 type gray struct {
 	pixels        []byte
 	width, height int
@@ -22,11 +22,11 @@ func (g gray) invert() {
 	}
 }
 
-// luminance returns the picture in gray.
-func luminance(picture image.Image) gray {
-	b := picture.Bounds()
+// luminance converts an image to grayscale.
+func luminance(img image.Image) gray {
+	b := img.Bounds()
 	g := gray{width: b.Dx(), height: b.Dy(), pixels: make([]byte, b.Dx()*b.Dy())}
-	shade := shader(picture)
+	shade := shader(img)
 	for y := range g.height {
 		row := g.pixels[y*g.width : (y+1)*g.width]
 		for x := range row {
@@ -36,8 +36,8 @@ func luminance(picture image.Image) gray {
 	return g
 }
 
-// smaller returns the picture made smaller by a whole factor so that its longest side has at most side pixels: each pixel is the mean of
-// those that it stands for. A line, which is no picture, comes back black.
+// downscale averages pixels by an integer factor so that the longest side is at most side. An image thinner than the factor becomes
+// black.
 func (g gray) downscale(side int) gray {
 	factor := (g.side() + side - 1) / side
 	s := gray{width: max(1, g.width/factor), height: max(1, g.height/factor)}
@@ -60,9 +60,9 @@ func (g gray) downscale(side int) gray {
 	return s
 }
 
-// shader returns how light a pixel of the picture is. What is transparent is white.
-func shader(picture image.Image) func(x, y int) byte {
-	switch p := picture.(type) {
+// shader returns a function that gives the luminance of a pixel. Transparent pixels are white.
+func shader(img image.Image) func(x, y int) byte {
+	switch p := img.(type) {
 	case *image.YCbCr:
 		return func(x, y int) byte { return p.Y[p.YOffset(x, y)] }
 	case *image.Gray:
@@ -73,16 +73,16 @@ func shader(picture image.Image) func(x, y int) byte {
 			shades[i] = shadeOf(c.RGBA())
 		}
 		return func(x, y int) byte { return shades[p.Pix[p.PixOffset(x, y)]] }
-	case image.RGBA64Image: // all others that the decoders make; At would allocate each pixel
+	case image.RGBA64Image: // all other decoder outputs; At would allocate for each pixel
 		return func(x, y int) byte {
 			c := p.RGBA64At(x, y)
 			return shadeOf(uint32(c.R), uint32(c.G), uint32(c.B), uint32(c.A))
 		}
 	}
-	return func(x, y int) byte { return shadeOf(picture.At(x, y).RGBA()) }
+	return func(x, y int) byte { return shadeOf(img.At(x, y).RGBA()) }
 }
 
-// shadeOf returns the shade of a colour whose parts have 16 bits and are multiplied by a.
+// shadeOf returns the luminance of an alpha-premultiplied 16-bit colour.
 func shadeOf(r, g, b, a uint32) byte {
 	return byte(((299*r+587*g+114*b)/1000 + 0xffff - a) >> 8)
 }

@@ -1,11 +1,10 @@
-// Package photo reads the QR code out of a picture: a PNG, JPEG or WebP file goes in, the code's text comes out. What the
-// text says is for package formats to read.
+// Package photo extracts the text of a QR code from a PNG, JPEG or WebP image. Package formats parses that text.
 //
-// It promises bounded memory and work whatever the file holds: its size, the pixels that it declares and what looks like the
-// corner of a code are limited, and all that is decoded and looked at draws from the caller's budget. It finds a code
-// that is turned, tilted, skewed, mirrored or light on dark. It does not look at what else the picture shows, and keeps nothing of it.
+// Memory and work are bounded for any input. The file size, pixel count and number of finder patterns are limited, and all decoding and
+// scanning is charged to the caller's budget. Codes may be rotated, tilted, skewed, mirrored or inverted. The package ignores the rest
+// of the image and retains nothing.
 //
-// It is the one importer of gozxing.
+// Only this package imports gozxing.
 package photo
 
 import (
@@ -23,11 +22,11 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
-// Limits of a picture.
+// Image limits.
 const (
 	MaxBytes  = 16 << 20   // of the file
 	MaxPixels = 12_582_912 // 4096 × 3072: a photo of twelve megapixels
-	MaxPhoto  = 50_331_648 // 8192 × 6144: what the largest cameras of phones write as sequential JPEG
+	MaxPhoto  = 50_331_648 // 8192 × 6144: the largest phone cameras; sequential JPEG only
 )
 
 const (
@@ -36,14 +35,14 @@ const (
 	riffMagic = "RIFF" // and "WEBP" after four bytes of length
 )
 
-// The media types of the pictures that Read can try.
+// Supported media types.
 const (
 	PNG  = "image/png"
 	JPEG = "image/jpeg"
 	WebP = "image/webp"
 )
 
-// Kind returns the media type of the picture whose file data begins, or "" for what is no picture of these.
+// Kind returns the media type of the image that starts with data, or "" if it is not a supported image.
 func Kind[T string | []byte](data T) string {
 	switch {
 	case len(data) >= len(pngMagic) && string(data[:len(pngMagic)]) == pngMagic:
@@ -56,44 +55,44 @@ func Kind[T string | []byte](data T) string {
 	return ""
 }
 
-// Read returns the text of the one QR code that a picture shows, or of the one of several that is wanted: beside a credential's there may be
-// that of an app. A nil wanted wants none more than the others. The error is credential.ErrNoCode or ErrManyCodes, perhaps
-// wrapped, a trust.Refusal (TooLarge, Malformed), or one of b. It repeats nothing of what the picture shows.
+// Read returns the text of the QR code in an image. If wanted is not nil, it selects among several codes, for example a credential next
+// to an app's link. Codes with the same text count as one, and unreadable codes are ignored.
 //
-// Several codes with one text count as one. A second code that cannot be read is not noticed.
+// The error wraps credential.ErrNoCode or ErrManyCodes, or is a trust.Refusal (TooLarge, Malformed) or a budget error. It never
+// includes image content.
 func Read(data []byte, wanted func(text string) bool, b *budget.Budget) (string, error) {
 	whole, err := decode(data, b)
-	if spent := b.Err(); spent != nil { // the decoders take it for a damaged file
+	if spent := b.Err(); spent != nil { // the decoders would report a damaged file
 		return "", spent
 	}
 	if err != nil {
 		return "", err
 	}
-	looks := []gray{whole} // the smallest first
+	scales := []gray{whole} // the smallest first
 	for _, side := range sides {
-		if looks[0].side() <= side {
+		if scales[0].side() <= side {
 			continue
 		}
-		if err := b.Take(len(looks[0].pixels), 2*budget.Look); err != nil {
+		if err := b.Take(len(scales[0].pixels), 2*budget.Look); err != nil {
 			return "", err
 		}
-		looks = append([]gray{looks[0].downscale(side)}, looks...)
+		scales = append([]gray{scales[0].downscale(side)}, scales...)
 	}
 	var shown []string
-	for _, light := range []bool{false, true} { // a light code on something dark comes last
-		for i, g := range looks {
+	for _, light := range []bool{false, true} { // try inverted codes last
+		for i, g := range scales {
 			if light {
 				if g.side() > sides[0] {
-					break // it costs as much again, and such codes stand on screens
+					break // inverted codes come from screens and do not justify a second full-size scan
 				}
 				g.invert()
 			}
 			if (i > 0 || light) && b.Left() < budget.Work(len(g.pixels))*scanCost {
-				break // what was looked at shows no code; that is an answer, and no work left is none
+				break // report "no code" rather than exhaust the budget
 			}
 			texts, err := scan(g, b)
 			switch {
-			case i > 0 && errors.Is(err, errCrowded): // so fine a pattern is no code's
+			case i > 0 && errors.Is(err, errCrowded): // the pattern is too fine to be a code
 			case err != nil:
 				return "", err
 			case len(texts) > 0:
@@ -109,7 +108,7 @@ func Read(data []byte, wanted func(text string) bool, b *budget.Budget) (string,
 	return only(shown)
 }
 
-// aLook is about what looking for codes costs a pixel.
+// scanCost is the approximate cost of scanning one pixel.
 const scanCost = 12 * budget.Look
 
 func only(texts []string) (string, error) {
@@ -122,13 +121,13 @@ func only(texts []string) (string, error) {
 	return "", credential.ErrManyCodes
 }
 
-// decode reads a picture in gray, after a look at its size. Photos of more than MaxPixels come at half their width and height.
+// decode checks the size of an image and decodes it to grayscale. JPEGs above MaxPixels are decoded at half size.
 func decode(data []byte, b *budget.Budget) (gray, error) {
 	if len(data) > MaxBytes {
-		return gray{}, trust.Refuse(trust.TooLarge, "the picture has %d bytes, want at most %d", len(data), MaxBytes)
+		return gray{}, trust.Refuse(trust.TooLarge, "the image has %d bytes, want at most %d", len(data), MaxBytes)
 	}
 	config, open := jpeg.DecodeConfig, jpeg.Decode
-	price := 2 * budget.Pixel // of 16 bits in four channels
+	price := 2 * budget.Pixel // assumes four 16-bit channels
 	most := MaxPixels
 	switch Kind(data) {
 	case PNG:
@@ -136,18 +135,18 @@ func decode(data []byte, b *budget.Budget) (gray, error) {
 	case WebP:
 		config, open = webp.DecodeConfig, webp.Decode
 	case JPEG:
-		passes := bytes.Count(data, []byte{0xff, 0xda}) // over the whole picture; cameras and browsers make one to ten
+		passes := bytes.Count(data, []byte{0xff, 0xda}) // scans over the whole image; cameras and browsers write one to ten
 		price = budget.Pixel + budget.Work(passes)*budget.Look
 		most = MaxPhoto
 	default:
-		return gray{}, trust.Refuse(trust.Malformed, "the picture is neither PNG, JPEG nor WebP")
+		return gray{}, trust.Refuse(trust.Malformed, "the image is not PNG, JPEG or WebP")
 	}
 	size, err := config(bytes.NewReader(data))
 	if err != nil {
 		return gray{}, unreadable(err)
 	}
 	if size.Width < 1 || size.Height < 1 || size.Width > most/size.Height {
-		return gray{}, trust.Refuse(trust.TooLarge, "the picture has %d × %d pixels, want at most %d in all", size.Width, size.Height, most)
+		return gray{}, trust.Refuse(trust.TooLarge, "the image has %d × %d pixels, want at most %d in total", size.Width, size.Height, most)
 	}
 	if size.Width > MaxPixels/size.Height {
 		return decodeHalfSize(data, b)
@@ -155,20 +154,20 @@ func decode(data []byte, b *budget.Budget) (gray, error) {
 	if err := b.Take(size.Width*size.Height, price+2*budget.Look); err != nil {
 		return gray{}, err
 	}
-	picture, err := open(&pacedReader{data: data, budget: b})
+	img, err := open(&pacedReader{data: data, budget: b})
 	if err != nil {
 		return gray{}, unreadable(err)
 	}
-	return luminance(picture), nil
+	return luminance(img), nil
 }
 
-// A pacedReader hands out a file in small pieces, so that decoding ends soon after the budget does.
+// A pacedReader returns small chunks, so that decoding stops soon after the budget fails.
 type pacedReader struct {
 	data   []byte
 	budget *budget.Budget
 }
 
-// Read is io.Reader.Read.
+// Read implements io.Reader.
 func (r *pacedReader) Read(p []byte) (int, error) {
 	if err := r.budget.Err(); err != nil {
 		return 0, err
@@ -182,5 +181,5 @@ func (r *pacedReader) Read(p []byte) (int, error) {
 }
 
 func unreadable(err error) error {
-	return trust.Refuse(trust.Malformed, "the picture cannot be read: %.100s", err.Error())
+	return trust.Refuse(trust.Malformed, "the image cannot be read: %.100s", err.Error())
 }

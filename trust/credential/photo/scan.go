@@ -14,18 +14,18 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
-// maxTries is how many threes of corners are read in one picture.
+// maxTries limits the corner triples decoded per image.
 const maxTries = 64
 
-// maxUpright is how many of those that could not be read are set upright.
+// maxUpright limits the failed triples that are straightened and retried.
 const maxUpright = 4
 
-// scan returns the texts of the codes that a picture shows, each once. No code is no error.
+// scan returns the distinct texts of the codes in g. Finding none is not an error.
 func scan(g gray, b *budget.Budget) (texts []string, err error) {
-	// The library indexes arrays by what a picture shows and recovers from nothing itself.
+	// The library derives array indexes from the image and can panic.
 	defer func() {
 		if r := recover(); r != nil {
-			texts, err = nil, trust.Refuse(trust.Malformed, "the picture cannot be looked through: %.100v", r)
+			texts, err = nil, trust.Refuse(trust.Malformed, "the image cannot be scanned: %.100v", r)
 		}
 	}()
 	source, err := gozxing.NewPlanarYUVLuminanceSource(g.pixels, g.width, g.height, 0, 0, g.width, g.height, false)
@@ -38,7 +38,7 @@ func scan(g gray, b *budget.Budget) (texts []string, err error) {
 		}
 		matrix, err := binarizer.GetBlackMatrix()
 		if err != nil {
-			continue // without contrast there is nothing to see
+			continue // no contrast
 		}
 		texts, unread, err := read(matrix, b)
 		if err != nil || len(texts) > 0 {
@@ -51,9 +51,9 @@ func scan(g gray, b *budget.Budget) (texts []string, err error) {
 	return nil, nil
 }
 
-// readUpright reads the codes with these corners, each set upright. That finds what a skewed scan of small modules blurs.
-func readUpright(g gray, threes []*detector.FinderPatternInfo, b *budget.Budget) (texts []string, err error) {
-	for _, three := range threes[:min(len(threes), maxUpright)] {
+// readUpright straightens and decodes each candidate. This recovers small codes in skewed scans.
+func readUpright(g gray, candidates []*detector.FinderPatternInfo, b *budget.Budget) (texts []string, err error) {
+	for _, three := range candidates[:min(len(candidates), maxUpright)] {
 		upright, err := straighten(g, three, b)
 		if err != nil {
 			return nil, err
@@ -66,7 +66,7 @@ func readUpright(g gray, threes []*detector.FinderPatternInfo, b *budget.Budget)
 			continue
 		}
 		found, _, err := read(matrix, b)
-		if err != nil && !errors.Is(err, credential.ErrManyCodes) { // one code is looked at; what is in it is no other
+		if err != nil && !errors.Is(err, credential.ErrManyCodes) { // extra patterns inside a single code are noise
 			return nil, err
 		}
 		for _, text := range found {
@@ -78,14 +78,14 @@ func readUpright(g gray, threes []*detector.FinderPatternInfo, b *budget.Budget)
 	return texts, nil
 }
 
-// binarized returns a small picture in black and white, or nil for one without contrast.
+// binarized converts a small image to black and white. It returns nil if the image has no contrast.
 func binarized(g gray, b *budget.Budget) (*gozxing.BitMatrix, error) {
 	if err := b.Take(len(g.pixels), 4*budget.Look); err != nil {
 		return nil, err
 	}
 	source, err := gozxing.NewPlanarYUVLuminanceSource(g.pixels, g.width, g.height, 0, 0, g.width, g.height, false)
 	if err != nil {
-		return nil, fmt.Errorf("looking at a QR code: %w", err)
+		return nil, fmt.Errorf("binarizing a QR code: %w", err)
 	}
 	matrix, err := gozxing.NewHybridBinarizer(source).GetBlackMatrix()
 	if err != nil {
@@ -94,8 +94,8 @@ func binarized(g gray, b *budget.Budget) (*gozxing.BitMatrix, error) {
 	return matrix, nil
 }
 
-// read reads all codes of a picture in black and white, or else the one whose corners fit best. Where it reads none it returns the corners of
-// what may be one.
+// read decodes all plausible triples in matrix, and falls back to the library's best triple. If nothing decodes, unread lists the
+// candidates.
 func read(matrix *gozxing.BitMatrix, b *budget.Budget) (texts []string, unread []*detector.FinderPatternInfo, err error) {
 	finder, err := findCorners(matrix, b)
 	if err != nil {
@@ -116,7 +116,7 @@ func read(matrix *gozxing.BitMatrix, b *budget.Budget) (texts []string, unread [
 	}
 	best, err := finder.SelectBestPatterns()
 	if err != nil {
-		return nil, tries, nil // there are no three corners
+		return nil, tries, nil // fewer than three corners
 	}
 	text, err := readCode(matrix, order(best[0], best[1], best[2]), b)
 	if text != "" {
@@ -125,9 +125,9 @@ func read(matrix *gozxing.BitMatrix, b *budget.Budget) (texts []string, unread [
 	return texts, tries, err
 }
 
-// readCode reads the code with these corners; "" where there is none. The error is the budget's.
+// readCode decodes the code with these corners, or returns "". It returns only budget errors.
 func readCode(matrix *gozxing.BitMatrix, three *detector.FinderPatternInfo, b *budget.Budget) (string, error) {
-	// The fourth corner is looked for in a square around the place where it should be, and then each module is looked at.
+	// Charge for searching a square around the expected alignment pattern, and for sampling each module.
 	module := three.GetTopLeft().GetEstimatedModuleSize()
 	square := min(int(32*module), matrix.GetWidth()) * min(int(32*module), matrix.GetHeight())
 	side := int(gozxing.ResultPoint_Distance(three.GetTopLeft(), three.GetTopRight())/module) + 7
@@ -148,5 +148,5 @@ func readCode(matrix *gozxing.BitMatrix, three *detector.FinderPatternInfo, b *b
 	return result.GetText(), nil
 }
 
-// errCrowded is what a picture gives that seems to show codes without end.
-var errCrowded = fmt.Errorf("%w: it is full of what looks like their corners", credential.ErrManyCodes)
+// errCrowded is returned when an image has more than maxCorners finder patterns.
+var errCrowded = fmt.Errorf("%w: it has too many patterns that look like QR corners", credential.ErrManyCodes)

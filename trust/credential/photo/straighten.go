@@ -8,13 +8,13 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 )
 
-// quiet is how many modules around a code are kept when it is set upright: the blank that the standard asks for (ISO/IEC 18004, 9.1).
+// quietZone is the margin around a straightened code, in modules (ISO/IEC 18004, 9.1).
 const quietZone = 4
 
-// scale is how many pixels each module gets then.
+// scale is the number of pixels per module in a straightened code.
 const scale = 5
 
-// straighten returns the code with these corners alone, upright. The error is the budget's.
+// straighten returns an upright image of the code with these corners. It returns only budget errors.
 func straighten(g gray, three *detector.FinderPatternInfo, b *budget.Budget) (gray, error) {
 	a, right, down := three.GetTopLeft(), three.GetTopRight(), three.GetBottomLeft()
 	module := a.GetEstimatedModuleSize()
@@ -36,7 +36,7 @@ func straighten(g gray, three *detector.FinderPatternInfo, b *budget.Budget) (gr
 	return upright, nil
 }
 
-// between returns the shade at a point that lies between pixels; outside of the picture all is white.
+// interpolate returns the bilinear interpolation at a point. Points outside the image are white.
 func (g gray) interpolate(x, y float64) byte {
 	x, y = x-0.5, y-0.5
 	left, top := int(math.Floor(x)), int(math.Floor(y))

@@ -1,6 +1,6 @@
 package qrcode
 
-// base45Alphabet is RFC 9285's, in the order of values: exactly what QR's alphanumeric mode can hold.
+// base45Alphabet is the alphabet of RFC 9285, which is also that of the QR alphanumeric mode.
 const base45Alphabet = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:"
 
 // notBase45 marks a byte outside the alphabet in base45Values.
@@ -16,8 +16,8 @@ var base45Values = func() (values [256]byte) {
 	return values
 }()
 
-// appendBase45Decoded appends what s encodes. Each byte string has one encoding: a character outside the alphabet,
-// a lone last character, and a group whose value does not fit its two bytes (or the last one) are refused.
+// appendBase45Decoded decodes s and appends the result. It rejects characters outside the alphabet, a single trailing character and
+// out-of-range groups, so each byte string has exactly one encoding.
 func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 	if len(s)%3 == 1 {
 		return dst, refuse(StageBase45, "%d characters: one is left over", len(s))
@@ -30,7 +30,7 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 		}
 		value := uint(a) + 45*uint(b) + 45*45*uint(c)
 		if value > 0xFFFF {
-			return dst, refuse(StageBase45, "the group at character %d stands for %d, above 65535", i, value)
+			return dst, refuse(StageBase45, "the group at character %d decodes to %d, above 65535", i, value)
 		}
 		dst = append(dst, byte(value>>8), byte(value))
 	}
@@ -41,7 +41,7 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 		}
 		value := uint(a) + 45*uint(b)
 		if value > 0xFF {
-			return dst, refuse(StageBase45, "the last group stands for %d, above 255", value)
+			return dst, refuse(StageBase45, "the last group decodes to %d, above 255", value)
 		}
 		dst = append(dst, byte(value))
 	}

@@ -10,12 +10,12 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
-// Limits of HT1's claims, in bytes unless said otherwise.
+// Limits on HT1 claims, in bytes unless noted.
 const (
 	HandleSize = 16 // of the random status handle
 	KIDSize    = 8  // of the key hint: the first bytes of the key id
 
-	MaxAnchor    = credential.MaxAnchorID // of [a-z0-9.-], as trust lists have it
+	MaxAnchor    = credential.MaxAnchorID // of [a-z0-9.-]
 	MaxType      = 64                     // of visible ASCII
 	MaxAuthority = 64                     // of visible ASCII
 	MaxFace      = 16                     // face claims
@@ -26,18 +26,17 @@ const (
 	MaxCertificate = 2 << 10 // of one certificate's DER
 )
 
-// MaxPresentation is the longest that a presentation code may live, from its issue to its expiry. It is what the
-// format allows; who makes presentation codes chooses minutes.
+// MaxPresentation is the maximum lifetime of a presentation code. Issuers should choose a few minutes.
 const MaxPresentation = 24 * time.Hour
 
-// maxTime is 9999-12-31T23:59:59Z, the last second that a trust.Time is written in.
+// maxTime is 9999-12-31T23:59:59Z, the latest trust.Time that can be formatted.
 const maxTime = 253402300799
 
-// Claims is what an HT1 code says, and what Encode signs.
+// Claims is the signed content of an HT1 code.
 type Claims struct {
 	Presentation bool           // a short-lived presentation code
-	Province     trust.Province // whose trust list holds the anchor
-	Anchor       string         // the id, in that list, of the anchor under which the code is issued
+	Province     trust.Province // the province whose trust list contains the anchor
+	Anchor       string         // ID of the issuing anchor in that list
 	Type         string         // 证照类型代码
 	Authority    string         // 颁发机构代码
 	Handle       [HandleSize]byte
@@ -46,15 +45,15 @@ type Claims struct {
 	NotBefore trust.Time // zero: valid from Issued on
 	Expires   trust.Time // the last second of validity; zero: 长期, for credentials only
 
-	Face []credential.Claim // what the code shows, in order; as few as the use needs
+	Face []credential.Claim // displayed claims, in order; include as few as possible
 }
 
-// fault returns what breaks HT1's rules, or "". Encode and Decode both ask it, so neither takes what the other refuses.
-// It repeats no value: values are personal data.
+// fault describes the first violated HT1 rule, or returns "". Encode and Decode share it, so they accept the same claims. It never
+// quotes values, which are personal data.
 func (c *Claims) fault() string {
 	switch {
 	case !c.Province.Valid():
-		return "iss is no province code"
+		return "iss is not a province code"
 	case !credential.IsAnchorID(c.Anchor):
 		return fmt.Sprintf("the anchor id is not 1 to %d of [a-z0-9.-]", MaxAnchor)
 	case !credential.IsVisibleASCII(c.Type, MaxType):
@@ -101,13 +100,13 @@ func (c *Claims) timeFault() string {
 	case c.Presentation && c.Expires.IsZero():
 		return "a presentation code has no exp"
 	case c.Presentation && c.Expires.Sub(c.Issued) > MaxPresentation:
-		return fmt.Sprintf("a presentation code lives longer than %v", MaxPresentation)
+		return fmt.Sprintf("a presentation code is valid for longer than %v", MaxPresentation)
 	}
 	return ""
 }
 
-// isFaceText reports whether a person sees what stands there: UTF-8 without control characters, line and
-// paragraph separators, and the marks that turn the reading direction around.
+// isFaceText reports whether s is safe to display: UTF-8 without control characters, line or paragraph separators, or bidirectional
+// controls.
 func isFaceText(s string, most int) bool {
 	for _, c := range s {
 		if c < 0x80 {

@@ -17,15 +17,14 @@ const (
 	majorTag   = 6
 )
 
-// A reader takes items that the caller expects, one after the other, from deterministically encoded CBOR (RFC 8949
-// section 4.2.1). HT1 has one encoding, so a reader that can only read that one is shorter and faster than a
-// general decoder with a comparison behind it: every head must be the shortest, there are no indefinite lengths,
-// no floats and no simple values, and the caller asks for map keys in their order.
+// A reader reads expected items in sequence from deterministic CBOR (RFC 8949 section 4.2.1). It requires minimal heads and rejects
+// indefinite lengths, floats and simple values. The caller requests map keys in order. HT1 has only one encoding, so this is shorter
+// and faster than decoding generically and comparing a re-encoding.
 //
-// The first departure sticks: later calls return zero values, and fault says what it was.
+// After the first error, fault describes it and all reads return zero values.
 type reader struct {
 	data  []byte
-	text  string // the same bytes, when strings are wanted, so that they cost one allocation together
+	text  string // data as a string, so that all strings share one allocation
 	at    int
 	fault string
 }
@@ -61,14 +60,14 @@ func (r *reader) head(major byte, what string) uint64 {
 	}
 	size := 1 << (info - 24) // bytes of argument: 1, 2, 4, 8
 	if len(r.data)-r.at-1 < size {
-		r.fail("%s is cut off", what)
+		r.fail("%s is truncated", what)
 		return 0
 	}
 	var value uint64
 	for _, b := range r.data[r.at+1 : r.at+1+size] {
 		value = value<<8 | uint64(b)
 	}
-	// The shortest head is demanded: the argument must not fit the next smaller size.
+	// The head must be minimal: the argument must not fit the next smaller size.
 	if (size == 1 && value < 24) || (size > 1 && value>>(size*4) == 0) {
 		r.fail("%s is not encoded in the shortest form", what)
 		return 0
@@ -82,7 +81,7 @@ func (r *reader) is(major byte) bool {
 	return r.fault == "" && r.at < len(r.data) && r.data[r.at]>>5 == major
 }
 
-// count reads the head of an array or map of least to most entries.
+// count reads the head of an array or map with a size in [least, most].
 func (r *reader) count(major byte, least, most int, what string) int {
 	n := r.head(major, what)
 	if r.fault == "" && (n < uint64(least) || n > uint64(most)) {
@@ -99,7 +98,7 @@ func (r *reader) exactly(major byte, value uint64, what string) {
 	}
 }
 
-// positive reads an unsigned integer of 1 to most.
+// positive reads an unsigned integer in [1, most].
 func (r *reader) positive(most int64, what string) int64 {
 	n := r.head(majorUint, what)
 	if r.fault == "" && (n == 0 || n > uint64(most)) {
@@ -109,14 +108,14 @@ func (r *reader) positive(most int64, what string) int64 {
 	return int64(n)
 }
 
-// span reads a byte or text string of least to most bytes and returns where it lies.
+// span reads a byte or text string with a length in [least, most] and returns its offsets.
 func (r *reader) span(major byte, least, most int, what string) (from, to int) {
 	n := r.head(major, what)
 	if r.fault != "" {
 		return 0, 0
 	}
 	if n > math.MaxInt32 || int(n) > len(r.data)-r.at {
-		r.fail("%s is cut off", what)
+		r.fail("%s is truncated", what)
 		return 0, 0
 	}
 	if int(n) < least || int(n) > most {
@@ -128,7 +127,7 @@ func (r *reader) span(major byte, least, most int, what string) (from, to int) {
 	return from, r.at
 }
 
-// bytes reads a byte string. The result lies in r.data.
+// bytes reads a byte string. The result aliases r.data.
 func (r *reader) bytes(least, most int, what string) []byte {
 	from, to := r.span(majorBytes, least, most, what)
 	return r.data[from:to:to]
@@ -145,7 +144,7 @@ func (r *reader) string(least, most int, what string) string {
 	return s
 }
 
-// end demands that nothing follows.
+// end fails if any input is left.
 func (r *reader) end(what string) {
 	if r.fault == "" && r.at < len(r.data) {
 		r.fail("%d bytes after %s", len(r.data)-r.at, what)

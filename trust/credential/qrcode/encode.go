@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// The forms that Encode writes. The keys' order is the encoder's (RFC 8949 section 4.2.1), not the fields'.
+// The structures that Encode writes. The encoder sorts the keys (RFC 8949 section 4.2.1), regardless of field order.
 type (
 	protectedHT1 struct {
 		Algorithm int64  `cbor:"1,keyasint"`
@@ -52,9 +52,8 @@ var deterministic = func() cbor.EncMode {
 	return mode
 }()
 
-// Encode signs c with key and returns the code's text, at most MaxPrintable characters. chain is empty where the
-// anchor holds key's own certificate, else the certificates from key's up to, not including, the anchor's.
-// It refuses what Decode would refuse.
+// Encode signs c and returns a QR text of at most MaxPrintable characters. chain lists the certificates from the signer's up to, but
+// excluding, the anchor's. It is empty if the anchor is the signer's certificate. Encode fails if Decode would reject the result.
 func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 	if fault := c.fault(); fault != "" {
 		return "", fmt.Errorf("encoding an HT1 code: %s", fault)
@@ -82,17 +81,17 @@ func Encode(c Claims, key *sm2sig.PrivateKey, chain [][]byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
-	// Reader and writer are written apart; a code that would not be read never leaves.
+	// The encoder and decoder are independent, so check that they agree.
 	if _, err := Decode(text); err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
 	return text, nil
 }
 
-// pack returns the text of a COSE message.
+// encodeText returns the QR text of a COSE message.
 func encodeText(format string, cose []byte) (string, error) {
-	packed := appendStored(nil, cose)
-	text := appendBase45([]byte(format+":"), packed)
+	compressed := appendStored(nil, cose)
+	text := appendBase45([]byte(format+":"), compressed)
 	if len(text) > MaxPrintable {
 		return "", fmt.Errorf("%d characters, a QR code holds at most %d", len(text), MaxPrintable)
 	}

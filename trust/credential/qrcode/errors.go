@@ -2,21 +2,21 @@ package qrcode
 
 import "fmt"
 
-// A Stage says how far reading a code came. Its text is the reason code of a verdict, and fit for a metric's label.
+// A Stage is the decoding stage that rejected a code. It serves as a verdict's reason code and as a metric label.
 type Stage string
 
-// The stages, in the order in which a code passes them.
+// Decoding stages, in order.
 const (
-	StageSize        Stage = "too-large"        // more text, or more unpacked bytes, than a code can have
+	StageSize        Stage = "too-large"        // the text or the decompressed data is too large
 	StagePayload     Stage = "not-a-qr-payload" // no format prefix at all
-	StagePrefix      Stage = "wrong-prefix"     // a format prefix, but of no format read here
-	StageBase45      Stage = "bad-base45"       // not base45 as RFC 9285 has it
-	StageCompression Stage = "bad-compression"  // not one whole zlib stream
+	StagePrefix      Stage = "wrong-prefix"     // an unsupported format prefix
+	StageBase45      Stage = "bad-base45"       // invalid base45 (RFC 9285)
+	StageCompression Stage = "bad-compression"  // not exactly one complete zlib stream
 	StageCOSE        Stage = "bad-cose"         // not the format's COSE_Sign1
 	StageClaims      Stage = "bad-claims"       // the signed claims break the format's rules
 )
 
-// An Error says why a code cannot be read: the code is at fault, not the reader.
+// An Error describes why a code is malformed.
 type Error struct {
 	Stage  Stage
 	Detail string // names the field or the limit; never a claim's value

@@ -17,20 +17,20 @@ const (
 	algorithmES256 = -7
 	algorithmPS256 = -37
 	claimHealth    = -260  // hcert: {1: certificate}
-	claimStatus    = 65535 // {"status_list": {"idx", "uri"}}: where the status stands
+	claimStatus    = 65535 // {"status_list": {"idx", "uri"}}
 	healthV1       = 1
 
-	maxKID       = 64  // bytes of a key hint; the specification has 8
-	minPS256Size = 256 // bytes of a signature: RSA of 2,048
-	maxPS256Size = 512 // and of 4,096 bits
+	maxKID       = 64  // bytes of a key hint; the specification uses 8
+	minPS256Size = 256 // signature bytes for RSA-2048
+	maxPS256Size = 512 // signature bytes for RSA-4096
 )
 
-// The codes of the departures that HC1 tolerates.
+// Defect codes of the deviations tolerated in HC1.
 const (
 	DefectUntagged           = "cose_untagged"          // no CBOR tag 18
 	DefectCWTTag             = "cwt_tag"                // CBOR tag 61 before tag 18
-	DefectAlgorithmUnsigned  = "algorithm_unprotected"  // alg stands in the unprotected header only
-	DefectKIDTwice           = "kid_twice"              // kid stands in both headers; the protected one counts
+	DefectAlgorithmUnsigned  = "algorithm_unprotected"  // alg is only in the unprotected header
+	DefectKIDTwice           = "kid_twice"              // kid is in both headers; the protected one applies
 	DefectKIDMissing         = "kid_missing"            // no kid at all
 	DefectIssuerMissing      = "issuer_missing"         // no iss
 	DefectIssuerNotCountry   = "issuer_not_a_country"   // iss is not two capital letters
@@ -40,8 +40,8 @@ const (
 	DefectSignatureOddPS256  = "signature_length_ps256" // a PS256 signature is not of 2,048 to 4,096 bits
 )
 
-// The strictest settings that read what real systems may write: none of them needs repeated keys, NaN or big numbers, while
-// common encoders write indefinite lengths by default. Tags stand nowhere in COSE's own parts, but some systems tag dates inside the claims.
+// These are the strictest modes that accept real codes. No issuer needs duplicate keys, NaN or bignums, but common encoders write
+// indefinite lengths. The COSE structure contains no tags, while some issuers tag dates in the claims.
 var (
 	coseCBOR   = strictCBOR(cbor.TagsForbidden)
 	claimsCBOR = strictCBOR(cbor.TagsAllowed)
@@ -66,7 +66,7 @@ func strictCBOR(tags cbor.TagsMode) cbor.DecMode {
 	return mode
 }
 
-// readHC1 reads a COSE_Sign1 as the EU DCC has it: tagged 18, bare, or under CWT's tag 61.
+// readHC1 parses an EU DCC COSE_Sign1, which has tag 18, no tag, or the CWT tag 61 followed by 18.
 func readHC1(cose []byte) (*credential.Credential, error) {
 	c := &credential.Credential{Format: FormatHC1, Digest: sm3.Sum(cose)}
 	var elements []any
@@ -93,7 +93,7 @@ func readHC1(cose []byte) (*credential.Credential, error) {
 		return nil, refuse(StageCOSE, "%s", fault)
 	}
 	if len(signed) == 0 {
-		protected = nil // RFC 9052 section 4.4: an empty map is signed as a string of no bytes
+		protected = nil // RFC 9052 section 4.4: an empty map is signed as an empty byte string
 	}
 	c.Message, _, _ = appendSigStructure(make([]byte, 0, len(cose)+64), protected, "", payload)
 	c.Signature = bytes.Clone(signature)
@@ -105,7 +105,7 @@ func readHC1(cose []byte) (*credential.Credential, error) {
 	}
 	claims, ok := item.(map[any]any)
 	if !ok {
-		return nil, refuse(StageClaims, "the claims are no map")
+		return nil, refuse(StageClaims, "the claims are not a map")
 	}
 	if fault := readHealthClaims(c, claims); fault != "" {
 		return nil, refuse(StageClaims, "%s", fault)
@@ -117,21 +117,21 @@ func note(c *credential.Credential, code, detail string) {
 	c.Defects = append(c.Defects, credential.Defect{Code: code, Detail: detail})
 }
 
-// unmarshal decodes strictly. The error repeats no value of the input.
+// unmarshal decodes strictly. The error does not quote the input.
 func unmarshal(mode cbor.DecMode, data []byte, v any) error {
 	err := mode.Unmarshal(data, v)
 	var repeated *cbor.DupMapKeyError
 	if errors.As(err, &repeated) {
-		return errors.New("cbor: a map key stands twice")
+		return errors.New("cbor: a map key appears twice")
 	}
 	return err
 }
 
-// untag takes off the tags that a COSE_Sign1 may have. RFC 8392 puts 61 before 18, never alone.
+// untag removes the optional tags of a COSE_Sign1. RFC 8392 allows tag 61 only before tag 18.
 func untag(c *credential.Credential, cose []byte) []byte {
 	const sign1Tag, cwtTag = 0xC0 | tagSign1, "\xD8\x3D"
 	if rest, ok := bytes.CutPrefix(cose, []byte{cwtTag[0], cwtTag[1], sign1Tag}); ok {
-		note(c, DefectCWTTag, "the COSE_Sign1 stands under CBOR tag 61")
+		note(c, DefectCWTTag, "the COSE_Sign1 is wrapped in CBOR tag 61")
 		return rest
 	}
 	if rest, ok := bytes.CutPrefix(cose, []byte{sign1Tag}); ok {
@@ -141,7 +141,7 @@ func untag(c *credential.Credential, cose []byte) []byte {
 	return cose
 }
 
-// label finds an integer label; the decoder has uint64 for those from 0 on and int64 for those below.
+// label looks up an integer label. The decoder uses int64 for negative labels and uint64 for the others.
 func label(header map[any]any, n int64) (any, bool) {
 	var v any
 	var ok bool
@@ -153,12 +153,11 @@ func label(header map[any]any, n int64) (any, bool) {
 	return v, ok
 }
 
-// readHeaders takes algorithm and key hint from the protected header, else from the unprotected one, and returns
-// what is wrong, or "".
+// readHeaders reads the algorithm and key hint, preferring the protected header. It returns a description of the error, or "".
 func readHeaders(c *credential.Credential, protected, unprotected map[any]any) string {
 	for _, header := range [...]map[any]any{protected, unprotected} {
 		if _, ok := label(header, labelCritical); ok {
-			return "crit names labels that a reader must know; none is known here"
+			return "crit is not supported"
 		}
 	}
 	algorithm, ok := label(protected, labelAlgorithm)
@@ -166,7 +165,7 @@ func readHeaders(c *credential.Credential, protected, unprotected map[any]any) s
 		if algorithm, ok = label(unprotected, labelAlgorithm); !ok {
 			return "alg is missing"
 		}
-		note(c, DefectAlgorithmUnsigned, "alg stands in the unprotected header only")
+		note(c, DefectAlgorithmUnsigned, "alg is only in the unprotected header")
 	}
 	switch algorithm {
 	case int64(algorithmES256):
@@ -181,7 +180,7 @@ func readHeaders(c *credential.Credential, protected, unprotected map[any]any) s
 	other, twice := label(unprotected, labelKID)
 	switch {
 	case ok && twice:
-		note(c, DefectKIDTwice, "kid stands in both headers; the protected one counts")
+		note(c, DefectKIDTwice, "kid is in both headers; the protected one applies")
 	case twice:
 		kid = other
 	case !ok:
@@ -196,8 +195,8 @@ func readHeaders(c *credential.Credential, protected, unprotected map[any]any) s
 	return ""
 }
 
-// noteSignatureSize reports a signature that no key of the algorithm can have made. It stays readable, so that the
-// verdict can say that the signature is wrong instead of that there is nothing to judge.
+// noteSignatureSize reports an impossible signature length as a defect. The code still parses, so the verdict reports a bad signature
+// rather than unreadable input.
 func noteSignatureSize(c *credential.Credential) {
 	switch n := len(c.Signature); {
 	case c.Algorithm == "ES256" && n != signatureSize:
@@ -207,7 +206,7 @@ func noteSignatureSize(c *credential.Credential) {
 	}
 }
 
-// readHealthClaims takes what the EU DCC signs and returns what is wrong, or "". It takes nothing of a person.
+// readHealthClaims reads the EU DCC claims, except for personal data. It returns a description of the error, or "".
 func readHealthClaims(c *credential.Credential, claims map[any]any) string {
 	switch issuer, ok := label(claims, claimIssuer); {
 	case !ok:
@@ -234,7 +233,7 @@ func readHealthClaims(c *credential.Credential, claims map[any]any) string {
 		if !ok && !date.required {
 			continue
 		}
-		// An absent or zero exp must not read as "for ever".
+		// An absent or zero exp must not mean that the code never expires.
 		t, whole, ok := numericDate(value)
 		if !ok {
 			return date.name + " is not a number of seconds after 1970 and before 10000"
@@ -250,7 +249,7 @@ func readHealthClaims(c *credential.Credential, claims map[any]any) string {
 	return readHealth(c, claims)
 }
 
-// readStatusPlace reads the status claim of a CWT. Nil: the status stands elsewhere, or nobody can tell where.
+// readStatusReference parses the status claim of a CWT. It returns nil for other mechanisms and for malformed claims.
 func readStatusReference(status any) *credential.StatusReference {
 	ways, _ := status.(map[any]any)
 	place, _ := ways["status_list"].(map[any]any)
@@ -274,12 +273,12 @@ func numericDate(value any) (t trust.Time, whole, ok bool) {
 	return 0, false, false
 }
 
-// readHealth takes the credential type from the one group that has entries.
+// readHealth derives the credential type from the only group that has entries.
 func readHealth(c *credential.Credential, claims map[any]any) string {
 	health, _ := label(claims, claimHealth)
 	versions, ok := health.(map[any]any)
 	if !ok {
-		return "hcert (-260) is missing or no map"
+		return "hcert (-260) is missing or not a map"
 	}
 	v1, _ := label(versions, healthV1)
 	certificate, ok := v1.(map[any]any)
@@ -295,18 +294,18 @@ func readHealth(c *credential.Credential, claims map[any]any) string {
 		}
 		entries, ok := value.([]any)
 		if !ok {
-			return "hcert's group " + group.key + " is no array"
+			return "hcert's group " + group.key + " is not an array"
 		}
 		if len(entries) == 0 {
 			continue
 		}
-		// Who may issue one type may not issue another on the back of it.
+		// An issuer authorized for one type must not be able to attach another.
 		if c.Type != "" {
 			return "hcert has entries in more than one of v, t and r"
 		}
 		for _, entry := range entries {
 			if _, ok := entry.(map[any]any); !ok {
-				return "an entry of hcert's group " + group.key + " is no map"
+				return "an entry of hcert's group " + group.key + " is not a map"
 			}
 		}
 		if len(entries) > 1 {

@@ -6,18 +6,17 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// TypeHT1 is both the protected typ and the external_aad of an HT1 code, so that neither a status batch nor any
-// other COSE message under the same algorithm number can pass for a credential, nor a credential for one of those.
+// TypeHT1 is both the protected typ and the external_aad of an HT1 code. It prevents confusion between credentials and other COSE
+// messages with the same algorithm, such as status batches.
 const TypeHT1 = "application/vnd.hutong.qr+cwt"
 
 // AlgorithmSM2 is the private COSE algorithm number of SM2-with-SM3 with a raw r ‖ s of 64 bytes.
 const AlgorithmSM2 = -70001
 
-// HT1Version is the one version of HT1's own claims.
+// HT1Version is the only supported version of the HT1 private claims.
 const HT1Version = 1
 
-// COSE header labels, CWT claim keys, and our own claim: one private key under which all that CWT has no name for
-// stands, so that the long key is paid for once.
+// COSE header labels and CWT claim keys. All private claims share the key claimHutong, so that long key is encoded only once.
 const (
 	tagSign1 = 18
 
@@ -43,7 +42,7 @@ const (
 // nint is CBOR's argument of a negative integer.
 func nint(n int64) uint64 { return uint64(-1 - n) }
 
-// readHT1 reads the one encoding that an HT1 COSE_Sign1 has.
+// readHT1 parses an HT1 COSE_Sign1, which has exactly one valid encoding.
 func readHT1(cose []byte) (*credential.Credential, error) {
 	r := reader{data: cose}
 	r.exactly(majorTag, tagSign1, "the tag")
@@ -78,8 +77,8 @@ func readHT1(cose []byte) (*credential.Credential, error) {
 	return c, nil
 }
 
-// appendSigStructure appends COSE's Sig_structure for a COSE_Sign1 (RFC 9052 section 4.4): the bytes that are signed.
-// The protected header lies at dst[at:at+length] of the result, the payload at its end.
+// appendSigStructure appends the signed bytes of a COSE_Sign1, the Sig_structure (RFC 9052 section 4.4). The protected header is
+// out[at:at+length], and the payload ends out.
 func appendSigStructure(dst, protected []byte, aad string, payload []byte) (out []byte, at, length int) {
 	dst = appendHead(dst, majorArray, 4)
 	dst = appendHead(dst, majorText, len("Signature1"))
@@ -93,7 +92,7 @@ func appendSigStructure(dst, protected []byte, aad string, payload []byte) (out 
 	return append(dst, payload...), at, len(protected)
 }
 
-// readProtected reads {1: -70001, 4: kid, 16: typ, ? 33: x5chain} and returns what is wrong, or "".
+// readProtected reads {1: -70001, 4: kid, 16: typ, ? 33: x5chain}. It returns a description of the error, or "".
 func readProtected(c *credential.Credential, protected []byte) string {
 	r := reader{data: protected}
 	labels := r.count(majorMap, 3, 4, "the protected header")
@@ -103,7 +102,7 @@ func readProtected(c *credential.Credential, protected []byte) string {
 	c.KID = r.bytes(KIDSize, KIDSize, "the kid")
 	r.exactly(majorUint, labelType, "the third protected label")
 	if from, to := r.span(majorText, 0, MaxInflated, "typ"); r.fault == "" && string(protected[from:to]) != TypeHT1 {
-		r.fail("typ is another one, want %s", TypeHT1)
+		r.fail("wrong typ, want %s", TypeHT1)
 	}
 	if labels == 4 {
 		r.exactly(majorUint, labelX5Chain, "the fourth protected label")
@@ -129,14 +128,14 @@ func readChain(r *reader) [][]byte {
 //
 //	{1: iss, ? 4: exp, ? 5: nbf, 6: iat, -70001: [version, kind, anchor, type, authority, handle, [*[name, value]]]}
 //
-// and returns what is wrong, or "".
+// and returns a description of the error, or "".
 func readClaims(c *credential.Credential, payload []byte) string {
 	r := reader{data: payload, text: string(payload)}
 	var claims Claims
 	left := r.count(majorMap, 3, 5, "the claims")
 	r.exactly(majorUint, claimIssuer, "the first claim key")
 	claims.Province = trust.Province(r.string(1, 16, "iss"))
-	// The keys stand in ascending order. Those that may be left out make up the difference.
+	// Keys are in ascending order. Three are required, and left counts the optional ones.
 	left -= 3
 	key := r.head(majorUint, "a claim key")
 	if left > 0 && key == claimExpires {

@@ -1,44 +1,41 @@
-// Package qrcode reads and writes credentials that are carried as a QR code (亮证码): base45 (RFC 9285) of zlib
-// (RFC 1950) of a COSE_Sign1 (RFC 9052) whose payload is a CWT (RFC 8392), behind a prefix that names the format.
+// Package qrcode encodes and decodes QR credentials (亮证码). A code is a format prefix followed by a CWT (RFC 8392) that is signed as a
+// COSE_Sign1 (RFC 9052), compressed with zlib (RFC 1950) and encoded in base45 (RFC 9285).
 //
-//   - HT1: Hutong's own, signed with SM2-with-SM3 over deterministic CBOR. docs/formats/qrcode.md specifies it to
-//     the byte. One credential has one COSE_Sign1, and every bit of that is signed or checked.
-//   - HC1: the EU Digital COVID Certificate, signed with ES256 or PS256, so that partner jurisdictions can be
-//     federated. Real encoders differ; what departs from the specification without doubt about the meaning is
-//     reported as a defect, all else is refused.
+// HT1 is Hutong's format, signed with SM2-with-SM3 over deterministic CBOR. It has one encoding, in which every bit is signed or
+// checked. See docs/formats/qrcode.md.
 //
-// Decode promises that sizes are bounded before each step, that nothing unpacks beyond MaxInflated, that it never
-// panics, and that everything in the result, the key hint of HC1 apart, was read from signed bytes. It verifies
-// no signature and compares no date with a clock: package verdict does.
+// HC1 is the EU Digital COVID Certificate, signed with ES256 or PS256, for partner jurisdictions. Real encoders differ. Decode reports
+// unambiguous deviations as defects and rejects all others.
+//
+// Decode checks sizes before each step, decompresses at most MaxInflated bytes and never panics. The result comes from signed bytes,
+// except for the HC1 key hint and algorithm. Package verdict verifies signatures and dates.
 package qrcode
 
 import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
-// Limits that Decode holds before it looks inside.
+// Size limits.
 const (
-	// MaxText bounds a code's text in bytes. The largest QR code (version 40-L) holds 4,296 alphanumeric
-	// characters; the rest is room for codes carried as files.
+	// MaxText is the maximum size of a code's text in bytes. It exceeds MaxPrintable to allow for codes sent as files.
 	MaxText = 8 << 10
-	// MaxInflated bounds the COSE_Sign1. Unpacking stops there, whatever the stream goes on to promise.
+	// MaxInflated is the maximum size of the COSE_Sign1. Decompression stops at this limit.
 	MaxInflated = 16 << 10
-	// MaxPrintable is the most text that fits a QR code. Encode and PNG refuse more.
+	// MaxPrintable is the alphanumeric capacity of the largest QR code (version 40-L). Encode and PNG reject longer texts.
 	MaxPrintable = 4296
 )
 
-// The formats, as an anchor's formats[] names them. A code's text begins with the format and a colon.
+// Format names, as in an anchor's formats[]. A code's text starts with the name and a colon.
 const (
 	FormatHT1 = "HT1"
 	FormatHC1 = "HC1"
 )
 
-// Decode reads a code's text as the scanner gives it. Spaces are base45 characters: it trims nothing.
-// An error is always an *Error. Decode is safe for concurrent use; the result shares no memory with other results,
-// but its slices share memory with each other, so it is to be read, not changed.
+// Decode parses a scanned QR text. It does not trim spaces, which are base45 characters. The error is always an *Error. Decode is safe
+// for concurrent use. Results are independent, but the slices within one result share memory and are read-only.
 func Decode(text string) (*credential.Credential, error) {
 	if len(text) > MaxText {
-		return nil, refuse(StageSize, "%d bytes of text, at most %d are read", len(text), MaxText)
+		return nil, refuse(StageSize, "%d bytes of text, want at most %d", len(text), MaxText)
 	}
 	if !hasPrefixShape(text) {
 		return nil, refuse(StagePayload, "the text does not begin with a format prefix such as %s:", FormatHT1)
@@ -53,21 +50,21 @@ func Decode(text string) (*credential.Credential, error) {
 		return nil, refuse(StagePrefix, "prefix %q, want %s: or %s:", text[:4], FormatHT1, FormatHC1)
 	}
 
-	room := scratchPool.Get().(*scratch)
-	defer scratchPool.Put(room)
+	buf := scratchPool.Get().(*scratch)
+	defer scratchPool.Put(buf)
 	var err error
-	if room.compressed, err = appendBase45Decoded(room.compressed[:0], text[4:]); err != nil {
+	if buf.compressed, err = appendBase45Decoded(buf.compressed[:0], text[4:]); err != nil {
 		return nil, err
 	}
-	cose, err := room.inflate()
+	cose, err := buf.inflate()
 	if err != nil {
 		return nil, err
 	}
-	return read(cose) // reads copy what they keep: the room goes back to the pool
+	return read(cose) // read must copy what it keeps, because the buffers return to the pool
 }
 
-// hasPrefixShape reports whether text begins with three letters or digits and a colon, as every format of this
-// family does. Lower case has the shape but is no known prefix: QR's alphanumeric mode has no lower case.
+// hasPrefixShape reports whether text starts with three letters or digits and a colon. Lower-case letters match, although no valid
+// prefix has them.
 func hasPrefixShape(text string) bool {
 	if len(text) < 4 || text[3] != ':' {
 		return false

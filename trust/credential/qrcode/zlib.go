@@ -9,11 +9,11 @@ import (
 	"sync"
 )
 
-// A room is the working memory of one Decode. What Decode returns never points into it.
+// A scratch contains the reusable buffers of Decode. Results never point into it.
 type scratch struct {
 	compressed []byte // the zlib stream
 	inflated   []byte
-	source     bytes.Reader // a ByteReader: inflating takes no byte beyond the stream's end
+	source     bytes.Reader // an io.ByteReader, so zlib does not read past the end of the stream
 	stream     io.ReadCloser
 }
 
@@ -21,11 +21,11 @@ var scratchPool = sync.Pool{New: func() any {
 	return &scratch{compressed: make([]byte, 0, 1024), inflated: make([]byte, 0, 2048)}
 }}
 
-// inflate unpacks r.packed, which must be one whole zlib stream with nothing after it. The result lies in r.
+// inflate decompresses r.compressed, which must be exactly one zlib stream. The result aliases r's buffers.
 func (r *scratch) inflate() ([]byte, error) {
 	if len(r.compressed) >= zlibHeaderSize && r.compressed[1]&presetDictionary != 0 {
-		// The library would take a stream that names the empty dictionary.
-		return nil, refuse(StageCompression, "the zlib stream asks for a preset dictionary")
+		// compress/zlib would accept a stream that names the empty dictionary.
+		return nil, refuse(StageCompression, "the zlib stream requires a preset dictionary")
 	}
 	if data, ok, err := storedBlock(r.compressed); ok || err != nil {
 		return data, err
@@ -34,7 +34,7 @@ func (r *scratch) inflate() ([]byte, error) {
 	if err := r.open(); err != nil {
 		return nil, refuse(StageCompression, "%v", err)
 	}
-	// One byte beyond the limit is read at most, so that a stream of exactly MaxInflated bytes still passes.
+	// Read at most one byte past the limit, so that a stream of exactly MaxInflated bytes passes.
 	out := r.inflated[:0]
 	for {
 		if len(out) == cap(out) {
@@ -48,7 +48,7 @@ func (r *scratch) inflate() ([]byte, error) {
 		out = out[:len(out)+n]
 		r.inflated = out
 		if len(out) > MaxInflated {
-			return nil, refuse(StageSize, "the code unpacks to more than %d bytes", MaxInflated)
+			return nil, refuse(StageSize, "the code decompresses to more than %d bytes", MaxInflated)
 		}
 		if err == io.EOF {
 			break
@@ -63,12 +63,12 @@ func (r *scratch) inflate() ([]byte, error) {
 	return out, nil
 }
 
-// open starts r.stream on r.source, reusing its tables. A stream that needs a dictionary is refused.
+// open starts r.stream on r.source, reusing its tables. It rejects streams that need a dictionary.
 func (r *scratch) open() (err error) {
 	if r.stream != nil {
 		return r.stream.(zlib.Resetter).Reset(&r.source, nil)
 	}
-	// A failed NewReader returns no stream, so the next call tries anew.
+	// If NewReader fails, r.stream stays nil and the next call retries.
 	stream, err := zlib.NewReader(&r.source)
 	if err == nil {
 		r.stream = stream
@@ -87,30 +87,29 @@ const (
 	storedTypeMask   = 0x07
 )
 
-// storedBlock reads a stream that is one stored block: what Encode writes, since the signature and the handle are
-// random and such short texts do not shrink. It saves the inflater's tables, and it is stricter than the
-// inflater: the five padding bits must be zero, so that no bit of such a code can be changed unnoticed.
-// ok is false, without an error, for every other stream.
-func storedBlock(packed []byte) (data []byte, ok bool, err error) {
-	if len(packed) < storedOverhead || packed[2]&storedTypeMask != storedFinal {
+// storedBlock is the fast path for a stream of one stored block. Encode writes this form, because short, partly random data hardly
+// compresses. Unlike compress/zlib, it requires the five padding bits to be zero, so no bit of such a code can change unnoticed. For
+// other streams it returns false and no error.
+func storedBlock(compressed []byte) (data []byte, ok bool, err error) {
+	if len(compressed) < storedOverhead || compressed[2]&storedTypeMask != storedFinal {
 		return nil, false, nil
 	}
-	header := binary.BigEndian.Uint16(packed)
-	if packed[0] != deflate32K || header%31 != 0 {
+	header := binary.BigEndian.Uint16(compressed)
+	if compressed[0] != deflate32K || header%31 != 0 {
 		return nil, false, refuse(StageCompression, "zlib header %#04x", header)
 	}
-	size := int(binary.LittleEndian.Uint16(packed[3:]))
-	switch data = packed[zlibHeaderSize+storedHeadSize : len(packed)-zlibTrailerSize]; {
-	case packed[2] != storedFinal:
-		return nil, false, refuse(StageCompression, "padding %#02x of a stored block, want zero", packed[2]>>3)
-	case binary.LittleEndian.Uint16(packed[5:]) != ^uint16(size):
+	size := int(binary.LittleEndian.Uint16(compressed[3:]))
+	switch data = compressed[zlibHeaderSize+storedHeadSize : len(compressed)-zlibTrailerSize]; {
+	case compressed[2] != storedFinal:
+		return nil, false, refuse(StageCompression, "padding %#02x of a stored block, want zero", compressed[2]>>3)
+	case binary.LittleEndian.Uint16(compressed[5:]) != ^uint16(size):
 		return nil, false, refuse(StageCompression, "a stored block's length and its complement disagree")
 	case size != len(data):
 		return nil, false, refuse(StageCompression, "a stored block of %d bytes, want %d", size, len(data))
 	case size > MaxInflated:
-		return nil, false, refuse(StageSize, "the code unpacks to more than %d bytes", MaxInflated)
-	case binary.BigEndian.Uint32(packed[len(packed)-zlibTrailerSize:]) != adler32.Checksum(data):
-		return nil, false, refuse(StageCompression, "the Adler-32 is another one")
+		return nil, false, refuse(StageSize, "the code decompresses to more than %d bytes", MaxInflated)
+	case binary.BigEndian.Uint32(compressed[len(compressed)-zlibTrailerSize:]) != adler32.Checksum(data):
+		return nil, false, refuse(StageCompression, "Adler-32 mismatch")
 	}
 	return data, true, nil
 }

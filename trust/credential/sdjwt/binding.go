@@ -12,7 +12,7 @@ import (
 // bindingType is the typ of a key binding JWT (RFC 9901 section 4.3).
 const bindingType = "kb+jwt"
 
-// A Binding is the holder's proof that he holds the key in cnf and made this presentation: a key binding JWT.
+// A Binding is a key binding JWT. It proves that the owner of the cnf key made this presentation.
 type Binding struct {
 	Audience string
 	Nonce    string
@@ -20,10 +20,10 @@ type Binding struct {
 
 	algorithm          string
 	message, signature []byte
-	hashMatches        bool // sd_hash is that of the presentation it stands behind
+	hashMatches        bool // sd_hash matches the presentation
 }
 
-// readBinding reads a key binding JWT. before is all that stands in front of it, ~ included, hashed like disclosures.
+// readBinding parses a key binding JWT. before is the preceding text, including the last ~, which sd_hash covers.
 func readBinding(text, before []byte, hash HashName) (*Binding, error) {
 	const what = "the key binding"
 	j, err := jws.Read(text, MaxJWT, what)
@@ -35,7 +35,7 @@ func readBinding(text, before []byte, hash HashName) (*Binding, error) {
 		return nil, err
 	}
 	if typ != bindingType {
-		return nil, trust.Refuse(trust.Malformed, "the typ of %s is another one, want %s", what, bindingType)
+		return nil, trust.Refuse(trust.Malformed, "%s has the wrong typ, want %s", what, bindingType)
 	}
 	b := &Binding{algorithm: j.Algorithm, message: j.Message, signature: j.Signature}
 	if b.Audience, err = textClaim(j.Payload, "aud"); err != nil {
@@ -44,7 +44,7 @@ func readBinding(text, before []byte, hash HashName) (*Binding, error) {
 	if b.Nonce, err = textClaim(j.Payload, "nonce"); err != nil {
 		return nil, err
 	}
-	// Older drafts had no sd_hash. Such a proof fits no presentation.
+	// Older drafts had no sd_hash. Such a proof never matches.
 	b.hashMatches = stringField(j.Payload, "sd_hash") == hash.sum(before)
 	if b.Issued, err = jws.Time(j.Payload, "iat"); err != nil {
 		return nil, err
@@ -63,9 +63,9 @@ func textClaim(payload *strictjson.Value, name string) (string, error) {
 	return v.Text, nil
 }
 
-// CheckBinding reports whether the holder's proof holds (RFC 9901 section 7.3): the key in cnf signed it, over this very
-// presentation, lately, and as asked. The error is one of package credential's, perhaps wrapped. It says nothing about who issued the
-// credential: the key is the holder's only if the issuer's signature verifies.
+// CheckBinding verifies the holder's proof (RFC 9901 section 7.3). The proof must be signed by the cnf key, cover this presentation, be
+// recent and match e. The error wraps one from package credential. The caller must also verify the issuer's signature, which covers
+// cnf.
 func (t *Token) CheckBinding(e credential.Expected) error {
 	b := t.Binding
 	switch {

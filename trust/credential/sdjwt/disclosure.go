@@ -13,18 +13,18 @@ const (
 	itemName    = "..."
 )
 
-// A disclosure is one claim or item that the holder shows.
+// A disclosure is an object field or array item that the holder reveals.
 type disclosure struct {
-	name  string // of an object's member
-	item  bool   // of a list: it has no name
+	name  string // field name
+	item  bool   // an array item, which has no name
 	value strictjson.Value
 	used  bool
 }
 
-// A discloser puts disclosures where their digests stand (RFC 9901 section 7.1, steps 3 and 4).
+// A discloser replaces digests with their disclosures (RFC 9901 section 7.1, steps 3 and 4).
 type discloser struct {
 	shown     map[string]*disclosure // by digest
-	seen      map[string]bool        // digests met so far, shown or not
+	seen      map[string]bool        // all digests seen so far
 	withheld  int
 	selective map[string]bool
 }
@@ -34,7 +34,7 @@ func (t *Token) disclose(payload *strictjson.Value, texts [][]byte) error {
 	if v, found := payload.Member(hashName); found {
 		t.Hash = HashName(v.Text)
 		if v.Kind != strictjson.String || hashes[t.Hash] == nil {
-			return trust.Refuse(trust.Malformed, "_sd_alg is none of %s, %s, %s, %s", SHA256, SHA384, SHA512, SM3)
+			return trust.Refuse(trust.Malformed, "_sd_alg is not a supported hash such as %s, %s, %s or %s", SHA256, SHA384, SHA512, SM3)
 		}
 	}
 	d := &discloser{shown: make(map[string]*disclosure, len(texts)), seen: map[string]bool{}, selective: map[string]bool{}}
@@ -45,7 +45,7 @@ func (t *Token) disclose(payload *strictjson.Value, texts [][]byte) error {
 		}
 		digest := t.Hash.sum(text)
 		if d.shown[digest] != nil {
-			return trust.Refuse(trust.Malformed, "disclosure %d is there twice", i)
+			return trust.Refuse(trust.Malformed, "disclosure %d appears twice", i)
 		}
 		d.shown[digest] = shown
 	}
@@ -55,7 +55,7 @@ func (t *Token) disclose(payload *strictjson.Value, texts [][]byte) error {
 	}
 	for _, shown := range d.shown {
 		if !shown.used {
-			return trust.Refuse(trust.Malformed, "a disclosure belongs to no digest")
+			return trust.Refuse(trust.Malformed, "a disclosure matches no digest")
 		}
 	}
 	t.Claims, t.Disclosed, t.Withheld, t.selective = claims, len(texts), d.withheld, d.selective
@@ -73,7 +73,7 @@ func readDisclosure(text []byte, i int) (*disclosure, error) {
 	}
 	v, err := strictjson.ReadValue(data)
 	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "disclosure %d is not JSON, or names a member twice, or nests too deep", i)
+		return nil, trust.Refuse(trust.Malformed, "disclosure %d is not JSON, has a duplicate field, or is nested too deeply", i)
 	}
 	if v.Kind != strictjson.Array || len(v.Items) != 2 && len(v.Items) != 3 || v.Items[0].Kind != strictjson.String {
 		return nil, trust.Refuse(trust.Malformed, "disclosure %d is neither [salt, name, value] nor [salt, value]", i)
@@ -83,7 +83,7 @@ func readDisclosure(text []byte, i int) (*disclosure, error) {
 		return d, nil
 	}
 	if v.Items[1].Kind != strictjson.String {
-		return nil, trust.Refuse(trust.Malformed, "the name in disclosure %d is no text", i)
+		return nil, trust.Refuse(trust.Malformed, "the name in disclosure %d is not a string", i)
 	}
 	d.name = v.Items[1].Text
 	if d.name == digestsName || d.name == itemName {
@@ -92,13 +92,13 @@ func readDisclosure(text []byte, i int) (*disclosure, error) {
 	return d, nil
 }
 
-// meet notes a digest of the credential and returns the disclosure for it, or nil.
+// lookup marks a digest as seen and returns its disclosure, or nil if it is withheld.
 func (d *discloser) lookup(digest *strictjson.Value) (*disclosure, error) {
 	if digest.Kind != strictjson.String {
-		return nil, trust.Refuse(trust.Malformed, "a digest is no text")
+		return nil, trust.Refuse(trust.Malformed, "a digest is not a string")
 	}
 	if d.seen[digest.Text] {
-		return nil, trust.Refuse(trust.Malformed, "a digest stands in the credential twice")
+		return nil, trust.Refuse(trust.Malformed, "a digest appears twice in the credential")
 	}
 	if len(d.seen) == MaxDigests {
 		return nil, trust.Refuse(trust.TooLarge, "more than %d digests", MaxDigests)
@@ -113,7 +113,7 @@ func (d *discloser) lookup(digest *strictjson.Value) (*disclosure, error) {
 	return shown, nil
 }
 
-// value returns v with everything disclosed below it. Depth is bounded by the reader and by the number of disclosures.
+// value returns v with all nested disclosures applied. The JSON depth limit and MaxDisclosures bound the recursion.
 func (d *discloser) value(v *strictjson.Value) (strictjson.Value, error) {
 	switch v.Kind {
 	case strictjson.Object:
@@ -133,12 +133,12 @@ func (d *discloser) object(v *strictjson.Value, top bool) (strictjson.Value, err
 		switch {
 		case m.Name == digestsName:
 			if m.Value.Kind != strictjson.Array {
-				return out, trust.Refuse(trust.Malformed, "_sd is no list")
+				return out, trust.Refuse(trust.Malformed, "_sd is not an array")
 			}
 			digests = m.Value.Items
 			continue
 		case m.Name == itemName:
-			return out, trust.Refuse(trust.Malformed, "an object that is no hidden item has the reserved name ...")
+			return out, trust.Refuse(trust.Malformed, "the reserved name ... appears outside a hidden array item")
 		case m.Name == hashName && top:
 			continue
 		}
@@ -158,10 +158,10 @@ func (d *discloser) object(v *strictjson.Value, top bool) (strictjson.Value, err
 			continue
 		}
 		if shown.item {
-			return out, trust.Refuse(trust.Malformed, "a disclosure of a list's item stands for a member")
+			return out, trust.Refuse(trust.Malformed, "an array item's disclosure is used for an object field")
 		}
 		if taken[shown.name] || top && shown.name == hashName {
-			return out, trust.Refuse(trust.Malformed, "a disclosure has a name that is there already")
+			return out, trust.Refuse(trust.Malformed, "a disclosure repeats an existing field name")
 		}
 		value, err := d.value(&shown.value)
 		if err != nil {
@@ -182,7 +182,7 @@ func (d *discloser) array(v *strictjson.Value) (strictjson.Value, error) {
 		item := &v.Items[i]
 		if digest, hidden := item.Member(itemName); hidden {
 			if len(item.Members) != 1 {
-				return out, trust.Refuse(trust.Malformed, "a hidden item has more members than ...")
+				return out, trust.Refuse(trust.Malformed, "a hidden item has fields other than ...")
 			}
 			shown, err := d.lookup(digest)
 			if err != nil {
@@ -192,7 +192,7 @@ func (d *discloser) array(v *strictjson.Value) (strictjson.Value, error) {
 				continue
 			}
 			if !shown.item {
-				return out, trust.Refuse(trust.Malformed, "a disclosure of a member stands for a list's item")
+				return out, trust.Refuse(trust.Malformed, "an object field's disclosure is used for an array item")
 			}
 			item = &shown.value
 		}

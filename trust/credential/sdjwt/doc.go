@@ -1,21 +1,18 @@
-// Package sdjwt reads, makes and presents selectively disclosable credentials: SD-JWT (RFC 9901) with the rules of
-// SD-JWT VC (draft-ietf-oauth-sd-jwt-vc) and the private profile of docs/formats/sdjwt.md, which signs with SM2 and
-// hashes with SM3.
+// Package sdjwt parses, issues and presents selectively disclosable credentials. It implements SD-JWT (RFC 9901), SD-JWT VC
+// (draft-ietf-oauth-sd-jwt-vc) and the private SM2/SM3 profile in docs/formats/sdjwt.md.
 //
-// Parse promises strict reading: one encoding of base64url and of every disclosure's place, each disclosure used exactly
-// once, each digest there at most once, nothing named twice. What a Token says is what the issuer wrote and the holder
-// chose to show, no more. As with every format nothing is believed: the issuer's signature is package verdict's work,
-// under the algorithm of the anchor and not of the token. The holder's proof can be checked here, because its key
-// stands in the token (CheckBinding, which package verdict calls with what the verifier asked for).
+// Parse is strict. Base64url must be canonical, each disclosure must be used exactly once, and digests and field names must be unique.
+// A Token contains only claims that the issuer wrote and the holder disclosed. It is untrusted until package verdict has verified the
+// issuer's signature with the anchor's algorithm. CheckBinding verifies the holder's proof, whose key is in the token.
 //
-// Only the compact serialization is read. Nested SD-JWTs, decoy digests apart, are not looked into.
+// Only the compact serialization is supported. Nested SD-JWTs are not parsed.
 package sdjwt
 
-// Limits, in bytes unless said otherwise. They hold before anything is decoded.
+// Input limits, in bytes unless noted. They are checked before decoding.
 const (
 	MaxSize        = 256 << 10 // a whole token with disclosures and key binding
 	MaxJWT         = 128 << 10 // one JWT
-	MaxDisclosure  = 64 << 10  // one disclosure as carried
+	MaxDisclosure  = 64 << 10  // one encoded disclosure
 	MaxDisclosures = 512       // count
 	MaxDigests     = 4096      // count, over all levels, decoys included
 	MaxChain       = 3         // certificates carried in x5c

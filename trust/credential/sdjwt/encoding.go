@@ -13,7 +13,7 @@ import (
 // A HashName is a value of _sd_alg.
 type HashName string
 
-// The hash functions, by their names in IANA's registry of named information. SHA256 is RFC 9901's default; SM3 is private, as no registry names it.
+// Hash names from the IANA Named Information registry. SHA256 is the default in RFC 9901. SM3 is unregistered and private.
 const (
 	SHA256   HashName = "sha-256"
 	SHA384   HashName = "sha-384"
@@ -29,7 +29,7 @@ var hashes = map[HashName]func() hash.Hash{
 	SHA3_256: func() hash.Hash { return sha3.New256() }, SHA3_384: func() hash.Hash { return sha3.New384() }, SHA3_512: func() hash.Hash { return sha3.New512() },
 }
 
-// sum returns the base64url text of the hash of some bytes; h is one of the above.
+// sum returns the base64url digest of data. h must be a supported hash.
 func (h HashName) sum(data []byte) string {
 	state := hashes[h]()
 	state.Write(data)

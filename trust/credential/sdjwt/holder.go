@@ -12,18 +12,17 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// A HolderKey is the key to which the issuer bound a credential: an EC JSON Web Key (RFC 7517) in cnf (RFC 7800) on
-// P-256, or privately on the curve that we call SM2. Under a key of another kind, or one that is only named, no proof
-// holds: the zero HolderKey.
+// A HolderKey is the key to which a credential is bound: an EC JSON Web Key (RFC 7517) in cnf (RFC 7800), on P-256 or the privately
+// named curve SM2. Other key types and key references give the zero HolderKey, which rejects all proofs.
 type HolderKey struct {
 	sm2  *sm2sig.PublicKey
 	p256 *ecdsa.PublicKey
 }
 
-// HolderSM2 returns an SM2 key as a holder's.
+// HolderSM2 returns a HolderKey for an SM2 key.
 func HolderSM2(key *sm2sig.PublicKey) *HolderKey { return &HolderKey{sm2: key} }
 
-// Algorithm returns "SM2" or "ES256", what the holder must sign with, or "" for a key that is not understood.
+// Algorithm returns the algorithm that the holder must use: "SM2", "ES256", or "" for an unsupported key.
 func (k *HolderKey) Algorithm() string {
 	switch {
 	case k.sm2 != nil:
@@ -34,7 +33,7 @@ func (k *HolderKey) Algorithm() string {
 	return ""
 }
 
-// Verify reports whether signature, raw r ‖ s of 64 bytes, is the holder's over message.
+// Verify reports whether signature, a raw r ‖ s of 64 bytes, is valid for message.
 func (k *HolderKey) Verify(message, signature []byte) bool {
 	switch {
 	case len(signature) != 64 || k.sm2 == nil && k.p256 == nil:
@@ -47,7 +46,7 @@ func (k *HolderKey) Verify(message, signature []byte) bool {
 	return ecdsa.Verify(k.p256, digest[:], r, s)
 }
 
-// readHolder reads cnf of a payload. Nil: the credential is bound to nobody.
+// readHolder parses the cnf claim. It returns nil if there is none.
 func readHolder(payload *strictjson.Value) (*HolderKey, error) {
 	cnf, found := payload.Member("cnf")
 	if !found {
@@ -80,7 +79,7 @@ func readHolder(payload *strictjson.Value) (*HolderKey, error) {
 		key.p256, err = ecdsa.ParseUncompressedPublicKey(elliptic.P256(), point)
 	}
 	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "the jwk in cnf is no point of its curve")
+		return nil, trust.Refuse(trust.Malformed, "the jwk in cnf is not a point on its curve")
 	}
 	return key, nil
 }
@@ -93,14 +92,14 @@ func coordinate(jwk *strictjson.Value, name string) ([]byte, error) {
 	return jws.Decode([]byte(v.Text), name+" of the jwk in cnf")
 }
 
-// jwk returns the key as it stands in cnf.
+// jwk returns the key as a JSON Web Key.
 func (k *HolderKey) jwk() strictjson.Value {
 	crv, point := "SM2", []byte(nil)
 	if k.sm2 != nil {
 		point = k.sm2.Point()
 	} else {
 		crv = "P-256"
-		point, _ = k.p256.Bytes() // fails for what is no point only, and it was read as one
+		point, _ = k.p256.Bytes() // cannot fail: the point was validated when parsed
 	}
 	return jws.Object(
 		jws.Member("kty", jws.Text("EC")), jws.Member("crv", jws.Text(crv)),

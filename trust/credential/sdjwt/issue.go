@@ -15,27 +15,27 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// Contents is what Issue signs, in our own profile.
+// Contents describes a credential to issue.
 type Contents struct {
-	Province  trust.Province   // whose trust list holds the anchor
-	Anchor    string           // the id, in that list, of the anchor under which the credential is issued
+	Province  trust.Province   // the province whose trust list contains the anchor
+	Anchor    string           // ID of the issuing anchor in that list
 	Type      string           // 证照类型代码
 	Authority string           // 颁发机构代码
-	Handle    [handleSize]byte // random; the status log knows the credential by it
+	Handle    [handleSize]byte // random; identifies the credential in the status log
 
 	Issued    trust.Time // required
 	NotBefore trust.Time // zero: valid from Issued on
 	Expires   trust.Time // the last second of validity; zero: 长期
 
-	Holder *HolderKey // nil: bound to nobody
+	Holder *HolderKey // nil for no holder binding
 	Chain  [][]byte   // certificates for x5c, DER, the signer's first; may be empty
 
 	Open   []strictjson.Member // always shown
 	Hidden []strictjson.Member // shown if the holder discloses them
 }
 
-// Issue signs a credential under our own profile (docs/formats/sdjwt.md) and returns it with all its disclosures, as it goes
-// to the holder. Salts come from random. What Parse and Credential would refuse is refused.
+// Issue signs a credential in the Hutong profile (docs/formats/sdjwt.md) and returns it with all disclosures. It reads salts from
+// random. It fails if Parse or Credential would reject the result.
 func Issue(random io.Reader, c Contents, key *sm2sig.PrivateKey) ([]byte, error) {
 	id := key.Public().ID()
 	header := []strictjson.Member{jws.Member("alg", jws.Text("SM2")), jws.Member("typ", jws.Text(Format)), jws.Member("kid", jws.Text(id.String()))}
@@ -92,23 +92,22 @@ func (c *Contents) payload(random io.Reader) ([]strictjson.Member, [][]byte, err
 	for _, m := range c.Hidden {
 		var salt [16]byte
 		if _, err := io.ReadFull(random, salt[:]); err != nil {
-			return nil, nil, fmt.Errorf("drawing a salt: %w", err)
+			return nil, nil, fmt.Errorf("generating a salt: %w", err)
 		}
 		d := strictjson.Value{Kind: strictjson.Array, Items: []strictjson.Value{jws.Text(jws.Base64.EncodeToString(salt[:])), jws.Text(m.Name), m.Value}}
 		encoded := jws.Base64.AppendEncode(nil, d.AppendTo(nil))
 		disclosures = append(disclosures, encoded)
 		digests.Items = append(digests.Items, jws.Text(SM3.sum(encoded)))
 	}
-	// Sorted, so that their order tells nothing about which claim is which (RFC 9901 section 4.2.4.1).
+	// Sorting hides which digest belongs to which claim (RFC 9901 section 4.2.4.1).
 	sort.Slice(digests.Items, func(i, k int) bool { return digests.Items[i].Text < digests.Items[k].Text })
 	return append(payload, jws.Member(hashName, jws.Text(string(SM3))), jws.Member(digestsName, digests)), disclosures, nil
 }
 
-// ErrNoDisclosure is returned when a claim is to be shown that the credential has no disclosure for.
+// ErrNoDisclosure is returned by Present when the credential has no disclosure for a requested claim.
 var ErrNoDisclosure = errors.New("the credential has no disclosure of this name")
 
-// Present returns token with the disclosures of the named members only, and without key binding. Disclosures of lists' items
-// are left out.
+// Present returns token with only the disclosures of the named fields. It drops array item disclosures and any key binding.
 func Present(token []byte, names ...string) ([]byte, error) {
 	parts := bytes.Split(token, []byte{'~'})
 	if _, err := Parse(token); err != nil {
@@ -134,8 +133,7 @@ func Present(token []byte, names ...string) ([]byte, error) {
 	return out, nil
 }
 
-// Bind appends the holder's proof for one verifier to a presentation. The proof holds for what stands in presentation,
-// and for that alone.
+// Bind appends a holder's proof that is valid only for this presentation and verifier.
 func Bind(presentation []byte, audience, nonce string, now trust.Time, holder *sm2sig.PrivateKey) ([]byte, error) {
 	t, err := Parse(presentation)
 	if err != nil {
@@ -157,7 +155,7 @@ func Bind(presentation []byte, audience, nonce string, now trust.Time, holder *s
 	return append(bytes.Clone(presentation), proof...), nil
 }
 
-// certificates is x5c: standard base64, unlike all else in a JWT.
+// certificates encodes x5c, which uses standard base64 unlike the rest of a JWT.
 func certificates(chain [][]byte) strictjson.Value {
 	v := strictjson.Value{Kind: strictjson.Array}
 	for _, der := range chain {

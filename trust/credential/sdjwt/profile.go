@@ -11,34 +11,33 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// Format is what an anchor's formats[] names.
+// Format is the name of this format in an anchor's formats[].
 const Format = "dc+sd-jwt"
 
-// olderTyp is the typ of the drafts before the name changed. It is taken and reported.
+// olderTyp is the typ of earlier drafts. It is accepted and reported as a defect.
 const olderTyp = "vc+sd-jwt"
 
-// typePrefix stands before a 证照类型代码 in vct of our own profile.
+// typePrefix precedes the 证照类型代码 in the vct of the Hutong profile.
 const typePrefix = "urn:hutong:type:"
 
-// ownClaim holds what our own profile says beyond SD-JWT VC.
+// ownClaim is the claim that the Hutong profile adds to SD-JWT VC.
 const ownClaim = "hutong"
 
-// ownVersion is the one version of that claim.
+// ownVersion is the only supported version of ownClaim.
 const ownVersion = 1
 
 // handleSize is the length of the random status handle.
 const handleSize = 16
 
-// never lists the claims that may not be selectively disclosable (SD-JWT VC), ours among them.
+// notDisclosable lists the claims that must not be selectively disclosable: those of SD-JWT VC and ownClaim.
 var notDisclosable = []string{"iss", "nbf", "exp", "cnf", "vct", "vct#integrity", "status", ownClaim}
 
 // registered lists the claims that are not shown as a credential's content.
 var registered = map[string]bool{"iss": true, "iat": true, "nbf": true, "exp": true, "cnf": true, "vct": true,
 	"vct#integrity": true, "status": true, "sub": true, ownClaim: true}
 
-// Credential returns what the token says in the form that every format is read into. A token without our own claim is
-// a partner's: it names no province, anchor, authority or handle, and its vct is the credential type.
-// The error is a trust.Refusal (malformed).
+// Credential converts the token to the format-independent form. A token without the hutong claim comes from a partner. It has no
+// province, anchor, authority or handle, and its vct is the credential type. The error is a trust.Refusal.
 func (t *Token) Credential() (*credential.Credential, error) {
 	c := &credential.Credential{
 		Format: Format, Algorithm: t.Algorithm, Chain: t.Chain,
@@ -52,11 +51,11 @@ func (t *Token) Credential() (*credential.Credential, error) {
 	case olderTyp:
 		c.Defects = append(c.Defects, credential.Defect{Code: "older-typ", Detail: "typ is " + olderTyp + ", want " + Format})
 	default:
-		return nil, trust.Refuse(trust.Malformed, "typ is another one, want %s", Format)
+		return nil, trust.Refuse(trust.Malformed, "wrong typ, want %s", Format)
 	}
 	for _, name := range notDisclosable {
 		if t.selective[name] {
-			return nil, trust.Refuse(trust.Malformed, "%s came in a disclosure, where the issuer's own word is wanted", name)
+			return nil, trust.Refuse(trust.Malformed, "%s must not be in a disclosure", name)
 		}
 	}
 	if c.Type = stringField(&t.Claims, "vct"); !credential.IsVisibleASCII(c.Type, 256) {
@@ -86,7 +85,7 @@ func (t *Token) Credential() (*credential.Credential, error) {
 	return c, nil
 }
 
-// readStatusPlace reads {"status_list":{"idx":…,"uri":…}}. Nil: the status stands elsewhere, or nobody can tell where.
+// readStatusReference parses {"status_list":{"idx":…,"uri":…}}. It returns nil for other mechanisms and for malformed claims.
 func readStatusReference(status *strictjson.Value) *credential.StatusReference {
 	place, _ := status.Member("status_list")
 	if place == nil {
@@ -122,13 +121,13 @@ func (t *Token) readOwn(c *credential.Credential, own *strictjson.Value) error {
 		return trust.Refuse(trust.Malformed, "typ is %s, want %s", olderTyp, Format)
 	}
 	if own.Kind != strictjson.Object || len(own.Members) != 4 {
-		return trust.Refuse(trust.Malformed, "%s has not the four members version, anchor, authority and handle", ownClaim)
+		return trust.Refuse(trust.Malformed, "%s must have exactly the fields version, anchor, authority and handle", ownClaim)
 	}
 	if v, ok := own.Member("version"); !ok || v.Kind != strictjson.Number || v.Text != strconv.Itoa(ownVersion) {
 		return trust.Refuse(trust.Malformed, "the version in %s is not %d", ownClaim, ownVersion)
 	}
 	if c.Province = trust.Province(stringField(&t.Claims, "iss")); !c.Province.Valid() {
-		return trust.Refuse(trust.Malformed, "iss is no province code")
+		return trust.Refuse(trust.Malformed, "iss is not a province code")
 	}
 	var found bool
 	if c.Type, found = strings.CutPrefix(c.Type, typePrefix); !found || !credential.IsVisibleASCII(c.Type, 64) {
@@ -151,27 +150,26 @@ func (t *Token) readOwn(c *credential.Credential, own *strictjson.Value) error {
 	return t.readKeyID(c)
 }
 
-// readKeyID reads the kid of our own profile: the id of the signer's key, which narrows the search.
+// readKeyID parses the optional kid of the Hutong profile, which is the signer's key ID.
 func (t *Token) readKeyID(c *credential.Credential) error {
 	if t.KeyID == "" {
 		return nil
 	}
 	kid, err := hex.DecodeString(t.KeyID)
 	if err != nil || len(kid) != len(trust.KeyID{}) || strings.ToLower(t.KeyID) != t.KeyID {
-		return trust.Refuse(trust.Malformed, "kid is no key id (64 lower-case hexadecimal digits)")
+		return trust.Refuse(trust.Malformed, "kid is not a key ID (64 lower-case hexadecimal digits)")
 	}
 	c.KID, c.KIDRule = kid, credential.KIDKey
 	return nil
 }
 
-// What a credential may show: nested names repeat those above them, so without a bound a small token could fill memory.
+// Limits on displayed claims. Each path repeats the names of its parents, so a small token could otherwise exhaust memory.
 const (
 	maxFace = 1024
 	maxPath = 512
 )
 
-// appendFace appends a claim and all that is inside it, named by path: address.city, nationalities[0]. Ok is false where
-// that goes beyond the bounds.
+// appendFace flattens v into claims named by path, such as address.city or nationalities[0]. It reports false if a limit is exceeded.
 func appendFace(face []credential.Claim, name string, v *strictjson.Value) (longer []credential.Claim, ok bool) {
 	if len(face) == maxFace || len(name) > maxPath {
 		return face, false

@@ -10,32 +10,31 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// A Token is one SD-JWT as it was presented. It does not change after Parse.
+// A Token is a parsed SD-JWT presentation. It is immutable.
 type Token struct {
-	Typ       string   // the header's typ; "" where it has none
-	Algorithm string   // "SM2", "ES256" or "PS256", as the token claims it
-	KeyID     string   // the header's kid; "" where it has none
+	Typ       string   // the header's typ, or ""
+	Algorithm string   // the claimed algorithm: "SM2", "ES256" or "PS256"
+	KeyID     string   // the header's kid, or ""
 	Chain     [][]byte // x5c: certificates in DER, the signer's first; the signature covers them
 
-	// Message is what the issuer signed (header, a dot, payload, as carried), Signature the raw signature over it.
+	// Message is the signed text, header.payload. Signature is the issuer's raw signature over it.
 	Message, Signature []byte
 
 	Hash      HashName         // of the disclosures
-	Claims    strictjson.Value // what the issuer wrote and the holder showed, without _sd and _sd_alg
-	Disclosed int              // how many disclosures came
-	Withheld  int              // how many digests nothing was shown for: hidden claims and decoys
+	Claims    strictjson.Value // plain and disclosed claims, without _sd and _sd_alg
+	Disclosed int              // number of disclosures
+	Withheld  int              // number of digests without a disclosure: hidden claims and decoys
 
-	Holder  *HolderKey // from cnf; nil where the credential is bound to nobody
-	Binding *Binding   // the holder's proof; nil where none came
+	Holder  *HolderKey // from cnf; nil if absent
+	Binding *Binding   // the holder's proof; nil if absent
 
 	Digest trust.Digest // SM3 of the whole text
 
-	selective map[string]bool // names at the top level that came in disclosures
+	selective map[string]bool // top-level claims that came from disclosures
 }
 
-// Parse reads an SD-JWT, with or without key binding, in compact serialization (RFC 9901 section 4). Space around it
-// is not allowed. The error is a trust.Refusal (too-large or malformed) that repeats nothing of the token but names of header
-// parameters. Signatures are not verified. Parse keeps no part of token.
+// Parse parses a compact SD-JWT with optional key binding (RFC 9901 section 4). It rejects surrounding whitespace, does not verify
+// signatures and does not retain token. The error is a trust.Refusal (TooLarge or Malformed) that quotes only header parameter names.
 func Parse(token []byte) (*Token, error) {
 	if len(token) > MaxSize {
 		return nil, trust.Refuse(trust.TooLarge, "%d bytes, at most %d", len(token), MaxSize)
@@ -102,7 +101,7 @@ func readChain(header *strictjson.Value) ([][]byte, error) {
 		}
 		der, err := base64.StdEncoding.Strict().DecodeString(item.Text)
 		if err != nil || len(der) == 0 || base64.StdEncoding.EncodeToString(der) != item.Text {
-			return nil, trust.Refuse(trust.Malformed, "certificate %d of x5c is not base64 in its one form", i)
+			return nil, trust.Refuse(trust.Malformed, "certificate %d of x5c is not canonical base64", i)
 		}
 		chain[i] = der
 	}

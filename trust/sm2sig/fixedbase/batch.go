@@ -9,14 +9,11 @@ type Check struct {
 	Signature Signature
 }
 
-// batchSize is how many signatures share their inversions: with more of them an inversion costs less each, but the points
-// leave the processor's cache.
+// batchSize is the number of signatures that share inversions. A larger batch would amortize them better but overflow the CPU cache.
 const batchSize = 64
 
-// VerifyBatch answers for each check what Verify would, or Undecided, at about two thirds of the cost. Each outcome
-// rests on its own signature alone: no other can change it.
-//
-// outcomes must be as long as checks. It needs about half a megabyte, however many there are.
+// VerifyBatch sets each outcome to the result of Verify or to Undecided, at about two thirds of the cost. No signature can affect the
+// outcome of another. outcomes must be as long as checks. VerifyBatch needs about half a megabyte for any number of checks.
 func VerifyBatch(checks []Check, outcomes []Outcome) {
 	_ = outcomes[:len(checks)]
 	b := batches.Get().(*batch)
@@ -33,17 +30,17 @@ var batches = sync.Pool{New: func() any { return new(batch) }}
 // A batch adds up the points of each of its signatures as a tree of affine additions: at each level all pairs of all
 // signatures share one inversion.
 type batch struct {
-	points  []affine // of all terms, one after the other
+	points  []affine // the points of all terms, concatenated
 	terms   []term
-	dx      []element // of the level's pairs: the divisor of each
-	product []element // of the divisors before it
+	dx      []element // the divisor of each pair at the current level
+	product []element // prefix products of dx
 }
 
-// A term is the points of one signature that are still to be added up.
+// A term tracks the points of one signature that remain to be added.
 type term struct {
 	equation
-	first, count int  // where its points lie
-	undecided    bool // an addition did not apply; its points mean nothing any more
+	first, count int  // its range in batch.points
+	undecided    bool // the addition formula did not apply, so its points are meaningless
 }
 
 func (b *batch) verify(g *Table, checks []Check, outcomes []Outcome) {
@@ -82,8 +79,8 @@ func (b *batch) level() bool {
 			var dx element
 			sub(&dx, &points[1].x, &points[0].x)
 			if dx.isZero() {
-				// Equal or opposite points. One in place of the divisor keeps the product invertible, so that the other
-				// terms do not notice; this one's answer is given up.
+				// The points are equal or opposite. Mark this term undecided and use 1 as the divisor, so the product stays invertible and the other
+				// terms are unaffected.
 				t.undecided = true
 				dx = one
 			}
@@ -96,7 +93,7 @@ func (b *batch) level() bool {
 		return false
 	}
 	inv(&all, &all)
-	// Downwards, all is the inverse of the product of the divisors up to the pair at hand.
+	// In this backward loop, all is the inverse of the product of the divisors up to the current pair.
 	pair := len(b.dx)
 	for i := len(b.terms) - 1; i >= 0; i-- {
 		t := &b.terms[i]
@@ -115,7 +112,7 @@ func (b *batch) level() bool {
 	return true
 }
 
-// halve moves the sums, and the point without a partner, next to each other.
+// halve moves the sums and any unpaired point to the front.
 func (t *term) halve(points []affine) {
 	points = points[t.first : t.first+t.count]
 	t.count = (t.count + 1) / 2

@@ -1,11 +1,10 @@
 // Package fixedbase verifies SM2 signatures (GB/T 32918.2, clause 7) under keys that are known in advance.
 //
-// For such a key it holds a Table: multiples of the key's point, so that a verification needs additions only and no
-// doubling. That makes it about four times as fast as a general verification, for some hundred kilobytes a key.
+// A Table stores multiples of a key's point, so verification needs additions but no doublings. This is about four times as fast as
+// general verification and needs a few hundred kilobytes per key.
 //
-// It promises the right answer or none: where an addition formula does not apply, the outcome is Undecided and the
-// caller asks the general library. It handles public data only: nothing here runs in constant time, and no private key
-// or nonce may ever be given to it. It hashes nothing and keeps no state but its tables.
+// If an addition formula does not apply, the outcome is Undecided and the caller must use the general library. Nothing here runs in
+// constant time: never pass a private key or nonce. The package does not hash and has no state besides its tables.
 //
-// docs/known-keys.md says why each formula applies where it is used.
+// docs/known-keys.md explains why each formula applies.
 package fixedbase

@@ -5,9 +5,8 @@ import (
 	"math/bits"
 )
 
-// An element is an integer below p = 2^256 − 2^224 − 2^96 + 2^64 − 1 in Montgomery form: a·2^256 mod p, as four limbs of
-// 64 bits, the lowest first. Each limb may be any uint64; the whole is always below p, so that equal elements have equal
-// limbs. All functions here take and return such values, and their result may be one of their arguments.
+// An element is an integer below p = 2^256 − 2^224 − 2^96 + 2^64 − 1 in Montgomery form (a·2^256 mod p), as four little-endian 64-bit
+// limbs. It is always fully reduced, so equal elements have equal limbs. In all field operations, the result may alias an argument.
 type element [4]uint64
 
 // The limbs of p. The lowest is −1, so −1/p mod 2^64 = 1 and the factor of each step of a reduction is the limb itself.
@@ -68,18 +67,18 @@ func add(z, x, y *element) {
 	z[0], z[1], z[2], z[3] = reduceOnce(t0, t1, t2, t3, c)
 }
 
-// once returns t + c·2^256, which must be below 2p, less p where it is not below p.
+// reduceOnce returns t + c·2^256 mod p. The input must be below 2p.
 func reduceOnce(t0, t1, t2, t3, c uint64) (z0, z1, z2, z3 uint64) {
 	r0, b := bits.Sub64(t0, p0, 0)
 	r1, b := bits.Sub64(t1, p1, b)
 	r2, b := bits.Sub64(t2, p2, b)
 	r3, b := bits.Sub64(t3, p3, b)
-	_, b = bits.Sub64(c, 0, b) // b = 1: t was below p and stays
+	_, b = bits.Sub64(c, 0, b) // b = 1 if t is already below p
 	m := -b
 	return r0 ^ (r0^t0)&m, r1 ^ (r1^t1)&m, r2 ^ (r2^t2)&m, r3 ^ (r3^t3)&m
 }
 
-// sub sets z = x − y. A difference below zero is above −p: adding p once brings it back, and its carry is the borrow.
+// sub sets z = x − y. A negative difference is above −p, so adding p once reduces it. The carry cancels the borrow.
 func sub(z, x, y *element) {
 	t0, b := bits.Sub64(x[0], y[0], 0)
 	t1, b := bits.Sub64(x[1], y[1], b)

@@ -2,11 +2,10 @@ package fixedbase
 
 import "math/bits"
 
-// mul sets z = x·y/2^256 mod p: the product of eight limbs t0 to t7, then its reduction.
+// mul sets z = x·y/2^256 mod p. It computes the eight-limb product t0 to t7 and then reduces it.
 //
-// Each row adds x·y[i] < 2^320 to what stands, which is below 2^256 from its own limb on: the sum x·(y mod 2^(64·(i+1)))
-// is below 2^(320+64·i), so the row's highest limb takes the last carry without overflow. That is why the carries
-// dropped with _ are zero.
+// Row i adds x·y[i] < 2^320 to a partial sum that is below 2^256 from limb i on. The result x·(y mod 2^(64·(i+1))) is below
+// 2^(320+64·i), so the row's highest limb absorbs the last carry. The carries discarded with _ are therefore zero.
 func mul(z, x, y *element) {
 	x0, x1, x2, x3 := x[0], x[1], x[2], x[3]
 	var c uint64
@@ -218,7 +217,7 @@ func sqrTimes(z, x *element, n int) {
 // p − 2 = fffffffe ffffffff ffffffff ffffffff ffffffff 00000000 ffffffff fffffffd. An xN below is x^(2^N − 1).
 func inv(z, x *element) {
 	var x2, x4, x8, x16, x30, x31, x32, r, t element
-	grow := func(to, from *element, n int, by *element) { // n more bits, those of by
+	grow := func(to, from *element, n int, by *element) { // appends the n-bit exponent of by
 		sqrTimes(&t, from, n)
 		mul(to, &t, by)
 	}

@@ -22,13 +22,12 @@ func (p *affine) onCurve() bool {
 	return left == right
 }
 
-// An xyzz is a point as X, Y, ZZ and ZZZ: x = X/ZZ, y = Y/ZZZ, ZZ³ = ZZZ². ZZ and ZZZ are never zero: it is a finite
-// point always.
+// An xyzz is a finite point with x = X/ZZ, y = Y/ZZZ and ZZ³ = ZZZ². ZZ and ZZZ are never zero.
 type xyzz struct{ x, y, zz, zzz element }
 
 func (s *xyzz) set(p *affine) { *s = xyzz{p.x, p.y, one, one} }
 
-// double sets s = 2s (EFD dbl-2008-s-1 for a = −3). No point of the curve has y = 0, as n is odd: 2s is finite.
+// double sets s = 2s (EFD dbl-2008-s-1 for a = −3). The order n is odd, so no point has y = 0 and 2s is finite.
 func (s *xyzz) double() {
 	var u, v, w, m, q, t element
 	add(&u, &s.y, &s.y)
@@ -52,8 +51,8 @@ func (s *xyzz) double() {
 	mul(&s.zzz, &s.zzz, &w)
 }
 
-// add sets s = s + (x, y) (EFD madd-2008-s: 8 multiplications, 2 squarings). Where both have one x coordinate they are
-// equal or opposite and the formula does not apply: then it returns false, and s is as it was.
+// add sets s = s + (x, y) (EFD madd-2008-s: 8 multiplications, 2 squarings). The formula does not apply to points with the same x
+// coordinate. For those, add returns false and leaves s unchanged.
 func (s *xyzz) add(x, y *element) bool {
 	var h, r, hh, hhh, q, t element
 	mul(&h, x, &s.zz)
@@ -81,7 +80,7 @@ func (s *xyzz) add(x, y *element) bool {
 
 // toAffine sets dst[i] to from[i], with one inversion for all.
 func toAffine(dst []affine, from []xyzz) {
-	// Before the loop down, product is 1/(ZZZ of all); before[i] is the product of those before i.
+	// before[i] is the product of the ZZZ values before i. After the inversion, product is the inverse of the product of all of them.
 	before := make([]element, len(from))
 	product := one
 	for i := range from {

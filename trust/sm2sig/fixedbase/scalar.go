@@ -8,7 +8,7 @@ type scalar [4]uint64
 var (
 	order     = scalar{0x53bbf40939d54123, 0x7203df6b21c6052b, 0xffffffffffffffff, 0xfffffffeffffffff}
 	halfOrder = scalar{0xa9ddfa049ceaa091, 0xb901efb590e30295, 0xffffffffffffffff, 0x7fffffff7fffffff} // (n−1)/2
-	// primeLessOrder is p − n: only for c below it is c + n an x coordinate too.
+	// primeLessOrder is p − n. c + n is a possible x coordinate only if c is below it.
 	primeLessOrder = scalar{0xac440bf6c62abedc, 0x8dfc2093de39fad5, 0, 0}
 )
 
@@ -63,21 +63,20 @@ func subMod(x, y *scalar) (z scalar) {
 	return z
 }
 
-// The width of a window in bits. Below the least there would be more digits than maxDigits; above the greatest a table
-// would have over 30 MB.
+// Bounds on the window width in bits. A narrower window would exceed maxDigits, and a wider one would need a table of over 30 MB.
 const (
 	minWindow = 2
 	maxWindow = 15
 	maxDigits = 256 / minWindow
 )
 
-// digitCount is how many digits of w bits hold a scalar.
+// digitCount returns the number of w-bit digits in a scalar.
 func digitCount(w int) int { return (256 + w - 1) / w }
 
-// recode writes k as Σ d[i]·2^(w·i) mod n with digits between −2^(w−1) and 2^(w−1), into the first digitCount(w) of d.
+// recode writes k as Σ d[i]·2^(w·i) mod n into d[:digitCount(w)], with digits between −2^(w−1) and 2^(w−1).
 //
-// It recodes k or −k, whichever is at most (n−1)/2 < 2^255. A digit above 2^(w−1) becomes itself less 2^w and carries one
-// on. The last digit has at most w−1 bits of 255, so it is at most 2^(w−1) with the carry, and carries nothing.
+// It recodes k or −k, whichever is at most (n−1)/2 < 2^255. A digit above 2^(w−1) is reduced by 2^w and carries one. The last digit has
+// at most w−1 of the 255 bits, so it is at most 2^(w−1) after a carry and never carries itself.
 func recode(d *[maxDigits]int16, k *scalar, w int) {
 	v, sign := *k, int16(1)
 	if less((*[4]uint64)(&halfOrder), (*[4]uint64)(&v)) {

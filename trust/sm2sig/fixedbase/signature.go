@@ -3,11 +3,10 @@ package fixedbase
 // maxDERSize is the length of the longest signature in DER: both integers with a leading zero byte.
 const maxDERSize = 72
 
-// A Signature is what a signature says, both integers in [1, n−1]. The zero Signature is none and fits nothing.
+// A Signature is a parsed signature with r and s in [1, n−1]. The zero value never verifies.
 type Signature struct{ r, s scalar }
 
-// ParseDER reads a DER SEQUENCE of the INTEGERs r and s in its only encoding. It returns false for any other bytes, and
-// for integers outside [1, n−1].
+// ParseDER parses a canonical DER SEQUENCE of the INTEGERs r and s. It returns false for other input and for integers outside [1, n−1].
 func ParseDER(der []byte) (sig Signature, ok bool) {
 	if len(der) < 2 || len(der) > maxDERSize || der[0] != 0x30 || int(der[1]) != len(der)-2 {
 		return Signature{}, false
@@ -36,7 +35,7 @@ func integer(in []byte) (x scalar, rest []byte, ok bool) {
 	switch {
 	case value[0]&0x80 != 0: // negative
 		return x, nil, false
-	case value[0] == 0 && size > 1: // a leading zero stands only where the next bit is set
+	case value[0] == 0 && size > 1: // a leading zero is allowed only if the next bit is set
 		if value[1]&0x80 == 0 {
 			return x, nil, false
 		}

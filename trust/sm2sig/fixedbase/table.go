@@ -23,8 +23,8 @@ type Table struct {
 	points []affine
 }
 
-// NewTable computes the table of a public key with windows of that many bits, 2 to 15. It takes about 3 ms at KeyWindow
-// and needs Size bytes. A point that is not on the curve is refused.
+// NewTable computes the table of a public key for a window width of 2 to 15 bits. It takes about 3 ms at KeyWindow. It fails if the
+// point is not on the curve.
 func NewTable(point []byte, window int) (*Table, error) {
 	if window < minWindow || window > maxWindow {
 		return nil, fmt.Errorf("making a table of a key: windows of %d bits, want %d to %d", window, minWindow, maxWindow)
@@ -66,7 +66,7 @@ func newTable(p *affine, window int) *Table {
 		s.set(&bases[i])
 		row[0] = s
 		s.double()
-		// From j = 2 on the sum j·B is neither B nor −B: that would need n to divide j−1 or j+1, which are below it.
+		// For j ≥ 2, j·B ≠ ±B. Otherwise n would divide j−1 or j+1, which are both below n.
 		for j := 1; j < len(row); j++ {
 			row[j] = s
 			s.add(&bases[i].x, &bases[i].y)
@@ -76,7 +76,7 @@ func newTable(p *affine, window int) *Table {
 	return t
 }
 
-// take appends the points of t that make up k times its own: one for each digit that is not zero.
+// appendPoints appends the table entries whose sum is k·P, one for each non-zero digit.
 func (t *Table) appendPoints(points []affine, k *scalar) []affine {
 	var digits [maxDigits]int16
 	recode(&digits, k, t.window)
@@ -93,8 +93,8 @@ func (t *Table) appendPoints(points []affine, k *scalar) []affine {
 	return points
 }
 
-// Size returns the bytes that the table holds.
+// Size returns the size of the table in bytes.
 func (t *Table) Size() int64 { return TableSize(t.window) }
 
-// TableSize returns the bytes of a table with windows of that many bits.
+// TableSize returns the size in bytes of a table with the given window width.
 func TableSize(window int) int64 { return int64(digitCount(window)) << (window - 1) * PointSize }

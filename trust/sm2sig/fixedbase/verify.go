@@ -1,17 +1,17 @@
 package fixedbase
 
-// An Outcome is what a verification came to.
+// An Outcome is the result of a verification.
 type Outcome uint8
 
-// The outcomes.
+// Verification outcomes.
 const (
-	Undecided Outcome = iota // a formula did not apply; another way of verifying must decide
+	Undecided Outcome = iota // a formula did not apply; the caller must use the general library
 	Valid
 	Invalid
 )
 
-// Verify says whether sig is a signature of e = SM3(ZA ‖ M) under the key of t: whether t = r + s mod n is not zero and
-// r = e + x1 mod n for (x1, y1) = s·G + t·P.
+// Verify checks sig against e = SM3(ZA ‖ M) under the table's key P. The signature is valid if t = r + s mod n is not zero and r = e +
+// x1 mod n, where (x1, y1) = s·G + t·P.
 func (t *Table) Verify(e *[32]byte, sig *Signature) Outcome {
 	return t.verify(generatorTable(), e, sig)
 }
@@ -21,10 +21,9 @@ func (t *Table) verify(g *Table, e *[32]byte, sig *Signature) Outcome {
 	if !ok {
 		return Invalid
 	}
-	// All points are fetched before the first addition: the processor then waits for many of them at once, where they
-	// are in no cache, and not for one after the other.
-	var room [64]affine
-	points := t.appendPoints(g.appendPoints(room[:0], &sig.s), &c.t)
+	// Fetch all points before the first addition, so that the cache misses overlap.
+	var buf [64]affine
+	points := t.appendPoints(g.appendPoints(buf[:0], &sig.s), &c.t)
 	if len(points) == 0 {
 		return Undecided
 	}
@@ -41,11 +40,10 @@ func (t *Table) verify(g *Table, e *[32]byte, sig *Signature) Outcome {
 	return Invalid
 }
 
-// A claimed is what is left to check of a signature: that the x coordinate of s·G + t·P is x or, where that is below p,
-// x + n.
+// An equation is the remaining condition on a signature: the x coordinate of s·G + t·P must be x, or x + n if that is below p.
 type equation struct{ t, x scalar }
 
-// claim returns false for a signature that is none, or with r + s = n.
+// newEquation returns false if r or s is zero or r + s = n.
 func newEquation(e *[32]byte, sig *Signature) (c equation, ok bool) {
 	c.t = addMod(&sig.r, &sig.s)
 	digest := reduced(e[:])
@@ -53,7 +51,7 @@ func newEquation(e *[32]byte, sig *Signature) (c equation, ok bool) {
 	return c, !sig.r.isZero() && !sig.s.isZero() && !c.t.isZero()
 }
 
-// fits compares with the x coordinate X/ZZ, without dividing.
+// matches checks the x coordinate X/ZZ without dividing.
 func (c *equation) matches(x, zz *element) bool {
 	if equals(&c.x, x, zz) {
 		return true

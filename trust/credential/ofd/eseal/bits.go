@@ -6,7 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// maxDropped is how many zero bytes at the end of a BIT STRING can have been left out. By chance four are in one of 2³² values.
+// maxDropped limits how many trailing zero bytes a BIT STRING may omit. One random value in 2³² ends in four.
 const maxDropped = 4
 
 // bits reads a BIT STRING of whole bytes. It also accepts two non-standard forms that seal software writes:
@@ -62,7 +62,7 @@ func (f *findings) restore(bits []byte, size int) []byte {
 	return append(bits[:len(bits):len(bits)], make([]byte, missing)...)
 }
 
-// announced returns how many bytes the SEQUENCE at the start of der has by its own header, 0 where there is none.
+// declaredSize returns the total size that the SEQUENCE header at the start of der declares, or 0 if there is no such header.
 func declaredSize(der []byte) int {
 	if len(der) < 2 || der[0] != 0x30 {
 		return 0
@@ -71,7 +71,7 @@ func declaredSize(der []byte) int {
 		return 2 + int(der[1])
 	}
 	octets := int(der[1] - 0x80)
-	if octets > 3 || len(der) < 2+octets { // nothing longer is read
+	if octets > 3 || len(der) < 2+octets { // a longer length would exceed MaxSize
 		return 0
 	}
 	length := 0

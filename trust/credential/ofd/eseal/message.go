@@ -23,23 +23,23 @@ const (
 	maxSignedAttributes = 1 << 20 // bytes
 )
 
-// A Message is a GB/T 35275 signed message with one signer. Its fields are for reading only.
+// A Message is a GB/T 35275 signed message with one signer. Its fields are read-only.
 type Message struct {
-	Content      []byte   // what the message carries; nil: detached, the content is elsewhere
-	Certificates [][]byte // DER, in the order carried
-	Issuer       []byte   // DER of the name of the issuer of the signer's certificate
+	Content      []byte   // nil if the message is detached
+	Certificates [][]byte // DER, in their original order
+	Issuer       []byte   // issuer name of the signer's certificate, in DER
 	Serial       []byte   // content octets of its serial number
 	Time         trust.Time
 	Defects      []Defect
 
 	attributes  []byte // DER with the tag of a SET; nil: none
 	digest      []byte // messageDigest of the attributes
-	contentType string // of the attributes; "" where they have none
+	contentType string // from the attributes; "" if absent
 	algorithm   string
 	value       []byte
 }
 
-// ParseMessage reads a ContentInfo with SignedData, under the type of GB/T 35275 or of PKCS #7.
+// ParseMessage parses a ContentInfo with SignedData. It accepts the content types of GB/T 35275 and PKCS #7.
 func ParseMessage(der []byte) (*Message, error) {
 	r := open(der, MaxSize, "signed message")
 	return result(readMessage(r), r)
@@ -157,8 +157,8 @@ func (m *Message) readAttributes(r reader, raw []byte) {
 	}
 }
 
-// IsSigner reports whether c is the certificate that the message names as its signer's. Some makers write the issuer's name
-// anew, in another order or with other kinds of strings.
+// IsSigner reports whether the message names c as its signer. Some vendors re-encode the issuer name, so the order and the string types
+// may differ.
 func (m *Message) IsSigner(c *certs.Certificate) bool {
 	serial := c.SerialDER[2:]
 	own := m.Serial
@@ -168,13 +168,13 @@ func (m *Message) IsSigner(c *certs.Certificate) bool {
 	return bytes.Equal(own, serial) && (bytes.Equal(m.Issuer, c.RawIssuer) || certs.SameName(m.Issuer, c.RawIssuer))
 }
 
-// NamesExactly reports whether the message has the issuer's name and the serial number as the certificate has them.
+// NamesExactly reports whether the issuer name and serial number in the message match those of c byte for byte.
 func (m *Message) NamesExactly(c *certs.Certificate) bool {
 	return bytes.Equal(m.Issuer, c.RawIssuer) && bytes.Equal(m.Serial, c.SerialDER[2:])
 }
 
-// CheckContent returns nil if the message signs data: it carries data, or the SM3 of data (one government authority
-// does), or it is detached; and the messageDigest of its attributes fits. Else ErrContent.
+// CheckContent returns ErrContent unless the message is about data. The message must be detached, contain data, or contain the SM3 of
+// data, as one government authority's messages do. If it has attributes, their messageDigest must match.
 func (m *Message) CheckContent(data []byte) error {
 	sum := sm3.Sum(data)
 	if m.Content != nil && !bytes.Equal(m.Content, data) && !bytes.Equal(m.Content, sum[:]) {
@@ -193,8 +193,8 @@ func (m *Message) CheckContent(data []byte) error {
 	return nil
 }
 
-// signedBytes is what the signer signed: the attributes as encoded, else the content, else data. It says something about
-// data only where CheckContent has passed for data.
+// signedBytes returns the signed bytes: the attributes if present, otherwise the content, otherwise data. The signature only vouches
+// for data if CheckContent accepts data.
 func (m *Message) signedBytes(data []byte) signedBytes {
 	b := signedBytes{message: data, algorithm: m.algorithm, value: m.value}
 	switch {

@@ -13,13 +13,13 @@ import (
 	"github.com/hutong-project/hutong/trust/charset"
 )
 
-// A MalformedError says what in a structure is not as its standard has it.
+// A MalformedError names the part of a structure that violates its standard.
 type MalformedError struct{ What string }
 
-// Error returns what was being read.
+// Error implements error.
 func (e *MalformedError) Error() string { return "malformed " + e.What }
 
-// ErrTooLarge is returned when a limit of this package is passed.
+// ErrTooLarge is returned when the input exceeds a limit of this package.
 var ErrTooLarge = errors.New("too large")
 
 func tag(n uint8) asn1.Tag { return asn1.Tag(n).ContextSpecific().Constructed() }

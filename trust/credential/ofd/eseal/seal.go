@@ -18,7 +18,7 @@ const (
 	V5 = 5 // GM/T 0031-2025
 )
 
-// A Seal is one electronic seal (电子印章). Its fields are for reading only; slices point into Raw.
+// A Seal is an electronic seal (电子印章). Its fields are read-only, and its slices point into Raw.
 type Seal struct {
 	Version int    // V1, V4 or V5
 	Raw     []byte // the whole DER
@@ -26,23 +26,22 @@ type Seal struct {
 	HeaderVersion int
 	Vendor        string // Vid of the header
 	ID            string // esID
-	Type          int    // 1: of an organization, 2: of a person; makers also write 3
+	Type          int    // 1: organization, 2: person; some vendors write 3
 	Name          string
 
-	// Signers are the certificates that may sign with the seal, as DER; or SignerDigests are their digests. In V1
-	// there are only certificates.
+	// Signers lists the DER certificates that may use the seal. From V4 on, a seal may list SignerDigests instead.
 	Signers       [][]byte
 	SignerDigests []SignerDigest
 
-	Created, From, Until trust.Time // From and Until are the first and last second of the validity
+	Created, From, Until trust.Time // the validity includes both From and Until
 
 	PictureType   string
 	Picture       []byte
 	Width, Height int // millimetres
 	Extensions    []Extension
 
-	Maker     []byte // DER of the certificate of the authority that made the seal (制章人)
-	TimeStamp []byte // V5: as carried, not verified; nil where absent
+	Maker     []byte // DER certificate of the seal maker (制章人)
+	TimeStamp []byte // V5 only; not verified; nil if absent
 	Defects   []Defect
 
 	signed signedBytes
@@ -50,12 +49,12 @@ type Seal struct {
 
 // A SignerDigest names a signer's certificate.
 type SignerDigest struct {
-	Algorithm string // as carried: "SM3", or an object identifier
+	Algorithm string // as encoded: "SM3" or an OID
 	Value     []byte
 }
 
-// ParseSeal reads a seal. Its form is told by the number of its elements (two: V1; four or five: V4 or V5, as the
-// header says). The error is a *MalformedError or wraps ErrTooLarge.
+// ParseSeal parses a seal. A seal of two elements is V1. With four or five elements, the header selects V4 or V5. The error is a
+// *MalformedError or wraps ErrTooLarge.
 func ParseSeal(data []byte) (*Seal, error) {
 	r := open(data, MaxSealSize, "seal")
 	s := &Seal{Raw: data}
@@ -157,8 +156,8 @@ func (s *Seal) readMaker(r *reader, info []byte) {
 	s.signed.value = r.signatureValue("maker's signature")
 }
 
-// Allows reports whether the certificate with this DER stands in the seal's list of signers. Known is false where the
-// list names only digests under algorithms other than SM3.
+// Allows reports whether the seal lists the DER certificate as a signer. known is false if nothing matches and the list contains a
+// digest with an algorithm other than SM3.
 func (s *Seal) Allows(certificate []byte) (allowed, known bool) {
 	known = true
 	for _, signer := range s.Signers {

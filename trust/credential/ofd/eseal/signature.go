@@ -8,22 +8,22 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Signature is a signature made with a seal (电子签章数据, SES_Signature). Its fields are for reading only.
+// A Signature is a signature made with a seal (电子签章数据, SES_Signature). Its fields are read-only.
 type Signature struct {
-	Version    int // that of its form: V1, or the seal's
+	Version    int // V1, V4 or V5
 	Seal       *Seal
-	Time       trust.Time // timeInfo, which the signer asserts; zero: a time stamp without a readable moment
-	DataHash   []byte     // SM3 of the signed file, as the signer states it
+	Time       trust.Time // timeInfo, as claimed by the signer; zero if it is an unreadable time stamp
+	DataHash   []byte     // SM3 of the signed file, as claimed by the signer
 	Property   string     // propertyInfo: the path of the signed file
 	Signer     []byte     // DER of the signer's certificate
-	TimeStamp  []byte     // as carried; see ParseTimeStamp; nil where absent
+	TimeStamp  []byte     // unparsed (see ParseTimeStamp); nil if absent
 	Extensions []Extension
-	Defects    []Defect // the seal's own are not among them
+	Defects    []Defect // excluding the seal's defects
 
 	signed signedBytes
 }
 
-// Value returns the signature value as carried, over which a time stamp is made. It must not be changed.
+// Value returns the encoded signature value, which is the input of a time stamp. The caller must not modify it.
 func (g *Signature) Value() []byte { return g.signed.value }
 
 // readSignature reads a SES_Signature of two (V1), four or five (V4, V5) elements.

@@ -11,13 +11,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// textTime matches the forms of a moment that signatures have: digits of a GeneralizedTime or UTCTime, or date and time with
-// separators; a fraction, which is dropped; a zone or none.
+// textTime matches the digits of a GeneralizedTime or UTCTime, with optional separators, fraction and zone.
 var textTime = regexp.MustCompile(`^(\d{4}|\d{2})[-/.]?(\d{2})[-/.]?(\d{2})[ T]?(\d{2}):?(\d{2}):?(\d{2})(?:[.,]\d{1,9})?(Z|[+-]\d{2}:?\d{2})?$`)
 
-// ParseTimeText reads a moment in one of the forms that signatures have in their XML or inside v1 structures:
-// 20200723130907.763Z, 20221031141634, 2020-07-16 16:04:27, 2020-01-25T07:31:56.377. Without a zone it is read as
-// UTC+8, and zoned is false. A year of two digits is one of 1950 to 2049.
+// ParseTimeText parses the time formats found in Signature.xml and in v1 structures, such as 20200723130907.763Z, 20221031141634,
+// 2020-07-16 16:04:27 and 2020-01-25T07:31:56.377. It drops fractions. A time without a zone is read as UTC+8, and zoned is false.
+// Two-digit years are 1950 to 2049.
 func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
 	m := textTime.FindStringSubmatch(strings.TrimSpace(s))
 	if m == nil {

@@ -11,17 +11,16 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// A TimeStamp is a time-stamp token (RFC 3161; GM/T 0033 with SM3 and SM2): somebody else's word that a value existed.
+// A TimeStamp is a time-stamp token (RFC 3161; GM/T 0033 with SM3 and SM2), in which a third party attests that a value existed.
 type TimeStamp struct {
 	Time trust.Time // genTime
 
-	imprint []byte // SM3 of what was stamped
+	imprint []byte // SM3 of the stamped value
 	token   *Message
 }
 
-// ParseTimeStamp reads a token, or the response of a time-stamping authority around it. It is strict where a reader of
-// vendors' forms is not: genTime is in UTC, the imprint is an SM3, and the attributes that the signer signs say that it
-// is a time stamp, so that no other signed message passes for one.
+// ParseTimeStamp parses a token or a TimeStampResp that contains one. It is strict: genTime must have a zone and the imprint must be an
+// SM3 digest. The signed content type must be TSTInfo, so that no other signed message can pass as a time stamp.
 func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 	s, imprint, r := readToken(der)
 	switch m := s.token; {
@@ -74,14 +73,13 @@ func readToken(der []byte) (s *TimeStamp, imprint, rest reader) {
 	return s, imprint, r
 }
 
-// Of reports whether the stamp is one of value.
+// Covers reports whether the stamp was made over value.
 func (s *TimeStamp) Covers(value []byte) bool {
 	sum := sm3.Sum(value)
 	return bytes.Equal(s.imprint, sum[:])
 }
 
-// Signer returns which of the certificates is the one that the token names as its signer's, nil for none. What the token
-// itself carries plays no part.
+// Signer returns the given certificate that the token names as its signer, or nil. It ignores certificates embedded in the token.
 func (s *TimeStamp) Signer(among []*certs.Certificate) *certs.Certificate {
 	at := slices.IndexFunc(among, s.token.IsSigner)
 	if at < 0 {
@@ -90,8 +88,8 @@ func (s *TimeStamp) Signer(among []*certs.Certificate) *certs.Certificate {
 	return among[at]
 }
 
-// Verify returns nil if the token is signed with the key of authority. Whether its certificate allows that, the caller has
-// checked. The errors are ErrSignature and ErrAlgorithm.
+// Verify checks the token's signature under the key of authority. The caller must check that the certificate allows time stamping. The
+// errors are ErrSignature and ErrAlgorithm.
 func (s *TimeStamp) Verify(authority *certs.Certificate) error {
 	b := s.token.signedBytes(s.token.Content)
 	return b.verify(authority)

@@ -7,15 +7,15 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// A Value is what a SignedValue file holds; exactly one field is set.
+// A Value is the content of a SignedValue file. Exactly one field is set.
 type Value struct {
 	Sealed  *Signature
 	Message *Message
 	Bare    []byte // SEQUENCE{r, s} or r ‖ s, without a certificate
 }
 
-// ParseValue reads a SignedValue file, whose form is told by its first inner element: an object identifier (GB/T 35275),
-// an integer (a bare SM2 signature), or a SEQUENCE (a signature with a seal).
+// ParseValue parses a SignedValue file. The first inner element determines the form: an OID (GB/T 35275), an INTEGER (a bare SM2
+// signature) or a SEQUENCE (a signature with a seal).
 func ParseValue(data []byte) (*Value, error) {
 	r := open(data, MaxSize, "signed value")
 	v := new(Value)
@@ -37,21 +37,20 @@ func ParseValue(data []byte) (*Value, error) {
 	return result(v, r)
 }
 
-// Verify returns nil if the value is signed with the key of signer; data is the signed file, which a sealed signature
-// holds only by its digest. The errors are ErrSignature and ErrAlgorithm.
+// Verify checks the signature under the key of signer. data is the signed file. A sealed signature contains only its digest, which the
+// caller must compare. The errors are ErrSignature and ErrAlgorithm.
 func (v *Value) Verify(signer *certs.Certificate, data []byte) error {
 	b := v.signedBytes(data)
 	return b.verify(signer)
 }
 
-// Admits is Verify without the signature itself, for who has verified that: nil, or ErrAlgorithm.
+// CheckAlgorithm is Verify for callers that have already verified the signature value. It returns nil or ErrAlgorithm.
 func (v *Value) CheckAlgorithm(signer *certs.Certificate, data []byte) error {
 	b := v.signedBytes(data)
 	return b.checkAlgorithm(signer)
 }
 
-// Signed returns the exact bytes that were signed and the signature as r ‖ s, which is nil where the value is no SM2
-// signature.
+// Signed returns the exact signed bytes and the signature as r ‖ s. rs is nil if the value is not an SM2 signature.
 func (v *Value) Signed(data []byte) (message, rs []byte) {
 	b := v.signedBytes(data)
 	return b.message, b.raw()
@@ -67,7 +66,7 @@ func (v *Value) signedBytes(data []byte) signedBytes {
 	return signedBytes{message: data, value: v.Bare}
 }
 
-// Defects returns how the value departs from the standards, those of the embedded seal aside.
+// Defects returns the value's defects, excluding those of the embedded seal.
 func (v *Value) Defects() []Defect {
 	switch {
 	case v.Sealed != nil:

@@ -7,33 +7,31 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// signedBytes is one signature: the message as received, and the value over it.
+// signedBytes is a message as received, with its signature.
 type signedBytes struct {
 	message   []byte
-	algorithm string // object identifier as carried; "" where the form has none
+	algorithm string // OID; "" if the form has none
 	value     []byte // DER SEQUENCE{r, s}, or raw r ‖ s
 }
 
 // The errors of Value.Verify, Seal.VerifyMaker and Message.CheckContent.
 var (
-	// ErrSignature is returned when the value is no signature of the message under the certificate's key.
+	// ErrSignature is returned when the signature does not verify under the certificate's key.
 	ErrSignature = errors.New("signature does not verify")
-	// ErrAlgorithm is returned when the structure names an algorithm other than SM2-with-SM3, or the certificate's key
-	// is not an SM2 key: nothing is known then about the signature.
+	// ErrAlgorithm is returned when the algorithm is not SM2-with-SM3 or the key is not an SM2 key. The signature is then unchecked.
 	ErrAlgorithm = errors.New("algorithm is not SM2 with SM3")
-	// ErrContent is returned when a signed message holds or names other content than the file that it should sign.
-	ErrContent = errors.New("signed content is another one")
+	// ErrContent is returned when the content or digest in a signed message does not match the file.
+	ErrContent = errors.New("signed content does not match")
 )
 
-// algorithms lists the names under which SM2-with-SM3 occurs. The key decides how to verify; the name only has to agree.
+// algorithms lists the OIDs in use for SM2-with-SM3. The key determines how to verify, and the OID must agree with it.
 var algorithms = map[string]bool{
 	"1.2.156.10197.1.501": true, "1.2.156.10197.1.301.1": true, "1.2.156.10197.1.301": true, typo501: true,
 }
 
-// typo501 stands in signatures of one library's older versions.
+// typo501 is a mistyped OID that older versions of one library write.
 const typo501 = "1.2.156.10197.501"
 
-// defects says how the value departs from the standards.
 func (b *signedBytes) defects() []Defect {
 	var found []Defect
 	switch _, form := sm2sig.Normalize(b.value); form {
@@ -48,13 +46,13 @@ func (b *signedBytes) defects() []Defect {
 	return found
 }
 
-// raw returns the value as r ‖ s, or nil where it is no SM2 signature value at all.
+// raw returns the value as r ‖ s, or nil if it is not an SM2 signature.
 func (b *signedBytes) raw() []byte {
 	rs, _ := sm2sig.Normalize(b.value)
 	return rs
 }
 
-// admits returns nil if the structure names SM2-with-SM3, or nothing, and c has a key for that.
+// checkAlgorithm checks that c has an SM2 key and that the algorithm, if named, is SM2-with-SM3.
 func (b *signedBytes) checkAlgorithm(c *certs.Certificate) error {
 	if b.algorithm != "" && !algorithms[b.algorithm] {
 		return ErrAlgorithm
@@ -65,7 +63,6 @@ func (b *signedBytes) checkAlgorithm(c *certs.Certificate) error {
 	return nil
 }
 
-// verify returns nil if the value is a signature of the message under c's key.
 func (b *signedBytes) verify(c *certs.Certificate) error {
 	if err := b.checkAlgorithm(c); err != nil {
 		return err
@@ -79,5 +76,5 @@ func (b *signedBytes) verify(c *certs.Certificate) error {
 // VerifyMaker returns nil if the seal was signed with the key of maker. The errors are ErrSignature and ErrAlgorithm.
 func (s *Seal) VerifyMaker(maker *certs.Certificate) error { return s.signed.verify(maker) }
 
-// MakerDefects returns how the maker's signature departs from the standards.
+// MakerDefects returns the defects of the maker's signature.
 func (s *Seal) MakerDefects() []Defect { return s.signed.defects() }

@@ -21,7 +21,7 @@ type File struct {
 	Data []byte
 }
 
-// Files is a package before it is packed.
+// Files is an uncompressed package.
 type Files []File
 
 // Names of files in the package that Document returns.
@@ -30,8 +30,8 @@ const (
 	ListFile = "Doc_0/Signs/Signatures.xml" // the signature list
 )
 
-// Document returns a small unsigned package: the entry file with the given metadata (name, value, name, value …), a
-// document, a page and a resource.
+// Document returns a small unsigned package with an entry file, a document, a page and a resource. metadata alternates names and
+// values.
 func Document(metadata ...string) Files {
 	var custom strings.Builder
 	for i := 0; i+1 < len(metadata); i += 2 {
@@ -100,7 +100,7 @@ func (s SignedInfo) XML(files Files) []byte {
 	return b.Bytes()
 }
 
-// With returns the package with one file's bytes replaced, or appended where there is none of that name.
+// With returns a copy of the package with the named file replaced or added.
 func (f Files) With(name string, data []byte) Files {
 	f = append(Files(nil), f...)
 	for i := range f {

@@ -1,5 +1,5 @@
-// Package ofdtest makes OFD files with seals, for tests and measurements: a certificate authority, seals of every version,
-// signatures of every form, and packages, each with the defects that are asked for.
+// Package ofdtest builds sealed OFD files for tests and benchmarks. It extends package ofdbuild with a test CA, all seal versions and
+// signature forms, time stamps, and deliberate defects.
 package ofdtest
 
 import (
@@ -10,15 +10,15 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// The times of an Authority's certificates and seals.
+// Times used for an Authority's certificates and seals.
 const (
 	Begin  = trust.Time(1704038400) // 2024-01-01 in China
 	End    = trust.Time(1893427200) // 2030-01-01
-	Signed = trust.Time(1735660800) // 2025-01-01, when signatures are made unless a test says otherwise
+	Signed = trust.Time(1735660800) // 2025-01-01, the default signing time
 	Now    = trust.Time(1767196800) // 2026-01-01
 )
 
-// T is who is told when something cannot be made: a testing.TB, as a rule. Fatal does not return.
+// T receives errors. It is usually a testing.TB. Fatal must not return.
 type T interface {
 	Helper()
 	Fatal(args ...any)
@@ -30,10 +30,10 @@ type Holder struct {
 	Key         *sm2sig.PrivateKey
 }
 
-// An Authority is a CA with a signer and a maker of seals under it.
+// An Authority is a CA together with a signer and a seal maker that it certified.
 type Authority struct{ CA, Signer, Maker Holder }
 
-// NewAuthority makes new keys and certificates. code stands in the signer's certificate as its organization code.
+// NewAuthority generates keys and certificates. code is the organization code in the signer's certificate.
 func NewAuthority(t T, code string) *Authority {
 	t.Helper()
 	a := new(Authority)
@@ -43,7 +43,7 @@ func NewAuthority(t T, code string) *Authority {
 	return a
 }
 
-// Root makes a CA of its own.
+// Root creates a self-signed CA.
 func Root(t T, name string) Holder {
 	t.Helper()
 	key := newKey(t)
@@ -51,13 +51,13 @@ func Root(t T, name string) Holder {
 	return holder(t, der, err, key)
 }
 
-// Issue makes a certificate under the CA.
+// Issue creates a key and a certificate signed by the CA.
 func (a *Authority) Issue(t T, template certs.Template) Holder {
 	t.Helper()
 	return a.CA.Issue(t, template)
 }
 
-// Issue makes a certificate under h.
+// Issue creates a key and a certificate signed by h.
 func (h Holder) Issue(t T, template certs.Template) Holder {
 	t.Helper()
 	key := newKey(t)

@@ -12,14 +12,14 @@ import (
 	"github.com/hutong-project/hutong/trust/der"
 )
 
-// Bits is how a maker's software writes values of whole bytes into BIT STRINGs.
+// Bits selects how byte strings are encoded as BIT STRINGs.
 type Bits int
 
-// The habits.
+// BIT STRING encodings seen in practice.
 const (
-	BitsWhole   Bits = iota // as the standard has it: no unused bits
-	BitsTrimmed             // as OpenSSL does unless it is told otherwise: zeros at the end are not part of the value
-	BitsCounted             // as one old maker does: the number of bytes where that of the unused bits belongs
+	BitsWhole   Bits = iota // standard: no unused bits
+	BitsTrimmed             // OpenSSL's default: trailing zeros are dropped
+	BitsCounted             // one old vendor: the byte count replaces the number of unused bits
 )
 
 func (h Bits) encode(value []byte) []byte {
@@ -43,7 +43,7 @@ func (h Bits) timeStamp(token []byte) []byte {
 	return der.If(token != nil, der.Tagged(0, h.encode(token)))
 }
 
-// ZipWithChecksums packs the files as makers do who take zlib's data without their header, and leave the checksum behind them.
+// ZipWithChecksums is like Zip, but leaves the zlib checksum after each entry's deflated data, as some vendors do.
 func (f Files) ZipWithChecksums(t T) []byte {
 	t.Helper()
 	var b bytes.Buffer

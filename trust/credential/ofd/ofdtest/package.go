@@ -15,22 +15,22 @@ type File = ofdbuild.File
 // Files is ofdbuild.Files with methods that report errors to a test.
 type Files ofdbuild.Files
 
-// Document returns a small unsigned package: the entry file with the given metadata (name, value, name, value …), a
-// document, a page and a resource.
+// Document returns a small unsigned package with an entry file, a document, a page and a resource. metadata alternates names and
+// values.
 func Document(metadata ...string) Files { return Files(ofdbuild.Document(metadata...)) }
 
-// A Signing says how a package is to be signed.
+// A Signing describes how to sign a package.
 type Signing struct {
 	Value       Value
-	CheckMethod string                    // "": the object identifier of SM3
-	DateTime    string                    // "": that of Value.Time, in China
-	Cover       func(name string) bool    // nil: all but the list of signatures
-	Reference   func(name string) string  // how a path is written; nil: with a leading slash
-	XML         func(xml []byte) []byte   // the last word on Signature.xml, before it is signed
-	ValueBytes  func(value []byte) []byte // the last word on the SignedValue
-	SealFile    func(seal []byte) []byte  // the Seal.esl to write; nil: none
+	CheckMethod string                    // default: the OID of SM3
+	DateTime    string                    // default: Value.Time in UTC
+	Cover       func(name string) bool    // selects the files to reference; default: all but the signature list
+	Reference   func(name string) string  // formats a path; default: adds a leading slash
+	XML         func(xml []byte) []byte   // modifies Signature.xml before it is signed
+	ValueBytes  func(value []byte) []byte // modifies the SignedValue
+	SealFile    func(seal []byte) []byte  // returns the content of Seal.esl; nil omits the file
 	Relative    string                    // id of the signature that this one builds on
-	Extra       []string                  // more references, to paths that do not exist
+	Extra       []string                  // additional references to nonexistent paths
 }
 
 // Sign appends a signature to the package.
@@ -64,7 +64,7 @@ func (f Files) Sign(t T, s Signing) Files {
 	return append(Files(files), File{Name: dir + "Signature.xml", Data: xml}, File{Name: dir + "SignedValue.dat", Data: value})
 }
 
-// With returns the package with one file's bytes replaced, or appended where there is none of that name.
+// With returns a copy of the package with the named file replaced or added.
 func (f Files) With(name string, data []byte) Files { return Files(ofdbuild.Files(f).With(name, data)) }
 
 // Without returns the package without one file.

@@ -7,20 +7,20 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 )
 
-// A Habit is a way in which the software of some makers writes what strict readers refuse, or read otherwise.
+// A Quirk is a vendor's deviation from the standards that strict parsers reject or misread.
 type Quirk struct {
-	Name     string // of its row in docs/conformance.md
-	Reported string // the defect by which an answer names it
+	Name     string // its row in docs/conformance.md
+	Reported string // the defect that a verdict reports
 	document func(t T, a *Authority, files Files) []byte
 }
 
-// Document returns a credential with this metadata as such software writes it, sealed by the authority.
+// Document returns a credential with the given metadata that has the quirk and is sealed by a.
 func (h *Quirk) Document(t T, a *Authority, metadata ...string) []byte {
 	t.Helper()
 	return h.document(t, a, Document(metadata...))
 }
 
-// Habits are all that the reader knows and reports.
+// Quirks lists the deviations that package ofd tolerates and reports.
 var Quirks = []Quirk{
 	{"zero bits left out", "bits-trimmed", sealedBy(func(s *Seal, v *Value) {
 		s.Bits, v.Bits, s.ZeroEnd, v.ZeroEnd = BitsTrimmed, BitsTrimmed, true, true
@@ -30,7 +30,7 @@ var Quirks = []Quirk{
 	{"algorithm without its arc", "algorithm-typo", sealedBy(func(_ *Seal, v *Value) { v.Algorithm = stdasn1.ObjectIdentifier{1, 2, 156, 10197, 501} })},
 	{"time as text", "time-as-text", sealedBy(func(s *Seal, v *Value) { s.Version, v.Form, v.TimeText = 1, V1, "2025-01-01T00:00:00.377" })},
 	{"seal older than its maker", "seal: dated before its maker's certificate begins", sealedBy(func(s *Seal, _ *Value) { s.Created = Begin - 3*day })},
-	{"checksum behind the data", "zip-checksum", func(t T, a *Authority, f Files) []byte { return f.Sign(t, a.signing(t, nil)).ZipWithChecksums(t) }},
+	{"checksum after the data", "zip-checksum", func(t T, a *Authority, f Files) []byte { return f.Sign(t, a.signing(t, nil)).ZipWithChecksums(t) }},
 	{"signed again with messages", "signed-again", func(t T, a *Authority, f Files) []byte {
 		return signedTwice(t, f, Signing{Value: Value{Form: Message, Signer: a.Signer, Attributes: true}}).Zip(t)
 	}},
@@ -42,7 +42,7 @@ var Quirks = []Quirk{
 
 const day = 24 * 3600
 
-// signing is how the authority seals a document in the form of GB/T 38540; change has the last word on seal and signature.
+// signing returns a GB/T 38540 signing by a. If change is not nil, it adjusts the seal and the signature first.
 func (a *Authority) signing(t T, change func(*Seal, *Value)) Signing {
 	s, v := Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}, Value{Form: V4, Signer: a.Signer}
 	if change != nil {
@@ -62,7 +62,7 @@ const (
 	annotationList = "Doc_0/Annots/Annotations.xml"
 )
 
-// annotated returns the package with a document that names a list of annotations, which is not there yet.
+// annotated makes the document refer to an annotation list that does not exist yet.
 func (f Files) annotated() Files {
 	named := []byte(`<ofd:Annotations>Annots/Annotations.xml</ofd:Annotations></ofd:Document>`)
 	return f.With(documentFile, bytes.Replace(f.Data(documentFile), []byte("</ofd:Document>"), named, 1))
@@ -70,14 +70,14 @@ func (f Files) annotated() Files {
 
 const annotation = `<ofd:PageAnnot xmlns:ofd="http://www.ofdspec.org/2016"><ofd:Annot ID="9" Type="Watermark"/></ofd:PageAnnot>`
 
-// withAnnotations adds what the list of annotations is to hold.
+// withAnnotations adds the annotation list and one annotation.
 func (f Files) withAnnotations() Files {
 	return f.With(annotationFile, []byte(annotation)).With(annotationList,
 		[]byte(`<ofd:Annotations xmlns:ofd="http://www.ofdspec.org/2016"><ofd:Page PageID="1"><ofd:FileLoc>Page_0/Annotation.xml</ofd:FileLoc></ofd:Page></ofd:Annotations>`))
 }
 
-// signedTwice signs as a province's app does: first what makes up the pages, without OFD.xml and the list of annotations, and then
-// everything, the first signature and the list of signatures with it.
+// signedTwice imitates one province's app. The first signature covers the pages, but not OFD.xml or the annotation list. The second
+// covers everything, including the first signature and the signature list.
 func signedTwice(t T, f Files, s Signing) Files {
 	t.Helper()
 	s.Cover = func(name string) bool { return name != "OFD.xml" && name != ofdbuild.ListFile }
@@ -86,8 +86,8 @@ func signedTwice(t T, f Files, s Signing) Files {
 	return f.Sign(t, s)
 }
 
-// Watermarked signs a document, adds a watermark and signs all of it again. The first signature leaves out the file that names the
-// annotations, as it has to.
+// Watermarked signs a document, adds a watermark and signs everything again. The first signature omits Document.xml, because the
+// watermark changes that file.
 func Watermarked(t T, f Files, first, again Signing) Files {
 	t.Helper()
 	first.Cover = func(name string) bool { return name != documentFile && name != ofdbuild.ListFile }

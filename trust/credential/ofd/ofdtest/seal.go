@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/der"
 )
 
-// A Seal says how a seal is to be. The zero Seal but for Version, Maker and Signers is a good one.
+// A Seal describes a seal to build. Setting only Version, Maker and Signers gives a valid seal.
 type Seal struct {
 	Version int // 1, 4 or 5
 	Maker   Holder
@@ -19,12 +19,12 @@ type Seal struct {
 	Created, From, Until trust.Time // zero: Begin, Begin, End
 	Raw                  bool       // maker's signature as r ‖ s
 	Bits                 Bits
-	ZeroEnd              bool   // the maker signs until the signature ends in a zero byte
-	TimeStamp            []byte // v5: into the fifth element
+	ZeroEnd              bool   // retry until the signature ends in a zero byte
+	TimeStamp            []byte // the fifth element (v5)
 	Extensions           int
-	Critical             bool   // the extensions are
-	Info                 []byte // nil: a good eSealInfo
-	Forge                bool   // the maker's signature is over other bytes
+	Critical             bool   // mark the extensions critical
+	Info                 []byte // replaces eSealInfo if set
+	Forge                bool   // sign the wrong bytes
 }
 
 // Make returns the seal's DER.

@@ -20,7 +20,7 @@ const (
 	Bare    = "bare"
 )
 
-// A Value says how a signed value is to be.
+// A Value describes a signed value to build.
 type Value struct {
 	Form    string
 	Signer  Holder
@@ -28,16 +28,16 @@ type Value struct {
 	Time    trust.Time // zero: Signed
 	Raw     bool       // the signature as r ‖ s
 	Bits    Bits
-	ZeroEnd bool // the signer signs until the signature ends in a zero byte
+	ZeroEnd bool // retry until the signature ends in a zero byte
 
 	Property  string // propertyInfo
 	TimeText  string // v1: this text in place of a UTCTime
-	TimeStamp []byte // v4, v5: into the fifth element
-	Stamp     *Stamp // v4, v5: made over the signature value, in place of TimeStamp
-	DataHash  []byte // nil: the right one
+	TimeStamp []byte // the fifth element (v4, v5)
+	Stamp     *Stamp // replaces TimeStamp with a stamp over the signature value (v4, v5)
+	DataHash  []byte // default: the correct hash
 	Algorithm stdasn1.ObjectIdentifier
 
-	// Of a message.
+	// Options of the Message form.
 	Attributes, Attached, AttachedDigest, NoCertificate, Unsorted bool
 }
 

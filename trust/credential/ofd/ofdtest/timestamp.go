@@ -8,17 +8,17 @@ import (
 	"github.com/hutong-project/hutong/trust/der"
 )
 
-// A Stamp says how a time stamp is to be.
+// A Stamp describes a time stamp to build.
 type Stamp struct {
 	By          Holder
 	Time        trust.Time
-	Response    bool   // with a TimeStampResp around the token
+	Response    bool   // wrap the token in a TimeStampResp
 	Status      int    // of the response
-	Of          []byte // nil: the signature that it is made for
-	NoType      bool   // the signed attributes say that it is a plain message
+	Of          []byte // stamp these bytes instead of the signature
+	NoType      bool   // sign the content type of a plain message
 	AfterTime   []byte // DER that follows genTime
 	Local       bool   // genTime without a zone
-	OtherDigest bool   // messageDigest of something else
+	OtherDigest bool   // write a wrong messageDigest
 }
 
 // Make returns the time stamp over a signature value.

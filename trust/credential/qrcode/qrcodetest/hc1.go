@@ -15,11 +15,11 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// An HC1 is an EU certificate to be made. Any part may be wrong on purpose.
+// An HC1 describes an EU certificate to build. Fields may be deliberately invalid.
 type HC1 struct {
 	Issuer          string     // iss; "" leaves it out
 	Issued, Expires trust.Time // iat, exp
-	Health          any        // what stands under hcert's key 1
+	Health          any        // the value of key 1 in hcert
 	KID             []byte     // nil leaves it out
 	Unprotected     map[int64]any
 }

@@ -1,8 +1,6 @@
-// Package qrcodetest makes QR credentials for tests of other packages: EU certificates signed with any key, and
-// codes taken apart, changed and put together again.
+// Package qrcodetest builds and modifies QR credentials for tests and benchmarks. It can sign EU certificates with any key.
 //
-// It is written apart from package qrcode, with the standard library's zlib, so that tests compare two writers.
-// It is imported by tests and measurements only.
+// It deliberately shares no code with package qrcode, so that tests compare two independent encoders.
 package qrcodetest
 
 import (
@@ -52,7 +50,7 @@ func FromBase45(text string) ([]byte, error) {
 	return data, nil
 }
 
-// Pack returns the text of a COSE message behind a format's prefix, such as HC1, compressed as zlib likes best.
+// Pack compresses and encodes a COSE message as a QR text with the given format prefix, such as HC1.
 func Pack(format string, cose []byte) string {
 	var packed bytes.Buffer
 	w := zlib.NewWriter(&packed)
