@@ -13,8 +13,8 @@ func numbered(n int) (digest [32]byte) {
 	return digest
 }
 
-// TestChecks: what held is asked once, what did not is asked again, and keys and digests are told apart.
-func TestChecks(t *testing.T) {
+// The cache stores successes but not failures, separately for each key and digest.
+func TestSignatureCache(t *testing.T) {
 	maker, other := newRoot(t, caTemplate("Maker", -1)).Certificate, newRoot(t, caTemplate("Maker", -1)).Certificate
 	var k certs.SignatureCache
 	asked := 0
@@ -28,7 +28,7 @@ func TestChecks(t *testing.T) {
 		{numbered(1), maker, false, false, 1},
 		{numbered(1), maker, false, false, 2},
 		{numbered(1), maker, true, true, 3},
-		{numbered(1), maker, false, true, 3}, // known
+		{numbered(1), maker, false, true, 3}, // cached
 		{numbered(2), maker, false, false, 4},
 		{numbered(1), other, false, false, 5},
 	} {
@@ -42,8 +42,8 @@ func TestChecks(t *testing.T) {
 	}
 }
 
-// TestChecksAreBounded: the oldest go, and nothing else.
-func TestChecksAreBounded(t *testing.T) {
+// A full cache evicts only its oldest entries.
+func TestSignatureCacheIsBounded(t *testing.T) {
 	const limit, more = 2048, 5000
 	maker := newRoot(t, caTemplate("Maker", -1)).Certificate
 	var k certs.SignatureCache
@@ -59,9 +59,8 @@ func TestChecksAreBounded(t *testing.T) {
 	}
 }
 
-// TestPathWithChecks: a path that was found is found again, one that leads elsewhere is not, and a certificate that was good
-// under one CA does not become good under another of its name.
-func TestPathWithChecks(t *testing.T) {
+// The cache does not change which paths exist. A signature cached for one CA does not apply to another CA with the same name.
+func TestPathWithCache(t *testing.T) {
 	root, other := newRoot(t, caTemplate("Root", -1)), newRoot(t, caTemplate("Root", -1))
 	sub := root.issue(t, caTemplate("Sub", -1))
 	leaf := sub.issue(t, leafTemplate("Leaf"))

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 )
 
-// example returns the bytes that docs/formats/certificates.md has under a heading.
+// example returns the bytes of a named example in docs/formats/certificates.md.
 func example(t *testing.T, heading string) []byte {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/formats/certificates.md")
@@ -27,9 +27,9 @@ func example(t *testing.T, heading string) []byte {
 	return der
 }
 
-// TestNameOf: names are the same by what they say, under rules of our own, and the page's example says what it should.
+// Equivalent names have the same canonical form, and the documented example is correct.
 func TestNameOf(t *testing.T) {
-	if got, want := certs.NameOf(example(t, "name")), example(t, "says"); string(got) != string(want) {
+	if got, want := certs.NameOf(example(t, "name")), example(t, "canonical"); string(got) != string(want) {
 		t.Errorf("NameOf the page's example = %x, want %x", got, want)
 	}
 	attribute := func(last int, kind byte, value string) []byte {
@@ -66,7 +66,7 @@ func TestNameOf(t *testing.T) {
 	}
 }
 
-// FuzzNameOf: what a name says, says itself, and is no longer than a few times the name.
+// NameOf is idempotent and grows a name by a small factor at most.
 func FuzzNameOf(f *testing.F) {
 	f.Add(commonName("Example  CA"))
 	f.Add(sequence(element(0x31, sequence(oid(2, 5, 4, 3), element(30, []byte("\x8b\xa4"))))))

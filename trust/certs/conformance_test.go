@@ -44,7 +44,7 @@ func readCertificate(t *testing.T, dir, name string) *certs.Certificate {
 	return all[n-1]
 }
 
-// readJSON reads a file of expectations. A folder without it has nothing for the test.
+// readJSON reads a file of expected results. It skips the test if the file is missing.
 func readJSON(t *testing.T, path string, into any) {
 	t.Helper()
 	data, err := os.ReadFile(path)
@@ -102,12 +102,12 @@ func checkFields(t *testing.T, c *certs.Certificate, want expectation) {
 	if _, ok := c.Algorithm(); !ok {
 		t.Errorf("%s: no algorithm fits its key: %q", want.File, c.Defects)
 	}
-	if len(c.Defects) > 0 { // of genuine certificates: to be told, not to be refused for
+	if len(c.Defects) > 0 { // defects of real certificates are logged, not rejected
 		t.Logf("%s: Defects = %q", want.File, c.Defects)
 	}
 }
 
-// libraryName writes a name as Go's library does, which has other short names for some parts than this package.
+// libraryName formats a name like the standard library, which abbreviates some attributes differently.
 func libraryName(raw []byte) string {
 	var name pkix.RDNSequence
 	if _, err := asn1.Unmarshal(raw, &name); err != nil {
@@ -152,7 +152,7 @@ func TestConformanceProvincialChains(t *testing.T) {
 			t.Errorf("Path(%s) does not go from the certificate to the root", want.File)
 		}
 		if _, ok := certs.AllInForce(path, at); ok != (want.Result == "valid") {
-			t.Errorf("WindowsContain(%s, %s) = %v, want %s", want.File, want.VerifiedAt, ok, want.Result)
+			t.Errorf("AllInForce(%s, %s) = %v, want %s", want.File, want.VerifiedAt, ok, want.Result)
 		}
 		for j, other := range all {
 			if slices.Contains(path, other) || i == j {
@@ -165,7 +165,7 @@ func TestConformanceProvincialChains(t *testing.T) {
 	}
 }
 
-// readOthers reads every certificate of the folder, also those of which nothing is expected.
+// readOthers parses every certificate in the directory, including those without expected results.
 func readOthers(t *testing.T, dir string) {
 	t.Helper()
 	for _, pattern := range []string{"*.pem", "*.crt", "*.cer", "*.der"} {
@@ -237,13 +237,13 @@ func TestConformanceTestChain(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, ok := certs.AllInForce(path, at); len(path) > 0 && ok != (expected == "valid") {
-				t.Errorf("WindowsContain(%s, %s) = %v, want %s", want.File, moment, ok, expected)
+				t.Errorf("AllInForce(%s, %s) = %v, want %s", want.File, moment, ok, expected)
 			}
 		}
 	}
 }
 
-// The certificates of partners: every one is read, or says why not, and each names an algorithm or says why not.
+// Every partner certificate parses and has an algorithm, or gives a reason why not.
 func TestConformancePartnerCertificates(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(trusttest.Conformance(t), "dcc", "*", "*.json"))
 	if err != nil {

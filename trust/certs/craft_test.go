@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// A crafted is a certificate built by hand, to make what no library would.
+// A crafted is a hand-built certificate, which may be malformed.
 type crafted struct {
 	version      int    // 0 for v1; −1 leaves it out
 	serial       []byte // content of the INTEGER
@@ -25,7 +25,7 @@ type crafted struct {
 	extensions   []extension
 	afterTBS     []byte                  // inside tbsCertificate, at its end
 	afterOutside []byte                  // inside the certificate, after the signature
-	encode       func(der []byte) []byte // how the signature is carried; nil: in DER
+	encode       func(der []byte) []byte // encodes the signature; nil means DER
 }
 
 type extension struct {

@@ -13,8 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestConformanceCRLs reads every CRL of the folder, wherever it lies, and compares with the library how many entries it has and
-// whether the CA certificates of the folder made it. What is refused says why.
+// TestConformanceCRLs compares the entry count and signature check of every CRL with the library. Rejections must give a reason.
 func TestConformanceCRLs(t *testing.T) {
 	root := trusttest.Conformance(t)
 	var cas []*certs.Certificate
@@ -64,7 +63,7 @@ func compareCRL(t *testing.T, name string, data []byte, cas []*certs.Certificate
 	}
 	crl, err := certs.ParseCRL(der)
 	if err != nil {
-		if _, refused := trust.AsRefusal(err); !refused {
+		if _, rejected := trust.AsRefusal(err); !rejected {
 			t.Errorf("%s: ParseCRL = %v, want a refusal", name, err)
 		}
 		t.Logf("%s: %v", name, err)

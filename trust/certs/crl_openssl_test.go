@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 )
 
-// revokedIndex is the database of openssl's ca: a date and reason a line, and with it what the CRL must say.
+// revokedIndex is an "openssl ca" database with one revocation per line.
 const revokedIndex = "R\t360101000000Z\t260501000000Z\t05\tunknown\t/CN=a\n" +
 	"R\t360101000000Z\t260502000000Z,keyTime,20260401000000Z\tFFFF\tunknown\t/CN=b\n" +
 	"R\t360101000000Z\t260503000000Z,holdInstruction,holdInstructionNone\t7001\tunknown\t/CN=c\n" +
@@ -42,7 +42,7 @@ issuingDistributionPoint = critical,@users
 onlyuser = TRUE
 `
 
-// TestOpenSSLMakesCRLs: OpenSSL, which shares no code with us, makes CRLs of every algorithm; we read and verify them.
+// We parse and verify CRLs that OpenSSL creates with each algorithm.
 func TestOpenSSLMakesCRLs(t *testing.T) {
 	openssl, err := exec.LookPath("openssl")
 	if err != nil {
@@ -128,17 +128,16 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 					t.Errorf("signed without a user id: CheckSignatureFrom = %v, want ErrSignature and how the CA has to sign", err)
 				}
 			}
-			for section, refused := range map[string]string{"delta": "a delta CRL", "indirect": "an indirect CRL"} {
-				if _, err := makeCRL("-crlexts", section); err == nil || !strings.Contains(err.Error(), refused) {
-					t.Errorf("%s: ParseCRL = %v, want it refused as %q", section, err, refused)
+			for section, rejected := range map[string]string{"delta": "a delta CRL", "indirect": "an indirect CRL"} {
+				if _, err := makeCRL("-crlexts", section); err == nil || !strings.Contains(err.Error(), rejected) {
+					t.Errorf("%s: ParseCRL = %v, want it rejected as %q", section, err, rejected)
 				}
 			}
 		})
 	}
 }
 
-// TestOpenSSLTakesOurCRL: and the other way round.
-func TestOpenSSLTakesOurCRL(t *testing.T) {
+func TestOpenSSLAcceptsOurCRL(t *testing.T) {
 	openssl, err := exec.LookPath("openssl")
 	if err != nil {
 		t.Skip("no openssl on PATH; this test compares with it")

@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// A craftedCRL is a CRL built by hand, to make what no library would.
+// A craftedCRL is a hand-built CRL, which may be malformed.
 type craftedCRL struct {
 	version    []byte // whole element; nil leaves it out
 	algorithm  []byte
@@ -102,7 +102,7 @@ func TestParseCRL(t *testing.T) {
 		defects []string
 	}{
 		{"empty", func(*craftedCRL) {}, nil, "7", nil},
-		{"empty list written out", func(c *craftedCRL) { c.entries = [][]byte{} }, nil, "7", []string{"there and empty"}},
+		{"empty list written out", func(c *craftedCRL) { c.entries = [][]byte{} }, nil, "7", []string{"present but empty"}},
 		{"reasons and dates", func(c *craftedCRL) {
 			c.entries = [][]byte{
 				entryOf([]byte{5}, "260501000000Z"),
@@ -122,7 +122,7 @@ func TestParseCRL(t *testing.T) {
 			"7", []string{"2 entries: serial number is negative or zero"}},
 		{"a reason that is none", func(c *craftedCRL) {
 			c.entries = [][]byte{entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 7}))}
-		}, []certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")}}, "7", []string{"1 entries: reason is none of the standard's"}},
+		}, []certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")}}, "7", []string{"1 entries: unknown reason code"}},
 		{"removeFromCRL, a date to come", func(c *craftedCRL) {
 			c.entries = [][]byte{entryOf([]byte{5}, "260602000000Z", ext(21, false, []byte{10, 1, 8}))}
 		}, []certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-06-02"), Reason: certs.RemoveFromCRL}}, "7",
@@ -136,7 +136,7 @@ func TestParseCRL(t *testing.T) {
 		}, []certs.RevokedEntry{
 			{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01"), Reason: certs.KeyCompromise, Invalid: date("2026-04-01")},
 			{SerialDER: []byte{2, 1, 6}, Revoked: date("2026-05-01")},
-		}, "7", []string{"1 serial numbers stand twice"}},
+		}, "7", []string{"1 serial numbers appear twice"}},
 		{"no number, no key identifier", func(c *craftedCRL) { c.extensions = nil }, nil, "", []string{"no CRL number", "no authority key identifier"}},
 		{"version 1", func(c *craftedCRL) { c.version, c.extensions = nil, nil }, nil, "", []string{"version 1", "no CRL number", "no authority key identifier"}},
 		{"freshest CRL, and one that nobody knows", func(c *craftedCRL) {
@@ -178,7 +178,7 @@ func sameEntry(a, b certs.RevokedEntry) bool {
 	return bytes.Equal(a.SerialDER, b.SerialDER) && a.Revoked == b.Revoked && a.Reason == b.Reason && a.Invalid == b.Invalid
 }
 
-func TestParseCRLRefuses(t *testing.T) {
+func TestParseCRLRejects(t *testing.T) {
 	ca := testCA(t)
 	entry := entryOf([]byte{5}, "260501000000Z")
 	withExtension := func(e []byte) func(*craftedCRL) {
@@ -206,7 +206,7 @@ func TestParseCRLRefuses(t *testing.T) {
 		{"a part out of order", withExtension(ext(28, true, sequence([]byte{0x82, 1, 0xff}, []byte{0x81, 1, 0xff}))), "malformed issuingDistributionPoint"},
 		{"malformed part", withExtension(ext(28, true, []byte{5, 0})), "malformed issuingDistributionPoint"},
 		{"unknown critical extension", withExtension(ext(99, true, nil)), "critical extension 2.5.29.99 is not understood"},
-		{"number twice", withExtension(number7), "2.5.29.20 stands twice"},
+		{"number twice", withExtension(number7), "2.5.29.20 appears twice"},
 		{"negative number", func(c *craftedCRL) { c.extensions[1] = ext(20, false, element(2, []byte{0x80})) }, "malformed CRL number"},
 		{"number of 21 bytes", func(c *craftedCRL) {
 			c.extensions[1] = ext(20, false, element(2, append([]byte{1}, make([]byte, 20)...)))
@@ -214,13 +214,13 @@ func TestParseCRLRefuses(t *testing.T) {
 		{"an entry of another issuer", withEntry(entryOf([]byte{5}, "260501000000Z", ext(29, true, sequence()))), "certificateIssuer, which only an indirect CRL has"},
 		{"critical extension of an entry", withEntry(entry, entryOf([]byte{6}, "260501000000Z", ext(23, true, oid(1, 2)))), "entry 1: reading extension 2.5.29.23: critical extension"},
 		{"reason in words", withEntry(entryOf([]byte{5}, "260501000000Z", ext(21, false, element(12, []byte("hold"))))), "malformed reasonCode"},
-		{"reason twice", withEntry(entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 1}), ext(21, false, []byte{10, 1, 6}))), "stands twice"},
+		{"reason twice", withEntry(entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 1}), ext(21, false, []byte{10, 1, 6}))), "appears twice"},
 		{"malformed invalidity date", withEntry(entryOf([]byte{5}, "260501000000Z", ext(24, false, element(24, []byte("2026"))))), "malformed invalidityDate"},
 		{"1001 serial numbers twice", func(c *craftedCRL) {
 			for i := range 2002 {
 				c.entries = append(c.entries, entryOf([]byte{1, byte(i / 2 >> 8), byte(i / 2)}, "260501000000Z"))
 			}
-		}, "1001 serial numbers stand twice"},
+		}, "1001 serial numbers appear twice"},
 		{"a serial number of 65 bytes", withEntry(entryOf(bytes.Repeat([]byte{1}, 65), "260501000000Z")), "serial number of 65 bytes"},
 		{"an entry without date", withEntry(sequence(element(2, []byte{5}))), "entry 0: reading revocationDate"},
 		{"bytes after an entry's extensions", withEntry(sequence(element(2, []byte{5}), utcTime("260501000000Z"), sequence(), []byte{5, 0})), "entry 0: malformed extensions"},
@@ -235,7 +235,7 @@ func TestParseCRLRefuses(t *testing.T) {
 	}
 }
 
-// TestParseCRLPart: lists for a part of the certificates, as CAs write them that have many.
+// TestParseCRLPart covers the partitioned CRLs of large CAs.
 func TestParseCRLPart(t *testing.T) {
 	ca := testCA(t)
 	point := element(0xa0, element(0xa0, element(0x86, []byte("ldap://ca.example/cn=crl17"))))
@@ -259,7 +259,7 @@ func wantRefused(t *testing.T, name string, err error, code trust.RefusalCode, d
 	}
 }
 
-// TestCRLBytes: what is wrong with the bytes themselves.
+// TestCRLBytes covers damaged DER and PEM framing.
 func TestCRLBytes(t *testing.T) {
 	ca := testCA(t)
 	crafted := plainCRL(ca)
@@ -273,8 +273,8 @@ func TestCRLBytes(t *testing.T) {
 	}{
 		{"nothing", nil, trust.Malformed, "no SEQUENCE"},
 		{"text", []byte("hello"), trust.Malformed, "no SEQUENCE"},
-		{"cut off", whole[:len(whole)-1], trust.Malformed, "it is cut off"},
-		{"ten million entries announced", slices.Concat([]byte{0x30, 0x84, 0x17, 0xd7, 0x84, 0x00}, whole[4:]), trust.Malformed, "400000000 bytes are announced"},
+		{"cut off", whole[:len(whole)-1], trust.Malformed, "truncated"},
+		{"ten million entries announced", slices.Concat([]byte{0x30, 0x84, 0x17, 0xd7, 0x84, 0x00}, whole[4:]), trust.Malformed, "declares 400000000 bytes"},
 		{"indefinite length", slices.Concat([]byte{0x30, 0x80}, whole[4:], []byte{0, 0}), trust.Malformed, "no SEQUENCE of known length"},
 		{"a length of five bytes", slices.Concat([]byte{0x30, 0x85, 0, 0, 0, 0, 1}, whole), trust.Malformed, "no SEQUENCE of known length"},
 		{"a byte behind it", append(slices.Clone(whole), 0), trust.Malformed, "1 bytes after its end"},
@@ -301,7 +301,7 @@ func TestCRLBytes(t *testing.T) {
 	}{
 		{"whole", block, ""}, {"DER", whole, ""}, {"text around it", slices.Concat([]byte("Certificate Revocation List (CRL):\n"), block, []byte("end")), ""},
 		{"base64", []byte(base64.StdEncoding.EncodeToString(whole)), ""}, {"a mark of byte order", slices.Concat([]byte("\xef\xbb\xbf"), block), ""},
-		{"cut off", block[:len(block)-20], "not whole"}, {"cut off before another", slices.Concat(block[:len(block)-20], []byte("\n"), block), "not whole"},
+		{"cut off", block[:len(block)-20], "incomplete"}, {"cut off before another", slices.Concat(block[:len(block)-20], []byte("\n"), block), "incomplete"},
 		{"a certificate", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: whole}), "want X509 CRL"},
 		{"two", slices.Concat(block, block), "a second PEM block"},
 	} {
@@ -364,7 +364,7 @@ func manyEntries(n int) []certs.RevokedEntry {
 	return entries
 }
 
-// TestMadeCRL: 100,000 entries come back as they were written, here and in the other library.
+// A CRL with 100,000 entries round-trips through our parser and the library's.
 func TestMadeCRL(t *testing.T) {
 	ca := testCA(t)
 	want := manyEntries(100_000)
@@ -425,7 +425,7 @@ func BenchmarkParseCRL(b *testing.B) {
 	})
 }
 
-// FuzzParseCRL: whatever comes in, the reader ends, counts what it iterates over, and gives two readers one answer.
+// ParseCRL terminates, is deterministic, and reports a Len that matches Entries.
 func FuzzParseCRL(f *testing.F) {
 	ca := testCA(f)
 	crafted := plainCRL(ca)

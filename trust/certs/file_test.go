@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 )
 
-// TestParseFile: one certificate in each form in which CAs hand it out is the same certificate; what is none is named.
+// All file encodings give the same certificate, and other files get a specific error.
 func TestParseFile(t *testing.T) {
 	a := newRoot(t, caTemplate("A", -1))
 	block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Raw})

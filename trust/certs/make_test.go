@@ -139,7 +139,7 @@ func TestMadeCertificates(t *testing.T) {
 	}
 }
 
-func TestMakingRefuses(t *testing.T) {
+func TestMakingRejects(t *testing.T) {
 	root := newRoot(t, caTemplate("Test Root", 0))
 	leaf := root.issue(t, leafTemplate("Leaf"))
 	key := newKey(t)
@@ -206,8 +206,8 @@ func TestVerifySM2(t *testing.T) {
 	}
 }
 
-// OpenSSL, which shares no code with us, takes our chain.
-func TestOpenSSLTakesTheChain(t *testing.T) {
+// OpenSSL is an independent implementation.
+func TestOpenSSLAcceptsTheChain(t *testing.T) {
 	openssl, err := exec.LookPath("openssl")
 	if err != nil {
 		t.Skip("no openssl on PATH; this test compares with it")
@@ -223,7 +223,7 @@ func TestOpenSSLTakesTheChain(t *testing.T) {
 		}
 		return path
 	}
-	// The user id reaches the certificate named last only, so each link is checked by itself.
+	// OpenSSL applies the user ID only to the last certificate, so check each link separately.
 	verify := func(issuer, subject string) (string, error) {
 		out, err := exec.Command(openssl, "verify", "-x509_strict", "-partial_chain", "-vfyopt", "distid:1234567812345678",
 			"-attime", strconv.FormatInt(int64(begin.Add(day)), 10), "-CAfile", issuer, subject).CombinedOutput()

@@ -16,8 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// Whatever byte of a certificate is changed, it is no longer this certificate: it does not parse, or its signature
-// does not verify.
+// Changing any byte of a certificate breaks parsing or its signature.
 func TestEveryByteIsSignedOrRead(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	leaf := root.issue(t, leafTemplate("Leaf"))
@@ -46,7 +45,7 @@ func TestParseKeepsItsOwnBytes(t *testing.T) {
 	}
 }
 
-func TestParseRefuses(t *testing.T) {
+func TestParseRejects(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	key := newKey(t)
 	for name, change := range map[string]func(*crafted){
@@ -99,8 +98,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// Certificates that strict parsers refuse, or that depart from the standards, are read and say so; what was signed
-// still verifies.
+// Non-conforming certificates parse, report their defect and still verify.
 func TestParseTolerates(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	key := newKey(t)
@@ -167,7 +165,7 @@ func TestParseTolerates(t *testing.T) {
 		}, "signature is not in DER", nil, nil},
 		"key on no curve": {func(c *crafted) { c.spki = append(bytes.Clone(c.spki[:len(c.spki)-1]), c.spki[len(c.spki)-1]^1) },
 			"unusable public key", certs.ErrKeyAlgorithm, nil},
-		// Settings of the process let the library refuse these two; so nobody uses them.
+		// The library rejects these two under some process settings, so we always reject them.
 		"RSA with exponent 3":          {func(c *crafted) { c.spki = rsaSPKI(2048, 3) }, "unusable public key: RSA with exponent 3", certs.ErrKeyAlgorithm, nil},
 		"RSA with an odd size":         {func(c *crafted) { c.spki = rsaSPKI(2049, 65537) }, "odd number of bits", certs.ErrKeyAlgorithm, nil},
 		"RSA as large as the smallest": {func(c *crafted) { c.spki = rsaSPKI(2048, 65537) }, "", nil, nil},
@@ -204,7 +202,7 @@ func TestParseTolerates(t *testing.T) {
 	}
 }
 
-// rsaSPKI returns the SubjectPublicKeyInfo of an RSA key that nobody has.
+// rsaSPKI returns the SubjectPublicKeyInfo of a made-up RSA key.
 func rsaSPKI(bits, exponent int) []byte {
 	modulus := new(big.Int).SetBit(big.NewInt(1), bits-1, 1)
 	spki, err := x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: modulus, E: exponent})
@@ -248,7 +246,7 @@ func TestOrganizationCode(t *testing.T) {
 	}
 }
 
-func TestCheckSignatureFromAsksForACA(t *testing.T) {
+func TestCheckSignatureFromRequiresCA(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	for name, c := range map[string]struct {
 		extensions []extension
@@ -336,7 +334,7 @@ func TestParsePEM(t *testing.T) {
 	}
 }
 
-// TestParseLengths: forms of a length that DER does not have, and lengths that are not the certificate's.
+// TestParseLengths covers non-DER and incorrect lengths.
 func TestParseLengths(t *testing.T) {
 	good := newRoot(t, caTemplate("Root", -1)).Raw
 	content := good[4:] // a certificate has 256 bytes or more
@@ -388,14 +386,14 @@ func FuzzParsePEM(f *testing.F) {
 	})
 }
 
-// TestValidityForms: times are read by fixed rules, whatever the standard library's parser of dates takes.
+// Times are parsed by fixed rules that do not depend on package time.
 func TestValidityForms(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	key := newKey(t)
 	const utc, general = 23, 24
 	for _, c := range []struct {
 		tag        byte
-		text, want string // "": refused
+		text, want string // "" if rejected
 	}{
 		{utc, "260101000000Z", "2026-01-01T00:00:00Z"}, {utc, "500101000000Z", "1950-01-01T00:00:00Z"}, {utc, "491231235959Z", "2049-12-31T23:59:59Z"},
 		{utc, "2601010000Z", "2026-01-01T00:00:00Z"}, {utc, "260101080000+0800", "2026-01-01T00:00:00Z"}, {utc, "2512311600-0800", "2026-01-01T00:00:00Z"},

@@ -87,7 +87,7 @@ func TestVerifyES256(t *testing.T) {
 		t.Error("Verify takes another message or algorithm")
 	}
 
-	// ES256 is ECDSA with P-256 only: the same arithmetic on P-384 is refused.
+	// ES256 requires P-256, so P-384 is rejected.
 	p384 := ecKey(t, elliptic.P384())
 	wide := newPartner(t, "P-384", p384, nil, nil)
 	raw, der = sign(p384, 48)
@@ -184,8 +184,8 @@ func TestChainsOfPartners(t *testing.T) {
 	}
 }
 
-// What the certificate says it was signed with must fit the issuer's key: SM2 and ECDSA signatures have one form, and
-// an SM2 key is an elliptic curve key to a library that does not look at the curve.
+// The signature algorithm must match the issuer's key. SM2 and ECDSA signatures look alike, so a library that ignores the curve could
+// confuse them.
 func TestSignatureAlgorithmMustFitTheKey(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	for name, algorithm := range map[string][]byte{

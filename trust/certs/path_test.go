@@ -18,7 +18,7 @@ func list(authorities ...authority) (all []*certs.Certificate) {
 	return all
 }
 
-// pathTo asks a new pool, regardless of dates.
+// pathTo searches a new pool and ignores dates.
 func pathTo(leaf *certs.Certificate, others, roots []*certs.Certificate) ([]*certs.Certificate, error) {
 	return certs.NewPool(roots, others).Path(leaf, certs.PathOptions{}, budget.New(512*budget.Signature, nil))
 }
@@ -66,7 +66,7 @@ func TestPath(t *testing.T) {
 	}
 }
 
-// issueCAAnyway makes a CA certificate below a, whatever a's path length.
+// issueCAAnyway issues a CA certificate, ignoring a's path length.
 func (a authority) issueCAAnyway(t *testing.T, name string) authority {
 	t.Helper()
 	key := newKey(t)
@@ -76,7 +76,7 @@ func (a authority) issueCAAnyway(t *testing.T, name string) authority {
 	return authority{parse(t, tbs.sign(t, a.key)), key}
 }
 
-// issueAnyway makes an end entity below a, which may be no CA.
+// issueAnyway issues an end-entity certificate even if a is not a CA.
 func (a authority) issueAnyway(t *testing.T, name string) authority {
 	t.Helper()
 	key := newKey(t)
@@ -112,7 +112,7 @@ func TestPathThroughCrossCertificates(t *testing.T) {
 	}
 }
 
-// A hundred CAs that share a name hide no path, and cost no more than a signature each.
+// Path succeeds among a hundred CAs with the same name, at one signature check each at most.
 func TestPathAmongNamesakes(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	var namesakes []*certs.Certificate
@@ -154,7 +154,7 @@ func TestPathGivesUpOnTooManyCandidates(t *testing.T) {
 	tbs := craftedFrom(sample, key)
 	tbs.subject, tbs.extensions = sample.RawSubject, []extension{basicConstraintsCA}
 	var many []*certs.Certificate
-	for range 600 { // each with a key of its own that signed nothing here
+	for range 600 { // each has its own unrelated key
 		tbs.spki = newKey(t).Public().Bytes()
 		many = append(many, parse(t, tbs.sign(t, signer)))
 	}
@@ -164,7 +164,7 @@ func TestPathGivesUpOnTooManyCandidates(t *testing.T) {
 	}
 }
 
-func TestWindowsContain(t *testing.T) {
+func TestAllInForce(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	leaf := root.issue(t, leafTemplate("Leaf"))
 	path := list(leaf, root)
@@ -178,10 +178,10 @@ func TestWindowsContain(t *testing.T) {
 		{leaf.NotAfter + 1, leaf.Certificate},
 	} {
 		if bad, ok := certs.AllInForce(path, c.at); bad != c.bad || ok != (c.bad == nil) {
-			t.Errorf("WindowsContain at %v = %v, %v", c.at, bad, ok)
+			t.Errorf("AllInForce at %v = %v, %v", c.at, bad, ok)
 		}
 	}
 	if bad, ok := certs.AllInForce(path[1:], root.NotAfter+1); ok || bad != root.Certificate {
-		t.Error("WindowsContain takes an expired root")
+		t.Error("AllInForce takes an expired root")
 	}
 }

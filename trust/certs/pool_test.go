@@ -10,8 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 )
 
-// A CA that renewed its certificate signs as before: of its certificates the path has one that was in force at the moment
-// asked about, and only where none was there is no path.
+// A path uses the renewal of a CA that was in force at the given time. It fails only if there is none.
 func TestPathAtAMoment(t *testing.T) {
 	key, caKey := newKey(t), newKey(t)
 	from := func(template certs.Template, years ...int) certs.Template {
@@ -30,7 +29,7 @@ func TestPathAtAMoment(t *testing.T) {
 		{2, list(leaf, oldCA, oldRoot)},
 		{7, list(leaf, newCA, oldRoot)},
 		{11, list(leaf, newCA, newRoot)},
-		{13, nil}, // the leaf itself has ended
+		{13, nil}, // the leaf has expired
 	} {
 		got, err := pool.Path(leaf.Certificate, certs.PathOptions{At: begin.Add(time365(c.year))}, nil)
 		if !slices.Equal(got, c.want) || c.want == nil && !errors.Is(err, certs.ErrNotInForce) {
@@ -43,7 +42,7 @@ func TestPathAtAMoment(t *testing.T) {
 	}
 }
 
-// A path length counts the CAs below, one that is to issue included, and no certificate that a CA issued to itself.
+// Path lengths count the CAs below, including a leaf that acts as an issuer, but not self-issued certificates.
 func TestPathLength(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", 1))
 	sub := root.issue(t, caTemplate("Sub", 0))
@@ -59,7 +58,7 @@ func TestPathLength(t *testing.T) {
 		ask   certs.PathOptions
 		wants bool
 	}{
-		{"a CA below length 0", under.Certificate, certs.PathOptions{}, true}, // at the end of a path nothing stands below it
+		{"a CA below length 0", under.Certificate, certs.PathOptions{}, true}, // the leaf does not count
 		{"a CA below length 0, to issue", under.Certificate, certs.PathOptions{Issuer: true}, false},
 		{"an end entity below that", under.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{}, false},
 		{"an end entity, to issue", sub.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{Issuer: true}, true},
@@ -84,7 +83,7 @@ func TestPathLength(t *testing.T) {
 	}
 }
 
-// What one pool verified another one takes over: it then costs no signature, and settled it verifies nothing more.
+// Links added from another pool cost no signature checks, and a frozen pool verifies nothing.
 func TestLinks(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	sub := root.issue(t, caTemplate("Sub", -1))
@@ -117,7 +116,7 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// Whatever one list holds, the work is bounded: certificates of one name and one key are one issuer.
+// Many renewals form one issuer, so the work stays bounded.
 func TestManyRenewals(t *testing.T) {
 	key := newKey(t)
 	sample := rootWithKey(t, caTemplate("Same", -1), key)

@@ -37,7 +37,7 @@ func TestSignAndRead(t *testing.T) {
 	}
 }
 
-func TestReadRefuses(t *testing.T) {
+func TestReadRejects(t *testing.T) {
 	enc := func(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) }
 	good := enc(`{"alg":"ES256"}`) + "." + enc(`{}`) + "."
 	for name, token := range map[string]string{
@@ -46,7 +46,7 @@ func TestReadRefuses(t *testing.T) {
 		"b64": enc(`{"alg":"SM2","b64":false}`) + "." + enc(`{}`) + ".AA", "a payload that is a list": enc(`{"alg":"SM2"}`) + "." + enc(`[]`) + ".AA",
 	} {
 		_, err := jws.Read([]byte(token), 1000, "a token")
-		if _, refused := trust.AsRefusal(err); !refused {
+		if _, rejected := trust.AsRefusal(err); !rejected {
 			t.Errorf("%s: Read = %v, want a refusal", name, err)
 		}
 	}

@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// TestVerifyBatch mixes keys with and without tables, good and broken signatures, and batches of all sizes around the one
-// in which they are prepared.
+// TestVerifyBatch mixes keys with and without tables, valid and invalid signatures, and sizes around batchSize.
 func TestVerifyBatch(t *testing.T) {
 	private := []*PrivateKey{generate(t), generate(t), generate(t)}
 	tables := newTables(t, 2*TableSize)
@@ -49,7 +48,7 @@ func TestVerifyBatch(t *testing.T) {
 		good := bytes.Repeat([]byte{1}, n+1)
 		answers := make([]bool, n+1)
 		for i := range answers {
-			answers[i] = good[i] == 1 // what stood there must not matter
+			answers[i] = good[i] == 1 // the previous content must not matter
 		}
 		VerifyBatch(all[:n], answers)
 		for i, s := range all[:n] {
@@ -66,8 +65,7 @@ func TestVerifyBatch(t *testing.T) {
 	}
 }
 
-// TestProvokedInBatch: signatures of issuers who chose s and t = r + s so that points meet: s·G = ±t·P. Each comes out as it
-// would alone, and the good ones beside them stay good.
+// Signatures crafted so that s·G = ±t·P give the same result in a batch as alone, and do not affect their neighbours.
 func TestProvokedInBatch(t *testing.T) {
 	n := new(big.Int).SetBytes(unhex(t, order))
 	hostile, honest := fixedKey(t, sampleD), generate(t)
@@ -107,7 +105,7 @@ func TestProvokedInBatch(t *testing.T) {
 	}
 }
 
-// TestBatchAllocates nothing, however long it is.
+// VerifyBatch allocates only for hashing.
 func TestBatchAllocates(t *testing.T) {
 	k := generate(t)
 	tables := newTables(t, TableSize)
@@ -123,7 +121,7 @@ func TestBatchAllocates(t *testing.T) {
 		batch[i] = Signed{k.Public(), message, rs}
 	}
 	good := make([]bool, len(batch))
-	// The hash makes one allocation a signature at most; the scratch of a batch is kept for the next one.
+	// Hashing allocates at most once per signature. The batch buffers are reused.
 	if n := testing.AllocsPerRun(3, func() { VerifyBatch(batch, good) }); n > float64(len(batch))+100 {
 		t.Errorf("a batch of %d allocates %v times, want at most one a signature", len(batch), n)
 	}

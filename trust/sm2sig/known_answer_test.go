@@ -158,7 +158,7 @@ func TestConformanceSM2(t *testing.T) {
 		}
 		for _, v := range f.DigestVectors {
 			e := unhex(t, v.DigestHex)
-			// Here a hash is an SM3, by its type: no other algorithm's digest can be handed in.
+			// The digest type admits only SM3.
 			got := v.DigestAlgorithm == "SM3" && len(e) == trust.HashSize &&
 				verify(keys[v.Key], trust.Digest(e), unhex(t, v.SignatureDerHex))
 			if want := v.Expected == "valid"; got != want {

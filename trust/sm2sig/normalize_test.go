@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestCarried reads one signature in every form in which certificates and seals carry it.
-func TestCarried(t *testing.T) {
+// TestNormalize covers every signature form found in certificates and seals.
+func TestNormalize(t *testing.T) {
 	r, s := bytes.Repeat([]byte{0x91}, 32), append([]byte{0, 0}, bytes.Repeat([]byte{0x17}, 30)...)
 	raw := append(bytes.Clone(r), s...)
 	integers := func(all ...[]byte) []byte {
@@ -37,10 +37,10 @@ func TestCarried(t *testing.T) {
 	} {
 		got, form := Normalize(c.value)
 		if form != c.want || (form != FormNone) != bytes.Equal(got, raw) {
-			t.Errorf("Carried(%s) = %x, %v, want %v", c.name, got, form, c.want)
+			t.Errorf("Normalize(%s) = %x, %v, want %v", c.name, got, form, c.want)
 		}
 	}
-	// Every real signature in DER comes back as itself.
+	// Real DER signatures round-trip.
 	k := generate(t)
 	for range 50 {
 		der, err := k.Sign([]byte("message"))
@@ -49,18 +49,18 @@ func TestCarried(t *testing.T) {
 		}
 		rs, form := Normalize(der)
 		if form != FormDER || !k.Public().VerifyRaw([]byte("message"), rs) || !bytes.Equal(DER(rs), der) {
-			t.Fatalf("Carried(%x) = %x, %v", der, rs, form)
+			t.Fatalf("Normalize(%x) = %x, %v", der, rs, form)
 		}
 	}
 }
 
-func FuzzCarried(f *testing.F) {
+func FuzzNormalize(f *testing.F) {
 	f.Add([]byte{0x30, 6, 2, 1, 1, 2, 1, 2})
 	f.Add(make([]byte, RawSize))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		rs, form := Normalize(value)
 		if (form == FormNone) != (rs == nil) || rs != nil && len(rs) != RawSize {
-			t.Errorf("Carried(%x) = %x, %v", value, rs, form)
+			t.Errorf("Normalize(%x) = %x, %v", value, rs, form)
 		}
 	})
 }

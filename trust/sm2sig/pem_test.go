@@ -43,7 +43,7 @@ func TestPEMRoundTrip(t *testing.T) {
 	}
 }
 
-func TestDecryptPEMRefuses(t *testing.T) {
+func TestDecryptPEMRejects(t *testing.T) {
 	k := generate(t)
 	good, err := k.EncryptPEM(passphrase)
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-func TestParsePublicKeyRefuses(t *testing.T) {
+func TestParsePublicKeyRejects(t *testing.T) {
 	prefix := hex.EncodeToString([]byte(spkiPrefix))
 	good := prefix + "04" + sampleX + sampleY
 	const p = "fffffffeffffffffffffffffffffffffffffffff00000000ffffffffffffffff"
@@ -77,7 +77,7 @@ func TestPublicKeyForms(t *testing.T) {
 	}
 }
 
-func TestUnmarshalTextRefuses(t *testing.T) {
+func TestUnmarshalTextRejects(t *testing.T) {
 	good := base64.StdEncoding.EncodeToString(generate(t).Public().Bytes())
 	for _, c := range []struct{ name, text string }{
 		{"empty", ""},
@@ -137,7 +137,7 @@ func TestFromECDSA(t *testing.T) {
 	}
 }
 
-// pointAt makes keys that no parser would.
+// pointAt builds a key without validation.
 func pointAt(x, y *big.Int) *ecdsa.PublicKey {
 	//lint:ignore SA1019 broken keys can be made in no other way
 	return &ecdsa.PublicKey{Curve: sm2.P256(), X: x, Y: y}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestReferenceVerify: the library's own way and ours agree, on good signatures and on broken ones.
+// Verify agrees with the library on valid and invalid signatures.
 func TestReferenceVerify(t *testing.T) {
 	k, other := generate(t), generate(t).Public()
 	message := []byte("of some three hundred bytes")

@@ -18,7 +18,7 @@ func newTables(t testing.TB, budget int64) *Tables {
 	return tables
 }
 
-// build builds all that is to be built and returns how many there were.
+// build builds all pending tables and returns their number.
 func (t *Tables) build() (n int) {
 	for t.BuildNext() {
 		n++
@@ -46,7 +46,7 @@ func tabled(keys []*PublicKey) string {
 	return string(out)
 }
 
-// again is another PublicKey of the same key, as a later reading of its certificate makes it.
+// again returns a separately parsed copy of k.
 func again(t testing.TB, k *PublicKey) *PublicKey {
 	t.Helper()
 	other, err := ParsePublicKey(k.Bytes())
@@ -83,7 +83,7 @@ func TestAdopt(t *testing.T) {
 	}
 	kept := keys[1].known.Load().table.Load()
 
-	// The next list has the first key no more, the second as another value, and two new ones: there is room for all three.
+	// The next list drops the first key, has a copy of the second and adds two. All three fit.
 	renewed := again(t, keys[1])
 	tables.Adopt([]*PublicKey{renewed, keys[2], keys[3]})
 	if n := tables.build(); n != 2 || tabled(keys) != "-xxx" {
@@ -105,8 +105,8 @@ func TestAdopt(t *testing.T) {
 	}
 }
 
-// TestKeyGoesWhileBuilt: a key that goes, or a switch that is turned off, between the start and the end of building.
-func TestKeyGoesWhileBuilt(t *testing.T) {
+// A key may be removed, or tables disabled, while its table is being built.
+func TestKeyRemovedDuringBuild(t *testing.T) {
 	keys := publicKeys(t, 1)
 	for name, change := range map[string]func(*Tables){
 		"the key goes":   func(t *Tables) { t.Adopt(nil) },
@@ -161,7 +161,7 @@ func TestBudget(t *testing.T) {
 		t.Errorf("built %d tables, for %s, want 1, for x-xx--", n, tabled(keys))
 	}
 
-	// Keys in equal use do not drive each other out.
+	// Equally busy keys do not evict each other.
 	for range 10 * missThreshold {
 		use(1, keys...)
 		if n := tables.build(); n != 0 {
@@ -172,7 +172,7 @@ func TestBudget(t *testing.T) {
 		t.Errorf("Stats = %+v, want 3 tables and some missed", got)
 	}
 
-	// Less room drops the one not used for longest, more gives to all.
+	// A smaller budget evicts the least recently used table. A larger one gives every key a table.
 	use(1, keys[4], keys[2], keys[3])
 	tables.SetBudget(2 * TableSize)
 	if got := tabled(keys); got != "--xx--" {
@@ -196,9 +196,8 @@ func TestBudget(t *testing.T) {
 	}
 }
 
-// TestEvictedKeyCompetesAgain: a key that lost its table gets one again when it is used.
-// Who switches tables off and on again has them for the keys that come first.
-func TestBudgetComesBack(t *testing.T) {
+// After tables are disabled and enabled again, the first keys get them.
+func TestBudgetRestored(t *testing.T) {
 	keys := publicKeys(t, 12)
 	tables := newTables(t, 3*TableSize)
 	tables.Adopt(keys)
@@ -228,12 +227,12 @@ func TestEvictedKeyCompetesAgain(t *testing.T) {
 	}
 }
 
-// TestManyKeys: keys by the hundred thousand take no more than the budget in tables.
+// Tables for 100,000 keys stay within the budget.
 func TestManyKeys(t *testing.T) {
 	one := generate(t).Public()
 	many := make([]*PublicKey, 100_000)
 	for i := range many {
-		// Their ids differ, which is all that Adopt looks at; the point may be one.
+		// Adopt compares only IDs, so the keys can share a point.
 		k := &PublicKey{point: one.point, spki: one.spki, za: one.za}
 		k.id[0], k.id[1], k.id[2] = byte(i>>16), byte(i>>8), byte(i)
 		many[i] = k
@@ -248,7 +247,7 @@ func TestManyKeys(t *testing.T) {
 	}
 }
 
-// TestKeyOffTheCurve: no such key can be read, so none gets to a table; and one that was made some other way gets none.
+// A point off the curve does not parse, and gets no table even if constructed directly.
 func TestKeyOffTheCurve(t *testing.T) {
 	k := &PublicKey{point: generate(t).Public().point}
 	tables := newTables(t, TableSize)
@@ -263,10 +262,10 @@ func TestSelfTest(t *testing.T) {
 		t.Error(err)
 	}
 	other := generate(t).Public().Point()[1:]
-	refused := errors.New("refused")
+	rejected := errors.New("rejected")
 	for name, broken := range map[string]func(point []byte, window int) (*fixedbase.Table, error){
 		"tables of another key": func(_ []byte, w int) (*fixedbase.Table, error) { return fixedbase.NewTable(other, w) },
-		"no tables":             func([]byte, int) (*fixedbase.Table, error) { return nil, refused },
+		"no tables":             func([]byte, int) (*fixedbase.Table, error) { return nil, rejected },
 		"another key's only for keys that are no sample": func(p []byte, w int) (*fixedbase.Table, error) {
 			if bytes.Equal(p, fromHex(samplePoint)) {
 				return fixedbase.NewTable(p, w)
@@ -280,7 +279,7 @@ func TestSelfTest(t *testing.T) {
 	}
 }
 
-// TestTablesInTraffic switches off and on, adopts and drops while others verify: every answer is right.
+// Results stay correct while budgets and keys change concurrently.
 func TestTablesInTraffic(t *testing.T) {
 	private := []*PrivateKey{generate(t), generate(t), generate(t)}
 	tables := newTables(t, 2*TableSize)

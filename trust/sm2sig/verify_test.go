@@ -9,7 +9,7 @@ import (
 	"github.com/emmansun/gmsm/sm2"
 )
 
-func TestVerifyRefusesRaw(t *testing.T) {
+func TestVerifyRejectsRaw(t *testing.T) {
 	keys := bothWays(t, fixedKey(t, sampleD).Public())
 	minusOne := order[:62] + "22"
 	for _, c := range []struct{ name, rs string }{
@@ -33,7 +33,7 @@ func TestVerifyRefusesRaw(t *testing.T) {
 	}
 }
 
-func TestVerifyRefusesDER(t *testing.T) {
+func TestVerifyRejectsDER(t *testing.T) {
 	keys := bothWays(t, fixedKey(t, sampleD).Public())
 	for _, c := range []struct{ name, der string }{
 		{"raw", sampleR + sampleS},
@@ -83,7 +83,7 @@ func TestSignAndVerify(t *testing.T) {
 		if other.Public().Verify(message, der) || other.Public().VerifyRaw(message, rs) {
 			t.Errorf("signature of %d bytes verifies under another key", len(message))
 		}
-		// A signer that takes the message for a digest signs its first 32 bytes only.
+		// A signer that treats the message as a digest would sign only its first 32 bytes.
 		if longer := append(bytes.Clone(message), 'x'); k.Public().Verify(longer, der) || k.Public().VerifyRaw(longer, rs) {
 			t.Errorf("signature of %d bytes verifies for a longer message", len(message))
 		}
@@ -132,7 +132,7 @@ func TestEveryBit(t *testing.T) {
 	}
 }
 
-// TestLeadingZeros signs until an r and an s were short: both forms must keep them apart.
+// TestLeadingZeros signs until it has seen a short r and a short s, which both forms must handle.
 func TestLeadingZeros(t *testing.T) {
 	k := generate(t)
 	message := []byte("short integers")
@@ -155,8 +155,8 @@ func TestLeadingZeros(t *testing.T) {
 	}
 }
 
-// TestSameAnswerAsLibrary compares with the library's own way, which computes ZA by itself.
-func TestSameAnswerAsLibrary(t *testing.T) {
+// The library computes ZA independently.
+func TestAgreesWithLibrary(t *testing.T) {
 	for i := range 50 {
 		k := generate(t)
 		message := make([]byte, 1+i*7)
@@ -209,7 +209,7 @@ func FuzzVerify(f *testing.F) {
 	f.Add([]byte(sampleMessage), rs)
 	f.Add([]byte("another"), der)
 	f.Fuzz(func(t *testing.T, message, sig []byte) {
-		// Nobody can forge; what verifies is the one signature that exists, in its one form.
+		// Only the sample signature may verify, and only in its canonical form.
 		if k.Verify(message, sig) && !(string(message) == sampleMessage && bytes.Equal(sig, der)) {
 			t.Errorf("Verify(%q, %x) = true", message, sig)
 		}

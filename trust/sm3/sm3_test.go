@@ -50,7 +50,7 @@ func TestHMACJoinsParts(t *testing.T) {
 	}
 }
 
-// vector has the members of both files: one of sm3Hex and hmacHex is set.
+// vector has the fields of both files. Either sm3Hex or hmacHex is set.
 type vector struct {
 	KeyHex, InputHex, SM3Hex, HMACHex string
 	Line                              int

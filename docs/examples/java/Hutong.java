@@ -27,14 +27,14 @@ import java.util.Set;
 /**
  * An issuing authority and a verifier, written from docs/formats with Java's standard library and BouncyCastle.
  *
- * <p>The file authority.properties holds private keys in clear text. In earnest they are in a cryptographic module.
+ * <p>The file authority.properties holds private keys in clear text. In production, keep them in a cryptographic module.
  */
 final class Hutong {
     static final String USAGE = """
         Hutong request PROVINCE AUTHORITY ID NAME   makes keys in authority.properties; prints the request to be listed
         Hutong issue TYPE NAME=VALUE...             prints a credential, the text of a QR code, and then its handle
-        Hutong revoke NODE HANDLE                   states that a credential is revoked; the access token is in HUTONG_TOKEN
-        Hutong check NODE DIGEST                    checks the lists and heads that a node serves, from the digest of the national list on
+        Hutong revoke NODE HANDLE                   revokes a credential; the access token is in HUTONG_TOKEN
+        Hutong check NODE DIGEST                    checks the lists and heads that a node serves, starting from the digest of the national list
         """;
     static final String MEDIA = "application/vnd.hutong.";
     static final Path FILE = Path.of("authority.properties");
@@ -63,7 +63,7 @@ final class Hutong {
         own.putAll(Map.of("province", province, "authority", authority, "id", id, "batches", "0",
             "credentialKey", credentialKey.toString(16), "statusKey", statusKey.toString(16)));
         save(own);
-        // Codes and ids hold nothing that JSON would escape; the name is a text for people without quotes here.
+        // Codes and ids need no JSON escaping. This example assumes that the name contains no quotes.
         byte[] payload = """
             {"formatVersion":1,"province":"%s","authority":"%s","name":"%s","id":"%s","credentialKey":"%s","statusKey":"%s"}"""
             .formatted(province, authority, name, id, base64(Sm2.publicKey(credentialKey)), base64(Sm2.publicKey(statusKey)))
@@ -106,7 +106,7 @@ final class Hutong {
         send(node, own);
     }
 
-    /** Sends the batch without a receipt, if there is one. It stays on the disk until then, as only the same bytes may be sent again. */
+    /** Sends the pending batch, if any. It stays on disk until a receipt arrives, because a retry must send the same bytes. */
     static void send(String node, Properties own) throws IOException, InterruptedException {
         if (!own.containsKey("unconfirmed")) {
             return;
@@ -117,7 +117,7 @@ final class Hutong {
         own.remove("unconfirmed");
         own.setProperty("batches", receipt.get("number").toString());
         save(own);
-        System.out.printf("batch %s stands at position %s%n", receipt.get("number"), receipt.get("position"));
+        System.out.printf("batch %s is at position %s%n", receipt.get("number"), receipt.get("position"));
     }
 
     /** A COSE_Sign1 under SM2 with SM3, whose kind is signed as header and as external_aad. */
@@ -188,7 +188,7 @@ final class Hutong {
 
     static void inTime(Object what, Map<?, ?> statement) {
         if (Instant.parse((String) statement.get("nextUpdate")).isBefore(Instant.now())) {
-            throw new IllegalStateException(what + ": ended " + statement.get("nextUpdate"));
+            throw new IllegalStateException(what + ": expired " + statement.get("nextUpdate"));
         }
     }
 
@@ -227,7 +227,7 @@ final class Hutong {
         }
     }
 
-    /** What a signature of an envelope covers (DSSE's PAE). */
+    /** The bytes that an envelope signature covers (DSSE's PAE). */
     static byte[] signedText(String kind, byte[] payload) {
         return Bytes.join("DSSEv1 %d %s %d ".formatted(kind.length(), kind, payload.length).getBytes(StandardCharsets.US_ASCII), payload);
     }
@@ -248,7 +248,7 @@ final class Hutong {
         return Base64.getEncoder().encodeToString(data);
     }
 
-    /** Decodes base64 in its only encoding. */
+    /** Decodes base64 and requires the canonical encoding. */
     static byte[] unbase64(String text) {
         byte[] data = Base64.getDecoder().decode(text);
         if (!base64(data).equals(text)) {

@@ -3,7 +3,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Reads JSON as strictly as docs/formats/envelope.md asks: into Map, List, String, Long and Boolean. */
+/** Reads JSON as strictly as docs/formats/envelope.md requires: into Map, List, String, Long and Boolean. */
 final class Json {
     private final String text;
     private int at;
@@ -25,7 +25,7 @@ final class Json {
         return new IllegalArgumentException("JSON, character " + at + ": " + what);
     }
 
-    /** The next character that is no white space; a zero at the end. */
+    /** The next character that is not white space, or zero at the end. */
     private char next() {
         while (at < text.length() && " \t\r\n".indexOf(text.charAt(at)) >= 0) {
             at++;
@@ -71,7 +71,7 @@ final class Json {
                 String name = string();
                 need(':');
                 if (object.put(name, value(depth + 1)) != null) {
-                    throw fault(name + " stands twice");
+                    throw fault(name + " appears twice");
                 }
             }
             return object;
@@ -88,7 +88,7 @@ final class Json {
         }
         String digits = text.substring(start, at);
         if (!digits.matches("0|[1-9][0-9]{0,15}") || Long.parseLong(digits) >= 1L << 53) {
-            throw fault("no value that is allowed here");
+            throw fault("unexpected value");
         }
         return Long.parseLong(digits);
     }
@@ -115,6 +115,6 @@ final class Json {
                 all.append("\"\\/\b\f\n\r\t".charAt(which));
             }
         }
-        throw fault("a text that is cut off or not allowed");
+        throw fault("truncated or invalid string");
     }
 }

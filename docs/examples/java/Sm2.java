@@ -23,7 +23,7 @@ final class Sm2 {
 
     private static final X9ECParameters CURVE = GMNamedCurves.getByName("sm2p256v1");
     private static final ECDomainParameters DOMAIN = new ECDomainParameters(CURVE.getCurve(), CURVE.getG(), CURVE.getN(), CURVE.getH());
-    /** What stands before the point in the only SubjectPublicKeyInfo that Hutong reads. */
+    /** The bytes before the point in the canonical SubjectPublicKeyInfo. */
     private static final byte[] SPKI = HexFormat.of().parseHex("3059301306072a8648ce3d020106082a811ccf5501822d034200");
 
     private Sm2() {}

@@ -3,10 +3,10 @@
 
   hutong.py request PROVINCE AUTHORITY ID NAME   makes keys in authority.json; prints the request to be listed
   hutong.py issue TYPE NAME=VALUE...             prints a credential, the text of a QR code, and its handle
-  hutong.py revoke NODE HANDLE                   states that a credential is revoked; the access token is in HUTONG_TOKEN
-  hutong.py check NODE DIGEST                    checks the lists and heads that a node serves, from the digest of the national list on
+  hutong.py revoke NODE HANDLE                   revokes a credential; the access token is in HUTONG_TOKEN
+  hutong.py check NODE DIGEST                    checks the lists and heads that a node serves, starting from the digest of the national list
 
-The file authority.json holds private keys in clear text. In earnest they are in a cryptographic module.
+The file authority.json holds private keys in clear text. In production, keep them in a cryptographic module.
 """
 import base64
 import datetime
@@ -29,10 +29,10 @@ FILE = "authority.json"
 # Strict JSON, base64 and the envelope: docs/formats/envelope.md
 
 def parse(text):
-    """Reads JSON as strictly as envelope.md asks."""
+    """Reads JSON as strictly as envelope.md requires."""
     def members(pairs):
         if len({name for name, _ in pairs}) != len(pairs) or any(value is None for _, value in pairs):
-            raise ValueError("a name stands twice, or a value is null")
+            raise ValueError("a name appears twice, or a value is null")
         return dict(pairs)
 
     def whole(digits):
@@ -46,7 +46,7 @@ def parse(text):
 
 
 def unbase64(text):
-    """Decodes base64 in its only encoding."""
+    """Decodes base64 and requires the canonical encoding."""
     data = base64.b64decode(text, validate=True)
     if base64.b64encode(data).decode() != text:
         raise ValueError("base64 with unused bits set")
@@ -63,7 +63,7 @@ def to_der(r, s):
 
 
 def from_der(data):
-    """r and s of a signature; refuses all but the only DER encoding."""
+    """r and s of a signature; accepts only canonical DER."""
     split = 4 + data[3]
     r, s = int.from_bytes(data[4:split], "big"), int.from_bytes(data[split + 2:], "big")
     if to_der(r, s) != data:
@@ -72,7 +72,7 @@ def from_der(data):
 
 
 def signed_text(kind, payload):
-    """What a signature of an envelope covers (DSSE's PAE)."""
+    """The bytes that an envelope signature covers (DSSE's PAE)."""
     return b"DSSEv1 %d %s %d %s" % (len(kind), kind.encode(), len(payload), payload)
 
 
@@ -85,13 +85,13 @@ def seal(kind, value, private_keys):
 
 
 def payload_of(envelope):
-    """The payload of an envelope as JSON, and its digest. Nobody has checked a signature yet."""
+    """The payload of an envelope as JSON, and its digest. Signatures are not verified here."""
     payload = unbase64(envelope["payload"])
     return parse(payload), sm2.sm3(payload).hex()
 
 
 def verify(envelope, kind, keys, threshold):
-    """Fails unless `threshold` of the keys, base64 as the lists have them, signed the envelope as this kind of statement."""
+    """Fails unless `threshold` of the keys, in base64 as in the lists, signed the envelope as this kind of statement."""
     listed = {sm2.key_id(unbase64(key)).hex(): unbase64(key) for key in keys}
     message, good = signed_text(kind, unbase64(envelope["payload"])), set()
     for signature in envelope["signatures"]:
@@ -100,7 +100,7 @@ def verify(envelope, kind, keys, threshold):
             if name in listed and sm2.verify(listed[name], message, *from_der(unbase64(signature["sig"]))):
                 good.add(name)
         except (ValueError, IndexError):
-            pass  # It does not count, and takes nothing from the others.
+            pass  # Skip it; the other signatures may still meet the threshold.
     if envelope["payloadType"] != kind or not 1 <= threshold <= len(listed) or len(good) < threshold:
         raise ValueError(f"{kind}: {len(good)} good signatures, want {threshold}")
 
@@ -167,7 +167,7 @@ def load():
 
 
 def save(authority):
-    """Replaces the file as a whole and waits until it is on the disk."""
+    """Replaces the file atomically and syncs it to disk."""
     with open(os.open(FILE + ".new", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8") as file:
         json.dump(authority, file, ensure_ascii=False)
         file.flush()
@@ -204,7 +204,7 @@ def revoke(node, handle):
 
 
 def send(node, own):
-    """Sends the batch without a receipt, if there is one. It stays on the disk until then, as only the same bytes may be sent again."""
+    """Sends the pending batch, if any. It stays on disk until a receipt arrives, because a retry must send the same bytes."""
     if "unconfirmed" not in own:
         return
     receipt = ask(node + "/v1/status-batches", unbase64(own["unconfirmed"]),
@@ -212,7 +212,7 @@ def send(node, own):
     del own["unconfirmed"]
     own["batches"] = receipt["number"]
     save(own)
-    print(f"batch {receipt['number']} stands at position {receipt['position']}")
+    print(f"batch {receipt['number']} is at position {receipt['position']}")
 
 
 def check(node, pinned):
@@ -241,7 +241,7 @@ def check(node, pinned):
 
 def in_time(what, until):
     if datetime.datetime.fromisoformat(until.replace("Z", "+00:00")).timestamp() < time.time():
-        raise ValueError(f"{what}: ended {until}")
+        raise ValueError(f"{what}: expired {until}")
 
 
 def ask(url, body=None, headers=None):

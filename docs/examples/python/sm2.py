@@ -1,7 +1,7 @@
 """SM2 signatures with SM3 (GB/T 32918.2, GB/T 32905) in plain Python.
 
-For reading and trying: slow, and the time that signing takes tells something about the key. In earnest a
-cryptographic module signs. SM3 comes from hashlib, which has it wherever OpenSSL does.
+For study and trials only: it is slow, and its timing leaks the key. In production, sign with a
+cryptographic module. hashlib provides SM3 if its OpenSSL does.
 """
 import hashlib
 import secrets
@@ -14,7 +14,7 @@ N = 0xFFFFFFFEFFFFFFFFFFFFFFFFFFFFFFFF7203DF6B21C6052B53BBF40939D54123
 G = (0x32C4AE2C1F1981195F9904466A39C9948FE30BBFF2660BE1715A4589334C74C7,
      0xBC3736A2F4F6779C59BDCEE36B692153D0A9877CC62A474002DF32E52139F0A0)
 USER_ID = b"1234567812345678"
-# What stands before x and y in the only SubjectPublicKeyInfo that Hutong reads.
+# The bytes before x and y in the canonical SubjectPublicKeyInfo.
 SPKI = bytes.fromhex("3059301306072a8648ce3d020106082a811ccf5501822d03420004")
 
 
@@ -88,7 +88,7 @@ def key_id(public):
 def _point(public):
     x, y = int.from_bytes(public[27:59], "big"), int.from_bytes(public[59:], "big")
     if len(public) != 91 or public[:27] != SPKI or x >= P or y >= P or (y * y - x ** 3 - A * x - B) % P:
-        raise ValueError("no SM2 public key")
+        raise ValueError("not an SM2 public key")
     return x, y
 
 
@@ -110,7 +110,7 @@ def sign(private, message):
 
 
 def verify(public, message, r, s):
-    """Tells whether r and s are a signature of the message under the public key."""
+    """Reports whether r and s are a signature of the message under the public key."""
     t = (r + s) % N
     if not (0 < r < N and 0 < s < N and t):
         return False

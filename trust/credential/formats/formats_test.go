@@ -23,7 +23,7 @@ func TestMediaType(t *testing.T) {
 		{"a code", "HT1:ABC", TextType, false},
 		{"an SD-JWT", "a.b.c~", SDJWTType, false},
 		{"a package", "PK\x03\x04~", OFDType, true},
-		{"a picture", string(picture), photo.PNG, true},
+		{"an image", string(picture), photo.PNG, true},
 		{"a JPEG's beginning", "\xff\xd8\xff~", photo.JPEG, true},
 		{"half a PNG's beginning", "\x89PNG", UnknownType, false},
 		{"a seal alone", "\x30\x82~", UnknownType, false},
@@ -36,7 +36,7 @@ func TestMediaType(t *testing.T) {
 	}
 }
 
-// TestReadOthers: what is no credential at all is told from one that is damaged.
+// Read distinguishes other input from damaged credentials.
 func TestReadOthers(t *testing.T) {
 	if _, err := Read("\x30\x82\x01\x00~", nil); !errors.Is(err, credential.ErrUnknown) {
 		t.Errorf("Read of DER = %v, want %v", err, credential.ErrUnknown)
@@ -46,8 +46,8 @@ func TestReadOthers(t *testing.T) {
 	}
 }
 
-// TestReadPicture: a picture is read as its text is, and what it shows is never taken for a file.
-func TestReadPicture(t *testing.T) {
+// An image gives the same result as its text, and that text is never treated as a file.
+func TestReadImage(t *testing.T) {
 	const text = "HT1:NOT A CREDENTIAL"
 	picture, err := qrcode.PNG(text)
 	if err != nil {
@@ -55,6 +55,6 @@ func TestReadPicture(t *testing.T) {
 	}
 	_, want := Read(text, nil)
 	if _, err := Read(string(picture), nil); err == nil || want == nil || err.Error() != want.Error() {
-		t.Errorf("Read of a picture = %v, want that of its text: %v", err, want)
+		t.Errorf("Read of an image = %v, want that of its text: %v", err, want)
 	}
 }

@@ -21,8 +21,8 @@ import (
 
 const issued trust.Time = 1_795_334_400
 
-// papers returns a code, an SD-JWT, and a file that is no credential only because nobody sealed it.
-func papers(t testing.TB) (code, token, file string) {
+// samples returns a QR text, an SD-JWT and an unsigned OFD file.
+func samples(t testing.TB) (code, token, file string) {
 	t.Helper()
 	key, err := sm2sig.Generate(nil)
 	if err != nil {
@@ -43,7 +43,7 @@ func papers(t testing.TB) (code, token, file string) {
 	return code, string(signed), string(ofdtest.Document().Zip(t))
 }
 
-// archive packs files under these names.
+// archive builds a zip archive of the given files.
 func archive(t testing.TB, files ...string) string {
 	t.Helper()
 	var b bytes.Buffer
@@ -65,7 +65,7 @@ func archive(t testing.TB, files ...string) string {
 
 func in64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 
-// mime76 breaks base64 into lines as e-mail has it.
+// mime76 wraps base64 into MIME lines.
 func mime76(s string) string {
 	var b strings.Builder
 	for s = in64(s); len(s) > 76; s = s[76:] {
@@ -84,11 +84,11 @@ func email(attachments ...string) string {
 	return b.String() + "--xx--\r\n"
 }
 
-// TestReadAsHandedOn: what is unambiguous is read as if it had come alone.
-func TestReadAsHandedOn(t *testing.T) {
-	code, token, file := papers(t)
+// An unambiguously wrapped credential gives the same result as the bare one.
+func TestReadWrapped(t *testing.T) {
+	code, token, file := samples(t)
 	for !strings.Contains(code, " ") { // most have one
-		code, token, file = papers(t)
+		code, token, file = samples(t)
 	}
 	fullWidth := strings.Map(func(r rune) rune {
 		if r == ' ' {
@@ -126,7 +126,7 @@ func TestReadAsHandedOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := Read(string(picture)+"PK\x05\x06 and so on, as any photo may have it", nil); err != nil || got == nil {
-		t.Errorf("a picture that seems to have an archive in it: Read = %v, %v, want the credential", got, err)
+		t.Errorf("an image that seems to have an archive in it: Read = %v, %v, want the credential", got, err)
 	}
 	portrait := `{"photo":"` + in64(string(picture)) + `","content":"` + in64(file) + `"}`
 	for name, text := range map[string]string{
@@ -147,15 +147,15 @@ func TestReadAsHandedOn(t *testing.T) {
 	}
 }
 
-// TestFormEncoded: base64 in which a form turned each + into a blank is read, and that is noted.
+// Base64 with spaces in place of + is accepted with a defect.
 func TestFormEncoded(t *testing.T) {
-	_, _, file := papers(t)
+	_, _, file := samples(t)
 	key, err := sm2sig.Generate(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	token := ""
-	for n := 1; n < 9 && !strings.Contains(in64(token), "+"); n++ { // it depends on where the ~ stands
+	for n := 1; n < 9 && !strings.Contains(in64(token), "+"); n++ { // depends on the position of ~
 		signed, err := sdjwt.Issue(nil, sdjwt.Contents{
 			Province: "310000", Anchor: strings.Repeat("a", n), Type: "11100000000013127D001", Authority: "11310000002420011X", Handle: [16]byte{1}, Issued: issued,
 		}, key)
@@ -187,10 +187,10 @@ func TestFormEncoded(t *testing.T) {
 	}
 }
 
-// TestReadNothing: what is no credential, is damaged or is more than one is never guessed at.
-func TestReadNothing(t *testing.T) {
-	code, token, file := papers(t)
-	other, _, _ := papers(t)
+// Read rejects unrelated, damaged and ambiguous input.
+func TestReadRejects(t *testing.T) {
+	code, token, file := samples(t)
+	other, _, _ := samples(t)
 	damaged := []byte(in64(file))
 	damaged[len(damaged)/2] = '*'
 	deep := file
@@ -206,7 +206,7 @@ func TestReadNothing(t *testing.T) {
 		want       error
 		says       string
 	}{
-		{"a picture of a code with an OFD file behind it", string(picture) + file, credential.ErrSeveral, "at once"},
+		{"an image of a code with an OFD file behind it", string(picture) + file, credential.ErrSeveral, "both an image and an archive"},
 		{"nothing", "", credential.ErrUnknown, "nothing"},
 		{"blanks", " \r\n", credential.ErrUnknown, "nothing"},
 		{"a PDF", "%PDF-1.7\n%\xe2\xe3", credential.ErrUnknown, "a PDF document"},
@@ -220,7 +220,7 @@ func TestReadNothing(t *testing.T) {
 		{"HEIC", "\x00\x00\x00\x24ftypheic\x00\x00\x00\x00", nil, "HEIC"},
 		{"an archive of other things", archive(t, "a.txt", "x"), credential.ErrUnknown, "zip archive without an OFD"},
 		{"an archive of two", archive(t, "a.ofd", file, "b.ofd", file), credential.ErrSeveral, ""},
-		{"an archive in an archive, and so on", deep, nil, "wrappings"},
+		{"an archive in an archive, and so on", deep, nil, "layers of wrapping"},
 		{"an e-mail of two", email(file, string(ofdtest.Document("ZZBH", "2").Zip(t))), credential.ErrSeveral, ""},
 		{"an e-mail without any", email(), credential.ErrUnknown, "an e-mail without"},
 		{"JSON without any", `{"name":"x"}`, credential.ErrUnknown, "JSON without"},
@@ -238,7 +238,7 @@ func TestReadNothing(t *testing.T) {
 	}
 }
 
-// TestCostlyWrappings: a text that is full of what looks like credentials costs no more than it may.
+// Input full of credential candidates stays within the budget.
 func TestCostlyWrappings(t *testing.T) {
 	var many strings.Builder
 	for i := range 300_000 {
@@ -254,9 +254,9 @@ func TestCostlyWrappings(t *testing.T) {
 	}
 }
 
-// FuzzHandedOn: whatever a text or file holds, Read returns within its budget.
-func FuzzHandedOn(f *testing.F) {
-	code, _, file := papers(f)
+// Read returns within its budget for any input.
+func FuzzWrapped(f *testing.F) {
+	code, _, file := samples(f)
 	for _, text := range []string{code, in64(file), `{"a":["` + code + `"]}`, archive(f, "a.ofd", file), email(file)} {
 		f.Add(text)
 	}

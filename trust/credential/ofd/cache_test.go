@@ -14,8 +14,8 @@ import (
 
 const fontFile, photoFile = "Doc_0/Res/font.ttf", "Doc_0/Res/photo.jpg"
 
-// useMemory has the test's packages share a memory of their own.
-func useMemory(t *testing.T, limit int) *cache {
+// useCache gives the test its own cache.
+func useCache(t *testing.T, limit int) *cache {
 	before := sharedCache
 	t.Cleanup(func() { sharedCache = before })
 	sharedCache = newCache(limit)
@@ -33,7 +33,7 @@ func filler(n int, seed byte) []byte {
 	return data
 }
 
-// licence is a document of a holder with a font that all have and a photo of the holder's own.
+// licence returns a document with a shared font and a personal photo.
 func licence(t *testing.T, a *ofdtest.Authority, holder int) ofdtest.Files {
 	t.Helper()
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}
@@ -50,7 +50,7 @@ func readFile(t *testing.T, file []byte) (*credential.Credential, *Package) {
 	return c, c.Sealed.(*sealed).p
 }
 
-// known lists the files of a package that came from the memory.
+// knownFiles lists the files of a package that came from the cache.
 func knownFiles(p *Package) (paths []string) {
 	for i := range p.entries {
 		if p.entries[i].cached {
@@ -60,9 +60,9 @@ func knownFiles(p *Package) (paths []string) {
 	return paths
 }
 
-// TestRemember: what three holders have in common is known from then on, however it is packed, and nothing that is one holder's.
-func TestRemember(t *testing.T) {
-	m := useMemory(t, 1<<20)
+// Files shared by three holders are cached regardless of compression. Personal files are not.
+func TestCacheSharedParts(t *testing.T) {
+	m := useCache(t, 1<<20)
 	a := ofdtest.NewAuthority(t, "")
 	next := licence(t, a, 3)
 	first, _ := readFile(t, next.Zip(t))
@@ -91,9 +91,9 @@ func TestRemember(t *testing.T) {
 	}
 }
 
-// TestRememberedIsTheSame: a file that has size and CRC of a known one, and other bytes, is judged by its own.
-func TestRememberedIsTheSame(t *testing.T) {
-	m := useMemory(t, 1<<20)
+// A file with the size and CRC of a cached file but different bytes is a miss.
+func TestCacheComparesBytes(t *testing.T) {
+	m := useCache(t, 1<<20)
 	a := ofdtest.NewAuthority(t, "")
 	for holder := range 3 {
 		c, _ := readFile(t, licence(t, a, holder).Zip(t))
@@ -104,7 +104,7 @@ func TestRememberedIsTheSame(t *testing.T) {
 	file := files.With(fontFile, other).Zip(t)
 	_, p := readFile(t, file)
 	altered := p.entries[p.byPath["/"+fontFile]]
-	for _, k := range m.young { // as if the CRC had been made to fit
+	for _, k := range m.young { // simulate a CRC collision
 		m.young[altered.key] = k
 	}
 	c, p := readFile(t, file)
@@ -119,8 +119,8 @@ func TestRememberedIsTheSame(t *testing.T) {
 	}
 }
 
-// TestMemoryIsBounded: however much is learnt, both generations stay within the limit, and what is asked for stays longest.
-func TestMemoryIsBounded(t *testing.T) {
+// Both generations stay within the limit, and files in use survive longest.
+func TestCacheIsBounded(t *testing.T) {
 	const size, limit = 2000, 100_000
 	m := newCache(limit)
 	file := func(n int) *entry {

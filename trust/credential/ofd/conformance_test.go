@@ -104,9 +104,8 @@ func readPEM(t *testing.T, dir, name string) *certs.Certificate {
 	return c
 }
 
-// TestConformanceOFDFiles judges every OFD file of the conformance data and compares each step with what expected.json
-// says. Signers' and makers' certificates are pinned where the data has them: the one CA among them may not sign
-// certificates by its own key usage, which TestConformanceOFDStrictChain looks at.
+// TestConformanceOFDFiles compares each step for every OFD file with expected.json. It pins the available signer and maker
+// certificates, because their CA lacks keyCertSign (see TestConformanceOFDStrictChain).
 func TestConformanceOFDFiles(t *testing.T) {
 	dir, all := readSamples(t)
 	found, err := filepath.Glob(filepath.Join(dir, "*.ofd"))
@@ -142,7 +141,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 					Status: func(*certs.Certificate) (ofd.Revocation, error) { return ofd.Revocation{}, nil }})
 			}
 			if err != nil && (f.Verdict == "unsigned" || f.Verdict == "tampered") {
-				t.Logf("refused, which is no pass: %v", err)
+				t.Logf("rejected, which is no pass: %v", err)
 				return
 			}
 			if err != nil {
@@ -161,10 +160,10 @@ func TestConformanceOFDFiles(t *testing.T) {
 	}
 }
 
-// longAfter is when the files are judged: whenever they were signed, that is past.
+// longAfter is a verification time after all signing times.
 const longAfter = trust.Time(4102444800) // 2100
 
-// judgeUnknown reads a file of which nothing is expected: nobody is trusted, so it is not passed.
+// judgeUnknown checks that a file without expected results does not pass when there are no anchors.
 func judgeUnknown(t *testing.T, file string) {
 	t.Helper()
 	data, err := os.ReadFile(file)
@@ -208,7 +207,7 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	step := func(step ofd.Step, want *bool) {
 		t.Helper()
 		if want == nil {
-			return // the data does not say
+			return // no expected result
 		}
 		if outcome, checked := got.Step(step); (checked && outcome == ofd.Passed) != *want {
 			t.Errorf("signature %s: step %s = %v (checked %v), want passed %v; checks %v", got.ID, step, outcome, checked, *want, got.Checks)
@@ -216,7 +215,7 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	}
 	is("id", got.ID, want.ID)
 	is("file", got.File, want.File)
-	// Forms other than those of seals have no settled name.
+	// Only the sealed forms have standard names.
 	if (got.Seal != nil || want.Seal != nil) && got.Form != want.Form {
 		t.Errorf("signature %s: form %s, want %s", got.ID, got.Form, want.Form)
 	}
@@ -224,7 +223,7 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	if want.Signer.SM3 != "" && (got.Signer == nil || got.Signer.Digest().String() != want.Signer.SM3) {
 		t.Errorf("signature %s: another signer", got.ID)
 	}
-	if !got.Has(ofd.CodeCheckMethod) { // else nothing can be compared, and nothing is passed
+	if !got.Has(ofd.CodeCheckMethod) { // otherwise the references were not compared
 		compareReferences(t, got, want)
 	}
 	step(ofd.StepTime, want.InSignerWindow)
@@ -341,8 +340,7 @@ func TestConformanceOFDSeals(t *testing.T) {
 	}
 }
 
-// TestConformanceOFDStrictChain: with the CA alone, which may not sign certificates by its own key usage, no signature
-// is passed although that CA's key did sign the signer's certificate.
+// No signature passes under a CA without keyCertSign, even though that CA signed the signer's certificate.
 func TestConformanceOFDStrictChain(t *testing.T) {
 	dir, all := readSamples(t)
 	const ca = "certs/ofdrw-root.pem"

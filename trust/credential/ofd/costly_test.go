@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// cost returns what opening and verifying a file draws from a budget of ten seconds.
+// cost returns the work charged for opening and verifying a file, out of a ten-second budget.
 func cost(t *testing.T, file []byte) budget.Work {
 	t.Helper()
 	b := budget.New(10*budget.Second, nil)
@@ -27,7 +27,7 @@ func cost(t *testing.T, file []byte) budget.Work {
 	return 10*budget.Second - b.Left()
 }
 
-// TestReadOnce: a part of a file costs once, however many others name it.
+// A file in a package is charged once, even if many others name it.
 func TestReadOnce(t *testing.T) {
 	const elements = 20_000
 	one, sixteen := cost(t, costly.OFD(t, 1, elements)), cost(t, costly.OFD(t, 16, elements))
@@ -36,7 +36,7 @@ func TestReadOnce(t *testing.T) {
 	}
 }
 
-// TestCostlyFile: a file has one budget for all its parts, and is not judged by those that were read before it was spent.
+// All parts of a package share one budget. Exhausting it gives no partial result.
 func TestCostlyFile(t *testing.T) {
 	file := costly.OFD(t, 1, 199_000)
 	if _, err := ofd.Read(file, budget.New(budget.Second/2, nil)); !errors.Is(err, budget.ErrSpent) {
@@ -44,14 +44,14 @@ func TestCostlyFile(t *testing.T) {
 	}
 }
 
-// TestSharedHeaders: entries that all name one local header are refused before what it holds is searched for each of them.
+// Entries that share a local header are rejected before their data is searched repeatedly.
 func TestSharedHeaders(t *testing.T) {
 	const entries = 2000
 	file := stored(ofdtest.Files{{Name: "OFD.xml", Data: make([]byte, 1<<20)}})
 	at := bytes.Index(file, []byte("PK\x01\x02"))
 	end := bytes.Index(file, []byte("PK\x05\x06"))
 	one := bytes.Clone(file[at:end])
-	clear(file[18:26]) // the local header names no sizes: who reads no directory looks for the end
+	clear(file[18:26]) // without local sizes, a streaming reader searches for the end
 	file = append(bytes.Clone(file[:at]), bytes.Repeat(one, entries)...)
 	file = append(file, "PK\x05\x06\x00\x00\x00\x00"...)
 	file = binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint16(file, entries), entries)
@@ -60,6 +60,6 @@ func TestSharedHeaders(t *testing.T) {
 	b := budget.New(budget.Second, nil)
 	_, err := ofd.Open(file, b)
 	if err == nil || fmt.Sprint(err) != "malformed: entries share bytes at offset 0" || b.Left() < budget.Second/2 {
-		t.Errorf("Open = %v with %d left, want shared bytes refused", err, b.Left())
+		t.Errorf("Open = %v with %d left, want shared bytes rejected", err, b.Left())
 	}
 }

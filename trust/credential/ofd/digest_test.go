@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// TestDigest: the name of a document changes with each of its files, their paths and their order, and not with the packing.
+// The digest depends on file contents, paths and order, but not on compression.
 func TestDigest(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	files := ofdtest.Document().Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)}).With("Doc_0/unreferenced.bin", []byte("x"))

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// TestEntryFileNotCovered: real signatures leave the entry file out, and then anybody can write it anew. It cannot make another
-// document of the files beside a signature, which need not be covered.
+// Real signatures omit the entry file, so an attacker can rewrite it. It must not be able to turn the unsigned files next to a
+// signature into the document.
 func TestEntryFileNotCovered(t *testing.T) {
 	const (
 		folder  = "Doc_0/Signs/Sign_0/"

@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// FuzzOpen: no package panics, none is another one for readers that stream, and none is passed under an authority that signed nothing.
+// Open never panics, agrees with a streaming reader, and nothing passes under an unrelated authority.
 func FuzzOpen(f *testing.F) {
 	a, stranger := ofdtest.NewAuthority(f, ""), ofdtest.NewAuthority(f, "")
 	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.Message, ofdtest.Bare} {

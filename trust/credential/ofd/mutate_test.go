@@ -11,9 +11,8 @@ import (
 
 func crc(data []byte) uint32 { return crc32.ChecksumIEEE(data) }
 
-// TestMutations flips each byte of what is signed, one at a time: of every file that is referenced, of Signature.xml and of
-// the SignedValue, in each form. None of that is ever passed, unless what is read is the same all the same, and then the answer has a
-// defect more.
+// TestMutations flips each byte of the referenced files, Signature.xml and the SignedValue, in each form. A mutant may pass only if it
+// parses to the same values and reports an additional defect.
 func TestMutations(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.V5, ofdtest.Message, ofdtest.Bare} {
@@ -23,7 +22,7 @@ func TestMutations(t *testing.T) {
 			files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.Signing{Value: v})
 			tr := trusting(a)
 			if form != ofdtest.Bare {
-				tr.Signers = nil // a certificate that is given would stand in for a damaged one
+				tr.Signers = nil // a supplied certificate would replace a damaged one
 			}
 			good := verify(t, files.Zip(t), tr)
 			if good.Outcome() != ofd.Passed {
@@ -31,7 +30,7 @@ func TestMutations(t *testing.T) {
 			}
 			for _, file := range files {
 				if file.Name == "Doc_0/Signs/Signatures.xml" {
-					continue // not signed: it only says where the signatures are
+					continue // the signature list is unsigned
 				}
 				step := 1
 				if form != ofdtest.V4 && file.Name != "Doc_0/Signs/Sign_0/SignedValue.dat" {

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// patch changes what the first local header and the first entry of the directory say.
+// patch modifies the first local header and the first directory entry.
 func patch(t *testing.T, file []byte, local, central func(h []byte)) []byte {
 	t.Helper()
 	file = bytes.Clone(file)
@@ -40,7 +40,7 @@ func each(file []byte, record string, change func(h []byte)) {
 	}
 }
 
-func TestOpenRefuses(t *testing.T) {
+func TestOpenRejects(t *testing.T) {
 	good := ofdtest.Document()
 	packed := good.Zip(t)
 	put16 := func(at int, v uint16) func([]byte) {
@@ -73,10 +73,10 @@ func TestOpenRefuses(t *testing.T) {
 		code trust.RefusalCode
 		says string
 	}{
-		{"nothing", nil, trust.Malformed, "no zip file"},
-		{"no zip", []byte("%PDF-1.7 and more than twenty-two bytes"), trust.Malformed, "no zip file"},
+		{"nothing", nil, trust.Malformed, "not a zip file"},
+		{"no zip", []byte("%PDF-1.7 and more than twenty-two bytes"), trust.Malformed, "not a zip file"},
 		{"too large", make([]byte, ofd.MaxPackage+1), trust.TooLarge, "file of"},
-		{"bytes after the end", append(bytes.Clone(packed), 0), trust.Malformed, "no zip file"},
+		{"bytes after the end", append(bytes.Clone(packed), 0), trust.Malformed, "not a zip file"},
 		{"bytes before the begin", append([]byte("MZ"), packed...), trust.Malformed, "directory"},
 		{"no OFD.xml", good[1:].Zip(t), trust.Malformed, "no OFD.xml"},
 		{"a zip of zips of zips", ofdtest.Files{{Name: "a.zip", Data: ofdtest.Files{{Name: "b.zip", Data: packed}}.Zip(t)}}.Zip(t), trust.Malformed, "no OFD.xml"},
@@ -92,11 +92,11 @@ func TestOpenRefuses(t *testing.T) {
 		{"backslash", good.With(`Doc_0\x`, nil).Zip(t), trust.Malformed, "backslash"},
 		{"empty part", good.With("Doc_0//x", nil).Zip(t), trust.Malformed, "empty part"},
 		{"dot", good.With("./x", nil).Zip(t), trust.Malformed, "empty part"},
-		{"control character", good.With("a\x00b", nil).Zip(t), trust.Malformed, "cannot be shown"},
+		{"control character", good.With("a\x00b", nil).Zip(t), trust.Malformed, "unprintable"},
 		{"not UTF-8", good.With("a\xff", nil).Zip(t), trust.Malformed, "neither UTF-8"},
 		{"long path", good.With(strings.Repeat("a", 513), nil).Zip(t), trust.Malformed, "a path of 513 bytes"},
 		{"deep path", good.With(strings.Repeat("a/", 20)+"a", nil).Zip(t), trust.Malformed, "levels"},
-		{"file and folder", good.With("Doc_0", []byte("x")).Zip(t), trust.Malformed, "a file and a folder"},
+		{"file and folder", good.With("Doc_0", []byte("x")).Zip(t), trust.Malformed, "a file and a directory"},
 		{"too many", many.With("OFD.xml", nil).Zip(t), trust.TooLarge, "entries"},
 		{"bomb", good.With("zero.bin", make([]byte, ofd.MaxPackage)).Zip(t), trust.TooLarge, "times the file"},
 		{"bomb in pieces", func() []byte {
@@ -109,8 +109,8 @@ func TestOpenRefuses(t *testing.T) {
 		{"encrypted", patch(t, packed, nil, put16(8, 1)), trust.Malformed, "encrypted"},
 		{"encrypted in the local header", patch(t, packed, put16(6, 9), nil), trust.Malformed, "encrypted"},
 		{"method", patch(t, packed, nil, put16(10, 14)), trust.Malformed, "method"},
-		{"two methods", patch(t, packed, put16(8, 0), nil), trust.Malformed, "another one in its local header"},
-		{"two names", patch(t, packed, func(h []byte) { h[30] = 'o' }, nil), trust.Malformed, "another one in its local header"},
+		{"two methods", patch(t, packed, put16(8, 0), nil), trust.Malformed, "does not match its local header"},
+		{"two names", patch(t, packed, func(h []byte) { h[30] = 'o' }, nil), trust.Malformed, "does not match its local header"},
 		{"two sizes", patch(t, packed, func(h []byte) { put16(6, 0)(h); put32(18, 1)(h) }, nil), trust.Malformed, "other sizes"},
 		{"no sizes, and another package where the data begins", func() []byte {
 			f := ofdtest.Files{{Name: "a.dat", Data: packed}}
@@ -118,11 +118,11 @@ func TestOpenRefuses(t *testing.T) {
 			put32(18, 0)(file)
 			put32(22, 0)(file)
 			return file
-		}(), trust.Malformed, "does not say where it ends"},
+		}(), trust.Malformed, "does not give its length"},
 		{"wrong CRC", says(16, 1), trust.Malformed, "CRC"},
-		{"size too small", says(24, 5), trust.Malformed, "not as long"},
+		{"size too small", says(24, 5), trust.Malformed, "does not have its declared size"},
 		{"size too large", says(24, 5000), trust.Malformed, "damaged"},
-		{"2 GiB of nothing", says(24, 1<<31), trust.TooLarge, "unpack to more"},
+		{"2 GiB of nothing", says(24, 1<<31), trust.TooLarge, "decompress to more"},
 		{"entries that say 2 GiB together", func() []byte {
 			f := good
 			for i := range 33 {
@@ -132,12 +132,12 @@ func TestOpenRefuses(t *testing.T) {
 			each(file, "PK\x01\x02", put32(24, 64<<20))
 			each(file, "PK\x07\x08", put32(12, 64<<20))
 			return file
-		}(), trust.TooLarge, "unpack to more"},
-		{"size beyond reason", says(24, 1<<30), trust.TooLarge, "unpack to more"},
+		}(), trust.TooLarge, "decompress to more"},
+		{"size beyond reason", says(24, 1<<30), trust.TooLarge, "decompress to more"},
 		{"reaches beyond", patch(t, packed, nil, put32(20, 1<<30)), trust.Malformed, "beyond"},
 		{"no local header", patch(t, packed, nil, put32(42, 7)), trust.Malformed, "no local header"},
 		{"4 GiB", patch(t, packed, nil, put32(24, 0xffffffff)), trust.Malformed, "zip64"},
-		{"overlap", overlap(), trust.Malformed, "another one in its local header"},
+		{"overlap", overlap(), trust.Malformed, "does not match its local header"},
 	} {
 		_, err := ofd.Open(c.file, nil)
 		refusal, ok := trust.AsRefusal(err)
@@ -147,7 +147,7 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// TestWhitePage: a page that was scanned at 300 dots an inch and is white packs to a thousandth, and passes within what a question may cost.
+// A blank 300 dpi scan compresses a thousandfold and still passes within the budget of a request.
 func TestWhitePage(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	white := bytes.Repeat([]byte{0xff}, 2480*3508*3)
@@ -161,20 +161,20 @@ func TestWhitePage(t *testing.T) {
 	}
 }
 
-// TestOpenSharedBytes: entries of equal name and content can share bytes only if the directory lets them.
+// Open rejects overlapping entries.
 func TestOpenSharedBytes(t *testing.T) {
 	file := stored(ofdtest.Files{{Name: "OFD.xml", Data: []byte("<a/>")}, {Name: "OFE.xml", Data: []byte("<a/>")}})
-	// The first entry swallows the second: its size is made to reach over it.
+	// Extend the first entry over the second.
 	size := uint32(bytes.Index(file, []byte("PK\x01\x02")) - len("OFD.xml") - 30)
 	for _, at := range []int{18, 22, bytes.Index(file, []byte("PK\x01\x02")) + 20, bytes.Index(file, []byte("PK\x01\x02")) + 24} {
 		binary.LittleEndian.PutUint32(file[at:], size)
 	}
 	if _, err := ofd.Open(file, nil); err == nil || !strings.Contains(err.Error(), "share bytes") {
-		t.Errorf("Open = %v, want entries that share bytes refused", err)
+		t.Errorf("Open = %v, want entries that share bytes rejected", err)
 	}
 }
 
-// TestOpenTruncated: no beginning of a good file is a file.
+// Open rejects every prefix of a valid file.
 func TestOpenTruncated(t *testing.T) {
 	file := ofdtest.Document().Zip(t)
 	for n := range file {
@@ -184,7 +184,7 @@ func TestOpenTruncated(t *testing.T) {
 	}
 }
 
-// TestOpenMemory: unpacking takes at most four times what the package holds.
+// Open allocates at most four times the package's content.
 func TestOpenMemory(t *testing.T) {
 	data := make([]byte, 8<<20)
 	for i := range data {
@@ -206,7 +206,7 @@ func TestOpenMemory(t *testing.T) {
 	}
 }
 
-func TestXMLRefuses(t *testing.T) {
+func TestXMLRejects(t *testing.T) {
 	entry := string(ofdtest.Document().Data("OFD.xml"))
 	head := `<?xml version="1.0" encoding="UTF-8"?>`
 	body := strings.TrimPrefix(entry, head)
@@ -226,7 +226,7 @@ func TestXMLRefuses(t *testing.T) {
 		{"name", strings.Replace(entry, "<ofd:DocID>", "<"+strings.Repeat("n", 200)+"/><ofd:DocID>", 1), "in a name"},
 		{"two roots", entry + "<a/>", "two roots"},
 		{"text after the root", entry + "text", "outside its root"},
-		{"other root", strings.ReplaceAll(entry, "ofd:OFD", "ofd:DFO"), "root of OFD.xml"},
+		{"other root", strings.ReplaceAll(entry, "ofd:OFD", "ofd:DFO"), "root element of OFD.xml"},
 		{"attribute twice", strings.Replace(entry, `DocType="OFD"`, `DocType="OFD" ofd:DocType="x"`, 1), "attribute twice"},
 		{"no document", head + `<OFD/>`, "no document"},
 		{"no root of the document", head + `<OFD><DocBody/></OFD>`, "without a root"},
@@ -246,7 +246,7 @@ func TestXMLRefuses(t *testing.T) {
 	}
 }
 
-func TestListRefuses(t *testing.T) {
+func TestListRejects(t *testing.T) {
 	line := func(id, file string) string { return `<Signature ID="` + id + `" BaseLoc="` + file + `"/>` }
 	many := strings.Builder{}
 	for i := range 65 {
@@ -257,8 +257,8 @@ func TestListRefuses(t *testing.T) {
 		files = files.With(fmt.Sprintf("f%d", i), nil)
 	}
 	for _, c := range []struct{ name, lines, says string }{
-		{"no id", `<Signature BaseLoc="/OFD.xml"/>`, "without an id"},
-		{"one id twice", line("1", "/OFD.xml") + line("1", "/Doc_0/Document.xml"), "two with one"},
+		{"no id", `<Signature BaseLoc="/OFD.xml"/>`, "entry with a missing"},
+		{"one id twice", line("1", "/OFD.xml") + line("1", "/Doc_0/Document.xml"), "duplicate ID"},
 		{"one file twice", line("1", "/OFD.xml") + line("2", "/OFD.xml"), "one signature twice"},
 		{"nothing there", line("1", "/nothing"), "not in the package"},
 		{"too many", many.String(), "more than 64"},
@@ -273,7 +273,7 @@ func TestListRefuses(t *testing.T) {
 	}
 }
 
-// TestZip64 reads what tools write that pack as they go: zip64 sizes in the local headers of a small file.
+// TestZip64 covers streaming writers, which use zip64 sizes even in small files.
 func TestZip64(t *testing.T) {
 	file := zip64(t, "OFD.xml", ofdtest.Document().Data("OFD.xml"))
 	p, err := ofd.Open(file, nil)
@@ -283,7 +283,7 @@ func TestZip64(t *testing.T) {
 	if data, ok := p.File("/OFD.xml"); !ok || !bytes.Equal(data, ofdtest.Document().Data("OFD.xml")) {
 		t.Error("the file is another one")
 	}
-	for at := range file { // no number of the headers may be another one unnoticed
+	for at := range file { // no header field may change unnoticed
 		bad := bytes.Clone(file)
 		bad[at]++
 		if p, err := ofd.Open(bad, nil); err == nil {
@@ -294,7 +294,7 @@ func TestZip64(t *testing.T) {
 	}
 }
 
-// zip64 packs one stored file with zip64 forms in every header.
+// zip64 builds an archive of one stored file with zip64 fields in every header.
 func zip64(t *testing.T, name string, data []byte) []byte {
 	t.Helper()
 	var plain bytes.Buffer

@@ -28,8 +28,7 @@ func endingInZero(xml []byte) []byte {
 	}
 }
 
-// TestBitStrings: seals and signatures of software that writes BIT STRINGs in its own way pass, and the answer says so. Zeros
-// at the end of a digest, a signature or a time stamp are what such software loses.
+// Non-standard BIT STRINGs pass with a defect, even if a digest, signature or time stamp lost its trailing zeros.
 func TestBitStrings(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.V5} {
@@ -48,8 +47,7 @@ func TestBitStrings(t *testing.T) {
 	}
 }
 
-// TestChecksums: a package whose entries end in the checksum of zlib is read, and the answer says so. Any other bytes there, or such in
-// which a reader without the directory would find an entry, are refused.
+// A trailing zlib checksum passes with a defect. Other trailing bytes, and checksums that look like zip records, are rejected.
 func TestChecksums(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	files := ofdtest.Document("ZZBH", "1").Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)})
@@ -81,16 +79,15 @@ func withSum(want uint32) []byte {
 	return data
 }
 
-// sealTrust is what a verdict judges the authority's documents by.
+// sealTrust returns a SealTrust that trusts a.
 func sealTrust(a *ofdtest.Authority) credential.SealTrust {
 	cas := []*certs.Certificate{a.CA.Certificate}
 	return credential.SealTrust{Now: ofdtest.Now, Skew: 60, Issuers: cas, Makers: cas,
 		Revoked: func(*certs.Certificate) (trust.Time, error) { return 0, nil }}
 }
 
-// TestHabits: a document as each known maker writes it is read, nothing is found against it, the answer names what is unusual, and
-// docs/conformance.md has it.
-func TestHabits(t *testing.T) {
+// Each known quirk passes, is reported as a defect and appears in docs/conformance.md.
+func TestQuirks(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	page, err := os.ReadFile("../../../docs/conformance.md")
 	if err != nil {
@@ -118,7 +115,7 @@ func TestHabits(t *testing.T) {
 	}
 }
 
-// TestSignedAgain: only a good signature by the issuer, over all that is shown, stands for what an earlier one leaves out.
+// Only a valid signature by the issuer over all displayed files makes up for gaps in an earlier signature.
 func TestSignedAgain(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	other := a.Issue(t, certs.Template{CommonName: "Another Signer", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})

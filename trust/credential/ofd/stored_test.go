@@ -6,7 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// stored packs without compression, for tests that pack thousands of times.
+// stored builds an archive without compression, for tests that need thousands.
 func stored(files ofdtest.Files) []byte {
 	le := binary.LittleEndian
 	var out, directory []byte

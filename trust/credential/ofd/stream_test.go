@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// unlisted returns a package with an entry that its directory does not list, at place n.
+// unlisted returns a package whose entry at index n is missing from the directory.
 func unlisted(n int) []byte {
 	forged := ofdtest.File{Name: page[1:], Data: []byte("<forged/>")}
 	file := stored(slices.Insert(slices.Clone(ofdtest.Document()), n, forged))
@@ -40,7 +40,7 @@ func padded(padding string) []byte {
 	return file
 }
 
-// raw returns a package with one more entry, packed as it is.
+// raw returns a package with an additional entry of raw data.
 func raw(t *testing.T, h zip.FileHeader, packed []byte) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -66,7 +66,7 @@ func raw(t *testing.T, h zip.FileHeader, packed []byte) []byte {
 	return b.Bytes()
 }
 
-// TestStreamingReaders: nothing can be hidden from the directory that a reader finds which goes from entry to entry.
+// An entry that only streaming readers would see causes a rejection.
 func TestStreamingReaders(t *testing.T) {
 	document := ofdtest.Document()
 	forged := stored(ofdtest.Files{{Name: page[1:], Data: []byte("<forged/>")}})
@@ -81,10 +81,10 @@ func TestStreamingReaders(t *testing.T) {
 		{"an entry between two", "not its data descriptor", unlisted(2)},
 		{"an entry after the last", "not its data descriptor", unlisted(len(document))},
 		{"padding", "not its data descriptor", padded("\x00\x00\x00\x00")},
-		{"an entry inside one of unknown length", "does not say where it ends", pack(t, inside, zip.Store, false)},
-		{"an entry behind a deflated one", "not as long",
+		{"an entry inside one of unknown length", "does not give its length", pack(t, inside, zip.Store, false)},
+		{"an entry behind a deflated one", "does not have its declared size",
 			raw(t, zip.FileHeader{Name: "a.dat", Method: zip.Deflate, CompressedSize64: uint64(2 + len(forged))}, append(empty, forged...))},
-		{"an entry behind a deflated folder", "not as long",
+		{"an entry behind a deflated folder", "does not have its declared size",
 			bytes.ReplaceAll(raw(t, zip.FileHeader{Name: "folder_", Method: zip.Deflate, CompressedSize64: uint64(2 + len(forged))}, append(empty, forged...)),
 				[]byte("folder_"), []byte("folder/"))},
 		{"other sizes beside a descriptor", "other sizes", first(func(h []byte) { h[18] = 1 })},
@@ -105,8 +105,8 @@ func TestStreamingReaders(t *testing.T) {
 	}
 }
 
-// TestSizesThatComeLater: tools that write to a stream say in the local header what they know, in several ways.
-func TestSizesThatComeLater(t *testing.T) {
+// Open accepts the placeholder sizes that streaming writers put in local headers.
+func TestPlaceholderSizes(t *testing.T) {
 	document := ofdtest.Document()
 	unpacked := uint32(len(document[0].Data))
 	for name, sizes := range map[string][2]uint32{"none": {0, 0}, "the unpacked one": {0, unpacked}, "those of zip64": {1<<32 - 1, 1<<32 - 1}} {
@@ -120,7 +120,7 @@ func TestSizesThatComeLater(t *testing.T) {
 	}
 }
 
-// checkStreamed reads a package that Open took from its first byte on, without the directory, and compares what it finds.
+// checkStreamed reads an accepted package like a streaming reader and compares the entries.
 func checkStreamed(t *testing.T, file []byte, p *ofd.Package) {
 	t.Helper()
 	for rest := file; bytes.HasPrefix(rest, []byte("PK\x03\x04")); {

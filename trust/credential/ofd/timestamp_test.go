@@ -10,8 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// TestTimeStamp: a stamp by who is trusted gives the signing time; one that cannot be read, or that nobody who is trusted
-// made, changes nothing; one over something else, or not signed, fails.
+// A trusted stamp sets the signing time. A malformed or untrusted one has no effect. A wrong imprint or signature fails.
 func TestTimeStamp(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	tsa := a.Issue(t, certs.Template{CommonName: "Test TSA", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
@@ -31,7 +30,7 @@ func TestTimeStamp(t *testing.T) {
 		name  string
 		stamp ofdtest.Stamp
 		trust func(*ofd.Trust)
-		want  ofd.Outcome // of all
+		want  ofd.Outcome // overall
 		code  ofd.Code
 	}{
 		{name: "good", stamp: ofdtest.Stamp{By: tsa}, code: ofd.CodeStamped},
@@ -76,7 +75,7 @@ func TestTimeStamp(t *testing.T) {
 	}
 }
 
-// FuzzTimeStamp: no token panics, and none that was changed is one of the authority's over the value.
+// Parsing never panics, and no forged token verifies.
 func FuzzTimeStamp(f *testing.F) {
 	tsa, value := ofdtest.NewAuthority(f, "").Signer, []byte("value")
 	for _, s := range []ofdtest.Stamp{{By: tsa}, {By: tsa, Response: true}, {By: tsa, AfterTime: []byte{1, 1, 0xff}}} {
@@ -105,7 +104,7 @@ func TestTimeStampMutated(t *testing.T) {
 			if s.Time != ofdtest.Signed {
 				t.Errorf("byte %d flipped: the stamp says %s and verifies", i, s.Time)
 			}
-			good++ // such as a byte of the certificate that it carries, which plays no part
+			good++ // for example, a byte of the ignored embedded certificate
 		}
 		der[i] ^= 1
 	}

@@ -16,7 +16,7 @@ import (
 
 const listFile = "Doc_0/Signs/Signatures.xml"
 
-// inText changes text in a file of the package, wherever it stands.
+// inText replaces text in a file of the package.
 func inText(name, old, with string) func(ofdtest.Files) ofdtest.Files {
 	return func(f ofdtest.Files) ofdtest.Files {
 		if !bytes.Contains(f.Data(name), []byte(old)) {
@@ -39,8 +39,7 @@ func all(steps ...func(ofdtest.Files) ofdtest.Files) func(ofdtest.Files) ofdtest
 	}
 }
 
-// TestVariants: the ways in which the files of real makers differ from the standard, and from each other, in what holds the
-// signatures. Each is read and passes.
+// The package layouts of real vendors all pass.
 func TestVariants(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	const folder = "Doc_0/Signs/Sign_0/"
@@ -54,7 +53,7 @@ func TestVariants(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name   string
-		before func(ofdtest.Files) ofdtest.Files // signing
+		before func(ofdtest.Files) ofdtest.Files // before signing
 		xml    func([]byte) []byte
 		after  func(ofdtest.Files) ofdtest.Files
 	}{
@@ -119,7 +118,7 @@ func TestVariants(t *testing.T) {
 	}
 }
 
-// TestZipVariants: what zip tools write beside the standard, and every reader takes.
+// Open accepts the harmless deviations of common zip tools.
 func TestZipVariants(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	const attachment = "Doc_0/Attachs/附件 一.xml"
@@ -149,7 +148,7 @@ func TestZipVariants(t *testing.T) {
 	}
 }
 
-// TestOtherPath: a path in an extra field must be the header's: which of them a reader takes is its own choice.
+// A path in an extra field must match the header, because readers may use either.
 func TestOtherPath(t *testing.T) {
 	for path, good := range map[string]bool{"OFD.xml": true, "OFE.xml": false} {
 		extra := binary.LittleEndian.AppendUint16([]byte{0x75, 0x70}, uint16(5+len(path)))
@@ -172,7 +171,7 @@ func TestOtherPath(t *testing.T) {
 	}
 }
 
-// pack packs the files without a mark for UTF-8, in GBK if asked to.
+// pack builds an archive without the UTF-8 flag, optionally with GBK names.
 func pack(t *testing.T, files ofdtest.Files, method uint16, gbk bool) []byte {
 	t.Helper()
 	var b bytes.Buffer

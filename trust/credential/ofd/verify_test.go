@@ -117,7 +117,7 @@ func TestFormsPass(t *testing.T) {
 	}
 }
 
-// TestFlow breaks one thing each, and looks at the step that must find it.
+// TestFlow introduces one fault at a time and checks that the right step reports it.
 func TestFlow(t *testing.T) {
 	a, stranger := ofdtest.NewAuthority(t, ""), ofdtest.NewAuthority(t, "")
 	signer := [][]byte{a.Signer.Certificate.Raw}
@@ -252,8 +252,8 @@ func TestFlow(t *testing.T) {
 	}
 }
 
-// TestTimeStampInV1: a v1 signature may hold a time stamp where the time belongs. Its moment is taken and told as
-// unproved; where it has none that can be read, the time of the signed XML is.
+// A v1 signature may contain a time stamp as its time, which is used but reported as unproved. If it is unreadable, the XML time
+// applies.
 func TestTimeStampInV1(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	info := func(b *cryptobyte.Builder) {
@@ -303,7 +303,7 @@ func replace(old, with string) func([]byte) []byte {
 	return func(b []byte) []byte { return bytes.Replace(b, []byte(old), []byte(with), 1) }
 }
 
-// TestSeveralSignatures: each is judged by itself, and what a later one appended is told from an alteration.
+// Each signature is checked separately, and later additions are distinguished from tampering.
 func TestSeveralSignatures(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	s := ofdtest.Signing{Value: value(t, a, ofdtest.V4)}
@@ -341,7 +341,7 @@ func TestSeveralSignatures(t *testing.T) {
 	}
 }
 
-// TestUnsigned: a package without signatures is not passed.
+// A package without signatures does not pass.
 func TestUnsigned(t *testing.T) {
 	r := verify(t, ofdtest.Document().Zip(t), ofd.Trust{})
 	if len(r.Signatures) != 0 || r.Outcome() == ofd.Passed {

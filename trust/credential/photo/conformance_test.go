@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestConformancePictures reads every picture that the index of the EU DCC test data names: its text, or none.
-func TestConformancePictures(t *testing.T) {
+// TestConformanceImages compares every image of the EU DCC test data with its index.
+func TestConformanceImages(t *testing.T) {
 	root := filepath.Join(trusttest.Conformance(t), "dcc", "png")
 	raw, err := os.ReadFile(filepath.Join(root, "index.json"))
 	if err != nil {
@@ -45,7 +45,7 @@ func TestConformancePictures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range files { // those of which nothing is expected are read all the same
+	for _, f := range files { // also read images without an expected result
 		if ext := filepath.Ext(f.Name()); named[f.Name()] || ext != ".png" && ext != ".jpg" && ext != ".jpeg" {
 			continue
 		}

@@ -9,15 +9,14 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/costly"
 )
 
-// TestCostlyPictures: a small file can make a decoder go over millions of pixels hundreds of times, and a search for codes
-// go through the whole picture at each of its places. The first is refused for its cost, the second costs what the pixels do.
-func TestCostlyPictures(t *testing.T) {
+// A JPEG with hundreds of scans exhausts the budget. A striped image costs only in proportion to its pixels.
+func TestCostlyImages(t *testing.T) {
 	const ten = 10 * budget.Second
 	for _, c := range []struct {
 		name string
 		data []byte
 		want error
-		most budget.Work // 0: more than there is
+		most budget.Work // 0 if the budget must be exhausted
 	}{
 		{"a JPEG of 256 passes", costly.Passes(4096, 3072, 256), budget.ErrSpent, 0},
 		{"a JPEG of one pass", costly.Passes(4096, 3072, 1), credential.ErrNoCode, budget.Second},
@@ -37,8 +36,8 @@ func TestCostlyPictures(t *testing.T) {
 	}
 }
 
-// TestEnded: decoding and looking end when nobody waits for the answer any more.
-func TestEnded(t *testing.T) {
+// Decoding and scanning stop when the request is canceled.
+func TestCanceled(t *testing.T) {
 	ended := make(chan struct{})
 	close(ended)
 	for name, data := range map[string][]byte{"PNG": asPNG(t, code(t, text, 4)), "JPEG": asJPEG(t, code(t, text, 4), 80)} {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestHalf: half reads what the standard library reads, made half as large.
-func TestHalf(t *testing.T) {
+// decodeHalfSize matches the downscaled output of image/jpeg.
+func TestDecodeHalfSize(t *testing.T) {
 	for _, size := range []image.Point{{640, 480}, {333, 201}, {17, 9}} {
 		colours := image.NewRGBA(image.Rectangle{Max: size})
 		for i := range size.X * size.Y {
@@ -48,8 +48,8 @@ func TestHalf(t *testing.T) {
 	}
 }
 
-// restarting returns a gray JPEG of so many blocks in a row, each of one shade, that can be read from every block on: cameras write such, and
-// the standard library does not.
+// restarting returns a grayscale JPEG of one row of flat blocks with restart markers. Cameras write these markers, but image/jpeg does
+// not.
 func restarting(blocks int) []byte {
 	data := []byte{0xff, 0xd8}
 	segment := func(marker byte, content ...byte) {
@@ -58,8 +58,8 @@ func restarting(blocks int) []byte {
 	}
 	segment(0xdb, append([]byte{0}, bytes.Repeat([]byte{8}, 64)...)...)
 	segment(0xc0, 8, 0, 8, byte(blocks*8>>8), byte(blocks*8), 1, 1, 0x11, 0)
-	segment(0xc4, append(append([]byte{0x00, 1}, make([]byte, 15)...), 7)...) // the bit 0: a mean value of 7 bits follows
-	segment(0xc4, append(append([]byte{0x10, 1}, make([]byte, 15)...), 0)...) // the bit 0: no more waves
+	segment(0xc4, append(append([]byte{0x00, 1}, make([]byte, 15)...), 7)...) // code 0: a 7-bit DC value follows
+	segment(0xc4, append(append([]byte{0x10, 1}, make([]byte, 15)...), 0)...) // code 0: end of block
 	segment(0xdd, 0, 1)
 	segment(0xda, 1, 1, 0, 0, 63, 0)
 	for i := range blocks {
@@ -71,7 +71,7 @@ func restarting(blocks int) []byte {
 	return append(data, 0xff, 0xd9)
 }
 
-func TestHalfRestarts(t *testing.T) {
+func TestDecodeHalfSizeRestarts(t *testing.T) {
 	data := restarting(100)
 	whole, err := jpeg.Decode(bytes.NewReader(data))
 	if err != nil {
@@ -94,8 +94,8 @@ func TestHalfRestarts(t *testing.T) {
 	}
 }
 
-// FuzzHalf: whatever a file holds, half returns.
-func FuzzHalf(f *testing.F) {
+// decodeHalfSize returns for any input.
+func FuzzDecodeHalfSize(f *testing.F) {
 	f.Add(asJPEG(f, code(f, "HT1:ABC", 2), 50))
 	f.Add(asJPEG(f, image.NewRGBA(image.Rect(0, 0, 40, 30)), 90))
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -23,7 +23,7 @@ import (
 
 const text = "HT1:6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N IOP-IA%NFQGRJPC%OQHIZC4.OI1RM8ZA.A5:S9MKN4NN3F85QNCY0"
 
-// code draws a QR code with so many pixels a module.
+// code draws a QR code with scale pixels per module.
 func code(t testing.TB, text string, scale int) image.Image {
 	t.Helper()
 	c, err := qr.Encode(text, qr.M)
@@ -38,7 +38,7 @@ func code(t testing.TB, text string, scale int) image.Image {
 	return p
 }
 
-// canvas is a light desk of a size with pictures put on it at their places.
+// canvas draws images on a light background.
 func canvas(width, height int, put map[image.Point]image.Image) *image.RGBA {
 	c := image.NewRGBA(image.Rect(0, 0, width, height))
 	draw.Draw(c, c.Bounds(), image.NewUniform(color.RGBA{214, 205, 190, 255}), image.Point{}, draw.Src)
@@ -48,7 +48,7 @@ func canvas(width, height int, put map[image.Point]image.Image) *image.RGBA {
 	return c
 }
 
-// turned is the picture turned by an angle, with noise and uneven light: what a hand and a cheap camera do.
+// turned rotates an image and adds noise and uneven light, like a cheap handheld camera.
 func turned(p image.Image, degrees float64) *image.Gray {
 	b := p.Bounds()
 	sin, cos := math.Sincos(degrees * math.Pi / 180)
@@ -118,12 +118,12 @@ func TestRead(t *testing.T) {
 			t.Errorf("%s: Read = %q, %v, want %q", c.name, got, err, c.want)
 		}
 		if Kind(c.data) == "" || Kind(string(c.data)) != Kind(c.data) {
-			t.Errorf("%s: Kind = %q, want a picture's", c.name, Kind(c.data))
+			t.Errorf("%s: Kind = %q, want an image's", c.name, Kind(c.data))
 		}
 	}
 }
 
-// changed is a picture each of whose pixels is made of another one's.
+// changed returns an image whose pixels are computed from p.
 func changed(p image.Image, pixel func(p *image.Gray, x, y, side int) byte) *image.Gray {
 	from, to := image.NewGray(p.Bounds()), image.NewGray(p.Bounds())
 	draw.Draw(from, p.Bounds(), p, image.Point{}, draw.Src)
@@ -133,7 +133,7 @@ func changed(p image.Image, pixel func(p *image.Gray, x, y, side int) byte) *ima
 	return to
 }
 
-// asWebP writes a picture in black and white as the simplest lossless WebP (RFC 9649): three bits a pixel, and no transform.
+// asWebP encodes a black and white image as minimal lossless WebP (RFC 9649): three bits per pixel and no transform.
 func asWebP(t testing.TB, p image.Image) []byte {
 	t.Helper()
 	var data []byte
@@ -178,7 +178,7 @@ func asWebP(t testing.TB, p image.Image) []byte {
 	return append(file, data...)
 }
 
-// TestReadScans: a page that lay askew on the glass of a scanner, with the small code of a certificate in its corner.
+// Read finds a small code in the corner of a skewed scan.
 func TestReadScans(t *testing.T) {
 	long := "HT1:" + strings.Repeat("6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N", 8)
 	for _, degrees := range []float64{1.3, 2.5, 4, -5} {
@@ -188,7 +188,7 @@ func TestReadScans(t *testing.T) {
 	}
 }
 
-// scanned is a white page of A4 at 300 dots an inch with a code of 4.4 pixels a module, which a scanner blurs a little.
+// scanned returns a slightly blurred A4 page at 300 dpi with a code of 4.4 pixels per module.
 func scanned(p image.Image, degrees float64) *image.Gray {
 	code := luminance(p)
 	page := image.NewGray(image.Rect(0, 0, 2480, 3508))
@@ -210,7 +210,7 @@ func scanned(p image.Image, degrees float64) *image.Gray {
 	return page
 }
 
-// TestReadWanted: of several codes the one that is wanted is read; of several such none.
+// Read selects the only wanted code, and fails if several are wanted.
 func TestReadWanted(t *testing.T) {
 	put := map[image.Point]image.Image{{20, 20}: code(t, text, 4), {480, 60}: code(t, "https://example.org/app", 8)}
 	wanted := func(text string) bool { return strings.HasPrefix(text, "HT1:") }
@@ -223,7 +223,7 @@ func TestReadWanted(t *testing.T) {
 	}
 }
 
-func TestReadRefuses(t *testing.T) {
+func TestReadRejects(t *testing.T) {
 	whole := asPNG(t, code(t, text, 4))
 	photo := asJPEG(t, code(t, text, 4), 80)
 	other := code(t, strings.Replace(text, "6BF", "6BG", 1), 4)
@@ -260,7 +260,7 @@ func TestReadRefuses(t *testing.T) {
 	}
 }
 
-// corners is a picture of so many corners of QR codes and nothing else.
+// corners returns a grid of finder patterns.
 func corners(across, down int) image.Image {
 	g := image.NewGray(image.Rect(0, 0, across*24, down*24))
 	for i := range g.Pix {
@@ -279,7 +279,7 @@ func corners(across, down int) image.Image {
 
 func abs(n int) int { return max(n, -n) }
 
-// declared is a PNG whose header names another height.
+// declared changes the height in a PNG header.
 func declared(data []byte, rows uint32) []byte {
 	data = bytes.Clone(data)
 	for i := range 4 {
@@ -292,7 +292,7 @@ func declared(data []byte, rows uint32) []byte {
 	return data
 }
 
-// FuzzRead: whatever a file holds, Read returns, and what it returns is a text or an error.
+// Read returns either text or an error for any input.
 func FuzzRead(f *testing.F) {
 	f.Add(asPNG(f, code(f, "HT1:ABC", 2)))
 	f.Add(asJPEG(f, code(f, "HT1:ABC", 2), 50))
@@ -306,7 +306,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// FuzzScan draws pictures that need no file around them: the search for codes sees far more of them.
+// FuzzScan generates pixels directly, so that far more inputs reach the scanner.
 func FuzzScan(f *testing.F) {
 	small := luminance(code(f, "HT1:ABC", 2))
 	f.Add(small.pixels, uint16(small.width))

@@ -34,7 +34,7 @@ func TestBase45KnownAnswers(t *testing.T) {
 	}
 }
 
-func TestBase45Refused(t *testing.T) {
+func TestBase45Rejected(t *testing.T) {
 	for _, test := range []struct{ name, text string }{
 		{"one character", "A"},
 		{"one left over", "BB8B"},

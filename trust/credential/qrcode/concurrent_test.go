@@ -9,8 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 )
 
-// TestDecodeKeepsNothingShared decodes different codes at once and holds the results against those of a lone
-// Decode: working memory is pooled, and nothing of a result may lie in it.
+// TestDecodeKeepsNothingShared compares concurrent and sequential results. Results must not point into pooled buffers.
 func TestDecodeKeepsNothingShared(t *testing.T) {
 	key := newKey(t)
 	texts := []string{
@@ -19,7 +18,7 @@ func TestDecodeKeepsNothingShared(t *testing.T) {
 		qrcodetest.Pack("HT1", sign1Of(t, goodHeader(), header{}, goodClaims())),
 		qrcodetest.Pack("HC1", hc1Of(t, hc1Header(), header{}, hc1Claims())),
 		"HC1:" + qrcodetest.Base45(appendStored(nil, hc1Of(t, hc1Header(), header{4: []byte("other")}, hc1Claims()))),
-		"HT1:" + qrcodetest.Base45(bomb(t, 5)), // refused, and in the same working memory
+		"HT1:" + qrcodetest.Base45(bomb(t, 5)), // rejected, but uses the same buffers
 	}
 	want := make([]*credential.Credential, len(texts))
 	for i, text := range texts {
@@ -34,7 +33,7 @@ func TestDecodeKeepsNothingShared(t *testing.T) {
 					at := (i + worker + round) % len(texts)
 					got[at], _ = Decode(texts[at])
 				}
-				// Only now: a later Decode must not have changed an earlier result.
+				// Compare last, to detect a later Decode that changed an earlier result.
 				if !reflect.DeepEqual(got, want) {
 					t.Errorf("worker %d, round %d: Decode gives another result than alone", worker, round)
 					return

@@ -26,7 +26,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A dccCase is one file of the EU DCC test data: an encoded certificate at each layer, and what should come of it.
+// A dccCase is a file of the EU DCC test data: a certificate at each encoding layer, and the expected results.
 type dccCase struct {
 	Prefix     string `json:"PREFIX"`
 	Compressed string `json:"COMPRESSED"`
@@ -38,7 +38,7 @@ type dccCase struct {
 	Expected map[string]bool `json:"EXPECTEDRESULTS"`
 }
 
-// readJSON reads a file; one that is not there leaves v as it is.
+// readJSON leaves v unchanged if the file is missing.
 func readJSON(t *testing.T, path string, v any) {
 	t.Helper()
 	data, err := os.ReadFile(path)
@@ -53,8 +53,7 @@ func readJSON(t *testing.T, path string, v any) {
 	}
 }
 
-// TestConformanceDCC takes every case through the steps that this package does, and through the signature. A case
-// may deviate only where the data's own expected-verify.json says that it is at fault.
+// TestConformanceDCC decodes every case and verifies its signature. Only cases that expected-verify.json marks as faulty may deviate.
 func TestConformanceDCC(t *testing.T) {
 	root := filepath.Join(trusttest.Conformance(t), "dcc")
 	files, err := filepath.Glob(filepath.Join(root, "*", "*.json"))
@@ -74,7 +73,7 @@ func TestConformanceDCC(t *testing.T) {
 			t.Fatal(err)
 		}
 		name = filepath.ToSlash(name)
-		if name == "png/index.json" { // no case: what the images hold
+		if name == "png/index.json" { // the image index is not a case
 			continue
 		}
 		var c dccCase
@@ -103,7 +102,7 @@ func TestConformanceDCC(t *testing.T) {
 	t.Logf("flags checked: %v", checked)
 }
 
-// observe answers the flags of the steps that a code reached.
+// observe returns the result flags of the steps that a code reached.
 func (c *dccCase) observe(t *testing.T) (flags map[string]bool, why string) {
 	decoded, err := Decode(c.Prefix)
 	stage := Stage("")
@@ -147,7 +146,7 @@ func parseCertificate(text string) (*x509.Certificate, error) {
 	return x509.ParseCertificate(der)
 }
 
-// verifies decides by the certificate's key, not by what the token claims, and holds the curve to P-256.
+// verifies selects the algorithm by the certificate's key and requires P-256 for ECDSA.
 func verifies(c *credential.Credential, certificate *x509.Certificate) bool {
 	sum := sha256.Sum256(c.Message)
 	switch key := certificate.PublicKey.(type) {

@@ -20,10 +20,10 @@ var update = flag.Bool("update", false, "write a new example into docs/formats/q
 
 var documentPath = filepath.Join("..", "..", "..", "docs", "formats", "qrcode.md")
 
-// exampleBlock is the fenced block of "name: value" lines; a value goes on in indented lines.
+// exampleBlock matches the fenced block of "name: value" lines. Indented lines continue a value.
 var exampleBlock = regexp.MustCompile("(?s)```example\n(.*?)```")
 
-// TestDocumentedExample holds the format's specification to what this package does, layer by layer.
+// TestDocumentedExample checks each layer of the specification's example against this package.
 func TestDocumentedExample(t *testing.T) {
 	document, err := os.ReadFile(documentPath)
 	if err != nil {
@@ -110,7 +110,7 @@ func TestDocumentedLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		fmt.Sprintf("%d bytes of text", MaxText), fmt.Sprintf("%d bytes unpacked", MaxInflated),
+		fmt.Sprintf("%d bytes of text", MaxText), fmt.Sprintf("%d bytes decompressed", MaxInflated),
 		fmt.Sprintf("%d characters", MaxPrintable), fmt.Sprintf("1 to %d bytes of DER", MaxCertificate),
 		fmt.Sprintf("at most %d pairs", MaxFace), fmt.Sprintf("%d hours", int(MaxPresentation.Hours())),
 		TypeHT1, fmt.Sprint(AlgorithmSM2),
@@ -197,7 +197,7 @@ func parseExample(t *testing.T, block string) map[string]string {
 	return values
 }
 
-// TestDocumentedRefusals: the page has each refusal under the code that verdicts have.
+// The specification lists every rejection code.
 func TestDocumentedRefusals(t *testing.T) {
 	document, err := os.ReadFile(documentPath)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 )
 
-// FuzzDecode feeds COSE messages of both formats. What is read keeps the promises that callers rely on, and an HT1
-// message is the one encoding that the library's deterministic encoder gives.
+// FuzzDecode checks the documented guarantees for COSE messages of both formats. An accepted HT1 message must equal its deterministic
+// re-encoding.
 func FuzzDecode(f *testing.F) {
 	key := newKey(f)
 	for _, c := range []Claims{licence(), presentation()} {

@@ -86,7 +86,7 @@ func hc1Of(t testing.TB, protected, unprotected, claims any) []byte {
 	return sign1Of(t, protected, unprotected, claims)
 }
 
-// TestHC1Tolerated lists the departures that real systems have, with the defect that each is reported as.
+// TestHC1Tolerated checks the defect reported for each real-world deviation.
 func TestHC1Tolerated(t *testing.T) {
 	good := hc1Of(t, hc1Header(), header{}, hc1Claims())
 	entry := header{"tg": "x"}
@@ -147,7 +147,7 @@ func TestHC1Tolerated(t *testing.T) {
 	}
 }
 
-func TestHC1Refused(t *testing.T) {
+func TestHC1Rejected(t *testing.T) {
 	good := hc1Of(t, hc1Header(), header{}, hc1Claims())
 	entry := header{"tg": "x"}
 	deep := any("x")
@@ -159,7 +159,7 @@ func TestHC1Refused(t *testing.T) {
 		wide[i] = i
 	}
 	long := make([]int, 65)
-	// raw returns good claims with bytes after the last claim: one more entry, unless they are something else.
+	// raw returns valid claims followed by the given bytes, usually another entry.
 	payload, err := deterministic.Marshal(hc1Claims())
 	if err != nil {
 		t.Fatal(err)
@@ -176,7 +176,7 @@ func TestHC1Refused(t *testing.T) {
 		"indefinite map": raw("\x18\x63\xBF\x61a\x01\xFF"), "indefinite text": raw("\x18\x63\x7F\x61x\xFF"),
 	} {
 		if _, err := Decode(qrcodetest.Pack("HC1", cose)); err != nil {
-			t.Fatalf("a code with %s is refused: %v", name, err)
+			t.Fatalf("a code with %s is rejected: %v", name, err)
 		}
 	}
 	for _, test := range []struct {
@@ -276,8 +276,7 @@ func claimsBytes(payload []byte) ([]byte, error) {
 	return append([]byte{0xD2}, body...), err
 }
 
-// TestHC1DigestCoversSignature documents that ES256 has a second signature for each one: HC1 codes are told apart by
-// their digest, never by their signature.
+// ES256 signatures are malleable. HC1 codes are identified by their digest, never by their signature.
 func TestHC1DigestCoversSignature(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -81,7 +81,7 @@ func TestHT1GoodPartsPass(t *testing.T) {
 	}
 }
 
-func TestHT1HeaderRefused(t *testing.T) {
+func TestHT1HeaderRejected(t *testing.T) {
 	good := goodHeader()
 	for name, protected := range map[string]any{
 		"empty":                header{},
@@ -125,7 +125,7 @@ func TestHT1HeaderRefused(t *testing.T) {
 	}
 }
 
-func TestHT1ClaimsRefused(t *testing.T) {
+func TestHT1ClaimsRejected(t *testing.T) {
 	good := goodClaims()
 	wrongOwn := goodOwn()
 	pair := func(name, value any) []any { return []any{[]any{name, value}} }
@@ -215,8 +215,8 @@ func TestHT1ClaimsRefused(t *testing.T) {
 	}
 }
 
-// TestHT1OtherEncodingsRefused says the same things in bytes that are not the one encoding.
-func TestHT1OtherEncodingsRefused(t *testing.T) {
+// TestHT1OtherEncodingsRejected encodes valid content in non-canonical ways.
+func TestHT1OtherEncodingsRejected(t *testing.T) {
 	good := sign1Of(t, goodHeader(), header{}, goodClaims())
 	// inner replaces within the payload, whose length head follows the change.
 	payload, err := deterministic.Marshal(goodClaims())
@@ -246,7 +246,7 @@ func TestHT1OtherEncodingsRefused(t *testing.T) {
 		return assemble(strings.Replace(string(protected), old, new, 1), string(payload))
 	}
 	if _, err := Decode(qrcodetest.Pack("HT1", assemble(string(protected), string(payload)))); err != nil {
-		t.Fatalf("the unchanged parts are refused: %v", err)
+		t.Fatalf("the unchanged parts are rejected: %v", err)
 	}
 	for _, test := range []struct {
 		name  string
@@ -311,7 +311,7 @@ func TestHT1OtherEncodingsRefused(t *testing.T) {
 	}
 }
 
-func TestEncodeRefused(t *testing.T) {
+func TestEncodeRejected(t *testing.T) {
 	key := newKey(t)
 	certificate := make([]byte, MaxCertificate)
 	for name, test := range map[string]struct {

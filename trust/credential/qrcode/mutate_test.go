@@ -51,7 +51,7 @@ func TestHT1EveryBitCounts(t *testing.T) {
 	}
 }
 
-// TestHT1EveryCharacterCounts puts each other character of the alphabet in each place, and takes each one out.
+// TestHT1EveryCharacterCounts tries every substitution and deletion of one character.
 func TestHT1EveryCharacterCounts(t *testing.T) {
 	key := newKey(t)
 	public := key.Public()

@@ -19,12 +19,12 @@ func wantStage(t *testing.T, what string, err error, want Stage) {
 	if !errors.As(err, &refusal) {
 		t.Errorf("%s = %v, want a refusal at %s", what, err, want)
 	} else if refusal.Stage != want {
-		t.Errorf("%s is refused at %s (%s), want %s", what, refusal.Stage, refusal.Detail, want)
+		t.Errorf("%s is rejected at %s (%s), want %s", what, refusal.Stage, refusal.Detail, want)
 	}
 }
 
-// bomb returns a zlib stream of 1 MiB of zeros, repeated. Each part ends on a byte boundary and refers back only to
-// zeros, so that the parts can be put one after the other. A Adler-32 that fits is not needed: nobody gets there.
+// bomb returns a zlib stream that repeats 1 MiB of zeros. The parts can be concatenated because each is byte-aligned and refers only to
+// zeros. The Adler-32 is never reached.
 func bomb(t *testing.T, mebibytes int) []byte {
 	t.Helper()
 	var stream bytes.Buffer
@@ -50,7 +50,7 @@ func bomb(t *testing.T, mebibytes int) []byte {
 	return stream.Bytes()
 }
 
-// TestBombStaysSmall gives the inflater what would unpack to 1 GiB, past the limit on the text.
+// TestBombStaysSmall bypasses the text limit and inflates a 1 GiB bomb.
 func TestBombStaysSmall(t *testing.T) {
 	packed := bomb(t, 1024)
 	if len(packed) < 1<<20 || len(packed) > 4<<20 {
@@ -121,7 +121,7 @@ func deflated(t testing.TB, data []byte) []byte {
 	return packed.Bytes()
 }
 
-func TestInflateRefused(t *testing.T) {
+func TestInflateRejected(t *testing.T) {
 	data := []byte(strings.Repeat("a credential, a credential, ", 20))
 	stored, small := appendStored(nil, data), deflated(t, data)
 	change := func(packed []byte, at int, to byte) []byte {
@@ -155,8 +155,8 @@ func TestInflateRefused(t *testing.T) {
 	}
 }
 
-// TestRoomSurvivesRefusals reuses one room after streams of every kind of fault.
-func TestRoomSurvivesRefusals(t *testing.T) {
+// A scratch remains usable after each kind of invalid stream.
+func TestScratchReuse(t *testing.T) {
 	data := []byte(strings.Repeat("a credential, a credential, ", 20))
 	good := deflated(t, data)
 	r := &scratch{}

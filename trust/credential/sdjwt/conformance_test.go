@@ -34,8 +34,7 @@ type example struct {
 	Expected string `json:"expected"`
 }
 
-// TestConformanceSDJWT takes every example of the data through reading, disclosing, the issuer's signature and the holder's
-// proof, and compares what is disclosed with the data's own result.
+// TestConformanceSDJWT parses every example, verifies the issuer's signature and the holder's proof, and compares the disclosed claims.
 func TestConformanceSDJWT(t *testing.T) {
 	root := filepath.Join(trusttest.Conformance(t), "sdjwt")
 	if _, err := os.Stat(filepath.Join(root, "expected.json")); err != nil {
@@ -57,7 +56,7 @@ func TestConformanceSDJWT(t *testing.T) {
 	}
 }
 
-// readOthers reads every token of the folder, also those of which nothing is expected: a refusal says why.
+// readOthers parses every token in the directory, including those without expected results. Rejections must give a reason.
 func readOthers(t *testing.T, root string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, "*", "*.txt"))
@@ -70,7 +69,7 @@ func readOthers(t *testing.T, root string) {
 			t.Fatal(err)
 		}
 		if _, err := Parse(bytes.TrimSpace(text)); err != nil {
-			if _, refused := trust.AsRefusal(err); !refused {
+			if _, rejected := trust.AsRefusal(err); !rejected {
 				t.Errorf("%s: Parse = %v, want a trust.Refusal", file, err)
 			}
 			t.Logf("%s: %v", filepath.Base(filepath.Dir(file)), err)
@@ -86,7 +85,7 @@ func checkExample(t *testing.T, root string, e example, issuer *HolderKey) {
 	token, err := Parse(bytes.TrimSpace(text))
 	if err != nil {
 		if e.Expected != "valid" {
-			return // refused as a whole, for what the proof lacks too
+			return // an incomplete proof also makes Parse fail
 		}
 		t.Fatalf("Parse = %v, want %s", err, e.Expected)
 	}

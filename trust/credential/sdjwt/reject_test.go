@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 )
 
-// raw makes a token of JSON texts, with a signature that nobody checks.
+// raw builds a token from JSON texts with a dummy signature.
 func raw(header, payload string, disclosures ...string) string {
 	token := enc(header) + "." + enc(payload) + "." + enc("0123456789012345678901234567890123456789012345678901234567890123") + "~"
 	for _, d := range disclosures {
@@ -25,7 +25,7 @@ func digestOf(disclosure string) string { return SHA256.sum([]byte(enc(disclosur
 
 const plainHeader = `{"alg":"ES256","typ":"dc+sd-jwt"}`
 
-func TestParseRefuses(t *testing.T) {
+func TestParseRejects(t *testing.T) {
 	name, item := `["s","name","x"]`, `["s","x"]`
 	inner := `["s","deep",1]`
 	outer := fmt.Sprintf(`["s","up",{"_sd":["%s"]}]`, digestOf(inner))
@@ -103,7 +103,7 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// TestParseKinds: every hash that is admitted, and every kind of value, as it was written.
+// Every supported hash works, and every JSON type round-trips.
 func TestParseKinds(t *testing.T) {
 	const shown = `["s", "data", {"none":null,"half":2.5,"less":-1,"yes":true,"empty":[],"list":[1,null,"é"]}]`
 	for _, hash := range []HashName{SHA256, SHA384, SHA512, SHA3_256, SHA3_384, SHA3_512, SM3} {
@@ -119,7 +119,7 @@ func TestParseKinds(t *testing.T) {
 	}
 }
 
-func TestCredentialRefuses(t *testing.T) {
+func TestCredentialRejects(t *testing.T) {
 	own := `"hutong":{"version":1,"anchor":"a","authority":"b","handle":"AQIDBAUGBwgJCgsMDQ4PEA"}`
 	for _, row := range []struct {
 		name, header, payload string

@@ -155,7 +155,7 @@ func forge(t *testing.T, shown []byte, key *sm2sig.PrivateKey) []byte {
 	return append(bytes.Clone(shown), proof...)
 }
 
-func TestPresentAndBindRefuse(t *testing.T) {
+func TestPresentAndBindReject(t *testing.T) {
 	f := newFixture(t)
 	if _, err := Present(f.token, "salary"); !errors.Is(err, ErrNoDisclosure) {
 		t.Errorf("Present(salary) = %v, want ErrNoDisclosure", err)
@@ -172,7 +172,7 @@ func TestPresentAndBindRefuse(t *testing.T) {
 	}
 }
 
-func TestIssueRefuses(t *testing.T) {
+func TestIssueRejects(t *testing.T) {
 	f := newFixture(t)
 	for name, change := range map[string]func(*Contents){
 		"no province":         func(c *Contents) { c.Province = "" },
@@ -193,8 +193,7 @@ func TestIssueRefuses(t *testing.T) {
 	}
 }
 
-// TestEveryBitFlipped: no change of one bit leaves a token that is read, keeps the issuer's signature and says
-// something else or the same.
+// Flipping any bit breaks parsing or the issuer's signature.
 func TestEveryBitFlipped(t *testing.T) {
 	f := newFixture(t)
 	key := f.issuer.Public()

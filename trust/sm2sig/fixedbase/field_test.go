@@ -37,7 +37,7 @@ func integerOf(w [4]uint64) *big.Int {
 	return n
 }
 
-// valueOf is the integer that an element stands for.
+// valueOf converts an element to its integer value.
 func valueOf(x *element) *big.Int {
 	n := integerOf(*x)
 	return n.Mul(n, new(big.Int).ModInverse(montgomery, bigP)).Mod(n, bigP)
@@ -109,7 +109,7 @@ func TestConstants(t *testing.T) {
 	}
 }
 
-// checkField compares all operations on x and y, which stand as limbs for what they are.
+// checkField compares all operations with math/big, using x and y as raw limbs.
 func checkField(t *testing.T, x, y *big.Int) {
 	t.Helper()
 	a, b := element(words(x)), element(words(y))

@@ -17,7 +17,7 @@ var fuzzKeys = []string{
 
 var fuzzWindows = []int{KeyWindow, 4}
 
-// What the fuzzer may ask for.
+// Kinds of fuzz input.
 const (
 	fuzzMade      = iota // valid, with s and t as given
 	fuzzOpposite         // valid but for s·G = −t·P: the point at infinity

@@ -8,7 +8,7 @@ import (
 	"github.com/emmansun/gmsm/sm2"
 )
 
-// A known is a key as both sides need it: the library's own and its tables.
+// A known is a key with its tables and its library form.
 type known struct {
 	d      *big.Int // the private key
 	point  []byte
@@ -33,7 +33,7 @@ func newKnown(t testing.TB, d *big.Int, windows ...int) *known {
 func multipleOfG(t testing.TB, k *big.Int) []byte {
 	t.Helper()
 	opposite := k.Cmp(new(big.Int).Rsh(bigN, 1)) > 0
-	if opposite { // the library takes no n−1
+	if opposite { // the library rejects n−1
 		k = new(big.Int).Sub(bigN, k)
 	}
 	key, err := sm2.NewPrivateKey(k.FillBytes(make([]byte, 32)))
@@ -52,7 +52,7 @@ func multipleOfG(t testing.TB, k *big.Int) []byte {
 	return out
 }
 
-// library is what gmsm says of a DER signature.
+// library verifies a DER signature with gmsm.
 func (k *known) library(t testing.TB, e [32]byte, der []byte) bool {
 	t.Helper()
 	key, err := sm2.NewPublicKey(append([]byte{4}, k.point...))
@@ -62,9 +62,8 @@ func (k *known) library(t testing.TB, e [32]byte, der []byte) bool {
 	return sm2.VerifyASN1(key, e[:], der)
 }
 
-// made returns a digest under which the wanted s and t = r + s are a valid signature: e = r − x1 with x1 of s·G + t·P. It
-// is how anybody who may choose digests provokes any additions. It returns false where r is 0 or the point infinity; the
-// digest is then any.
+// made returns the digest e = r − x1 that makes s and t = r + s a valid signature, where x1 is from s·G + t·P. This lets tests provoke
+// any addition. If r is 0 or the point is at infinity, it returns false and an arbitrary digest.
 func (k *known) made(tb testing.TB, s, t *big.Int) (e [32]byte, r *big.Int, valid bool) {
 	r = mod(new(big.Int).Sub(t, s), bigN)
 	log := new(big.Int).Mul(t, k.d)
@@ -84,11 +83,11 @@ func derOf(r, s *big.Int) []byte {
 	return der
 }
 
-// A tally counts what a test has come across.
+// A tally counts outcomes.
 type tally struct{ valid, invalid, undecided, batchUndecided int }
 
-// agree compares all ways of this package with the library on one signature: alone with each of the key's tables, and in
-// a batch between good neighbours, whose answers must stand. It returns the library's answer.
+// agree compares one signature with the library, using each of the key's tables and a batch whose valid neighbours must be unaffected.
+// It returns the library's result.
 func (n *tally) agree(t testing.TB, k *known, e [32]byte, der []byte, neighbour Check) bool {
 	t.Helper()
 	want := k.library(t, e, der)

@@ -95,7 +95,7 @@ func TestEveryEntry(t *testing.T) {
 	checkTable(t, generatorTable(), &bigG)
 }
 
-func TestNewTableRefuses(t *testing.T) {
+func TestNewTableRejects(t *testing.T) {
 	g := pointBytes(&bigG)
 	zero := make([]byte, 32)
 	for _, c := range []struct {
@@ -122,8 +122,7 @@ func TestNewTableRefuses(t *testing.T) {
 	}
 }
 
-// TestAdd adds multiples of G to multiples of G in all ways that differ: the formula applies unless they are equal or
-// opposite, and then says so and changes nothing.
+// TestAdd adds all pairs of small multiples of G. For equal or opposite points, add must return false and change nothing.
 func TestAdd(t *testing.T) {
 	const most = 20
 	points := []affine{} // ±1 to ±most times G

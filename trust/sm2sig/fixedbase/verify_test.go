@@ -91,8 +91,8 @@ func TestEdgesOfTheOrder(t *testing.T) {
 	}
 }
 
-// TestXAboveOrder makes keys for which s·G + t·P has a chosen x coordinate: below p − n, where x and x + n are told
-// apart, and from n on, where r = x − n.
+// TestXAboveOrder builds keys that give s·G + t·P a chosen x coordinate: below p − n, where x + n is also possible, and at least n,
+// where r = x − n.
 func TestXAboveOrder(t *testing.T) {
 	neighbour := goodCheck(t)
 	var n tally
@@ -124,7 +124,7 @@ func TestXAboveOrder(t *testing.T) {
 					t.Errorf("x = %x, e off by %d: verifies = %v, want %v", x, off, got, off == 0)
 				}
 			}
-			// The x that is n away must not pass for this one when it is no x coordinate below p.
+			// x + n must not match if it is not below p.
 			other := new(big.Int).Add(x, bigN)
 			if other.Cmp(bigP) >= 0 {
 				other.Sub(x, bigN)
@@ -153,8 +153,7 @@ func pointAt(x *big.Int) bigPoint {
 	return &[2]*big.Int{x, y}
 }
 
-// TestProvoked makes the additions that do not apply: with keys near G, sums that are equal or opposite. Whatever is
-// decided is right, and what is not is left to the library.
+// TestProvoked uses keys near G to force equal and opposite points. Every outcome must be correct or Undecided.
 func TestProvoked(t *testing.T) {
 	neighbour := goodCheck(t)
 	var n tally
@@ -268,8 +267,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// BenchmarkVerify is one signature and a batch of 64, digests given, over different signatures so that the cache holds no
-// more of a table than in use.
+// BenchmarkVerify measures single signatures and batches of 64, without hashing. It varies the signatures for realistic CPU cache use.
 func BenchmarkVerify(b *testing.B) {
 	k := newKnown(b, number(sampleD), KeyWindow)
 	checks := make([]Check, 8*batchSize)

@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// TestReadBits: every value has one reading, with a word about the form, and what is no value of whole bytes is refused.
+// Each BIT STRING decodes unambiguously and reports its defect. Partial bytes are rejected.
 func TestReadBits(t *testing.T) {
 	long := []byte{1, 2, 3, 4, 5, 6, 7, 8, 9}
 	for _, c := range []struct {
 		content []byte // number of unused bits, value
-		want    []byte // nil: refused
+		want    []byte // nil if rejected
 		defects []Defect
 	}{
 		{[]byte{0, 0x12, 0x80}, []byte{0x12, 0x80}, nil},
@@ -35,7 +35,7 @@ func TestReadBits(t *testing.T) {
 	}
 }
 
-// TestRestore: zeros are put back up to the size that a value has, and no more of them than chance can have left out.
+// restore adds at most maxDropped zero bytes.
 func TestRestore(t *testing.T) {
 	for _, c := range []struct{ have, size, want int }{
 		{32, 32, 32}, {31, 32, 32}, {28, 32, 32}, {27, 32, 27}, {33, 32, 33}, {3, 0, 3},

@@ -37,7 +37,7 @@ func rewrap(t *testing.T, der []byte, f func(elements [][]byte) [][]byte) []byte
 	return b.BytesOrPanic()
 }
 
-func TestParseSealRefuses(t *testing.T) {
+func TestParseSealRejects(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	makeSeal := func(s ofdtest.Seal) []byte {
 		s.Maker = a.Maker
@@ -93,7 +93,7 @@ func TestParseSealRefuses(t *testing.T) {
 		_, err := eseal.ParseSeal(c.der)
 		var wrong *eseal.MalformedError
 		if c.large && !errors.Is(err, eseal.ErrTooLarge) || !c.large && !errors.As(err, &wrong) {
-			t.Errorf("ParseSeal(%s) = %v, want it refused (too large: %v)", c.name, err, c.large)
+			t.Errorf("ParseSeal(%s) = %v, want it rejected (too large: %v)", c.name, err, c.large)
 		}
 	}
 	for n := range v4 {
@@ -103,7 +103,7 @@ func TestParseSealRefuses(t *testing.T) {
 	}
 }
 
-// TestSealOfManySigners: a seal that lists as many certificates as it may is read, and its last signer found.
+// A seal with the maximum number of signers parses and allows its last signer.
 func TestSealOfManySigners(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	signers := make([][]byte, eseal.MaxCertificates)
@@ -124,8 +124,8 @@ func TestSealOfManySigners(t *testing.T) {
 	}
 }
 
-// TestParseValueRefuses looks at the lengths of signed values of each form, and cuts them at each length.
-func TestParseValueRefuses(t *testing.T) {
+// TestParseValueRejects covers invalid lengths and every truncation of each form.
+func TestParseValueRejects(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}.Make(t)
 	for _, form := range []string{ofdtest.V4, ofdtest.Message, ofdtest.Bare} {
@@ -154,15 +154,14 @@ func TestParseValueRefuses(t *testing.T) {
 	}
 }
 
-// rewrapped returns elements with the first one of der put in place of its first.
+// rewrapped replaces the first of elements with the first element of der.
 func rewrapped(t *testing.T, der []byte, elements [][]byte) [][]byte {
 	var first []byte
 	rewrap(t, der, func(e [][]byte) [][]byte { first = e[0]; return e })
 	return append([][]byte{first}, elements[1:]...)
 }
 
-// TestSignatureValues: DER, r ‖ s and integers that are not quite DER are taken, the latter two with a word about it, and
-// nothing else that is nearly one of them.
+// DER is accepted. Raw r ‖ s and non-minimal integers are accepted with a defect. Other encodings are rejected.
 func TestSignatureValues(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	data := []byte("data")
@@ -206,8 +205,8 @@ func TestSignatureValues(t *testing.T) {
 	}
 }
 
-// TestMessageRefuses looks at what a signed message could hide: a second signer, an attribute twice, none with a digest.
-func TestMessageRefuses(t *testing.T) {
+// TestMessageRejects covers a second signer, a duplicate attribute and a missing digest.
+func TestMessageRejects(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	good := ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}.Make(t, []byte("data"))
 	if _, err := eseal.ParseMessage(good); err != nil {
@@ -241,7 +240,7 @@ func TestParseTimeText(t *testing.T) {
 	}
 	for _, text := range []string{"", "now", "20201331000000Z", "20200230000000", "2020072313090", "20200723250000Z", "20200723130907.Z", "20200723130907ZZ"} {
 		if got, _, ok := eseal.ParseTimeText(text); ok {
-			t.Errorf("ParseTimeText(%q) = %v, want it refused", text, got)
+			t.Errorf("ParseTimeText(%q) = %v, want it rejected", text, got)
 		}
 	}
 }
@@ -262,7 +261,7 @@ func corpus(f *testing.F) *ofdtest.Authority {
 	return a
 }
 
-// FuzzParseValue: nothing panics, and nothing that is not signed verifies.
+// ParseValue never panics, and only signed values verify.
 func FuzzParseValue(f *testing.F) {
 	a := corpus(f)
 	stranger := ofdtest.NewAuthority(f, "")
@@ -324,7 +323,7 @@ func FuzzParseTimeText(f *testing.F) {
 	})
 }
 
-// TestSealTexts: a seal's name in the kinds of strings and character sets in which makers write it.
+// TestSealTexts covers the string types and character sets that vendors use for seal names.
 func TestSealTexts(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker}.Make(t)
@@ -345,8 +344,8 @@ func TestSealTexts(t *testing.T) {
 	}
 }
 
-// TestMessageIssuerAnew: the signer's issuer in another kind of string is the same issuer, another name is not.
-func TestMessageIssuerAnew(t *testing.T) {
+// An issuer name matches if only its string type differs.
+func TestMessageIssuerReencoded(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	der := ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}.Make(t, []byte("data"))
 	at := bytes.LastIndex(der, a.Signer.Certificate.RawIssuer)
