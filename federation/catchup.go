@@ -18,47 +18,47 @@ import (
 )
 
 const (
-	// workers is how many subtrees of one log are asked for at a time.
+	// workers bounds the concurrent subtree requests for one log.
 	workers = 4
-	// stageBytes is how many bytes of leaves go to the registry in one call, which stages them in smaller pieces and
-	// verifies one while another is being applied; lastBytes is how many the update that adopts the head may have.
+	// stageBytes bounds the leaves of one StageLeaves call, which the registry splits and pipelines. lastBytes bounds the leaves of the
+	// update that adopts the head.
 	stageBytes = 8 << 20
 	lastBytes  = 2 << 20
-	// leastFill is what an answer that is smaller than asked for must carry: a source must not dole out single leaves.
+	// minFill is the minimum size of a partial response. It stops a source from sending single leaves.
 	minFill = wire.LeavesBytes / 4
-	// maxStrikes is how often in a row a source may fail for reasons of the way, and strikePause the time in between.
+	// A source is dropped after maxFailures consecutive network errors, retryDelay apart.
 	maxFailures = 3
 	retryDelay  = 500 * time.Millisecond
 )
 
-// A catchUp brings the leaves of one log that lie between what the registry has and what a head pins. Workers fetch
-// subtrees from several sources at once and check each against the pinned root; what has come without a gap is staged
-// in log order, and the last of it is returned for the update that adopts the head.
+// A catchUp fetches the leaves between the registry's log and the log that a head pins. Workers fetch subtrees from several sources and
+// verify each against the pinned root. Contiguous leaves are staged in log order, and the last ones go into the update that adopts the
+// head.
 type catchUp struct {
 	fetcher *fetcher
-	update  registry.Update // with the head and the list; leaves are filled in
+	update  registry.Update // has the head and the list, but no leaves
 	log     national.LogState
-	held    registry.LogInfo // how far the registry is, staged leaves included; the root is zero where it is not known
+	held    registry.LogInfo // including staged leaves; the root is zero if unknown
 	until   uint64           // index after the last leaf to fetch
-	// shift: the leaves are of an older generation, in which each stands at an index so much higher; all are staged.
+	// shift is nonzero if the leaves are for an older generation, where their indexes are that much higher. Then all are staged.
 	shift uint64
 	plan  *plan
 	track *tracker
-	other atomic.Bool // what is held is of another log than the one that the head pins
+	other atomic.Bool // the held leaves are not a prefix of the pinned log
 	group sync.WaitGroup
 
 	mu      sync.Mutex
-	working int              // workers that have not given up
-	twice   map[peer.ID]bool // sources that are asked for two subtrees at a time, or were
-	last    error            // why the last source was given up
-	failed  int              // sources that were
+	working int              // running workers
+	twice   map[peer.ID]bool // sources for which a second worker was requested
+	last    error            // why the last source was dropped
+	failed  int              // dropped sources
 }
 
-// errOtherLog says that what is held, staged leaves included, is not the beginning of the log that a head pins.
-var errOtherLog = errors.New("what is held is of another log")
+// errOtherLog is returned when the held and staged leaves are not a prefix of the log that a head pins.
+var errOtherLog = errors.New("the held leaves belong to another log")
 
-// run fetches from the sources, the best first, and returns the update with the last leaves, for adoption. When no
-// source had what is missing the error is an errFetch; what came without a gap is staged by then.
+// run fetches from the sources in order and returns the update with the last leaves. If no source has the missing leaves, it stages the
+// contiguous ones and returns a *fetchError.
 func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, error) {
 	c.plan, c.twice = newPlan(c.held.Size, c.until, c.fetcher.slots), make(map[peer.ID]bool)
 	c.track = &tracker{progress: CatchUp{Have: c.held.Size + c.shift, Of: c.until + c.shift, Began: time.Now()}}
@@ -95,7 +95,7 @@ func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, 
 	return update, err
 }
 
-// begin starts a worker, unless there are as many as there may be.
+// begin starts a worker unless the limit is reached.
 func (c *catchUp) begin(work func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -118,8 +118,7 @@ func (c *catchUp) alone() bool {
 	return c.working == 1
 }
 
-// proved notes that a source gave what was asked for. Where sources are few, it is asked for two subtrees at a time
-// from then on.
+// proved records a valid response. If a worker is free, the source gets a second one.
 func (c *catchUp) proved(ctx context.Context, id peer.ID) {
 	c.mu.Lock()
 	twice := c.twice[id]
@@ -130,14 +129,14 @@ func (c *catchUp) proved(ctx context.Context, id peer.ID) {
 	}
 }
 
-// gaveUp notes why a source is not asked any more.
+// gaveUp records why a source was dropped.
 func (c *catchUp) gaveUp(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last, c.failed = err, c.failed+1
 }
 
-// work fetches from one source until nothing is left to do for it or it failed.
+// work fetches from one source until the plan is done or the source is dropped.
 func (c *catchUp) work(ctx context.Context, id peer.ID) {
 	failures := 0
 	for {
@@ -152,7 +151,7 @@ func (c *catchUp) work(ctx context.Context, id peer.ID) {
 		if err == nil {
 			failures = 0
 			if short && !c.alone() {
-				err := fmt.Errorf("asking %s for leaves from %d on: it doles them out: %w", id, t.from, ErrNotHeld)
+				err := fmt.Errorf("asking %s for leaves from %d on: the response is too small: %w", id, t.from, ErrNotHeld)
 				c.fetcher.report.blame(id, c.update.Province, err)
 				c.gaveUp(err)
 				return
@@ -186,8 +185,8 @@ func (c *catchUp) idle(ctx context.Context, changed <-chan struct{}) error {
 	return ctx.Err()
 }
 
-// fetch asks one source for the leaves of an errand and hands them to the plan. A refusal is the source's lie. stingy:
-// the source gave less than was asked for, and less than an answer holds.
+// fetch requests the leaves of a task from one source and adds them to the plan. A refusal means that the source sent invalid data.
+// short reports a partial response below minFill.
 func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, err error) {
 	request := &wire.LogRequest{
 		Province: c.update.Province, Generation: c.log.Generation, Size: c.log.Size,
@@ -221,11 +220,10 @@ func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, e
 	return s.Level < t.level && bytes < minFill, nil
 }
 
-// errGap says that no source is left and leaves are missing.
+// errGap is returned when leaves are missing and no source is left.
 var errGap = errors.New("leaves are missing")
 
-// stage hands what came to the registry, run after run, and returns the update with the last run. While one run is
-// being staged the next one is gathered.
+// stage passes runs of leaves to the registry while the workers fetch more. It returns the update with the last run.
 func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registry.Update, error) {
 	run := leafRun{from: c.held.Size}
 	for {
@@ -233,7 +231,7 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 		switch {
 		case c.other.Load():
 			return c.update, errOtherLog
-		case c.shift > 0 && run.end() == c.until && len(run.leaves) == 0: // all of it is staged
+		case c.shift > 0 && run.end() == c.until && len(run.leaves) == 0: // everything is staged
 			return c.update, nil
 		case c.shift == 0 && run.end() == c.until && run.bytes <= lastBytes:
 			last := c.update
@@ -255,7 +253,7 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 				continue // the last worker's last subtree
 			}
 		}
-		// What is verified is not to be fetched again.
+		// Stage the verified leaves, so that the next attempt need not fetch them.
 		if len(run.leaves) > 0 {
 			if err := c.stageRun(context.WithoutCancel(ctx), run.cut(stageBytes)); err != nil {
 				return c.update, err
@@ -268,7 +266,7 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 	}
 }
 
-// Between two attempts to stage one run; the registry may be without a leader for a while.
+// stageBackoff lists the delays between attempts to stage one run. The cluster may briefly have no leader.
 var stageBackoff = []time.Duration{250 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second}
 
 func (c *catchUp) stageRun(ctx context.Context, run leafRun) error {

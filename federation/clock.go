@@ -11,29 +11,26 @@ import (
 )
 
 const (
-	// sampleLife is how long a peer's clock is known after it was measured.
+	// sampleLife is how long a measurement of a peer's clock is used.
 	sampleLife = 10 * time.Minute
-	// leastVoices is how many other provinces must have told their time before this node's clock is judged by them: no
-	// single one talks a node out of signing.
+	// minClocks is the number of provinces needed to judge this node's clock. One province alone must not stop a node from signing.
 	minClocks = 2
 )
 
-// A ClockOffset is how far ahead of this node's clock a peer's is, measured over an exchange. It is wrong by half of
-// the exchange's round trip at most.
+// A ClockOffset is how far a peer's clock is ahead of this node's. Its error is at most half the round trip of an exchange.
 type ClockOffset struct {
 	Peer     peer.ID
-	Province trust.Province // the first that names it
+	Province trust.Province // the first that names the peer
 	Offset   time.Duration
 }
 
-// clockSample is what one exchange told of a peer's clock. Sent and received are readings of this node's clock.
+// clockSample returns a peer's offset from one exchange. sent and received are local times; theirs is in Unix milliseconds.
 func clockSample(sent, received time.Time, theirs uint64) time.Duration {
 	middle := sent.Add(received.Sub(sent) / 2)
 	return time.UnixMilli(int64(theirs)).Sub(middle)
 }
 
-// Clocks returns the offsets that were measured in the last ten minutes, in ascending order of peer. Only a leader
-// exchanges, and so measures.
+// Clocks returns the offsets measured in the last ten minutes, sorted by peer. Only a leader measures them.
 func (n *Node) Clocks() []ClockOffset {
 	a := n.net.Admitted()
 	var all []ClockOffset
@@ -47,9 +44,8 @@ func (n *Node) Clocks() []ClockOffset {
 	return all
 }
 
-// ClockOffset returns how far this node's clock is behind the median of the other provinces' (negative: ahead), each
-// of which has one voice. ok is false while fewer than two have told their time. Of an even number the voice nearer
-// to this node's clock counts, so that it takes more than half of them to say that it is wrong.
+// ClockOffset returns how far this node's clock is behind the median of the other provinces; a negative value means ahead. Each
+// province counts once, and more than half must disagree with this clock to move the result. ok is false with fewer than two provinces.
 func (n *Node) ClockOffset() (offset time.Duration, ok bool) {
 	byProvince := map[trust.Province][]time.Duration{}
 	for _, c := range n.Clocks() {
@@ -65,8 +61,7 @@ func (n *Node) ClockOffset() (offset time.Duration, ok bool) {
 	return mildMedian(medians), true
 }
 
-// mildMedian returns the median; of an even number the one of the two in the middle that is nearer to zero, and zero
-// where they lie on both sides of it.
+// mildMedian returns the median. For an even count it returns the value nearest to zero between the two middle ones.
 func mildMedian(offsets []time.Duration) time.Duration {
 	slices.Sort(offsets)
 	low, high := offsets[(len(offsets)-1)/2], offsets[len(offsets)/2]

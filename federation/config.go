@@ -4,52 +4,52 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A Config says who this node is and with whom it forms a cluster. New copies it.
+// Config configures a Node. New copies it.
 type Config struct {
-	Identity crypto.PrivKey // Ed25519; the peer id follows from it
-	Listen   []string       // TCP multiaddresses, such as /ip4/0.0.0.0/tcp/7201
+	Identity crypto.PrivKey // Ed25519; determines the peer id
+	Listen   string         // host:port
 	Own      trust.Province // the cluster's own province
 	Registry Registry
 
-	// SubjectKeys are those that this node hands to admitted peers, as far as the lists name them; nil: none.
+	// SubjectKeys are served to admitted peers if a trust list names them. It may be nil.
 	SubjectKeys registry.SubjectKeys
-	// Records keeps records of use; nil: none are kept, and those that other provinces tell are not asked for again.
+	// Records stores records of use. If it is nil, received records are dropped.
 	Records Records
 
-	// Allow are the address ranges from which peers may connect and within which they are dialled; none: anywhere.
+	// Allow restricts inbound and outbound connections to these ranges. Empty means no restriction.
 	Allow []netip.Prefix
-	// NetworkKey is shared by all nodes of the federation: who lacks it cannot even begin a handshake. nil: none.
+	// NetworkKey is an optional key that all nodes of the federation share. A peer without it cannot start a handshake.
 	NetworkKey *[32]byte
 
-	// Exchange is the time between two periodic exchanges of the leader, ± a fifth. Zero means DefaultExchange.
+	// Exchange is the interval of the leader's periodic exchange, ±20%. Zero means DefaultExchange.
 	Exchange time.Duration
 
 	Logger     *slog.Logger          // nil: slog.Default
-	Registerer prometheus.Registerer // nil: a registry of its own that nobody reads
-	Clock      func() time.Time      // what signed times are compared with; nil: time.Now
+	Registerer prometheus.Registerer // nil: metrics are discarded; must not be shared with another Node
+	Clock      func() time.Time      // for checking signed times; nil: time.Now
 
 	// For tests: see transport.Config.
 	host          host.Host
 	limitLoopback bool
 }
 
-// DefaultExchange is the time between two periodic exchanges.
+// DefaultExchange is the default of Config.Exchange.
 const DefaultExchange = 10 * time.Second
 
-// complete fills in the defaults and reports every contradiction at once.
+// complete fills in the defaults and reports all problems.
 func (c Config) complete() (Config, error) {
 	var problems []error
 	wrong := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
@@ -57,19 +57,11 @@ func (c Config) complete() (Config, error) {
 	if c.Identity == nil || c.Identity.Type() != crypto.Ed25519 {
 		wrong("identity: want an Ed25519 key")
 	}
-	if len(c.Listen) == 0 {
-		wrong("listen: empty, want at least one TCP multiaddress")
-	}
-	for _, text := range c.Listen {
-		addr, err := multiaddr.NewMultiaddr(text)
-		if err != nil {
-			wrong("listen: %q: %w", text, err)
-		} else if protocols := addr.Protocols(); len(protocols) != 2 || protocols[1].Code != multiaddr.P_TCP {
-			wrong("listen: %q, want an address such as /ip4/0.0.0.0/tcp/7201", text)
-		}
+	if _, _, err := net.SplitHostPort(c.Listen); err != nil {
+		wrong("listen: %q, want host:port", c.Listen)
 	}
 	if !c.Own.Valid() {
-		wrong("own: %q is no province code", string(c.Own))
+		wrong("own: %q is not a province code", string(c.Own))
 	}
 	if c.Registry == nil {
 		wrong("registry: not set")
@@ -91,7 +83,7 @@ func (c Config) complete() (Config, error) {
 	}
 	for i, p := range c.Allow {
 		if !p.IsValid() {
-			wrong("allow[%d]: no address range", i)
+			wrong("allow[%d]: invalid address range", i)
 		}
 	}
 	c.Allow = slices.Clone(c.Allow)
@@ -101,7 +93,6 @@ func (c Config) complete() (Config, error) {
 		}
 		c.NetworkKey = new(*c.NetworkKey)
 	}
-	c.Listen = slices.Clone(c.Listen)
 	if err := errors.Join(problems...); err != nil {
 		return Config{}, fmt.Errorf("configuring the federation: %w", err)
 	}

@@ -8,13 +8,12 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// CheckDialable refuses, as Malformed, peers that no node of the federation could ever reach: an id that is none, no
-// address, or one that is not TCP at an IP address or DNS name. It is for who is about to sign a list: readers pass over
-// such a peer and keep the others. The refusal's detail starts with at.
+// CheckDialable returns a Malformed refusal if a peer has an invalid id, no address, or an address other than TCP at an IP address or
+// DNS name. The detail starts with at. Call it before signing a list; readers merely skip such peers.
 func CheckDialable(at string, peers []national.Peer) error {
 	for _, p := range peers {
 		if _, err := peer.Decode(p.ID); err != nil {
-			return trust.Refuse(trust.Malformed, "%s: %.80q is no peer id: %v", at, p.ID, err)
+			return trust.Refuse(trust.Malformed, "%s: %.80q is not a peer id: %v", at, p.ID, err)
 		}
 		if len(p.Addrs) == 0 {
 			return trust.Refuse(trust.Malformed, "%s: peer %s has no address", at, p.ID)
@@ -28,7 +27,7 @@ func CheckDialable(at string, peers []national.Peer) error {
 	return nil
 }
 
-// checkAddress says why no node could dial an address; empty: one could.
+// checkAddress returns why an address cannot be dialed, or "".
 func checkAddress(text string) (why string) {
 	addr, err := multiaddr.NewMultiaddr(text)
 	if err != nil {

@@ -1,12 +1,11 @@
-// Package federation carries what provinces sign from cluster to cluster over libp2p: it pushes new heads, exchanges
-// summaries with random peers, and fetches the national lists, trust lists and log leaves that a head rests on.
-// docs/formats/federation.md specifies what goes over the wire.
+// Package federation replicates signed data between provinces over libp2p, as specified in docs/formats/federation.md.
 //
-// It promises that only the own cluster and peers named by the adopted national list or by adopted trust lists are
-// served; that national list, head, trust list and leaves are taken in that order, each checked against the one
-// before; that everything from outside is bounded in bytes, time, memory and number before it is parsed; and that one
-// slow, silent or lying peer delays no other province.
+// A Node consists of five parts. The pusher sends new heads. The exchanger compares summaries with random peers. The receiver checks
+// and queues incoming heads. The fetcher downloads the national list, trust list and leaves that a head depends on, in that order.
+// The server responds to the fetchers of other provinces. Packages wire, admission and transport lie below them.
 //
-// It believes nothing because of the channel and changes nothing itself: what it fetched goes to the Registry, which
-// judges it again and adopts or refuses it as a whole. It does not keep anything on disk, sign, or decide verdicts.
+// Only listed peers of other provinces are served. All input is bounded in size, time, memory and number before it is parsed, and
+// one slow or lying peer delays no other province.
+//
+// The channel confers no trust: the Registry adopts or refuses each update as a whole. The package does not store, sign or judge.
 package federation

@@ -15,9 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// absorbProofs takes the proofs that a peer has: of a province of which it sent two heads of one session it holds one. The
-// finished proof says what the heads alone may not: two leaves at one index, or that heads older than the one held here
-// contradict each other.
+// fetchProofs fetches the proofs that a peer announces by sending two heads of one session. A proof can show more than the heads do:
+// two leaves at one index, or a contradiction between heads older than the held one.
 func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.Document) {
 	first := make(map[trust.Province]*head.Document)
 	for _, doc := range docs {
@@ -30,13 +29,13 @@ func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.
 			continue
 		}
 		if err := f.fetchProof(ctx, source, doc); err != nil {
-			f.log.Info("a peer's proof of a contradiction was not taken", "peer", source, "province", doc.Province, "error", err)
+			f.log.Info("proof of equivocation not adopted", "peer", source, "province", doc.Province, "error", err)
 		}
 	}
 }
 
-// wantsProof reports whether a proof about doc's session would be taken. A province of which nothing is held in that session
-// can wait: with the proof no head of it would be adopted any more.
+// wantsProof reports whether a proof about doc's session is needed. A head of that session must be held first, because none is adopted
+// after the proof.
 func (f *fetcher) wantsProof(doc *head.Document) bool {
 	entry, held := lookup(f.registry, doc.Province)
 	return entry != nil && held != nil && !held.Local && held.Equivocation == nil && held.Head != nil &&
@@ -77,8 +76,8 @@ func oneProof(raw []byte, code trust.Province) (evidence.Proof, error) {
 	return file.Proofs[0], nil
 }
 
-// adoptProof hands a proof to the registry, which checks all of it. Once it is kept, it returns the refusal that every further
-// head of the session gets, and has booked it on the province.
+// adoptProof passes a proof to the registry, which verifies it. On success it records and returns the Equivocation refusal that applies
+// to all further heads of the session.
 func (f *fetcher) adoptProof(ctx context.Context, proof evidence.Proof) error {
 	if err := f.registry.AdoptProof(ctx, proof); err != nil {
 		return err
@@ -89,16 +88,14 @@ func (f *fetcher) adoptProof(ctx context.Context, proof evidence.Proof) error {
 	return err
 }
 
-// rootDiffers reports whether a pull failed because leaves did not give the pinned root, or because a path to it proved
-// that what is held is not the beginning of that log.
+// rootDiffers reports whether a fetch failed because the leaves did not match the pinned root or the held log is not its prefix.
 func rootDiffers(err error) bool {
 	var fetch *fetchError
 	return errors.Is(err, errOtherLog) || errors.As(err, &fetch) && refusalCode(fetch.last) == trust.RootMismatch
 }
 
-// proveFork looks for the first place where the log that c's head pins differs from the one held, asking a source that has it
-// for single leaves with their paths, however large the logs are. What it finds is kept by the registry; the refusal that
-// follows from it is returned. Nil: the logs do not differ as far as both go.
+// proveFork searches for the first leaf at which the log pinned by c differs from the held log. It requests only single leaves with
+// their paths. If it finds one, it returns the result of adoptProof. It returns nil if one log is a prefix of the other.
 func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 	entry, held := lookup(f.registry, c.doc.Province)
 	if entry == nil || held == nil || held.Head == nil || held.Equivocation != nil || held.Head.Session != c.doc.Session ||
@@ -121,7 +118,7 @@ func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 	return last
 }
 
-// heldLog is the log that a held head pins, out of the registry.
+// heldLog reads the log that doc pins from the registry.
 func (f *fetcher) heldLog(doc *head.Document) statuslog.LogSide {
 	return statuslog.LogSide{Log: doc.Log, Leaf: func(index uint64) (statuslog.Inclusion, error) {
 		s, err := f.registry.Subtree(doc.Province, doc.Log.Generation, doc.Log.Size, 0, index, wire.LeavesBytes)
@@ -135,7 +132,7 @@ func (f *fetcher) heldLog(doc *head.Document) statuslog.LogSide {
 	}}
 }
 
-// askedLog is the log that a head pins, leaf by leaf from a source.
+// remoteLog reads the log that doc pins from a peer.
 func (f *fetcher) remoteLog(ctx context.Context, source peer.ID, doc *head.Document) statuslog.LogSide {
 	return statuslog.LogSide{Log: doc.Log, Leaf: func(index uint64) (statuslog.Inclusion, error) {
 		request := &wire.LogRequest{Province: doc.Province, Generation: doc.Log.Generation, Size: doc.Log.Size, Index: index}

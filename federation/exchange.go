@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// exchangeProvinces is how many random provinces each periodic exchange asks, one peer each.
+	// exchangeProvinces is the number of random provinces in each periodic exchange.
 	exchangeProvinces = 2
-	// greetings is how many exchanges a new leader has under way at a time.
+	// parallelExchanges bounds the concurrent exchanges when all provinces are asked.
 	parallelExchanges = 8
 )
 
@@ -45,7 +45,6 @@ type exchanger struct {
 	periodic atomic.Bool            // exchangeRandomly is running
 }
 
-// summarize says what a view holds.
 func summarize(view *registry.View) wire.Summary {
 	s := wire.Summary{Reads: uint64(cmp.Or(view.Reads, national.NewestFormat))}
 	if view.National != nil {
@@ -64,8 +63,8 @@ func summarize(view *registry.View) wire.Summary {
 	return s
 }
 
-// headsBeyond returns, in the compact form, the heads that view holds and a peer with this summary lacks: those with higher numbers, another
-// head under the same number, which is proof of a contradiction, and both halves of every such proof that is held.
+// headsBeyond returns, in compact form, the heads to send to a peer with this summary: newer heads, different heads with the same
+// number, and both heads of every held proof of equivocation.
 func headsBeyond(view *registry.View, theirs *wire.Summary) [][]byte {
 	known := make(map[trust.Province]wire.ProvinceSummary, len(theirs.Provinces))
 	for _, p := range theirs.Provinces {
@@ -98,7 +97,7 @@ func headsBeyond(view *registry.View, theirs *wire.Summary) [][]byte {
 	return heads
 }
 
-// above reports whether doc has a higher number than the summary's line, or the same number and another content.
+// above reports whether doc has a higher number than line, or the same number and another digest.
 func above(doc *head.Document, line wire.ProvinceSummary) bool {
 	if doc.Session != line.Session {
 		return doc.Session > line.Session
@@ -109,8 +108,7 @@ func above(doc *head.Document, line wire.ProvinceSummary) bool {
 	return doc.Digest != line.Digest
 }
 
-// exchangeWith tells one peer what this cluster holds, learns what the peer's holds. What the answer brings is for the caller
-// to absorb.
+// exchangeWith runs one exchange with a peer. The caller processes the response.
 func (x *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.ExchangeResponse, error) {
 	mine := summarize(x.registry.View())
 	var reply wire.ExchangeResponse
@@ -130,7 +128,7 @@ func (x *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 		if err := s.CloseWrite(); err != nil {
 			return err
 		}
-		// The peer closes when it has read the rest; closing before could cut it off.
+		// Wait for the peer to close. Closing first could discard the last frame.
 		_, _ = transport.ResponseReader(s, wire.ExchangeProtocol).Read(make([]byte, 1))
 		return nil
 	})
@@ -156,8 +154,7 @@ func (x *exchanger) serveExchange(_ context.Context, from transport.Caller, s ne
 	if err := wire.Read(s, s.Scope(), &rest); err != nil {
 		return err
 	}
-	// What follows may take longer than a stream lasts. One peer's exchanges are absorbed one at a time, and one that
-	// comes meanwhile has had its answer and is otherwise let go.
+	// Processing may outlast the stream. If an earlier exchange of the peer is still being processed, this one is dropped.
 	leave, ok := x.backlog.Enter(backlogLimit, from.ID, from.Account)
 	if !ok {
 		return nil
@@ -171,10 +168,10 @@ func (x *exchanger) serveExchange(_ context.Context, from transport.Caller, s ne
 	return nil
 }
 
-// absorbing bounds how much work exchanges leave behind.
+// backlogLimit bounds the inbound exchanges that are processed at a time.
 var backlogLimit = wire.Protocol{PerPeer: 1, PerAccount: 4}
 
-// absorb takes what an exchange brought: the national list first, then the heads, whose pulls it does not wait for.
+// process handles the result of an exchange: first the national list, then proofs, then heads. It queues the heads and does not wait.
 func (x *exchanger) process(ctx context.Context, source peer.ID, theirs *wire.Summary, heads [][]byte) {
 	x.fetcher.syncNational(ctx, source, theirs)
 	view := x.registry.View()
@@ -208,14 +205,13 @@ func (x *exchanger) process(ctx context.Context, source peer.ID, theirs *wire.Su
 	}
 }
 
-// disputed reports whether doc is of a session in which its province is known to have contradicted itself: nothing
-// more of that session is taken by exchange.
+// disputed reports whether doc belongs to a session with a proven equivocation. Exchanges ignore such heads.
 func (x *exchanger) disputed(doc *head.Document) bool {
 	_, held := lookup(x.registry, doc.Province)
 	return held != nil && held.Equivocation != nil && held.Head != nil && held.Head.Session == doc.Session
 }
 
-// exchangeRandomly exchanges with one random peer each of a few random provinces.
+// exchangeRandomly exchanges with one peer each of a few random provinces. It does nothing while the previous call is running.
 func (x *exchanger) exchangeRandomly(ctx context.Context) {
 	if !x.periodic.CompareAndSwap(false, true) {
 		return
@@ -229,15 +225,14 @@ func (x *exchanger) exchangeRandomly(ctx context.Context) {
 		ids := a.ByProvince[code]
 		id := ids[rand.IntN(len(ids))]
 		if i := slices.IndexFunc(ids, func(id peer.ID) bool { return x.net.State(id).Reads == 0 }); i >= 0 {
-			id = ids[i] // who was never heard of comes first
+			id = ids[i] // prefer a peer whose format version is unknown
 		}
 		group.Go(func() { x.tryExchange(ctx, code, id) })
 	}
 	group.Wait()
 }
 
-// greet is what a new leader does: it exchanges with every connected peer, and with one peer of each province of which
-// none is connected, a few at a time.
+// exchangeWithAll exchanges with every connected peer, and with one peer of each unconnected province. A new leader calls it.
 func (x *exchanger) exchangeWithAll(ctx context.Context) {
 	var group errgroup.Group
 	group.SetLimit(parallelExchanges)

@@ -39,17 +39,16 @@ type listQuota struct {
 	nextCopy time.Time // earliest time of the next search for a better signed copy
 }
 
-// errListBudget is the result of a head with a new trust list of a province that renewed it too often.
-var errListBudget = errors.New("its trust lists of the last minute are as much as is taken; its heads wait")
+var errListBudget = errors.New("the province exceeded its quota of trust lists for the last minute")
 
-// provinceLists is how much of one province's trust lists is taken in: each is kept for ever, on every node, and a
-// province, or who has its list keys, could sign one of 16 MiB with every head.
+// provinceLists limits the bytes of one province's trust lists. Every node stores each list forever, and the holder of the list keys
+// could sign 16 MiB with every head.
 var provinceLists = admission.PerMinute(1 << 20)
 
-// copyPause is how long after a search for a better signed copy of a trust list the next one may begin: there may be none.
+// copyInterval is the minimum time between searches for a better signed copy of a trust list.
 const copyInterval = time.Minute
 
-// copyPatience is how long such a search may take.
+// copyTimeout bounds one such search.
 const copyTimeout = 10 * time.Second
 
 // fetch fetches the missing data that a checked head pins, the trust list first, and has the head adopted. Calls for one province
@@ -84,7 +83,7 @@ func (f *fetcher) holds(doc *head.Document) bool {
 	return held != nil && held.Head != nil && (held.Head.Digest == doc.Digest || older(doc, held.Head))
 }
 
-// adopt hands an update to the registry. After a success the view of a follower may still be a moment behind.
+// adopt passes an update to the registry. A follower's view may show it slightly later.
 func (f *fetcher) adopt(ctx context.Context, update registry.Update) error {
 	if err := f.registry.AdoptUpdate(ctx, update); err != nil {
 		return fmt.Errorf("adopting a head of %s: %w", update.Province, err)
@@ -92,8 +91,8 @@ func (f *fetcher) adopt(ctx context.Context, update registry.Update) error {
 	return nil
 }
 
-// firstMissing returns the log index from which on leaves are needed for doc. What is held stands as long as
-// generation and session stay; a new session starts from the log state that the national list names.
+// firstMissing returns the index of the first leaf to fetch for doc. Held leaves remain valid within a generation and session. A new
+// session starts from the log state in the national list.
 func firstMissing(doc *head.Document, entry *national.Province, held *registry.Province) uint64 {
 	if held == nil || held.Log.Generation != doc.Log.Generation {
 		return 0
@@ -124,8 +123,8 @@ func (f *fetcher) missingList(ctx context.Context, c *candidate, entry *national
 	return raw, err
 }
 
-// fetchList returns the envelope of the trust list that c pins: the one that came along, or the first good one that a
-// source has. It is read and its signatures are checked here, too, so that a source that lies is known at once.
+// fetchList returns the envelope of the trust list that c pins: the attached one, or the first valid one from a source. It verifies the
+// list itself in order to identify a lying source.
 func (f *fetcher) fetchList(ctx context.Context, c *candidate, entry *national.Province) ([]byte, error) {
 	want := c.doc.TrustList.Digest
 	if len(c.attached.List) > 0 {
@@ -150,10 +149,10 @@ func (f *fetcher) listFrom(ctx context.Context, source peer.ID, entry *national.
 	return reply.List, checkList(reply.List, want, entry)
 }
 
-// completeList asks for a copy of the list that is held with signatures of keys that are still listed: who handed this one on may
-// have left some out. Nil: nobody has one. That is no peer's fault, and the head is taken all the same.
+// completeList looks for a copy of the held list that is signed by keys still listed, because a relay may have omitted signatures. It
+// returns nil if there is none. No peer is blamed for that, and the head is still adopted.
 func (f *fetcher) completeList(ctx context.Context, c *candidate, entry *national.Province) []byte {
-	ctx, cancel := context.WithTimeout(ctx, copyTimeout) // the province's next head, which may bring a new list, waits for this
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout) // this delays the province's next head, which may bring a new list
 	defer cancel()
 	for _, source := range f.net.Sources(entry, c.source) {
 		if raw, err := f.listFrom(ctx, source, entry, c.doc.TrustList.Digest); err == nil {
@@ -174,8 +173,8 @@ func checkList(raw []byte, want trust.Digest, entry *national.Province) error {
 	return doc.CheckSigned(entry)
 }
 
-// errFetch says that no source had what a head pins. It hides what each source did wrong, which is that source's fault
-// and no refusal of the head: the head may be adopted when another source turns up.
+// A fetchError reports that no source had the data that a head pins. It deliberately does not wrap last: a source's fault is no reason
+// to refuse the head, which another source may complete later.
 type fetchError struct {
 	what     string
 	province trust.Province
@@ -207,8 +206,7 @@ func firstValid[T any](ctx context.Context, f *fetcher, what string, c *candidat
 	return none, failure
 }
 
-// bring adds the leaves from index from on to the update and has it adopted. Leaves that came along with the head are
-// tried first, as a whole; otherwise subtrees are fetched, each checked against the pinned root.
+// fetchLeaves completes the update with the leaves starting at from and has it adopted. It tries the attached leaves first.
 func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry.Update, from uint64) error {
 	size := c.doc.Log.Size
 	update.From = from
@@ -231,8 +229,8 @@ func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry
 	log := beginning(held, from, update.Generation)
 	err := f.catchUp(ctx, c, update, log, f.net.Sources(entry, c.source))
 	if log.Size > from && (errors.Is(err, errOtherLog) || refusalCode(err) == trust.RootMismatch) {
-		// What was fetched gives the root that is pinned now, so it is not at fault.
-		f.log.Warn("what is staged is of another log than the one pinned now and is dropped", "province", update.Province, "leaves", log.Size)
+		// The fetched leaves match the pinned root, so the staged ones are at fault.
+		f.log.Warn("dropping staged leaves that do not belong to the pinned log", "province", update.Province, "leaves", log.Size)
 		if err := f.registry.StageLeaves(ctx, update); err != nil {
 			return stagingFailed(update.Province, err)
 		}
@@ -241,8 +239,7 @@ func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry
 	return err
 }
 
-// beginning returns how far the log that is to be continued from index from on is held, staged leaves included. Its root
-// is zero where it is not known.
+// beginning returns the log to continue at index from, extended by any staged leaves. Its root is zero if unknown.
 func beginning(held *registry.Province, from, generation uint64) registry.LogInfo {
 	switch {
 	case held == nil || held.Log.Generation != generation || held.Log.Size != from:
@@ -253,10 +250,10 @@ func beginning(held *registry.Province, from, generation uint64) registry.LogInf
 	return held.Log
 }
 
-// catchUp fetches what lies between what is held and what the head pins, and has the update adopted.
+// catchUp fetches the leaves between held and the pinned log, and has the update adopted.
 func (f *fetcher) catchUp(ctx context.Context, c *candidate, update registry.Update, held registry.LogInfo, sources []peer.ID) error {
 	log := c.doc.Log
-	if held.Size >= log.Size { // all of it is staged
+	if held.Size >= log.Size { // everything is staged
 		update.From = log.Size
 		return f.adopt(ctx, update)
 	}
@@ -268,7 +265,7 @@ func (f *fetcher) catchUp(ctx context.Context, c *candidate, update registry.Upd
 	return f.adopt(ctx, complete)
 }
 
-// giftedLeaves returns what of the leaves that came along is missing, if they reach from from to the head's size.
+// attachedLeaves returns the attached leaves starting at from, or nil unless they reach the head's log size.
 func attachedLeaves(c *candidate, from uint64) [][]byte {
 	g := c.attached
 	if len(g.Leaves) == 0 || g.Generation != c.doc.Log.Generation || g.From > from ||
@@ -278,8 +275,7 @@ func attachedLeaves(c *candidate, from uint64) [][]byte {
 	return g.Leaves[from-g.From:]
 }
 
-// leavesAtFault reports whether other leaves could make the registry take the update: the head itself passed all checks
-// before.
+// leavesAtFault reports whether the registry might accept the update with other leaves. The head itself has passed all checks.
 func leavesAtFault(err error) bool {
 	return slices.Contains([]trust.RefusalCode{
 		trust.RootMismatch, trust.Malformed, trust.BadSignature, trust.UnknownKey, trust.TooLarge, trust.Incomplete,

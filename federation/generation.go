@@ -13,30 +13,29 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// maxGenerations bounds how many generations one pull goes through. Each one takes a signature of the list keys and
-// at least a day of retention.
+// maxGenerations bounds the generations that one fetch follows. Each requires a signature of the list keys and a day of retention.
 const maxGenerations = 64
 
-// followGenerations brings what is held into the generation of the log that c pins, one statement after the other.
-// Leaves of an old generation that this cluster still lacks stand in the newest one, since only what is older than the
-// retention time was dropped: they are fetched from there and staged as what they were.
+// followGenerations adopts compaction statements until the held log is in the generation that c pins. A compaction drops only leaves
+// older than the retention time, so missing leaves of an old generation are fetched from the newest one and staged at their old
+// indexes.
 func (f *fetcher) followGenerations(ctx context.Context, c *candidate, update registry.Update, entry *national.Province) error {
 	target := c.doc.Log.Generation
-	var next []*compaction.Document // statements from the one that ends the held generation to the target's
+	var next []*compaction.Document // from the statement that ends the held generation to the target's
 	for range maxGenerations {
 		_, held := lookup(f.registry, entry.Code)
 		if target == 0 || held != nil && held.Compaction != nil && held.Log.Generation == target {
 			return nil
 		}
-		first := target // of a log of which nothing is held one statement is enough
+		first := target // one statement suffices if no leaves are held
 		if held != nil && max(held.Log.Size, held.Staged.Size) > 0 {
 			first = held.Log.Generation + 1
 		}
 		if first > target {
-			return nil // the checks of the head say what is wrong
+			return nil // the head's checks report the error
 		}
 		if len(next) == 0 && first < target && held.Head != nil {
-			// Away for longer than the retention time: the newest statement is enough, and perhaps the only one under keys of today.
+			// After an absence longer than the retention time the newest statement suffices. It may be the only one under current keys.
 			last, err := f.fetchCompaction(ctx, c, entry, target)
 			if err != nil {
 				return err
@@ -54,7 +53,7 @@ func (f *fetcher) followGenerations(ctx context.Context, c *candidate, update re
 		switch last := next[len(next)-1]; {
 		case refusalCode(err) != trust.Incomplete || held == nil:
 		case len(next) > 1 && held.Head != nil && held.Head.Issued <= last.HistoryFrom:
-			// Away for longer than the retention time: what lacks may have been dropped since.
+			// After an absence longer than the retention time the missing leaves may have been dropped.
 			update.Compaction = last.Raw
 			err = f.registry.AdoptCompaction(ctx, update)
 		default:
@@ -71,7 +70,7 @@ func (f *fetcher) followGenerations(ctx context.Context, c *candidate, update re
 	return fmt.Errorf("following %s into generation %d of its log: more than %d generations", entry.Code, target, maxGenerations)
 }
 
-// statements returns those that start the generations from first to last; have is what is known of them.
+// statements returns the statements that start the generations first to last. It fetches those that are not in have.
 func (f *fetcher) statements(ctx context.Context, c *candidate, entry *national.Province, have []*compaction.Document, first, last uint64) ([]*compaction.Document, error) {
 	for len(have) > 0 && have[0].New.Generation < first {
 		have = have[1:]
@@ -89,7 +88,7 @@ func (f *fetcher) statements(ctx context.Context, c *candidate, entry *national.
 	return have, nil
 }
 
-// fetchCompaction returns the first good statement that a source has.
+// fetchCompaction returns the first valid statement that a source has.
 func (f *fetcher) fetchCompaction(ctx context.Context, c *candidate, entry *national.Province, generation uint64) (*compaction.Document, error) {
 	return firstValid(ctx, f, "compaction statement", c, entry, func(source peer.ID) (*compaction.Document, error) {
 		request := &wire.CompactionRequest{Province: entry.Code, Generation: generation}
@@ -116,8 +115,8 @@ func checkCompaction(raw []byte, entry *national.Province, generation uint64) (*
 	return doc, doc.CheckSigned(entry)
 }
 
-// stageOld fetches the leaves of the held generation that lie between what is held and what next[0] compacted. In the
-// newest log they stand as much lower as leaves were dropped on the way there.
+// stageOld fetches and stages the missing leaves of the held generation, up to the size that next[0] compacted. Their indexes in the
+// newest log are lower by the number of dropped leaves.
 func (f *fetcher) stageOld(ctx context.Context, c *candidate, update registry.Update, entry *national.Province, held *registry.Province, next []*compaction.Document) error {
 	have, want := max(held.Log.Size, held.Staged.Size), next[0].Old.Size
 	dropped := uint64(0)

@@ -5,15 +5,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// metrics are the federation's own figures. Labels are bounded: a province is one of the national list or the own one,
-// a code one of trust's.
+// metrics are the federation's counters. Labels are bounded: provinces come from the national list and codes from package trust.
 type metrics struct {
-	heads     *prometheus.CounterVec // by province that the head is of, and outcome
-	refusals  *prometheus.CounterVec // by province that the refused thing is of, and code
-	pushes    *prometheus.CounterVec // by receiving province, and answer
-	exchanges *prometheus.CounterVec // exchanges by outcome
-	rejected  *prometheus.CounterVec // streams and connections turned away, by reason
-	fetched   *prometheus.CounterVec // bytes fetched by kind
+	heads     *prometheus.CounterVec
+	refusals  *prometheus.CounterVec
+	pushes    *prometheus.CounterVec
+	exchanges *prometheus.CounterVec
+	rejected  *prometheus.CounterVec
+	fetched   *prometheus.CounterVec
 }
 
 func newMetrics(registerer prometheus.Registerer) *metrics {
@@ -23,11 +22,11 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 		}, labels)
 	}
 	return &metrics{
-		heads:     counter("heads_total", "Heads received, by province and what became of them.", "province", "outcome"),
-		refusals:  counter("refusals_total", "Checks that failed, by the province whose data it was and the reason code.", "province", "code"),
-		pushes:    counter("pushes_total", "Heads pushed, by receiving province and its answer.", "province", "answer"),
-		exchanges: counter("exchanges_total", "Exchanges begun by this node, by outcome.", "outcome"),
-		rejected:  counter("turned_away_total", "Connections and streams of peers turned away, by reason.", "reason"),
+		heads:     counter("heads_total", "Heads received, by province and outcome.", "province", "outcome"),
+		refusals:  counter("refusals_total", "Failed checks, by the province of the data and the reason code.", "province", "code"),
+		pushes:    counter("pushes_total", "Heads pushed, by receiving province and its response.", "province", "answer"),
+		exchanges: counter("exchanges_total", "Exchanges started by this node, by outcome.", "outcome"),
+		rejected:  counter("turned_away_total", "Rejected connections and streams, by reason.", "reason"),
 		fetched:   counter("fetched_bytes_total", "Bytes fetched from peers, by kind.", "kind"),
 	}
 }
@@ -35,10 +34,10 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 func (m *metrics) reject(reason string) { m.rejected.WithLabelValues(reason).Inc() }
 
 var (
-	clockDesc       = prometheus.NewDesc("hutong_clock_offset_seconds", "How far ahead of this node's clock the peer's is.", []string{"peer"}, nil)
-	headLagDesc     = prometheus.NewDesc("hutong_federation_head_lag", "Heads by which the one held is behind the highest validly signed one that this node has seen.", []string{"province"}, nil)
-	logLagDesc      = prometheus.NewDesc("hutong_federation_log_lag", "Leaves by which the status log held is behind the one that the highest head seen pins.", []string{"province"}, nil)
-	catchUpHaveDesc = prometheus.NewDesc("hutong_federation_catchup_have_leaves", "Leaves of the log being fetched that the registry holds, counted or staged.", []string{"province"}, nil)
+	clockDesc       = prometheus.NewDesc("hutong_clock_offset_seconds", "How far the peer's clock is ahead of this node's.", []string{"peer"}, nil)
+	headLagDesc     = prometheus.NewDesc("hutong_federation_head_lag", "Heads between the adopted one and the highest validly signed one seen.", []string{"province"}, nil)
+	logLagDesc      = prometheus.NewDesc("hutong_federation_log_lag", "Leaves between the adopted log and the log of the highest head seen.", []string{"province"}, nil)
+	catchUpHaveDesc = prometheus.NewDesc("hutong_federation_catchup_have_leaves", "Adopted and staged leaves of the log being fetched.", []string{"province"}, nil)
 	catchUpOfDesc   = prometheus.NewDesc("hutong_federation_catchup_of_leaves", "Leaves that the head being adopted pins.", []string{"province"}, nil)
 )
 

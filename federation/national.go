@@ -14,10 +14,9 @@ import (
 )
 
 const (
-	// nationalTurn is how long one waits for another who walks the national chain before doing it as well: a stuck
-	// walk must not hold up every province.
+	// nationalLockWait bounds the wait for another walk of the national chain. A stuck walk must not block every province.
 	nationalLockWait = 2 * time.Second
-	// settleTime is how long a follower's own view may take to show what its leader adopted.
+	// applyTimeout bounds the wait for a follower to apply a list that its leader adopted.
 	applyTimeout = 3 * time.Second
 	// nationalSources is how many peers one walk tries.
 	nationalSources = 4
@@ -30,8 +29,8 @@ func (f *fetcher) nationalSequence() uint64 {
 	return 0
 }
 
-// reachNational walks the national chain up to the number that the head names. A head that does not verify under the
-// list in force may be signed with keys of the next one, or be a lie: then only its own source is asked.
+// reachNational walks the national chain up to the number that the head names. If the head does not verify under the list in force, it
+// is either signed with newer keys or forged, and only its sender is asked.
 func (f *fetcher) reachNational(ctx context.Context, c *candidate) error {
 	want := c.doc.NationalList.Sequence
 	if want <= f.nationalSequence() {
@@ -62,7 +61,7 @@ func (f *fetcher) walkNational(ctx context.Context, want uint64, sources []peer.
 	return last
 }
 
-// walkFrom walks with one source. Every round must bring the view forward, so that it ends.
+// walkFrom walks the chain with one source. It fails if a round makes no progress.
 func (f *fetcher) walkFrom(ctx context.Context, want uint64, source peer.ID) error {
 	for {
 		have := f.nationalSequence()
@@ -73,12 +72,12 @@ func (f *fetcher) walkFrom(ctx context.Context, want uint64, source peer.ID) err
 			return err
 		}
 		if !f.await(ctx, applyTimeout, func() bool { return f.nationalSequence() > have }) {
-			return fmt.Errorf("adopting the national list from %s: number %d still stands", source, have)
+			return fmt.Errorf("adopting the national list from %s: number %d is still in force", source, have)
 		}
 	}
 }
 
-// fetchNational asks source for the chain from number from on and has it adopted.
+// fetchNational requests the chain starting at number from and passes it to the registry.
 func (f *fetcher) fetchNational(ctx context.Context, from uint64, source peer.ID) error {
 	var reply wire.NationalResponse
 	if err := f.net.Request(ctx, source, wire.NationalProtocol, &wire.NationalRequest{From: from}, &reply); err != nil {
@@ -95,12 +94,12 @@ func (f *fetcher) fetchNational(ctx context.Context, from uint64, source peer.ID
 		f.net.Blame(source, err)
 	}
 	if err != nil {
-		return fmt.Errorf("adopting national lists from %d on of %s: %w", from, source, err)
+		return fmt.Errorf("adopting national lists starting at %d from %s: %w", from, source, err)
 	}
 	return nil
 }
 
-// await waits until the view fulfils a condition, and reports whether it did in time.
+// await checks condition after each change of the view, and reports whether it became true in time.
 func (f *fetcher) await(ctx context.Context, timeout time.Duration, condition func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -117,7 +116,7 @@ func (f *fetcher) await(ctx context.Context, timeout time.Duration, condition fu
 	}
 }
 
-// absorbNational follows a higher national number, and fetches once another list under the own number.
+// syncNational fetches the national list in a peer's summary if it is newer. It fetches a different list with the same number once.
 func (f *fetcher) syncNational(ctx context.Context, source peer.ID, theirs *wire.Summary) {
 	view := f.registry.View()
 	if view.National == nil {
@@ -135,13 +134,13 @@ func (f *fetcher) syncNational(ctx context.Context, source peer.ID, theirs *wire
 	}
 }
 
-// A rivalBook remembers which other national lists under the own number were looked at. The zero value is ready.
+// A digestSet remembers the most recent digests. The zero value is ready to use.
 type digestSet struct {
 	mu   sync.Mutex
 	seen []trust.Digest
 }
 
-// maxRivals bounds the memory; who invents digests gets the same list fetched again.
+// maxRivals bounds a digestSet. A peer that invents digests only causes repeated fetches.
 const maxRivals = 64
 
 func (b *digestSet) first(d trust.Digest) bool {

@@ -11,41 +11,40 @@ import (
 )
 
 const (
-	// window is how many subtrees of one log may be under way or wait for those before them.
+	// window bounds the subtrees of one log that are in flight or buffered.
 	window = 8
-	// sharedSlots is how many subtrees of all logs together may be so, beside the one each that a log needs next.
+	// sharedSlots bounds them for all logs together. The subtree that a log needs next takes no slot.
 	sharedSlots = 24
-	// impatience is how long a subtree may be under way before another source is asked for it as well.
+	// hedgeAfter is how long a subtree may be in flight before a second source is asked for it.
 	hedgeAfter = 2 * time.Second
 )
 
-// A span is the leaves [from, to) of a log, which nobody fetches.
+// A span is the leaves [from, to) that no task covers yet.
 type span struct{ from, to uint64 }
 
-// An errand is one subtree that is being fetched, by one source or by two.
+// A task is a subtree that is being fetched from one or two sources.
 type task struct {
 	level   uint
 	from    uint64
 	since   time.Time
 	sources int
-	done    bool // by the other source
+	done    bool
 	slotted bool // it holds a shared slot
 }
 
-func (e *task) to() uint64 { return e.from + 1<<e.level }
+func (t *task) to() uint64 { return t.from + 1<<t.level }
 
-// A plan says which subtrees of a log are still to be fetched, keeps those that came until their turn, and bounds both.
-// All of its methods are safe for concurrent use.
+// A plan assigns the missing subtrees of a log to workers and buffers those that arrive out of order. It is safe for concurrent use.
 type plan struct {
-	slots chan struct{} // shared; a full channel has none left
+	slots chan struct{} // semaphore shared by all plans
 
 	mu       sync.Mutex
-	changed  chan struct{} // closed and replaced when an idle worker should look again
-	open     []span        // by from
-	inFlight []*task       // by since
+	changed  chan struct{} // closed and replaced by wake
+	open     []span        // sorted by from
+	inFlight []*task       // sorted by since
 	ready    map[uint64]*arrival
-	need     uint64 // the next leaf to be taken out
-	level    uint   // of the subtrees that fit lately
+	need     uint64 // index of the next leaf for take
+	level    uint   // level of the subtrees that recently fit into a response
 }
 
 // An arrival is a verified subtree.
@@ -61,9 +60,9 @@ func newPlan(from, size uint64, slots chan struct{}) *plan {
 	}
 }
 
-// next returns what to fetch now, or nil with a channel that is closed when that may have changed. late tells that an
-// errand under way may be due to be fetched a second time before that.
-func (p *plan) next(now time.Time) (e *task, changed <-chan struct{}) {
+// next returns a task, or nil and a channel that is closed at the next change. The channel does not signal that a task has become due
+// for a second source.
+func (p *plan) next(now time.Time) (t *task, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.open) > 0 {
@@ -79,40 +78,39 @@ func (p *plan) next(now time.Time) (e *task, changed <-chan struct{}) {
 			}
 		}
 	}
-	for _, e := range p.inFlight {
-		if e.sources == 1 && now.Sub(e.since) >= hedgeAfter {
-			e.sources++
-			return e, nil
+	for _, t := range p.inFlight {
+		if t.sources == 1 && now.Sub(t.since) >= hedgeAfter {
+			t.sources++
+			return t, nil
 		}
 	}
 	return nil, p.changed
 }
 
-// begin takes the first subtree of what is open; the caller holds mu.
+// begin starts a task for the first open subtree. The caller holds mu.
 func (p *plan) begin(now time.Time, slotted bool) *task {
 	first := &p.open[0]
-	e := &task{from: first.from, level: statuslog.Largest(first.from, first.to, p.level), since: now, sources: 1, slotted: slotted}
-	if first.from = e.to(); first.from == first.to {
+	t := &task{from: first.from, level: statuslog.Largest(first.from, first.to, p.level), since: now, sources: 1, slotted: slotted}
+	if first.from = t.to(); first.from == first.to {
 		p.open = p.open[1:]
 	}
-	p.inFlight = append(p.inFlight, e)
-	return e
+	p.inFlight = append(p.inFlight, t)
+	return t
 }
 
-// arrived notes the verified subtree that a source gave for e, which may be the beginning of it only. It reports
-// whether it was the first to do so.
-func (p *plan) arrived(e *task, s *statuslog.Subtree, bytes int) bool {
+// arrived stores a verified subtree, which may be only a prefix of the task. It returns false if another source was faster.
+func (p *plan) arrived(t *task, s *statuslog.Subtree, bytes int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	e.sources--
-	if e.done {
+	t.sources--
+	if t.done {
 		return false
 	}
-	e.done = true
-	p.remove(e)
-	p.ready[s.Start()] = &arrival{leaves: s.Leaves, slotted: e.slotted}
-	if s.End() < e.to() {
-		p.reopen(span{s.End(), e.to()})
+	t.done = true
+	p.remove(t)
+	p.ready[s.Start()] = &arrival{leaves: s.Leaves, slotted: t.slotted}
+	if s.End() < t.to() {
+		p.reopen(span{s.End(), t.to()})
 		p.level = s.Level
 	} else if 2*bytes <= wire.LeavesBytes {
 		p.level = min(wire.MaxLevel, max(p.level, s.Level+1))
@@ -121,42 +119,41 @@ func (p *plan) arrived(e *task, s *statuslog.Subtree, bytes int) bool {
 	return true
 }
 
-// failed gives an errand back, unless another source is still at it or has done it.
-func (p *plan) failed(e *task) {
+// failed reopens a task unless another source is fetching it or has delivered it.
+func (p *plan) failed(t *task) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	e.sources--
-	if e.done || e.sources > 0 {
+	t.sources--
+	if t.done || t.sources > 0 {
 		return
 	}
-	e.done = true
-	p.remove(e)
-	if e.slotted {
+	t.done = true
+	p.remove(t)
+	if t.slotted {
 		<-p.slots
 	}
-	p.reopen(span{e.from, e.to()})
+	p.reopen(span{t.from, t.to()})
 	p.wake()
 }
 
-// land takes an errand off the list; the caller holds mu.
-func (p *plan) remove(e *task) {
-	p.inFlight = slices.DeleteFunc(p.inFlight, func(f *task) bool { return f == e })
+// remove removes a task from inFlight. The caller holds mu.
+func (p *plan) remove(t *task) {
+	p.inFlight = slices.DeleteFunc(p.inFlight, func(f *task) bool { return f == t })
 }
 
-// reopen puts a span where it belongs; the caller holds mu.
+// reopen inserts a span into open. The caller holds mu.
 func (p *plan) reopen(s span) {
 	at, _ := slices.BinarySearchFunc(p.open, s, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	p.open = slices.Insert(p.open, at, s)
 }
 
-// wake has idle workers and the reader look again; the caller holds mu.
+// wake wakes idle workers and the reader. The caller holds mu.
 func (p *plan) wake() {
 	close(p.changed)
 	p.changed = make(chan struct{})
 }
 
-// take moves leaves from what has come, in log order and without a gap, to the end of run, until run has more than max
-// bytes or nothing is there. It returns a channel that is closed when more may have come.
+// take appends contiguous buffered leaves to run until it reaches max bytes. The channel is closed when more may be available.
 func (p *plan) take(run *leafRun, max int) (changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -176,7 +173,7 @@ func (p *plan) take(run *leafRun, max int) (changed <-chan struct{}) {
 	return p.changed
 }
 
-// abandon lets go of what has come and was not taken.
+// abandon drops the buffered subtrees and releases their slots.
 func (p *plan) abandon() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -188,7 +185,7 @@ func (p *plan) abandon() {
 	clear(p.ready)
 }
 
-// A leafRun is consecutive leaves of a log on their way to the registry.
+// A leafRun is a sequence of consecutive leaves.
 type leafRun struct {
 	from   uint64 // index of the first
 	leaves [][]byte
@@ -202,7 +199,7 @@ func (r *leafRun) add(leaves [][]byte) {
 
 func (r *leafRun) end() uint64 { return r.from + uint64(len(r.leaves)) }
 
-// cut splits off the beginning of at most max bytes, or one leaf.
+// cut removes and returns a prefix of at most max bytes, but at least one leaf.
 func (r *leafRun) cut(max int) leafRun {
 	n, bytes := 0, 0
 	for n < len(r.leaves) && (n == 0 || bytes+len(r.leaves[n]) <= max) {
@@ -214,14 +211,14 @@ func (r *leafRun) cut(max int) leafRun {
 	return first
 }
 
-// done reports whether nothing is open and nothing under way.
+// done reports whether no subtree is open or in flight.
 func (p *plan) done() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.open) == 0 && len(p.inFlight) == 0
 }
 
-// stop leaves nothing to fetch.
+// stop drops all open spans.
 func (p *plan) stop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -110,7 +110,7 @@ func (p *pusher) run(t *target) {
 	}
 }
 
-// next takes one waiting head, or ends the pusher's run.
+// next dequeues a head. If there is none, it marks the target as idle and returns nil.
 func (p *pusher) next(t *target) *head.Document {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -123,7 +123,7 @@ func (p *pusher) next(t *target) *head.Document {
 	return nil
 }
 
-// putBack lets doc wait again, unless a newer one does.
+// putBack queues doc again unless a newer head is waiting.
 func (p *pusher) putBack(t *target, doc *head.Document) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,8 +134,7 @@ func (p *pusher) putBack(t *target, doc *head.Document) bool {
 	return true
 }
 
-// hedge is how long a pushed peer may stay silent before the next one of its province is tried beside it. A peer that is
-// gone without a word would otherwise hold up its province for as long as a stream lasts.
+// hedge is how long a push waits for a silent peer before it also tries the province's next peer.
 const hedge = 3 * time.Second
 
 // push tries the target's peers in turn until one accepts or refuses doc. It reports whether a retry may help.
@@ -254,9 +253,9 @@ func (p *pusher) lastConfirmed(code trust.Province) (doc *head.Document, changed
 	return p.confirmed[code], p.changed
 }
 
-// AwaitPublished returns once a peer of another province has confirmed that it holds a head of code, an own or hosted
-// province, that pins at least size leaves of the log's generation: from then on the leaves survive the loss of this
-// cluster. Only the leader's node learns of confirmations. Errors: ctx's, and ErrClosed.
+// AwaitPublished waits until another province confirms a head of code, an own or hosted province, that pins at least size leaves of the
+// generation. Those leaves then survive the loss of this cluster. Only the leader receives confirmations. The error wraps that of ctx
+// or is transport.ErrClosed.
 func (n *Node) AwaitPublished(ctx context.Context, code trust.Province, generation, size uint64) error {
 	for {
 		doc, changed := n.pusher.lastConfirmed(code)

@@ -11,15 +11,14 @@ import (
 	"github.com/hutong-project/hutong/trust/head"
 )
 
-// A Testimony is what one peer of another province answered to an exchange.
+// A Testimony is the response of another province's peer to QueryHeads.
 type Testimony struct {
 	Province trust.Province
-	Heads    [][]byte // envelopes that it holds and this cluster lacks; what is none is as it sent it
+	Heads    [][]byte // envelopes of heads that this cluster lacks; unverified
 }
 
-// QueryHeads exchanges with peers of other provinces and returns what those said that answered before ctx ended. It asks
-// every connected peer; unless connected is true it also asks, of each province of which none is connected, one peer
-// after the other until one answers. What the answers bring is taken as with every exchange, in the background.
+// QueryHeads exchanges with every connected peer and returns the responses that arrive before ctx ends. If connected is false, it also
+// tries the peers of each unconnected province until one responds. The responses are processed in the background like any exchange.
 func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []Testimony) {
 	var mu sync.Mutex
 	slots := semaphore.NewWeighted(parallelExchanges)
@@ -58,8 +57,7 @@ func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []Testimony)
 	return all
 }
 
-// enveloped returns the envelopes of heads that came in the compact form. What cannot be read stays as it is: it is for who
-// looks at the testimony to refuse.
+// enveloped converts compact heads to envelopes. It leaves unreadable ones for the caller to reject.
 func enveloped(heads [][]byte) [][]byte {
 	all := make([][]byte, len(heads))
 	for i, compact := range heads {

@@ -7,11 +7,9 @@ import (
 	"github.com/hutong-project/hutong/federation/transport"
 )
 
-// errSuperseded is the result of a candidate that a newer head of its province took the place of.
-var errSuperseded = errors.New("a newer head took its place")
+var errSuperseded = errors.New("superseded by a newer head")
 
-// errResting is the result of a candidate that came while its province pauses.
-var errBackoff = errors.New("no source had what the last heads pin; pausing")
+var errBackoff = errors.New("backing off: no source had the data of the previous heads")
 
 const (
 	minBackoff = 250 * time.Millisecond

@@ -15,22 +15,21 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// A candidate is a head that passed the cheap checks and waits for what it pins. What came along with it is a guess of
-// the sender's and checked like everything else.
+// A candidate is a received head on its way to adoption. Its attached data is untrusted.
 type candidate struct {
 	doc      *head.Document
 	verified *head.Verified // the checks that doc has passed; nil: none
 	source   peer.ID
 	attached wire.Push
-	// evidence: the head is handed over bare, as half of a proof that its province contradicted itself, or that this
-	// cluster lost a head of its own. Nothing is fetched for it.
+	// evidence is set if the head proves that its province equivocated or that this cluster lost one of its own heads. The registry then
+	// receives the head alone.
 	evidence bool
 
 	done chan struct{} // closed once result is set
 	result
 }
 
-// A result says what became of a candidate. With answerRefused err is a *trust.Refusal.
+// A result is the outcome for a candidate. If outcome is Refused, err wraps a *trust.Refusal.
 type result struct {
 	outcome wire.Outcome
 	err     error
@@ -52,7 +51,7 @@ func (c *candidate) finish(r result) {
 	close(c.done)
 }
 
-// resultOf sorts an error of a check or of the registry.
+// resultOf classifies the error of a check or of the registry.
 func resultOf(err error) result {
 	if err == nil {
 		return result{outcome: wire.Accepted}
@@ -88,8 +87,7 @@ func (r *receiver) serveHead(ctx context.Context, from transport.Caller, m *wire
 	return reply, nil
 }
 
-// receivePush takes a pushed head as far as adoption, or answers retry when that takes longer than pushPatience; the
-// work then goes on without the pusher.
+// receivePush waits until a pushed head is adopted or refused. After acceptTimeout it returns Retry, and the work continues.
 func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wire.Push) result {
 	ctx, cancel := context.WithTimeout(ctx, acceptTimeout)
 	defer cancel()
@@ -98,8 +96,8 @@ func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wir
 		r.report.failed(from.Home, err)
 		return resultOf(err)
 	}
-	// Only a province's own cluster, or its host's, pushes: who else has the head hands it on by exchange. So nobody
-	// can hold up a province by pushing its heads and stalling on what they pin.
+	// Only the signing cluster may push a head; others relay it by exchange. Otherwise a peer could delay a province by pushing its heads
+	// and stalling the fetches.
 	code := doc.Province
 	if entry, _ := lookup(r.registry, code); entry != nil && !r.net.Admitted().SpeaksFor(from.ID, entry.Signer()) {
 		err := trust.Refuse(trust.ForeignProvince, "head of %s pushed by a peer of %s", code, from.Home)
@@ -115,7 +113,7 @@ func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wir
 	case <-c.done:
 		return c.result
 	default:
-		return result{wire.Retry, errors.New("still fetching what the head pins")}
+		return result{wire.Retry, errors.New("still fetching the data that the head pins")}
 	}
 }
 
@@ -175,13 +173,12 @@ func (r *receiver) screen(c *candidate) (res result, done bool) {
 	return result{outcome: wire.Have}, !isNew
 }
 
-// check does what needs no fetching: the signature under the national list in force, session, sequence and times
-// against what is held. It reports whether the head is news.
+// check verifies the signature under the national list in force, and compares session, sequence and times with the held head.
 func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	code := c.doc.Province
 	entry, held := lookup(r.registry, code)
 	if entry == nil {
-		return false, trust.Refuse(trust.UnknownProvince, "%s does not stand in the national list", code)
+		return false, trust.Refuse(trust.UnknownProvince, "%s is not in the national list", code)
 	}
 	var prev *head.Document
 	if held != nil {
@@ -213,11 +210,11 @@ func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	return true, c.follow(prev, entry, trust.TimeOf(r.clock()), policy)
 }
 
-// checkLocal looks at a head that this cluster itself should have signed. One that it does not hold means that the
-// cluster lost state, or that its head key is in other hands: the leader's registry has to know.
+// checkLocal checks a head of an own or hosted province. If the cluster lacks that head, it has lost state or its head key was stolen,
+// and the leader's registry must be told.
 func (r *receiver) checkLocal(c *candidate, prev *head.Document) (isNew bool, err error) {
 	if !r.registry.Leading() {
-		return false, nil // a follower's view may only be behind
+		return false, nil // a follower's view may simply be behind
 	}
 	if prev != nil {
 		if _, contradicts := head.Contradicts(prev, c.doc); !contradicts && older(c.doc, prev) {
@@ -225,17 +222,17 @@ func (r *receiver) checkLocal(c *candidate, prev *head.Document) (isNew bool, er
 		}
 	}
 	if view := r.registry.View(); view.Recovering != nil {
-		if entry, _ := lookup(r.registry, c.doc.Province); entry != nil { // it is taken back like a foreign one
+		if entry, _ := lookup(r.registry, c.doc.Province); entry != nil { // recovery adopts it like a foreign head
 			return true, c.follow(prev, entry, trust.TimeOf(r.clock()), view.National.List.Policy)
 		}
 	}
-	r.log.Warn("a peer holds a head of this cluster's that this cluster lacks", "province", c.doc.Province,
+	r.log.Warn("a peer holds one of this cluster's heads that the cluster lacks", "province", c.doc.Province,
 		"session", c.doc.Session, "sequence", c.doc.Sequence, "peer", c.source)
 	c.evidence = true
 	return true, nil
 }
 
-// older reports whether a's number is below b's. A new session is above every number of an old one.
+// older reports whether a precedes b by session and sequence.
 func older(a, b *head.Document) bool {
 	if a.Session != b.Session {
 		return a.Session < b.Session

@@ -11,22 +11,21 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// Beliefs is what the cluster believes, as this node has applied it. Safe for concurrent use.
+// A Viewer provides the cluster's state as this node has applied it. It must be safe for concurrent use.
 type Viewer interface {
 	// View returns the newest applied view; never nil.
 	View() *registry.View
-	// Changed returns a channel that is closed at the next change of View or of Leading. Who takes the channel first
-	// and reads the view then misses nothing.
+	// Changed returns a channel that is closed at the next change of View or Leading. Call it before View to miss no change.
 	Changed() <-chan struct{}
-	// Leading reports whether this node leads its cluster. Two nodes that both think so for a while do no harm.
+	// Leading reports whether this node leads its cluster. Two nodes may briefly both report true.
 	Leading() bool
 }
 
-// Holdings hands out what the cluster holds, for other provinces to fetch. What is not held gives an empty answer and
-// no error. The results are not changed by anyone. Safe for concurrent use.
+// A Store provides the data that other provinces fetch. Missing data yields an empty result and no error. Results are immutable. It
+// must be safe for concurrent use.
 type Store interface {
-	// NationalChain returns the consecutive national lists from number from on, as many as fit into maxBytes but at
-	// least one if it is held. A contested number gives the list in force.
+	// NationalChain returns consecutive national lists starting at from, up to maxBytes but at least one. For a contested number it returns
+	// the list in force.
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
 	// ListRaw returns the envelope of p's trust list with that digest.
 	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
@@ -34,36 +33,31 @@ type Store interface {
 	StatusListRaw(p trust.Province, address string) ([]byte, trust.Digest, error)
 	// Compaction returns the statement that started a generation of p's log.
 	Compaction(p trust.Province, generation uint64) ([]byte, error)
-	// Leaves returns leaves of p's log from index from on, to excluded, as many as fit into maxBytes but at least one
-	// if it is held.
+	// Leaves returns a prefix of the leaves [from, to) of p's log, up to maxBytes but at least one.
 	Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error)
-	// Subtree returns the leaves of p's log from index·2^level on, of that level or, where they have more than maxBytes,
-	// of the largest that has not, with their path in the tree of the first size leaves. Nil: not held.
+	// Subtree returns the subtree that starts at leaf index·2^level, with its path in the tree of the first size leaves. It lowers the
+	// level until the leaves fit into maxBytes.
 	Subtree(p trust.Province, generation, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
 }
 
-// Adopter takes what was fetched. Every method checks all of its input again and either adopts it for the whole
-// cluster, durably, or changes nothing: a *trust.Refusal says which check failed, any other error that it could not be
-// decided. On a follower the leader does the work. Safe for concurrent use.
+// An Adopter accepts fetched data. Each method verifies its input and either adopts it durably for the whole cluster or changes
+// nothing. A *trust.Refusal names the failed check; any other error means undecided. A follower forwards to the leader. It must be safe
+// for concurrent use.
 type Adopter interface {
-	// AdoptNational takes consecutive national lists. What is held already is no news and no error. A list with a
-	// number that is held and another content makes the list contested.
+	// AdoptNational adopts consecutive national lists and skips held ones. A different list with a held number makes that number contested.
 	AdoptNational(ctx context.Context, chain [][]byte) error
-	// AdoptUpdate takes a head with what it pins and the view lacks. Of an own or hosted province it takes heads only
-	// while the view is unsettled; a bare one makes it so. Leaves staged before and leaves of the update
-	// count as one run.
+	// AdoptUpdate adopts a head with the pinned data that the view lacks. The update's leaves continue the staged ones. A head of an own or
+	// hosted province is adopted only during recovery; such a head without data starts a recovery.
 	AdoptUpdate(ctx context.Context, update registry.Update) error
-	// AdoptCompaction starts the next generation of a log, with the statement in the update, and a head that pins that
-	// generation or a later one. All of the old generation that was compacted must be held, staged leaves included, or
-	// nothing; otherwise it is refused as incomplete.
+	// AdoptCompaction starts the next generation of a log. The update has the statement and a head that pins that generation or a later
+	// one. The compacted leaves must be held or staged completely, or not at all; otherwise the refusal is Incomplete.
 	AdoptCompaction(ctx context.Context, update registry.Update) error
-	// StageLeaves keeps leaves of an update whose whole run would be too large for one call: the update as far as it
-	// has come, with its head, its list and some leaves, each of which was checked against the root that the head pins.
-	// A call continues what is staged and passes over what of it is staged already; without leaves it drops all. Staged
-	// leaves count for nothing until an update with a head that pins them is adopted. The View tells how far they reach.
+	// StageLeaves stores part of the leaves of a large update. The update has the head, the list, and leaves that were verified against the
+	// pinned root. A call extends the staged leaves and skips duplicates; a call without leaves drops them all. Staged leaves have no
+	// effect until a head that pins them is adopted. The View reports their extent.
 	StageLeaves(ctx context.Context, update registry.Update) error
-	// AdoptProof keeps a proof that a foreign province contradicted itself in the session it is in. Of a session the first
-	// proof is kept; another one is no error. It needs a head by which the province can be judged.
+	// AdoptProof stores a proof that another province equivocated in its current session. Further proofs for the session are ignored. A
+	// head of the province must be held.
 	AdoptProof(ctx context.Context, proof evidence.Proof) error
 }
 
@@ -74,14 +68,14 @@ type Registry interface {
 	Adopter
 }
 
-// Records keeps this node's records of use. Safe for concurrent use.
+// Records stores this node's records of use. It must be safe for concurrent use.
 type Records interface {
-	// Take keeps records that another province handed over, each once however often it comes, and returns how many when
-	// they are durable. The others are never to be taken. After an error they may be sent again.
+	// Receive stores records from another province durably and idempotently, and returns how many it kept. The rest are rejected for good.
+	// After an error the sender may retry.
 	Receive(ctx context.Context, uses []wire.Use) (kept int, err error)
 }
 
-// entry returns code's entry in the national list in force, and what is held of it; both may be nil.
+// lookup returns a province's entry in the national list in force and its held state. Either may be nil.
 func lookup(r Viewer, code trust.Province) (*national.Province, *registry.Province) {
 	view := r.View()
 	if view.National == nil {

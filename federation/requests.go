@@ -12,9 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// SubjectKey fetches the subject key of a province with that SM3: from the province's own peers, else from the own
-// cluster's, else from others, some at most. What does not have the SM3 is not taken. The error is ErrNotHeld when nobody
-// who answered has it.
+// SubjectKey fetches a province's subject key from its peers, or else from other connected peers, and verifies its SM3. The error wraps
+// ErrNotHeld if all of them respond that they lack it.
 func (n *Node) SubjectKey(ctx context.Context, code trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
 	err := fmt.Errorf("fetching the subject key of %s: %w", code, ErrNotHeld)
 	for _, id := range n.net.Holders(code) {
@@ -42,15 +41,15 @@ func (n *Node) subjectKeyFrom(ctx context.Context, id peer.ID, code trust.Provin
 	}
 	key, err := statuslog.ReadSubjectKey(reply.Key)
 	if err != nil || key.Digest() != digest {
-		err = trust.Refuse(trust.Contradiction, "the key that peer %s gave does not have the SM3 %s, which the trust list names", id, digest.Short())
+		err = trust.Refuse(trust.Contradiction, "the key from peer %s does not match SM3 %s in the trust list", id, digest.Short())
 		n.report.count(code, err)
 		return nil, err
 	}
 	return key, nil
 }
 
-// StatusList fetches the newest copy of a province's status list from the province's own peers, or where none answers from others. Nil: they have
-// none but the one with the SM3 held. Nothing about the copy has been checked.
+// StatusList fetches the newest copy of a province's status list from its peers, or else from others. It returns nil if the province
+// has no copy other than the one with the SM3 held. The caller must verify the copy.
 func (n *Node) StatusList(ctx context.Context, code trust.Province, address string, held trust.Digest) ([]byte, error) {
 	err := fmt.Errorf("fetching a status list of %s: %w", code, ErrNotHeld)
 	own := n.net.PeersOf(code)
@@ -70,14 +69,14 @@ func (n *Node) StatusList(ctx context.Context, code trust.Province, address stri
 	return nil, err
 }
 
-// SendUses hands records about credentials of one province, MaxUses at most, to a node of that province or of its
-// host. It returns how many are kept, once they are durable there. After an error some may be, and all may be sent again.
+// SendUses sends up to wire.MaxUses records to a node of their home province or its host, and returns how many it stored durably.
+// After an error it is safe to send all of them again.
 func (n *Node) SendUses(ctx context.Context, home trust.Province, uses []wire.Use) (kept int, err error) {
 	entry, _ := lookup(n.cfg.Registry, home)
 	if entry == nil {
-		return 0, fmt.Errorf("handing over records of use: the national list has no province %s", home)
+		return 0, fmt.Errorf("sending records of use: the national list has no province %s", home)
 	}
-	err = fmt.Errorf("%s has no peer that is admitted", entry.Signer())
+	err = fmt.Errorf("%s has no admitted peer", entry.Signer())
 	for _, id := range n.net.PeersOf(entry.Signer()) {
 		var reply wire.UseResponse
 		if err = n.net.Request(ctx, id, wire.UseProtocol, &wire.UseRequest{Uses: uses}, &reply); err == nil {
@@ -87,5 +86,5 @@ func (n *Node) SendUses(ctx context.Context, home trust.Province, uses []wire.Us
 			break
 		}
 	}
-	return 0, fmt.Errorf("handing over records of use to %s: %w", home, err)
+	return 0, fmt.Errorf("sending records of use to %s: %w", home, err)
 }

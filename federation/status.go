@@ -14,43 +14,42 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A ProvinceStatus says how the federation stands with one province of the national list.
+// A ProvinceStatus describes the synchronization with one province of the national list.
 type ProvinceStatus struct {
 	Province          trust.Province
 	Local             bool // signed by this cluster
 	Session, Sequence uint64
-	Age               time.Duration // of the head held; negative: none is held
-	// Lag is by how many numbers the head held is behind the highest validly signed one that was seen; of a newer
-	// session, the whole of its number.
+	Age               time.Duration // of the held head; negative if there is none
+	// Lag is the distance from the held head to the highest validly signed head seen. For a newer session it is that head's sequence.
 	Lag     uint64
 	LogLag  uint64   // likewise, in leaves of the status log
-	Source  peer.ID  // who brought the head held; empty when this node did not take it in
-	CatchUp *CatchUp // while its log is being fetched; nil: it is not
+	Source  peer.ID  // sender of the last head that this node fetched; may be empty
+	CatchUp *CatchUp // nil unless the log is being fetched
 
-	LastError   string // the last thing that went wrong with its data, bounded; it may be long past
+	LastError   string // the last error in the province's data; truncated, possibly old
 	LastErrorAt trust.Time
 	Refused     map[trust.RefusalCode]uint64 // since this node started
 
-	// LastPush is its answer to our last push: accepted, have, refused, retry, unanswered; empty: none was tried.
+	// LastPush is the result of the last push to the province: accepted, have, refused, retry or unanswered. It is empty before the first.
 	LastPush      string
 	LastPushError string
 	Peers         []PeerStatus
 }
 
-// A PeerStatus says how one admitted peer answers.
+// A PeerStatus describes one admitted peer.
 type PeerStatus struct {
 	ID peer.ID
-	// Connected: there is a connection, and the last stream over it was answered.
+	// Connected is set if a connection is open and the last stream succeeded.
 	Connected bool
-	LastOK    time.Time // the last answered stream; zero: none yet
-	LastError string    // bounded; it may be long past
-	// Reads is the newest format version by whose rules it judges, as it said; 0: not yet.
+	LastOK    time.Time // the last successful stream; zero if none
+	LastError string    // truncated, possibly old
+	// Reads is the newest format version that the peer reports to support; 0 if unknown.
 	Reads uint64
-	// Undialable: no list and no configuration gives an address of it that this node could dial.
+	// Undialable is set if no list gives a usable address for the peer.
 	Undialable bool
 }
 
-// Status returns how it stands with every province of the national list, in ascending order of code.
+// Status returns the status of every province in the national list, sorted by code.
 func (n *Node) Status() (all []ProvinceStatus) {
 	view := n.cfg.Registry.View()
 	if view.National == nil {
@@ -109,16 +108,16 @@ func (n *Node) responsive(id peer.ID) bool {
 	return n.net.Connected(id) && p.LastOK.After(p.LastFailure)
 }
 
-// A CatchUp says how far this node has come with fetching the log that a province's head pins.
+// A CatchUp is the progress of fetching the log that a head pins.
 type CatchUp struct {
-	Have, Of uint64    // leaves: in the registry, counted or staged; pinned by the head
-	Began    time.Time // of this attempt; what earlier ones staged is in Have
-	// LeavesPerSecond is how fast leaves came since then.
+	Have, Of uint64    // leaves adopted or staged; leaves pinned by the head
+	Began    time.Time // start of this attempt; Have includes earlier attempts
+	// LeavesPerSecond is the average since Began.
 	LeavesPerSecond float64
-	Sources         []peer.ID // that gave some of them, in ascending order
+	Sources         []peer.ID // peers that delivered leaves, sorted
 }
 
-// A tracker follows one catch-up. Safe for concurrent use.
+// A tracker records the progress of one catch-up. It is safe for concurrent use.
 type tracker struct {
 	mu       sync.Mutex
 	progress CatchUp

@@ -38,7 +38,6 @@ func TestOverTCP(t *testing.T) {
 	for _, code := range w.order {
 		c := w.at[code]
 		cfg := c.config()
-		cfg.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
 		node, err := New(cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -88,7 +87,7 @@ func TestOverTCP(t *testing.T) {
 func bareHost(t *testing.T, name string, networkKey *[32]byte, c *cluster) host.Host {
 	t.Helper()
 	net := must(transport.Open(transport.Config{
-		Identity: identityOf(name), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Registerer: prometheus.NewRegistry(),
+		Identity: identityOf(name), Listen: "127.0.0.1:0", Registerer: prometheus.NewRegistry(),
 		NetworkKey: networkKey, Logger: slog.New(slog.DiscardHandler), Rejected: func(string) {},
 	}))
 	t.Cleanup(func() { _ = net.Close() })
@@ -118,19 +117,19 @@ func strangerGetsNothing(t *testing.T, c *cluster) {
 
 func TestConfigIsChecked(t *testing.T) {
 	good := func() Config {
-		return Config{Identity: identityOf("x"), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Own: sh, Registry: newFakeRegistry(sh, newWorld(t, sh).chain[0])}
+		return Config{Identity: identityOf("x"), Listen: "127.0.0.1:0", Own: sh, Registry: newFakeRegistry(sh, newWorld(t, sh).chain[0])}
 	}
 	if _, err := good().complete(); err != nil {
 		t.Fatalf("complete() of a good configuration = %v", err)
 	}
 	for want, spoil := range map[string]func(*Config){
-		"identity":                      func(c *Config) { c.Identity = nil },
-		"listen: empty":                 func(c *Config) { c.Listen = nil },
-		"such as /ip4/0.0.0.0/tcp/7201": func(c *Config) { c.Listen = []string{"/ip4/127.0.0.1/udp/1/quic-v1"} },
-		"listen: \"nonsense\"":          func(c *Config) { c.Listen = []string{"nonsense"} },
-		"own":                           func(c *Config) { c.Own = "31" },
-		"registry":                      func(c *Config) { c.Registry = nil },
-		"exchange":                      func(c *Config) { c.Exchange = -1 },
+		"identity":             func(c *Config) { c.Identity = nil },
+		`listen: ""`:           func(c *Config) { c.Listen = "" },
+		"want host:port":       func(c *Config) { c.Listen = "/ip4/127.0.0.1/udp/1/quic-v1" },
+		"listen: \"nonsense\"": func(c *Config) { c.Listen = "nonsense" },
+		"own":                  func(c *Config) { c.Own = "31" },
+		"registry":             func(c *Config) { c.Registry = nil },
+		"exchange":             func(c *Config) { c.Exchange = -1 },
 	} {
 		c := good()
 		spoil(&c)
@@ -143,7 +142,6 @@ func TestConfigIsChecked(t *testing.T) {
 func TestPortInUse(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	cfg := w.at[sh].config()
-	cfg.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	first, err := New(cfg)
 	if err != nil {
@@ -151,7 +149,7 @@ func TestPortInUse(t *testing.T) {
 	}
 	defer first.Close()
 	second := w.at[zj].config()
-	second.Listen = first.Addrs()
+	second.Listen = tcpAddr(t, &cluster{host: first.net.Host()})
 	if node, err := New(second); err == nil {
 		node.Close()
 		t.Errorf("New on %v, which is in use, = nil, want an error", second.Listen)

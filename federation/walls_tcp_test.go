@@ -20,7 +20,6 @@ import (
 func (c *cluster) startTCP(change func(*Config)) {
 	c.w.t.Helper()
 	cfg := c.config()
-	cfg.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
 	if change != nil {
 		change(&cfg)
 	}

@@ -10,23 +10,23 @@ import (
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/ownlists"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// beliefs is the registry as the federation needs it.
-type beliefs struct{ *consensus.Registry }
+// registryAdapter adapts the registry to the federation and the other readers of its published view.
+type registryAdapter struct{ *consensus.Registry }
 
-// View returns the newest applied view, as other provinces may see it. A view is never changed, so it outlives the reading
-// that it came with.
-func (b beliefs) View() *registry.View {
+// View returns the newest applied view as other provinces may see it. Views are immutable and outlive their Reading.
+func (b registryAdapter) View() *registry.View {
 	reading := b.Reading()
 	defer reading.Close()
 	return reading.Published()
 }
 
 // Leading reports whether this node leads its cluster.
-func (b beliefs) Leading() bool {
+func (b registryAdapter) Leading() bool {
 	_, _, self := b.Leader()
 	return self
 }
@@ -76,7 +76,7 @@ func (m membership) Nodes(ctx context.Context) ([]httpapi.ClusterNode, error) {
 	return nodes, nil
 }
 
-// permit says what the holder of an access token may have the leader do, as the HTTP interface of each node does.
+// permit implements consensus.Config.Permit with the same rules as the HTTP interface.
 func permit(tokens *access.Tokens) func(token, authority string) error {
 	return func(token, authority string) error {
 		who, err := tokens.Principal(token)
@@ -84,19 +84,19 @@ func permit(tokens *access.Tokens) func(token, authority string) error {
 		case err != nil:
 			return err
 		case authority == "" && !who.Operator():
-			return errors.New("it is no operator's")
+			return errors.New("it is not an operator's token")
 		case authority != who.Authority:
-			return errors.New("it is another authority's")
+			return errors.New("it belongs to another authority")
 		}
 		return nil
 	}
 }
 
-// exchange is the federation as the HTTP interface shows it.
-type exchange struct{ *federation.Node }
+// peerStatus implements httpapi.Peers.
+type peerStatus struct{ *federation.Node }
 
 // Provinces returns the state of the exchange with each province.
-func (e exchange) Provinces() []httpapi.ProvinceSync {
+func (e peerStatus) Provinces() []httpapi.ProvinceSync {
 	var all []httpapi.ProvinceSync
 	for _, s := range e.Status() {
 		sync := httpapi.ProvinceSync{
@@ -125,4 +125,10 @@ func (e exchange) Provinces() []httpapi.ProvinceSync {
 		all = append(all, sync)
 	}
 	return all
+}
+
+// publicLists implements httpapi.PublicLists: the registry assigns slots and ownlists builds the lists.
+type publicLists struct {
+	*consensus.Registry
+	*ownlists.Lists
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/node/keyfile"
 )
 
-// Check opens the files that a configuration names, as Open does, and starts nothing. The error names each file that this user
-// cannot read or that others can. Without a passphrase decrypted is false: nothing was learned about what the key files hold.
+// Check opens the files that a configuration names and starts nothing. The error lists each file that is unreadable or exposed to other
+// users. Without a passphrase, the contents of key files are not checked and decrypted is false.
 func Check(cfg *config.Config) (decrypted bool, err error) {
 	if err := readable(cfg); err != nil {
 		return false, err
@@ -45,7 +45,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	return err == nil, err
 }
 
-// readable reports all files that are missing or that have the wrong owner or mode, so that they are mended in one go.
+// readable reports all files that are missing or have the wrong owner or mode.
 func readable(cfg *config.Config) error {
 	secret := append([]string{cfg.Keys.Operator, cfg.Keys.PassphraseFile, cfg.Federation.Identity, cfg.Federation.NetworkKey, cfg.API.Tokens}, cfg.Keys.Head...)
 	secret = append(secret, cfg.Keys.Subject...)

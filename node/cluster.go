@@ -60,7 +60,7 @@ func membersOnly[Q, A any](c *cluster, handle func(context.Context, Q) (A, error
 		if !c.serving.Load() {
 			return none, errors.New("the node is still starting")
 		}
-		if !slices.Contains(c.Mates(), from) {
+		if !slices.Contains(c.Others(), from) {
 			return none, trust.Refuse(trust.UnknownMember, "%.100q is not a member of the cluster", from)
 		}
 		return handle(ctx, q)
@@ -74,14 +74,14 @@ func call[A any](ctx context.Context, c *cluster, to, kind string, request any) 
 	return calls.Ask[A](ctx, link, to, kind, request)
 }
 
-// Mates returns the ids of the other members.
-func (c *cluster) Mates() []string {
+// Others returns the ids of the other members.
+func (c *cluster) Others() []string {
 	_, ids := c.registry.Others()
 	return ids
 }
 
-// AskUses returns the matching records of use of another member.
-func (c *cluster) AskUses(ctx context.Context, id string, q wire.UseQuery) ([]wire.Use, error) {
+// QueryUses returns the matching records of use of another member.
+func (c *cluster) QueryUses(ctx context.Context, id string, q wire.UseQuery) ([]wire.Use, error) {
 	uses, err := call[[]wire.Use](ctx, c, id, callUses, q)
 	if err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func (c *cluster) SubjectKey(ctx context.Context, code trust.Province, digest tr
 	if err == nil {
 		return key, nil
 	}
-	for _, id := range c.Mates() {
+	for _, id := range c.Others() {
 		raw, callErr := call[[]byte](ctx, c, id, callSubjectKey, digest)
 		if key, err := statuslog.ReadSubjectKey(raw); err == nil && key.Digest() == digest {
 			return key, nil
@@ -114,7 +114,7 @@ func (c *cluster) SubjectKey(ctx context.Context, code trust.Province, digest tr
 
 // serveSubjectKey returns a key only if an adopted trust list names it.
 func (c *cluster) serveSubjectKey(_ context.Context, digest trust.Digest) ([]byte, error) {
-	key, view := c.subjects.SubjectKey(digest), beliefs{c.registry}.View()
+	key, view := c.subjects.SubjectKey(digest), registryAdapter{c.registry}.View()
 	for _, p := range view.Provinces {
 		if key != nil && p.List != nil && slices.Contains(p.List.SubjectKeys(), digest) {
 			return key.Bytes(), nil
@@ -169,4 +169,15 @@ func (c *cluster) servePublished(ctx context.Context, q publishedRequest) (bool,
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
 	return c.federation.AwaitPublished(ctx, q.Province, q.Generation, q.Size) == nil, nil
+}
+
+// clusterRecords implements httpapi.Records.
+type clusterRecords struct {
+	*records.Keeper
+	cluster *cluster
+}
+
+// Find searches the records of all members.
+func (c clusterRecords) Find(ctx context.Context, q wire.UseQuery) (found []wire.Use, missing []string, err error) {
+	return c.Keeper.Find(ctx, q, c.cluster)
 }

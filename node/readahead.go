@@ -12,17 +12,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A readahead reads trust lists before anybody asks about them: for those of a whole country the first question after a start would
-// wait for seconds.
+// A readahead parses trust lists in advance. Otherwise the first request after a start could wait for seconds.
 type readahead struct {
 	view    func() *registry.View
 	changed func() <-chan struct{}
 
-	done atomic.Bool                   // the lists that were there at the start are read
+	done atomic.Bool
 	read map[trust.Province]*list.Held // owned by run
 }
 
-// Done reports whether the lists that the node had when it started are read. Later ones are read as they come.
+// Done reports whether the lists that were present at startup have been parsed.
 func (a *readahead) Done() bool { return a.done.Load() }
 
 // run follows the registry until ctx ends, and returns nil.
@@ -43,7 +42,7 @@ func (a *readahead) run(ctx context.Context) error {
 	}
 }
 
-// follow reads the lists of v that are new, on all cores; the own province's first, as most questions are about it.
+// follow parses the new lists in v on all cores. It starts with the own province, which most requests concern.
 func (a *readahead) follow(ctx context.Context, v *registry.View) {
 	var news []*registry.Province
 	for _, code := range append([]trust.Province{v.Own}, v.Codes()...) {
@@ -62,5 +61,5 @@ func (a *readahead) follow(ctx context.Context, v *registry.View) {
 			return nil
 		})
 	}
-	_ = reading.Wait() // none fails
+	_ = reading.Wait() // always nil
 }

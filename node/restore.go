@@ -15,17 +15,17 @@ import (
 	"github.com/hutong-project/hutong/node/keyfile"
 )
 
-// Restore makes the data folder of a stopped node from a backup: see consensus.Restore. It needs none of the node's keys.
-// The records of use, which no backup holds, stay in the folder.
+// Restore rebuilds the data directory of a stopped node from a backup. It needs no keys. It keeps the node's records of use, which are
+// not part of a backup.
 func Restore(cfg *config.Config, backup io.Reader, how consensus.Restoring, log *slog.Logger) (consensus.Label, error) {
 	label, err := consensus.Restore(registryConfig(cfg, keys{}, &witnesses{}, log), backup, how)
 	if err != nil {
 		return label, err
 	}
-	// Not an error: the cluster is restored, and doing that again would remove the folder with the records.
+	// A failure is only logged: the cluster is restored, and a second restore would delete the records.
 	before := filepath.Join(cfg.DataDir+datadir.BeforeRestore, recordsDir)
 	if err := store.MoveDir(store.Disk, before, filepath.Join(cfg.DataDir, recordsDir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		log.Warn("the records of use are not in the restored folder: move them there before the node starts", "records", before, "error", err)
+		log.Warn("cannot move the records of use into the restored data directory; move them before starting the node", "records", before, "error", err)
 	}
 	return label, nil
 }

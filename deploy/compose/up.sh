@@ -146,7 +146,7 @@ node() {
   sed -e 's|^dataDir: .*|dataDir: /var/lib/hutong/data|' \
     -e "s|^\( *\)address: $HUTONG_NET\.0\.$tens\([123]\):|\1address: $HUTONG_NET.$net.1\2:|" \
     -e 's|^\( *\)identity: .*|\1identity: keys/peer.pem|' \
-    -e 's|^\( *\)listen: .*:|\1listen: 0.0.0.0:|' \
+    -e 's|^\( *\)listen: .*:810|\1listen: 0.0.0.0:810|' \
     -e "s|^\( *\)- ::1/128|\1- $HUTONG_NET.0.1/32|" \
     -e 's|^\( *\)passphraseFile: .*|\1passphraseFile: passphrase|' \
     "$from/node-$i.yaml" >"$to/node.yaml"

@@ -13,23 +13,20 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// An allowance is how much may be spent: perSecond in the long run, burst at once.
+// A Rate is a sustained rate and a burst size.
 type Rate struct{ PerSecond, Burst float64 }
 
-// budgetSpan is over how long a peer may spend its budget as it likes.
-const budgetSpan = time.Minute
-
+// PerMinute returns a rate that is averaged over one minute.
 func PerMinute(perSecond float64) Rate {
-	return Rate{perSecond, perSecond * budgetSpan.Seconds()}
+	return Rate{perSecond, perSecond * 60}
 }
 
 func (a Rate) times(n float64) Rate {
 	return Rate{n * a.PerSecond, n * a.Burst}
 }
 
-// What one peer may have of this node, as an average over a minute. A province that cuts a head every 200 ms begins five
-// streams a second, one for each jurisdiction that it hosts more; a catch-up moves what two cores can apply. All peers
-// of one province together may have four times as much.
+// The budget of one peer. A province that signs a head every 200 ms opens five streams a second, and as many for each hosted
+// jurisdiction. A catch-up transfers what two cores can apply. One account may use provinceShare times as much.
 var (
 	peerStreams = PerMinute(50)
 	peerBytes   = PerMinute(16 << 20)
@@ -37,9 +34,9 @@ var (
 
 const provinceShare = 4
 
-// A purse is what is left of an allowance. The zero value is a full one.
+// A Bucket is a token bucket that can be overdrawn. The zero value is full. It is not safe for concurrent use.
 type Bucket struct {
-	spent float64 // of the burst; may be beyond it
+	spent float64 // may exceed the burst
 	at    time.Time
 }
 
@@ -48,7 +45,7 @@ func (p *Bucket) refill(a Rate, now time.Time) {
 	p.at = now
 }
 
-// spend takes amount, unless the purse is empty or would be overdrawn.
+// spend takes amount if that much is left.
 func (p *Bucket) spend(a Rate, amount float64, now time.Time) bool {
 	p.refill(a, now)
 	if p.spent+amount > a.Burst {
@@ -58,13 +55,13 @@ func (p *Bucket) spend(a Rate, amount float64, now time.Time) bool {
 	return true
 }
 
-// charge takes amount, whatever is left: what was used is only known afterwards.
+// Charge takes amount even if that overdraws the bucket. It is for costs that are known only afterwards.
 func (p *Bucket) Charge(a Rate, amount float64, now time.Time) {
 	p.refill(a, now)
 	p.spent += amount
 }
 
-// empty reports whether nothing is left.
+// Empty reports whether nothing is left.
 func (p *Bucket) Empty(a Rate, now time.Time) bool {
 	p.refill(a, now)
 	return p.spent >= a.Burst
@@ -75,11 +72,10 @@ func (p *Bucket) full(a Rate, now time.Time) bool {
 	return p.spent == 0
 }
 
-// An account is what the peers share that the same clusters stand behind. It is written as the provinces of those
-// clusters, of which there is one as a rule.
+// An Account is shared by all peers that the same clusters name. It lists the provinces of those clusters, usually one.
 type Account string
 
-// with returns the account of peers that a further cluster stands behind, too.
+// with returns the account of peers that one more cluster names.
 func (a Account) with(cluster trust.Province) Account {
 	switch {
 	case a == "":
@@ -90,13 +86,13 @@ func (a Account) with(cluster trust.Province) Account {
 	return a + "+" + Account(cluster)
 }
 
-// budgets keep what peers of other provinces, and those provinces, have used. The zero value is ready.
+// Budgets tracks the streams and bytes that peers and accounts have used. The zero value is ready for concurrent use.
 type Budgets struct {
 	mu sync.Mutex
 	of map[budgetKey]*budget
 }
 
-// A budgetKey names a peer, or an account.
+// A budgetKey identifies either a peer or an account.
 type budgetKey struct {
 	id      peer.ID
 	account Account
@@ -148,7 +144,7 @@ func (b *Budgets) both(id peer.ID, account Account) [2]*budget {
 	return [2]*budget{get(budgetKey{id: id}, 1), get(budgetKey{account: account}, provinceShare)}
 }
 
-// keep forgets peers that are no longer admitted, and accounts that no peer is inUse on.
+// Prune drops the budgets of peers and accounts that are not in a.
 func (b *Budgets) Prune(a *Set) {
 	inUse := make(map[Account]bool)
 	for _, m := range a.Peers {
@@ -163,19 +159,18 @@ func (b *Budgets) Prune(a *Set) {
 	}
 }
 
-// streamCounts counts the streams that peers hold open. The zero value is ready.
+// StreamCounts counts open inbound streams. The zero value is ready for concurrent use.
 type StreamCounts struct {
 	mu   sync.Mutex
 	open map[streamKey]int
 }
 
-// A streamKey is a peer, or an account, in one conversation.
 type streamKey struct {
 	protocol protocol.ID
 	owner    budgetKey
 }
 
-// enter books one stream, unless the peer or its account is at its bound.
+// Enter counts a stream until leave is called. It returns false if the peer or its account is at the protocol's limit.
 func (s *StreamCounts) Enter(c wire.Protocol, id peer.ID, on Account) (leave func(), ok bool) {
 	byPeer := streamKey{c.ID, budgetKey{id: id}}
 	byAccount := streamKey{c.ID, budgetKey{account: on}}

@@ -8,34 +8,32 @@ import (
 	"github.com/hutong-project/hutong/federation/subscriber"
 )
 
-// A door bounds the connections that others open to this node, by the address that they come from, before it is known
-// who they are. Many provinces may call from behind one address, so every bound follows the number of peers in the
-// lists, and from an address that the lists name more is taken than from any other.
+// A connLimiter limits inbound connections by remote address, before the peer is known. Many provinces may share one address, so the
+// limits grow with the number of listed peers.
 //
-// A connection is *pending* until the handshake has shown an admitted peer; strangers never get further. Unknown
-// addresses together can hold half of the room for pending connections and one of them a quarter, so that a flood of
-// handshakes that never end leaves room for the addresses that the lists name.
+// A connection is pending until its handshake proves an admitted peer. Unlisted addresses together may use half of the pending slots,
+// and each of them a quarter. A flood of stalled handshakes therefore cannot lock out listed addresses.
 type connLimiter struct {
-	rejected func(reason string) // counts
+	rejected func(reason string)
 
 	mu       sync.Mutex
-	peers    int                // in the lists
-	known    map[netip.Addr]int // addresses in the lists, with how many peers stand there
+	peers    int                // number of listed peers
+	known    map[netip.Addr]int // number of listed peers at each address
 	addrs    map[netip.Prefix]*addrState
-	unlisted int // pending connections from unknown addresses
+	unlisted int // pending connections from unlisted addresses
 }
 
-// A doorway is what one address has open.
+// An addrState counts the connections of one address.
 type addrState struct {
-	known         int // peers in the lists there, when it was last used
+	known         int // listed peers at the address when it last connected
 	open, pending int
 	rate          Bucket
 }
 
 const (
-	// leastPeers is how many peers the bounds make room for at least.
+	// minPeers is the smallest number of peers that the limits allow for.
 	minPeers = 16
-	// mostDoorways bounds the memory for addresses. They are few while nobody floods; then more are turned away unread.
+	// maxAddrs bounds the tracked addresses. Beyond it, new unlisted addresses are rejected.
 	maxAddrs = 16 << 10
 )
 
@@ -43,18 +41,17 @@ func newConnLimiter(rejected func(reason string)) *connLimiter {
 	return &connLimiter{rejected: rejected, peers: minPeers, addrs: make(map[netip.Prefix]*addrState)}
 }
 
-// follow sets the bounds for the peers that are listed now. What is open stays.
+// resize adjusts the limits to the listed peers. Open connections are not affected.
 func (l *connLimiter) resize(peers int, known map[netip.Addr]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.peers, l.known = max(peers, minPeers), known
 }
 
-// pendingRoom is how many connections may be pending at all, for so many peers.
+// maxPending returns the limit on all pending connections.
 func maxPending(peers int) int { return 64 + 2*max(peers, minPeers) }
 
-// bounds returns what one address may have: connections at all, those of them that are pending, and new ones a second
-// with how many at once. An address with n listed peers has room for a few connections of each.
+// bounds returns the limits on open, pending and new connections for an address with n listed peers.
 func (l *connLimiter) bounds(n int) (open, pending int, rate Rate) {
 	if n > 0 {
 		return 16 + 8*n, 16 + 4*n, Rate{8 + float64(n), float64(32 + 8*n)}
@@ -62,7 +59,7 @@ func (l *connLimiter) bounds(n int) (open, pending int, rate Rate) {
 	return 16 + 2*l.peers, maxPending(l.peers) / 4, Rate{8 + float64(l.peers)/4, float64(32 + 2*l.peers)}
 }
 
-// enter books a connection from addr, or returns nil when it is one too many.
+// enter counts a connection from addr, or returns nil if it exceeds a limit.
 func (l *connLimiter) enter(addr netip.Addr, now time.Time) *inbound {
 	addr = addr.Unmap().WithZone("")
 	l.mu.Lock()
@@ -102,7 +99,7 @@ func (l *connLimiter) enter(addr netip.Addr, now time.Time) *inbound {
 	return &inbound{limiter: l, addr: a, unlisted: n == 0, pending: true}
 }
 
-// forget drops the addresses that have nothing open and whose rate has recovered; the caller holds mu.
+// forget drops addresses with no open connection and a full bucket. The caller holds mu.
 func (l *connLimiter) forget(now time.Time) {
 	for key, a := range l.addrs {
 		if _, _, rate := l.bounds(a.known); a.open == 0 && a.rate.full(rate, now) {
@@ -111,23 +108,23 @@ func (l *connLimiter) forget(now time.Time) {
 	}
 }
 
-// A passage is one connection that came through a door. One that is exempt has no door.
+// An inbound is a connection that a connLimiter counts.
 type inbound struct {
 	limiter  *connLimiter
 	addr     *addrState
 	unlisted bool
-	pending  bool // guarded by door.mu, as is gone
+	pending  bool // guarded by limiter.mu, like closed
 	closed   bool
 }
 
-// introduced says that the handshake showed an admitted peer.
+// authenticated records that the handshake proved an admitted peer.
 func (c *inbound) authenticated() {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()
 	c.endPending()
 }
 
-// leave says that the connection has ended; only the first call counts.
+// leave releases the connection. It is idempotent.
 func (c *inbound) leave() {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()

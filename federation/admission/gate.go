@@ -11,12 +11,12 @@ import (
 	"github.com/multiformats/go-multiaddr"
 )
 
-// A gate keeps out every peer that the current admission does not name. A peer that the listening side refuses sees
-// its own dial succeed and its first stream fail: connected is only what an answered stream proves.
+// A Gate is a libp2p connection gater that rejects peers outside the current Set. It is safe for concurrent use. A rejected peer may
+// see its dial succeed and its first stream fail, so only a response proves a connection.
 type Gate struct {
 	current  atomic.Pointer[Set]
-	allow    []netip.Prefix      // whence peers may connect and where they are dialled; empty: anywhere
-	rejected func(reason string) // counts
+	allow    []netip.Prefix // ranges for inbound and outbound connections; empty: all
+	rejected func(reason string)
 }
 
 // NewGate returns a gate that admits nobody. It calls rejected with the reason for each rejected inbound connection.
@@ -34,16 +34,16 @@ func (g *Gate) Admitted() *Set { return g.current.Load() }
 
 func (g *Gate) admits(id peer.ID) bool { return g.Admitted().Peers[id] != nil }
 
-// InterceptPeerDial lets only admitted peers be dialled.
+// InterceptPeerDial allows dialing admitted peers only.
 func (g *Gate) InterceptPeerDial(id peer.ID) bool { return g.admits(id) }
 
-// InterceptAddrDial lets an admitted peer be dialled where the lists name it, within the allowed ranges.
+// InterceptAddrDial allows dialing listed addresses within the allowed ranges.
 func (g *Gate) InterceptAddrDial(id peer.ID, addr multiaddr.Multiaddr) bool {
 	return g.Admitted().mayDial(id, addr) && g.allows(addr)
 }
 
-// InterceptAccept turns away who is outside the allowed ranges before a byte is read. Within them every address gets
-// as far as the handshake: provinces call from behind shared and changing addresses. The door bounds how many.
+// InterceptAccept rejects addresses outside the allowed ranges before reading. All others may start a handshake, because provinces
+// connect from shared and changing addresses. Resources limits their number.
 func (g *Gate) InterceptAccept(conn network.ConnMultiaddrs) bool {
 	allowed := g.allows(conn.RemoteMultiaddr())
 	if !allowed {
@@ -60,7 +60,7 @@ func (g *Gate) allows(addr multiaddr.Multiaddr) bool {
 	return ok && slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 
-// InterceptSecured is where a peer that is not admitted is turned away.
+// InterceptSecured rejects peers that are not admitted.
 func (g *Gate) InterceptSecured(direction network.Direction, id peer.ID, _ network.ConnMultiaddrs) bool {
 	admitted := g.admits(id)
 	if !admitted && direction == network.DirInbound {
@@ -69,12 +69,12 @@ func (g *Gate) InterceptSecured(direction network.Direction, id peer.ID, _ netwo
 	return admitted
 }
 
-// InterceptUpgraded looks again: the admission may have changed during the handshake.
+// InterceptUpgraded checks again, because the Set may have changed during the handshake.
 func (g *Gate) InterceptUpgraded(conn network.Conn) (bool, control.DisconnectReason) {
 	return g.admits(conn.RemotePeer()), 0
 }
 
-// Reasons for which a peer is turned away, as the metric's label.
+// Reasons for rejecting a connection or stream. They are metric labels.
 const (
 	ReasonNotAdmitted = "not-admitted"
 	ReasonBusy        = "busy"

@@ -15,15 +15,14 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// resources bound connections, streams and memory. libp2p's own manager counts; its bounds by address, which are fixed
-// once it is made and know no peers, are switched off, and the door stands in their place.
+// Resources limits connections, streams and memory. It wraps libp2p's resource manager and replaces its limits by address, which cannot
+// change at run time and ignore the lists.
 type Resources struct {
 	network.ResourceManager
 	limiter       *connLimiter
 	limitLoopback bool
 }
 
-// errDoor is what libp2p sees of a connection that the door turned away; it is counted there.
 var errConnLimit = errors.New("too many connections from this address")
 
 const (
@@ -40,7 +39,7 @@ func NewResources(limitLoopback bool, rejected func(reason string)) (*Resources,
 		return []rcmgr.NetworkPrefixLimit{{Network: netip.MustParsePrefix(prefix), ConnCount: math.MaxInt}}
 	}
 	manager, err := rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(concreteLimits(0)),
-		rcmgr.WithMetricsDisabled(), // libp2p's own figures are enough
+		rcmgr.WithMetricsDisabled(), // libp2p's other metrics suffice
 		rcmgr.WithNetworkPrefixLimit(everything("0.0.0.0/0"), everything("::/0")),
 		rcmgr.WithConnRateLimiters(new(rate.Limiter)), // no limit
 	)
@@ -50,7 +49,7 @@ func NewResources(limitLoopback bool, rejected func(reason string)) (*Resources,
 	return &Resources{ResourceManager: manager, limiter: newConnLimiter(rejected), limitLoopback: limitLoopback}, nil
 }
 
-// concreteLimits returns libp2p's limits for so many listed peers.
+// concreteLimits returns libp2p's limits for a number of listed peers.
 func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
 	conns := 4 * max(peers, plannedPeers)
 	pending := maxPending(peers)
@@ -78,7 +77,7 @@ func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
 	}.Build(rcmgr.DefaultLimits.AutoScale())
 }
 
-// follow sets the bounds for the peers that are admitted now, without a restart.
+// Resize adjusts the limits to the admitted peers.
 func (r *Resources) Resize(a *Set) error {
 	r.limiter.resize(len(a.Peers), a.addresses())
 	limiter := rcmgr.NewFixedLimiter(concreteLimits(len(a.Peers)))
@@ -86,7 +85,7 @@ func (r *Resources) Resize(a *Set) error {
 		return func(scope network.ResourceScope) error {
 			bounded, ok := scope.(rcmgr.ResourceScopeLimiter)
 			if !ok {
-				return fmt.Errorf("setting the limits of libp2p: a scope is a %T, which takes none", scope)
+				return fmt.Errorf("setting the limits of libp2p: scope %T has no adjustable limit", scope)
 			}
 			bounded.SetLimit(limit)
 			return nil
@@ -95,7 +94,7 @@ func (r *Resources) Resize(a *Set) error {
 	return errors.Join(r.ViewSystem(set(limiter.GetSystemLimits())), r.ViewTransient(set(limiter.GetTransientLimits())))
 }
 
-// OpenConnection books a connection. One from outside has to come through the door first.
+// OpenConnection counts a connection. It applies the limits by address to inbound ones.
 func (r *Resources) OpenConnection(direction network.Direction, usesFD bool, endpoint multiaddr.Multiaddr) (network.ConnManagementScope, error) {
 	if direction != network.DirInbound {
 		return r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
@@ -120,13 +119,13 @@ func (r *Resources) OpenConnection(direction network.Direction, usesFD bool, end
 	return &inboundScope{scope, conn}, nil
 }
 
-// A doorScope tells the door what becomes of its connection.
+// An inboundScope reports a connection's progress to the connLimiter.
 type inboundScope struct {
 	network.ConnManagementScope
 	conn *inbound
 }
 
-// SetPeer is called once the handshake has shown who is there and the gate has let it in.
+// SetPeer is called after the handshake, once the gate has accepted the peer.
 func (s *inboundScope) SetPeer(id peer.ID) error {
 	err := s.ConnManagementScope.SetPeer(id)
 	if err == nil {

@@ -16,31 +16,30 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// maxPeers bounds the peers that one list can have admitted for one province.
+// maxPeers bounds the peers that one list can admit for one province.
 const maxPeers = 64
 
-// An admission says who may connect and for whom they speak. It does not change once made.
+// A Set lists the admitted peers and the provinces that they speak for. It is immutable.
 type Set struct {
 	Listed     bool // a list of the own province names this node
 	Peers      map[peer.ID]*Peer
-	ByProvince map[trust.Province][]peer.ID // in the order of the lists, entry peers first; without this node
-	Targets    []trust.Province             // whose clusters get our heads, in ascending order
+	ByProvince map[trust.Province][]peer.ID // in list order, entry peers first
+	Targets    []trust.Province             // provinces that receive our heads, in ascending order
 }
 
-// A member is an admitted peer.
+// A Peer is an admitted peer.
 type Peer struct {
 	Addrs []multiaddr.Multiaddr
-	// provinces that name it; what it tells is put down to the first. A peer can speak for several: a host's nodes are
-	// named by those it hosts, too.
+	// Provinces are those that name the peer. There may be several: hosted provinces name their host's nodes.
 	Provinces []trust.Province
-	// account is what its streams are booked on: the clusters behind the provinces that name it, all of them together.
-	// Nobody but they can put a peer on it, so who names another's node spends nothing of that other's.
+	// Account is charged for the peer's streams. It combines all clusters that name the peer, so a province that names another's node
+	// cannot spend that province's budget.
 	Account Account
-	// vouched: the cluster's records or the national list name it; then trust lists don't change its account.
+	// entry is set if the national list names the peer. Trust lists then do not change its account.
 	entry bool
 }
 
-// admit derives the admission from a view. It admits the peers that the national list or an adopted trust list names for an admitted
+// Derive computes the Set for a view. It admits the peers that the national list or an adopted trust list names for an admitted
 // province of another cluster. Entry peers of a suspended or withdrawn province are rejected even if a trust list names them.
 //
 // A province may name any peer in its trust list. That peer may then speak for the province, and other provinces that name the same
@@ -108,7 +107,7 @@ func (a *Set) addListed(peers []national.Peer, entry *national.Province, barred 
 	}
 }
 
-// add adds a peer that speaks for a province, whose heads signer's cluster signs.
+// add adds a peer of the province code, whose heads the cluster of signer signs.
 func (a *Set) add(id peer.ID, addrs []multiaddr.Multiaddr, code, signer trust.Province) {
 	m := a.Peers[id]
 	if m == nil {
@@ -129,7 +128,7 @@ func (a *Set) add(id peer.ID, addrs []multiaddr.Multiaddr, code, signer trust.Pr
 	}
 }
 
-// home returns the province that what id tells is put down to, and whether id is admitted at all.
+// Home returns the first province that names id, and whether id is admitted. Errors of the peer are attributed to that province.
 func (a *Set) Home(id peer.ID) (trust.Province, bool) {
 	m := a.Peers[id]
 	if m == nil {
@@ -138,7 +137,7 @@ func (a *Set) Home(id peer.ID) (trust.Province, bool) {
 	return m.Provinces[0], true
 }
 
-// addresses returns the IP addresses under which peers are listed, with how many peers each. Names are not looked up.
+// addresses returns the number of listed peers at each IP address. It does not resolve names.
 func (a *Set) addresses() map[netip.Addr]int {
 	known := make(map[netip.Addr]int)
 	for _, m := range a.Peers {
@@ -153,8 +152,8 @@ func (a *Set) addresses() map[netip.Addr]int {
 	return known
 }
 
-// mayDial reports whether id is listed at addr, or under a name with the same port. What a peer says of itself counts
-// for nothing: it could name any machine.
+// mayDial reports whether id is listed at addr, or under a DNS name with the same port. Addresses that a peer announces itself are
+// ignored, because it could name any machine.
 func (a *Set) mayDial(id peer.ID, addr multiaddr.Multiaddr) bool {
 	m := a.Peers[id]
 	if m == nil {
@@ -183,7 +182,7 @@ func isName(c *multiaddr.Component) bool {
 	return false
 }
 
-// speaksFor reports whether id is one of code's own peers.
+// SpeaksFor reports whether id is a peer of the province.
 func (a *Set) SpeaksFor(id peer.ID, code trust.Province) bool {
 	m := a.Peers[id]
 	return m != nil && slices.Contains(m.Provinces, code)

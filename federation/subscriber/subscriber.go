@@ -1,15 +1,16 @@
-// Package subscriber tells which addresses are one caller's, for all bounds that are kept by address: between provinces and
-// over HTTP. It says nothing about who may call: that goes by the whole address.
+// Package subscriber groups addresses for the per-address limits of the federation and the HTTP interface. Access control does not
+// use it and checks the whole address.
 package subscriber
 
-import "net/netip"
+import (
+	"net/netip"
+)
 
-// bits6 is the longest IPv6 prefix that is certainly one subscriber's: networks are given out as /56 (RFC 6177), and every host
-// has at least a /64 to take addresses from.
+// bits6 is the IPv6 prefix length of one subscriber. Sites typically get a /56 (RFC 6177), and every host has at least a /64.
 const bits6 = 56
 
-// Of returns what is counted together with addr: one IPv4 address, mapped ones included, or an IPv6 network as one subscriber
-// gets it. Of the zero address it is the zero prefix.
+// Of returns the prefix that shares a limit with addr: a single IPv4 address, even if mapped, or a subscriber's IPv6 network.
+// The zero address yields the zero prefix.
 func Of(addr netip.Addr) netip.Prefix {
 	addr = addr.Unmap()
 	bits := addr.BitLen()

@@ -3,6 +3,7 @@ package transport
 import (
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/connmgr"
@@ -20,20 +21,20 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
-	"github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/federation/admission"
 )
 
-// dialTimeout bounds one dial with both handshakes.
+// DialTimeout bounds one dial, including both handshakes.
 const DialTimeout = 5 * time.Second
 
 // wireDesc covers all protocols, including those of libp2p, without the overhead of Noise, yamux and TCP.
 var wireDesc = prometheus.NewDesc("hutong_federation_wire_bytes_total", "Bytes that streams with peers carried, by direction.", []string{"direction"}, nil)
 
-// newHost puts a libp2p host together from the parts that this package uses. libp2p.New would make the same host, and would have
-// every build compile and every binary carry QUIC, WebTransport, WebRTC and relays.
+// newHost starts a libp2p host that speaks only TCP with Noise and yamux. It avoids libp2p.New, which would link QUIC, WebTransport,
+// WebRTC and relays into the binary.
 func newHost(cfg Config, g *admission.Gate, r *admission.Resources) (host.Host, error) {
 	traffic := bandwidthcounter.NewBandwidthCounter()
 	cfg.Registerer.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
@@ -43,40 +44,48 @@ func newHost(cfg Config, g *admission.Gate, r *admission.Resources) (host.Host, 
 	}))
 	rcmgr.MustRegisterWith(cfg.Registerer)
 	bus := eventbus.NewBus(eventbus.WithMetricsTracer(eventbus.NewMetricsTracer(eventbus.WithRegisterer(cfg.Registerer))))
-	net, err := newSwarm(cfg, g, r, traffic, bus)
+	s, err := newSwarm(cfg, g, r, traffic, bus)
 	if err != nil {
 		return nil, err
 	}
 	transport, err := newTCP(cfg, g, r)
 	if err == nil {
-		err = net.AddTransport(transport)
+		err = s.AddTransport(transport)
 	}
 	if err != nil {
-		return nil, errors.Join(err, net.Close())
+		return nil, errors.Join(err, s.Close())
 	}
-	h, err := basichost.NewHost(net, &basichost.HostOpts{
+	h, err := basichost.NewHost(s, &basichost.HostOpts{
 		EventBus: bus,
-		// The gate and the resource manager bound the connections. Trimming idle ones would cut off the very peers that are needed
-		// when something happens.
+		// The gate and the resource manager bound the connections. Idle ones must stay open for the next push.
 		ConnManager:          connmgr.NullConnMgr{},
 		UserAgent:            "hutong", // reveals no version
 		EnableMetrics:        true,
 		PrometheusRegisterer: cfg.Registerer,
 	})
 	if err != nil {
-		return nil, errors.Join(err, net.Close())
+		return nil, errors.Join(err, s.Close())
 	}
 	h.Start()
-	for _, text := range cfg.Listen {
-		addr, err := multiaddr.NewMultiaddr(text)
-		if err == nil {
-			err = net.AddListenAddr(addr) // unlike Listen, it neither logs nor wraps the error
-		}
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("listening on %s (federation.listen): %w", text, err), h.Close())
-		}
+	if err := listen(s, cfg.Listen); err != nil {
+		return nil, errors.Join(fmt.Errorf("listening on %s (federation.listen): %w", cfg.Listen, err), h.Close())
 	}
 	return h, nil
+}
+
+func listen(s *swarm.Swarm, hostPort string) error {
+	resolved, err := net.ResolveTCPAddr("tcp", hostPort)
+	if err != nil {
+		return err
+	}
+	if resolved.IP == nil {
+		resolved.IP = net.IPv4zero
+	}
+	addr, err := manet.FromNetAddr(resolved)
+	if err != nil {
+		return err
+	}
+	return s.AddListenAddr(addr) // unlike Listen, it neither logs nor wraps the error
 }
 
 func newSwarm(cfg Config, g *admission.Gate, r *admission.Resources, traffic bandwidthcounter.Reporter, bus event.Bus) (*swarm.Swarm, error) {
@@ -103,7 +112,7 @@ func newSwarm(cfg Config, g *admission.Gate, r *admission.Resources, traffic ban
 	)
 }
 
-// newTransport returns TCP with Noise and yamux, below the network's key where there is one.
+// newTCP returns TCP with Noise and yamux, wrapped in the network key if there is one.
 func newTCP(cfg Config, g *admission.Gate, r *admission.Resources) (*tcp.TcpTransport, error) {
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
 	secure, err := noise.New(noise.ID, cfg.Identity, muxers)

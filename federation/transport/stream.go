@@ -205,10 +205,10 @@ func (r timedReader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-// A metered stream counts the bytes that it moves.
+// A metered stream counts the bytes read and written.
 type metered struct {
 	network.Stream
-	bytes int64 // by the one goroutine that serves the stream
+	bytes int64 // owned by the goroutine that serves the stream
 }
 
 func (m *metered) Read(p []byte) (int, error) {

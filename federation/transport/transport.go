@@ -29,7 +29,7 @@ var ErrClosed = errors.New("federation is closed")
 // Config configures a Transport. federation.Config describes the fields of the same name.
 type Config struct {
 	Identity   crypto.PrivKey
-	Listen     []string
+	Listen     string
 	Allow      []netip.Prefix
 	NetworkKey *[32]byte
 	Logger     *slog.Logger

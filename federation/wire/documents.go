@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// A nationalRequest asks for the chain of national lists from a number on.
+// A NationalRequest asks for the national lists starting at a number.
 type NationalRequest struct {
 	_    struct{} `cbor:",toarray"`
 	From uint64
@@ -22,7 +22,7 @@ func (*NationalRequest) limit() int { return 64 }
 
 func (m *NationalRequest) check() error { return checkIntegers(m.From) }
 
-// A nationalAnswer holds consecutive lists from the number asked for on, as many as fit; none: not held.
+// A NationalResponse contains as many consecutive lists as fit, or none if the peer lacks the first.
 type NationalResponse struct {
 	_     struct{} `cbor:",toarray"`
 	Lists [][]byte
@@ -34,7 +34,7 @@ func (m *NationalResponse) check() error {
 	return checkItems("national list", m.Lists, national.MaxBytes)
 }
 
-// A listRequest asks for one trust list.
+// A ListRequest asks for one trust list.
 type ListRequest struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
@@ -45,7 +45,7 @@ func (*ListRequest) limit() int { return 64 }
 
 func (m *ListRequest) check() error { return checkProvince(m.Province) }
 
-// A listAnswer holds the envelope asked for; empty: not held.
+// A ListResponse contains the list's envelope, or nothing if the peer lacks it.
 type ListResponse struct {
 	_    struct{} `cbor:",toarray"`
 	List []byte
@@ -57,8 +57,8 @@ func (*ListResponse) check() error {
 	return nil
 }
 
-// A logRequest asks for the leaves [Index·2^Level, (Index+1)·2^Level) of one generation of a province's log, and for
-// their inclusion path in the tree of its first Size leaves.
+// A LogRequest asks for the leaves [Index·2^Level, (Index+1)·2^Level) of one generation of a province's log, and for their inclusion
+// path in the tree of the first Size leaves.
 type LogRequest struct {
 	_            struct{} `cbor:",toarray"`
 	Province     trust.Province
@@ -79,8 +79,8 @@ func (m *LogRequest) check() error {
 	return checkProvince(m.Province)
 }
 
-// A logAnswer holds the leaves asked for, or those of the largest subtree that starts with them and fits, and the path
-// of that subtree. No leaves: not held.
+// A LogResponse contains the requested subtree, or its largest leading subtree that fits, with the inclusion path. It is empty if the
+// peer lacks the leaves.
 type LogResponse struct {
 	_      struct{} `cbor:",toarray"`
 	Level  uint64
@@ -95,7 +95,7 @@ func (*LogResponse) limit() int {
 func (m *LogResponse) check() error {
 	if len(m.Leaves) == 0 {
 		if m.Level != 0 || len(m.Path) != 0 {
-			return trust.Refuse(trust.Malformed, "answer without leaves has level %d and a path of %d hashes", m.Level, len(m.Path))
+			return trust.Refuse(trust.Malformed, "response without leaves has level %d and a path of %d hashes", m.Level, len(m.Path))
 		}
 		return nil
 	}
@@ -108,7 +108,7 @@ func (m *LogResponse) check() error {
 	return checkItems("leaf", m.Leaves, maxLeaf)
 }
 
-// A compactionRequest asks for the statement that started a generation of a province's log.
+// A CompactionRequest asks for the statement that started a generation of a province's log.
 type CompactionRequest struct {
 	_          struct{} `cbor:",toarray"`
 	Province   trust.Province
@@ -121,7 +121,7 @@ func (m *CompactionRequest) check() error {
 	return cmp.Or(checkIntegers(m.Generation), checkProvince(m.Province))
 }
 
-// A compactionAnswer holds the envelope asked for; empty: not held.
+// A CompactionResponse contains the statement's envelope, or nothing if the peer lacks it.
 type CompactionResponse struct {
 	_         struct{} `cbor:",toarray"`
 	Statement []byte
@@ -133,10 +133,10 @@ func (*CompactionResponse) check() error {
 	return nil
 }
 
-// maxEvidence is the limit of a file with one proof: two leaves of the largest size, two heads, two paths, in base64.
+// maxEvidence bounds a file with one proof: two leaves of the largest size, two heads and two paths, in base64.
 const maxEvidence = 3 << 20
 
-// An evidenceRequest asks for the proof that a province contradicted itself in a session.
+// An EvidenceRequest asks for the proof that a province contradicted itself in a session.
 type EvidenceRequest struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
@@ -149,7 +149,7 @@ func (m *EvidenceRequest) check() error {
 	return cmp.Or(checkIntegers(m.Session), checkProvince(m.Province))
 }
 
-// An evidenceAnswer holds an evidence file with that one proof; empty: not held.
+// An EvidenceResponse contains an evidence file with that proof. File is empty if the peer has none.
 type EvidenceResponse struct {
 	_    struct{} `cbor:",toarray"`
 	File []byte
@@ -159,24 +159,24 @@ func (*EvidenceResponse) limit() int { return maxEvidence + overhead }
 
 func (*EvidenceResponse) check() error { return nil }
 
-// A statusListRequest asks for the newest copy of a status list of a province.
+// A StatusListRequest asks for the newest copy of one of a province's status lists.
 type StatusListRequest struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
 	Address  string
-	Held     trust.Digest // SM3 of the asker's copy; zero: it has none
+	Held     trust.Digest // SM3 of the requester's copy; zero if it has none
 }
 
 func (*StatusListRequest) limit() int { return tokenstatus.MaxAddress + 64 }
 
 func (m *StatusListRequest) check() error {
 	if len(m.Address) > tokenstatus.MaxAddress || !characters.ValidHTTPS(m.Address) {
-		return trust.Refuse(trust.Malformed, "the address of a status list is no https address of at most %d bytes", tokenstatus.MaxAddress)
+		return trust.Refuse(trust.Malformed, "status list address is not an https address of at most %d bytes", tokenstatus.MaxAddress)
 	}
 	return checkProvince(m.Province)
 }
 
-// A statusListAnswer holds the copy; empty: there is none, or it is the asker's.
+// A StatusListResponse contains the copy. It is empty if the peer has none or has the same one.
 type StatusListResponse struct {
 	_    struct{} `cbor:",toarray"`
 	List []byte
@@ -191,7 +191,7 @@ func (m *StatusListResponse) check() error {
 	return nil
 }
 
-// A subjectKeyRequest asks for the subject key of a province with that SM3.
+// A SubjectKeyRequest asks for a province's subject key by its SM3.
 type SubjectKeyRequest struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
@@ -207,7 +207,7 @@ func (m *SubjectKeyRequest) check() error {
 	return checkProvince(m.Province)
 }
 
-// A subjectKeyAnswer holds the key asked for; empty: not held, or not one that the province's list names.
+// A SubjectKeyResponse contains the key. It is empty if the peer lacks the key or the province's trust list does not name it.
 type SubjectKeyResponse struct {
 	_   struct{} `cbor:",toarray"`
 	Key []byte

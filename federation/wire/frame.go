@@ -15,7 +15,7 @@ import (
 // prefixSize is the length in bytes of the big-endian length before each message.
 const prefixSize = 4
 
-// maxElements bounds every array of a message; the leaves of one log answer are the most.
+// MaxElements bounds every array in a message. The longest is the leaves of a LogResponse.
 const MaxElements = 1 << 16
 
 var (
@@ -31,9 +31,9 @@ var (
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
 		IndefLength:       cbor.IndefLengthForbidden,
 		TagsMd:            cbor.TagsForbidden,
-		MaxNestedLevels:   4, // the deepest message, an exchange answer, has four
+		MaxNestedLevels:   4, // ExchangeResponse is the deepest
 		MaxArrayElements:  MaxElements,
-		MaxMapPairs:       16, // the least that the library takes; no message has a map
+		MaxMapPairs:       16, // the library's minimum; no message has a map
 		UTF8:              cbor.UTF8RejectInvalid,
 		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
 	}.DecMode())
@@ -41,20 +41,20 @@ var (
 
 func mustMode[M any](mode M, err error) M {
 	if err != nil {
-		panic(err) // constant options: seen by the first test
+		panic(err) // the options are constant
 	}
 	return mode
 }
 
-// A message is one of the frames of the wire protocol.
+// A Message is the content of one frame.
 type Message interface {
-	// limit is the most bytes of the encoded message.
+	// limit returns the maximum encoded size in bytes.
 	limit() int
-	// check holds the rules about this message alone.
+	// check validates the message without any context.
 	check() error
 }
 
-// encode returns the bytes of m, refusing what decode would refuse.
+// encode encodes m. It rejects messages that decode would reject.
 func encode(m Message) ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, fmt.Errorf("writing a message: %w", err)
@@ -69,7 +69,7 @@ func encode(m Message) ([]byte, error) {
 	return body, nil
 }
 
-// decode reads body into m, a pointer to a zero message. Only the one deterministic encoding is taken.
+// decode decodes body into the zero message m. It accepts only the deterministic encoding.
 func decode(body []byte, m Message) error {
 	if len(body) > m.limit() {
 		return trust.Refuse(trust.TooLarge, "message of %d bytes, want at most %d", len(body), m.limit())
@@ -90,19 +90,18 @@ func decode(body []byte, m Message) error {
 	return nil
 }
 
-// A ledger counts memory before it is used: a stream's scope, or nothing in tests.
+// A Scope accounts for memory before it is allocated. The scope of a libp2p stream implements it.
 type Scope interface {
 	ReserveMemory(size int, priority uint8) error
 }
 
-// memoryPriority lets frames use all of a scope's memory but the part that libp2p keeps for its own connections.
+// memoryPriority leaves part of a scope's memory to libp2p's connections.
 const memoryPriority = 200
 
-// frameCopies is how many times a frame lies in memory while it is read: its bytes, the message made of them, and the
-// message written anew to compare.
+// frameCopies counts the copies of a frame during Read: the bytes, the message, and its re-encoding.
 const frameCopies = 3
 
-// writeFrame writes one message with its length.
+// Write validates m and writes it with a length prefix.
 func Write(w io.Writer, m Message) error {
 	body, err := encode(m)
 	if err != nil {
@@ -114,9 +113,8 @@ func Write(w io.Writer, m Message) error {
 	return err
 }
 
-// readFrame reads one message. Its size is compared with the message's limit before anything is read, memory is
-// reserved in l, and the buffer grows with what really arrives, not with what the length claims. The reservation ends
-// with the stream.
+// Read reads one frame into the zero message m. It checks the length and reserves memory in scope before reading the body. The buffer
+// grows only as data arrives. An oversized or invalid message yields a *trust.Refusal.
 func Read(r io.Reader, scope Scope, m Message) error {
 	var prefix [prefixSize]byte
 	if _, err := io.ReadFull(r, prefix[:]); err != nil {

@@ -7,14 +7,14 @@ import (
 	"github.com/hutong-project/hutong/trust/head"
 )
 
-// An answer says what became of a pushed head.
+// An Outcome is the result of a Push.
 type Outcome uint64
 
 const (
-	Accepted Outcome = 1 // adopted by the receiver's cluster, durably
+	Accepted Outcome = 1 // the receiver's cluster adopted the head durably
 	Have     Outcome = 2 // the receiver holds this head or a later one of the same province
-	Refused  Outcome = 3 // a check failed; code says which
-	Retry    Outcome = 4 // could not be decided now
+	Refused  Outcome = 3 // a check failed
+	Retry    Outcome = 4 // undecided for now
 )
 
 // String returns the name of a valid outcome.
@@ -22,8 +22,7 @@ func (o Outcome) String() string {
 	return [...]string{Accepted: "accepted", Have: "have", Refused: "refused", Retry: "retry"}[o]
 }
 
-// A pushMessage carries a head of the pusher's own or hosted province. List and leaves are a gift: they spare the
-// receiver from asking when the pusher guessed rightly what it lacks.
+// A Push carries a head of the sender's own or hosted province. List and Leaves are optional and save the receiver a request.
 type Push struct {
 	_          struct{} `cbor:",toarray"`
 	Head       []byte   // in the compact form, or the envelope
@@ -52,11 +51,11 @@ func (m *Push) check() error {
 	return checkIntegers(m.Generation, m.From)
 }
 
-// A pushAnswer is what the receiver says to a pushMessage.
+// A PushResponse is the response to a Push.
 type PushResponse struct {
 	_       struct{} `cbor:",toarray"`
 	Outcome Outcome
-	Code    string // with answerRefused, a trust.RefusalCode
+	Code    string // a trust.RefusalCode if Outcome is Refused
 	Detail  string
 }
 
@@ -64,12 +63,12 @@ func (*PushResponse) limit() int { return overhead }
 
 func (m *PushResponse) check() error {
 	if m.Outcome < Accepted || m.Outcome > Retry {
-		return trust.Refuse(trust.Malformed, "answer %d to a head, want 1 to 4", m.Outcome)
+		return trust.Refuse(trust.Malformed, "push outcome %d, want 1 to 4", m.Outcome)
 	}
 	return checkReason(m.Code, m.Detail)
 }
 
-// A provinceSummary is one line of what a cluster holds.
+// A ProvinceSummary identifies the head that a cluster holds for one province.
 type ProvinceSummary struct {
 	_          struct{} `cbor:",toarray"`
 	Province   trust.Province
@@ -80,13 +79,13 @@ type ProvinceSummary struct {
 	Size       uint64
 }
 
-// A summary says what a cluster holds, in ascending order of province.
+// A Summary identifies a cluster's national list and heads, sorted by province. It opens an exchange.
 type Summary struct {
 	_                struct{} `cbor:",toarray"`
 	NationalSequence uint64
 	NationalDigest   trust.Digest
 	Provinces        []ProvinceSummary
-	Reads            uint64 // the newest format version by whose rules the node judges
+	Reads            uint64 // the newest format version that the node supports
 }
 
 func (*Summary) limit() int { return MaxProvinces*128 + overhead }
@@ -97,7 +96,7 @@ func (m *Summary) check() error {
 	}
 	for i, p := range m.Provinces {
 		if !p.Province.Valid() {
-			return trust.Refuse(trust.Malformed, "summary names %.20q, which is no province code", string(p.Province))
+			return trust.Refuse(trust.Malformed, "summary names %.20q, which is not a province code", string(p.Province))
 		}
 		if i > 0 && m.Provinces[i-1].Province >= p.Province {
 			return trust.Refuse(trust.Malformed, "summary is not in ascending order of province")
@@ -109,8 +108,8 @@ func (m *Summary) check() error {
 	return checkIntegers(m.NationalSequence, m.Reads)
 }
 
-// An exchangeAnswer is the answerer's own summary with the heads that the asker lacks, in the
-// compact form or as envelopes, and what its clock says.
+// An ExchangeResponse contains the responder's summary and time, and the heads that the requester lacks, in compact form or as
+// envelopes.
 type ExchangeResponse struct {
 	_       struct{} `cbor:",toarray"`
 	Summary Summary
@@ -129,13 +128,13 @@ func (m *ExchangeResponse) check() error {
 	return cmp.Or(checkHeads(m.Heads), checkIntegers(m.Time))
 }
 
-// An exchangeRest is the heads that the answerer lacks, in the same form.
+// An ExchangeRest contains the heads that the responder lacks. It ends an exchange.
 type ExchangeRest struct {
 	_     struct{} `cbor:",toarray"`
 	Heads [][]byte
 }
 
-// exchangeBytes bounds the heads of one message; one that does not fit comes with a later exchange.
+// ExchangeBytes bounds the heads in one message. A later exchange carries the rest.
 const ExchangeBytes = 1 << 20
 
 func (*ExchangeRest) limit() int     { return ExchangeBytes + MaxProvinces*5 + overhead }
@@ -147,7 +146,7 @@ func checkReason(code, detail string) error {
 	}
 	for _, c := range []byte(code) {
 		if c != '-' && (c < 'a' || c > 'z') {
-			return trust.Refuse(trust.Malformed, "code %.40q, want small letters and hyphens", code)
+			return trust.Refuse(trust.Malformed, "code %.40q, want lowercase letters and hyphens", code)
 		}
 	}
 	return nil

@@ -8,20 +8,20 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// Limits of the wire protocol, in bytes unless said otherwise.
+// Limits of the wire protocol, in bytes unless noted.
 const (
-	MaxProvinces = 512       // of a summary: 34 provinces, 100000 and every ISO 3166 code fit
-	MaxAttached  = 64 << 10  // trust list and leaves that travel along with a pushed head
-	LeavesBytes  = 4 << 20   // leaves of one log answer
-	ChainBytes   = 4 << 20   // lists of one national answer
-	MaxDetail    = 256       // of a refusal's text
-	maxCode      = 32        // of a refusal's code
-	maxInteger   = 1<<53 - 1 // of every number, as in the signed forms
+	MaxProvinces = 512       // entries in a summary: 34 provinces, 100000 and every ISO 3166 code fit
+	MaxAttached  = 64 << 10  // trust list and leaves attached to a Push
+	LeavesBytes  = 4 << 20   // leaves in a LogResponse
+	ChainBytes   = 4 << 20   // lists in a NationalResponse
+	MaxDetail    = 256       // text of a refusal
+	maxCode      = 32        // code of a refusal
+	maxInteger   = 1<<53 - 1 // value of any number, as in the signed formats
 	overhead     = 1 << 10   // CBOR around the byte strings of a message
 
 	// maxLeaf is a status batch of the largest size with its position and time.
 	maxLeaf = statuslog.MaxBatchBytes + 32
-	// maxLevel is the level of the largest subtree asked for: its leaves fit into one message.
+	// MaxLevel is the level of the largest subtree in a LogRequest. It has MaxElements leaves.
 	MaxLevel = 16
 	// maxPath is the length of the longest inclusion path.
 	maxPath = statuslog.MaxLevel + 1
@@ -36,7 +36,7 @@ func checkIntegers(numbers ...uint64) error {
 
 func checkProvince(p trust.Province) error {
 	if !p.Valid() {
-		return trust.Refuse(trust.Malformed, "%.20q is no province code", string(p))
+		return trust.Refuse(trust.Malformed, "%.20q is not a province code", string(p))
 	}
 	return nil
 }
@@ -50,12 +50,12 @@ func checkItems(what string, items [][]byte, max int) error {
 	return nil
 }
 
-// clip shortens s to at most max bytes of valid UTF-8.
+// Clip shortens s to at most max bytes of valid UTF-8.
 func Clip(s string, max int) string {
 	return strings.ToValidUTF8(s[:min(len(s), max)], "")
 }
 
-// fitting returns the longest beginning of items that stays within max bytes.
+// Fit returns the longest prefix of items within max bytes and MaxElements.
 func Fit(items [][]byte, max int) [][]byte {
 	size := 0
 	for i, item := range items {

@@ -9,25 +9,25 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// Limits of records of use. maxUse is more bytes than the longest one has.
+// Limits of records of use. maxUse exceeds the encoded size of the longest record.
 const (
-	MaxUses       = 1024 // of one message
+	MaxUses       = 1024 // in one message
 	MaxUseReasons = 16
 	maxUse        = 2 << 10
 	maxAuthority  = statuslog.MaxAuthorityBytes
 	maxSubjects   = 17 // one under each subject key that a trust list can name
 )
 
-// A Use is a record of use: that a credential was judged, when, in which province and how. It holds nothing of the
-// credential but its subject, and nothing about who showed it.
+// A Use records when and where a credential was verified, and the result. It identifies the credential only by its subject and says
+// nothing about the presenter.
 type Use struct {
 	_         struct{}       `cbor:",toarray"`
-	ID        [16]byte       // random: a record that comes twice counts once
+	ID        [16]byte       // random; identifies duplicates
 	Time      trust.Time     // of the verdict
-	Verifier  trust.Province // whose node judged
-	Asker     string         // code of the authority whose access token came with the question; "": none did
+	Verifier  trust.Province // the province that gave the verdict
+	Asker     string         // authority whose access token came with the request; may be empty
 	Home      trust.Province // of the credential
-	Authority string         // code of the one that issued it
+	Authority string         // the issuing authority
 	Subject   trust.Subject
 	Result    UseResult
 	Reasons   []string // codes of the verdict's reasons, MaxUseReasons at most
@@ -46,26 +46,26 @@ const (
 // UsePositionSize is the length of a UsePosition.
 const UsePositionSize = 24
 
-// A UsePosition is a record's place in the order of time: its time and its id.
+// A UsePosition orders records. It consists of the time and the id.
 type UsePosition [UsePositionSize]byte
 
-// Position returns u's place.
+// Position returns the position of u.
 func (u *Use) Position() (p UsePosition) {
 	binary.BigEndian.PutUint64(p[:], uint64(u.Time))
 	copy(p[8:], u.ID[:])
 	return p
 }
 
-// UsesUntil returns the place after all records up to and including t.
+// UsesUntil returns the position after all records up to and including t.
 func UsesUntil(t trust.Time) (p UsePosition) {
 	binary.BigEndian.PutUint64(p[:], uint64(t)+1)
 	return p
 }
 
-// Compare orders places from the earliest to the latest.
+// Compare orders positions from earliest to latest.
 func (p UsePosition) Compare(q UsePosition) int { return bytes.Compare(p[:], q[:]) }
 
-// Check returns what is wrong with u's form: nobody takes such a record.
+// Check returns a refusal if u is malformed.
 func (u *Use) Check() error {
 	if u.Time <= 0 || u.Time > maxInteger {
 		return trust.Refuse(trust.Malformed, "record of use at time %d", u.Time)
@@ -93,7 +93,7 @@ func checkUseReason(code string) error {
 		ok = ok && (c == '-' || c >= 'a' && c <= 'z' || c >= '0' && c <= '9')
 	}
 	if !ok {
-		return trust.Refuse(trust.Malformed, "reason of a record of use: want 1 to %d small letters, digits and hyphens", maxCode)
+		return trust.Refuse(trust.Malformed, "reason of a record of use: want 1 to %d lowercase letters, digits and hyphens", maxCode)
 	}
 	return nil
 }
@@ -111,32 +111,32 @@ func CheckUses(uses []Use) error {
 	return nil
 }
 
-// A UseQuestion asks for the records about one credential.
+// A UseQuery selects the records of one credential. It is sent only inside a cluster.
 type UseQuery struct {
 	_         struct{} `cbor:",toarray"`
 	Home      trust.Province
-	Authority string          // only of credentials that this one issued; "": of whoever issued it
-	Subjects  []trust.Subject // those that the credential may have
-	From      trust.Time      // not earlier than this
-	Before    UsePosition     // before this place
+	Authority string          // the required issuer; empty: any
+	Subjects  []trust.Subject // the credential's possible subjects
+	From      trust.Time      // inclusive
+	Before    UsePosition     // exclusive
 	Limit     uint64          // 1 to MaxUses
 }
 
 // Check returns an error if q is malformed or exceeds a limit.
 func (q *UseQuery) Check() error {
 	if n := len(q.Subjects); n == 0 || n > maxSubjects {
-		return trust.Refuse(trust.Malformed, "question about %d subjects, want 1 to %d", n, maxSubjects)
+		return trust.Refuse(trust.Malformed, "query for %d subjects, want 1 to %d", n, maxSubjects)
 	}
 	if q.Limit == 0 || q.Limit > MaxUses {
-		return trust.Refuse(trust.Malformed, "question for %d records of use, want 1 to %d", q.Limit, MaxUses)
+		return trust.Refuse(trust.Malformed, "query for %d records of use, want 1 to %d", q.Limit, MaxUses)
 	}
 	if q.From < 0 || q.From > maxInteger || len(q.Authority) > maxAuthority {
-		return trust.Refuse(trust.Malformed, "question about records of use from time %d, with an authority of %d bytes", q.From, len(q.Authority))
+		return trust.Refuse(trust.Malformed, "query for records of use from time %d, with an authority of %d bytes", q.From, len(q.Authority))
 	}
 	return checkProvince(q.Home)
 }
 
-// A useMessage hands records over.
+// A UseRequest sends records to their home province.
 type UseRequest struct {
 	_    struct{} `cbor:",toarray"`
 	Uses []Use
@@ -151,7 +151,7 @@ func (m *UseRequest) check() error {
 	return CheckUses(m.Uses)
 }
 
-// A useAnswer says how many of them are kept, durably. The others are not to be sent again.
+// A UseResponse reports how many records were stored durably. The rest must not be sent again.
 type UseResponse struct {
 	_    struct{} `cbor:",toarray"`
 	Kept uint64

@@ -9,17 +9,16 @@ import (
 	"strings"
 )
 
-// CheckHost says why no other machine could ever reach a host; empty: one could. Wanted is an IP address without brackets or a
-// DNS name, without a port.
+// CheckHost returns why other machines cannot dial host, or "". It expects a DNS name or an IP address, without brackets or port.
 func CheckHost(host string) (why string) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		switch {
 		case ip.IsUnspecified():
-			return "it stands for all addresses of a machine, and nobody can dial it; name one address"
+			return "it is a wildcard address and nobody can dial it; name one address"
 		case ip.IsMulticast():
-			return "it is the address of a group"
+			return "it is a multicast address"
 		case ip.Zone() != "":
-			return "an address with a zone means something on one machine only"
+			return "an address with a zone is valid on one machine only"
 		}
 		return ""
 	}
@@ -38,16 +37,16 @@ func CheckHost(host string) (why string) {
 // The last label of a DNS name is never a number: 10.0.0 is a mistyped address.
 var dnsName = regexp.MustCompile(`^([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9])?\.)*[A-Za-z]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?\.?$`)
 
-// CheckAddress refuses what is no host:port that other machines can dial.
+// CheckAddress returns an error unless address is a host:port that other machines can dial.
 func CheckAddress(address string) error {
-	if why := announced(address); why != "" {
+	if why := checkDial(address); why != "" {
 		return fmt.Errorf("%.100q, want host:port with a fixed port: %s", address, why)
 	}
 	return nil
 }
 
-// announced says why host:port is nothing that others can dial; empty: it is.
-func announced(address string) (why string) {
+// checkDial returns why other machines cannot dial host:port, or "".
+func checkDial(address string) (why string) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return err.Error()
@@ -58,8 +57,8 @@ func announced(address string) (why string) {
 	return fixedPort(port)
 }
 
-// listened says why nobody can listen on host:port; empty: one can. No host stands for all addresses, port 0 for any that is free.
-func listened(address string) (why string) {
+// checkListen returns why host:port cannot be listened on, or "". An empty host means all addresses, and port 0 any free port.
+func checkListen(address string) (why string) {
 	_, port, err := net.SplitHostPort(address)
 	switch {
 	case err != nil:

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -14,9 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/characters"
 )
 
-// check reports every problem at once, so that a file is mended in one go.
+// check reports all problems at once.
 func (c *Config) check() error {
-	var p problems
+	p := new(problems)
 	if _, err := trust.ParseProvince(c.Province); err != nil {
 		p.add("province", "%.20q, want the cluster's code in quotes, such as \"310000\"", c.Province)
 	}
@@ -24,46 +25,30 @@ func (c *Config) check() error {
 		p.add("nationalPin", "%v; `hutong national sign` prints it", err)
 	}
 	if c.DataDir == "" {
-		p.add("dataDir", "missing: name a folder for this node alone")
+		p.add("dataDir", "missing: name a directory that only this node uses")
 	}
-	c.checkCluster(&p)
+	c.checkCluster(p)
 	if c.Federation.Identity == "" {
 		p.add("federation.identity", "missing: name the file of this node's peer key")
 	}
-	if s := c.Federation.LogShrunk; !(s >= 0 && s <= 1) {
-		p.add("federation.logShrunk", "%v, want a share from 0 to 1", s)
-	}
-	if d := time.Duration(c.Federation.Exchange); d < 100*time.Millisecond || d > time.Hour {
-		p.add("federation.exchange", "%v, want 100ms to 1h", d)
-	}
-	if why := listened(c.Federation.Listen); why != "" {
+	within(p, "federation.logShrunk", c.Federation.LogShrunk, 0, 1, "a share from 0 to 1")
+	within(p, "federation.exchange", time.Duration(c.Federation.Exchange), 100*time.Millisecond, time.Hour, "100ms to 1h")
+	if why := checkListen(c.Federation.Listen); why != "" {
 		p.add("federation.listen", "%.60q, want host:port, such as 10.0.0.1:7201: %s", c.Federation.Listen, why)
 	}
 	p.ranges("federation.allow", c.Federation.Allow)
-	if d := time.Duration(c.Disk.Limit); d < time.Second || d > 10*time.Minute {
-		p.add("disk.limit", "%v, want 1s to 10m", d)
-	}
-	if r := *c.Disk.ReserveMiB; r < 0 || r > 1<<20 {
-		p.add("disk.reserveMiB", "%d, want 0 (none) to 1048576", r)
-	}
+	within(p, "disk.limit", time.Duration(c.Disk.Limit), time.Second, 10*time.Minute, "1s to 10m")
+	within(p, "disk.reserveMiB", *c.Disk.ReserveMiB, 0, 1<<20, "0 (none) to 1048576")
 	if m := c.Disk.CacheMiB; m != 0 && (m < 8 || m > 1<<16) {
 		p.add("disk.cacheMiB", "%d, want 8 to 65536, or 0: as much as the state needs", m)
 	}
-	if s := c.Disk.AuditShare; !(s >= 0.0001 && s <= 1) {
-		p.add("disk.auditShare", "%v, want a share from 0.0001 to 1", s)
-	}
-	if m := *c.Verify.TablesMiB; m < 0 || m > 1<<16 {
-		p.add("verify.tablesMiB", "%d, want 0 (none) to 65536; a key takes a quarter of a MiB", m)
-	}
-	if d := time.Duration(c.Records.Keep); d < 24*time.Hour || d > 10*366*24*time.Hour {
-		p.add("records.keep", "%v, want 24h to 87840h (ten years)", d)
-	}
-	if m := c.Records.MaxMiB; m < 64 || m > 1<<20 {
-		p.add("records.maxMiB", "%d, want 64 to 1048576; records.off: true keeps none", m)
-	}
+	within(p, "disk.auditShare", c.Disk.AuditShare, 0.0001, 1, "a share from 0.0001 to 1")
+	within(p, "verify.tablesMiB", *c.Verify.TablesMiB, 0, 1<<16, "0 (none) to 65536; a key takes a quarter of a MiB")
+	within(p, "records.keep", time.Duration(c.Records.Keep), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
+	within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
 	p.ranges("statusLists.allow", c.StatusLists.Allow)
-	c.checkAPI(&p)
-	if len(c.Keys.Head) == 0 { // they come last: without them the rest looks whole
+	c.checkAPI(p)
+	if len(c.Keys.Head) == 0 { // keys is the last required section, so this detects a truncated file
 		p.add("keys.head", "missing: name the key that signs the province's heads; if the file has no keys at all, it was cut off")
 	}
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.Log.Level) {
@@ -72,7 +57,7 @@ func (c *Config) check() error {
 	return p.err()
 }
 
-// maxMembers bounds the nodes of a cluster, those without a vote included.
+// maxMembers bounds the nodes of a cluster, including non-voters.
 const maxMembers = 32
 
 func (c *Config) checkCluster(p *problems) {
@@ -84,15 +69,9 @@ func (c *Config) checkCluster(p *problems) {
 	if n := len(c.Cluster.Members); n < 1 || n > maxMembers {
 		p.add("cluster.members", "%d members, want 1 to %d (3 or 5 voters survive a loss)", n, maxMembers)
 	}
-	if d := time.Duration(c.Cluster.Heartbeat); d < 50*time.Millisecond || d > time.Minute {
-		p.add("cluster.heartbeat", "%v, want 50ms to 1m", d)
-	}
-	if d := time.Duration(c.Cluster.Autopilot.LastContact); d < time.Second || d > time.Hour {
-		p.add("cluster.autopilot.lastContact", "%v, want 1s to 1h", d)
-	}
-	if d := time.Duration(c.Cluster.Autopilot.Stabilization); d < time.Second || d > 24*time.Hour {
-		p.add("cluster.autopilot.stabilization", "%v, want 1s to 24h", d)
-	}
+	within(p, "cluster.heartbeat", time.Duration(c.Cluster.Heartbeat), 50*time.Millisecond, time.Minute, "50ms to 1m")
+	within(p, "cluster.autopilot.lastContact", time.Duration(c.Cluster.Autopilot.LastContact), time.Second, time.Hour, "1s to 1h")
+	within(p, "cluster.autopilot.stabilization", time.Duration(c.Cluster.Autopilot.Stabilization), time.Second, 24*time.Hour, "1s to 24h")
 	if n := c.Cluster.Autopilot.MaxTrailing; n > 10_000 {
 		p.add("cluster.autopilot.maxTrailing", "%d, want 1 to 10000: a leader keeps little more of its log", n)
 	}
@@ -101,7 +80,7 @@ func (c *Config) checkCluster(p *problems) {
 		p.add("cluster.listen", "%.60q, want an address of this machine and a port, such as 10.0.0.1:7101 or 0.0.0.0:7101", c.Cluster.Listen)
 	}
 	if c.Cluster.Bootstrap && c.Self().Joined {
-		p.add("cluster.bootstrap", "true, but cluster.members says that %s joined; a node that joins founds no cluster", c.Node)
+		p.add("cluster.bootstrap", "true, but cluster.members marks %s as joined; a joining node must not bootstrap", c.Node)
 	}
 	seen := map[string]string{}
 	for i, m := range c.Cluster.Members {
@@ -109,19 +88,19 @@ func (c *Config) checkCluster(p *problems) {
 		if m.ID == "" {
 			p.add(at+".id", "missing")
 		}
-		if why := announced(m.Address); why != "" {
+		if why := checkDial(m.Address); why != "" {
 			p.add(at+".address", "%.60q, want host:port with a fixed port: %s", m.Address, why)
 		}
 		for _, v := range []string{m.ID, m.Address} {
 			if other, twice := seen[v]; twice && v != "" {
-				p.add(at, "%.60q stands in %s too", v, other)
+				p.add(at, "%.60q also appears in %s", v, other)
 			}
 			seen[v] = at
 		}
 	}
 }
 
-// checkTLS lets only nodes on one machine do without.
+// checkTLS requires TLS unless all members are on this machine.
 func (c *Config) checkTLS(p *problems) {
 	if _, err := trust.ParseDigest(c.Cluster.ID); c.Cluster.ID != "" && err != nil {
 		p.add("cluster.id", "%v", err)
@@ -143,7 +122,7 @@ func (c *Config) checkTLS(p *problems) {
 }
 
 func (c *Config) checkAPI(p *problems) {
-	if why := listened(c.API.Listen); why != "" {
+	if why := checkListen(c.API.Listen); why != "" {
 		p.add("api.listen", "%.60q, want host:port: %s", c.API.Listen, why)
 	}
 	p.ranges("api.allow", c.API.Allow)
@@ -168,5 +147,12 @@ func (p *problems) ranges(key string, texts []string) {
 		if _, err := netip.ParsePrefix(text); err != nil {
 			p.add(fmt.Sprintf("%s[%d]", key, i), "%.60q, want an address range such as 10.0.0.0/8", text)
 		}
+	}
+}
+
+// within reports a value outside [low, high], including NaN.
+func within[T cmp.Ordered](p *problems, key string, value, low, high T, want string) {
+	if !(value >= low && value <= high) {
+		p.add(key, "%v, want %s", value, want)
 	}
 }

@@ -1,12 +1,12 @@
-// Package config reads a node's configuration file.
+// Package config reads and edits a node's configuration file.
 //
-// It promises that a configuration which loads can be used: unknown and repeated keys are refused with line and
-// column, all other problems are reported at once, each with the key, what stands there and what to write. It reads
-// nothing but the file itself: keys and tokens are opened by who uses them.
+// Unknown and repeated keys are rejected with line and column. All other problems are reported together, each with the key, its value
+// and the expected value. The package does not open the key and token files that a configuration names.
 package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -25,7 +25,7 @@ import (
 // MaxBytes bounds a configuration file.
 const MaxBytes = 1 << 20
 
-// A Config is what one node of a province's cluster is told. Paths are relative to the file's own folder.
+// A Config is the configuration of one node. Paths are relative to the directory of the file.
 type Config struct {
 	Province    string      `yaml:"province"`    // GB/T 2260 code of the cluster, such as "310000"
 	NationalPin string      `yaml:"nationalPin"` // SM3 of the payload of the national list to start from
@@ -41,71 +41,70 @@ type Config struct {
 	Keys        Keys        `yaml:"keys"`
 	Log         Log         `yaml:"log"`
 
-	// Reads is consensus.Config.Reads: for tests of nodes with different programs, in no file.
+	// Reads sets consensus.Config.Reads in tests. It is not read from the file.
 	Reads int `yaml:"-"`
 }
 
-// Cluster is the node's Raft side.
+// Cluster configures Raft.
 type Cluster struct {
-	Bootstrap bool     `yaml:"bootstrap"`     // form the cluster from Members that did not join later when the data folder is empty
-	ID        string   `yaml:"id,omitempty"`  // 64 hexadecimal digits made once for the cluster; none: the ids of Members stand for it
+	Bootstrap bool     `yaml:"bootstrap"`     // if the data directory is empty, form a cluster of the Members that are not Joined
+	ID        string   `yaml:"id,omitempty"`  // 64 random hexadecimal digits; if empty, the ids of Members identify the cluster
 	Members   []Member `yaml:"members"`       // the nodes of the cluster when this was written, this one included
-	TLS       *TLS     `yaml:"tls,omitempty"` // between the nodes; none is refused unless all are on this machine
-	// Listen is the host:port to listen on where the own address in Members is none of this machine: behind a gateway, or in a
-	// container. Default: that address.
+	TLS       *TLS     `yaml:"tls,omitempty"` // required unless all members are on this machine
+	// Listen is the local host:port behind a gateway or in a container. The default is the node's address in Members.
 	Listen    string   `yaml:"listen,omitempty"`
 	Heartbeat Duration `yaml:"heartbeat"` // Raft heartbeat and election timeout; default 1s
 
 	Autopilot Autopilot `yaml:"autopilot,omitempty"`
 }
 
-// Autopilot says when a node of the cluster counts as healthy, and whether healthy ones that joined get a vote by themselves.
-// The leader's settings count. A node is never removed by itself.
+// Autopilot defines when a node is healthy and whether healthy new nodes are promoted automatically. The leader's settings apply. Nodes
+// are never removed automatically.
 type Autopilot struct {
-	Off           bool     `yaml:"off,omitempty"`           // votes are given by `hutong cluster promote` only
-	LastContact   Duration `yaml:"lastContact,omitempty"`   // how long a healthy node may not have heard from the leader; default 10s
+	Off           bool     `yaml:"off,omitempty"`           // only `hutong cluster promote` promotes
+	LastContact   Duration `yaml:"lastContact,omitempty"`   // maximum time since contact with the leader; default 10s
 	MaxTrailing   uint64   `yaml:"maxTrailing,omitempty"`   // entries that a healthy node may lack; default 1000
 	Stabilization Duration `yaml:"stabilization,omitempty"` // how long a node must have been healthy to get a vote; default 10s
 }
 
-// TLS names the files with which the nodes of the cluster know each other. They are read again when they change.
+// TLS names the files for mutual authentication of the members. They are reloaded when they change.
 type TLS struct {
 	Certificate string `yaml:"certificate"` // PEM, with the node's id
 	Key         string `yaml:"key"`         // encrypted PEM, mode 0600
 	CA          string `yaml:"ca"`          // PEM
 }
 
-// Disk says how the disk under DataDir is watched.
+// Disk configures the use and monitoring of the disk under DataDir.
 type Disk struct {
-	Limit      Duration `yaml:"limit,omitempty"`      // how long it may hang or fail before the node gives up; default 5s
-	ReserveMiB *int     `yaml:"reserveMiB,omitempty"` // room kept for a rescue; default 64, 0 for none; opening the state may take 40
-	CacheMiB   int      `yaml:"cacheMiB,omitempty"`   // what was read of the state and is kept in memory; 0: 192, and a 16th of a state above 3 GiB
-	AuditShare float64  `yaml:"auditShare,omitempty"` // of one core's time, for verifying what is stored again; default 0.03
+	Limit      Duration `yaml:"limit,omitempty"`      // how long it may hang or fail before the node exits; default 5s
+	ReserveMiB *int     `yaml:"reserveMiB,omitempty"` // emergency space; default 64, 0 for none; opening the state may need 40
+	CacheMiB   int      `yaml:"cacheMiB,omitempty"`   // read cache; 0: 192, or 1/16 of a state above 3 GiB
+	AuditShare float64  `yaml:"auditShare,omitempty"` // share of one core for re-verifying stored data; default 0.03
 }
 
-// Reserve returns the bytes kept for a rescue.
+// Reserve returns ReserveMiB in bytes.
 func (d Disk) Reserve() int64 { return int64(*d.ReserveMiB) << 20 }
 
 // A Member is one node of the cluster.
 type Member struct {
 	ID      string `yaml:"id"`
 	Address string `yaml:"address"`          // host:port of the Raft transport
-	Joined  bool   `yaml:"joined,omitempty"` // it joined the running cluster, and does not found one
+	Joined  bool   `yaml:"joined,omitempty"` // joined a running cluster; not part of a bootstrap
 }
 
-// Federation is the node's libp2p side.
+// Federation configures the connections to other provinces.
 type Federation struct {
 	Identity string   `yaml:"identity"`        // encrypted PEM file of the node's Ed25519 key
 	Exchange Duration `yaml:"exchange"`        // interval of the exchange with random peers; default 10s
 	Listen   string   `yaml:"listen"`          // host:port on which other provinces connect
-	Allow    []string `yaml:"allow,omitempty"` // address ranges from which peers may connect and where they are dialled; default: all
-	// LogShrunk is the share of another province's log that a compaction may drop before that is shown; default 0.5.
+	Allow    []string `yaml:"allow,omitempty"` // address ranges for inbound and outbound connections; default: all
+	// LogShrunk is the share of another province's log that a compaction may drop without a warning; default 0.5.
 	LogShrunk float64 `yaml:"logShrunk,omitempty"`
-	// NetworkKey is a file with a key that all nodes of the federation share: who lacks it cannot begin a handshake.
+	// NetworkKey is the file of a key that all nodes of the federation share. A peer without it cannot start a handshake.
 	NetworkKey string `yaml:"networkKey,omitempty"`
 }
 
-// Ranges returns the address ranges of Allow; they have been checked.
+// Ranges returns Allow in parsed form.
 func (f Federation) Ranges() []netip.Prefix { return ranges(f.Allow) }
 
 func ranges(texts []string) []netip.Prefix {
@@ -118,14 +117,14 @@ func ranges(texts []string) []netip.Prefix {
 	return ranges
 }
 
-// API is the node's HTTP side.
+// API configures the HTTP interface.
 type API struct {
 	Listen string   `yaml:"listen"` // host:port
-	Allow  []string `yaml:"allow"`  // address ranges that may ask; default: loopback only
-	Tokens string   `yaml:"tokens"` // file of access tokens (their SM3 only); none: nobody may push events
+	Allow  []string `yaml:"allow"`  // address ranges of clients; default: loopback only
+	Tokens string   `yaml:"tokens"` // file of access token digests (SM3); required for pushing events
 	Rate   Rate     `yaml:"rate"`
-	// StatusLists is the https address at which everybody reaches GET /v1/status-lists of the cluster, without a list's number; none: credentials
-	// get no places in such lists. On all nodes alike.
+	// StatusLists is the public https address of the cluster's GET /v1/status-lists, without a list number. If it is empty, credentials get
+	// no slots in such lists. It must be the same on all nodes.
 	StatusLists string `yaml:"statusLists,omitempty"`
 }
 
@@ -135,33 +134,33 @@ type Rate struct {
 	Burst     int     `yaml:"burst"`
 }
 
-// Verify says how signatures are verified.
+// Verify configures signature verification.
 type Verify struct {
-	// TablesMiB bounds the tables with which signatures under the keys of the trust lists are verified several times as
-	// fast: 4 keys a MiB; default 64, 0 for none, so that the general library verifies all.
+	// TablesMiB bounds the precomputed tables that speed up verification under the keys of the trust lists. One MiB holds 4 keys. The
+	// default is 64; 0 disables the tables.
 	TablesMiB *int `yaml:"tablesMiB,omitempty"`
 }
 
-// Tables returns the bytes that tables may take.
+// Tables returns TablesMiB in bytes.
 func (v Verify) Tables() int64 { return int64(*v.TablesMiB) << 20 }
 
-// Records says how records of use are kept: docs/records.md.
+// Records configures records of use; see docs/records.md.
 type Records struct {
-	Off    bool     `yaml:"off,omitempty"`    // none are kept, made or handed over; on all nodes of a cluster alike
-	Keep   Duration `yaml:"keep,omitempty"`   // how long; default 4320h (180 days)
-	MaxMiB int      `yaml:"maxMiB,omitempty"` // on the disk, about; default 4096
+	Off    bool     `yaml:"off,omitempty"`    // create, store and send none; must be the same on all nodes
+	Keep   Duration `yaml:"keep,omitempty"`   // retention; default 4320h (180 days)
+	MaxMiB int      `yaml:"maxMiB,omitempty"` // approximate limit on disk; default 4096
 }
 
-// Bytes returns what they may take on the disk.
+// Bytes returns MaxMiB in bytes.
 func (r Records) Bytes() int64 { return int64(r.MaxMiB) << 20 }
 
-// StatusLists says from where the status lists are fetched that the own trust list names: docs/formats/status-list.md.
+// StatusLists configures fetching the status lists that the own trust list names; see docs/formats/status-list.md.
 type StatusLists struct {
-	Allow []string `yaml:"allow,omitempty"` // address ranges beside the public ones, such as those of the province's intranet
-	CA    string   `yaml:"ca,omitempty"`    // PEM file of the CAs that vouch for the servers; default: those of the system
+	Allow []string `yaml:"allow,omitempty"` // allowed non-public address ranges, such as the province's intranet
+	CA    string   `yaml:"ca,omitempty"`    // PEM file of trusted server CAs; default: the system's
 }
 
-// Ranges returns the address ranges of Allow; they have been checked.
+// Ranges returns Allow in parsed form.
 func (s StatusLists) Ranges() []netip.Prefix { return ranges(s.Allow) }
 
 // Keys names the files of the signing keys that the cluster holds online.
@@ -169,17 +168,17 @@ type Keys struct {
 	Head     []string `yaml:"head"`              // head keys of the province and of those that it hosts
 	Subject  []string `yaml:"subject,omitempty"` // subject keys of the province, the present one and earlier ones
 	Operator string   `yaml:"operator"`          // operator status key; none: operator-signed events are refused
-	// StatusLists signs the lists of api.statusLists: a key for SM2 or on P-256; none: the operator status key.
+	// StatusLists is the SM2 or P-256 key that signs the lists of api.statusLists. The default is Operator.
 	StatusLists    string `yaml:"statusLists,omitempty"`
 	PassphraseFile string `yaml:"passphraseFile"` // else the environment's HUTONG_PASSPHRASE
 }
 
-// Log says how much is logged.
+// Log configures logging.
 type Log struct {
 	Level string `yaml:"level"` // debug, info, warn or error; default info
 }
 
-// A Duration is written as Go does: "300ms", "10s".
+// A Duration uses Go's syntax: "300ms", "10s".
 type Duration time.Duration
 
 // UnmarshalYAML reads a duration.
@@ -201,8 +200,7 @@ func (d Duration) MarshalYAML() ([]byte, error) {
 	return []byte(time.Duration(d).String()), nil
 }
 
-// Load reads and checks the file at path. The Config it returns has its defaults filled in and its paths made
-// absolute against the file's folder.
+// Load reads and checks the file at path. It fills in defaults and resolves paths against the file's directory.
 func Load(path string) (*Config, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -228,7 +226,7 @@ func Load(path string) (*Config, error) {
 	return cfg, nil
 }
 
-// Write replaces the file at path, or makes it, with a configuration that Load takes.
+// Write atomically creates or replaces the file at path. It fails if Load would reject text.
 func Write(path string, text []byte) error {
 	return atomicfile.Replace(path, text, func(path string) error {
 		_, err := Load(path)
@@ -249,7 +247,7 @@ func Parse(data []byte) (*Config, error) {
 		}
 		return nil, err
 	}
-	// A second document after "---" would be ignored in silence.
+	// A second document after "---" would be silently ignored.
 	if err := dec.Decode(new(Config)); !errors.Is(err, io.EOF) {
 		return nil, errors.New("the file holds more than one YAML document")
 	}
@@ -260,22 +258,22 @@ func Parse(data []byte) (*Config, error) {
 	return &cfg, nil
 }
 
-// Code returns the province's code; it has been checked.
+// Code returns the province's code.
 func (c *Config) Code() trust.Province { return trust.Province(c.Province) }
 
-// Pin returns the digest of the national list to start from; it has been checked.
+// Pin returns the digest of the national list to start from.
 func (c *Config) Pin() trust.Digest {
 	d, _ := trust.ParseDigest(c.NationalPin)
 	return d
 }
 
-// Founded returns the random value that tells the cluster from others; it has been checked. Zero: there is none.
+// Founded returns Cluster.ID in parsed form, or zero if it is empty.
 func (c *Config) Founded() trust.Digest {
 	d, _ := trust.ParseDigest(c.Cluster.ID)
 	return d
 }
 
-// Self returns the member that this node is.
+// Self returns this node's entry in Cluster.Members.
 func (c *Config) Self() Member {
 	for _, m := range c.Cluster.Members {
 		if m.ID == c.Node {
@@ -286,39 +284,24 @@ func (c *Config) Self() Member {
 }
 
 func (c *Config) fill() {
-	set := func(d *Duration, v time.Duration) {
-		if *d == 0 {
-			*d = Duration(v)
-		}
-	}
-	set(&c.Cluster.Heartbeat, time.Second)
-	set(&c.Cluster.Autopilot.LastContact, 10*time.Second)
-	set(&c.Cluster.Autopilot.Stabilization, 10*time.Second)
-	if c.Cluster.Autopilot.MaxTrailing == 0 {
-		c.Cluster.Autopilot.MaxTrailing = 1000
-	}
-	set(&c.Disk.Limit, 5*time.Second)
-	if c.Disk.AuditShare == 0 {
-		c.Disk.AuditShare = 0.03
-	}
-	if c.Disk.ReserveMiB == nil {
-		c.Disk.ReserveMiB = new(64)
-	}
-	if c.Verify.TablesMiB == nil {
-		c.Verify.TablesMiB = new(64)
-	}
-	set(&c.Federation.Exchange, 10*time.Second)
-	set(&c.Records.Keep, 180*24*time.Hour)
-	if c.Records.MaxMiB == 0 {
-		c.Records.MaxMiB = 4096
-	}
+	setDefault(&c.Cluster.Heartbeat, Duration(time.Second))
+	setDefault(&c.Cluster.Autopilot.LastContact, Duration(10*time.Second))
+	setDefault(&c.Cluster.Autopilot.Stabilization, Duration(10*time.Second))
+	setDefault(&c.Cluster.Autopilot.MaxTrailing, 1000)
+	setDefault(&c.Disk.Limit, Duration(5*time.Second))
+	setDefault(&c.Disk.AuditShare, 0.03)
+	setDefault(&c.Disk.ReserveMiB, new(64))
+	setDefault(&c.Verify.TablesMiB, new(64))
+	setDefault(&c.Federation.Exchange, Duration(10*time.Second))
+	setDefault(&c.Records.Keep, Duration(180*24*time.Hour))
+	setDefault(&c.Records.MaxMiB, 4096)
+	setDefault(&c.Log.Level, "info")
 	if c.API.Allow == nil {
 		c.API.Allow = []string{"127.0.0.0/8", "::1/128"}
 	}
-	if c.Log.Level == "" {
-		c.Log.Level = "info"
-	}
 }
+
+func setDefault[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }
 
 func (c *Config) resolve(dir string) {
 	abs := func(p *string) {

@@ -22,7 +22,7 @@ func BenchmarkJudged(b *testing.B) {
 
 // BenchmarkWrite is what a record costs in the background, in groups of a thousand, and how much room it takes.
 func BenchmarkWrite(b *testing.B) {
-	k := Open(Config{Dir: b.TempDir(), Own: sh, Beliefs: noLists{}, Logger: discard})
+	k := Open(Config{Dir: b.TempDir(), Own: sh, Registry: noLists{}, Logger: discard})
 	defer k.Close()
 	var spare []wire.Use
 	v := judged(sh, one, verdict.Valid)

@@ -38,19 +38,19 @@ type noLists struct{}
 func (noLists) View() *registry.View { return &registry.View{} }
 
 // A desk is one province's node with its records on fake time and, unless told otherwise, in memory.
-type desk struct {
+type testKeeper struct {
 	*Keeper
 	t    *testing.T
 	log  *bytes.Buffer
 	stop func()
 }
 
-func open(t *testing.T, own trust.Province, change func(*Config)) *desk {
+func open(t *testing.T, own trust.Province, change func(*Config)) *testKeeper {
 	t.Helper()
-	d := &desk{t: t, log: new(bytes.Buffer), stop: func() {}}
+	d := &testKeeper{t: t, log: new(bytes.Buffer), stop: func() {}}
 	cfg := Config{
-		Dir: "records", Own: own, Keep: 180 * 24 * time.Hour, MaxBytes: 1 << 30, HandOver: 10 * time.Second,
-		Beliefs: noLists{}, Logger: slog.New(slog.NewTextHandler(d.log, nil)), FS: vfs.NewMem(),
+		Dir: "records", Own: own, Keep: 180 * 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: 10 * time.Second,
+		Registry: noLists{}, Logger: slog.New(slog.NewTextHandler(d.log, nil)), FS: vfs.NewMem(),
 	}
 	change(&cfg)
 	d.Keeper = Open(cfg)
@@ -61,7 +61,7 @@ func open(t *testing.T, own trust.Province, change func(*Config)) *desk {
 func asIs(*Config) {}
 
 // run has the keeper work until close.
-func (d *desk) run(to Provinces) {
+func (d *testKeeper) run(to Provinces) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- d.Run(ctx, to) }()
@@ -74,7 +74,7 @@ func (d *desk) run(to Provinces) {
 	}
 }
 
-func (d *desk) close() {
+func (d *testKeeper) close() {
 	d.stop()
 	if err := d.Close(); err != nil {
 		d.t.Errorf("Close = %v", err)
@@ -82,7 +82,7 @@ func (d *desk) close() {
 }
 
 // counted returns a counter's value by its one label, or a gauge's.
-func (d *desk) counted(name, label string) float64 {
+func (d *testKeeper) counted(name, label string) float64 {
 	d.t.Helper()
 	all := prometheus.NewRegistry()
 	all.MustRegister(d.Keeper)
@@ -101,7 +101,7 @@ func (d *desk) counted(name, label string) float64 {
 }
 
 // files reports whether a table or a log on the disk holds some bytes.
-func (d *desk) files(holding []byte) bool {
+func (d *testKeeper) files(holding []byte) bool {
 	d.t.Helper()
 	fs := d.cfg.FS
 	names, err := fs.List(d.cfg.Dir)
@@ -128,7 +128,7 @@ func (d *desk) files(holding []byte) bool {
 }
 
 // ask returns what the node holds about a subject of a province, at most limit records.
-func (d *desk) ask(home trust.Province, subject trust.Subject, limit uint64) []wire.Use {
+func (d *testKeeper) ask(home trust.Province, subject trust.Subject, limit uint64) []wire.Use {
 	d.t.Helper()
 	held, err := d.Held(d.t.Context(), about(home, subject, limit))
 	if err != nil {
@@ -164,7 +164,7 @@ func told(verifier trust.Province, subject trust.Subject, id byte, at trust.Time
 // provinces take records as the federation would hand them over; err stands for a province that is out of reach.
 type provinces struct {
 	mu  sync.Mutex
-	at  map[trust.Province]*desk
+	at  map[trust.Province]*testKeeper
 	err error
 }
 

@@ -8,33 +8,32 @@ import (
 )
 
 const (
-	// intakeShare is the part of MaxBytes that one province may hand over between two tidyings, which alone remove what is
-	// too much: its flood must not fill the disk before.
+	// One province may send MaxBytes/intakeShare between two cleanups, so that a flood cannot fill the disk.
 	intakeShare = 16
-	// plainSize is what a record has in bytes, with its key, without the texts of which others choose the length.
+	// plainSize is the size in bytes of a record and its key, without variable-length texts.
 	plainSize = 160
 )
 
-// An intake counts the bytes that each province handed over since the last tidying. The zero value is ready.
+// An intake counts the bytes received from each province since the last cleanup. The zero value is ready to use.
 type intake struct {
 	mu    sync.Mutex
 	bytes map[trust.Province]int64
 }
 
-// admit counts records, unless one of the provinces that tell them has handed over most bytes before.
-func (i *intake) admit(told []wire.Use, most int64) bool {
+// admit counts the records. It returns false if one of their verifiers has already reached the quota.
+func (i *intake) admit(uses []wire.Use, quota int64) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	for n := range told {
-		if i.bytes[told[n].Verifier] >= most {
+	for n := range uses {
+		if i.bytes[uses[n].Verifier] >= quota {
 			return false
 		}
 	}
 	if i.bytes == nil {
 		i.bytes = map[trust.Province]int64{}
 	}
-	for n := range told {
-		i.bytes[told[n].Verifier] += size(&told[n])
+	for n := range uses {
+		i.bytes[uses[n].Verifier] += size(&uses[n])
 	}
 	return true
 }
@@ -45,7 +44,7 @@ func (i *intake) reset() {
 	clear(i.bytes)
 }
 
-// size returns about how many bytes a record has before they are compressed.
+// size estimates the uncompressed bytes of a record.
 func size(u *wire.Use) int64 {
 	n := plainSize + len(u.Asker) + len(u.Authority)
 	for _, reason := range u.Reasons {

@@ -1,28 +1,29 @@
 package records
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The store's keys begin with a shelf: a space, a province and a day. What is too old goes as whole shelves, and of what
-// is too much the province that has most goes first, so that nobody's flood removes another's records.
+// Each key starts with a key space, a province and a day. Cleanup deletes whole days, starting with the province that has the most
+// records, so that one province's flood cannot evict the records of another.
 //
-//	k verifier day subject position   a record kept here, its home
-//	w home     day position           a record that waits to be handed over
+//	k verifier day subject position   a record in its home province
+//	w home     day position           a record that waits for delivery
 const (
 	spaceKept    = 'k'
 	spaceWaiting = 'w'
 
-	codeSize  = 6                 // of a province; shorter codes are filled up with zeros
-	ownerSize = 1 + codeSize      // space and province
-	shelfSize = ownerSize + 4     // and day
-	aDay      = trust.Time(86400) // seconds
+	codeSize   = 6                 // province code, padded with zeros
+	ownerSize  = 1 + codeSize      // space and province
+	prefixSize = ownerSize + 4     // and day
+	aDay       = trust.Time(86400) // seconds
 )
 
-// An owner is a space and a province: one that verified, or one that is waited for.
+// An owner is a key space and a province: the verifier of kept records, or the home of waiting ones.
 type owner [ownerSize]byte
 
 func ownerOf(space byte, code trust.Province) (o owner) {
@@ -32,15 +33,11 @@ func ownerOf(space byte, code trust.Province) (o owner) {
 }
 
 func (o owner) province() trust.Province {
-	n := ownerSize
-	for n > 1 && o[n-1] == 0 {
-		n--
-	}
-	return trust.Province(o[1:n])
+	return trust.Province(bytes.TrimRight(o[1:], "\x00"))
 }
 
-// shelf returns how the keys of an owner's day begin.
-func (o owner) shelf(day uint32) []byte {
+// dayPrefix returns the key prefix of one day.
+func (o owner) dayPrefix(day uint32) []byte {
 	return binary.BigEndian.AppendUint32(o[:], day)
 }
 
@@ -50,15 +47,15 @@ func (o owner) end() []byte { return append(o[:], 0xff, 0xff, 0xff, 0xff, 0xff) 
 func dayOf(t trust.Time) uint32 { return uint32(max(t, 0) / aDay) }
 
 // dayIn returns the day in a key.
-func dayIn(key []byte) uint32 { return binary.BigEndian.Uint32(key[ownerSize:shelfSize]) }
+func dayIn(key []byte) uint32 { return binary.BigEndian.Uint32(key[ownerSize:prefixSize]) }
 
 func keptKey(u *wire.Use) []byte {
-	key := append(ownerOf(spaceKept, u.Verifier).shelf(dayOf(u.Time)), u.Subject[:]...)
+	key := append(ownerOf(spaceKept, u.Verifier).dayPrefix(dayOf(u.Time)), u.Subject[:]...)
 	position := u.Position()
 	return append(key, position[:]...)
 }
 
 func waitingKey(u *wire.Use) []byte {
 	position := u.Position()
-	return append(ownerOf(spaceWaiting, u.Home).shelf(dayOf(u.Time)), position[:]...)
+	return append(ownerOf(spaceWaiting, u.Home).dayPrefix(dayOf(u.Time)), position[:]...)
 }

@@ -6,20 +6,20 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// What becomes of records, as the metric's label.
+// Values of the label "event".
 const (
-	eventWritten    = "written"     // of verdicts of this node
+	eventWritten    = "written"     // for this node's verdicts
 	eventReceived   = "received"    // from other provinces
 	eventHandedOver = "handed-over" // to other provinces
 )
 
-// Why records are lost, as the metric's label.
+// Values of the label "reason".
 const (
-	lostQueue   = "queue"   // they came faster than the disk takes them
+	lostQueue   = "queue"   // the write queue was full
 	lostDisk    = "disk"    // the disk is full or fails
-	lostAge     = "age"     // they could not be handed over within records.keep
-	lostSize    = "size"    // there were more than records.maxMiB
-	lostRefused = "refused" // their home did not want them
+	lostAge     = "age"     // not delivered within records.keep
+	lostSize    = "size"    // records.maxMiB was exceeded
+	lostRefused = "refused" // malformed, or rejected by the home province
 )
 
 type metrics struct {
@@ -30,9 +30,9 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	return &metrics{
-		events: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hutong_use_records_total", Help: "Records of use, by what became of them here."}, []string{"event"}),
+		events: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hutong_use_records_total", Help: "Records of use, by event."}, []string{"event"}),
 		lost:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hutong_use_records_lost_total", Help: "Records of use that were lost, by reason."}, []string{"reason"}),
-		bytes:  prometheus.NewGauge(prometheus.GaugeOpts{Name: "hutong_use_records_bytes", Help: "Bytes that records of use take on the disk, about."}),
+		bytes:  prometheus.NewGauge(prometheus.GaugeOpts{Name: "hutong_use_records_bytes", Help: "Approximate size of the records of use on disk."}),
 	}
 }
 
@@ -42,9 +42,9 @@ func (m *metrics) lose(reason string, n int) {
 	}
 }
 
-var waitingDesc = prometheus.NewDesc("hutong_use_records_waiting_seconds", "Age of the oldest record of use that waits to be handed over, by province.", []string{"province"}, nil)
+var waitingDesc = prometheus.NewDesc("hutong_use_records_waiting_seconds", "Age of the oldest undelivered record of use, by province.", []string{"province"}, nil)
 
-// Describe is prometheus.Collector.
+// Describe implements prometheus.Collector.
 func (k *Keeper) Describe(to chan<- *prometheus.Desc) {
 	k.metrics.events.Describe(to)
 	k.metrics.lost.Describe(to)
@@ -52,13 +52,14 @@ func (k *Keeper) Describe(to chan<- *prometheus.Desc) {
 	to <- waitingDesc
 }
 
-// Collect is prometheus.Collector.
+// Collect implements prometheus.Collector.
 func (k *Keeper) Collect(to chan<- prometheus.Metric) {
 	k.metrics.events.Collect(to)
 	k.metrics.lost.Collect(to)
 	k.metrics.bytes.Collect(to)
 	now := k.now()
-	k.waiting.all(func(home trust.Province, oldest trust.Time) {
-		to <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, now.Sub(oldest).Seconds(), string(home))
-	})
+	for home, oldest := range k.oldest.Range {
+		age := now.Sub(oldest.(trust.Time))
+		to <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, age.Seconds(), string(home.(owner).province()))
+	}
 }

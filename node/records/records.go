@@ -1,13 +1,13 @@
-// Package records keeps records of use: that a credential was judged, when, in which province, on whose question and how.
-// Issuing authorities see by them where their credentials were used, and holders, through their home platform, every check
-// of their own.
+// Package records stores records of use: when and in which province a credential was verified, at whose request, and with what result.
+// Issuing authorities use them to see where their credentials were used. Holders see their own through their home platform.
 //
-// It promises that no verdict waits for a record or fails for one; that a record names the credential by its subject alone
-// and says nothing about who showed it; that a credential's records lie with its home province, and elsewhere only until
-// that has them; that what was handed over is kept once and durably; and that age and size are bounded. It does not promise
-// that every record arrives: a full queue, a full disk or a crash within a second loses some, and a metric counts them.
+// A verdict never waits for a record or fails because of one. A record identifies the credential only by its subject and says nothing
+// about the presenter. Records are stored in the credential's home province, and elsewhere only until delivery. Delivered records are
+// durable and deduplicated. Age and size are bounded. A full queue, a full disk or a crash can lose records; a metric counts the first
+// two.
 //
-// docs/records.md says who learns what, docs/formats/federation.md how records travel, docs/decisions/0009-records-of-use.md why.
+// See docs/records.md for access, docs/formats/federation.md for the protocol, and docs/decisions/0009-records-of-use.md for the
+// reasons.
 package records
 
 import (
@@ -29,37 +29,37 @@ import (
 )
 
 const (
-	// behind is how long a record waits at most before it is written, and so what a crash loses.
-	behind = time.Second
+	// flushInterval bounds how long a record stays in memory, and thus the loss in a crash.
+	flushInterval = time.Second
 	// maxPending bounds the records that wait to be written.
 	maxPending = 1 << 16
-	// tidyEvery is how often what is too old or too much is removed.
-	tidyEvery = 10 * time.Minute
-	// closeWithin bounds the wait for a write under way when the node stops.
+	// cleanupInterval is how often the limits on age and size are enforced.
+	cleanupInterval = 10 * time.Minute
+	// closeWithin bounds the wait for running writes in Close.
 	closeWithin = 5 * time.Second
-	// ahead is how far the clock of another province may be ahead.
-	ahead = 10 * time.Minute
+	// maxSkew is how far another province's clock may be ahead.
+	maxSkew = 10 * time.Minute
 )
 
 var errClosed = errors.New("the records of use are closed")
 
-// Beliefs is what the cluster believes.
-type Beliefs interface {
+// A Registry provides the cluster's state.
+type Registry interface {
 	View() *registry.View // the newest applied one; never nil
 }
 
-// Config is what a Keeper is made of.
+// Config configures a Keeper.
 type Config struct {
-	Dir      string // for the records alone; made when absent, mode 0700
-	Own      trust.Province
-	Node     string        // this node's id in its cluster
-	Keep     time.Duration // how long a record is kept
-	MaxBytes int64         // on the disk, about
-	HandOver time.Duration // between two attempts to hand records over
-	Beliefs  Beliefs
-	Logger   *slog.Logger
-	Clock    func() time.Time // nil: time.Now
-	FS       vfs.FS           // nil: the system's
+	Dir       string // used only for records; created with mode 0700
+	Own       trust.Province
+	Node      string        // this node's id in its cluster
+	Keep      time.Duration // how long a record is kept
+	MaxBytes  int64         // approximate limit on disk
+	SendEvery time.Duration // interval between delivery attempts
+	Registry  Registry
+	Logger    *slog.Logger
+	Clock     func() time.Time // nil: time.Now
+	FS        vfs.FS           // nil: the system's
 }
 
 // A Keeper keeps the records of one node. Its methods are safe for concurrent use.
@@ -70,16 +70,16 @@ type Keeper struct {
 
 	mu      sync.Mutex
 	pending []wire.Use // not written yet
-	lost    int        // for which there was no room, since the last write
+	lost    int        // dropped since the last write because pending was full
 
 	closed  bool
-	running sync.WaitGroup // what uses the store; grows only while !closed
+	running sync.WaitGroup // users of the store; grows only while !closed
 
-	waiting waitingBook
-	intake  intake
+	oldest sync.Map // owner → trust.Time of its oldest waiting record
+	intake intake
 }
 
-// Open opens the records in cfg.Dir. Where that fails the log says why, and the node does all else that it is there for.
+// Open opens the store in cfg.Dir. If that fails, it logs the error and returns a Keeper that stores nothing, so the node can run.
 func Open(cfg Config) *Keeper {
 	if cfg.FS == nil {
 		cfg.FS = vfs.Default
@@ -92,7 +92,7 @@ func Open(cfg Config) *Keeper {
 
 func (k *Keeper) now() trust.Time { return trust.TimeOf(k.cfg.Clock()) }
 
-// begin announces the use of the store, which Close waits for; each true is followed by one k.running.Done.
+// begin registers a use of the store that Close waits for. If it returns true, the caller must call k.running.Done.
 func (k *Keeper) begin() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -103,8 +103,8 @@ func (k *Keeper) begin() bool {
 	return true
 }
 
-// Judged leaves a record of a verdict; asker is the authority whose access token came with the question, or "". It never
-// waits. There is no record where the signature did not tell whose credential it is: anybody can write a name on a forgery.
+// Judged queues a record of a verdict without blocking. asker is the authority whose access token came with the request, or "".
+// Verdicts without a proven issuer leave no record, because a forgery can name anyone.
 func (k *Keeper) Judged(v *verdict.Verdict, asker string) {
 	if v.Issuer == nil || v.Subject.IsZero() {
 		return
@@ -132,8 +132,7 @@ var results = map[verdict.Result]wire.UseResult{
 	verdict.Valid: wire.UseValid, verdict.Invalid: wire.UseInvalid, verdict.Indeterminate: wire.UseIndeterminate,
 }
 
-// Run writes records behind, hands those of other provinces' credentials over and removes what is too old or too much,
-// until ctx ends. What was noted until then is written.
+// Run writes queued records, delivers those of other provinces and enforces the limits. It flushes the queue when ctx ends.
 func (k *Keeper) Run(ctx context.Context, to Provinces) error {
 	if !k.begin() {
 		return nil
@@ -141,9 +140,9 @@ func (k *Keeper) Run(ctx context.Context, to Provinces) error {
 	defer k.running.Done()
 	var group sync.WaitGroup
 	defer group.Wait()
-	group.Go(func() { k.handOverAll(ctx, to) })
-	group.Go(func() { k.tidyAll(ctx) })
-	pace := time.NewTicker(behind)
+	group.Go(func() { k.sendAll(ctx, to) })
+	group.Go(func() { k.cleanupLoop(ctx) })
+	pace := time.NewTicker(flushInterval)
 	defer pace.Stop()
 	var spare []wire.Use
 	for {
@@ -157,8 +156,7 @@ func (k *Keeper) Run(ctx context.Context, to Provinces) error {
 	}
 }
 
-// write writes what is pending as one group. Meanwhile spare, which is empty, takes what comes; the slice returned is the
-// next one to spare.
+// write writes the pending records in one batch. The empty slice spare becomes the new queue, and the old one is returned for reuse.
 func (k *Keeper) write(spare []wire.Use) []wire.Use {
 	k.mu.Lock()
 	group, lost := k.pending, k.lost
@@ -170,7 +168,7 @@ func (k *Keeper) write(spare []wire.Use) []wire.Use {
 			_, _ = rand.Read(group[i].ID[:]) // never fails: crypto/rand stops the program instead
 		}
 		group = k.wellFormed(group)
-		view := k.cfg.Beliefs.View()
+		view := k.cfg.Registry.View()
 		err := k.store.add(group, func(home trust.Province) bool { return signer(view, home) == k.cfg.Own })
 		if err != nil {
 			lost += len(group)
@@ -187,7 +185,7 @@ func (k *Keeper) write(spare []wire.Use) []wire.Use {
 	return group[:0]
 }
 
-// wellFormed leaves out records that nobody would take: one of them would hold up all others of its home.
+// wellFormed drops malformed records. A single one would block all deliveries to its province.
 func (k *Keeper) wellFormed(group []wire.Use) []wire.Use {
 	good := slices.DeleteFunc(group, func(u wire.Use) bool { return u.Check() != nil })
 	k.metrics.lose(lostRefused, len(group)-len(good))
@@ -204,21 +202,21 @@ func signer(view *registry.View, home trust.Province) trust.Province {
 	return home
 }
 
-// Take is federation.Records.
-func (k *Keeper) Receive(_ context.Context, told []wire.Use) (int, error) {
+// Receive implements federation.Records.
+func (k *Keeper) Receive(_ context.Context, uses []wire.Use) (int, error) {
 	if !k.begin() {
 		return 0, errClosed
 	}
 	defer k.running.Done()
 	now := k.now()
-	good := make([]wire.Use, 0, len(told))
-	for _, u := range told {
-		if u.Time >= now.Add(-k.cfg.Keep) && u.Time <= now.Add(ahead) {
+	good := make([]wire.Use, 0, len(uses))
+	for _, u := range uses {
+		if u.Time >= now.Add(-k.cfg.Keep) && u.Time <= now.Add(maxSkew) {
 			good = append(good, u)
 		}
 	}
 	if !k.intake.admit(good, k.cfg.MaxBytes/intakeShare) {
-		return 0, fmt.Errorf("%w: the province has handed over too many records of use for now", wire.ErrBusy)
+		return 0, fmt.Errorf("%w: the province has exceeded its quota of records of use", wire.ErrBusy)
 	}
 	if err := k.store.add(good, func(trust.Province) bool { return true }); err != nil {
 		return 0, errors.Join(wire.ErrBusy, err)
@@ -227,7 +225,7 @@ func (k *Keeper) Receive(_ context.Context, told []wire.Use) (int, error) {
 	return len(good), nil
 }
 
-// Held is federation.Records.
+// Held returns this node's records that match q, newest first.
 func (k *Keeper) Held(ctx context.Context, q wire.UseQuery) ([]wire.Use, error) {
 	if !k.begin() {
 		return nil, errClosed
@@ -237,10 +235,10 @@ func (k *Keeper) Held(ctx context.Context, q wire.UseQuery) ([]wire.Use, error) 
 	return k.store.held(ctx, q, k.now())
 }
 
-// Since returns the time of the oldest records that are still shown.
+// Since returns the start of the retention period.
 func (k *Keeper) Since() trust.Time { return k.now().Add(-k.cfg.Keep) }
 
-// Close closes the store once what uses it has ended. It waits for a disk that does not answer a few seconds at most.
+// Close waits up to five seconds for running operations and closes the store. It is idempotent.
 func (k *Keeper) Close() error {
 	k.mu.Lock()
 	was := k.closed

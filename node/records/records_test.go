@@ -25,7 +25,7 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 		d.Judged(&verdict.Verdict{Result: verdict.Invalid, Subject: one}, "")                        // nobody vouches for it
 		d.Judged(&verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: sh}}, "") // it has no subject
 		now := trust.TimeOf(time.Now())
-		later(2 * behind)
+		later(2 * flushInterval)
 
 		got := d.ask(sh, one, 10)
 		if len(got) != 1 {
@@ -120,7 +120,7 @@ func TestTimesAreBounded(t *testing.T) {
 		later(200 * 24 * time.Hour)
 		d := open(t, sh, asIs)
 		now := trust.TimeOf(time.Now())
-		kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, d.Since()-1), told(zj, one, 2, now.Add(ahead)+1), told(zj, one, 3, now)})
+		kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 1, d.Since()-1), told(zj, one, 2, now.Add(maxSkew)+1), told(zj, one, 3, now)})
 		if got := d.ask(sh, one, 10); kept != 1 || err != nil || len(got) != 1 || got[0].ID[0] != 3 {
 			t.Errorf("Take = %d, %v, records %v, want the third alone", kept, err, got)
 		}
@@ -130,7 +130,7 @@ func TestTimesAreBounded(t *testing.T) {
 func TestHandOver(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		home, abroad := open(t, sh, asIs), open(t, zj, asIs)
-		to := &provinces{at: map[trust.Province]*desk{sh: home}, err: errors.New("out of reach")}
+		to := &provinces{at: map[trust.Province]*testKeeper{sh: home}, err: errors.New("out of reach")}
 		abroad.run(to)
 		const many = wire.MaxUses + 10
 		for range many {
@@ -153,7 +153,7 @@ func TestHandOver(t *testing.T) {
 		}
 		// The province that judged keeps nothing of another's credentials.
 		for _, space := range []byte{spaceKept, spaceWaiting} {
-			if owners, err := abroad.store.owners(space); err != nil || len(owners) != 0 {
+			if owners, err := abroad.store.owners(space, space); err != nil || len(owners) != 0 {
 				t.Errorf("space %c still holds records of %v, %v", space, owners, err)
 			}
 		}
@@ -169,10 +169,10 @@ func TestNothingStaysAbroad(t *testing.T) {
 		var subject trust.Subject
 		_, _ = rand.Read(subject[:])
 		home, abroad := open(t, sh, asIs), open(t, zj, asIs)
-		to := &provinces{at: map[trust.Province]*desk{sh: home}, err: errors.New("out of reach")}
+		to := &provinces{at: map[trust.Province]*testKeeper{sh: home}, err: errors.New("out of reach")}
 		abroad.run(to)
 		abroad.Judged(judged(sh, subject, verdict.Valid), "")
-		later(2 * behind)
+		later(2 * flushInterval)
 		if err := abroad.store.db.Flush(); err != nil {
 			t.Fatal(err)
 		}
@@ -181,7 +181,7 @@ func TestNothingStaysAbroad(t *testing.T) {
 		}
 		to.fail(nil)
 		later(20 * time.Second)
-		if err := abroad.tidy(t.Context(), trust.TimeOf(time.Now())); err != nil {
+		if err := abroad.cleanup(t.Context(), trust.TimeOf(time.Now())); err != nil {
 			t.Fatal(err)
 		}
 		later(time.Second) // files that are no longer needed are removed in the background
@@ -195,7 +195,7 @@ func TestNothingStaysAbroad(t *testing.T) {
 func TestOddRecord(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		home, abroad := open(t, sh, asIs), open(t, zj, asIs)
-		abroad.run(&provinces{at: map[trust.Province]*desk{sh: home}})
+		abroad.run(&provinces{at: map[trust.Province]*testKeeper{sh: home}})
 		odd := judged(sh, one, verdict.Valid)
 		odd.Issuer.Authority = strings.Repeat("x", 1000)
 		abroad.Judged(odd, "")
@@ -220,16 +220,16 @@ func TestCodesFit(t *testing.T) {
 }
 
 // fellows are the other nodes of a cluster; a nil one does not answer.
-type fellows map[string]*desk
+type fakeMembers map[string]*testKeeper
 
-func (f fellows) Mates() (ids []string) {
+func (f fakeMembers) Others() (ids []string) {
 	for id := range f {
 		ids = append(ids, id)
 	}
 	return ids
 }
 
-func (f fellows) AskUses(ctx context.Context, id string, q wire.UseQuery) ([]wire.Use, error) {
+func (f fakeMembers) QueryUses(ctx context.Context, id string, q wire.UseQuery) ([]wire.Use, error) {
 	if f[id] == nil {
 		return nil, errors.New("out of reach")
 	}
@@ -242,14 +242,14 @@ func TestFind(t *testing.T) {
 		a, b := open(t, sh, asIs), open(t, sh, asIs)
 		now := trust.TimeOf(time.Now())
 		for _, c := range []struct {
-			at *desk
+			at *testKeeper
 			id byte
 		}{{a, 1}, {a, 2}, {b, 2}, {b, 3}} { // the answer to the second was lost, and it went to the other node as well
 			if _, err := c.at.Receive(t.Context(), []wire.Use{told(zj, one, c.id, now+trust.Time(c.id)-10)}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		found, missing, err := a.Find(t.Context(), about(sh, one, 10), fellows{"b": b, "d": nil, "c": nil})
+		found, missing, err := a.Find(t.Context(), about(sh, one, 10), fakeMembers{"b": b, "d": nil, "c": nil})
 		if err != nil || len(found) != 3 || found[0].ID[0] != 3 || found[2].ID[0] != 1 {
 			t.Errorf("Find = %v, %v, want records 3, 2 and 1", found, err)
 		}
@@ -257,7 +257,7 @@ func TestFind(t *testing.T) {
 			t.Errorf("missing %v, want c and d", missing)
 		}
 		locked := open(t, sh, func(cfg *Config) { cfg.Node, cfg.FS = "e", a.cfg.FS })
-		found, missing, err = locked.Find(t.Context(), about(sh, one, 10), fellows{"a": a, "b": b})
+		found, missing, err = locked.Find(t.Context(), about(sh, one, 10), fakeMembers{"a": a, "b": b})
 		if err != nil || len(found) != 3 || !slices.Equal(missing, []string{"e"}) {
 			t.Errorf("Find of a node whose own store is not open = %v, %v, %v, want three records, and e missing", found, missing, err)
 		}

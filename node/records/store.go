@@ -20,13 +20,12 @@ import (
 )
 
 const (
-	// leastFree is the room on the disk below which nothing is written: it is the registry's, which ends the node when
-	// there is none.
-	leastFree = 256 << 20
+	// minFree is the disk space left to the registry, which stops the node when the disk is full.
+	minFree   = 256 << 20
 	cacheSize = 8 << 20
 
-	// Records are written often, in no order, and read seldom: large tables in memory, which grow as needed, and many
-	// files before they are merged, cost less than half of what Pebble's own settings do.
+	// Records are written often, in random order, and rarely read. Large memtables and late compaction cost less than half of Pebble's
+	// defaults.
 	memTableSize   = 16 << 20
 	mergeFrom      = 16
 	stopWritesFrom = 64
@@ -34,8 +33,8 @@ const (
 )
 
 var (
-	errNoRoom = errors.New("the disk has too little room left for records")
-	errBroken = errors.New("the store of the records failed")
+	errNoSpace = errors.New("too little disk space for records")
+	errBroken  = errors.New("the record store failed")
 )
 
 // A store keeps records in a Pebble database of its own. It may be used concurrently.
@@ -44,43 +43,42 @@ type store struct {
 	dir    string
 	db     *pebble.DB
 	log    *slog.Logger
-	broken atomic.Pointer[error] // why Pebble gave up: nothing is asked of it any more
+	broken atomic.Pointer[error] // Pebble's fatal error; once it is set, db must not be used
 }
 
-// openStore opens the database in dir. What is damaged is put aside, beside it, in place of what was put there before. A
-// store that cannot be opened is broken: the node does without.
+// openStore opens the database in dir. It moves a damaged one aside, replacing any earlier damaged copy. On other errors it returns a
+// broken store.
 func openStore(fs vfs.FS, dir string, log *slog.Logger) *store {
 	s := &store{fs: fs, dir: dir, log: log}
-	err := errors.Join(fs.MkdirAll(dir, 0o700), s.room())
+	err := errors.Join(fs.MkdirAll(dir, 0o700), s.checkSpace())
 	if err == nil {
 		err = s.open()
 	}
-	if err != nil && !operating(err) {
-		aside := dir + asideSuffix
-		log.Error("the records of use are damaged; they are put aside and begun anew", "aside", fs.PathBase(aside), "error", err)
+	if err != nil && !isSystemError(err) {
+		aside := dir + damagedSuffix
+		log.Error("the record store is damaged; moving it aside and starting a new one", "aside", fs.PathBase(aside), "error", err)
 		s.broken.Store(nil)
 		err = errors.Join(fs.RemoveAll(aside), fs.Rename(dir, aside), fs.MkdirAll(dir, 0o700), s.open())
 	}
 	if err != nil {
-		log.Error("the records of use cannot be opened; none are kept until the node is started again", "error", err)
+		log.Error("cannot open the record store; no records of use are kept until a restart", "error", err)
 		s.broken.Store(&err)
 	}
 	return s
 }
 
-// operating reports whether a database was not opened for a reason that lies in the operating system: in use, no room, no
-// permission. A file that is missing is damage.
-func operating(err error) bool {
+// isSystemError reports whether opening failed because of a lock, disk space or permissions. A missing file counts as damage.
+func isSystemError(err error) bool {
 	var number syscall.Errno
-	return errors.Is(err, errNoRoom) || errors.As(err, &number) && number != syscall.ENOENT || strings.Contains(err.Error(), "lock held")
+	return errors.Is(err, errNoSpace) || errors.As(err, &number) && number != syscall.ENOENT || strings.Contains(err.Error(), "lock held")
 }
 
 func (s *store) open() (err error) {
 	ended := make(chan struct{})
-	go func() { // Pebble ends the goroutine when it gives up
+	go func() { // logger.Fatalf exits the goroutine
 		defer close(ended)
 		defer func() {
-			if p := recover(); p != nil { // it expects of some files that they are sound
+			if p := recover(); p != nil { // Pebble panics on some damaged files
 				err = fmt.Errorf("opening it: %v", p)
 			}
 		}()
@@ -97,16 +95,16 @@ func (s *store) open() (err error) {
 	return errors.Join(err, s.failure())
 }
 
-// A cleaner removes files that are no longer needed. Pebble would write over old logs instead, and leave in them what was
-// handed over long ago; it does not for a cleaner that needs their contents, as the one for archives says of itself.
+// A cleaner deletes obsolete files. By default Pebble recycles its logs, which would leave delivered records on disk. It does not
+// recycle if the cleaner has the marker method of ArchiveCleaner.
 type cleaner struct {
 	pebble.DeleteCleaner
 	needsContents
 }
 
-type needsContents struct{ pebble.ArchiveCleaner } // one level deeper, so that only its mark counts
+type needsContents struct{ pebble.ArchiveCleaner } // nested, so that only the marker method is promoted
 
-// failure returns why the store is broken; nil: it is not.
+// failure returns why the store is broken, or nil.
 func (s *store) failure() error {
 	if why := s.broken.Load(); why != nil {
 		return *why
@@ -114,20 +112,20 @@ func (s *store) failure() error {
 	return nil
 }
 
-// room returns errNoRoom where the disk is left to the registry. Opening the store takes room as well.
-func (s *store) room() error {
-	if usage, err := s.fs.GetDiskUsage(s.dir); err == nil && usage.AvailBytes < leastFree {
-		return errNoRoom
+// checkSpace returns errNoSpace if less than minFree is available. Opening the store also needs space.
+func (s *store) checkSpace() error {
+	if usage, err := s.fs.GetDiskUsage(s.dir); err == nil && usage.AvailBytes < minFree {
+		return errNoSpace
 	}
 	return nil
 }
 
-// add writes records, durably and all or none: those that are kept here, and those that wait to be handed over.
+// add writes records atomically and durably. Records for which kept returns false wait for delivery.
 func (s *store) add(uses []wire.Use, kept func(home trust.Province) bool) error {
 	if len(uses) == 0 {
 		return nil
 	}
-	if err := s.room(); err != nil {
+	if err := s.checkSpace(); err != nil {
 		return err
 	}
 	slices.SortFunc(uses, func(a, b wire.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
@@ -150,8 +148,7 @@ func (s *store) add(uses []wire.Use, kept func(home trust.Province) bool) error 
 	})
 }
 
-// commit writes a batch and waits until it is durable. When the disk fails Pebble ends the goroutine that writes, so that
-// is one of its own.
+// commit writes a batch durably. It uses a new goroutine, because logger.Fatalf exits the writing goroutine when the disk fails.
 func (s *store) commit(fill func(*pebble.Batch) error) error {
 	if err := s.failure(); err != nil {
 		return err
@@ -173,12 +170,12 @@ func (s *store) commit(fill func(*pebble.Batch) error) error {
 
 func (s *store) close() error {
 	if s.failure() != nil {
-		return nil // it may never return, and the node is ending
+		return nil // Close might hang, and the node is stopping
 	}
 	return s.db.Close()
 }
 
-// iterate returns an iterator over the keys from lower on, to upper excluded.
+// iterate returns an iterator over the keys in [lower, upper).
 func (s *store) iterate(lower, upper []byte) (*pebble.Iterator, error) {
 	if err := s.failure(); err != nil {
 		return nil, err
@@ -186,9 +183,9 @@ func (s *store) iterate(lower, upper []byte) (*pebble.Iterator, error) {
 	return s.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 }
 
-// owners returns those that have something in a space.
-func (s *store) owners(space byte) (all []owner, err error) {
-	it, err := s.iterate([]byte{space}, []byte{space + 1})
+// owners returns the owners that have records in the key spaces first to last.
+func (s *store) owners(first, last byte) (all []owner, err error) {
+	it, err := s.iterate([]byte{first}, []byte{last + 1})
 	if err != nil {
 		return nil, err
 	}
@@ -211,24 +208,24 @@ func read(it *pebble.Iterator) (u wire.Use, err error) {
 	return u, err
 }
 
-// A logger hands Pebble's messages on. After a fatal one the store is broken, and the node goes on.
+// A logger forwards Pebble's messages. A fatal one marks the store as broken but does not stop the node.
 type logger struct{ s *store }
 
 func (l logger) Infof(string, ...any) {}
 
 func (l logger) Errorf(format string, args ...any) {
-	l.s.log.Error("the store of the records of use", "detail", fmt.Sprintf(format, args...))
+	l.s.log.Error("error in the record store", "detail", fmt.Sprintf(format, args...))
 }
 
 func (l logger) Fatalf(format string, args ...any) {
 	err := fmt.Errorf("%w: %s", errBroken, fmt.Sprintf(format, args...))
 	for _, a := range args {
-		if cause, ok := a.(error); ok { // a full disk must be told from damage
+		if cause, ok := a.(error); ok { // keep the cause to distinguish a full disk from damage
 			err = fmt.Errorf("%w: %w", errBroken, cause)
 		}
 	}
 	if l.s.broken.CompareAndSwap(nil, &err) {
-		l.s.log.Error("no more records of use are kept until the node is started again", "error", err)
+		l.s.log.Error("no more records of use are kept until a restart", "error", err)
 	}
 	runtime.Goexit() // Pebble relies on Fatalf not returning
 }

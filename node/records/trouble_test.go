@@ -25,7 +25,7 @@ func TestCrash(t *testing.T) {
 		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
 		d.run(&provinces{})
 		d.Judged(judged(sh, one, verdict.Valid), "")
-		later(2 * behind)
+		later(2 * flushInterval)
 		if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 9, trust.TimeOf(time.Now()))}); kept != 1 || err != nil {
 			t.Fatalf("Take = %d, %v", kept, err)
 		}
@@ -77,7 +77,7 @@ func (d smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 // The last of the disk is the registry's: nothing is written there, not even to open the store, and nothing is thrown away.
 func TestFullDisk(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		free := uint64(leastFree)
+		free := uint64(minFree)
 		fs := smallDisk{vfs.NewMem(), &free}
 		now := trust.TimeOf(time.Now())
 		d := open(t, sh, func(cfg *Config) { cfg.FS = fs })
@@ -162,7 +162,7 @@ func TestDamagedStore(t *testing.T) {
 			at    trust.Time
 			there bool
 		}{{now.Add(anew.cfg.Keep) - 1, true}, {now.Add(anew.cfg.Keep), false}} {
-			if err := anew.store.forgetAside(c.at.Add(-anew.cfg.Keep)); err != nil {
+			if err := anew.store.expireDamaged(c.at.Add(-anew.cfg.Keep)); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := fs.Stat("records.damaged"); (err == nil) != c.there {
@@ -186,7 +186,7 @@ func TestRetention(t *testing.T) {
 		if got := d.ask(sh, one, 10); len(got) != 1 || got[0].ID[0] != 2 {
 			t.Errorf("records %v, want the recent one alone: the other is past its time", got)
 		}
-		if err := d.tidy(t.Context(), now+aDay); err != nil {
+		if err := d.cleanup(t.Context(), now+aDay); err != nil {
 			t.Fatal(err)
 		}
 		if first, err := d.store.firstDay(ownerOf(spaceKept, zj)); err != nil || first != dayOf(now) {
@@ -224,7 +224,7 @@ func TestFlood(t *testing.T) {
 			t.Fatalf("the flood has %d bytes, %v", before, err)
 		}
 		d.cfg.MaxBytes = int64(before / 2)
-		if err := d.tidy(t.Context(), now); err != nil {
+		if err := d.cleanup(t.Context(), now); err != nil {
 			t.Fatal(err)
 		}
 		after, _, err := d.store.sizes()
@@ -265,7 +265,7 @@ func TestFloodBetweenTidyings(t *testing.T) {
 		if kept, err := d.Receive(t.Context(), []wire.Use{told(gd, one, 1, now)}); kept != 1 || err != nil {
 			t.Errorf("Take of another province's record = %d, %v, want 1", kept, err)
 		}
-		if err := d.tidy(t.Context(), now); err != nil {
+		if err := d.cleanup(t.Context(), now); err != nil {
 			t.Fatal(err)
 		}
 		if kept, err := d.Receive(t.Context(), flood); kept != len(flood) || err != nil {
@@ -279,7 +279,7 @@ func TestInventedAuthority(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, asIs)
 		now := trust.TimeOf(time.Now())
-		flood := make([]wire.Use, maxPassedOver)
+		flood := make([]wire.Use, maxSkipped)
 		for i := range flood {
 			flood[i] = told(zj, one, 0, now)
 			binary.BigEndian.PutUint32(flood[i].ID[:], uint32(i))
@@ -313,7 +313,7 @@ func TestWaitingEnds(t *testing.T) {
 		if got := d.counted("hutong_use_records_waiting_seconds", string(sh)); got == 0 {
 			t.Fatal("no record waits for a province that is out of reach")
 		}
-		if err := d.tidy(t.Context(), trust.TimeOf(time.Now()).Add(d.cfg.Keep)+aDay); err != nil {
+		if err := d.cleanup(t.Context(), trust.TimeOf(time.Now()).Add(d.cfg.Keep)+aDay); err != nil {
 			t.Fatal(err)
 		}
 		later(time.Minute)

@@ -56,8 +56,8 @@ func serve(s *subject) (*service, error) {
 	}
 	h := &service{subject: s, address: l.Addr().String(), ended: make(chan error, 1), written: make(chan error, 1)}
 	h.records = records.Open(records.Config{
-		Dir: filepath.Join(s.dir, "records"), Own: sample.Code, Keep: 24 * time.Hour, MaxBytes: 1 << 30, HandOver: time.Hour,
-		Beliefs: beliefs{s.Registry}, Logger: slog.New(slog.DiscardHandler),
+		Dir: filepath.Join(s.dir, "records"), Own: sample.Code, Keep: 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: time.Hour,
+		Registry: beliefs{s.Registry}, Logger: slog.New(slog.DiscardHandler),
 	})
 	running, stop := context.WithCancel(context.Background())
 	h.stop = stop

@@ -9,7 +9,7 @@ import (
 	"github.com/goccy/go-yaml/parser"
 )
 
-// SetMembers replaces cluster.members in the configuration at path. All else stays, with its comments.
+// SetMembers replaces cluster.members in the file at path. Like the other setters, it preserves all other settings and comments.
 func SetMembers(path string, members []Member) error {
 	return change(path, func(whole *ast.File) error {
 		text, err := yaml.Marshal(members)
@@ -24,18 +24,17 @@ func SetMembers(path string, members []Member) error {
 	})
 }
 
-// SetAllowed replaces api.allow, the ranges that may ask over HTTP, in the configuration at path. All else stays, with its comments.
+// SetAllowed replaces api.allow in the file at path.
 func SetAllowed(path string, ranges []string) error {
 	return change(path, func(whole *ast.File) error { return set(whole, "api", "allow", ranges) })
 }
 
-// SetIdentity names another file as federation.identity, the node's peer key, in the configuration at path. All else stays, with its comments.
+// SetIdentity replaces federation.identity in the file at path.
 func SetIdentity(path, file string) error {
 	return change(path, func(whole *ast.File) error { return set(whole, "federation", "identity", file) })
 }
 
-// SetStatusLists names in the configuration at path where everybody reaches the cluster's status lists, and ranges beside the public addresses from which
-// those of others are fetched. What is empty stays, as all else does, with its comments.
+// SetStatusLists sets api.statusLists to published and statusLists.allow to from in the file at path. It skips empty arguments.
 func SetStatusLists(path, published string, from []string) error {
 	return change(path, func(whole *ast.File) error {
 		if published != "" {
@@ -50,10 +49,10 @@ func SetStatusLists(path, published string, from []string) error {
 	})
 }
 
-// Listening is what a node listens on, each host:port. An empty one stays as it is.
+// Listening lists the host:port addresses that a node listens on.
 type Listening struct{ Cluster, Federation, API string }
 
-// SetListening changes in the configuration at path what its node listens on. All else stays, with its comments.
+// SetListening sets the listen addresses in the file at path. It skips empty ones.
 func SetListening(path string, l Listening) error {
 	return change(path, func(whole *ast.File) error {
 		for section, address := range map[string]string{"cluster": l.Cluster, "federation": l.Federation, "api": l.API} {
@@ -68,7 +67,7 @@ func SetListening(path string, l Listening) error {
 	})
 }
 
-// set gives a key of a section another value. A section that is not there is added.
+// set sets a key in a section, and adds the section if it is missing.
 func set(whole *ast.File, section, key string, value any) error {
 	err := merge(whole, "$."+section, map[string]any{key: value})
 	if yaml.IsNotFoundNodeError(err) {

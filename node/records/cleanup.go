@@ -10,13 +10,13 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-func (k *Keeper) tidyAll(ctx context.Context) {
-	pace := time.NewTicker(tidyEvery)
+func (k *Keeper) cleanupLoop(ctx context.Context) {
+	pace := time.NewTicker(cleanupInterval)
 	defer pace.Stop()
 	for {
 		now := k.now()
-		if err := errors.Join(k.tidy(ctx, now), k.store.forgetAside(now.Add(-k.cfg.Keep))); err != nil && ctx.Err() == nil {
-			k.cfg.Logger.Warn("old records of use cannot be removed", "error", err)
+		if err := errors.Join(k.cleanup(ctx, now), k.store.expireDamaged(now.Add(-k.cfg.Keep))); err != nil && ctx.Err() == nil {
+			k.cfg.Logger.Warn("cannot remove old records of use", "error", err)
 		}
 		select {
 		case <-pace.C:
@@ -26,22 +26,17 @@ func (k *Keeper) tidyAll(ctx context.Context) {
 	}
 }
 
-// tidy removes what is older than Keep by whole days, then, while there is too much, the oldest day of whoever has most, and
-// has what was handed over leave the disk, too. That comes last: it takes room, which the others make.
-func (k *Keeper) tidy(ctx context.Context, now trust.Time) error {
-	if err := k.store.failure(); err != nil {
+// cleanup removes the days older than Keep, enforces MaxBytes, and compacts delivered records off the disk. Compaction is last because
+// it needs the freed space.
+func (k *Keeper) cleanup(ctx context.Context, now trust.Time) error {
+	oldest := dayOf(now.Add(-k.cfg.Keep))
+	owners, err := k.store.owners(spaceKept, spaceWaiting)
+	if err != nil {
 		return err
 	}
-	oldest := dayOf(now.Add(-k.cfg.Keep))
-	for _, space := range []byte{spaceKept, spaceWaiting} {
-		owners, err := k.store.owners(space)
-		if err != nil {
+	for _, o := range owners {
+		if err := k.remove(ctx, o, oldest, lostAge); err != nil {
 			return err
-		}
-		for _, o := range owners {
-			if err := k.remove(ctx, o, oldest, lostAge); err != nil {
-				return err
-			}
 		}
 	}
 	if err := k.shrink(ctx); err != nil {
@@ -50,7 +45,7 @@ func (k *Keeper) tidy(ctx context.Context, now trust.Time) error {
 	return k.store.db.Compact(ctx, []byte{spaceWaiting}, []byte{spaceWaiting + 1}, false)
 }
 
-// shrink removes the oldest day of whoever has most until there is no more than MaxBytes.
+// shrink removes the oldest day of the largest owner until the store fits into MaxBytes.
 func (k *Keeper) shrink(ctx context.Context) error {
 	for ctx.Err() == nil {
 		total, largest, err := k.store.sizes()
@@ -69,19 +64,19 @@ func (k *Keeper) shrink(ctx context.Context) error {
 		if err := k.remove(ctx, largest, first+1, lostSize); err != nil {
 			return err
 		}
-		k.cfg.Logger.Warn("records of use were removed before their time: they take more than records.maxMiB", "province", largest.province())
+		k.cfg.Logger.Warn("removed records of use early because they exceed records.maxMiB", "province", largest.province())
 	}
 	return ctx.Err()
 }
 
-// remove removes an owner's records of the days before day, from the disk as well. Those that had reached their age in
-// their home are not lost.
+// remove deletes an owner's records before day and compacts the range. Records that expired in their home province do not count as
+// lost.
 func (k *Keeper) remove(ctx context.Context, o owner, day uint32, reason string) error {
 	count, err := k.store.count(o, day)
 	if err != nil || count == 0 {
 		return err
 	}
-	lower, upper := o[:], o.shelf(day)
+	lower, upper := o[:], o.dayPrefix(day)
 	if err := k.store.commit(func(b *pebble.Batch) error { return b.DeleteRange(lower, upper, nil) }); err != nil {
 		return err
 	}
@@ -91,9 +86,9 @@ func (k *Keeper) remove(ctx context.Context, o owner, day uint32, reason string)
 	return k.store.db.Compact(ctx, lower, upper, false)
 }
 
-// count returns how many records an owner has of the days before day.
+// count returns the number of an owner's records before day.
 func (s *store) count(o owner, day uint32) (n int, err error) {
-	it, err := s.iterate(o[:], o.shelf(day))
+	it, err := s.iterate(o[:], o.dayPrefix(day))
 	if err != nil {
 		return 0, err
 	}
@@ -114,23 +109,21 @@ func (s *store) firstDay(o owner) (day uint32, err error) {
 	return day, errors.Join(it.Error(), it.Close())
 }
 
-// sizes returns about how many bytes there are on the disk, and who has most of them.
+// sizes returns the approximate bytes on disk and the largest owner.
 func (s *store) sizes() (total uint64, largest owner, err error) {
 	var most uint64
-	for _, space := range []byte{spaceKept, spaceWaiting} {
-		owners, err := s.owners(space)
+	owners, err := s.owners(spaceKept, spaceWaiting)
+	if err != nil {
+		return 0, largest, err
+	}
+	for _, o := range owners {
+		size, err := s.db.EstimateDiskUsage(o[:], o.end())
 		if err != nil {
 			return 0, largest, err
 		}
-		for _, o := range owners {
-			size, err := s.db.EstimateDiskUsage(o[:], o.end())
-			if err != nil {
-				return 0, largest, err
-			}
-			total += size
-			if size >= most {
-				most, largest = size, o
-			}
+		total += size
+		if size >= most {
+			most, largest = size, o
 		}
 	}
 	return total, largest, nil

@@ -1,0 +1,83 @@
+package node
+
+import (
+	"crypto/elliptic"
+	"fmt"
+	"log/slog"
+
+	"github.com/hutong-project/hutong/node/clustertls"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/tokenstatus"
+)
+
+// keys are the private keys that a node holds.
+type keys struct {
+	head     []*sm2sig.PrivateKey
+	operator *sm2sig.PrivateKey
+	subject  []*statuslog.SubjectKey
+	lists    *tokenstatus.Signer // nil: none
+}
+
+func openKeys(cfg *config.Config, passphrase []byte) (held keys, err error) {
+	for _, file := range cfg.Keys.Head {
+		key, err := keyfile.LoadSM2(file, passphrase)
+		if err != nil {
+			return held, err
+		}
+		held.head = append(held.head, key)
+	}
+	for _, file := range cfg.Keys.Subject {
+		key, err := keyfile.LoadSubjectKey(file, passphrase)
+		if err != nil {
+			return held, err
+		}
+		held.subject = append(held.subject, key)
+	}
+	if cfg.Keys.Operator != "" {
+		if held.operator, err = keyfile.LoadSM2(cfg.Keys.Operator, passphrase); err != nil {
+			return held, err
+		}
+	}
+	held.lists, err = listSigner(cfg, passphrase, held)
+	return held, err
+}
+
+// listSigner returns the signer of the public status lists: keys.statusLists, or else the operator key.
+func listSigner(cfg *config.Config, passphrase []byte, held keys) (*tokenstatus.Signer, error) {
+	var s tokenstatus.Signer
+	switch file := cfg.Keys.StatusLists; {
+	case file != "":
+		if key, err := keyfile.LoadECDSA(file, passphrase); err == nil {
+			if key.Curve != elliptic.P256() {
+				return nil, fmt.Errorf("opening %s, which keys.statusLists names: its key is on %s, want P-256 or SM2", file, key.Curve.Params().Name)
+			}
+			s = tokenstatus.ES256Signer(key, "")
+			break
+		}
+		key, err := keyfile.LoadSM2(file, passphrase)
+		if err != nil {
+			return nil, err
+		}
+		s = tokenstatus.SM2Signer(key)
+	case held.operator != nil:
+		s = tokenstatus.SM2Signer(held.operator)
+	default:
+		return nil, nil
+	}
+	return &s, nil
+}
+
+// openCertificate opens the files of cluster.tls. It returns nil if there are none.
+func openCertificate(cfg *config.Config, passphrase []byte, log *slog.Logger) (*clustertls.Files, error) {
+	t := cfg.Cluster.TLS
+	if t == nil {
+		return nil, nil
+	}
+	return clustertls.Open(clustertls.Config{
+		Province: cfg.Code(), Node: cfg.Node, Certificate: t.Certificate, Key: t.Key, CA: t.CA,
+		Passphrase: passphrase, Logger: log.With("part", "consensus"),
+	})
+}

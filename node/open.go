@@ -1,0 +1,240 @@
+package node
+
+import (
+	"cmp"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/expiry"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/knownkeys"
+	"github.com/hutong-project/hutong/node/ownlists"
+	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/node/statuslists"
+	"github.com/hutong-project/hutong/node/subjectkeys"
+)
+
+// Open starts a node. An error names the step that failed.
+func Open(cfg *config.Config, log *slog.Logger) (*Node, error) { return OpenAt(cfg, log, time.Now) }
+
+// OpenAt is like Open but signs and checks times with clock. Timers still use the system clock.
+func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node, error) {
+	s := &startup{Node: &Node{cfg: cfg, log: log, clock: clock}, metrics: prometheus.NewRegistry(), witnesses: new(witnesses)}
+	for _, step := range []struct {
+		name string
+		run  func() error
+	}{
+		{"opening the keys", s.openKeys},
+		{"setting up access control", s.openAccess},
+		{"listening for HTTP on api.listen", s.listen}, // the most common failure; nothing has been written yet
+		{"setting up cluster.tls", s.openCertificate},
+		{"opening the registry", s.openRegistry},
+		{"setting up the caches", s.openCaches},
+		{"setting up the status lists", s.openStatusLists},
+		{"opening the records of use", s.openRecords},
+		{"starting the federation", s.openFederation},
+		{"setting up the HTTP interface", s.openAPI},
+	} {
+		if err := step.run(); err != nil {
+			return nil, errors.Join(fmt.Errorf("%s: %w", step.name, err), s.Close())
+		}
+	}
+	return s.Node, nil
+}
+
+// A startup is a Node under construction, with the values that only the steps of OpenAt share.
+type startup struct {
+	*Node
+	passphrase []byte
+	keys       keys
+	tokens     *access.Tokens
+	gate       *access.Gate
+	metrics    *prometheus.Registry
+	witnesses  *witnesses
+}
+
+func (s *startup) openKeys() (err error) {
+	if s.passphrase, err = keyfile.Passphrase(s.cfg.Keys.PassphraseFile); err != nil {
+		return err
+	}
+	s.keys, err = openKeys(s.cfg, s.passphrase)
+	return err
+}
+
+func (s *startup) openAccess() (err error) {
+	api := s.cfg.API
+	if s.tokens, err = access.OpenTokens(api.Tokens); err != nil {
+		return err
+	}
+	s.tokens.LogTo(s.log)
+	s.gate, err = access.NewGate(api.Allow, api.Rate.PerSecond, api.Rate.Burst)
+	return err
+}
+
+func (s *startup) listen() (err error) {
+	s.listener, err = net.Listen("tcp", s.cfg.API.Listen)
+	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+		return fmt.Errorf("%w: if this machine is behind a gateway, set its local address with `hutong province move-node --listen`", err)
+	}
+	return err
+}
+
+func (s *startup) openCertificate() (err error) {
+	s.certificate, err = openCertificate(s.cfg, s.passphrase, s.log)
+	return err
+}
+
+func (s *startup) openRegistry() (err error) {
+	c := registryConfig(s.cfg, s.keys, s.witnesses, s.log)
+	c.Clock, c.Permit, c.Calls = s.clock, permit(s.tokens), s.cluster.table()
+	if s.certificate != nil {
+		c.TLS = s.certificate
+	}
+	if s.registry, err = consensus.Open(c); err != nil {
+		return err
+	}
+	return s.metrics.Register(s.registry.Collector())
+}
+
+func registryConfig(cfg *config.Config, held keys, w *witnesses, log *slog.Logger) consensus.Config {
+	heartbeat := time.Duration(cfg.Cluster.Heartbeat)
+	c := consensus.Config{
+		Dir: cfg.DataDir, NodeID: cfg.Node, Bind: cmp.Or(cfg.Cluster.Listen, cfg.Self().Address), Advertise: cfg.Self().Address, Bootstrap: cfg.Cluster.Bootstrap,
+		Reads: cfg.Reads, Own: cfg.Code(), Pin: cfg.Pin(), Founded: cfg.Founded(), HeadKeys: held.head, OperatorKey: held.operator,
+		PublicLists: cfg.API.StatusLists,
+		Witnesses:   w, PeerClock: w.peerClock, Logger: log.With("part", "consensus"),
+		HeartbeatTimeout: heartbeat, ElectionTimeout: heartbeat,
+		DiskLimit: time.Duration(cfg.Disk.Limit), Reserve: cfg.Disk.Reserve(), Cache: int64(cfg.Disk.CacheMiB) << 20, AuditShare: cfg.Disk.AuditShare,
+		Autopilot: consensus.Autopilot{
+			Off: cfg.Cluster.Autopilot.Off, LastContact: time.Duration(cfg.Cluster.Autopilot.LastContact),
+			MaxTrailing: cfg.Cluster.Autopilot.MaxTrailing, Stabilization: time.Duration(cfg.Cluster.Autopilot.Stabilization),
+		},
+	}
+	for _, m := range cfg.Cluster.Members {
+		c.Members = append(c.Members, consensus.Member{ID: m.ID, Address: m.Address, Joined: m.Joined})
+	}
+	return c
+}
+
+// openCaches sets up the data that follows the trust lists: their parsed form, tables for their keys, and subject keys.
+func (s *startup) openCaches() (err error) {
+	registry := registryAdapter{s.registry}
+	s.ahead = &readahead{view: registry.View, changed: registry.Changed}
+	s.known = knownkeys.New(registry, s.cfg.Verify.Tables(), s.log.With("part", "knownkeys"))
+	s.subjects, err = subjectkeys.Open(subjectkeys.Config{
+		Dir: filepath.Join(s.cfg.DataDir, "subject-keys"), Passphrase: s.passphrase, Own: s.keys.subject,
+		Beliefs: registry, Logger: s.log.With("part", "subjectkeys"),
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(s.known.Register(s.metrics), s.metrics.Register(s.subjects.Collector()))
+}
+
+func (s *startup) openStatusLists() error {
+	settings := statuslists.Config{Registry: registryAdapter{s.registry}, Allow: s.cfg.StatusLists.Ranges(), Logger: s.log.With("part", "statuslists")}
+	if file := s.cfg.StatusLists.CA; file != "" {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return fmt.Errorf("reading statusLists.ca: %w", err)
+		}
+		settings.Roots = x509.NewCertPool()
+		if !settings.Roots.AppendCertsFromPEM(text) {
+			return fmt.Errorf("reading statusLists.ca: %s contains no usable PEM certificate", file)
+		}
+	}
+	s.lists = statuslists.New(settings)
+	return nil
+}
+
+// recordsDir is the subdirectory of the data directory for records of use.
+const recordsDir = "records"
+
+func (s *startup) openRecords() error {
+	cfg := s.cfg
+	dir, log := filepath.Join(cfg.DataDir, recordsDir), s.log.With("part", "records")
+	if cfg.Records.Off {
+		records.Remove(store.Disk, dir, log) // old records would otherwise never expire
+		return nil
+	}
+	s.records = records.Open(records.Config{
+		Dir: dir, Own: cfg.Code(), Node: cfg.Node, Keep: time.Duration(cfg.Records.Keep), MaxBytes: cfg.Records.Bytes(),
+		SendEvery: time.Duration(cfg.Federation.Exchange), Registry: registryAdapter{s.registry}, Logger: log, Clock: s.clock, FS: store.Disk,
+	})
+	return s.metrics.Register(s.records)
+}
+
+func (s *startup) openFederation() (err error) {
+	f := s.cfg.Federation
+	c := federation.Config{
+		Listen: f.Listen, Own: s.cfg.Code(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects, Allow: f.Ranges(),
+		Exchange: time.Duration(f.Exchange), Clock: s.clock, Logger: s.log.With("part", "federation"), Registerer: s.metrics,
+	}
+	if c.Identity, err = keyfile.LoadIdentity(f.Identity, s.passphrase); err != nil {
+		return err
+	}
+	if f.NetworkKey != "" {
+		if c.NetworkKey, err = keyfile.LoadFederationKey(f.NetworkKey); err != nil {
+			return err
+		}
+	}
+	if s.records != nil {
+		c.Records = s.records
+	}
+	if s.federation, err = federation.New(c); err != nil {
+		return err
+	}
+	s.witnesses.Store(s.federation)
+	s.cluster.serve(s.registry, s.federation, s.subjects, s.records)
+	return nil
+}
+
+func (s *startup) openAPI() error {
+	verdicts := httpapi.NewVerdicts()
+	s.metrics.MustRegister(verdicts, expiry.Collector(s.deadlines))
+	s.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	c := httpapi.Config{
+		Node: s.cfg.Node, Province: s.cfg.Code(),
+		Reader: s.registry, Consistency: s.registry, Lists: s.registry, StatusLog: s.registry, Peers: peerStatus{s.federation},
+		Members:     membership{s.registry},
+		Prepared:    s.ahead.Done,
+		StatusLists: s.lists,
+		Bundles:     s.registry,
+		Compactor:   s.registry,
+		LogShrunk:   s.cfg.Federation.LogShrunk,
+		Publication: &s.cluster, Backups: s.registry, Health: s.registry,
+		Tokens: s.tokens, Gate: s.gate, SubjectKeys: s.subjects,
+		Metrics:  promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}),
+		Verdicts: verdicts,
+		Logger:   s.log, Clock: s.clock,
+	}
+	if s.certificate != nil {
+		c.Certificate = s.certificate
+	}
+	if s.records != nil {
+		c.Records = clusterRecords{s.records, &s.cluster}
+	}
+	if s.cfg.API.StatusLists != "" {
+		lists := ownlists.New(ownlists.Config{Own: s.cfg.Code(), Source: s.registry, Signer: s.keys.lists, Clock: s.clock})
+		c.PublicLists = publicLists{s.registry, lists}
+	}
+	s.api = httpapi.New(c)
+	return nil
+}

@@ -1,0 +1,50 @@
+package records
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// damagedSuffix is appended to the directory name of a damaged store.
+const damagedSuffix = ".damaged"
+
+// Remove deletes the store in dir and any damaged copy. It logs errors.
+func Remove(disk vfs.FS, dir string, log *slog.Logger) {
+	for _, path := range []string{dir, dir + damagedSuffix} {
+		if _, err := disk.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err := disk.RemoveAll(path); err != nil {
+			log.Error("cannot remove the records of use although records.off is set", "path", path, "error", err)
+			continue
+		}
+		log.Info("records of use were removed: records.off is set", "path", path)
+	}
+}
+
+// expireDamaged deletes a damaged store if none of its files was modified after last.
+func (s *store) expireDamaged(last trust.Time) error {
+	aside := s.dir + damagedSuffix
+	names, err := s.fs.List(aside)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		info, err := s.fs.Stat(s.fs.PathJoin(aside, name))
+		if err != nil {
+			return err
+		}
+		if trust.TimeOf(info.ModTime()) > last {
+			return nil
+		}
+	}
+	return s.fs.RemoveAll(aside)
+}
