@@ -8,6 +8,7 @@ package formats
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -82,10 +83,10 @@ func read(text string, b *budget.Budget, depth int) (*credential.Credential, err
 	if strings.HasPrefix(text, zipMagic) {
 		return readArchive(text, b, depth)
 	}
+	if containsZip(text) {
+		return nil, fmt.Errorf("%w: it is both an archive and another kind of file", credential.ErrSeveral)
+	}
 	if photo.Kind(text) != "" {
-		if endsAsZip(text) {
-			return nil, fmt.Errorf("%w: it is both an image and an archive", credential.ErrSeveral)
-		}
 		shown, err := photo.Read([]byte(text), func(shown string) bool { return isCredential(normalize(shown)) }, b)
 		if err != nil {
 			return nil, err
@@ -99,19 +100,10 @@ func read(text string, b *budget.Budget, depth int) (*credential.Credential, err
 	return readText(text)
 }
 
-// endsAsZip reports whether file ends with a zip end record and its comment (APPNOTE.TXT, 4.3.16). Other programs would open such an
-// image as an archive and show a different document.
-func endsAsZip(file string) bool {
-	const record = 22
-	for tail := file[max(0, len(file)-record-1<<16):]; ; tail = tail[1:] {
-		at := strings.Index(tail, "PK\x05\x06")
-		if at < 0 || len(tail)-at < record {
-			return false
-		}
-		if tail = tail[at:]; int(tail[record-2])|int(tail[record-1])<<8 == len(tail)-record {
-			return true
-		}
-	}
+// containsZip reports whether file has the three records of a zip archive (APPNOTE.TXT, 4.3.6). Other programs open an archive despite
+// bytes before and after it, and would show a different document. Fewer than one in ten million photos has all three by chance.
+func containsZip(file string) bool {
+	return strings.Contains(file, "PK\x05\x06") && strings.Contains(file, "PK\x01\x02") && strings.Contains(file, zipMagic)
 }
 
 // readArchive parses an OFD file. If the archive is not an OFD file itself, it looks for one inside.
@@ -127,7 +119,19 @@ func readArchive(file string, b *budget.Budget, depth int) (*credential.Credenti
 	case searched != nil:
 		return nil, searched
 	}
-	return read(inner, b, depth+1)
+	return readEnclosed(inner, b, depth)
+}
+
+// DefectEnclosed is the defect code for an OFD file that was extracted from an archive or an e-mail.
+const DefectEnclosed = "enclosed_file"
+
+func readEnclosed(file string, b *budget.Budget, depth int) (*credential.Credential, error) {
+	c, err := read(file, b, depth+1)
+	note := credential.Defect{Code: DefectEnclosed, Detail: "the verdict covers only the OFD file inside, not the rest of the archive or e-mail"}
+	if err == nil && !slices.Contains(c.Defects, note) {
+		c.Defects = append(c.Defects, note)
+	}
+	return c, err
 }
 
 // readText parses a QR text or an SD-JWT. It never treats text as a file, so a QR code cannot contain one.

@@ -1,24 +1,17 @@
 package formats
 
 import (
-	"archive/zip"
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"io"
-	"mime"
-	"mime/multipart"
-	"mime/quotedprintable"
-	"net/mail"
-	"net/textproto"
-	"path"
 	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
-	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/photo"
 )
 
@@ -47,35 +40,46 @@ func readWrapped(text string, b *budget.Budget, depth int) (*credential.Credenti
 // DefectBlanks is the defect code for base64 in which each + became a space.
 const DefectBlanks = "base64_blanks"
 
+// readInner parses the only credential in JSON, base64 or an e-mail.
 func readInner(text string, b *budget.Budget, depth int) (*credential.Credential, error) {
-	inner, err := unwrap(text, b)
+	err := b.Take(len(text), budget.Byte)
+	switch {
+	case err != nil:
+	case isJSON(text):
+		text, err = inJSON(text, b)
+	case isBase64(text):
+		text, err = fromBase64(text)
+	default:
+		if text, err = inMail(text, b); err == nil {
+			return readEnclosed(text, b, depth)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
-	return read(inner, b, depth+1)
+	return read(text, b, depth+1)
 }
 
-// unwrap removes one layer of JSON, base64 or e-mail.
-func unwrap(text string, b *budget.Budget) (string, error) {
-	if err := b.Take(len(text), budget.Byte); err != nil {
-		return "", err
-	}
-	switch {
-	case isJSON(text):
-		return inJSON(text, b)
-	case isBase64(text):
-		return fromBase64(text)
-	}
-	return inMail(text, b)
+func isJSON(text string) bool {
+	return text != "" && (text[0] == '{' || text[0] == '[' || text[0] == '"')
 }
-
-func isJSON(text string) bool { return text != "" && (text[0] == '{' || text[0] == '[') }
 
 // IsSharingResponse reports whether text is a response of a sharing interface (GB/T 36906). The JSON object must have exactly the
 // fields head and data, so that a request with other parameters is not mistaken for one.
 func IsSharingResponse(text []byte) bool {
-	var fields map[string]json.RawMessage
-	return json.Unmarshal(text, &fields) == nil && len(fields) == 2 && fields["head"] != nil && fields["data"] != nil
+	d := json.NewDecoder(bytes.NewReader(text))
+	if t, _ := d.Token(); t != json.Delim('{') {
+		return false
+	}
+	names := map[json.Token]bool{}
+	for range 2 { // no budget applies yet, so further fields stay unread
+		name, err := d.Token()
+		if err != nil || d.Decode(new(json.RawMessage)) != nil {
+			return false
+		}
+		names[name] = true
+	}
+	return names["head"] && names["data"] && string(bytes.TrimSpace(text[d.InputOffset():])) == "}"
 }
 
 // inJSON returns the only credential among the strings of a JSON text, including JSON nested in strings. It considers images only if it
@@ -200,123 +204,4 @@ func fromBase64(text string) (string, error) {
 		return "", trust.Refuse(trust.Malformed, "the enclosing base64 is damaged or truncated: %v", err)
 	}
 	return string(data), nil
-}
-
-// errOFD is returned by inArchive when the archive is itself an OFD file.
-var errOFD = errors.New("it is an OFD file itself")
-
-// inArchive returns the one OFD file in a zip archive.
-func inArchive(file string, b *budget.Budget) (string, error) {
-	if err := b.Take(len(file), budget.Byte); err != nil {
-		return "", err
-	}
-	if strings.Count(file, "PK\x01\x02") > ofd.MaxEntries {
-		return "", trust.Refuse(trust.TooLarge, "an archive of more than %d files", ofd.MaxEntries)
-	}
-	archive, err := zip.NewReader(strings.NewReader(file), int64(len(file)))
-	if err != nil {
-		return "", errOFD // assume a damaged OFD file
-	}
-	var found []string
-	for _, entry := range archive.File {
-		if entry.Name == "OFD.xml" {
-			return "", errOFD
-		}
-	}
-	for _, entry := range archive.File {
-		if !strings.EqualFold(path.Ext(entry.Name), ".ofd") || strings.HasPrefix(path.Base(entry.Name), "._") {
-			continue // macOS adds an AppleDouble "._" file for each file
-		}
-		if len(found) > 0 {
-			return "", credential.ErrSeveral
-		}
-		data, err := extract(entry, b)
-		if err != nil {
-			return "", err
-		}
-		found = append(found, data)
-	}
-	return exactlyOne(found, describeArchive(archive))
-}
-
-func extract(entry *zip.File, b *budget.Budget) (string, error) {
-	if entry.UncompressedSize64 > ofd.MaxPackage {
-		return "", trust.Refuse(trust.TooLarge, "the OFD file in the archive has %d bytes, want at most %d", entry.UncompressedSize64, ofd.MaxPackage)
-	}
-	if err := b.Take(int(entry.UncompressedSize64), budget.Byte); err != nil {
-		return "", err
-	}
-	content, err := entry.Open()
-	if err == nil {
-		defer content.Close()
-		var data strings.Builder
-		if _, err = io.Copy(&data, content); err == nil { // archive/zip enforces the declared size
-			return data.String(), nil
-		}
-	}
-	return "", trust.Refuse(trust.Malformed, "the archive around the OFD file is damaged or encrypted: %.100s", err.Error())
-}
-
-// isMail reports whether text is a saved MIME e-mail (RFC 5322).
-func isMail(text string) bool {
-	if strings.IndexByte(text, '\n') < 0 {
-		return false
-	}
-	header, _, _ := strings.Cut(strings.ReplaceAll(text[:min(len(text), 64<<10)], "\r\n", "\n"), "\n\n")
-	return strings.Contains(strings.ToLower(header), "\nmime-version:") || len(header) > 13 && strings.EqualFold(header[:13], "mime-version:")
-}
-
-// inMail returns the only OFD file attached to an e-mail, directly or in an archive.
-func inMail(text string, b *budget.Budget) (string, error) {
-	message, err := mail.ReadMessage(strings.NewReader(text))
-	if err != nil {
-		return "", trust.Refuse(trust.Malformed, "the e-mail cannot be read")
-	}
-	var found []string
-	if err := attachments(textproto.MIMEHeader(message.Header), message.Body, b, 0, &found); err != nil {
-		return "", err
-	}
-	return exactlyOne(found, "an e-mail without an OFD file (没有 OFD 文件的邮件)")
-}
-
-func attachments(header textproto.MIMEHeader, body io.Reader, b *budget.Budget, depth int, found *[]string) error {
-	if err := b.Take(1, budget.Element); err != nil {
-		return err
-	}
-	kind, parameters, _ := mime.ParseMediaType(header.Get("Content-Type"))
-	if strings.HasPrefix(kind, "multipart/") && depth < maxWraps {
-		for parts := multipart.NewReader(body, parameters["boundary"]); ; {
-			part, err := parts.NextRawPart()
-			if err != nil {
-				return nil // end or truncation; the attachments found so far are complete
-			}
-			if err := attachments(part.Header, part, b, depth+1, found); err != nil {
-				return err
-			}
-		}
-	}
-	switch strings.ToLower(header.Get("Content-Transfer-Encoding")) {
-	case "base64":
-		body = base64.NewDecoder(base64.StdEncoding, body)
-	case "quoted-printable":
-		body = quotedprintable.NewReader(body)
-	}
-	var data strings.Builder
-	if _, err := io.Copy(&data, body); err != nil || !strings.HasPrefix(data.String(), zipMagic) {
-		return nil // skip truncated and non-zip attachments
-	}
-	file := data.String()
-	inner, err := inArchive(file, b)
-	var other credential.NotCredential
-	switch {
-	case errors.Is(err, errOFD):
-	case errors.As(err, &other):
-		return nil // office documents are archives, too
-	case err != nil:
-		return err
-	default:
-		file = inner
-	}
-	*found = appendDistinct(*found, file)
-	return nil
 }

@@ -107,6 +107,7 @@ func TestReadWrapped(t *testing.T) {
 		{"a Data Matrix code from such a scanner", code, "]d2" + code + "\r"},
 		{"an SD-JWT from such a scanner", token, "]Q3" + token},
 		{"typed by such a scanner with a Chinese input method", code, "】Ｑ１" + strings.Replace(code, ":", "：", 1)},
+		{"a code as a JSON string", code, `"` + code + `"`},
 		{"a code in base64", code, in64(code)},
 		{"an SD-JWT in base64, without padding", token, strings.TrimRight(in64(token), "=")},
 		{"an SD-JWT in JSON", token, `{"credentials":[{"credential":"` + token + `"}]}`},
@@ -137,6 +138,7 @@ func TestReadWrapped(t *testing.T) {
 		"a zip archive":                      archive(t, "证照/licence.OFD", file, "readme.txt", "x"),
 		"a zip archive made by macOS":        archive(t, "a.ofd", file, "__MACOSX/._a.ofd", "\x00\x05\x16\x07"),
 		"an e-mail":                          email(file),
+		"a forwarded e-mail":                 "MIME-Version: 1.0\r\nContent-Type: message/rfc822\r\n\r\n" + email(file),
 		"an archive in an e-mail":            email(archive(t, "a.ofd", file)),
 		"an e-mail with the same file twice": email(file, archive(t, "a.ofd", file)),
 		"an e-mail with a letter, too":       email(archive(t, "word/document.xml", "x"), file),
@@ -206,7 +208,15 @@ func TestReadRejects(t *testing.T) {
 		want       error
 		says       string
 	}{
-		{"an image of a code with an OFD file behind it", string(picture) + file, credential.ErrSeveral, "both an image and an archive"},
+		{"an image of a code with an OFD file behind it", string(picture) + file, credential.ErrSeveral, "both an archive and"},
+		{"the same with a byte more", string(picture) + file + "\n", credential.ErrSeveral, "both an archive and"},
+		{"an e-mail with an OFD file behind it", email(file) + file, credential.ErrSeveral, "both an archive and"},
+		{"a PDF that is an e-mail too", "%PDF-1.7: x\r\n" + email(file), credential.ErrUnknown, "a PDF document"},
+		{"an OFD around another, with a relative name", archive(t, "./OFD.xml", "x", "Doc_0/a.ofd", file), nil, ""},
+		{"an OFD around another, in lower case", archive(t, "ofd.xml", "x", "Doc_0/a.ofd", file), nil, ""},
+		{"an OFD around another, in an e-mail", email(archive(t, "/OFD.xml", "x", "Doc_0/a.ofd", file)), nil, ""},
+		{"an OFD by its local header alone", strings.Replace(archive(t, "abc.txt", "x", "a.ofd", file), "abc.txt", "OFD.xml", 1), nil, ""},
+		{"an OFD before an archive", file + archive(t, "a.ofd", file), nil, ""},
 		{"nothing", "", credential.ErrUnknown, "nothing"},
 		{"blanks", " \r\n", credential.ErrUnknown, "nothing"},
 		{"a PDF", "%PDF-1.7\n%\xe2\xe3", credential.ErrUnknown, "a PDF document"},
@@ -265,4 +275,35 @@ func FuzzWrapped(f *testing.F) {
 			t.Errorf("Read = %v, %v, want a credential or an error", c, err)
 		}
 	})
+}
+
+func TestMailHeadersDrawFromTheBudget(t *testing.T) {
+	for _, repeated := range []string{";a=b", "\nA: b"} {
+		text := "MIME-Version: 1.0\nContent-Type: a/b" + strings.Repeat(repeated, 200_000) + "\n\nx"
+		if _, err := Read(text, budget.New(budget.Second, nil)); !errors.Is(err, budget.ErrSpent) {
+			t.Errorf("Read(many %q) = %v, want %v", repeated, err, budget.ErrSpent)
+		}
+	}
+}
+
+func TestEnclosedFileIsReported(t *testing.T) {
+	code, _, _ := samples(t)
+	c, err := Read(archive(t, "a.ofd", archive(t, "b.ofd", code)), nil)
+	if err != nil || len(c.Defects) != 1 || c.Defects[0].Code != DefectEnclosed {
+		t.Errorf("Read = %+v, %v, want the defect %s once", c, err, DefectEnclosed)
+	}
+}
+
+func TestIsSharingResponse(t *testing.T) {
+	for text, want := range map[string]bool{
+		` {"data": 1, "head": {} } `: true, `{"head":1,"head":1}`: false, `{"head":1,"data":1`: false, `{"head":1,"data":1}}`: false, `["head",1]`: false,
+	} {
+		if got := IsSharingResponse([]byte(text)); got != want {
+			t.Errorf("IsSharingResponse(%s) = %v, want %v", text, got, want)
+		}
+	}
+	many := []byte(`{"head":1,"data":1` + strings.Repeat(`,"more":1`, 100_000) + "}")
+	if n := testing.AllocsPerRun(1, func() { IsSharingResponse(many) }); n > 100 || IsSharingResponse(many) {
+		t.Errorf("IsSharingResponse(100,000 fields) allocates %v times, want false after two fields", n)
+	}
 }

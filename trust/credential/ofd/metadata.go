@@ -42,7 +42,7 @@ var fieldNames = func() map[string]string {
 		"issued":     "证照颁发日期 CertificateIssuedDate ZZBFRQ",
 		"from":       "证照有效期起始日期 有效期起始日期 CertificateEffectiveDate ZZYXQQSRQ",
 		"until":      "证照有效期截止日期 有效期截止日期 CertificateExpiringDate ZZYXQJZRQ",
-		"copy":       "加注件有效期截止日期 加注件有效期截止 CertificateCopyExpiringTime JZJYXQJZSJ",
+		"copy":       "加注件有效期截止日期 加注件有效期截止时间 加注件有效期截止 CertificateCopyExpiringTime JZJYXQJZSJ",
 	} {
 		for _, name := range strings.Fields(list) {
 			names[strings.ToLower(name)] = field
@@ -177,11 +177,17 @@ func (m *Metadata) Contradicts() bool {
 // dateText matches a date with an optional time of day.
 var dateText = regexp.MustCompile(`^(\d{4})[-/.年]?(\d{1,2})[-/.月]?(\d{1,2})日?(?:[ T]?(\d{2}):?(\d{2})(?::?(\d{2}))?(?:\.\d+)?)?$`)
 
+// nullDate matches the days that databases write for "no date", with any time of day. Other old dates count as written.
+var nullDate = regexp.MustCompile(`^(0000\D?0?0\D?0?0|(0001|1753|1900|1970)(0101|\D0?1\D0?1)|(1899|1969)\D?12\D?3[01])(\d{6})?(\D|$)`)
+
 // readDate parses a date or time in China's time zone. If last is set, a date means the last second of that day.
 func (m *Metadata) readDate(values map[string]string, field string, last bool) trust.Time {
 	text := strings.TrimSpace(values[field])
-	switch text {
-	case "", "长期", "长期有效", "永久", "永久有效", "终身", "终身有效", "无", "无固定期限", "L", "/", "-", "--", "—", "null":
+	if nullDate.MatchString(text) {
+		return 0
+	}
+	switch strings.ToLower(text) {
+	case "", "长期", "长期有效", "永久", "永久有效", "终身", "终身有效", "无", "无固定期限", "l", "/", "-", "--", "—", "null":
 		return 0
 	}
 	unreadable := "metadata-unreadable: " + field

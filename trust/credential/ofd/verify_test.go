@@ -410,6 +410,17 @@ func TestMetadata(t *testing.T) {
 			t.Errorf("%s: metadata = %+v, want type %s of %s", c.what, m, c.kind, c.authority)
 		}
 	}
+	for date, null := range map[string]bool{
+		"0001-01-01": true, "18991230": true, "1900年1月1日": true, "1970-01-01T08:00:00+08:00": true, "0000-00-00 00:00:00": true, "NULL": true,
+		"19700101080000": true, "1970-01-10": false, "1970-11-01": false, "1965-01-01": false,
+	} {
+		if m := read("有效期截止日期", date); (m.Until == 0) != null || len(m.Defects) > 0 {
+			t.Errorf("expiry %s = %+v, want no date: %v", date, m, null)
+		}
+	}
+	if m := read("加注件有效期截止时间", "2026-01-01"); m.CopyUntil == 0 {
+		t.Errorf("加注件有效期截止时间 = %+v, want the expiry of the copy", m)
+	}
 	if m := read("有效期截止日期", "长期"); m == nil || m.Until != 0 || len(m.Defects) > 0 {
 		t.Errorf("an expiry 长期 = %+v, want none", m)
 	}
