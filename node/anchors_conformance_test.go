@@ -22,7 +22,7 @@ import (
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -42,7 +42,7 @@ type genuine struct {
 // readGenuine discovers it: the root is the certificate that the others chain to.
 func readGenuine(t *testing.T) *genuine {
 	t.Helper()
-	dir := filepath.Join(trusttest.Conformance(t), "certs")
+	dir := filepath.Join(conformance.Dir(t), "certs")
 	text, err := os.ReadFile(filepath.Join(dir, "expected.json"))
 	if err != nil {
 		t.Skipf("no genuine certificates: %v", err)

@@ -23,7 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -55,7 +55,7 @@ type dccCase struct {
 // cluster over HTTP, travel to another's over libp2p, and each code is judged there over HTTP, at its own clock.
 func TestConformanceDCC(t *testing.T) {
 	t.Parallel()
-	cases := readDCC(t, filepath.Join(trusttest.Conformance(t), "dcc"))
+	cases := readDCC(t, filepath.Join(conformance.Dir(t), "dcc"))
 	judgeDCC(t, cases, 3)
 }
 
@@ -63,7 +63,7 @@ func TestConformanceDCC(t *testing.T) {
 // which ones there are.
 func TestConformanceDCCOtherFolder(t *testing.T) {
 	t.Parallel()
-	root := filepath.Join(trusttest.Conformance(t), "dcc")
+	root := filepath.Join(conformance.Dir(t), "dcc")
 	entries, err := os.ReadDir(root)
 	if err != nil {
 		t.Skipf("no EU DCC cases: %v", err)

@@ -19,7 +19,7 @@ type CA struct {
 	key         *ecdsa.PrivateKey
 }
 
-// NewCA makes a CA whose certificate is good for an hour.
+// NewCA returns a CA whose certificate expires in an hour.
 func NewCA() *CA {
 	ca := &CA{key: Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))}
 	template := &x509.Certificate{
@@ -31,14 +31,14 @@ func NewCA() *CA {
 	return ca
 }
 
-// Credentials are what a node shows and whom it believes. They may be changed while they are used.
+// Credentials are a node's certificate and the CAs that it trusts. They are safe for concurrent use.
 type Credentials struct {
 	mu          sync.Mutex
 	certificate tls.Certificate
 	roots       *x509.CertPool
 }
 
-// Issue makes the credentials of the node with a name. change edits the certificate before it is signed; nil: nothing is changed.
+// Issue returns credentials for the named node. change, which may be nil, edits the certificate before it is signed.
 func (ca *CA) Issue(name *url.URL, change func(*x509.Certificate)) *Credentials {
 	key := Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	template := &x509.Certificate{
@@ -55,7 +55,7 @@ func (ca *CA) Issue(name *url.URL, change func(*x509.Certificate)) *Credentials 
 	return &Credentials{certificate: tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, roots: roots}
 }
 
-// Current returns the certificate to show and the authorities to ask for.
+// Current returns the certificate and the trusted CAs.
 func (c *Credentials) Current() (*tls.Certificate, *x509.CertPool, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -63,22 +63,22 @@ func (c *Credentials) Current() (*tls.Certificate, *x509.CertPool, error) {
 	return &shown, c.roots, nil
 }
 
-// Show takes over the certificate of other credentials; whom c believes stays.
-func (c *Credentials) Show(other *Credentials) {
+// Present replaces the certificate with that of other. It keeps the trusted CAs.
+func (c *Credentials) Present(other *Credentials) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.certificate = other.certificate
 }
 
-// Believe adds an authority.
-func (c *Credentials) Believe(ca *CA) {
+// Trust adds a trusted CA.
+func (c *Credentials) Trust(ca *CA) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.roots.AddCert(ca.Certificate)
 }
 
-// BelieveOnly replaces all authorities by one.
-func (c *Credentials) BelieveOnly(ca *CA) {
+// TrustOnly replaces the trusted CAs with ca.
+func (c *Credentials) TrustOnly(ca *CA) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.roots = x509.NewCertPool()

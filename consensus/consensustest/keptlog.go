@@ -8,23 +8,23 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// A KeptLog is a Raft log that was kept with what one build decided about it.
+// A KeptLog is a recorded Raft log with the decisions that one build made when applying it.
 type KeptLog struct {
 	_       struct{} `cbor:",toarray"`
 	Name    string
 	Entries []KeptEntry
 }
 
-// A KeptEntry is one entry, and the beginning of the digest of decisions after it.
+// A KeptEntry is a log entry with a prefix of the decision digest after that entry.
 type KeptEntry struct {
 	_           struct{} `cbor:",toarray"`
 	Index, Term uint64
-	Command     bool // else a change of Raft's configuration
+	Command     bool // false for a Raft configuration change
 	Data        []byte
 	Digest      [8]byte
 }
 
-// WriteLogs returns the form that ReadLogs takes.
+// WriteLogs encodes logs for ReadLogs.
 func WriteLogs(logs []KeptLog) ([]byte, error) {
 	text, err := cbor.Marshal(logs)
 	if err != nil {
@@ -39,7 +39,7 @@ func WriteLogs(logs []KeptLog) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// ReadLogs reads kept logs.
+// ReadLogs decodes the output of WriteLogs.
 func ReadLogs(data []byte) (logs []KeptLog, err error) {
 	z, err := gzip.NewReader(bytes.NewReader(data))
 	if err != nil {

@@ -72,7 +72,7 @@ func TestMutualRefuses(t *testing.T) {
 	}{
 		{"another cluster's certificate", func() *consensustest.Credentials {
 			s := other.Issue(NodeURI(own, "n2"), nil)
-			s.BelieveOnly(ca)
+			s.TrustOnly(ca)
 			return s
 		}(), "unknown authority"},
 		{"an expired certificate", ca.Issue(NodeURI(own, "n2"), func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }), "expired"},
@@ -216,11 +216,11 @@ func TestMutualTakesUpNewCertificates(t *testing.T) {
 		{ID: "n1", Address: raft.ServerAddress(n1.Listener.Addr().String())},
 		{ID: "n2", Address: raft.ServerAddress(n2.Listener.Addr().String())},
 	}
-	second.Show(next.Issue(NodeURI(own, "n2"), nil))
+	second.Present(next.Issue(NodeURI(own, "n2"), nil))
 	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrStranger) {
 		t.Errorf("Dial(a node under a new CA) = %v, want ErrStranger", err)
 	}
-	first.Believe(next)
+	first.Trust(next)
 	if err, accepted := talk(t, n1, n2); err != nil || accepted != nil {
 		t.Errorf("talk() with both CAs believed = %v, %v, want no error", err, accepted)
 	}

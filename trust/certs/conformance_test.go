@@ -17,7 +17,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 // readCertificate parses a PEM file; name may ask for the n-th certificate with #n.
@@ -117,7 +117,7 @@ func libraryName(raw []byte) string {
 }
 
 func TestConformanceProvincialChains(t *testing.T) {
-	dir := filepath.Join(trusttest.Conformance(t), "certs")
+	dir := filepath.Join(conformance.Dir(t), "certs")
 	var file struct{ Certs []expectation }
 	readJSON(t, filepath.Join(dir, "expected.json"), &file)
 	roots := make(map[string]*certs.Certificate)
@@ -197,7 +197,7 @@ func readOthers(t *testing.T, dir string) {
 }
 
 func TestConformanceTestChain(t *testing.T) {
-	dir := filepath.Join(trusttest.Conformance(t), "certs", "tongsuo")
+	dir := filepath.Join(conformance.Dir(t), "certs", "tongsuo")
 	var file struct{ Certs []expectation }
 	readJSON(t, filepath.Join(dir, "expected.json"), &file)
 	var roots, intermediates []*certs.Certificate
@@ -245,7 +245,7 @@ func TestConformanceTestChain(t *testing.T) {
 
 // Every partner certificate parses and has an algorithm, or gives a reason why not.
 func TestConformancePartnerCertificates(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(trusttest.Conformance(t), "dcc", "*", "*.json"))
+	files, err := filepath.Glob(filepath.Join(conformance.Dir(t), "dcc", "*", "*.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -289,7 +289,7 @@ func TestConformancePartnerCertificates(t *testing.T) {
 // The demonstration root of the OFD files has cA but lacks keyCertSign: its key verifies the children, and no path is
 // built through it.
 func TestConformanceRootWithoutCertSign(t *testing.T) {
-	dir := filepath.Join(trusttest.Conformance(t), "ofd")
+	dir := filepath.Join(conformance.Dir(t), "ofd")
 	var file struct {
 		Certs []struct {
 			File                         string

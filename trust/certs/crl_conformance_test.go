@@ -10,12 +10,12 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 // TestConformanceCRLs compares the entry count and signature check of every CRL with the library. Rejections must give a reason.
 func TestConformanceCRLs(t *testing.T) {
-	root := trusttest.Conformance(t)
+	root := conformance.Dir(t)
 	var cas []*certs.Certificate
 	read := 0
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/identifier"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 type vectors struct {
@@ -41,7 +41,7 @@ type vectors struct {
 
 func readVectors(t *testing.T) (v vectors) {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join(trusttest.Conformance(t), "identifiers.json"))
+	data, err := os.ReadFile(filepath.Join(conformance.Dir(t), "identifiers.json"))
 	if errors.Is(err, fs.ErrNotExist) {
 		t.Skip("the conformance data has no identifiers.json")
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 func TestEvaluate(t *testing.T) {
@@ -274,7 +274,7 @@ func TestStatusKeyFor(t *testing.T) {
 // TestConformanceGenuineAnchors makes trust lists of genuine provincial CA certificates: they chain to the genuine
 // national root, a certificate of another root is refused, and the rest counts.
 func TestConformanceGenuineAnchors(t *testing.T) {
-	dir := filepath.Join(trusttest.Conformance(t), "certs")
+	dir := filepath.Join(conformance.Dir(t), "certs")
 	var expected struct {
 		Certs []struct {
 			File, ProvinceCode, ChainsTo, Result string

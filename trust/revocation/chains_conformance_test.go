@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/revocation"
 	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 // A chainCase is one case of a public suite: certificates and CRLs in DER, a moment, and what the suite says.
@@ -99,7 +99,7 @@ func takeIn(crl *certs.CRL, anchors []*list.Anchored, log *memory, at trust.Time
 }
 
 func readPKITS(t *testing.T) (cases []*chainCase) {
-	dir := filepath.Join(trusttest.Conformance(t), "chains")
+	dir := filepath.Join(conformance.Dir(t), "chains")
 	data, err := os.ReadFile(filepath.Join(dir, "pkits.json"))
 	if errors.Is(err, os.ErrNotExist) {
 		t.Skip("the folder has no cases of PKITS")
@@ -137,7 +137,7 @@ func readPKITS(t *testing.T) (cases []*chainCase) {
 }
 
 func readLimbo(t *testing.T) (cases []*chainCase) {
-	data, err := os.ReadFile(filepath.Join(trusttest.Conformance(t), "chains", "x509-limbo.json"))
+	data, err := os.ReadFile(filepath.Join(conformance.Dir(t), "chains", "x509-limbo.json"))
 	if errors.Is(err, os.ErrNotExist) {
 		t.Skip("the folder has no cases of x509-limbo")
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 // The sample of GB/T 32918.5-2017 on sm2p256v1, with the default user id.
@@ -94,7 +94,7 @@ func TestConformanceSM2(t *testing.T) {
 			Cases []vector
 		}
 	}
-	paths, err := filepath.Glob(filepath.Join(trusttest.Conformance(t), "sm2", "*.json"))
+	paths, err := filepath.Glob(filepath.Join(conformance.Dir(t), "sm2", "*.json"))
 	if err != nil {
 		t.Fatal(err)
 	}

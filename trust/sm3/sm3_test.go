@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 func TestSumKnownAnswers(t *testing.T) {
@@ -57,7 +57,7 @@ type vector struct {
 }
 
 func TestConformanceSM3(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(trusttest.Conformance(t), "sm2", "*sm3*.json"))
+	files, err := filepath.Glob(filepath.Join(conformance.Dir(t), "sm2", "*sm3*.json"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/jws"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 // A vector is one list of the draft, and what it says.
@@ -33,7 +33,7 @@ type vector struct {
 
 // TestConformanceStatusLists reads the lists and signed tokens of the draft, in both forms.
 func TestConformanceStatusLists(t *testing.T) {
-	root := filepath.Join(trusttest.Conformance(t), "statuslist")
+	root := filepath.Join(conformance.Dir(t), "statuslist")
 	files, err := filepath.Glob(filepath.Join(root, "bits*.json"))
 	if err != nil || len(files) == 0 {
 		t.Skipf("no status lists in %s: %v", root, err)

@@ -23,7 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -46,7 +46,7 @@ type dccCase struct {
 // signature step must come out as EXPECTEDVERIFY says and the dates as EXPECTEDEXPIRATIONCHECK, unless the data's own
 // expected-verify.json says that the case is at fault.
 func TestConformanceDCC(t *testing.T) {
-	root := filepath.Join(trusttest.Conformance(t), "dcc")
+	root := filepath.Join(conformance.Dir(t), "dcc")
 	cases := readCases(t, root)
 	if len(cases) == 0 {
 		t.Skipf("no EU DCC cases in %s", root)
@@ -195,7 +195,7 @@ func nationalOf(t *testing.T, entry national.Province) *national.Document {
 
 // TestConformanceProvincialCAs checks that real provincial CAs vouch only for listed subjects whose certificates they issued.
 func TestConformanceProvincialCAs(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(trusttest.Conformance(t), "certs", "*.pem"))
+	files, err := filepath.Glob(filepath.Join(conformance.Dir(t), "certs", "*.pem"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 	"github.com/hutong-project/hutong/trust/sm3"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 type sampleCert struct {
@@ -73,7 +73,7 @@ type samples struct {
 
 func readSamples(t *testing.T) (dir string, s samples) {
 	t.Helper()
-	dir = filepath.Join(trusttest.Conformance(t), "ofd")
+	dir = filepath.Join(conformance.Dir(t), "ofd")
 	data, err := os.ReadFile(filepath.Join(dir, "expected.json"))
 	if os.IsNotExist(err) {
 		t.Skipf("no expected.json in %s", dir)

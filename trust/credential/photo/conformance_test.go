@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 // TestConformanceImages compares every image of the EU DCC test data with its index.
 func TestConformanceImages(t *testing.T) {
-	root := filepath.Join(trusttest.Conformance(t), "dcc", "png")
+	root := filepath.Join(conformance.Dir(t), "dcc", "png")
 	raw, err := os.ReadFile(filepath.Join(root, "index.json"))
 	if err != nil {
 		t.Skipf("no pictures in %s", root)

@@ -23,7 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 // A dccCase is a file of the EU DCC test data: a certificate at each encoding layer, and the expected results.
@@ -55,7 +55,7 @@ func readJSON(t *testing.T, path string, v any) {
 
 // TestConformanceDCC decodes every case and verifies its signature. Only cases that expected-verify.json marks as faulty may deviate.
 func TestConformanceDCC(t *testing.T) {
-	root := filepath.Join(trusttest.Conformance(t), "dcc")
+	root := filepath.Join(conformance.Dir(t), "dcc")
 	files, err := filepath.Glob(filepath.Join(root, "*", "*.json"))
 	if err != nil || len(files) == 0 {
 		t.Skipf("no EU DCC cases in %s", root)

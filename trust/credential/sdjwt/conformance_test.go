@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/jws"
 	"github.com/hutong-project/hutong/trust/strictjson"
-	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
 type example struct {
@@ -36,7 +36,7 @@ type example struct {
 
 // TestConformanceSDJWT parses every example, verifies the issuer's signature and the holder's proof, and compares the disclosed claims.
 func TestConformanceSDJWT(t *testing.T) {
-	root := filepath.Join(trusttest.Conformance(t), "sdjwt")
+	root := filepath.Join(conformance.Dir(t), "sdjwt")
 	if _, err := os.Stat(filepath.Join(root, "expected.json")); err != nil {
 		t.Skipf("no SD-JWT examples: %v", err)
 	}

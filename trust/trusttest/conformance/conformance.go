@@ -1,7 +1,5 @@
-// Package trusttest holds what tests of several packages share: where the conformance data lies.
-//
-// It is imported by tests only.
-package trusttest
+// Package conformance locates the conformance data for tests.
+package conformance
 
 import (
 	"os"
@@ -9,16 +7,16 @@ import (
 	"testing"
 )
 
-// Conformance returns the folder of the conformance data: $HUTONG_CONFORMANCE, else ../shared/conformance beside
-// the module's root. It skips the test, with a line that says so, where there is none.
-func Conformance(t testing.TB) string {
+// Dir returns the directory of the conformance data: $HUTONG_CONFORMANCE, or ../shared/conformance relative to the module root. It
+// skips the test if the directory does not exist.
+func Dir(t testing.TB) string {
 	t.Helper()
 	dir := os.Getenv("HUTONG_CONFORMANCE")
 	if dir == "" {
 		dir = filepath.Join(moduleRoot(t), "..", "shared", "conformance")
 	}
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		t.Skipf("no conformance data at %s; set HUTONG_CONFORMANCE to its folder to run this test", dir)
+		t.Skipf("no conformance data at %s; set HUTONG_CONFORMANCE to its directory to run this test", dir)
 	}
 	return dir
 }
