@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -85,16 +86,10 @@ func readGenuine(t *testing.T) *genuine {
 // there is always one.
 func findForeign(t *testing.T, dir string, seen map[trust.Digest]bool, root *certs.Certificate) []*certs.Certificate {
 	t.Helper()
-	stranger, err := nodetest.NewRoot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	below, err := stranger.Issue("另一根下的认证中心")
-	if err != nil {
-		t.Fatal(err)
-	}
+	stranger := trusttest.NewWorld(trusttest.Config{}).Root
+	below := stranger.Subordinate("另一根下的认证中心")
 	foreign := []*certs.Certificate{below.Certificate}
-	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if ext := filepath.Ext(path); err != nil || d.IsDir() || ext != ".pem" && ext != ".crt" {
 			return err
 		}
@@ -140,7 +135,7 @@ const genuineType = "licence"
 func (g *genuine) anchors(code trust.Province, subject string) []list.Anchor {
 	var anchors []list.Anchor
 	add := func(id string, i int, c *certs.Certificate, subjects ...string) {
-		a := nodetest.Pinned(fmt.Sprintf("%s-%03d", id, i), c.Raw)
+		a := trusttest.BareAnchor(fmt.Sprintf("%s-%03d", id, i), c.Raw)
 		a.CredentialTypes, a.Formats = []string{genuineType}, []string{qrcode.FormatHT1}
 		a.Subjects = append(a.Subjects, subjects...)
 		anchors = append(anchors, a)
@@ -169,10 +164,10 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 	}
 	f := start(t, ctx, plan)
 	for code := range g.provinces {
-		j := f.Jurisdiction(code)
-		l := j.Next()
+		j := f.Provinces[code]
+		l := j.DraftList()
 		l.Anchors = g.anchors(code, subjectOf(t, code))
-		if err := j.Publish(ctx, l); err != nil {
+		if err := f.Publish(ctx, l); err != nil {
 			t.Fatalf("a list with %d foreign certificates is taken, so that the rest counts: %v", len(g.foreign), err)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/probe"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -47,7 +48,7 @@ func TestChecksOfOneRevocation(t *testing.T) {
 	follower := nodes[(slices.Index(nodes, leader)+1)%len(nodes)]
 	for _, test := range []struct {
 		name      string
-		authority *nodetest.Authority
+		authority *trusttest.Authority
 		through   *nodetest.Node
 		want      []work // any of them
 	}{
@@ -70,7 +71,7 @@ func TestChecksOfOneRevocation(t *testing.T) {
 }
 
 // countRevocation revokes a credential and returns the work on its batch and on the first head that pins the batch.
-func countRevocation(t *testing.T, ctx context.Context, p *pair, a *nodetest.Authority, through *nodetest.Node) (w work) {
+func countRevocation(t *testing.T, ctx context.Context, p *pair, a *trusttest.Authority, through *nodetest.Node) (w work) {
 	var mu sync.Mutex
 	steps := map[string][3]int{}
 	stop := probe.Observe(func(step probe.Step, document []byte) {
@@ -99,7 +100,7 @@ func countRevocation(t *testing.T, ctx context.Context, p *pair, a *nodetest.Aut
 }
 
 // revokeEverywhere revokes a new credential and waits until every node rejects it.
-func revokeEverywhere(t *testing.T, ctx context.Context, p *pair, a *nodetest.Authority, through *nodetest.Node) (trust.Province, httpapi.Receipt) {
+func revokeEverywhere(t *testing.T, ctx context.Context, p *pair, a *trusttest.Authority, through *nodetest.Node) (trust.Province, httpapi.Receipt) {
 	claims := a.Claims()
 	var receipt httpapi.Receipt
 	var signed []byte
@@ -107,7 +108,8 @@ func revokeEverywhere(t *testing.T, ctx context.Context, p *pair, a *nodetest.Au
 	if a == p.hospital {
 		events := []httpapi.Event{{Handle: hex.EncodeToString(claims.Handle[:]), Status: "revoked"}}
 		receipt, err = through.Client.PushEvents(ctx, a.Token, httpapi.Events{Authority: a.Code, Events: events})
-	} else if signed, err = a.Batch(nodetest.Change(claims.Handle, statuslog.StatusRevoked)); err == nil {
+	} else {
+		signed = a.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))
 		receipt, err = through.Client.PushBatch(ctx, a.Token, signed)
 	}
 	if err != nil {

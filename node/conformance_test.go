@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -193,7 +194,7 @@ var dccTypes = []string{"recovery", "test", "vaccination"}
 func (s signerSet) anchors(code trust.Province) []list.Anchor {
 	var anchors []list.Anchor
 	for sum, der := range s {
-		a := nodetest.Pinned("signer-"+hex.EncodeToString(sum[:8]), der)
+		a := trusttest.BareAnchor("signer-"+hex.EncodeToString(sum[:8]), der)
 		a.Authority, a.CredentialTypes, a.Formats = string(code), dccTypes, []string{qrcode.FormatHC1}
 		anchors = append(anchors, a)
 	}
@@ -219,10 +220,10 @@ func judgeDCC(t *testing.T, cases []*dccCase, hostNodes int) {
 		{Province: dccJudge},
 	}})
 	for code, set := range sets {
-		j := f.Jurisdiction(code)
-		l := j.Next()
+		j := f.Provinces[code]
+		l := j.DraftList()
 		l.Anchors = set.anchors(code)
-		if err := j.Publish(ctx, l); err != nil {
+		if err := f.Publish(ctx, l); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -39,28 +40,28 @@ const (
 // pair is two provinces that know each other.
 type pair struct {
 	*nodetest.Federation
-	here, there *nodetest.Node      // a node of home, the node of elsewhere
-	police      *nodetest.Authority // of home, signs its own status batches
-	hospital    *nodetest.Authority // of home, the operator signs for it
-	bureau      *nodetest.Authority // of elsewhere
-	lists       *nodetest.Jurisdiction
+	here, there *nodetest.Node       // a node of home, the node of elsewhere
+	police      *trusttest.Authority // of home, signs its own status batches
+	hospital    *trusttest.Authority // of home, the operator signs for it
+	bureau      *trusttest.Authority // of elsewhere
+	lists       *trusttest.Province
 }
 
 // startPair starts both provinces and waits until each holds the other's list.
 func startPair(t *testing.T, ctx context.Context, homeNodes int) *pair {
 	t.Helper()
 	f := start(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: home, Nodes: homeNodes, Types: []string{licence, health}, Authorities: []nodetest.Grant{
-			{ID: "hospital", Types: []string{health}, Operator: true}, {ID: "police", Types: []string{licence}},
+		{Province: home, Nodes: homeNodes, Types: []string{licence, health}, Authorities: []trusttest.Grant{
+			{ID: "hospital", Types: []string{health}, Operated: true}, {ID: "police", Types: []string{licence}},
 		}},
-		{Province: elsewhere, Types: []string{licence, passport}, Authorities: []nodetest.Grant{{ID: "bureau", Types: []string{licence}}}},
+		{Province: elsewhere, Types: []string{licence, passport}, Authorities: []trusttest.Grant{{ID: "bureau", Types: []string{licence}}}},
 	}})
 	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
 	}
-	p := &pair{Federation: f, here: f.Clusters[0].Nodes[0], there: f.Clusters[1].Nodes[0], lists: f.Jurisdiction(home)}
+	p := &pair{Federation: f, here: f.Clusters[0].Nodes[0], there: f.Clusters[1].Nodes[0], lists: f.Provinces[home]}
 	p.hospital, p.police = p.lists.Authorities[0], p.lists.Authorities[1]
-	p.bureau = f.Jurisdiction(elsewhere).Authorities[0]
+	p.bureau = f.Provinces[elsewhere].Authorities[0]
 	for _, n := range []*nodetest.Node{p.here, p.there} {
 		if err := f.WaitLists(ctx, n); err != nil {
 			t.Fatal(err)
@@ -69,12 +70,9 @@ func startPair(t *testing.T, ctx context.Context, homeNodes int) *pair {
 	return p
 }
 
-func issue(t *testing.T, a *nodetest.Authority, c qrcode.Claims) string {
+func issue(t *testing.T, a *trusttest.Authority, c qrcode.Claims) string {
 	t.Helper()
-	text, err := a.Issue(c)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := a.Encode(c)
 	return text
 }
 
@@ -118,12 +116,12 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 	now := trust.TimeOf(time.Now())
 	stranger := *p.police
 	var err error
-	if stranger.CredentialKey, err = sm2sig.Generate(rand.Reader); err != nil {
+	if stranger.Key, err = sm2sig.Generate(rand.Reader); err != nil {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
 		name   string
-		signer *nodetest.Authority
+		signer *trusttest.Authority
 		change func(c *qrcode.Claims)
 		in     verdict.Request
 		result verdict.Result
@@ -140,10 +138,10 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 		{name: "a type that the authority was not granted", change: func(c *qrcode.Claims) { c.Type = health }, result: verdict.Invalid, code: verdict.TypeNotGranted},
 		{name: "a type that nobody of the province may grant", change: func(c *qrcode.Claims) { c.Type = passport }, result: verdict.Invalid, code: verdict.TypeNotGranted},
 		{name: "another authority's code", change: func(c *qrcode.Claims) { c.Authority = p.hospital.Code }, result: verdict.Invalid, code: verdict.AuthorityMismatch},
-		{name: "under another authority's anchor", change: func(c *qrcode.Claims) { c.Anchor = p.hospital.AnchorID }, result: verdict.Invalid, code: verdict.IssuerUnknown},
+		{name: "under another authority's anchor", change: func(c *qrcode.Claims) { c.Anchor = p.hospital.ID }, result: verdict.Invalid, code: verdict.IssuerUnknown},
 		{name: "an issuer of another province", change: func(c *qrcode.Claims) { c.Province = elsewhere }, result: verdict.Invalid, code: verdict.IssuerUnknown},
 		{name: "in the name of another province's issuer", change: func(c *qrcode.Claims) {
-			c.Province, c.Anchor, c.Authority = elsewhere, p.bureau.AnchorID, p.bureau.Code
+			c.Province, c.Anchor, c.Authority = elsewhere, p.bureau.ID, p.bureau.Code
 		}, result: verdict.Invalid, code: verdict.IssuerUnknown},
 		{name: "a province that nobody knows", change: func(c *qrcode.Claims) { c.Province = "440000" }, result: verdict.Indeterminate, code: verdict.ProvinceUnknown},
 		{name: "an anchor that nobody knows", change: func(c *qrcode.Claims) { c.Anchor = "nobody" }, result: verdict.Invalid, code: verdict.IssuerUnknown},
@@ -242,10 +240,7 @@ func TestStatusTravels(t *testing.T) {
 	text := issue(t, p.police, claims)
 	push := func(status statuslog.Status) httpapi.Receipt {
 		t.Helper()
-		signed, err := p.police.Batch(nodetest.Change(claims.Handle, status))
-		if err != nil {
-			t.Fatal(err)
-		}
+		signed := p.police.NextBatch(trusttest.Event(claims.Handle, status))
 		receipt, err := p.here.Client.PushBatch(ctx, p.police.Token, signed)
 		if err != nil {
 			t.Fatal(err)
@@ -313,17 +308,17 @@ func TestIssuerWithdrawn(t *testing.T) {
 	oldText, newText := issue(t, p.police, older), issue(t, p.police, newer)
 	becomes(t, ctx, p.there, newText, verdict.Valid, "")
 
-	l := p.lists.Next()
-	greedy := nodetest.Pinned("greedy", p.police.Certificate.Raw)
+	l := p.lists.DraftList()
+	greedy := trusttest.BareAnchor("greedy", p.police.Certificate.Raw)
 	greedy.CredentialTypes, greedy.Formats = []string{licence, passport}, []string{qrcode.FormatHT1}
 	for i := range l.Anchors {
-		if a := &l.Anchors[i]; a.ID == p.police.AnchorID {
+		if a := &l.Anchors[i]; a.ID == p.police.ID {
 			a.History = append(slices.Clone(a.History), list.Period{Status: a.Status, Since: a.Since})
 			a.Status, a.Since, a.Reason = list.Withdrawn, newer.Issued, "测试"
 		}
 	}
 	l.Anchors = slices.Insert(l.Anchors, 1, greedy) // after ca
-	if err := p.lists.Publish(ctx, l); err != nil {
+	if err := p.Publish(ctx, l); err != nil {
 		t.Fatal(err)
 	}
 	becomes(t, ctx, p.there, newText, verdict.Invalid, verdict.AnchorWithdrawn)
@@ -362,16 +357,16 @@ func TestSubjectsDecide(t *testing.T) {
 	}
 	wants(t, "a CA with empty subjects", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Invalid, verdict.IssuerUnknown)
 
-	l := p.lists.Next()
+	l := p.lists.DraftList()
 	l.Anchors[0].CredentialTypes, l.Anchors[0].Formats = []string{licence}, []string{qrcode.FormatHT1}
 	l.Anchors[0].Subjects = []string{"MA0000002"}
-	if err := p.lists.Publish(ctx, l); err != nil {
+	if err := p.Publish(ctx, l); err != nil {
 		t.Fatal(err)
 	}
 	becomes(t, ctx, p.there, text, verdict.Invalid, verdict.SubjectNotListed)
-	l = p.lists.Next()
+	l = p.lists.DraftList()
 	l.Anchors[0].Subjects = []string{"MA0000002", subject}
-	if err := p.lists.Publish(ctx, l); err != nil {
+	if err := p.Publish(ctx, l); err != nil {
 		t.Fatal(err)
 	}
 	becomes(t, ctx, p.there, text, verdict.Valid, "")

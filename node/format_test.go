@@ -51,10 +51,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 	wait("what the provinces read, at home", reads(p.here, 2, 1))
 	wait("what the provinces read, elsewhere", reads(p.there, 2, 1))
 
-	raise, err := p.Amend(func(l *national.List) { l.Policy.FormatVersion = 2 })
-	if err != nil {
-		t.Fatal(err)
-	}
+	raise := p.NextNational(func(l *national.List) { l.Policy.FormatVersion = 2 })
 	if _, err := p.here.Client.PublishNational(ctx, raise.Raw); err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -23,19 +24,13 @@ func TestWithoutLeader(t *testing.T) {
 	nodes := p.Clusters[0].Nodes
 	claims, operated := p.police.Claims(), p.hospital.Claims()
 	text := issue(t, p.police, claims)
-	signed, err := p.police.Batch(nodetest.Change(claims.Handle, statuslog.StatusRevoked))
-	if err != nil {
-		t.Fatal(err)
-	}
+	signed := p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))
 	events := httpapi.Events{Authority: p.hospital.Code, Events: []httpapi.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}}}
-	raw, err := p.lists.Next().Sign(p.lists.ListKeys...)
+	raw, err := p.lists.DraftList().Sign(p.lists.ListKey())
 	if err != nil {
 		t.Fatal(err)
 	}
-	following, err := p.Amend(func(*national.List) {})
-	if err != nil {
-		t.Fatal(err)
-	}
+	following := p.NextNational(func(*national.List) {})
 	for _, n := range nodes {
 		if err := p.WaitLists(ctx, n); err != nil {
 			t.Fatal(err)

@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // TestLosingACluster: a province loses all three nodes while batches come in, and comes back from an old backup. What
@@ -79,13 +80,13 @@ func TestLosingACluster(t *testing.T) {
 func startLoss(ctx context.Context, t *testing.T, watching context.Context) *loss {
 	t.Helper()
 	f := start(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: home, Nodes: 3, Types: []string{licence}, Authorities: []nodetest.Grant{{ID: "police", Types: []string{licence}}}},
+		{Province: home, Nodes: 3, Types: []string{licence}, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}},
 		{Province: elsewhere}, {Province: "440000"},
 	}})
 	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)
 	}
-	l := &loss{t: t, f: f, police: f.Jurisdiction(home).Authorities[0]}
+	l := &loss{t: t, f: f, police: f.Provinces[home].Authorities[0]}
 	for _, n := range []*nodetest.Node{l.witness(1), l.witness(2)} {
 		if err := f.WaitLists(ctx, n); err != nil {
 			t.Fatal(err)
@@ -99,7 +100,7 @@ func startLoss(ctx context.Context, t *testing.T, watching context.Context) *los
 type loss struct {
 	t      *testing.T
 	f      *nodetest.Federation
-	police *nodetest.Authority
+	police *trusttest.Authority
 
 	survived uint64 // leaves that other provinces hold of the lost cluster
 
@@ -149,10 +150,7 @@ func (l *loss) until(ctx context.Context, what string, done func() bool) {
 
 func (l *loss) batch() []byte {
 	l.t.Helper()
-	signed, err := l.police.Batch(nodetest.Change(l.police.Claims().Handle, statuslog.StatusRevoked))
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	signed := l.police.NextBatch(trusttest.Event(l.police.Claims().Handle, statuslog.StatusRevoked))
 	return signed
 }
 
@@ -167,7 +165,7 @@ func (l *loss) push(ctx context.Context) {
 		l.keep(receipt, signed, err)
 		var problem *client.ProblemError
 		if errors.As(err, &problem) && problem.Expected > 0 {
-			b := l.police.Unsigned(nodetest.Change(l.police.Claims().Handle, statuslog.StatusRevoked))
+			b := l.police.DraftBatch(l.police.Number+1, trusttest.Event(l.police.Claims().Handle, statuslog.StatusRevoked))
 			b.Number = problem.Expected
 			if signed, err = b.Sign(l.police.StatusKey); err != nil {
 				l.t.Fatal(err)

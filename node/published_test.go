@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // TestWaitPublished: a batch counts as published when the other province has it, whichever node is asked.
@@ -15,10 +15,7 @@ func TestWaitPublished(t *testing.T) {
 	defer cancel()
 	p := startPair(t, ctx, 3)
 	batch := func() []byte {
-		signed, err := p.police.Batch(nodetest.Change(p.police.Claims().Handle, statuslog.StatusRevoked))
-		if err != nil {
-			t.Fatal(err)
-		}
+		signed := p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))
 		return signed
 	}
 	for _, n := range p.Clusters[0].Nodes { // one leads, two follow

@@ -23,6 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -85,13 +86,13 @@ func TestBatchesRefused(t *testing.T) {
 	defer cancel()
 	p := startPair(t, ctx, 1)
 	claims := p.police.Claims()
-	event := nodetest.Change(claims.Handle, statuslog.StatusRevoked)
+	event := trusttest.Event(claims.Handle, statuslog.StatusRevoked)
 	text := issue(t, p.police, claims)
 
 	// Signs a batch of the police after a change, and pushes it with a token.
 	push := func(token string, key *sm2sig.PrivateKey, change func(b *statuslog.Batch)) func() error {
 		return func() error {
-			b := p.police.Unsigned(event)
+			b := p.police.DraftBatch(p.police.Number+1, event)
 			if change != nil {
 				change(b)
 			}
@@ -107,7 +108,7 @@ func TestBatchesRefused(t *testing.T) {
 	raw := func(n *nodetest.Node, token, kind string, body []byte) func() error {
 		return func() error { return post(ctx, n, "/v1/status-batches", token, kind, body) }
 	}
-	signed, err := p.police.Unsigned(event).Sign(key)
+	signed, err := p.police.DraftBatch(p.police.Number+1, event).Sign(key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,10 +122,10 @@ func TestBatchesRefused(t *testing.T) {
 		{"with another authority's token", push(p.hospital.Token, key, nil), 403, "forbidden"},
 		{"for another authority", push(police, key, func(b *statuslog.Batch) { b.Authority = p.hospital.Code }), 403, "forbidden"},
 		{"signed by another authority", push(police, p.bureau.StatusKey, nil), 403, "unknown-key"},
-		{"signed by the key of its credentials", push(police, p.police.CredentialKey, nil), 403, "unknown-key"},
+		{"signed by the key of its credentials", push(police, p.police.Key, nil), 403, "unknown-key"},
 		{"signed by no listed key", push(police, stranger, nil), 403, "unknown-key"},
-		{"signed by the operator", push(police, p.lists.OperatorKey, nil), 403, "unknown-key"},
-		{"signed by the operator, and marked so", push(police, p.lists.OperatorKey, func(b *statuslog.Batch) { b.Operator = true }), 403, "unknown-key"},
+		{"signed by the operator", push(police, p.lists.OperatorKey(), nil), 403, "unknown-key"},
+		{"signed by the operator, and marked so", push(police, p.lists.OperatorKey(), func(b *statuslog.Batch) { b.Operator = true }), 403, "unknown-key"},
 		{"of another province", push(police, key, func(b *statuslog.Batch) { b.Province = elsewhere }), 403, "foreign-province"},
 		{"number 2 first", push(police, key, func(b *statuslog.Batch) { b.Number = 2 }), 409, "wrong-number"},
 		{"an hour in the future", push(police, key, func(b *statuslog.Batch) { b.Time = b.Time.Add(time.Hour) }), 422, "from-future"},
@@ -160,7 +161,7 @@ func TestListsRefused(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	p := startPair(t, ctx, 1)
-	if err := p.lists.Publish(ctx, p.lists.Next()); err != nil { // number 2, so that there is a lower one
+	if err := p.Publish(ctx, p.lists.DraftList()); err != nil { // number 2, so that there is a lower one
 		t.Fatal(err)
 	}
 	if err := p.WaitLists(ctx, p.there); err != nil {
@@ -190,10 +191,10 @@ func TestListsRefused(t *testing.T) {
 }
 
 func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
-	key := p.lists.ListKeys[0]
+	key := p.lists.ListKey()
 	publish := func(n *nodetest.Node, key *sm2sig.PrivateKey, change func(l *list.List)) func() error {
 		return func() error {
-			l := p.lists.Next()
+			l := p.lists.DraftList()
 			if change != nil {
 				change(l)
 			}
@@ -205,7 +206,7 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 			return err
 		}
 	}
-	payload, err := p.lists.Next().Payload()
+	payload, err := p.lists.DraftList().Payload()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,8 +223,8 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 		{"another session", publish(p.here, key, func(l *list.List) { l.Session = 2 }), 409, "wrong-session"},
 		{"without an anchor that it had", publish(p.here, key, func(l *list.List) { l.Anchors = l.Anchors[1:] }), 409, "wrong-succession"},
 		{"signed by a stranger", publish(p.here, newKey(t), nil), 403, "threshold-missed"},
-		{"signed by another province", publish(p.here, p.Jurisdiction(elsewhere).ListKeys[0], nil), 403, "threshold-missed"},
-		{"signed by a head key", publish(p.here, p.lists.HeadKey, nil), 403, "threshold-missed"},
+		{"signed by another province", publish(p.here, p.Provinces[elsewhere].ListKey(), nil), 403, "threshold-missed"},
+		{"signed by a head key", publish(p.here, p.lists.HeadKey(), nil), 403, "threshold-missed"},
 		{"of another province", publish(p.there, key, nil), 403, "foreign-province"},
 		{"of an unknown province", publish(p.here, key, func(l *list.List) { l.Province = "440000" }), 403, "unknown-province"},
 		{"with an unknown field", sealed(strings.Replace(string(payload), first, first+`,"extra":1`, 1)), 400, "malformed"},
@@ -237,8 +238,8 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 }
 
 func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
-	keys := p.Coordinator.Keys
-	in := p.Coordinator.Current
+	keys := p.NationalKeys
+	in := p.National()
 	publish := func(keys []*sm2sig.PrivateKey, change func(l *national.List)) func() error {
 		return func() error {
 			l := in.List

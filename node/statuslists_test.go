@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -41,12 +42,12 @@ func TestStatusListReachesTheOtherProvince(t *testing.T) {
 	address := server.URL + "/lists/1"
 	allowServer(t, p.here, server)
 
-	next := p.lists.Next()
-	i := slices.IndexFunc(next.Anchors, func(a list.Anchor) bool { return a.ID == p.police.AnchorID })
+	next := p.lists.DraftList()
+	i := slices.IndexFunc(next.Anchors, func(a list.Anchor) bool { return a.ID == p.police.ID })
 	a := &next.Anchors[i]
 	a.Formats, a.StatusCoverage = append(slices.Clone(a.Formats), sdjwt.Format), list.Coverage{Kind: list.CoverageNone}
 	a.StatusLists = []list.StatusList{{URI: address}}
-	if err := p.lists.Publish(ctx, next); err != nil {
+	if err := p.Publish(ctx, next); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.WaitLists(ctx, p.there); err != nil {
@@ -73,7 +74,7 @@ func TestStatusListReachesTheOtherProvince(t *testing.T) {
 
 	l := &tokenstatus.List{Address: address, Issued: trust.TimeOf(time.Now()), TTL: time.Hour, Bits: 2, Packed: make([]byte, 4)}
 	l.Set(4, tokenstatus.Invalid)
-	raw, err := l.CWT(tokenstatus.SM2Signer(p.police.CredentialKey))
+	raw, err := l.CWT(tokenstatus.SM2Signer(p.police.Key))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +117,7 @@ func allowServer(t *testing.T, n *nodetest.Node, server *httptest.Server) {
 }
 
 // placed returns a credential of a that says that its status stands at a place of a list.
-func placed(t *testing.T, a *nodetest.Authority, address string, place int) string {
+func placed(t *testing.T, a *trusttest.Authority, address string, place int) string {
 	t.Helper()
 	status, err := strictjson.ReadValue(fmt.Appendf(nil, `{"status_list":{"idx":%d,"uri":%q}}`, place, address))
 	if err != nil {
@@ -126,7 +127,7 @@ func placed(t *testing.T, a *nodetest.Authority, address string, place int) stri
 	token, err := sdjwt.Issue(rand.Reader, sdjwt.Contents{
 		Province: c.Province, Anchor: c.Anchor, Type: c.Type, Authority: c.Authority, Handle: c.Handle, Issued: c.Issued, Expires: c.Expires,
 		Open: []strictjson.Member{{Name: "status", Value: status}},
-	}, a.CredentialKey)
+	}, a.Key)
 	if err != nil {
 		t.Fatal(err)
 	}

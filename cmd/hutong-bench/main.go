@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -43,37 +44,35 @@ func root() *cobra.Command {
 	return c
 }
 
-// tell says on standard error what is measured now.
-func tell(stage string) { fmt.Fprintln(os.Stderr, "measuring:", stage) }
-
-// A report is what was measured.
+// A report is the result of a measurement.
 type report interface{ Print(w io.Writer) }
 
-// emit prints a report in the form that the flags of c ask for.
-func emit(c *cobra.Command, r report) error {
-	if c.Flag("json").Value.String() == "false" && c.Flag("output").Value.String() == "table" {
-		r.Print(os.Stdout)
-		return nil
-	}
-	text, err := strictjson.Marshal(r)
-	if err != nil {
+// measuring makes c call measure and print the report in the form that the flags select.
+func measuring(c *cobra.Command, measure func(context.Context) (report, error)) *cobra.Command {
+	c.Args = cobra.NoArgs
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		r, err := measure(c.Context())
+		if err != nil {
+			return err
+		}
+		flag := func(name string) string { return c.Flag(name).Value.String() }
+		if p, ok := r.(interface{ Plot(io.Writer) error }); ok && flag("plot") != "" {
+			var svg bytes.Buffer
+			if err := errors.Join(p.Plot(&svg), os.WriteFile(flag("plot"), svg.Bytes(), 0o666)); err != nil {
+				return fmt.Errorf("writing the plot: %w", err)
+			}
+		}
+		if flag("json") == "false" && flag("output") == "table" {
+			r.Print(os.Stdout)
+			return nil
+		}
+		text, err := strictjson.Marshal(r)
+		if err == nil {
+			_, err = fmt.Printf("%s\n", text)
+		}
 		return err
 	}
-	_, err = fmt.Printf("%s\n", text)
-	return err
+	return c
 }
 
-// writePlot writes the diagrams of a report to a file; "" is none.
-func writePlot(path string, r interface{ Plot(w io.Writer) error }) error {
-	if path == "" {
-		return nil
-	}
-	f, err := os.Create(path)
-	if err != nil {
-		return fmt.Errorf("writing the plot: %w", err)
-	}
-	if err := errors.Join(r.Plot(f), f.Close()); err != nil {
-		return fmt.Errorf("writing the plot: %w", err)
-	}
-	return nil
-}
+func progress(stage string) { fmt.Fprintln(os.Stderr, "measuring:", stage) }

@@ -55,14 +55,15 @@ func New() *World {
 			p.Entry.Host, p.Entry.Anchoring, p.Entry.Types = Own, national.Pinned, types
 		}
 		for i, g := range []trusttest.Grant{{ID: "police", Code: Police, Types: types}, {ID: "labour", Code: Labour, Types: types, Operated: true}} {
-			key := p.AddAuthority(g).Key
+			authority := p.AddAuthority(g)
 			// Tests rely on these dates and serial numbers.
 			t := certs.Template{CommonName: g.ID, OrganizationCode: g.Code, NotBefore: Start - 50*day, NotAfter: Start + 1000*day, Serial: []byte(g.ID)}
 			if code == Hosted {
 				t.Country = "AT"
 			}
+			authority.Certificate = p.CA.Certify(t, authority.Key.Public())
 			a := &p.NewAnchors[i]
-			a.Name, a.Certificate = g.ID, p.CA.Certify(t, key.Public()).Raw
+			a.Name, a.Certificate = g.ID, authority.Certificate.Raw
 			a.Since, a.StatusCoverage.Since = Start-40*day, Start-40*day
 		}
 	}

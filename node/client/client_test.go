@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -41,10 +42,7 @@ func TestClient(t *testing.T) {
 	p, c, tokens := serve(t, ctx)
 	own, operated := p.Issuers[0], p.Issuers[1]
 
-	good, handle, err := own.Issue()
-	if err != nil {
-		t.Fatal(err)
-	}
+	good, handle := own.Issue()
 	v, err := c.Verify(ctx, verdict.Request{Credential: good})
 	if err != nil || v.Result != verdict.Valid {
 		t.Fatalf("Verify = %+v, %v, want valid", v, err)
@@ -53,19 +51,16 @@ func TestClient(t *testing.T) {
 		t.Errorf("Verify(no credential) = %+v, %v, want the verdict not-read", v, err)
 	}
 
-	signed, err := own.Batch(1, []statuslog.Event{sample.Event(handle, statuslog.StatusRevoked)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	signed := own.Batch(1, trusttest.Event(handle, statuslog.StatusRevoked))
 	receipt, err := c.PushBatch(ctx, tokens[0], signed)
-	if err != nil || receipt.Number != 1 || receipt.Authority != own.Authority {
+	if err != nil || receipt.Number != 1 || receipt.Authority != own.Code {
 		t.Errorf("PushBatch = %+v, %v, want the receipt of batch 1", receipt, err)
 	}
 	if v, err = c.Verify(ctx, verdict.Request{Credential: good}); err != nil || !v.Has(verdict.CredentialRevoked) {
 		t.Errorf("Verify(revoked) = %+v, %v, want the reason", v, err)
 	}
-	events := httpapi.Events{Authority: operated.Authority, Events: []httpapi.Event{{Handle: fmt.Sprintf("%x", handle), Status: "suspended"}}}
-	if receipt, err = c.PushEvents(ctx, tokens[1], events); err != nil || receipt.Authority != operated.Authority {
+	events := httpapi.Events{Authority: operated.Code, Events: []httpapi.Event{{Handle: fmt.Sprintf("%x", handle), Status: "suspended"}}}
+	if receipt, err = c.PushEvents(ctx, tokens[1], events); err != nil || receipt.Authority != operated.Code {
 		t.Errorf("PushEvents = %+v, %v, want a receipt", receipt, err)
 	}
 	once, err := c.PushEventsOnce(ctx, tokens[1], "a key", events)
@@ -85,10 +80,7 @@ func TestClient(t *testing.T) {
 		t.Errorf("Status = %+v, %v, want what both authorities said", status, err)
 	}
 
-	raw, err := p.NextNational()
-	if err != nil {
-		t.Fatal(err)
-	}
+	raw := p.NextNational()
 	adopted, err := c.PublishNational(ctx, raw)
 	if err != nil || adopted.Number != 2 {
 		t.Errorf("PublishNational = %+v, %v, want number 2", adopted, err)
@@ -103,9 +95,7 @@ func TestClient(t *testing.T) {
 	reading := p.Registry.Reading()
 	list := reading.View.Provinces[sample.Code].List
 	_ = reading.Close()
-	if raw, err = p.TrustList(list.Number+1, list.Digest, nil); err != nil {
-		t.Fatal(err)
-	}
+	raw = p.TrustList(list.Number+1, list.Digest, nil)
 	if adopted, err = c.PublishList(ctx, raw); err != nil || adopted.Number != 2 {
 		t.Errorf("PublishList = %+v, %v, want number 2", adopted, err)
 	}
@@ -160,7 +150,7 @@ func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client,
 	var issued [2]string
 	path := filepath.Join(dir, "access.yaml")
 	for i, is := range p.Issuers {
-		if issued[i], err = access.AddToken(path, is.Anchor, is.Authority); err != nil {
+		if issued[i], err = access.AddToken(path, is.ID, is.Code); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // TestBadBatches checks that one error rejects the whole batch, with a code and the error's location.
@@ -24,18 +25,18 @@ func TestBadBatches(t *testing.T) {
 	_, two := issue(t, w.own)
 	number := wantProblem(t, f.send(request{
 		method: http.MethodPost, path: batches, kind: BatchType, token: w.ownToken,
-		body: string(must[[]byte](t)(w.own.Batch(1<<40, revoked(one)))),
+		body: string(w.own.Batch(1<<40, revoked(one)...)),
 	}).Result(), http.StatusConflict, "wrong-number").Expected
 	now := trust.TimeOf(time.Now())
 	signed := func(change func(*statuslog.Batch)) request {
-		b := statuslog.Batch{Province: sample.Code, Authority: w.own.Authority, Number: number, Time: now, Events: revoked(one, two)}
+		b := statuslog.Batch{Province: sample.Code, Authority: w.own.Code, Number: number, Time: now, Events: revoked(one, two)}
 		change(&b)
-		return request{method: http.MethodPost, path: batches, kind: BatchType, token: w.ownToken, body: string(must[[]byte](t)(w.own.Sign(&b)))}
+		return request{method: http.MethodPost, path: batches, kind: BatchType, token: w.ownToken, body: string(must[[]byte](t)(b.Sign(w.own.StatusKey)))}
 	}
 	events := func(change func(e []Event)) request {
 		all := []Event{{Handle: fmt.Sprintf("%x", one), Status: "revoked"}, {Handle: fmt.Sprintf("%x", two), Status: "revoked"}}
 		change(all)
-		body := must[[]byte](t)(strictjson.Marshal(Events{Authority: w.operated.Authority, Events: all}))
+		body := must[[]byte](t)(strictjson.Marshal(Events{Authority: w.operated.Code, Events: all}))
 		return request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: string(body)}
 	}
 	handle := fmt.Sprintf("%x", one)
@@ -61,7 +62,7 @@ func TestBadBatches(t *testing.T) {
 		{"signed: the second event corrects what is to come", signed(func(b *statuslog.Batch) { b.Events[1].Corrects = &statuslog.EventRef{Position: 1 << 40} }), 400, "malformed", ""},
 		{"signed in the future", signed(func(b *statuslog.Batch) { b.Time = now.Add(time.Hour) }), 422, "from-future", ""},
 		{"another province's", signed(func(b *statuslog.Batch) { b.Province = "330000" }), 403, "foreign-province", "330000"},
-		{"another authority's", signed(func(b *statuslog.Batch) { b.Authority = w.operated.Authority }), 403, "forbidden", ""},
+		{"another authority's", signed(func(b *statuslog.Batch) { b.Authority = w.operated.Code }), 403, "forbidden", ""},
 		{"one number too far", signed(func(b *statuslog.Batch) { b.Number++ }), 409, "wrong-number", ""},
 		{"one number too low", signed(func(b *statuslog.Batch) { b.Number = max(number, 2) - 1 }), 409, "wrong-number", ""},
 		{"as if the operator had signed", signed(func(b *statuslog.Batch) { b.Operator = true }), 403, "unknown-key", "only the cluster"},
@@ -89,25 +90,25 @@ func TestBadBatches(t *testing.T) {
 func TestRedundantEvents(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
-	for _, is := range []*sample.Issuer{w.own, w.operated} {
+	for _, is := range []*trusttest.Authority{w.own, w.operated} {
 		_, handle := issue(t, is)
 		now := trust.TimeOf(time.Now())
 		say := func(status statuslog.Status, effective trust.Time) {
 			t.Helper()
-			e := sample.Event(handle, status)
+			e := trusttest.Event(handle, status)
 			e.Effective = effective
 			in := request{method: http.MethodPost, path: batches}
 			if is.Operated {
 				in.kind, in.token = asJSON, w.operatedToken
-				in.body = string(must[[]byte](t)(strictjson.Marshal(Events{Authority: is.Authority, Events: []Event{
+				in.body = string(must[[]byte](t)(strictjson.Marshal(Events{Authority: is.Code, Events: []Event{
 					{Subject: &e.Subject, Status: status.String(), Effective: effective},
 				}})))
 			} else {
 				probe := request{method: http.MethodPost, path: batches, kind: BatchType, token: w.ownToken}
-				probe.body = string(must[[]byte](t)(is.Batch(1<<40, []statuslog.Event{e})))
+				probe.body = string(is.Batch(1<<40, e))
 				number := wantProblem(t, f.send(probe).Result(), http.StatusConflict, "wrong-number").Expected
 				in.kind, in.token = BatchType, w.ownToken
-				in.body = string(must[[]byte](t)(is.Batch(number, []statuslog.Event{e})))
+				in.body = string(is.Batch(number, e))
 			}
 			var r Receipt
 			read(t, f.send(in), &r)
@@ -145,18 +146,18 @@ func TestOverload(t *testing.T) {
 	w := open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	operator := must[string](t)(access.AddOperatorToken(path, "operator"))
-	authority := must[string](t)(access.AddToken(path, "own", w.own.Authority))
-	operated := must[string](t)(access.AddToken(path, "operated", w.operated.Authority))
+	authority := must[string](t)(access.AddToken(path, "own", w.own.Code))
+	operated := must[string](t)(access.AddToken(path, "operated", w.operated.Code))
 	f := w.frontWith(t, func(cfg *Config) {
 		cfg.Tokens = must[*access.Tokens](t)(access.OpenTokens(path))
 		busy := fmt.Errorf("%w: 4096 writes are waiting", consensus.ErrBusy)
 		cfg.StatusLog, cfg.Lists, cfg.Members = writes{busy}, writes{busy}, &cluster{err: busy}
 	})
 	_, handle := issue(t, w.own)
-	signed := string(must[[]byte](t)(w.own.Batch(1, revoked(handle))))
-	events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.operated.Authority, handle)
-	national := string(must[[]byte](t)(w.NextNational()))
-	list := string(must[[]byte](t)(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)))
+	signed := string(w.own.Batch(1, revoked(handle)...))
+	events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.operated.Code, handle)
+	national := string(w.NextNational())
+	list := string(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil))
 	for _, c := range []struct {
 		in    request
 		bound *bodyQuota

@@ -72,10 +72,10 @@ func TestBadInput(t *testing.T) {
 	f := w.front(t)
 	good, handle := issue(t, w.own)
 	quoted := fmt.Sprintf("%q", good)
-	foreign := must[[]byte](t)(w.operated.Batch(1, revoked(handle))) // signed with an unlisted key
+	foreign := w.operated.Batch(1, revoked(handle)...) // signed with an unlisted key
 	event := `{"handle":"` + strings.Repeat("ab", 16) + `","status":"revoked"}`
 	events := func(event string) string {
-		return fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.operated.Authority, event)
+		return fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.operated.Code, event)
 	}
 	many := strings.TrimSuffix(strings.Repeat(event+",", statuslog.MaxEvents+1), ",")
 	flipped := func(raw []byte) string {
@@ -88,9 +88,9 @@ func TestBadInput(t *testing.T) {
 		}
 		return string(raw)
 	}
-	nextNational := must[[]byte](t)(w.NextNational())
-	nextList := must[[]byte](t)(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil))
-	otherList := must[[]byte](t)(w.TrustList(currentList(w).List.Number, currentList(w).Previous, func(l *list.List) { l.NextUpdate++ }))
+	nextNational := w.NextNational()
+	nextList := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
+	otherList := w.TrustList(currentList(w).List.Number, currentList(w).Previous, func(l *list.List) { l.NextUpdate++ })
 
 	post := func(path, kind, body string) request {
 		return request{method: http.MethodPost, path: path, kind: kind, body: body}
@@ -158,7 +158,7 @@ func TestBadInput(t *testing.T) {
 		{"a province that is none", pushed(w.operatedToken, asJSON, events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"transferred","successor":{"province":"`+secret+`","subject":"`+strings.Repeat("ab", 32)+`"}}`)), 400, "malformed"},
 		{"an unknown member of an event", pushed(w.operatedToken, asJSON, events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"revoked","name":"`+secret+`"}`)), 400, "malformed"},
 		{"an event far in the future", pushed(w.operatedToken, asJSON, events(`{"handle":"`+strings.Repeat("ab", 16)+`","status":"revoked","effective":"2999-01-01T00:00:00Z"}`)), 422, "from-future"},
-		{"events of one that signs itself", pushed(w.ownToken, asJSON, fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.own.Authority, event)), 403, "unknown-key"},
+		{"events of one that signs itself", pushed(w.ownToken, asJSON, fmt.Sprintf(`{"authority":%q,"events":[%s]}`, w.own.Code, event)), 403, "unknown-key"},
 
 		{"a handle in the query that is short", handlePath("310000", "ab"), 400, "malformed"},
 		{"an identifier in the query", handlePath("310000", secret), 400, "malformed"},

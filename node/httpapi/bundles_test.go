@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // TestStatusListsInBundles checks that an export has the newest stored status list and that an import verifies it like a fetched one.
@@ -38,9 +39,9 @@ func TestStatusListsInBundles(t *testing.T) {
 	f := (&world{Province: p, tokens: tokens}).frontWith(t, func(c *Config) { c.Bundles, c.PublicLists = p.Registry, nil })
 
 	now := trust.TimeOf(time.Now())
-	line := func(issued trust.Time, signer *sample.Issuer) string {
+	line := func(issued trust.Time, signer *trusttest.Authority) string {
 		l := &tokenstatus.List{Address: address, Issued: issued, TTL: time.Hour, Bits: 1, Packed: []byte{0}}
-		token, err := l.CWT(tokenstatus.SM2Signer(signer.Signer()))
+		token, err := l.CWT(tokenstatus.SM2Signer(signer.Key))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -40,7 +40,7 @@ func TestCompactionRoutes(t *testing.T) {
 	w := open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	operator := must[string](t)(access.AddOperatorToken(path, "operator"))
-	authority := must[string](t)(access.AddToken(path, "own", w.own.Authority))
+	authority := must[string](t)(access.AddToken(path, "own", w.own.Code))
 	tokens := must[*access.Tokens](t)(access.OpenTokens(path))
 	f := w.frontWith(t, func(c *Config) { c.Compactor, c.Tokens = w.Registry, tokens })
 	unsigned := `{"payloadType":"application/vnd.hutong.compaction+json","payload":"e30=","signatures":[]}`

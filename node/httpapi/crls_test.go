@@ -23,7 +23,7 @@ func crl(number int64, made trust.Time, entries ...certs.RevokedEntry) certs.CRL
 
 func (w *world) crlRequest(t *testing.T, path, token string, template certs.CRLTemplate) request {
 	t.Helper()
-	return request{method: http.MethodPost, path: path, kind: CRLType, token: token, body: string(must[[]byte](t)(w.CRL(template)))}
+	return request{method: http.MethodPost, path: path, kind: CRLType, token: token, body: string(w.CA.CRL(template))}
 }
 
 // serialOf returns a serial number that no test certificate has.

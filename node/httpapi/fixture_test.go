@@ -22,13 +22,14 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // A world is one province with a server in front of its registry. Tests share it and run one after another.
 type world struct {
 	*sample.Province
 	dir           string
-	own, operated *sample.Issuer // signs its own status batches; has the operator sign
+	own, operated *trusttest.Authority // signs its own status batches; has the operator sign
 	ownToken      string
 	operatedToken string
 	tokens        *access.Tokens
@@ -75,10 +76,10 @@ func newWorld() (*world, error) {
 		*ownlists.Lists
 	}{p.Registry, ownlists.New(ownlists.Config{Own: sample.Code, Source: p.Registry, Signer: &signer, Clock: time.Now})}
 	path := filepath.Join(dir, "access.yaml")
-	if w.ownToken, err = access.AddToken(path, "own", w.own.Authority); err != nil {
+	if w.ownToken, err = access.AddToken(path, "own", w.own.Code); err != nil {
 		return nil, err
 	}
-	if w.operatedToken, err = access.AddToken(path, "operated", w.operated.Authority); err != nil {
+	if w.operatedToken, err = access.AddToken(path, "operated", w.operated.Code); err != nil {
 		return nil, err
 	}
 	w.tokens, err = access.OpenTokens(path)
@@ -222,19 +223,16 @@ func must[T any](t testing.TB) func(v T, err error) T {
 }
 
 // issue returns a fresh credential and its handle.
-func issue(t testing.TB, is *sample.Issuer) (string, sample.Handle) {
+func issue(t testing.TB, is *trusttest.Authority) (string, trusttest.Handle) {
 	t.Helper()
-	text, handle, err := is.Issue()
-	if err != nil {
-		t.Fatal(err)
-	}
+	text, handle := is.Issue()
 	return text, handle
 }
 
-func revoked(handles ...sample.Handle) []statuslog.Event {
+func revoked(handles ...trusttest.Handle) []statuslog.Event {
 	var events []statuslog.Event
 	for _, h := range handles {
-		events = append(events, sample.Event(h, statuslog.StatusRevoked))
+		events = append(events, trusttest.Event(h, statuslog.StatusRevoked))
 	}
 	return events
 }

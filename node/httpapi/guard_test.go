@@ -121,7 +121,7 @@ func (w writes) AppendOnce(context.Context, string, string, []statuslog.Event) (
 func TestErrors(t *testing.T) {
 	w := open(t)
 	handle := strings.Repeat("ab", 16)
-	body := fmt.Sprintf(`{"authority":%q,"events":[{"handle":%q,"status":"revoked"}]}`, w.operated.Authority, handle)
+	body := fmt.Sprintf(`{"authority":%q,"events":[{"handle":%q,"status":"revoked"}]}`, w.operated.Code, handle)
 	for _, c := range []struct {
 		err      error
 		status   int

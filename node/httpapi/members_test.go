@@ -71,7 +71,7 @@ func forced(force bool) string {
 func TestMembers(t *testing.T) {
 	w := open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	authority := must[string](t)(access.AddToken(path, "own", w.own.Authority))
+	authority := must[string](t)(access.AddToken(path, "own", w.own.Code))
 	operator := must[string](t)(access.AddOperatorToken(path, "operator"))
 	c := &cluster{}
 	f := w.frontWith(t, func(cfg *Config) {

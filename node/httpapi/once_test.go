@@ -18,7 +18,7 @@ func TestIdempotencyKey(t *testing.T) {
 		return request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: body, header: http.Header{IdempotencyKey: keys}}
 	}
 	body := func(events ...Event) string {
-		return string(must[[]byte](t)(strictjson.Marshal(Events{Authority: w.operated.Authority, Events: events})))
+		return string(must[[]byte](t)(strictjson.Marshal(Events{Authority: w.operated.Code, Events: events})))
 	}
 	_, one := issue(t, w.operated)
 	_, two := issue(t, w.operated)

@@ -21,7 +21,7 @@ func TestPublicLists(t *testing.T) {
 	ask := func(token, body string) request {
 		return request{method: http.MethodPost, path: "/v1/status-places", kind: asJSON, token: token, body: body}
 	}
-	both := fmt.Sprintf(`{"authority":%q,"credentials":[{"handle":"%x"},{"subject":%q}]}`, w.operated.Authority, one, subject)
+	both := fmt.Sprintf(`{"authority":%q,"credentials":[{"handle":"%x"},{"subject":%q}]}`, w.operated.Code, one, subject)
 	var places, again Places
 	read(t, f.send(ask(w.operatedToken, both)), &places)
 	read(t, f.send(ask(w.operatedToken, both)), &again)
@@ -35,10 +35,10 @@ func TestPublicLists(t *testing.T) {
 	}{
 		"no token":             {"", both, 401, "unauthorized"},
 		"another's token":      {w.ownToken, both, 403, "forbidden"},
-		"nothing":              {w.operatedToken, fmt.Sprintf(`{"authority":%q,"credentials":[]}`, w.operated.Authority), 400, "malformed"},
-		"neither":              {w.operatedToken, fmt.Sprintf(`{"authority":%q,"credentials":[{}]}`, w.operated.Authority), 400, "malformed"},
-		"an identifier":        {w.operatedToken, fmt.Sprintf(`{"authority":%q,"credentials":[{"identifier":%q}]}`, w.operated.Authority, secret), 400, "malformed"},
-		"a handle that is cut": {w.operatedToken, fmt.Sprintf(`{"authority":%q,"credentials":[{"handle":"00"}]}`, w.operated.Authority), 400, "malformed"},
+		"nothing":              {w.operatedToken, fmt.Sprintf(`{"authority":%q,"credentials":[]}`, w.operated.Code), 400, "malformed"},
+		"neither":              {w.operatedToken, fmt.Sprintf(`{"authority":%q,"credentials":[{}]}`, w.operated.Code), 400, "malformed"},
+		"an identifier":        {w.operatedToken, fmt.Sprintf(`{"authority":%q,"credentials":[{"identifier":%q}]}`, w.operated.Code, secret), 400, "malformed"},
+		"a handle that is cut": {w.operatedToken, fmt.Sprintf(`{"authority":%q,"credentials":[{"handle":"00"}]}`, w.operated.Code), 400, "malformed"},
 	} {
 		answer := f.send(ask(c.token, c.body))
 		if strings.Contains(answer.Body.String(), secret) {
@@ -47,7 +47,7 @@ func TestPublicLists(t *testing.T) {
 		wantProblem(t, answer.Result(), c.status, c.code)
 	}
 
-	must[any](t)(w.State(t.Context(), w.operated, statuslog.StatusRevoked, one))
+	must[any](t)(w.SetStatus(t.Context(), w.operated, statuslog.StatusRevoked, one))
 	path := strings.TrimPrefix(places.Places[0].Address, strings.TrimSuffix(sample.PublicLists, "/v1/status-lists"))
 	for accept, kind := range map[string]string{"": tokenstatus.TypeJWT, tokenstatus.TypeJWT: tokenstatus.TypeJWT, tokenstatus.TypeCWT: tokenstatus.TypeCWT} {
 		got := f.send(request{path: path, header: http.Header{"Accept": {accept}}})

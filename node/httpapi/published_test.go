@@ -27,11 +27,11 @@ func TestWaitPublished(t *testing.T) {
 	})
 	_, handle := issue(t, w.own)
 	var number *consensus.NumberError // tests share the authority
-	_, err := w.Registry.AppendBatch(t.Context(), must[[]byte](t)(w.own.Batch(1<<40, revoked(handle))))
+	_, err := w.Registry.AppendBatch(t.Context(), w.own.Batch(1<<40, revoked(handle)...))
 	if !errors.As(err, &number) {
 		t.Fatalf("AppendBatch(far ahead) = %v, want the number expected", err)
 	}
-	signed := must[[]byte](t)(w.own.Batch(number.Expected, revoked(handle)))
+	signed := w.own.Batch(number.Expected, revoked(handle)...)
 	push := request{method: http.MethodPost, path: "/v1/status-batches?wait=published", kind: BatchType, token: w.ownToken, body: string(signed)}
 	var first Receipt
 	read(t, confirmed.send(push), &first)

@@ -87,10 +87,10 @@ func TestFloodOfBodies(t *testing.T) {
 		var v verdict.Verdict
 		read(t, f.send(request{method: http.MethodPost, path: verify, kind: formats.OFDType, body: strings.Repeat("x", MaxFile)}), &v)
 		var adopted Adopted
-		next := must[[]byte](t)(w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil))
+		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
 		read(t, f.send(request{method: http.MethodPost, path: "/v1/trust-lists", kind: asJSON, body: string(next)}), &adopted)
 		_, handle := issue(t, w.operated)
-		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.operated.Authority, handle)
+		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.operated.Code, handle)
 		var receipt Receipt
 		read(t, f.send(request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: events}), &receipt)
 		huge := request{method: http.MethodPost, path: crls, kind: CRLType, token: w.ownToken, body: string(make([]byte, certs.MaxCRLSize))}

@@ -72,15 +72,15 @@ func TestBatches(t *testing.T) {
 	f := w.front(t)
 	good, handle := issue(t, w.own)
 	push := func(number uint64) request {
-		raw := must[[]byte](t)(w.own.Batch(number, revoked(handle)))
+		raw := w.own.Batch(number, revoked(handle)...)
 		return request{method: http.MethodPost, path: batches, kind: BatchType, token: w.ownToken, body: string(raw)}
 	}
 	n := wantProblem(t, f.send(push(1<<40)).Result(), http.StatusConflict, "wrong-number").Expected
 	first := push(n)
 	var receipt, again Receipt
 	read(t, f.send(first), &receipt)
-	if receipt.Province != sample.Code || receipt.Authority != w.own.Authority || receipt.Number != n || receipt.Index == 0 || receipt.Recorded.IsZero() {
-		t.Errorf("receipt %+v, want one of batch %d of %s", receipt, n, w.own.Authority)
+	if receipt.Province != sample.Code || receipt.Authority != w.own.Code || receipt.Number != n || receipt.Index == 0 || receipt.Recorded.IsZero() {
+		t.Errorf("receipt %+v, want one of batch %d of %s", receipt, n, w.own.Code)
 	}
 	before := w.held()
 	read(t, f.send(first), &again)
@@ -105,8 +105,8 @@ func TestBatches(t *testing.T) {
 		t.Errorf("a revoked credential is %s %v, want invalid", v.Result, v.Reasons)
 	}
 	// A batch under another authority's name, signed with the sender's own listed key.
-	forged := statuslog.Batch{Province: sample.Code, Authority: w.operated.Authority, Number: n, Time: trust.TimeOf(time.Now()), Events: revoked(handle)}
-	raw := must[[]byte](t)(w.own.Sign(&forged))
+	forged := statuslog.Batch{Province: sample.Code, Authority: w.operated.Code, Number: n, Time: trust.TimeOf(time.Now()), Events: revoked(handle)}
+	raw := must[[]byte](t)(forged.Sign(w.own.StatusKey))
 	in := request{method: http.MethodPost, path: batches, kind: BatchType, token: w.operatedToken, body: string(raw)}
 	wantProblem(t, f.send(in).Result(), http.StatusForbidden, "unknown-key")
 }
@@ -119,7 +119,7 @@ func TestEvents(t *testing.T) {
 	hexHandle := fmt.Sprintf("%x", handle)
 	push := func(event Event) Receipt {
 		t.Helper()
-		body := must[[]byte](t)(strictjson.Marshal(Events{Authority: w.operated.Authority, Events: []Event{event}}))
+		body := must[[]byte](t)(strictjson.Marshal(Events{Authority: w.operated.Code, Events: []Event{event}}))
 		var receipt Receipt
 		read(t, f.send(request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: string(body)}), &receipt)
 		return receipt
@@ -145,7 +145,7 @@ func TestEvents(t *testing.T) {
 		t.Fatalf("status = %+v, want one entry", s)
 	}
 	got := s.Statuses[0]
-	if got.Authority != w.operated.Authority || got.Status != statuslog.StatusRevoked || got.StatusZH != "吊销" || !got.Operator || got.Position.Position != third.Position {
+	if got.Authority != w.operated.Code || got.Status != statuslog.StatusRevoked || got.StatusZH != "吊销" || !got.Operator || got.Position.Position != third.Position {
 		t.Errorf("status = %+v, want 吊销 by the operator at position %d", got, third.Position)
 	}
 }
@@ -169,7 +169,7 @@ func TestLists(t *testing.T) {
 		t.Errorf("If-None-Match = %d with %d bytes, want 304 without", notModified.Code, notModified.Body.Len())
 	}
 
-	next := must[[]byte](t)(w.NextNational())
+	next := w.NextNational()
 	var adopted Adopted
 	read(t, f.send(request{method: http.MethodPost, path: "/v1/national-list", kind: asJSON, body: string(next)}), &adopted)
 	if adopted.Number != number+1 || adopted.Index == 0 || adopted.Digest.String() != w.held().national {
@@ -182,7 +182,7 @@ func TestLists(t *testing.T) {
 		t.Errorf("the first national list = %d, want the old one", got.Code)
 	}
 
-	raw := must[[]byte](t)(w.TrustList(list+1, currentList(w).Digest, nil))
+	raw := w.TrustList(list+1, currentList(w).Digest, nil)
 	read(t, f.send(request{method: http.MethodPost, path: "/v1/trust-lists", kind: asJSON, body: string(raw)}), &adopted)
 	if adopted.Number != list+1 || adopted.Index == 0 || adopted.Digest.String() != w.held().list {
 		t.Errorf("adopted %+v, want the next number and the digest in force", adopted)
@@ -205,7 +205,7 @@ func TestLists(t *testing.T) {
 
 func TestShow(t *testing.T) {
 	w := open(t)
-	if err := w.Settled(t.Context()); err != nil {
+	if err := w.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	f := w.frontWith(t, func(c *Config) {

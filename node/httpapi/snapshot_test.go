@@ -16,7 +16,7 @@ import (
 func TestSnapshot(t *testing.T) {
 	w := open(t)
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	authority := must[string](t)(access.AddToken(path, "own", w.own.Authority))
+	authority := must[string](t)(access.AddToken(path, "own", w.own.Code))
 	operator := must[string](t)(access.AddOperatorToken(path, "operator"))
 	f := w.frontWith(t, func(c *Config) {
 		c.Tokens = must[*access.Tokens](t)(access.OpenTokens(path))

@@ -52,8 +52,8 @@ func newKeyed(t *testing.T) *keyed {
 	})
 	tokens := filepath.Join(t.TempDir(), "access.yaml")
 	w := &world{Province: p, own: p.Issuers[0], operated: p.Issuers[1]}
-	w.ownToken = must[string](t)(access.AddToken(tokens, "own", w.own.Authority))
-	w.operatedToken = must[string](t)(access.AddToken(tokens, "operated", w.operated.Authority))
+	w.ownToken = must[string](t)(access.AddToken(tokens, "own", w.own.Code))
+	w.operatedToken = must[string](t)(access.AddToken(tokens, "operated", w.operated.Code))
 	w.tokens = must[*access.Tokens](t)(access.OpenTokens(tokens))
 	key := func(b byte) *statuslog.SubjectKey {
 		return must[*statuslog.SubjectKey](t)(statuslog.ReadSubjectKey(bytes.Repeat([]byte{b}, statuslog.SubjectKeySize)))
@@ -67,16 +67,16 @@ func (k *keyed) name(keys ...*statuslog.SubjectKey) {
 	reading := k.Registry.Reading()
 	last := reading.View.Provinces[sample.Code].List
 	reading.Close()
-	raw := must[[]byte](k.t)(k.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+	raw := k.TrustList(last.Number+1, last.Digest, func(l *list.List) {
 		l.SubjectKeyDigest = keys[0].Digest()
 		for _, earlier := range keys[1:] {
 			l.EarlierSubjectKeys = append(l.EarlierSubjectKeys, earlier.Digest())
 		}
-	}))
+	})
 	if err := k.Registry.PublishList(k.t.Context(), raw); err != nil {
 		k.t.Fatal(err)
 	}
-	if err := k.Settled(k.t.Context()); err != nil {
+	if err := k.WaitHead(k.t.Context()); err != nil {
 		k.t.Fatal(err)
 	}
 }
@@ -91,7 +91,7 @@ func (k *keyed) asked(identifier, token string) request {
 }
 
 func (k *keyed) said(identifier, status string) request {
-	body := must[[]byte](k.t)(strictjson.Marshal(Events{Authority: k.operated.Authority, Events: []Event{{Identifier: identifier, Status: status}}}))
+	body := must[[]byte](k.t)(strictjson.Marshal(Events{Authority: k.operated.Code, Events: []Event{{Identifier: identifier, Status: status}}}))
 	return request{method: http.MethodPost, path: batches, kind: asJSON, token: k.operatedToken, body: string(body)}
 }
 
@@ -105,7 +105,7 @@ func TestEventsByIdentifier(t *testing.T) {
 
 	var receipt Receipt
 	read(t, f.send(k.said(strings.ToLower(licence), "suspended")), &receipt)
-	if err := k.Settled(t.Context()); err != nil {
+	if err := k.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	var status CredentialStatus
@@ -121,7 +121,7 @@ func TestEventsByIdentifier(t *testing.T) {
 	k.name(k.two, k.one)
 	read(t, f.send(k.said(licence, "valid")), &receipt) // must use the subject of the suspension
 	read(t, f.send(k.said(otherLicence, "revoked")), &receipt)
-	if err := k.Settled(t.Context()); err != nil {
+	if err := k.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	reading := k.Registry.Reading()

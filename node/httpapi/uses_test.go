@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -59,7 +60,7 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 	}
 	subject := statuslog.HandleSubject(handle[:])
 	want := []string{
-		fmt.Sprintf("valid %q %s", "", subject), fmt.Sprintf("valid %q %s", w.operated.Authority, subject), fmt.Sprintf("valid %q %s", "", subject),
+		fmt.Sprintf("valid %q %s", "", subject), fmt.Sprintf("valid %q %s", w.operated.Code, subject), fmt.Sprintf("valid %q %s", "", subject),
 	}
 	if !slices.Equal(notes.judged, want) {
 		t.Errorf("noted %q, want %q", notes.judged, want)
@@ -74,12 +75,12 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 func TestUsesAccess(t *testing.T) {
 	w, notes := open(t), &fakeRecords{}
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	own := must[string](t)(access.AddToken(path, "own", w.own.Authority))
+	own := must[string](t)(access.AddToken(path, "own", w.own.Code))
 	operator := must[string](t)(access.AddOperatorToken(path, "operator"))
 	platform := must[string](t)(access.AddHoldersToken(path, "platform"))
 	tokens := must[*access.Tokens](t)(access.OpenTokens(path))
 	f := w.frontWith(t, func(cfg *Config) { cfg.Records, cfg.Tokens = notes, tokens })
-	handle := sample.Handle{1, 2, 3}
+	handle := trusttest.Handle{1, 2, 3}
 	byHandle := `{"handle":"` + hex.EncodeToString(handle[:]) + `"}`
 	bySubject := `{"subject":"` + statuslog.HandleSubject(handle[:]).String() + `"}`
 	ask := func(token, body string) *http.Response {
@@ -91,8 +92,8 @@ func TestUsesAccess(t *testing.T) {
 		status           int
 		code             string
 	}{
-		{"the issuer", own, byHandle, w.own.Authority, 200, ""},
-		{"the issuer, by subject", own, bySubject, w.own.Authority, 200, ""},
+		{"the issuer", own, byHandle, w.own.Code, 200, ""},
+		{"the issuer, by subject", own, bySubject, w.own.Code, 200, ""},
 		{"the platform", platform, byHandle, "", 200, ""},
 		{"the platform, by subject", platform, bySubject, "", 400, "malformed"},
 		{"an operator", operator, byHandle, "", 403, "forbidden"},

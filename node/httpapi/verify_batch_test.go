@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -55,10 +56,10 @@ func TestVerifyBatch(t *testing.T) {
 	f := w.front(t)
 	good, _ := issue(t, w.own)
 	bad, handle := issue(t, w.operated)
-	if _, err := w.State(t.Context(), w.operated, statuslog.StatusRevoked, handle); err != nil {
+	if _, err := w.SetStatus(t.Context(), w.operated, statuslog.StatusRevoked, handle); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.Settled(t.Context()); err != nil {
+	if err := w.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	long := strings.Repeat("x", ndjson.MaxLine+1)
@@ -153,10 +154,10 @@ func TestProvokedCollisions(t *testing.T) {
 	defer p.Close()
 	generator := must[*sm2sig.PublicKey](t)(sm2sig.FromPoint(must[[]byte](t)(hex.DecodeString(
 		"0432c4ae2c1f1981195f9904466a39c9948fe30bbff2660be1715a4589334c74c7bc3736a2f4f6779c59bdcee36b692153d0a9877cc62a474002df32e52139f0a0"))))
-	certificate := must[*certs.Certificate](t)(p.CertifyKey(certs.Template{CommonName: "generator"}, generator))
+	certificate := p.CA.Certify(certs.Template{CommonName: "generator"}, generator)
 	is := p.Issuers[0]
 	if err := p.Publish(ctx, func(l *list.List) {
-		a := p.Anchor("z-generator", is.Authority, certificate.Raw)
+		a := trusttest.Anchor("z-generator", is.Code, certificate)
 		a.CredentialTypes = []string{sample.CredentialType}
 		l.Anchors = append(l.Anchors, a)
 	}); err != nil {
@@ -173,12 +174,11 @@ func TestProvokedCollisions(t *testing.T) {
 	f := w.front(t)
 	order, _ := new(big.Int).SetString("fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54123", 16)
 	forge := func(r, s *big.Int) string {
-		text, _, err := is.IssueAs("z-generator")
-		if err != nil {
-			t.Fatal(err)
-		}
+		claims := is.Claims()
+		claims.Anchor = "z-generator"
+		text := is.Encode(claims)
 		cose := must[[]byte](t)(qrcodetest.Unpack(text))
-		own, its := is.Key().ID(), generator.ID()
+		own, its := is.Key.Public().ID(), generator.ID()
 		cose = bytes.Replace(cose, own[:8], its[:8], 1)
 		r.Mod(r, order).FillBytes(cose[len(cose)-64 : len(cose)-32])
 		s.Mod(s, order).FillBytes(cose[len(cose)-32:])

@@ -23,7 +23,7 @@ func TestVerifySDJWT(t *testing.T) {
 	stranger := must[*sm2sig.PrivateKey](t)(sm2sig.Generate(rand.Reader))
 	portrait := strictjson.Value{Kind: strictjson.String, Text: strings.Repeat("A", 30<<10)}
 	token := string(must[[]byte](t)(sdjwt.Issue(rand.Reader, sdjwt.Contents{
-		Province: sample.Code, Anchor: w.own.Anchor, Type: "11100000000013127D001", Authority: w.own.Authority, Handle: [16]byte{1},
+		Province: sample.Code, Anchor: w.own.ID, Type: "11100000000013127D001", Authority: w.own.Code, Handle: [16]byte{1},
 		Issued: trust.TimeOf(time.Now()), Holder: sdjwt.HolderSM2(stranger.Public()),
 		Hidden: []strictjson.Member{{Name: "portrait", Value: portrait}, {Name: "back", Value: portrait}},
 	}, stranger)))

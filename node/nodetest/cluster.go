@@ -1,289 +1,144 @@
 package nodetest
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
-	"sync"
+	"slices"
 	"time"
 
-	"github.com/goccy/go-yaml"
-
 	"github.com/hutong-project/hutong/consensus/freeports"
-	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/clustertls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Passphrase encrypts every key file of a federation.
+// Passphrase encrypts all key files.
 const Passphrase = "nodetest"
 
-// Files in a cluster's folder.
-const (
-	passphraseFile = "passphrase"
-	tokensFile     = "access.yaml"
-	operatorFile   = "operator.pem"
-)
-
-// A Cluster is the nodes of one province.
-type Cluster struct {
-	Province trust.Province
-	Dir      string // of the cluster; each node has a folder below it
-	Nodes    []*Node
-
-	own    *Jurisdiction
-	plan   ClusterPlan
-	heads  []string // file names of the head keys
-	logger *slog.Logger
+// addCluster admits a province with its partners and writes the files of its nodes, except for the configurations.
+func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
+	c := &localnet.Cluster{Province: cp.Province, Dir: filepath.Join(plan.Dir, string(cp.Province))}
+	f.Clusters = append(f.Clusters, c)
+	p := f.Admit(cp.Province)
+	if cp.Types != nil {
+		p.Entry.Types = cp.Types
+	}
+	if plan.Roots == nil {
+		p.CA = f.Root.Subordinate("测试省级认证中心 " + string(p.Code))
+		p.NewAnchors = append(p.NewAnchors, trusttest.BareAnchor("ca", p.CA.Certificate.Raw))
+	}
+	for _, g := range cp.Authorities {
+		p.AddAuthority(g)
+	}
+	served := []*trusttest.Province{p}
+	for _, partner := range cp.Hosts {
+		hosted := f.Admit(partner.Code)
+		e := &hosted.Entry
+		e.Host, e.Anchoring, e.Types, e.Algorithms = p.Code, national.Pinned, partner.Types, partner.Algorithms
+		served = append(served, hosted)
+	}
+	shared, err := writeSecrets(c.Dir, served)
+	if err != nil {
+		return err
+	}
+	ips := cp.IPs
+	if ips == nil {
+		ips = slices.Repeat([]string{"127.0.0.1"}, max(cp.Nodes, 1))
+	}
+	if p.Entry.Peers, err = addNodes(c, shared, ips); err != nil {
+		return err
+	}
+	for _, n := range c.Nodes {
+		n.Binary, n.Logger = plan.Binary, cmp.Or(plan.Logger, slog.New(slog.DiscardHandler))
+		if cp.Configure != nil {
+			cp.Configure(&n.Config)
+		}
+	}
+	if cp.TLS {
+		return writeCertificates(c)
+	}
+	return nil
 }
 
-// A Node is one node of a cluster. Start and Stop may alternate; the address of its interface stays.
-type Node struct {
-	Name       string // in the cluster
-	ConfigFile string // what it is started from; it may be edited between Stop and Start
-	Client     *client.Client
-	Reads      int // the newest format version by whose rules it judges, as with another program; 0: as this one
-
-	address config.Member
-	p2p     string
-	api     string
-	logger  *slog.Logger
-
-	mu     sync.Mutex // guards the fields below
-	cancel context.CancelFunc
-	ended  chan error
+// writeSecrets writes a cluster's passphrase, tokens and online keys, and returns the configuration that its nodes share. served lists
+// the cluster's province first, then the hosted ones.
+func writeSecrets(dir string, served []*trusttest.Province) (config.Config, error) {
+	own := served[0]
+	cfg := config.Config{
+		Province: string(own.Code), DataDir: "data",
+		Cluster: config.Cluster{Bootstrap: true, Heartbeat: config.Duration(DefaultHeartbeat)},
+		// Many nodes share one disk, so a slow sync must not terminate the process.
+		Disk:       config.Disk{ReserveMiB: new(1), Limit: config.Duration(2 * time.Minute)},
+		Federation: config.Federation{Identity: "peer.pem", Exchange: config.Duration(DefaultExchange)},
+		API:        config.API{Allow: []string{"127.0.0.0/8"}, Tokens: filepath.Join(dir, "access.yaml")},
+		Keys:       config.Keys{Operator: filepath.Join(dir, "operator.pem"), PassphraseFile: filepath.Join(dir, "passphrase")},
+		Log:        config.Log{Level: "info"},
+	}
+	err := errors.Join(os.MkdirAll(dir, 0o700), keyfile.Write(cfg.Keys.PassphraseFile, []byte(Passphrase+"\n")), access.Create(cfg.API.Tokens))
+	if err != nil {
+		return cfg, err
+	}
+	for _, a := range own.Authorities {
+		if a.Token, err = access.AddToken(cfg.API.Tokens, a.ID, a.Code); err != nil {
+			return cfg, err
+		}
+	}
+	keys := map[string]*sm2sig.PrivateKey{cfg.Keys.Operator: own.OperatorKey()}
+	for _, p := range served {
+		file := filepath.Join(dir, "head-"+string(p.Code)+".pem")
+		cfg.Keys.Head, keys[file] = append(cfg.Keys.Head, file), p.HeadKey()
+	}
+	// Key derivation is slow, so use all cores.
+	return cfg, localnet.Parallel(slices.Collect(maps.Keys(keys)), func(file string) error { return keyfile.SaveSM2(file, keys[file], []byte(Passphrase)) })
 }
 
-func (f *Federation) newCluster(plan ClusterPlan) (*Cluster, error) {
-	plan.Nodes = max(plan.Nodes, 1)
-	if plan.Heartbeat == 0 {
-		plan.Heartbeat = DefaultHeartbeat
-	}
-	if plan.Exchange == 0 {
-		plan.Exchange = DefaultExchange
-	}
-	c := &Cluster{Province: plan.Province, Dir: filepath.Join(f.plan.Dir, string(plan.Province)), plan: plan, logger: f.plan.Logger}
-	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
-		return nil, err
-	}
-	err := errors.Join(
-		keyfile.Write(c.file(passphraseFile), []byte(Passphrase+"\n")),
-		access.Create(c.file(tokensFile)),
-	)
+// addNodes adds a node on free ports of each IP address, and returns the peers for the national list.
+func addNodes(c *localnet.Cluster, cfg config.Config, ips []string) (peers []national.Peer, err error) {
+	ports, err := freeports.Take(3 * len(ips))
 	if err != nil {
 		return nil, err
 	}
-	if c.own, err = f.newJurisdiction(plan.Province, c); err != nil {
-		return nil, err
-	}
-	if err := c.fillOwn(f.Root); err != nil {
-		return nil, err
-	}
-	hosted := []*Jurisdiction{c.own}
-	for _, p := range plan.Hosts {
-		j, err := f.newJurisdiction(p.Code, c)
+	cfg.Cluster.Members = make([]config.Member, len(ips)) // shared by all nodes
+	for i, ip := range ips {
+		raft, p2p, api := ports[3*i], ports[3*i+1], ports[3*i+2]
+		cfg.Node = fmt.Sprintf("node-%d", i+1)
+		cfg.Cluster.Members[i] = config.Member{ID: cfg.Node, Address: fmt.Sprint(ip, ":", raft)}
+		cfg.Federation.Listen, cfg.API.Listen = fmt.Sprint(ip, ":", p2p), fmt.Sprint("127.0.0.1:", api)
+		dir := filepath.Join(c.Dir, cfg.Node)
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			return nil, err
+		}
+		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.Identity), []byte(Passphrase))
 		if err != nil {
 			return nil, err
 		}
-		j.entry.Host, j.entry.Anchoring, j.entry.Types, j.entry.Algorithms = plan.Province, national.Pinned, p.Types, p.Algorithms
-		hosted = append(hosted, j)
+		peers = append(peers, national.Peer{ID: id.String(), Addrs: []string{fmt.Sprintf("/ip4/%s/tcp/%d", ip, p2p)}})
+		c.Nodes = append(c.Nodes, &Node{Name: cfg.Province + "/" + cfg.Node, ConfigFile: filepath.Join(dir, "node.yaml"), Config: cfg})
 	}
-	if err := c.makeNodes(); err != nil {
-		return nil, err
-	}
-	return c, c.saveKeys(hosted)
+	return peers, nil
 }
 
-func (c *Cluster) file(name string) string { return filepath.Join(c.Dir, name) }
-
-// fillOwn gives the province what a partner does not have: an operator key, and a CA with authorities below it.
-func (c *Cluster) fillOwn(root *CA) (err error) {
-	if c.plan.Types != nil {
-		c.own.entry.Types = c.plan.Types
-	}
-	if c.own.OperatorKey, err = sm2sig.Generate(nil); err != nil {
-		return err
-	}
-	if root != nil {
-		if c.own.CA, err = root.Issue("测试省级认证中心 " + string(c.Province)); err != nil {
-			return err
-		}
-	}
-	for _, g := range c.plan.Authorities {
-		if _, err := c.own.newAuthority(g, c.file(tokensFile)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// saveKeys stores the head keys and the operator key: what the cluster holds online. Deriving the encryption keys is
-// what takes the time, so it is done on all cores.
-func (c *Cluster) saveKeys(hosted []*Jurisdiction) error {
-	files := map[string]*sm2sig.PrivateKey{operatorFile: c.own.OperatorKey}
-	names := []string{operatorFile}
-	for _, j := range hosted {
-		name := "head-" + string(j.Code) + ".pem"
-		c.heads = append(c.heads, name)
-		files[name], names = j.HeadKey, append(names, name)
-	}
-	return parallel(names, func(name string) error { return keyfile.SaveSM2(c.file(name), files[name], []byte(Passphrase)) })
-}
-
-func (c *Cluster) makeNodes() error {
-	ports, err := freeports.Take(3 * c.plan.Nodes)
-	if err != nil {
-		return err
-	}
-	for i := range c.plan.Nodes {
-		name := fmt.Sprintf("node-%d", i+1)
-		dir := c.file(name)
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			return err
-		}
-		id, err := keyfile.NewIdentity(filepath.Join(dir, "peer.pem"), []byte(Passphrase))
-		if err != nil {
-			return err
-		}
-		n := &Node{Name: string(c.Province) + "/" + name, ConfigFile: filepath.Join(dir, "node.yaml"), logger: c.logger.With("node", string(c.Province)+"/"+name)}
-		n.address = config.Member{ID: name, Address: fmt.Sprintf("127.0.0.1:%d", ports[3*i])}
-		n.p2p = fmt.Sprintf("127.0.0.1:%d", ports[3*i+1])
-		n.api = fmt.Sprintf("127.0.0.1:%d", ports[3*i+2])
-		if n.Client, err = client.New("http://" + n.api); err != nil {
-			return err
-		}
-		c.own.entry.Peers = append(c.own.entry.Peers, national.Peer{ID: id.String(), Addrs: []string{fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", ports[3*i+1])}})
-		c.Nodes = append(c.Nodes, n)
-	}
-	return nil
-}
-
-// configure writes the nodes' configurations, which pin the first national list.
-func (c *Cluster) configure(pin trust.Digest) error {
-	for _, n := range c.Nodes {
-		text, err := yaml.Marshal(c.Config(n, pin))
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(n.ConfigFile, text, 0o600); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Config returns the configuration of n as it stands in its file, with paths relative to that.
-func (c *Cluster) Config(n *Node, pin trust.Digest) config.Config {
-	cfg := config.Config{
-		Province: string(c.Province), NationalPin: pin.String(), Node: n.address.ID, DataDir: "data",
-		Cluster: config.Cluster{Bootstrap: true, Heartbeat: config.Duration(c.plan.Heartbeat)},
-		// Many nodes on one disk, with others: one that is slow to sync is no reason to end the process of all.
-		Disk:       config.Disk{ReserveMiB: new(1), Limit: config.Duration(2 * time.Minute), CacheMiB: c.plan.CacheMiB, AuditShare: c.plan.AuditShare},
-		Federation: config.Federation{Identity: "peer.pem", Listen: n.p2p, Exchange: config.Duration(c.plan.Exchange)},
-		API:        config.API{Listen: n.api, Allow: []string{"127.0.0.0/8"}, Tokens: "../" + tokensFile},
-		Keys:       config.Keys{Operator: "../" + operatorFile, PassphraseFile: "../" + passphraseFile},
-		Log:        config.Log{Level: "info"},
-	}
-	for _, m := range c.Nodes {
-		cfg.Cluster.Members = append(cfg.Cluster.Members, m.address)
-	}
-	for _, name := range c.heads {
-		cfg.Keys.Head = append(cfg.Keys.Head, "../"+name)
-	}
-	return cfg
-}
-
-// API returns host and port of the node's HTTP interface.
-func (n *Node) API() string { return n.api }
-
-// Start opens the node from its configuration file and serves until Stop. It returns once the node listens.
-func (n *Node) Start() error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cancel != nil {
-		return fmt.Errorf("starting %s: it runs", n.Name)
-	}
-	cfg, err := config.Load(n.ConfigFile)
-	if err != nil {
-		return fmt.Errorf("starting %s: %w", n.Name, err)
-	}
-	cfg.Reads = n.Reads
-	opened, err := node.Open(cfg, n.logger)
-	if err != nil {
-		return fmt.Errorf("starting %s: %w", n.Name, err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- opened.Run(ctx) }()
-	n.cancel, n.ended = cancel, ended
-	return nil
-}
-
-// stopWithin is far longer than a node needs to end: past it, it hangs.
-const stopWithin = 30 * time.Second
-
-// Stop ends the node in order and waits for it. It returns what the node ended with; of a node that does not run, nil.
-// A node that does not end is left alone, with an error.
-func (n *Node) Stop() error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cancel == nil {
-		return nil
-	}
-	n.cancel()
-	ended := n.ended
-	n.cancel, n.ended = nil, nil
-	n.Client.Close()
-	timer := time.NewTimer(stopWithin)
-	defer timer.Stop()
-	select {
-	case err := <-ended:
-		if err != nil {
-			return fmt.Errorf("stopping %s: %w", n.Name, err)
-		}
-		return nil
-	case <-timer.C:
-		return fmt.Errorf("stopping %s: it has not ended after %v", n.Name, stopWithin)
-	}
-}
-
-// Running reports whether the node was started and not stopped.
-func (n *Node) Running() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.cancel != nil
-}
-
-// WaitLeader waits until a running node says that it leads, and returns it.
-func (c *Cluster) WaitLeader(ctx context.Context) (leader *Node, err error) {
-	err = Until(ctx, "the cluster of "+string(c.Province)+" has a leader", func() (bool, error) {
-		for _, n := range c.Nodes {
-			if !n.Running() {
-				continue
-			}
-			ask, cancel := context.WithTimeout(ctx, 2*time.Second)
-			state, err := n.Client.Node(ask)
-			cancel()
-			if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-				continue // a busy machine; the node listens
-			}
-			if err != nil {
-				return false, err
-			}
-			if state.Leading {
-				leader = n
-				return true, nil
-			}
-		}
-		return false, nil
+// writeCertificates gives the cluster an ID, a CA and a certificate for each node.
+func writeCertificates(c *localnet.Cluster) error {
+	now := time.Now()
+	ca := trusttest.Must(clustertls.NewAuthority(c.Province, now))
+	return localnet.Parallel(c.Nodes, func(n *Node) error {
+		key := trusttest.Must(clustertls.NewKey())
+		certificate := trusttest.Must(ca.Issue(c.Province, n.Config.Node, &key.PublicKey, now, now.AddDate(0, 0, clustertls.DefaultDays)))
+		prefix := filepath.Join(filepath.Dir(n.ConfigFile), "cluster")
+		files := &config.TLS{Certificate: prefix + ".pem", Key: prefix + "-key.pem", CA: prefix + "-ca.pem"}
+		n.Config.Cluster.TLS, n.Config.Cluster.ID = files, sm3.Sum(ca.PEM()).String()
+		return errors.Join(keyfile.Write(files.Certificate, certificate), keyfile.Write(files.CA, ca.PEM()), keyfile.SaveECDSA(files.Key, key, []byte(Passphrase)))
 	})
-	return leader, err
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -14,7 +15,7 @@ func TestTwoProvinces(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{
-		{Province: "310000", Authorities: []nodetest.Grant{{ID: "police", Types: []string{"licence"}}}},
+		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}},
 		{Province: "330000"},
 	}})
 	if err != nil {
@@ -32,11 +33,8 @@ func TestTwoProvinces(t *testing.T) {
 	if err := f.WaitLists(ctx, there); err != nil {
 		t.Fatal(err)
 	}
-	police := f.Jurisdiction("310000").Authorities[0]
-	text, err := police.Issue(police.Claims())
-	if err != nil {
-		t.Fatal(err)
-	}
+	police := f.Provinces["310000"].Authorities[0]
+	text := police.Encode(police.Claims())
 	v, err := there.Client.Verify(ctx, verdict.Request{Credential: text})
 	if err != nil {
 		t.Fatal(err)

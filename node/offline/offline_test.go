@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -29,20 +30,20 @@ type world struct {
 	pin, second              trust.Digest
 	good, revoked, suspended string
 	placed                   [2]string // their status stands in a status list: valid, revoked
-	issuer, stranger         *sample.Issuer
+	issuer, stranger         *trusttest.Authority
 	listed                   trust.Time // when the status list was issued
 }
 
 const statusList = "https://status.example/1"
 
 // statusListOf returns the line of a status list in which place 1 is revoked.
-func statusListOf(issued trust.Time, change func(*tokenstatus.List), signer *sample.Issuer) (bundle.Line, error) {
+func statusListOf(issued trust.Time, change func(*tokenstatus.List), signer *trusttest.Authority) (bundle.Line, error) {
 	l := &tokenstatus.List{Address: statusList, Issued: issued, TTL: time.Hour, Bits: 2, Packed: make([]byte, 4)}
 	l.Set(1, tokenstatus.Invalid)
 	if change != nil {
 		change(l)
 	}
-	raw, err := l.JWT(tokenstatus.SM2Signer(signer.Signer()))
+	raw, err := l.JWT(tokenstatus.SM2Signer(signer.Key))
 	return bundle.Line{StatusList: &bundle.StatusList{Province: sample.Code, Token: raw}}, err
 }
 
@@ -71,11 +72,9 @@ func newWorld(dir string) (*world, error) {
 	}
 	defer p.Close()
 	w := new(world)
-	var handles [3]sample.Handle
+	var handles [3]trusttest.Handle
 	for i, text := range []*string{&w.good, &w.revoked, &w.suspended} {
-		if *text, handles[i], err = p.Issuers[0].Issue(); err != nil {
-			return nil, err
-		}
+		*text, handles[i] = p.Issuers[0].Issue()
 	}
 	w.issuer, w.stranger = p.Issuers[0], p.Issuers[1]
 	for i := range w.placed {
@@ -84,9 +83,9 @@ func newWorld(dir string) (*world, error) {
 			return nil, err
 		}
 		token, err := sdjwt.Issue(rand.Reader, sdjwt.Contents{
-			Province: sample.Code, Anchor: w.issuer.Anchor, Type: sample.CredentialType, Authority: w.issuer.Authority, Handle: sample.Handle{byte(i + 1)}, Issued: now() - 60, Expires: now() + 1e7,
+			Province: sample.Code, Anchor: w.issuer.ID, Type: sample.CredentialType, Authority: w.issuer.Code, Handle: trusttest.Handle{byte(i + 1)}, Issued: now() - 60, Expires: now() + 1e7,
 			Open: []strictjson.Member{{Name: "status", Value: status}},
-		}, w.issuer.Signer())
+		}, w.issuer.Key)
 		if err != nil {
 			return nil, err
 		}
@@ -99,20 +98,17 @@ func newWorld(dir string) (*world, error) {
 	if err != nil {
 		return nil, err
 	}
-	next, err := p.NextNational()
-	if err == nil {
-		err = p.Registry.AdoptNational(ctx, [][]byte{next})
-	}
+	err = p.Registry.AdoptNational(ctx, [][]byte{p.NextNational()})
 	for _, s := range []struct {
 		status statuslog.Status
-		handle sample.Handle
+		handle trusttest.Handle
 	}{{statuslog.StatusRevoked, handles[1]}, {statuslog.StatusSuspended, handles[2]}} {
 		if err == nil {
-			_, err = p.State(ctx, p.Issuers[0], s.status, s.handle)
+			_, err = p.SetStatus(ctx, p.Issuers[0], s.status, s.handle)
 		}
 	}
 	if err == nil {
-		err = p.Settled(ctx)
+		err = p.WaitHead(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -305,7 +301,7 @@ func TestStatusLists(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		change   func(*tokenstatus.List)
-		signer   *sample.Issuer
+		signer   *trusttest.Authority
 		province trust.Province
 		alone    bool // without the good one
 		absent   bool

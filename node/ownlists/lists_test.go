@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // A world is a province with lists whose clock a test moves.
@@ -64,18 +65,18 @@ func newWorld(t *testing.T) *world {
 }
 
 // place gives a credential of an issuer its place.
-func (w *world) place(is *sample.Issuer, h sample.Handle) consensus.Place {
+func (w *world) place(is *trusttest.Authority, h trusttest.Handle) consensus.Place {
 	w.t.Helper()
-	places, err := w.Registry.GivePlaces(w.t.Context(), is.Authority, []trust.Subject{statuslog.HandleSubject(h[:])})
+	places, err := w.Registry.GivePlaces(w.t.Context(), is.Code, []trust.Subject{statuslog.HandleSubject(h[:])})
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	return places[0]
 }
 
-func (w *world) state(is *sample.Issuer, s statuslog.Status, h sample.Handle) {
+func (w *world) state(is *trusttest.Authority, s statuslog.Status, h trusttest.Handle) {
 	w.t.Helper()
-	if _, err := w.State(w.t.Context(), is, s, h); err != nil {
+	if _, err := w.SetStatus(w.t.Context(), is, s, h); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -137,7 +138,7 @@ func (w *world) want(what string, at map[consensus.Place]tokenstatus.Status) {
 func TestLists(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.Issuers[0], w.Issuers[1]
-	handles := [4]sample.Handle{{1}, {2}, {3}, {4}}
+	handles := [4]trusttest.Handle{{1}, {2}, {3}, {4}}
 	one, two, of := w.place(a, handles[0]), w.place(b, handles[1]), map[consensus.Place]tokenstatus.Status{}
 	of[one], of[two] = 0, 0
 	w.want("nothing was said", of)
@@ -155,10 +156,10 @@ func TestLists(t *testing.T) {
 	of[w.place(a, handles[2])] = tokenstatus.Invalid
 	w.want("revoked before it had a place", of)
 
-	soon := sample.Event(handles[3], statuslog.StatusRevoked)
+	soon := trusttest.Event(handles[3], statuslog.StatusRevoked)
 	soon.Effective += 50
 	late := w.place(b, handles[3])
-	if _, err := w.Registry.AppendEvents(t.Context(), b.Authority, []statuslog.Event{soon}); err != nil {
+	if _, err := w.Registry.AppendEvents(t.Context(), b.Code, []statuslog.Event{soon}); err != nil {
 		t.Fatal(err)
 	}
 	of[late] = tokenstatus.Valid
@@ -179,7 +180,7 @@ func TestLists(t *testing.T) {
 // TestQuestionsCostNothing: the log is looked at once in five seconds, however many ask, and an unchanged list is not signed again.
 func TestQuestionsCostNothing(t *testing.T) {
 	w := newWorld(t)
-	number := w.place(w.Issuers[0], sample.Handle{1}).List
+	number := w.place(w.Issuers[0], trusttest.Handle{1}).List
 	w.read(number)
 	before := w.reads.Load()
 	var issued *Issued

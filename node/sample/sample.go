@@ -1,10 +1,7 @@
-// Package sample makes a small province that lives inside one process: a national list, a trust list of some issuers
-// under a provincial CA, and a real registry of one node that holds them, with real signatures, Raft log and files.
-// Benchmarks and tests use it where a whole cluster would only be in the way.
+// Package sample runs one province of a trusttest.World on a single-node registry, for tests and benchmarks that need no cluster.
 //
-// It promises that nothing in it is taken on another path than in production: lists, batches and heads go through
-// package consensus as everybody's do. It has no federation, so nothing is known of other provinces, and its keys are
-// made anew each time and live in memory only.
+// Lists, batches and heads pass through package consensus as in production, with a real Raft log and real files. There is no federation
+// and no HTTP server.
 package sample
 
 import (
@@ -12,141 +9,128 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
 	"sync"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/knownkeys"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Config says what to make. Dir and Issuers are needed.
+// Config describes the province. Dir and Issuers are required.
 type Config struct {
-	Dir        string           // the registry's data folder; created where missing
+	Dir        string           // data directory; created if missing
 	Issuers    int              // 1 to 1,000
-	Neighbours []trust.Province // stand in the national list; nothing is held of them
-	Policy     national.Policy  // zero: national.DefaultPolicy
-	Logger     *slog.Logger     // nil: nothing is logged
+	Neighbours []trust.Province // appear in the national list, but publish nothing
+	Policy     national.Policy  // zero means national.DefaultPolicy
 }
 
-// Code is the sample's province: 上海.
-const Code trust.Province = "310000"
+// Properties of the sample province.
+const (
+	Code           trust.Province = "310000"                                 // 上海
+	CredentialType                = "11310000000000000X001"                  // the only type that its issuers are granted
+	PublicLists                   = "https://status.example/v1/status-lists" // base URL of its Token Status Lists
+)
 
-// CredentialType is the one type that the issuers may grant.
-const CredentialType = "11310000000000000X001"
-
-// PublicLists is the address under which the province publishes Token Status Lists.
-const PublicLists = "https://status.example/v1/status-lists"
-
-// heartbeat is Raft's. One node elects itself; nobody is waited for longer than twice that.
-const heartbeat = 50 * time.Millisecond
-
-// A Province is the running sample. Its methods may be called concurrently.
+// A Province is the running sample. Its methods are safe for concurrent use.
 type Province struct {
 	Registry *consensus.Registry
-	Issuers  []*Issuer // the last one's status changes are signed by the operator, the others sign their own
+	Known    *knownkeys.Keeper
+	CA       *trusttest.CA          // the provincial CA, which certifies the issuers
+	Issuers  []*trusttest.Authority // the last one is operated; the others sign their own batches
 
-	Known *knownkeys.Keeper // of the issuers' keys, as a node has one
-
-	made *keys
-	pin  trust.Digest // of the first national list
-
-	stop  context.CancelFunc
-	ended chan error // what the two Runs return
+	world *trusttest.World
 	close func() error
+	mu    sync.Mutex // guards the issuers' batch numbers
 }
 
-// Open makes the province and returns when its registry holds both lists and has signed a head over them.
+// Open creates the province. It returns once the registry has signed a head over the national list and the first trust list.
 func Open(ctx context.Context, cfg Config) (*Province, error) {
 	if cfg.Issuers < 1 || cfg.Issuers > 1000 {
-		return nil, fmt.Errorf("making a sample province: %d issuers, want 1 to 1000", cfg.Issuers)
+		return nil, fmt.Errorf("creating a sample province: %d issuers, want 1 to 1000", cfg.Issuers)
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
-	if cfg.Policy == (national.Policy{}) {
-		cfg.Policy = national.DefaultPolicy()
-	}
-	p, err := open(ctx, cfg)
-	if err != nil {
-		return nil, fmt.Errorf("making a sample province: %w", err)
-	}
-	return p, nil
-}
-
-func open(ctx context.Context, cfg Config) (*Province, error) {
-	made, err := makeKeys(cfg.Issuers, cfg.Neighbours)
+	w := newWorld(cfg)
+	r, stop, err := StartRegistry(ctx, cfg.Dir, w)
 	if err != nil {
 		return nil, err
 	}
-	p := &Province{made: made, ended: make(chan error, 2)}
-	p.Issuers = made.issuers
-	first, err := p.firstNational(cfg)
-	if err != nil {
-		return nil, err
-	}
-	// Nobody else is ever dialled, so the port need not be known.
-	const address = "127.0.0.1:0"
-	p.Registry, err = consensus.Open(consensus.Config{
-		Dir: cfg.Dir, NodeID: "sample", Bind: address, Bootstrap: true,
-		Members: []consensus.Member{{ID: "sample", Address: address}},
-		Own:     Code, Pin: p.pin,
-		HeadKeys: []*sm2sig.PrivateKey{made.head}, OperatorKey: made.operator, PublicLists: PublicLists,
-		Logger: cfg.Logger, HeartbeatTimeout: heartbeat,
-	})
-	if err != nil {
-		return nil, err
-	}
-	running, stop := context.WithCancel(context.Background())
-	p.stop = stop
-	p.close = sync.OnceValue(p.end)
-	p.Known = knownkeys.New(views{p.Registry}, knownkeys.DefaultBudget, cfg.Logger)
-	go func() { p.ended <- p.Registry.Run(running) }()
-	go func() { p.ended <- p.Known.Run(running) }()
-	if err := p.furnish(ctx, first); err != nil {
+	p := &Province{Registry: r, CA: w.Provinces[Code].CA, Issuers: w.Provinces[Code].Authorities, world: w}
+	p.Known = knownkeys.New(p, knownkeys.DefaultBudget, slog.New(slog.DiscardHandler))
+	p.close = Background(p.Known.Run, stop)
+	if err := p.publish(ctx, p.TrustList(1, trust.Digest{}, nil)); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
 	return p, nil
 }
 
-// furnish hands the registry its first lists.
-func (p *Province) furnish(ctx context.Context, nationalList []byte) error {
-	if err := led(ctx, func() error { return p.Registry.AdoptNational(ctx, [][]byte{nationalList}) }); err != nil {
-		return err
+func newWorld(cfg Config) *trusttest.World {
+	w := trusttest.NewWorld(trusttest.Config{Policy: cfg.Policy})
+	own := w.Admit(Code)
+	own.CA = w.Root.Subordinate("sample provincial CA")
+	digits := max(2, len(strconv.Itoa(cfg.Issuers))) // so that the IDs sort numerically
+	for i := 1; i <= cfg.Issuers; i++ {
+		own.AddAuthority(trusttest.Grant{ID: fmt.Sprintf("issuer-%0*d", digits, i), Types: []string{CredentialType}, Operated: i == cfg.Issuers})
 	}
-	raw, err := p.TrustList(1, trust.Digest{}, nil)
-	if err != nil {
-		return err
+	own.NewAnchors = append(own.NewAnchors, trusttest.Anchor("ca", own.Authorities[0].Code, own.CA.Certificate))
+	for _, code := range cfg.Neighbours {
+		w.Admit(code)
 	}
-	if err := led(ctx, func() error { return p.Registry.PublishList(ctx, raw) }); err != nil {
-		return err
-	}
-	return p.Settled(ctx)
+	w.NextNational(nil)
+	return w
 }
 
-// led has f done as soon as the one node leads, which takes seconds where the machine is busy: the registry itself waits for less.
-func led(ctx context.Context, f func() error) error {
-	for {
-		err := f()
-		if !errors.Is(err, consensus.ErrNoLeader) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(heartbeat):
-		}
-	}
+// Close stops the registry and returns its error, if any. It keeps the data directory and is idempotent.
+func (p *Province) Close() error { return p.close() }
+
+// View returns the registry's current view.
+func (p *Province) View() *registry.View {
+	reading := p.Registry.Reading()
+	defer reading.Close()
+	return reading.View
 }
 
-// Settled returns when a signed head pins all that the registry holds of the own province.
-func (p *Province) Settled(ctx context.Context) error {
+// Changed returns a channel that is closed when the view changes.
+func (p *Province) Changed() <-chan struct{} { return p.Registry.Changed() }
+
+// NextNational returns the envelope of a national list that follows the one in force.
+func (p *Province) NextNational() []byte { return p.world.Successor(p.View().National, nil).Raw }
+
+// TrustList returns the envelope of a trust list with the initial anchors. previous is zero for number 1. change, which may be nil,
+// edits the list before it is signed.
+func (p *Province) TrustList(number uint64, previous trust.Digest, change func(*list.List)) []byte {
+	own := p.world.Provinces[Code]
+	l := own.DraftList()
+	l.Number, l.Previous = number, previous
+	if change != nil {
+		change(l)
+	}
+	return trusttest.Must(l.Sign(own.ListKey()))
+}
+
+// Publish publishes the next TrustList and waits until a head covers it.
+func (p *Province) Publish(ctx context.Context, change func(*list.List)) error {
+	current := p.View().Provinces[Code].List
+	return p.publish(ctx, p.TrustList(current.Number+1, current.Digest, change))
+}
+
+func (p *Province) publish(ctx context.Context, envelope []byte) error {
+	if err := retryNoLeader(ctx, func() error { return p.Registry.PublishList(ctx, envelope) }); err != nil {
+		return err
+	}
+	return p.WaitHead(ctx)
+}
+
+// WaitHead waits until a signed head covers the current national list, trust list and log.
+func (p *Province) WaitHead(ctx context.Context) error {
 	for {
-		changed := p.Registry.Changed()
-		if p.settled() {
+		changed, v := p.Changed(), p.View()
+		if own := v.Provinces[Code]; own != nil && own.List != nil && own.Head != nil && own.Head.TrustList.Digest == own.List.Digest &&
+			own.Head.Head.Log.Size == own.Log.Size && own.Head.NationalList.Digest == v.National.Digest {
 			return nil
 		}
 		select {
@@ -157,28 +141,20 @@ func (p *Province) Settled(ctx context.Context) error {
 	}
 }
 
-func (p *Province) settled() bool {
-	reading := p.Registry.Reading()
-	defer reading.Close()
-	own := reading.View.Provinces[Code]
-	return own != nil && own.List != nil && own.Head != nil && own.Head.TrustList.Digest == own.List.Digest &&
-		own.Head.Head.Log.Size == own.Log.Size && own.Head.NationalList.Digest == reading.View.National.Digest
-}
-
-// Close ends the registry and returns why it had stopped by itself, if it had. The data folder stays. It may be called
-// again.
-func (p *Province) Close() error { return p.close() }
-
-func (p *Province) end() error {
-	p.stop()
-	return errors.Join(<-p.ended, <-p.ended, p.Registry.Close())
-}
-
-// views is the registry as the keeper of the tables needs it.
-type views struct{ *consensus.Registry }
-
-func (v views) View() *registry.View {
-	reading := v.Reading()
-	defer reading.Close()
-	return reading.View
+// SetStatus appends one batch that gives all handles the status, effective now.
+func (p *Province) SetStatus(ctx context.Context, a *trusttest.Authority, status statuslog.Status, handles ...trusttest.Handle) (consensus.Receipt, error) {
+	events := make([]statuslog.Event, len(handles))
+	for i, h := range handles {
+		events[i] = trusttest.Event(h, status)
+	}
+	if a.Operated {
+		return p.Registry.AppendEvents(ctx, a.Code, events)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	receipt, err := p.Registry.AppendBatch(ctx, a.Batch(a.Number+1, events...))
+	if err == nil {
+		a.Number++
+	}
+	return receipt, err
 }

@@ -25,27 +25,21 @@ func TestProvince(t *testing.T) {
 		}
 	})
 	for _, is := range p.Issuers {
-		text, handle, err := is.Issue()
-		if err != nil {
-			t.Fatal(err)
-		}
+		text, handle := is.Issue()
 		if got := judge(t, p, text); got.Result != verdict.Valid {
-			t.Errorf("a fresh credential of %s is %s %v, want valid", is.Anchor, got.Result, got.Reasons)
+			t.Errorf("a fresh credential of %s is %s %v, want valid", is.ID, got.Result, got.Reasons)
 		}
-		if _, err := p.State(ctx, is, statuslog.StatusRevoked, handle); err != nil {
+		if _, err := p.SetStatus(ctx, is, statuslog.StatusRevoked, handle); err != nil {
 			t.Fatal(err)
 		}
 		if got := judge(t, p, text); got.Result != verdict.Invalid || !got.Has(verdict.CredentialRevoked) {
-			t.Errorf("a revoked credential of %s is %s %v, want invalid", is.Anchor, got.Result, got.Reasons)
+			t.Errorf("a revoked credential of %s is %s %v, want invalid", is.ID, got.Result, got.Reasons)
 		}
 	}
-	if err := p.Settled(ctx); err != nil {
+	if err := p.WaitHead(ctx); err != nil {
 		t.Error(err)
 	}
-	raw, err := p.NextNational()
-	if err != nil {
-		t.Fatal(err)
-	}
+	raw := p.NextNational()
 	if err := p.Registry.AdoptNational(ctx, [][]byte{raw}); err != nil {
 		t.Errorf("AdoptNational(next) = %v, want nil", err)
 	}
@@ -76,10 +70,7 @@ func TestCertificateRevoked(t *testing.T) {
 		}
 	})
 	is := p.Issuers[0]
-	text, _, err := is.Issue()
-	if err != nil {
-		t.Fatal(err)
-	}
+	text, _ := is.Issue()
 	before := p.Registry.Reading()
 	defer before.Close()
 	for range 2 { // looked up, then remembered
@@ -89,16 +80,13 @@ func TestCertificateRevoked(t *testing.T) {
 	}
 	var subject trust.Subject
 	for _, a := range before.View.Provinces[sample.Code].List.Evaluated().Anchors {
-		if a.ID == is.Anchor {
+		if a.ID == is.ID {
 			subject = statuslog.CertificateSubject(a.Certificate.Issuer(), a.Certificate.SerialDER)
 		}
 	}
-	signed, err := is.Batch(1, []statuslog.Event{{
+	signed := is.Batch(1, statuslog.Event{
 		Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: trust.TimeOf(time.Now().Add(-24 * time.Hour)),
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	})
 	if _, err := p.Registry.AppendBatch(ctx, signed); err != nil {
 		t.Fatal(err)
 	}

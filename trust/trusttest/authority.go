@@ -28,6 +28,7 @@ type Authority struct {
 	Grant
 	Province       trust.Province
 	Key, StatusKey *sm2sig.PrivateKey // sign credentials and batches
+	Certificate    *certs.Certificate // of Key
 	Number         uint64             // of the latest batch
 	Token          string             // access token, set by the code that configures the nodes
 
@@ -40,7 +41,8 @@ func (p *Province) AddAuthority(g Grant) *Authority {
 		g.Code = AuthorityCode(p.Code, len(p.Authorities)+1)
 	}
 	a := &Authority{Grant: g, Province: p.Code, Key: p.key(g.ID + " certificate"), StatusKey: p.key(g.ID), world: p.world}
-	anchor := Anchor(g.ID, g.Code, p.CA.Certify(certs.Template{CommonName: g.ID, OrganizationCode: g.Code}, a.Key.Public()))
+	a.Certificate = p.CA.Certify(certs.Template{CommonName: g.ID, OrganizationCode: g.Code}, a.Key.Public())
+	anchor := Anchor(g.ID, g.Code, a.Certificate)
 	anchor.CredentialTypes = g.Types
 	if g.Operated {
 		anchor.StatusSigner = list.SignerOperator
@@ -76,11 +78,11 @@ func Anchor(id, authority string, c *certs.Certificate) list.Anchor {
 // A Handle is a credential's status handle.
 type Handle = [qrcode.HandleSize]byte
 
-// Claims returns the claims of a new credential of the authority's first type. It was issued a day ago and expires in a year.
+// Claims returns the claims of a new credential of the authority's first type. It was issued an hour ago and expires in a year.
 func (a *Authority) Claims() qrcode.Claims {
 	now := a.world.Now()
 	c := qrcode.Claims{
-		Province: a.Province, Anchor: a.ID, Type: a.Types[0], Authority: a.Code, Issued: now - Day, Expires: now + 365*Day,
+		Province: a.Province, Anchor: a.ID, Type: a.Types[0], Authority: a.Code, Issued: now.Add(-time.Hour), Expires: now + 365*Day,
 		Face: []credential.Claim{{Name: "姓名", Value: "张三"}, {Name: "证照号码", Value: "310***********0011"}, {Name: "住址", Value: "上海市黄浦区"}},
 	}
 	Must(rand.Read(c.Handle[:]))

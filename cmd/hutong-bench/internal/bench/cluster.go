@@ -2,107 +2,145 @@ package bench
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/cluster"
-	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 const (
-	trioNodes    = 3
-	startWithin  = time.Minute
-	titleType    = "11100000MB03271699001" // 不动产权证, a credential type to grant
-	grantedSince = 600                     // how long ago, in seconds, the authorities were granted it
+	clusterNodes = 3
+	titleType    = "11100000MB03271699001" // 不动产权证, the credential type of all authorities
 )
-
-// A trio is a province whose cluster is three processes of this program with real folders, and its authorities.
-type trio struct {
-	*cluster.World
-	province *cluster.Province
-	signers  []*signer // authorities that sign their batches, one for each writer
-	operated *signer   // the authority whose batches the cluster's operator key signs
-}
-
-// newTrio makes the folders below the temporary folder, starts the nodes and publishes the lists.
-func newTrio(ctx context.Context, binary string, writers int) (_ *trio, err error) {
-	dir, err := os.MkdirTemp("", "hutong-bench-")
-	if err != nil {
-		return nil, err
-	}
-	world, err := cluster.CreateWorld(dir, binary, rand.Text(), coordinator.Options{Operator: "Hutong bench", Keys: 1, Threshold: 1})
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	t := &trio{World: world}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, t.Close())
-		}
-	}()
-	if t.province, err = t.admit(sample.Code, trioNodes); err != nil {
-		return nil, fmt.Errorf("making the folders: %w", err)
-	}
-	if err := t.province.Launch(func(cfg *config.Config) { cfg.Log.Level = "warn" }); err != nil {
-		return nil, err
-	}
-	if err := t.province.PublishNational(ctx); err != nil {
-		return nil, err
-	}
-	if err := t.enrol(writers); err != nil {
-		return nil, fmt.Errorf("listing the authorities: %w", err)
-	}
-	if err := t.province.PublishList(ctx); err != nil {
-		return nil, fmt.Errorf("publishing the trust list: %w", err)
-	}
-	return t, t.settled(ctx, 0)
-}
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
-// admit makes a province and signs a national list with it.
-func (t *trio) admit(code trust.Province, nodes int) (*cluster.Province, error) {
-	addresses, err := cluster.Loopback(nodes)
-	if err != nil {
-		return nil, err
-	}
-	p, err := t.Province(code, addresses)
-	if err != nil {
-		return nil, err
-	}
-	if err := p.Admit(titleType); err != nil {
-		return nil, err
-	}
-	return p, t.Sign()
-}
+func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
-// settled waits until every node is ready, has applied what the leader has, and has a head over all leaves.
-func (t *trio) settled(ctx context.Context, leaves uint64) error {
-	for i, c := range t.province.Clients {
-		what := fmt.Sprintf("node %d to be ready with %d leaves", i+1, leaves)
-		if err := t.Until(ctx, what, startWithin, func(ctx context.Context) error {
-			if ready, text, err := c.Ready(ctx); err != nil || !ready {
-				return errors.Join(err, errors.New(text))
-			}
-			state, err := c.Node(ctx)
-			if err != nil {
-				return err
-			}
-			for _, p := range state.Provinces {
-				if p.Province == sample.Code && p.Log.Size == leaves && p.Log.NotCounting == 0 && p.List > 0 && len(p.Refused) == 0 {
-					return nil
-				}
-			}
-			return fmt.Errorf("it believes %+v", state.Provinces)
-		}); err != nil {
-			return err
+// inRange checks the values of a command-line flag.
+func inRange(flag string, least, most int, values ...int) error {
+	for _, n := range values {
+		if n < least || n > most {
+			return fmt.Errorf("--%s %d, want %d to %d", flag, n, least, most)
 		}
 	}
 	return nil
+}
+
+// withTempDir calls use with a new directory and removes the directory afterwards.
+func withTempDir(use func(dir string) error) error {
+	dir, err := os.MkdirTemp("", "hutong-bench-")
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(must(filepath.Abs(dir))), os.RemoveAll(dir))
+}
+
+// withFederation starts a federation, publishes its lists, calls use and stops the federation. Another program can take a port between
+// its selection and its use, so the start is attempted up to five times.
+func withFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.Federation) error) error {
+	plan.Policy = national.DefaultPolicy()
+	return withTempDir(func(dir string) error {
+		for attempt := 1; ; attempt++ {
+			plan.Dir = filepath.Join(dir, strconv.Itoa(attempt))
+			f, err := nodetest.Start(ctx, plan)
+			if errors.Is(err, syscall.EADDRINUSE) && attempt < 5 {
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			if err = f.PublishAll(ctx); err == nil {
+				err = use(f)
+			}
+			return errors.Join(err, f.Close())
+		}
+	})
+}
+
+// grants describes n authorities that sign their own batches.
+func grants(prefix string, n int) (all []trusttest.Grant) {
+	for i := range n {
+		all = append(all, trusttest.Grant{ID: fmt.Sprint(prefix, i+1), Types: []string{titleType}})
+	}
+	return all
+}
+
+// A cluster is one province of three nodes with production settings.
+type cluster struct {
+	*nodetest.Federation
+	own      *localnet.Cluster
+	signers  []*trusttest.Authority // sign their own batches
+	operated *trusttest.Authority   // the operator key signs its batches
+	writer   writer
+}
+
+// withCluster calls use with a ready cluster whose nodes are processes of binary.
+func withCluster(ctx context.Context, binary string, signers int, use func(*cluster) error) error {
+	plan := nodetest.ClusterPlan{Province: sample.Code, Nodes: clusterNodes, TLS: true, Authorities: grants("issuer-", signers+1)}
+	plan.Authorities[signers].Operated = true
+	plan.Configure = func(cfg *config.Config) {
+		cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
+		cfg.Disk, cfg.Log.Level = config.Disk{}, "warn"
+	}
+	return withFederation(ctx, nodetest.Plan{Binary: binary, Clusters: []nodetest.ClusterPlan{plan}}, func(f *nodetest.Federation) error {
+		all := f.Provinces[sample.Code].Authorities
+		c := &cluster{Federation: f, own: f.Clusters[0], signers: all[:signers], operated: all[signers]}
+		if err := c.waitReplicated(ctx); err != nil {
+			return err
+		}
+		return use(c)
+	})
+}
+
+// waitReplicated waits until every node is ready and has accepted the trust list and exactly the acknowledged leaves.
+func (c *cluster) waitReplicated(ctx context.Context) error {
+	leaves := c.writer.leaves()
+	return c.Await(ctx, fmt.Sprintf("to be ready with %d leaves", leaves), localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
+		p, _, err := n.ProvinceState(ctx, sample.Code)
+		if err == nil && (p.Log.Size != leaves || p.Log.NotCounting > 0 || p.List == 0 || len(p.Refused) > 0) {
+			err = fmt.Errorf("its state is %+v", p)
+		}
+		return errors.Join(err, n.Ready(ctx))
+	})
+}
+
+// readMetrics returns the values of the named metrics at all nodes, node by node.
+func readMetrics(ctx context.Context, nodes []*localnet.Node, names ...string) (values []float64, err error) {
+	for _, n := range nodes {
+		text, err := n.Client.Raw(ctx, "/metrics")
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range names {
+			value, err := metric(string(text), name)
+			if err != nil {
+				return nil, err
+			}
+			values = append(values, value)
+		}
+	}
+	return values, nil
+}
+
+// metric finds one value in the Prometheus text format.
+func metric(text, name string) (float64, error) {
+	for line := range strings.Lines(text) {
+		if rest, ok := strings.CutPrefix(line, name+" "); ok {
+			return strconv.ParseFloat(strings.TrimSpace(rest), 64)
+		}
+	}
+	return 0, fmt.Errorf("the node has no metric %s", name)
 }

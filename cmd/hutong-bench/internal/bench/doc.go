@@ -1,7 +1,6 @@
-// Package bench measures what `hutong-bench` prints.
+// Package bench implements the measurements of hutong-bench.
 //
-// It promises that what is compared is measured in one run on the same cores, in short turns that alternate, because
-// machines drift; that rates are medians of the turns and each ratio the median of the turns' own ratios; and that
-// every answer is checked, by a check that was seen to fail on a bad input first. It asserts nothing about the
-// figures: they are reported, not judged.
+// A machine's speed drifts, so workloads that are compared run on the same cores in short alternating turns. A rate is the median over
+// the turns, and a ratio is the median of the per-round ratios. Every result is checked, and the checks are first shown to fail on bad
+// input. The package reports figures and sets no thresholds. Every measurement removes its temporary directory before it returns.
 package bench

@@ -1,19 +1,20 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"runtime"
+	"io"
 	"slices"
-	"syscall"
 	"time"
 
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
-	"github.com/hutong-project/hutong/trust/national"
 )
 
 // FederationOptions say how Federation measures.
@@ -27,16 +28,13 @@ type FederationOptions struct {
 }
 
 func (o FederationOptions) check() error {
-	if len(o.Provinces) == 0 || slices.Min(o.Provinces) < 2 || slices.Max(o.Provinces) > MaxProvinces {
-		return fmt.Errorf("measuring federations of %d provinces: want 2 to %d", o.Provinces, MaxProvinces)
+	if len(o.Provinces) == 0 || len(o.Events) == 0 {
+		return errors.New("--provinces and --events each need at least one number")
 	}
-	if len(o.Events) == 0 || slices.Min(o.Events) < smallBatch {
-		return fmt.Errorf("measuring a catch-up with %d events: want at least %d", o.Events, smallBatch)
-	}
-	if o.Samples < 1 || o.Singles < 1 {
-		return fmt.Errorf("measuring with %d samples and %d single events: want at least 1", o.Samples, o.Singles)
-	}
-	return nil
+	return cmp.Or(
+		inRange("provinces", 2, MaxProvinces, o.Provinces...), inRange("events", smallBatch, MaxEvents, o.Events...),
+		inRange("samples", 1, 10_000, o.Samples), inRange("singles", 1, MaxEvents, o.Singles), inRange("cache-mib", 8, 1<<16, cmp.Or(o.CacheMiB, 8)),
+	)
 }
 
 // MaxProvinces is how many provinces there are.
@@ -46,7 +44,7 @@ const (
 	auditShare    = 0.03 // of a core, for all nodes together
 	loadPerSecond = 1000 // events nationwide while the second half of the samples is taken
 	loadBatch     = 32
-	inStepWithin  = 5 * time.Minute
+	syncWithin    = 5 * time.Minute
 )
 
 // A FederationReport is what `hutong-bench federation` prints. Figures and ratios are those of the last number of provinces
@@ -73,20 +71,20 @@ type FederationRatios struct {
 	CatchUpSingles float64 `json:"catchup_singles_over_local"`
 }
 
-// Federation measures provinces of one node each in this process, with real disks and TCP on loopback, below the
-// temporary folder. Their folders are gone when it returns.
+// Federation measures single-node provinces that run in this process, with real disks and TCP on loopback.
 func Federation(ctx context.Context, o FederationOptions) (*FederationReport, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
 	r := &FederationReport{Bench: "federation"}
-	r.Figures.Cores = runtime.GOMAXPROCS(0)
+	r.Figures.Cores = cores()
 	for _, n := range o.Provinces {
 		s, err := measureSpread(ctx, n, o)
 		if err != nil {
-			return nil, fmt.Errorf("measuring how revocations spread over %d provinces: %w", n, err)
+			return nil, fmt.Errorf("measuring propagation over %d provinces: %w", n, err)
 		}
-		o.Progress(s.told())
+		o.Progress(fmt.Sprintf("%d provinces: everywhere after %.0f ms (p99 %.0f) idle, %.0f ms (p99 %.0f) with %.0f events per second; wire × %.2f",
+			s.Provinces, s.IdleP50, s.IdleP99, s.LoadedP50, s.LoadedP99, s.Loaded, s.wire()))
 		r.Spreads = append(r.Spreads, s)
 		r.Figures.Spread, r.Ratios.Wire = *s, s.wire()
 	}
@@ -95,7 +93,7 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 		if err != nil {
 			return nil, fmt.Errorf("measuring the catch-up with %d events: %w", n, err)
 		}
-		o.Progress(c.told())
+		o.Progress(fmt.Sprintf("%d events: %.0f per second written locally, %.0f during catch-up", c.Events, c.LocalBulk, c.Bulk))
 		r.CatchUps = append(r.CatchUps, c)
 		r.Figures.CatchUp = *c
 		r.Ratios.CatchUp, r.Ratios.CatchUpSingles = c.overLocal(), c.singlesOverLocal()
@@ -103,90 +101,82 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 	return r, nil
 }
 
-// withFederation lets use have a federation of the first n provinces, each with authorities that sign, in step. cacheMiB is
-// that of each node; 0: the default.
-func withFederation(ctx context.Context, n, authorities, cacheMiB int, use func(*nodetest.Federation) error) (err error) {
-	plan := nodetest.Plan{Policy: national.DefaultPolicy()}
-	for _, code := range identifier.Provinces() {
-		if code == "100000" || len(plan.Clusters) == n {
-			continue
-		}
-		// The audits of all nodes together take what one takes on a machine of its own: 34 of them would take half of two cores.
-		c := nodetest.ClusterPlan{Province: code, Exchange: 10 * time.Second, CacheMiB: cacheMiB, AuditShare: auditShare / float64(n)}
-		for i := range authorities {
-			c.Authorities = append(c.Authorities, nodetest.Grant{ID: fmt.Sprintf("issuer-%02d", i), Types: []string{titleType}})
-		}
-		plan.Clusters = append(plan.Clusters, c)
+// withProvinces calls use with the first n provinces, once every node is connected to all others and has all lists. cacheMiB is per node;
+// 0 means the default.
+func withProvinces(ctx context.Context, n, authorities, cacheMiB int, use func(*nodetest.Federation) error) error {
+	configure := func(cfg *config.Config) {
+		// The nodes split one node's audit budget. Otherwise 34 audits would use a whole core.
+		cfg.Federation.Exchange, cfg.Disk.CacheMiB, cfg.Disk.AuditShare = config.Duration(10*time.Second), cacheMiB, auditShare/float64(n)
 	}
-	f, err := startFederation(ctx, plan)
-	if err != nil {
-		return err
+	var plan nodetest.Plan
+	for _, code := range provincesExcept("100000")[:n] {
+		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Authorities: grants("issuer-", authorities), Configure: configure})
 	}
-	defer func() { err = errors.Join(err, f.Close(), os.RemoveAll(filepath.Dir(f.Clusters[0].Dir))) }()
-	if err := f.PublishAll(ctx); err != nil {
-		return err
-	}
-	if err := inStep(ctx, f); err != nil {
-		return err
-	}
-	return use(f)
-}
-
-// startFederation starts the nodes in a folder of their own. Ports are chosen before the nodes take them, and a hundred
-// of them may well meet one that another program took meanwhile: then all is begun anew, a few times.
-func startFederation(ctx context.Context, plan nodetest.Plan) (*nodetest.Federation, error) {
-	for attempt := 1; ; attempt++ {
-		dir, err := os.MkdirTemp("", "hutong-bench-")
-		if err != nil {
-			return nil, err
-		}
-		plan.Dir = dir
-		f, err := nodetest.Start(ctx, plan)
-		if err == nil {
-			return f, nil
-		}
-		err = errors.Join(err, os.RemoveAll(dir))
-		if !errors.Is(err, syscall.EADDRINUSE) || attempt == 5 {
-			return nil, err
-		}
-	}
-}
-
-// logsInStep waits until every node has adopted every log as far as it was written when the call was made.
-func logsInStep(ctx context.Context, f *nodetest.Federation) error {
-	ctx, cancel := context.WithTimeout(ctx, inStepWithin)
-	defer cancel()
-	for _, home := range f.Clusters {
-		want, _, err := progress(ctx, home.Nodes[0], home.Province)
-		if err != nil {
-			return err
-		}
-		for _, c := range f.Clusters {
-			if err := nodetest.Until(ctx, "the log of "+string(home.Province)+" is at "+c.Nodes[0].Name, func() (bool, error) {
-				have, _, err := progress(ctx, c.Nodes[0], home.Province)
-				return have >= want, err
-			}); err != nil {
+	return withFederation(ctx, plan, func(f *nodetest.Federation) error {
+		ctx, cancel := context.WithTimeout(ctx, syncWithin)
+		defer cancel()
+		for _, node := range f.Nodes() {
+			connected := func() (bool, error) {
+				state, err := node.Client.Node(ctx)
+				return state.Connected == n-1, err
+			}
+			if err := cmp.Or(f.WaitLists(ctx, node), nodetest.Until(ctx, node.Name+" is connected to all peers", connected)); err != nil {
 				return err
 			}
 		}
-	}
-	return nil
+		return use(f)
+	})
 }
 
-// inStep waits until every node is connected with every other and holds the lists of all.
-func inStep(ctx context.Context, f *nodetest.Federation) error {
-	ctx, cancel := context.WithTimeout(ctx, inStepWithin)
-	defer cancel()
-	for _, c := range f.Clusters {
-		if err := f.WaitLists(ctx, c.Nodes[0]); err != nil {
-			return err
-		}
-		if err := nodetest.Until(ctx, "all peers are connected at "+c.Nodes[0].Name, func() (bool, error) {
-			state, err := c.Nodes[0].Client.Node(ctx)
-			return err == nil && state.Connected == len(f.Clusters)-1, err
-		}); err != nil {
-			return err
-		}
+func provincesExcept(code trust.Province) []trust.Province {
+	return slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool { return p == code })
+}
+
+// waitLog waits until the nodes have adopted the current log of home. observe is called with each polled state.
+func waitLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node, observe func(httpapi.ProvinceState)) error {
+	want, _, err := home.Nodes[0].ProvinceState(ctx, home.Province)
+	for i := 0; i < len(nodes) && err == nil; i++ {
+		err = nodetest.Until(ctx, nodes[i].Name+" has the log of "+string(home.Province), func() (bool, error) {
+			have, _, err := nodes[i].ProvinceState(ctx, home.Province)
+			observe(have)
+			return have.Log.Size >= want.Log.Size, err
+		})
 	}
-	return nil
+	return err
+}
+
+// Print writes the report as two tables of at most 100 columns.
+func (r *FederationReport) Print(w io.Writer) {
+	fmt.Fprintf(w, "Provinces of one node, all in this process, on %d cores\n\n", r.Figures.Cores)
+	fmt.Fprintf(w, "%-58s", "provinces")
+	for _, s := range r.Spreads {
+		fmt.Fprintf(w, " %9d", s.Provinces)
+	}
+	fmt.Fprintln(w)
+	line := func(what, format string, of func(*Spread) float64) {
+		fmt.Fprintf(w, "%-58s", what)
+		for _, s := range r.Spreads {
+			fmt.Fprintf(w, " %9s", fmt.Sprintf(format, of(s)))
+		}
+		fmt.Fprintln(w)
+	}
+	line("from the start until all are in step, s", "%.1f", func(s *Spread) float64 { return s.InStep })
+	line("from the receipt until invalid everywhere, idle, p50, ms", "%.0f", func(s *Spread) float64 { return s.IdleP50 })
+	line("  p99", "%.0f", func(s *Spread) float64 { return s.IdleP99 })
+	line(fmt.Sprintf("  under a load of %d events a second nationwide, p50, ms", loadPerSecond), "%.0f", func(s *Spread) float64 { return s.LoadedP50 })
+	line("  p99", "%.0f", func(s *Spread) float64 { return s.LoadedP99 })
+	line("events a second that were taken under load", "%.0f", func(s *Spread) float64 { return s.Loaded })
+	line("bytes on the wire an event and receiver", "%.1f", func(s *Spread) float64 { return s.WirePerEvent })
+	line("  over the encoded event", "%.2f", (*Spread).wire)
+	line("CPU an event, all provinces, µs", "%.0f", func(s *Spread) float64 { return s.CPUPerEvent })
+	line("  a province, µs", "%.1f", func(s *Spread) float64 { return s.CPUPerProvince })
+	line("memory a node, MiB", "%.1f", func(s *Spread) float64 { return s.RSS })
+	line("goroutines a node", "%.0f", func(s *Spread) float64 { return s.Goroutines })
+
+	fmt.Fprintf(w, "\n%-34s %10s %10s %6s %11s %9s %9s\n", "events a second", "own", "catch-up", "×", "before, MiB", "highest", "mapped")
+	for _, c := range r.CatchUps {
+		fmt.Fprintf(w, "%-34s %10.0f %10.0f %6.2f %11.0f %9.0f %9.0f\n", fmt.Sprintf("%d in batches of %d", c.Events, smallBatch),
+			c.LocalBulk, c.Bulk, c.overLocal(), c.MemoryBefore, c.MemoryPeak, c.MappedPeak)
+		fmt.Fprintf(w, "%-34s %10.0f %10.0f %6.2f\n", fmt.Sprintf("%d single ones", c.Singles), c.LocalSingles, c.BulkSingles, c.singlesOverLocal())
+	}
 }

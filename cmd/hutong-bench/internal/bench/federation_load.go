@@ -1,95 +1,60 @@
 package bench
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
-	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A load is what every province's loading authority pushes, in batches, evenly spread over time and provinces.
+// A load pushes loadPerSecond events nationwide, spread evenly over time and provinces.
 type load struct {
-	ctx              context.Context // ends with the load
-	cancel           context.CancelFunc
-	group            *errgroup.Group
-	batches, encoded atomic.Int64 // acknowledged; bytes of their leaves
-	handles          atomic.Uint64
+	writer  writer
+	encoded atomic.Int64 // bytes of the acknowledged leaves
 }
 
-// startLoad has the provinces push until stop is called or a push fails, which ends ctx.
-func startLoad(ctx context.Context, f *nodetest.Federation) *load {
-	l := &load{}
-	ctx, l.cancel = context.WithCancel(ctx)
-	l.group, l.ctx = errgroup.WithContext(ctx)
-	every := time.Duration(float64(time.Second) * loadBatch / loadPerSecond * float64(len(f.Clusters)))
+// during applies the load while fn runs. A failed push cancels fn's context.
+func (l *load) during(ctx context.Context, f *nodetest.Federation, fn func(context.Context) error) error {
+	const gap = time.Second * loadBatch / loadPerSecond // between two batches nationwide
+	ctx, cancel := context.WithCancel(ctx)
+	group, ctx := errgroup.WithContext(ctx)
 	for i, c := range f.Clusters {
-		a := f.Jurisdiction(c.Province).Authorities[loadingIssuer]
-		l.group.Go(func() error {
-			return l.push(c, a, every*time.Duration(i)/time.Duration(len(f.Clusters)), every)
+		group.Go(func() error {
+			_ = localnet.Sleep(ctx, gap*time.Duration(i)) // push checks ctx
+			return l.push(ctx, c.Nodes[0], f.Provinces[c.Province].Authorities[loadingIssuer], gap*time.Duration(len(f.Clusters)))
 		})
 	}
-	return l
+	err := fn(ctx)
+	cancel()
+	return cmp.Or(group.Wait(), err)
 }
 
-// stop ends the load and returns why it ended before.
-func (l *load) stop() error {
-	l.cancel()
-	return l.group.Wait()
-}
-
-// push pushes one batch after the first wait, and one every so often after that.
-func (l *load) push(c *nodetest.Cluster, a *nodetest.Authority, first, every time.Duration) error {
-	wait := time.NewTimer(first)
-	defer wait.Stop()
-	select {
-	case <-wait.C:
-	case <-l.ctx.Done():
-		return nil
-	}
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for {
-		n, err := l.pushOne(c, a)
-		if l.ctx.Err() != nil {
+// push sends one batch per interval until ctx is done.
+func (l *load) push(ctx context.Context, n *localnet.Node, a *trusttest.Authority, interval time.Duration) error {
+	for tick := time.Tick(interval); ; {
+		signed := a.NextBatch(revocations(l.writer.reserve(loadBatch), loadBatch)...)
+		r, err := pushBatch(ctx, n.Client, a, signed)
+		if ctx.Err() != nil {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		l.batches.Add(1)
-		l.encoded.Add(int64(n))
+		l.writer.events.Add(loadBatch)
+		l.encoded.Add(int64(len(statuslog.Leaf{Position: r.Position, Recorded: r.Recorded, Signed: signed}.Marshal())))
 		select {
-		case <-tick.C:
-		case <-l.ctx.Done():
+		case <-tick:
+		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// pushOne pushes one batch and returns the bytes of the leaf that holds it.
-func (l *load) pushOne(c *nodetest.Cluster, a *nodetest.Authority) (int, error) {
-	events := make([]statuslog.Event, loadBatch)
-	for i := range events {
-		var handle [qrcode.HandleSize]byte
-		binary.BigEndian.PutUint64(handle[8:], l.handles.Add(1))
-		events[i] = nodetest.Change(handle, statuslog.StatusRevoked)
-	}
-	signed, err := a.Batch(events...)
-	if err != nil {
-		return 0, err
-	}
-	receipt, err := c.Nodes[0].Client.PushBatch(l.ctx, a.Token, signed)
-	for retryable(err) && l.ctx.Err() == nil {
-		receipt, err = c.Nodes[0].Client.PushBatch(l.ctx, a.Token, signed)
-	}
-	if err != nil {
-		return 0, err
-	}
-	return len(statuslog.Leaf{Position: receipt.Position, Recorded: receipt.Recorded, Signed: signed}.Marshal()), nil
-}
+func (l *load) events() float64 { return float64(l.writer.events.Load()) }

@@ -122,7 +122,7 @@ func TestPercentilesOfFew(t *testing.T) {
 		for i := range test.n {
 			took = append(took, time.Duration(i+1))
 		}
-		p50, p99 := (&contender{workers: []*worker{{took: took}}}).percentiles()
+		p50, p99 := latencies(took).percentiles(1, 0)
 		if int(p50) != test.p50 || int(p99) != test.p99 {
 			t.Errorf("percentiles of 1 to %d = %d, %d; want %d, %d", test.n, p50, p99, test.p50, test.p99)
 		}

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,17 +8,33 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
-// memory returns the resident size of a process now and at its highest, in bytes, as Linux counts it; zeros where
-// the system does not say.
-func memory(pid int) (now, peak int64) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, 0
+// memory is a process's memory usage in bytes. All fields are zero on systems without /proc.
+type memory struct {
+	resident, peak    int64
+	anonymous, mapped int64 // parts of resident; the kernel can reclaim mapped files
+}
+
+func memoryOf(pid int) memory {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	field := func(name string) (kib int64) {
+		_, rest, _ := strings.Cut(string(text), name+":")
+		_, _ = fmt.Sscan(rest, &kib)
+		return kib << 10
 	}
-	return statusBytes(text, "VmRSS"), statusBytes(text, "VmHWM")
+	return memory{field("VmRSS"), field("VmHWM"), field("RssAnon"), field("RssFile")}
+}
+
+func ownMemory() memory { return memoryOf(os.Getpid()) }
+
+// cpuTime returns the user and system time of this process, or 0 if it is unavailable.
+func cpuTime() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // processorTime returns what a process has used of all cores so far, in hundredths of a second, as Linux counts it; 0 where the
@@ -39,27 +54,6 @@ func processorTime(pid int) time.Duration {
 	return time.Duration(user+system) * 10 * time.Millisecond
 }
 
-// occupied returns what this process itself takes of memory, and how much of its mapped files lies in memory besides, which
-// the system takes back when it needs room; zeros where it does not say.
-func occupied() (own, mapped int64) {
-	text, err := os.ReadFile("/proc/self/status")
-	if err != nil {
-		return 0, 0
-	}
-	return statusBytes(text, "RssAnon"), statusBytes(text, "RssFile")
-}
-
-// statusBytes returns a size in the text that Linux has about a process; 0: it is not there.
-func statusBytes(text []byte, name string) int64 {
-	for line := range strings.Lines(string(text)) {
-		if key, value, _ := strings.Cut(line, ":"); key == name {
-			number, _ := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(value), " kB"), 10, 64)
-			return number << 10
-		}
-	}
-	return 0
-}
-
 // diskBytes returns the sizes of all files below a folder together.
 func diskBytes(folder string) (total int64, err error) {
 	err = filepath.WalkDir(folder, func(_ string, d fs.DirEntry, err error) error {
@@ -77,31 +71,4 @@ func diskBytes(folder string) (total int64, err error) {
 		return nil
 	})
 	return total, err
-}
-
-// restarts is how often a node is stopped and started.
-const restarts = 3
-
-// restart stops and starts the node i a few times while the others run, and returns the median of the times from the
-// start of the process until it answers that it is ready.
-func (t *trio) restart(ctx context.Context, i int) (time.Duration, error) {
-	var took []float64
-	for range restarts {
-		t.province.Stop(i)
-		begun := time.Now()
-		if err := t.province.Start(i); err != nil {
-			return 0, err
-		}
-		if err := t.Until(ctx, "a node that was started again to be ready", startWithin, func(ctx context.Context) error {
-			ready, text, err := t.province.Clients[i].Ready(ctx)
-			if err == nil && !ready {
-				err = errors.New(text)
-			}
-			return err
-		}); err != nil {
-			return 0, err
-		}
-		took = append(took, float64(time.Since(begun)))
-	}
-	return time.Duration(median(took)), nil
 }

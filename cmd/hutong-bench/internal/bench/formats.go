@@ -1,13 +1,18 @@
 package bench
 
 import (
+	"cmp"
+	"compress/flate"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // Formats are what VerifyFormats measures, in the order in which it tells of them.
@@ -26,91 +31,107 @@ type FormatFigures struct {
 	Unpacked   int `json:"unpacked_bytes,omitzero"`
 }
 
-// VerifyFormats measures for each format, for twice d, verdicts beside the operations that they cannot avoid: the SM2
-// verifications of the document itself, SM3 over what its signatures name by digest, and unpacking. Chains of certificates and
-// seals' makers recur with each document of an issuer, so they are not among them.
-func VerifyFormats(ctx context.Context, d time.Duration, formats []string) (_ *VerifyReport, err error) {
-	s, err := newSubject(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("preparing the benchmark: %w", err)
+func (r *VerifyReport) printFormats(w io.Writer) {
+	fmt.Fprintf(w, "\n%-24s %9s %9s %8s %9s %9s\n", "verdicts by format", "raw /s", "verdict/s", "ratio", "p50 µs", "p99 µs")
+	row := func(name string, f FormatFigures, ratio float64) {
+		if f.Bytes > 0 {
+			fmt.Fprintf(w, "%-24s %9.0f %9.0f %8.3f %9.0f %9.0f\n", name, f.Raw, f.Verdict, ratio, f.P50, f.P99)
+		}
 	}
-	defer func() { err = errors.Join(err, s.close()) }()
-	r := &VerifyReport{Bench: "verify"}
-	if err := s.measureFormats(ctx, r, d, formats); err != nil || !slices.Contains(formats, "ofd") {
-		return r, err
+	for _, format := range Formats {
+		f := r.Figures.Formats[format]
+		row(fmt.Sprintf("%s, %d bytes", format, f.Bytes), f, r.Ratios.VerdictOverRaw[format])
 	}
-	return r, s.measureLicences(ctx, r, d)
+	for _, mix := range mixes {
+		row("ofd licences, "+string(mix), r.Figures.Licences[mix], *r.Ratios.of(mix))
+	}
+	fmt.Fprintln(w, "raw: the document's own SM2 verifications, SM3 and decompression.")
+	if r.Figures.OFDMemory > 0 {
+		fmt.Fprintf(w, "Parsing an OFD file allocates %.2f times its uncompressed size.\n", r.Figures.OFDMemory)
+	}
 }
 
-// measureFormats adds what it measures to r.
-func (s *subject) measureFormats(ctx context.Context, r *VerifyReport, d time.Duration, formats []string) error {
+// allocationRatio returns the median ratio of the bytes allocated for parsing a document to its uncompressed size. The allocated bytes
+// are an upper bound of the peak usage.
+func allocationRatio(all []*document) float64 {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	var ratios []float64
+	for _, d := range all {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		d.parse()
+		runtime.ReadMemStats(&after)
+		ratios = append(ratios, float64(after.TotalAlloc-before.TotalAlloc)/float64(d.uncompressed))
+	}
+	return round(median(ratios), 3)
+}
+
+func (r *VerifyReport) measureFormats(ctx context.Context, s *fixture, documents map[string][]*document, d time.Duration) (err error) {
 	r.Figures.Formats, r.Ratios.VerdictOverRaw = map[string]FormatFigures{}, map[string]float64{}
-	r.Figures.Cores, r.Figures.Seconds = runtime.GOMAXPROCS(0), d.Seconds()
-	made, err := s.makeDocuments(ctx, formats)
-	if err != nil {
-		return fmt.Errorf("making documents: %w", err)
-	}
-	for _, format := range formats {
-		if r.Figures.Formats[format], r.Ratios.VerdictOverRaw[format], err = s.measureDocuments(ctx, made[format], d); err != nil {
-			return fmt.Errorf("measuring %s: %w", format, err)
+	for _, format := range Formats {
+		if all := documents[format]; all != nil {
+			if r.Figures.Formats[format], r.Ratios.VerdictOverRaw[format], err = s.measureDocuments(ctx, all, d); err != nil {
+				return fmt.Errorf("measuring %s: %w", format, err)
+			}
 		}
 	}
-	if slices.Contains(formats, "ofd") {
-		if r.Figures.OFDMemory, err = memoryOverUnpacked(made["ofd"]); err != nil {
-			return fmt.Errorf("measuring the memory of an OFD file: %w", err)
-		}
-	}
+	r.Figures.OFDMemory = allocationRatio(documents["ofd"])
 	return nil
 }
 
-// measureDocuments measures verdicts on some documents, and how many there are for one time their raw operations.
-func (s *subject) measureDocuments(ctx context.Context, documents []*document, d time.Duration) (f FormatFigures, ratio float64, err error) {
+// measureDocuments measures verdicts on documents, and the ratio of their rate to that of the raw operations.
+func (s *fixture) measureDocuments(ctx context.Context, documents []*document, d time.Duration) (f FormatFigures, ratio float64, err error) {
 	first := documents[0]
-	if err := s.seeDocumentFail(first); err != nil {
-		return f, 0, fmt.Errorf("trying the checks: %w", err)
+	forged := first.parse()
+	forged.Signature = flipped(forged.Signature)
+	if err := expectInvalid(s.judge(first, forged), verdict.SignatureInvalid); err != nil {
+		return f, 0, fmt.Errorf("testing the checks: %w", err)
 	}
-	cores := runtime.GOMAXPROCS(0)
-	raw, err := newContender("raw", cores, func(worker int) (func() error, error) { return rawOf(documents, worker), nil })
-	if err != nil {
+	raw, verdicts := rawOperations(documents), onAllCores(documents, s.verifyDocument)
+	if err := alternate(ctx, d, raw, verdicts); err != nil {
 		return f, 0, err
 	}
-	verdicts, err := newContender("verdicts", cores, func(worker int) (func() error, error) { return s.verdictsOf(documents, worker), nil })
-	if err != nil {
-		return f, 0, err
+	f = FormatFigures{Raw: raw.rate(), Verdict: verdicts.rate(), Bytes: len(first.text), Signatures: len(first.signatures), Unpacked: first.uncompressed}
+	f.Hashed = len(slices.Concat(first.hashed...))
+	for _, part := range first.deflated {
+		f.Hashed += part.hashed
 	}
-	measured, err := alternate(ctx, []*contender{raw, verdicts}, turnsEach, d/turnsEach)
-	if err != nil {
-		return f, 0, err
-	}
-	f = FormatFigures{
-		Raw: whole(median(measured[0])), Verdict: whole(median(measured[1])),
-		Bytes: len(first.text), Signatures: len(first.signed), Unpacked: first.unpacked,
-	}
-	for _, piece := range first.hashed {
-		f.Hashed += len(piece)
-	}
-	for _, p := range first.packed {
-		f.Hashed += p.hashed
-	}
-	f.P50, f.P99 = microseconds(verdicts.percentiles())
-	return f, thousandths(measured.ratio(1, 0)), nil
+	f.P50, f.P99 = verdicts.latencies().percentiles(time.Microsecond, 0)
+	return f, verdicts.over(raw), nil
 }
 
-// printFormats writes one line a format, of at most 80 columns.
-func (r *VerifyReport) printFormats(w io.Writer) {
-	if len(r.Figures.Formats) == 0 {
-		return
-	}
-	fmt.Fprintf(w, "\n%-24s %9s %9s %8s %9s %9s\n", "verdicts by format", "raw /s", "verdict/s", "ratio", "p50 µs", "p99 µs")
-	for _, format := range Formats {
-		if f, measured := r.Figures.Formats[format]; measured {
-			name := fmt.Sprintf("%s, %d bytes", format, f.Bytes)
-			fmt.Fprintf(w, "%-24s %9.0f %9.0f %8.3f %9.0f %9.0f\n", name, f.Raw, f.Verdict, r.Ratios.VerdictOverRaw[format], f.P50, f.P99)
-		}
-	}
-	r.printLicences(w)
-	fmt.Fprintln(w, "raw: the document's own SM2 verifications, SM3 over what they name, unpacking.")
-	if r.Figures.OFDMemory > 0 {
-		fmt.Fprintf(w, "An OFD file takes %.2f times its unpacked size of memory.\n", r.Figures.OFDMemory)
-	}
+// rawOperations performs only the operations that no verdict can avoid: decompression, SM3 over referenced data, and the document's own SM2
+// verifications. It calls the libraries directly and reuses buffers. Certificate chains and seal makers are excluded, because all
+// documents of an issuer share them.
+func rawOperations(documents []*document) *workload {
+	return newWorkload(cores(), 1, func(worker int) func() error {
+		var source strings.Reader
+		inflater, buffer := flate.NewReader(&source), make([]byte, 64<<10)
+		return cycle(documents, worker*stride, func(d *document) (err error) {
+			for _, part := range d.deflated {
+				source.Reset(part.data)
+				h := sm3.New()
+				err := inflater.(flate.Resetter).Reset(&source, nil)
+				for err == nil {
+					var n int
+					if n, err = inflater.Read(buffer); part.hashed > 0 {
+						h.Write(buffer[:n])
+					}
+				}
+				if err != io.EOF {
+					return err
+				}
+				if part.hashed > 0 {
+					h.Sum(buffer[:0])
+				}
+			}
+			for _, data := range d.hashed {
+				buffer[0] ^= sm3.Sum(data)[0]
+			}
+			for _, s := range d.signatures {
+				err = cmp.Or(err, s.reference())
+			}
+			return err
+		})
+	})
 }

@@ -1,15 +1,16 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"math"
 	"path/filepath"
-	"runtime"
 	"time"
 
+	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
@@ -73,148 +74,104 @@ type GrowthRatios struct {
 	Events  float64 `json:"events_last_over_first,omitzero"`
 }
 
-// Growth measures verdicts with more and more issuers, and with more and more events in the status log.
+// Growth measures how the cost of a verdict grows with the number of issuers and with the number of status events.
 func Growth(ctx context.Context, o GrowthOptions) (*GrowthReport, error) {
-	r := &GrowthReport{Bench: "verify-growth"}
-	r.Figures.Cores, r.Figures.Seconds = runtime.GOMAXPROCS(0), o.Duration.Seconds()
+	if err := cmp.Or(inRange("issuers", 1, MaxIssuers, o.Issuers...), inRange("events", 1000, MaxGrowth, o.Events...)); err != nil {
+		return nil, err
+	}
+	r := &GrowthReport{Bench: "verify-growth", Figures: GrowthFigures{Cores: cores(), Seconds: o.Duration.Seconds()}}
 	for _, n := range o.Issuers {
 		o.Progress(fmt.Sprintf("%d issuers", n))
-		row, err := growIssuers(ctx, n, o.Duration)
-		if err != nil {
+		if err := withFixture(ctx, n, func(s *fixture) error { return r.measureIssuers(ctx, s, o.Duration) }); err != nil {
 			return nil, fmt.Errorf("measuring %d issuers: %w", n, err)
 		}
-		r.Figures.Issuers = append(r.Figures.Issuers, row)
 	}
 	if len(o.Events) > 0 {
-		if err := r.growEvents(ctx, o); err != nil {
+		if err := withFixture(ctx, issuers, func(s *fixture) error { return r.measureEvents(ctx, s, o) }); err != nil {
 			return nil, fmt.Errorf("measuring status events: %w", err)
 		}
 	}
 	if rows := r.Figures.Issuers; len(rows) > 1 {
-		r.Ratios.Issuers = thousandths(rows[len(rows)-1].OverRaw / rows[0].OverRaw)
+		r.Ratios.Issuers = round(rows[len(rows)-1].OverRaw/rows[0].OverRaw, 3)
 	}
 	if rows := r.Figures.Events; len(rows) > 1 {
-		r.Ratios.Events = thousandths(rows[len(rows)-1].OverRaw / rows[0].OverRaw)
+		r.Ratios.Events = round(rows[len(rows)-1].OverRaw/rows[0].OverRaw, 3)
 	}
 	return r, nil
 }
 
-// costs measures several kinds of verdicts in turns that alternate with raw verifications.
-func costs(ctx context.Context, s *subject, d time.Duration, judges ...func(worker int) (func() error, error)) ([]Cost, error) {
-	cores := runtime.GOMAXPROCS(0)
-	raw, err := newContender("raw", cores, s.reference)
-	if err != nil {
+// costs measures verdict workloads against raw verifications.
+func (s *fixture) costs(ctx context.Context, d time.Duration, verdicts ...*workload) ([]Cost, error) {
+	raw := onAllCores(s.signatures(), (*signature).reference)
+	if err := cmp.Or(s.waitTables(ctx), alternate(ctx, d, append([]*workload{raw}, verdicts...)...)); err != nil {
 		return nil, err
 	}
-	contenders := []*contender{raw}
-	for _, judge := range judges {
-		c, err := newContender("verdicts", cores, judge)
-		if err != nil {
-			return nil, err
-		}
-		contenders = append(contenders, c)
-	}
-	measured, err := alternate(ctx, contenders, turnsEach, d/turnsEach)
-	if err != nil {
-		return nil, err
-	}
-	out := make([]Cost, len(judges))
-	for i := range out {
-		c := &out[i]
-		c.Microseconds = thousandths(float64(cores) * 1e6 / median(measured[i+1]))
-		c.OverRaw = thousandths(measured.ratio(0, i+1))
-		c.P50, c.P99 = microseconds(contenders[i+1].percentiles())
+	out := make([]Cost, len(verdicts))
+	for i, l := range verdicts {
+		out[i] = Cost{Microseconds: round(float64(cores())*1e6/median(l.rates), 3), OverRaw: raw.over(l)}
+		out[i].P50, out[i].P99 = l.latencies().percentiles(time.Microsecond, 0)
 	}
 	return out, nil
 }
 
-// growIssuers measures a province of n issuers, with the tables that a node has by default and, where these are fewer than
-// the keys, with one for each.
-func growIssuers(ctx context.Context, n int, d time.Duration) (_ *IssuersRow, err error) {
-	s, err := newSubjectOf(ctx, n)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, s.close()) }()
-	tables, err := s.tabled(ctx)
-	if err != nil {
-		return nil, err
-	}
-	cost, err := costs(ctx, s, d, s.inProcess)
-	if err != nil {
-		return nil, err
-	}
-	row := &IssuersRow{Issuers: n, Cost: cost[0], Tables: tables}
-	if tables > n { // the CA's key has one, too
-		return row, nil
-	}
-	s.Known.SetBudget(int64(n+1) * sm2sig.TableSize)
-	if _, err = s.tabled(ctx); err != nil {
-		return nil, err
-	}
-	if cost, err = costs(ctx, s, d, s.inProcess); err != nil {
-		return nil, err
-	}
-	row.AllTables = &cost[0]
-	return row, nil
-}
-
-// tabled waits until all tables are there that the budget has room for, and returns how many.
-func (s *subject) tabled(ctx context.Context) (int, error) {
-	for {
+// waitTables waits until all key tables that fit into the budget are built.
+func (s *fixture) waitTables(ctx context.Context) error {
+	return nodetest.Until(ctx, "the key tables are built", func() (bool, error) {
 		k := s.Known.Stats()
-		if k.Known > len(s.Issuers) && (k.Tables == k.Known || k.Bytes+sm2sig.TableSize > k.Budget && int64(k.Tables)*sm2sig.TableSize == k.Bytes) {
-			return k.Tables, nil
-		}
-		select {
-		case <-ctx.Done():
-			return 0, fmt.Errorf("waiting for the tables of known keys: %w", ctx.Err())
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
+		full := k.Bytes+sm2sig.TableSize > k.Budget && int64(k.Tables)*sm2sig.TableSize == k.Bytes
+		return k.Known > len(s.Issuers) && (k.Tables == k.Known || full), nil
+	})
 }
 
-// growEvents fills one state after the other, and then measures all of them in turns.
-func (r *GrowthReport) growEvents(ctx context.Context, o GrowthOptions) (err error) {
-	s, err := newSubject(ctx)
+// measureIssuers adds a row for the default table budget. If that does not cover all keys, it measures again with a table for each key.
+func (r *GrowthReport) measureIssuers(ctx context.Context, s *fixture, d time.Duration) error {
+	cost, err := s.costs(ctx, d, onAllCores(s.good, s.verifyCode))
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.close()) }()
-	if _, err := s.tabled(ctx); err != nil {
+	row := &IssuersRow{Issuers: len(s.Issuers), Cost: cost[0], Tables: s.Known.Stats().Tables}
+	r.Figures.Issuers = append(r.Figures.Issuers, row)
+	if keys := row.Issuers + 1; row.Tables < keys { // including the CA's key
+		s.Known.SetBudget(int64(keys) * sm2sig.TableSize)
+		if cost, err = s.costs(ctx, d, onAllCores(s.good, s.verifyCode)); err == nil {
+			row.AllTables = &cost[0]
+		}
+	}
+	return err
+}
+
+// measureEvents builds a synthetic log of each size and then measures all of them in alternating turns.
+func (r *GrowthReport) measureEvents(ctx context.Context, s *fixture, o GrowthOptions) (err error) {
+	if err := s.waitTables(ctx); err != nil { // keeps the tables out of the memory figures
 		return err
 	}
-	var judges []func(worker int) (func() error, error)
+	var verdicts []*workload
 	for i, n := range o.Events {
-		o.Progress(fmt.Sprintf("%d status events are written", n))
-		begun := time.Now()
-		before, _ := memory(os.Getpid())
-		g, err := grow(ctx, s, filepath.Join(s.dir, fmt.Sprintf("grown-%d", i)), n)
-		if err != nil {
+		o.Progress(fmt.Sprintf("writing %d status events", n))
+		dir, start, before := filepath.Join(s.dir, fmt.Sprint("synthetic-", i)), time.Now(), ownMemory().resident
+		var g *syntheticLog
+		if g, err = newSyntheticLog(ctx, s, dir, n); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, g.close()) }()
-		row := &EventsRow{Events: n, FillSeconds: thousandths(time.Since(begun).Seconds())}
-		if row.Disk, err = diskBytes(g.dir); err != nil {
+		defer func() { err = errors.Join(err, g.view.Close(), g.store.Close()) }()
+		row := &EventsRow{Events: n, FillSeconds: round(time.Since(start).Seconds(), 3)}
+		if row.Disk, err = diskBytes(dir); err != nil {
 			return err
 		}
-		if err := g.ask(); err != nil {
-			return err
+		for _, d := range s.good { // warms the caches, as in a serving node
+			if err := g.verify(d); err != nil {
+				return err
+			}
 		}
-		after, _ := memory(os.Getpid())
-		row.Disk, row.Memory = row.Disk>>20, max(0, after-before)>>20
-		judges = append(judges, g.verdicts)
-		r.Figures.Events = append(r.Figures.Events, row)
+		row.Disk, row.Memory = row.Disk>>20, max(0, ownMemory().resident-before)>>20
+		r.Figures.Events, verdicts = append(r.Figures.Events, row), append(verdicts, onAllCores(s.good, g.verify))
 	}
 	o.Progress("verdicts")
-	cost, err := costs(ctx, s, o.Duration, judges...)
-	if err != nil {
-		return err
+	costs, err := s.costs(ctx, o.Duration, verdicts...)
+	for i, cost := range costs {
+		r.Figures.Events[i].Cost = cost
 	}
-	for i, row := range r.Figures.Events {
-		row.Cost = cost[i]
-	}
-	return nil
+	return err
 }
 
 // Print writes both tables, of at most 80 columns.
@@ -239,4 +196,33 @@ func (r *GrowthReport) Print(w io.Writer) {
 		fmt.Fprintf(w, "With the last number of events a verdict costs %.2f times the first.\n", r.Ratios.Events)
 	}
 	fmt.Fprintf(w, "Inside the process, %d cores, %g s each; every answer was checked.\n", r.Figures.Cores, r.Figures.Seconds)
+}
+
+// Plot writes one SVG: what a verdict costs against the numbers of issuers and of status events, both as powers of ten.
+func (r *GrowthReport) Plot(w io.Writer) error {
+	power := func(n int) float64 { return math.Log10(float64(n)) }
+	var plots []plot
+	if rows := r.Figures.Issuers; len(rows) > 0 {
+		usual, all := curve{name: "tables by default"}, curve{name: "a table for each key"}
+		for _, row := range rows {
+			usual.points = append(usual.points, point{power(row.Issuers), row.OverRaw})
+			cost := row.OverRaw
+			if row.AllTables != nil {
+				cost = row.AllTables.OverRaw
+			}
+			all.points = append(all.points, point{power(row.Issuers), cost})
+		}
+		plots = append(plots, plot{title: "A verdict with more issuers", x: "issuers, as a power of ten", y: "of one raw SM2 verification", curves: []curve{usual, all}})
+	}
+	if rows := r.Figures.Events; len(rows) > 0 {
+		var cost, memory curve
+		for _, row := range rows {
+			cost.points = append(cost.points, point{power(row.Events), row.OverRaw})
+			memory.points = append(memory.points, point{power(row.Events), float64(row.Memory)})
+		}
+		plots = append(plots,
+			plot{title: "A verdict with more status events", x: "events, as a power of ten", y: "of one raw SM2 verification", curves: []curve{cost}},
+			plot{title: "Memory by which the process grew", x: "events, as a power of ten", y: "MiB", curves: []curve{memory}})
+	}
+	return writePlots(w, plots)
 }

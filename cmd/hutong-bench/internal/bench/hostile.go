@@ -5,17 +5,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
-	"sync"
+	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 const (
 	hostileTogether = 2               // of each thing are sent at a time while others wait
-	hostileCalm     = 3 * time.Second // how long the cluster is watched at rest
+	hostileIdle     = 3 * time.Second // how long the cluster is watched at rest
 	hostileWithin   = 3 * time.Minute // for all of it
 )
 
@@ -43,164 +46,148 @@ type HostileThing struct {
 	HostileWaits
 }
 
-// A hostileRun is one measurement under way.
 type hostileRun struct {
-	*trio
-	at      *client.Client // the leader's
-	handles *handles
-	code    string  // what a counter asks about
-	idle    float64 // cores that the cluster takes at rest
-
+	*cluster
+	leader   *client.Client
+	operator string  // access token
+	idle     float64 // cores that the idle cluster uses
 	attacker *attacker
 }
 
-// Hostile starts a cluster of three processes, sends it the costliest things that a stranger, an authority or an operator may send, and
-// measures what they cost and who waits for them. Its folder is gone when it returns.
-func Hostile(ctx context.Context, binary string, progress func(stage string)) (_ *HostileReport, err error) {
+// Hostile sends a cluster of three processes the most expensive inputs that an untrusted client, an authority, an operator or another
+// province can send. It measures their CPU time and how long they delay other requests.
+func Hostile(ctx context.Context, binary string, progress func(stage string)) (*HostileReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, hostileWithin)
 	defer cancel()
-	progress(fmt.Sprintf("starting %d nodes", trioNodes))
-	t, err := newTrio(ctx, binary, 1)
-	if err != nil {
-		return nil, fmt.Errorf("preparing the benchmark: %w", err)
-	}
-	defer func() { err = errors.Join(err, t.Close()) }()
-	leader, err := t.province.Leader(ctx)
-	if err != nil {
-		return nil, err
-	}
-	h := &hostileRun{trio: t, at: t.province.Clients[leader], handles: newHandles()}
-	if h.code, err = plainCode(); err != nil {
-		return nil, err
-	}
-	progress(fmt.Sprintf("making a province with %d authorities", hostileForeign))
-	if h.attacker, err = h.admitAttacker(ctx); err != nil {
-		return nil, fmt.Errorf("preparing the benchmark: %w", err)
-	}
-	report := &HostileReport{Bench: "hostile", Nodes: trioNodes, Cores: runtime.GOMAXPROCS(0)}
-	progress("at rest")
-	begun, before := time.Now(), h.processors()
-	if err := rest(ctx); err != nil {
-		return nil, err
-	}
-	h.idle = (h.processors() - before).Seconds() / time.Since(begun).Seconds()
-	if report.Calm, err = h.meanwhile(ctx, func() error { return rest(ctx) }); err != nil {
-		return nil, fmt.Errorf("measuring at rest: %w", err)
-	}
-	for _, kind := range hostileKinds {
-		progress(kind.name)
-		thing, err := h.measure(ctx, &kind)
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a busy machine; what was measured is worth telling
-			report.Things = append(report.Things, HostileThing{Name: kind.name, Answer: "not measured: the time was up"})
-			continue
-		}
+	report := &HostileReport{Bench: "hostile", Nodes: clusterNodes, Cores: cores()}
+	progress(fmt.Sprintf("starting %d nodes", clusterNodes))
+	return report, withCluster(ctx, binary, 1, func(c *cluster) error {
+		progress(fmt.Sprintf("building a province with %d authorities", hostileForeign))
+		h, err := newHostileRun(ctx, c, hostileForeign)
 		if err != nil {
-			return nil, fmt.Errorf("measuring %s: %w", kind.name, err)
-		}
-		report.Things = append(report.Things, *thing)
-	}
-	return report, nil
-}
-
-func rest(ctx context.Context) error {
-	select {
-	case <-time.After(hostileCalm):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// measure sends one thing alone, and then several at a time while others ask.
-func (h *hostileRun) measure(ctx context.Context, kind *hostileKind) (*HostileThing, error) {
-	size, send, err := kind.make(h)
-	if err != nil {
-		return nil, err
-	}
-	thing := &HostileThing{Name: kind.name, Bytes: size}
-	begun, before := time.Now(), h.processors()
-	if thing.Answer, err = answerOf(send(ctx)); err != nil {
-		return nil, err
-	}
-	if kind.settles != nil {
-		if err := kind.settles(h, ctx); err != nil {
-			return nil, err
-		}
-	}
-	thing.CPU = thousandths(max(0, (h.processors()-before).Seconds()-h.idle*time.Since(begun).Seconds()))
-	var all []func(context.Context) (string, error)
-	for range hostileTogether {
-		_, send, err := kind.make(h)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, send)
-	}
-	thing.HostileWaits, err = h.meanwhile(ctx, func() error {
-		var sent sync.WaitGroup
-		errs := make([]error, len(all))
-		for i, send := range all {
-			sent.Go(func() { _, errs[i] = answerOf(send(ctx)) })
-		}
-		sent.Wait()
-		return errors.Join(errs...)
-	})
-	return thing, err
-}
-
-// answerOf takes a refusal for an answer.
-func answerOf(answer string, err error) (string, error) {
-	var problem *client.ProblemError
-	if errors.As(err, &problem) {
-		return problem.Code, nil
-	}
-	return answer, err
-}
-
-// meanwhile returns the longest that a revocation and a question took while work was done. Each is asked again and again.
-func (h *hostileRun) meanwhile(ctx context.Context, work func() error) (HostileWaits, error) {
-	var asking sync.WaitGroup
-	done := make(chan struct{})
-	var longest [2]time.Duration
-	var errs [2]error
-	for i, ask := range []func() error{
-		func() error { _, err := h.operated.pushOne(ctx, h.at, h.handles.at(h.handles.take(1))); return err },
-		func() error {
-			v, err := h.at.Verify(ctx, verdict.Request{Credential: h.code})
-			if err == nil && v.Has(verdict.TooCostly) {
-				err = fmt.Errorf("%w: a code is too costly", errWrongAnswer)
-			}
 			return err
-		},
-	} {
-		asking.Go(func() {
-			for {
-				begun := time.Now()
-				if errs[i] = ask(); errs[i] != nil {
-					return
-				}
-				longest[i] = max(longest[i], time.Since(begun))
-				select {
-				case <-done:
-					return
-				case <-time.After(time.Millisecond):
+		}
+		progress("idle")
+		rest := func() error { return localnet.Sleep(ctx, hostileIdle) }
+		cpu, err := h.cpuDuring(rest)
+		if err != nil {
+			return err
+		}
+		h.idle = cpu / hostileIdle.Seconds()
+		if report.Calm, err = h.waitsDuring(ctx, rest); err != nil {
+			return fmt.Errorf("measuring the idle cluster: %w", err)
+		}
+		for _, kind := range hostileKinds {
+			progress(kind.name)
+			row, err := h.measure(ctx, kind)
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) { // on a busy machine, still report the earlier rows
+				row = HostileThing{Name: kind.name, Answer: "not measured: timed out"}
+			} else if err != nil {
+				return fmt.Errorf("measuring %s: %w", kind.name, err)
+			}
+			report.Things = append(report.Things, row)
+		}
+		return nil
+	})
+}
+
+// newHostileRun admits an attacking province with the given number of anchors.
+func newHostileRun(ctx context.Context, c *cluster, anchors int) (*hostileRun, error) {
+	h := &hostileRun{cluster: c, attacker: newAttacker(c.World, anchors)}
+	leader, err := c.own.WaitLeader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	h.leader = leader.Client
+	h.operator, err = access.AddOperatorToken(leader.Config.API.Tokens, "operator")
+	return h, errors.Join(err, c.PublishNational(ctx))
+}
+
+// measure sends one input to measure its CPU time, and then several concurrently to measure the delay of other requests.
+func (h *hostileRun) measure(ctx context.Context, kind hostileKind) (row HostileThing, err error) {
+	first := kind.build(h)
+	row = HostileThing{Name: kind.name, Bytes: first.size}
+	row.CPU, err = h.cpuDuring(func() (err error) {
+		if row.Answer, err = first.outcome(ctx); err == nil && kind.replicated {
+			err = h.waitApplied(ctx)
+		}
+		return err
+	})
+	if err != nil {
+		return row, err
+	}
+	var all []attack
+	for range hostileTogether {
+		all = append(all, kind.build(h))
+	}
+	row.HostileWaits, err = h.waitsDuring(ctx, func() error {
+		return localnet.Parallel(all, func(a attack) error {
+			_, err := a.outcome(ctx)
+			return err
+		})
+	})
+	return row, err
+}
+
+// waitApplied waits until all nodes have applied the entries that the leader has applied.
+func (h *hostileRun) waitApplied(ctx context.Context) error {
+	leader, err := h.leader.Node(ctx)
+	if err != nil {
+		return err
+	}
+	return h.Await(ctx, "to catch up", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
+		state, err := n.Client.Node(ctx)
+		if err == nil && state.Applied < leader.Applied {
+			err = errors.New("it is behind")
+		}
+		return err
+	})
+}
+
+// waitsDuring sends revocations and verification requests repeatedly while work runs, and returns their longest latencies.
+func (h *hostileRun) waitsDuring(ctx context.Context, work func() error) (waits HostileWaits, err error) {
+	var group errgroup.Group
+	var done atomic.Bool
+	probe := func(longest *float64, request func() error) {
+		group.Go(func() error {
+			for ; ; time.Sleep(time.Millisecond) {
+				start := time.Now()
+				err := request()
+				*longest = max(*longest, round(milliseconds(time.Since(start)), 1))
+				if err != nil || done.Load() {
+					return err
 				}
 			}
 		})
 	}
-	err := work()
-	close(done)
-	asking.Wait()
-	milliseconds := func(d time.Duration) float64 { return tenths(float64(d.Microseconds()) / 1000) }
-	return HostileWaits{Revocation: milliseconds(longest[0]), Code: milliseconds(longest[1])}, errors.Join(err, errs[0], errs[1])
+	code := codeWithFace(10)
+	probe(&waits.Revocation, func() error {
+		return h.writer.send(ctx, h.leader, &push{by: h.operated, first: h.writer.reserve(1), events: 1})
+	})
+	probe(&waits.Code, func() error {
+		v, err := h.leader.Verify(ctx, verdict.Request{Credential: string(code)})
+		if err != nil {
+			return err
+		}
+		return require(!v.Has(verdict.TooCostly), "a small code is rejected as too costly")
+	})
+	err = work()
+	done.Store(true)
+	err = errors.Join(err, group.Wait())
+	return waits, err
 }
 
-// processors returns what the nodes have used of all cores so far.
-func (h *hostileRun) processors() (all time.Duration) {
-	for _, p := range h.province.Processes {
-		all += processorTime(p.PID())
+// cpuDuring returns the CPU seconds that all nodes use while work runs, minus their idle usage.
+func (h *hostileRun) cpuDuring(work func() error) (float64, error) {
+	total := func() (sum time.Duration) {
+		for _, n := range h.own.Nodes {
+			sum += processorTime(n.Process().Pid)
+		}
+		return sum
 	}
-	return all
+	start, before := time.Now(), total()
+	err := work()
+	return round(max(0, (total()-before).Seconds()-h.idle*time.Since(start).Seconds()), 3), err
 }
 
 // Print writes the report as a table.

@@ -7,30 +7,43 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/costly"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A hostileKind makes things of one kind, each good for one sending, which returns what was answered.
+// A hostileKind builds attacks of one kind.
 type hostileKind struct {
-	name    string
-	make    func(*hostileRun) (size int, send func(context.Context) (string, error), err error)
-	settles func(*hostileRun, context.Context) error // returns when all nodes have done their part of the work; nil: who is asked does all
+	name       string
+	build      func(*hostileRun) attack
+	replicated bool // the followers also work on it
+}
+
+// An attack is an input that can be sent once. send returns a summary of the response.
+type attack struct {
+	size int // bytes
+	send func(context.Context) (string, error)
+}
+
+// outcome sends the attack. A rejection is an outcome, not an error.
+func (a attack) outcome(ctx context.Context) (string, error) {
+	summary, err := a.send(ctx)
+	if problem, ok := errors.AsType[*client.ProblemError](err); ok {
+		return problem.Code, nil
+	}
+	return summary, err
 }
 
 // How much is in the things that could have more of it: as much as passes, or as fits into the time of the benchmark.
@@ -43,178 +56,95 @@ const (
 )
 
 var hostileKinds = []hostileKind{
-	{name: "OFD", make: credentialOf(func() (string, error) {
-		return attempt(func(t attempts) []byte { return costly.OFD(t, 16, hostileElements) })
-	})},
-	{name: "PNG", make: credentialOf(func() (string, error) { return attempt(func(t attempts) []byte { return costly.Deep(t, 4096, 3072) }) })},
-	{name: "JPEG", make: credentialOf(func() (string, error) { return string(costly.Passes(4096, 3072, hostilePasses)), nil })},
-	{name: "JPEG beyond the budget", make: credentialOf(func() (string, error) { return string(costly.Passes(4096, 3072, 256)), nil })},
-	{name: "SD-JWT", make: credentialOf(largeToken)},
-	{name: "code", make: credentialOf(largeCode)},
-	{name: "join request", make: joinRequest},
-	{name: "status batch", make: fullBatch, settles: (*hostileRun).caughtUp},
-	{name: "CRL", make: longCRL, settles: (*hostileRun).caughtUp},
-	{name: "trust list", make: longList, settles: (*hostileRun).caughtUp},
-	{name: "another province's trust list", make: foreign((*attacker).publish), settles: (*hostileRun).caughtUp},
-	{name: "its head, with batches", make: foreign(func(a *attacker) error { return a.say(hostileBatches) }), settles: (*hostileRun).caughtUp},
-	{name: "its compaction", make: foreign((*attacker).compact), settles: (*hostileRun).caughtUp},
+	{name: "OFD", build: presenting(func() []byte { return costly.OFD(panicOnFatal{}, 16, hostileElements) })},
+	{name: "PNG", build: presenting(func() []byte { return costly.Deep(panicOnFatal{}, 4096, 3072) })},
+	{name: "JPEG", build: presenting(func() []byte { return costly.Passes(4096, 3072, hostilePasses) })},
+	{name: "JPEG beyond the budget", build: presenting(func() []byte { return costly.Passes(4096, 3072, 256) })},
+	{name: "SD-JWT", build: presenting(largeToken)},
+	{name: "code", build: presenting(func() []byte { return codeWithFace(2400) })},
+	{name: "join request", build: joinRequest},
+	{name: "status batch", build: fullBatch, replicated: true},
+	{name: "CRL", build: longCRL, replicated: true},
+	{name: "trust list", build: longList, replicated: true},
+	{name: "another province's trust list", build: foreign((*attacker).publish), replicated: true},
+	{name: "its head, with batches", build: foreign(func(a *attacker) { a.appendBatches(hostileBatches) }), replicated: true},
+	{name: "its compaction", build: foreign((*attacker).compact), replicated: true},
 }
 
-// credentialOf makes a kind of credentials that are asked about.
-func credentialOf(text func() (string, error)) func(*hostileRun) (int, func(context.Context) (string, error), error) {
-	return func(h *hostileRun) (int, func(context.Context) (string, error), error) {
-		shown, err := text()
-		return len(shown), func(ctx context.Context) (string, error) {
-			v, err := h.at.Verify(ctx, verdict.Request{Credential: shown})
+// presenting builds attacks that present a credential for verification.
+func presenting(build func() []byte) func(*hostileRun) attack {
+	return func(h *hostileRun) attack {
+		text := string(build())
+		return attack{len(text), func(ctx context.Context) (string, error) {
+			v, err := h.leader.Verify(ctx, verdict.Request{Credential: text})
 			if err != nil {
 				return "", err
 			}
-			answer := string(v.Result)
+			summary := string(v.Result)
 			if len(v.Reasons) > 0 {
-				answer += ", " + string(v.Reasons[0].Code)
+				summary += ", " + string(v.Reasons[0].Code)
 			}
-			return answer, nil
-		}, err
+			return summary, nil
+		}}
 	}
 }
 
-// attempts is told by the builders of test files when something cannot be made.
-type attempts struct{}
-
-type attemptFailed struct{ err error }
-
-func (attempts) Helper()           {}
-func (attempts) Fatal(args ...any) { panic(attemptFailed{errors.New(fmt.Sprint(args...))}) }
-
-func attempt(build func(attempts) []byte) (text string, err error) {
-	defer func() {
-		switch r := recover().(type) {
-		case nil:
-		case attemptFailed:
-			err = r.err
-		default:
-			panic(r)
-		}
-	}()
-	return string(build(attempts{})), nil
-}
-
-// claimsOf returns the claims of a code with so many bytes on its face.
-func claimsOf(face int) qrcode.Claims {
+// codeWithFace returns a code with size bytes of face claims, signed by an unlisted key.
+func codeWithFace(size int) []byte {
 	c := qrcode.Claims{Province: sample.Code, Anchor: "issuer-1", Type: titleType, Authority: "issuer", Issued: now(), Handle: [16]byte{1}}
-	for i := 0; face > 0; i++ {
-		n := min(face, qrcode.MaxFaceValue)
-		c.Face = append(c.Face, credential.Claim{Name: fmt.Sprint(i), Value: strings.Repeat("x", n)})
-		face -= n
+	for ; size > 0; size -= qrcode.MaxFaceValue {
+		c.Face = append(c.Face, credential.Claim{Name: fmt.Sprint(len(c.Face)), Value: strings.Repeat("x", min(size, qrcode.MaxFaceValue))})
 	}
-	return c
+	return []byte(must(qrcode.Encode(c, trusttest.NewKey(), nil)))
 }
 
-func codeWith(face int) (string, error) {
-	key, err := sm2sig.Generate(nil)
-	if err != nil {
-		return "", err
-	}
-	return qrcode.Encode(claimsOf(face), key, nil)
-}
-
-func plainCode() (string, error) { return codeWith(10) }
-func largeCode() (string, error) { return codeWith(2400) }
-
-// largeToken returns an SD-JWT whose claims are almost as many as fit.
-func largeToken() (string, error) {
-	key, err := sm2sig.Generate(nil)
-	if err != nil {
-		return "", err
-	}
-	values := strictjson.Value{Kind: strictjson.Array, Items: make([]strictjson.Value, hostileValues)}
-	for i := range values.Items {
-		values.Items[i].Kind = strictjson.Array
-	}
-	token, err := sdjwt.Issue(rand.Reader, sdjwt.Contents{
+// largeToken returns an SD-JWT with nearly the maximum number of claim values.
+func largeToken() []byte {
+	values := strictjson.Value{Kind: strictjson.Array, Items: slices.Repeat([]strictjson.Value{{Kind: strictjson.Array}}, hostileValues)}
+	return must(sdjwt.Issue(rand.Reader, sdjwt.Contents{
 		Province: sample.Code, Anchor: "issuer-1", Type: titleType, Authority: "issuer", Handle: [16]byte{1}, Issued: now(),
 		Open: []strictjson.Member{{Name: "values", Value: values}},
-	}, key)
-	return string(token), err
+	}, trusttest.NewKey()))
 }
 
-// joinRequest asks to join without a token of the cluster.
-func joinRequest(h *hostileRun) (int, func(context.Context) (string, error), error) {
-	in := httpapi.Join{ID: "stranger", Address: strings.Repeat("x", 2000) + ":7000"}
-	return len(in.ID) + len(in.Address), func(ctx context.Context) (string, error) {
-		_, err := h.at.Join(ctx, "no token of the cluster", in)
-		return "taken", err
-	}, nil
+// joinRequest is a request to join the cluster with an invalid token.
+func joinRequest(h *hostileRun) attack {
+	in := httpapi.Join{ID: "intruder", Address: strings.Repeat("x", 2000) + ":7000"}
+	return attack{len(in.ID) + len(in.Address), func(ctx context.Context) (string, error) {
+		_, err := h.leader.Join(ctx, "an invalid token", in)
+		return "accepted", err
+	}}
 }
 
-// fullBatch is a batch of as many events as one may have.
-func fullBatch(h *hostileRun) (int, func(context.Context) (string, error), error) {
-	pushes := plan(h.signers[:1], h.handles, statuslog.MaxEvents, statuslog.MaxEvents)
-	if err := sign(context.Background(), h.handles, pushes); err != nil {
-		return 0, nil, err
-	}
-	return len(pushes[0].signed), func(ctx context.Context) (string, error) { return "taken", pushes[0].send(ctx, h.at) }, nil
+// fullBatch is a batch with the maximum number of events.
+func fullBatch(h *hostileRun) attack {
+	p := h.writer.plan(h.signers[:1], statuslog.MaxEvents, statuslog.MaxEvents)[0]
+	return attack{len(p.signed), func(ctx context.Context) (string, error) { return "accepted", h.writer.send(ctx, h.leader, p) }}
 }
 
-// longCRL is a list of the province's own CA.
-func longCRL(h *hostileRun) (int, func(context.Context) (string, error), error) {
-	text, err := os.ReadFile(filepath.Join(h.province.Dir(), "ca.pem"))
-	if err != nil {
-		return 0, nil, err
-	}
-	ca, err := certs.ParsePEM(text)
-	if err != nil {
-		return 0, nil, err
-	}
-	key, err := keyfile.LoadSM2(filepath.Join(h.province.Dir(), "keys", "ca.pem"), h.Pass())
-	if err != nil {
-		return 0, nil, err
-	}
-	t := certs.CRLTemplate{Number: new(big.Int).SetUint64(h.handles.take(1) + 1), ThisUpdate: now(), NextUpdate: now() + 86400}
+// longCRL is a CRL of the province's own CA.
+func longCRL(h *hostileRun) attack {
+	t := certs.CRLTemplate{Number: new(big.Int).SetUint64(h.writer.reserve(1) + 1), ThisUpdate: now(), NextUpdate: now() + trusttest.Day}
 	for i := range hostileRevoked {
 		serial := binary.BigEndian.AppendUint32([]byte{2, 5, 1}, uint32(i)) // a DER INTEGER
 		t.Entries = append(t.Entries, certs.RevokedEntry{SerialDER: serial, Revoked: now() - 1})
 	}
-	der, err := certs.MakeCRL(t, ca[0], key)
-	return len(der), func(ctx context.Context) (string, error) {
-		answer, err := h.at.ImportCRL(ctx, h.operated.token, der, false)
-		return fmt.Sprintf("taken, %d new", answer.New), err
-	}, err
+	der := h.Provinces[sample.Code].CA.CRL(t)
+	return attack{len(der), func(ctx context.Context) (string, error) {
+		out, err := h.leader.ImportCRL(ctx, h.operated.Token, der, false)
+		return fmt.Sprintf("accepted, %d new", out.New), err
+	}}
 }
 
-// longList is the province's next trust list, with more authorities than before.
-func longList(h *hostileRun) (int, func(context.Context) (string, error), error) {
-	for range hostileAnchors {
-		if _, err := h.apply(int(1000+h.handles.take(1)), list.SignerSelf); err != nil {
-			return 0, nil, err
-		}
+// longList is the province's next trust list, with hostileAnchors more authorities.
+func longList(h *hostileRun) attack {
+	p := h.Provinces[sample.Code]
+	for _, g := range grants(fmt.Sprintf("added-%d-", len(p.Lists)), hostileAnchors) {
+		p.AddAuthority(g)
 	}
-	raw, err := h.province.SignList()
-	if err != nil {
-		return 0, nil, err
-	}
-	return len(raw), func(ctx context.Context) (string, error) {
-		_, err := h.at.PublishList(ctx, raw)
-		return "taken", err
-	}, h.province.List.Published()
-}
-
-// caughtUp returns when all nodes have applied what the leader has.
-func (h *hostileRun) caughtUp(ctx context.Context) error {
-	leading, err := h.at.Node(ctx)
-	if err != nil {
-		return err
-	}
-	for i, c := range h.province.Clients {
-		if err := h.Until(ctx, fmt.Sprintf("node %d to catch up", i+1), startWithin, func(ctx context.Context) error {
-			state, err := c.Node(ctx)
-			if err == nil && state.Applied < leading.Applied {
-				err = errors.New("it is behind")
-			}
-			return err
-		}); err != nil {
-			return err
-		}
-	}
-	return nil
+	raw := p.NextList(nil).Raw
+	return attack{len(raw), func(ctx context.Context) (string, error) {
+		_, err := h.leader.PublishList(ctx, raw)
+		return "accepted", err
+	}}
 }

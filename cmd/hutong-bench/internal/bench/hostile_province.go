@@ -2,222 +2,118 @@ package bench
 
 import (
 	"context"
-	"crypto/rand"
-	"fmt"
-	"os"
-	"path/filepath"
 	"sync/atomic"
 
-	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/bundle"
-	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 const (
 	hostileProvince = trust.Province("320000")
 	hostileForeign  = 2000 // anchors in its trust list
-	hostileBatches  = 4000 // that one head brings
-	hostileDay      = trust.Time(24 * 3600)
+	hostileBatches  = 4000 // new batches per head
 )
 
-// An attacker is another province that has been admitted, and whose keys somebody else has. What it signs reaches the cluster as carried
-// data, which takes the way of what peers bring.
+// An attacker controls the keys of another admitted province. Its updates reach the cluster as bundles, which are processed like updates
+// from peers.
 type attacker struct {
-	operator string // access token of the attacked cluster
-	national *national.Document
-	keys     struct{ list, head, ca, status *sm2sig.PrivateKey }
-	anchors  []list.Anchor
-
-	trustList []byte
-	listRef   head.ListRef
-	sequence  uint64 // of the last head
-	batches   uint64 // that were signed
-	log       national.LogState
-	tree      *statuslog.Tree
-	leaves    [][]byte      // of the present generation
-	held      atomic.Uint64 // how many of them the cluster has taken
-	statement []byte        // that began it
-	compacted trust.Time
-	clock     trust.Time // of what it signs: days ago at first, so that what its log says has had its day
+	*trusttest.Province
+	generation uint64
+	statement  []byte        // the compaction that started the generation
+	adopted    atomic.Uint64 // leaves of the generation that the cluster has
+	compacted  trust.Time
+	clock      trust.Time // starts days in the past, so that the events are old enough to be dropped
 }
 
-func newAttacker() *attacker {
-	tree := statuslog.NewTree()
-	return &attacker{tree: tree, log: national.LogState{Root: tree.Root()}, compacted: now() - hostileDay, clock: now() - 10*hostileDay}
+// newAttacker admits the province and signs the next national list.
+func newAttacker(w *trusttest.World, anchors int) *attacker {
+	a := &attacker{Province: w.Admit(hostileProvince), compacted: now() - trusttest.Day, clock: now() - 10*trusttest.Day}
+	a.CA = w.Root.Subordinate("attacker")
+	for i, g := range grants("anchor-", anchors) {
+		a.AddAuthority(g)
+		a.NewAnchors[i].StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+	}
+	w.NextNational(nil)
+	return a
 }
 
-// admitAttacker has the coordinator admit the province and the cluster adopt the national list that names it.
-func (h *hostileRun) admitAttacker(ctx context.Context) (*attacker, error) {
-	p, err := h.admit(hostileProvince, 1)
-	if err != nil {
-		return nil, err
-	}
-	if err := h.province.PublishNational(ctx); err != nil {
-		return nil, err
-	}
-	a := newAttacker()
-	a.national = h.National
-	if a.operator, err = access.AddOperatorToken(h.province.TokensFile(), "operator"); err != nil {
-		return nil, err
-	}
-	for file, key := range map[string]**sm2sig.PrivateKey{"list-1": &a.keys.list, "head": &a.keys.head, "ca": &a.keys.ca} {
-		if *key, err = keyfile.LoadSM2(filepath.Join(p.Dir(), "keys", file+".pem"), h.Pass()); err != nil {
-			return nil, err
-		}
-	}
-	text, err := os.ReadFile(h.Coordinator.CertificateFile(hostileProvince))
-	if err != nil {
-		return nil, err
-	}
-	ca, err := certs.ParsePEM(text)
-	if err != nil {
-		return nil, err
-	}
-	return a, a.certify(ca[0], hostileForeign)
+func (a *attacker) log() national.LogState {
+	return national.LogState{Generation: a.generation, Size: a.Tree.Size(), Root: a.Tree.Root()}
 }
 
-// certify makes the anchors of its trust list. The first one's authority speaks in its log.
-func (a *attacker) certify(ca *certs.Certificate, anchors int) error {
-	for i := range anchors {
-		authority, err := identifier.MakeUSCC("11", string(hostileProvince), fmt.Sprintf("%08d", i))
-		if err != nil {
-			return err
-		}
-		key, err := sm2sig.Generate(nil)
-		if err != nil {
-			return err
-		}
-		status, err := sm2sig.Generate(nil)
-		if err != nil {
-			return err
-		}
-		if i == 0 {
-			a.keys.status = status
-		}
-		t := certs.Template{CommonName: fmt.Sprintf("authority %d", i), OrganizationCode: string(authority), NotBefore: now() - 1, NotAfter: now() + 300*hostileDay}
-		certificate, err := certs.Issue(rand.Reader, t, key.Public(), ca, a.keys.ca)
-		if err != nil {
-			return err
-		}
-		a.anchors = append(a.anchors, list.Anchor{
-			ID: fmt.Sprintf("anchor-%05d", i), Name: "签发机构", Authority: string(authority), Roles: []list.Role{list.RoleIssuer}, Certificate: certificate,
-			CredentialTypes: []string{titleType}, Formats: []string{"HT1"}, Status: list.Granted, Since: now() - 30*hostileDay,
-			StatusKeys: []list.StatusKey{{Key: status.Public()}}, StatusSigner: list.SignerSelf, StatusCoverage: list.Coverage{Kind: list.CoverageNone},
-		})
-	}
-	return nil
+// publish signs the next trust list, which makes the receiver evaluate all certificates again.
+func (a *attacker) publish() {
+	a.NextList(func(l *list.List) { l.Issued, l.NextUpdate = a.clock, now()+trusttest.Day })
 }
 
-// publish makes the next trust list: all certificates are to be looked at again.
-func (a *attacker) publish() error {
-	l := list.List{
-		Version: list.FormatVersion, Province: hostileProvince, Session: 1, Number: a.listRef.Number + 1, Previous: a.listRef.Digest, Issued: a.clock, NextUpdate: now() + hostileDay, Anchors: a.anchors,
+// appendBatches appends n batches of one event each. The credentials expired days ago, so a compaction may drop any batch.
+func (a *attacker) appendBatches(n int) {
+	by := a.Authorities[0]
+	for range n {
+		by.Number++
+		b := by.DraftBatch(by.Number, revocation(by.Number))
+		b.Time, b.Events[0].Effective, b.Events[0].Expires = a.clock, a.clock, now()-5*trusttest.Day
+		a.appendLeaf(statuslog.Leaf{Position: by.Number - 1, Recorded: a.clock, Signed: must(b.Sign(by.StatusKey))}.Marshal())
 	}
-	raw, err := l.Sign(a.keys.list)
-	if err != nil {
-		return err
-	}
-	doc, err := list.Read(raw)
-	a.trustList, a.listRef = raw, head.ListRef{Number: l.Number, Digest: doc.Digest}
-	return err
 }
 
-// say appends batches of one event each to the log: credentials that ended days ago, so that each may be dropped.
-func (a *attacker) say(batches int) error {
-	for range batches {
-		a.batches++
-		b := statuslog.Batch{Province: hostileProvince, Authority: a.anchors[0].Authority, Number: a.batches, Time: a.clock, Events: []statuslog.Event{{
-			Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(fmt.Appendf(nil, "%016d", a.batches)), Status: statuslog.StatusRevoked,
-			Effective: a.clock, Expires: now() - 5*hostileDay,
-		}}}
-		signed, err := b.Sign(a.keys.status)
-		if err != nil {
-			return err
-		}
-		leaf := statuslog.Leaf{Position: a.batches - 1, Recorded: a.clock, Signed: signed}.Marshal()
-		a.tree.Append(leaf)
-		a.leaves = append(a.leaves, leaf)
-	}
-	a.log.Size, a.log.Root = a.tree.Size(), a.tree.Root()
-	return nil
+func (a *attacker) appendLeaf(leaf []byte) {
+	a.Leaves = append(a.Leaves, leaf)
+	a.Tree.Append(leaf)
 }
 
-// compact drops every other batch of the log, which is the costliest way to drop half of them.
-func (a *attacker) compact() error {
+// compact drops every other batch, which is the most expensive way to drop half of the log.
+func (a *attacker) compact() {
 	a.compacted += compaction.MinInterval
 	a.clock = max(a.clock, a.compacted)
 	s := compaction.Statement{
 		Version: compaction.FormatVersion, Province: hostileProvince, Session: 1, Issued: a.compacted, Retention: compaction.MinRetention,
-		HistoryFrom: a.compacted - compaction.MinRetention, Old: a.log,
+		HistoryFrom: a.compacted - compaction.MinRetention, Old: a.log(),
 	}
-	var kept [][]byte
-	a.tree = statuslog.NewTree()
-	for i, raw := range a.leaves {
-		leaf, err := statuslog.ReadLeaf(raw)
-		if err != nil {
-			return err
+	old := a.Leaves
+	a.Restart()
+	for i, raw := range old {
+		if i%2 == 0 && i+1 < len(old) {
+			position := must(statuslog.ReadLeaf(raw)).Position
+			s.Dropped = append(s.Dropped, compaction.Range{From: position, Until: position + 1})
+		} else {
+			a.appendLeaf(raw)
 		}
-		if i%2 == 0 && i+1 < len(a.leaves) {
-			s.Dropped = append(s.Dropped, compaction.Range{From: leaf.Position, Until: leaf.Position + 1})
-			continue
-		}
-		kept = append(kept, raw)
-		a.tree.Append(raw)
 	}
-	a.leaves, a.log = kept, national.LogState{Generation: a.log.Generation + 1, Size: a.tree.Size(), Root: a.tree.Root()}
-	s.New = a.log
-	a.held.Store(a.log.Size) // what stays is there already
-	var err error
-	a.statement, err = s.Sign(a.keys.list)
-	return err
+	a.generation++
+	s.New = a.log()
+	a.adopted.Store(s.New.Size) // the cluster already has the remaining leaves
+	a.statement = must(s.Sign(a.ListKey()))
 }
 
-// next signs a head over all that there is, and returns the line of carried data that brings it.
-func (a *attacker) next() ([]byte, error) {
-	a.sequence++
+// next signs a head and returns the bundle line for it.
+func (a *attacker) next() []byte {
 	a.clock++
-	h := head.Head{
-		Version: head.FormatVersion, Province: hostileProvince, Session: 1, Sequence: a.sequence, Issued: a.clock, TrustList: a.listRef, Log: a.log,
-		NationalList: head.NationalRef{Sequence: a.national.Sequence, Digest: a.national.Digest},
-	}
-	signed, err := h.Sign(a.keys.head)
-	if err != nil {
-		return nil, err
-	}
-	return (&bundle.Line{Update: &bundle.Update{
-		Province: hostileProvince, Head: signed, List: a.trustList, Generation: a.log.Generation, From: a.held.Load(), Leaves: a.leaves[a.held.Load():],
-		Compaction: a.statement, Last: true,
-	}}).Marshal()
+	signed, from := a.NextHead(a.clock, func(h *head.Head) { h.Log = a.log() }), a.adopted.Load()
+	return must((&bundle.Line{Update: &bundle.Update{
+		Province: hostileProvince, Head: signed.Raw, List: a.Lists[len(a.Lists)-1].Raw, Generation: a.generation,
+		From: from, Leaves: a.Leaves[from:], Compaction: a.statement, Last: true,
+	}}).Marshal())
 }
 
-// foreign makes something of the attacker's province.
-func foreign(change func(*attacker) error) func(*hostileRun) (int, func(context.Context) (string, error), error) {
-	return func(h *hostileRun) (int, func(context.Context) (string, error), error) {
+// foreign builds attacks that apply change to the attacker's province and import the resulting update.
+func foreign(change func(*attacker)) func(*hostileRun) attack {
+	return func(h *hostileRun) attack {
 		a := h.attacker
-		if err := change(a); err != nil {
-			return 0, nil, err
-		}
-		line, err := a.next()
-		size := a.log.Size
-		return len(line), func(ctx context.Context) (string, error) {
-			out, err := h.at.Import(ctx, a.operator, line)
-			if err != nil {
-				return "", err
+		change(a)
+		line, size := a.next(), a.Tree.Size()
+		return attack{len(line), func(ctx context.Context) (string, error) {
+			if out, err := h.leader.Import(ctx, h.operator, line); err != nil || !out.Adopted {
+				return "nothing new", err
 			}
-			if !out.Adopted {
-				return "nothing new", nil
-			}
-			a.held.Store(max(a.held.Load(), size)) // of two at a time either may be the last
-			return "taken", nil
-		}, err
+			a.adopted.Store(max(a.adopted.Load(), size)) // concurrent imports can finish in either order
+			return "accepted", nil
+		}}
 	}
 }

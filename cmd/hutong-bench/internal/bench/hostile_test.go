@@ -1,82 +1,68 @@
 package bench
 
 import (
-	"crypto/rand"
+	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/bundle"
-	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestAttackerSignsWhatIsAccepted: what another province sends in `hutong-bench hostile` passes the parsers, fits together, and follows on
-// from what it sent before: a refusal would cost nothing.
+// The attacker's updates must parse and follow each other, because a rejection would cost the cluster nothing.
 func TestAttackerSignsWhatIsAccepted(t *testing.T) {
-	a := newAttacker()
-	for _, key := range []**sm2sig.PrivateKey{&a.keys.list, &a.keys.head, &a.keys.ca} {
-		var err error
-		if *key, err = sm2sig.Generate(nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	der, err := certs.SelfSigned(rand.Reader, certs.Template{CommonName: "CA", CA: true, PathLen: -1, NotBefore: now() - 1, NotAfter: now() + 400*hostileDay}, a.keys.ca)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ca, err := certs.Parse(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := a.certify(ca, 12); err != nil {
-		t.Fatal(err)
-	}
-	a.national = &national.Document{List: national.List{Sequence: 2}, Digest: trust.Digest{1}}
+	a := newAttacker(trusttest.NewWorld(trusttest.Config{}), 12)
 	var before *compaction.Document
 	for round := range 2 {
-		if err := a.publish(); err != nil {
-			t.Fatalf("publish() = %v", err)
-		}
-		if err := a.say(8); err != nil {
-			t.Fatalf("say() = %v", err)
-		}
-		u := a.sent(t)
+		a.publish()
+		a.appendBatches(8)
+		u := must(bundle.Read(a.next())).Update
 		if h, err := head.Read(u.Head); err != nil || len(u.Leaves) != 8 || h.Log.Size != u.From+8 {
-			t.Errorf("round %d: the head names a log of %d batches, %v; want %d", round, h.Log.Size, err, u.From+8)
+			t.Errorf("round %d: the head covers %d batches, %v; want %d", round, h.Log.Size, err, u.From+8)
 		}
 		if l, err := list.Read(u.List); err != nil || len(l.Anchors) != 12 {
 			t.Errorf("round %d: list.Read() = %v", round, err)
 		}
-		if err := a.compact(); err != nil {
-			t.Fatalf("compact() = %v", err)
-		}
-		s, err := compaction.Read(a.sent(t).Compaction)
+		a.compact()
+		s, err := compaction.Read(must(bundle.Read(a.next())).Update.Compaction)
 		if err != nil || s.Leaves() == 0 {
 			t.Fatalf("round %d: compaction.Read() = %v, want a statement that drops something", round, err)
 		}
 		if before != nil {
 			if err := s.CheckFollows(&before.Statement); err != nil {
-				t.Errorf("CheckFollows(the compaction before) = %v", err)
+				t.Errorf("CheckFollows(the previous compaction) = %v", err)
 			}
 		}
 		before = s
 	}
 }
 
-// sent returns what the attacker sends next.
-func (a *attacker) sent(t *testing.T) *bundle.Update {
-	t.Helper()
-	line, err := a.next()
-	if err != nil {
-		t.Fatal(err)
+func TestClusterAcceptsReplicatedAttacks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts nodes")
 	}
-	l, err := bundle.Read(line)
-	if err != nil {
-		t.Fatalf("bundle.Read(what the attacker sends) = %v", err)
+	ctx := t.Context()
+	if err := withCluster(ctx, "", 1, func(c *cluster) error {
+		h, err := newHostileRun(ctx, c, 12)
+		if err != nil {
+			return err
+		}
+		for _, kind := range hostileKinds {
+			if !kind.replicated {
+				continue
+			}
+			if got, err := kind.build(h).send(ctx); err != nil || !strings.HasPrefix(got, "accepted") {
+				t.Errorf("sending %s = %q, %v, want accepted", kind.name, got, err)
+			}
+		}
+		waits, err := h.waitsDuring(ctx, func() error { return h.waitApplied(ctx) })
+		if waits.Revocation <= 0 {
+			t.Errorf("waitsDuring() = %+v, want a measured revocation", waits)
+		}
+		return err
+	}); err != nil {
+		t.Error(err)
 	}
-	return l.Update
 }

@@ -3,6 +3,7 @@ package bench
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,90 +12,77 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strconv"
-	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/sample"
-	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A service is the whole HTTP interface on a loopback port, with the clients that ask it.
-type service struct {
-	subject *subject
+// A server is the complete HTTP API on a loopback port, with its clients.
+type server struct {
 	address string
-	server  *httpapi.Server
-	ended   chan error // Serve's
-
-	records *records.Keeper
-	stop    context.CancelFunc // of the records, which are written in the background
-	written chan error         // its Run's
-
-	mu         sync.Mutex
-	clients    []*plainClient
-	transports []*http.Transport
+	clients []*plainClient
+	batch   *http.Client
 }
 
-// serve answers about s on a free port.
-func serve(s *subject) (*service, error) {
-	tokens, err := access.OpenTokens("")
-	if err != nil {
-		return nil, err
-	}
-	gate, err := access.NewGate([]string{"127.0.0.0/8"}, 0, 0)
-	if err != nil {
-		return nil, err
-	}
+// withServer serves the fixture while use runs.
+func (s *fixture) withServer(use func(*server) error) (err error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	h := &service{subject: s, address: l.Addr().String(), ended: make(chan error, 1), written: make(chan error, 1)}
-	h.records = records.Open(records.Config{
-		Dir: filepath.Join(s.dir, "records"), Own: sample.Code, Keep: 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: time.Hour,
-		Registry: beliefs{s.Registry}, Logger: slog.New(slog.DiscardHandler),
+	log := slog.New(slog.DiscardHandler)
+	uses := records.Open(records.Config{
+		Dir: filepath.Join(s.dir, "records"), Own: sample.Code, Keep: 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: time.Hour, Registry: s.Province, Logger: log,
 	})
-	running, stop := context.WithCancel(context.Background())
-	h.stop = stop
-	go func() { h.written <- h.records.Run(running, nil) }() // all credentials are the province's own: nothing is handed over
-	h.server = httpapi.New(httpapi.Config{
-		Node: "bench", Province: sample.Code, Reader: s.Registry, Lists: s.Registry, StatusLog: s.Registry,
-		Tokens: tokens, Gate: gate, Records: ownRecords{h.records}, Logger: slog.New(slog.DiscardHandler), Clock: time.Now,
+	// All credentials are the province's own, so no record is forwarded.
+	stopRecords := sample.Background(func(ctx context.Context) error { return uses.Run(ctx, nil) }, uses.Close)
+	api := httpapi.New(httpapi.Config{
+		Node: "bench", Province: sample.Code, Reader: s.Registry, Lists: s.Registry, StatusLog: s.Registry, Records: ownRecords{uses},
+		Tokens: must(access.OpenTokens("")), Gate: must(access.NewGate([]string{"127.0.0.0/8"}, 0, 0)), Logger: log, Clock: time.Now,
 	})
-	go func() { h.ended <- h.server.Serve(l) }()
-	return h, nil
+	wait := sample.Background(func(context.Context) error { return api.Serve(l) }, stopRecords)
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		err = errors.Join(err, api.Shutdown(ctx), wait())
+	}()
+	h := &server{address: l.Addr().String(), batch: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: cores()}}}
+	defer h.batch.CloseIdleConnections()
+	for range clients {
+		conn, err := net.Dial("tcp", h.address)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		h.clients = append(h.clients, &plainClient{conn: conn, reader: bufio.NewReader(conn)})
+	}
+	return use(h)
 }
 
-func (h *service) close() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	var errs []error
-	for _, c := range h.clients {
-		errs = append(errs, c.conn.Close())
+// selfTest checks that the clients notice a revoked credential, and parses one response completely.
+func (h *server) selfTest(s *fixture) error {
+	if err := h.clients[0].expectValid(s.revoked); !errors.Is(err, errWrongResult) {
+		return fmt.Errorf("%w: a revoked credential passes as valid over HTTP (%v)", errWrongResult, err)
 	}
-	h.clients = nil
-	for _, t := range h.transports {
-		t.CloseIdleConnections()
+	body, err := h.clients[0].verify(s.good[0].text)
+	var v verdict.Verdict
+	if err := cmp.Or(err, strictjson.Unmarshal(body, &v)); err != nil {
+		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	errs = append(errs, h.server.Shutdown(ctx), <-h.ended)
-	h.stop()
-	return errors.Join(append(errs, <-h.written, h.records.Close())...)
+	return require(v.Result == verdict.Valid && v.Credential != nil && v.Credential.Digest.String() == string(s.good[0].digest), string(body))
 }
 
-// beliefs is the registry as the records need it.
-type beliefs struct{ *consensus.Registry }
-
-func (b beliefs) View() *registry.View {
-	reading := b.Reading()
-	defer reading.Close()
-	return reading.View
+// singles verifies one code per request, on one keep-alive connection per worker.
+func (h *server) singles(codes []*document) *workload {
+	return newWorkload(clients, 1, func(worker int) func() error { return cycle(codes, worker*stride, h.clients[worker].expectValid) })
 }
 
 // ownRecords are those of a cluster of one node.
@@ -105,47 +93,29 @@ func (r ownRecords) Find(ctx context.Context, q wire.UseQuery) (found []wire.Use
 	return found, nil, err
 }
 
-// ask makes one client with a connection of its own that it keeps, and has it ask about the good credentials.
-func (h *service) ask(worker int) (func() error, error) {
-	c, err := h.dial()
-	if err != nil {
-		return nil, err
-	}
-	next := h.subject.from(worker)
-	return func() error { return c.expectValid(next()) }, nil
-}
-
 // A plainClient does no more than it must, so that what is measured is mostly the server, with which it shares the cores.
 type plainClient struct {
 	conn   net.Conn
 	reader *bufio.Reader
 	send   []byte
-	answer []byte
-}
-
-func (h *service) dial() (*plainClient, error) {
-	conn, err := net.Dial("tcp", h.address)
-	if err != nil {
-		return nil, err
-	}
-	c := &plainClient{conn: conn, reader: bufio.NewReader(conn)}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.clients = append(h.clients, c)
-	return c, nil
+	body   []byte
 }
 
 // startsValid is how the answer to a good credential without a note begins; result and reasons are its first members.
 var startsValid = []byte(`{"result":"valid","reasons":[],`)
 
-// expectValid asks about q and checks that the answer is about q and that it is "valid" without a reason.
-func (c *plainClient) expectValid(q *question) error {
-	answer, err := c.verify(q.text)
+func (c *plainClient) expectValid(d *document) error {
+	body, err := c.verify(d.text)
 	if err != nil {
 		return err
 	}
-	if !bytes.HasPrefix(answer, startsValid) || !bytes.Contains(answer, []byte(q.digest)) {
-		return fmt.Errorf("%w: %.100s", errWrongAnswer, answer)
+	return checkResponse(body, startsValid, d)
+}
+
+// checkResponse checks that a response has the prefix and is about d.
+func checkResponse(body, prefix []byte, d *document) error {
+	if !bytes.HasPrefix(body, prefix) || !bytes.Contains(body, d.digest) {
+		return fmt.Errorf("%w: %.100s", errWrongResult, body)
 	}
 	return nil
 }
@@ -160,15 +130,12 @@ func (c *plainClient) verify(text string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cap(c.answer) < size {
-		c.answer = make([]byte, size)
-	}
-	c.answer = c.answer[:size]
-	_, err = io.ReadFull(c.reader, c.answer)
-	return c.answer, err
+	c.body = slices.Grow(c.body[:0], size)[:size]
+	_, err = io.ReadFull(c.reader, c.body)
+	return c.body, err
 }
 
-const maxAnswer = 1 << 20
+const maxResponse = 1 << 20
 
 // readHead reads the status line and the header fields and returns the length of the body. It takes what the node
 // sends to such a request and nothing else: status 200 and a length.
@@ -178,7 +145,7 @@ func (c *plainClient) readHead() (size int, err error) {
 		return 0, err
 	}
 	if !bytes.HasPrefix(status, []byte("HTTP/1.1 200 ")) {
-		return 0, fmt.Errorf("%w: %.40q", errWrongAnswer, status)
+		return 0, fmt.Errorf("%w: %.40q", errWrongResult, status)
 	}
 	size = -1
 	for {
@@ -192,12 +159,52 @@ func (c *plainClient) readHead() (size int, err error) {
 		}
 		if value, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
 			if size, err = strconv.Atoi(string(value)); err != nil {
-				return 0, fmt.Errorf("%w: Content-Length %.20q", errWrongAnswer, value)
+				return 0, fmt.Errorf("%w: Content-Length %.20q", errWrongResult, value)
 			}
 		}
 	}
-	if size < 0 || size > maxAnswer {
-		return 0, fmt.Errorf("%w: no Content-Length up to %d", errWrongAnswer, maxAnswer)
+	if size < 0 || size > maxResponse {
+		return 0, fmt.Errorf("%w: no Content-Length up to %d", errWrongResult, maxResponse)
 	}
 	return size, nil
+}
+
+// httpBatch is the number of credentials in a batch request.
+const httpBatch = 1024
+
+// batches verifies httpBatch codes per request. It uses the standard HTTP client, whose cost is spread over the lines.
+func (h *server) batches(codes []*document) *workload {
+	return newWorkload(cores(), httpBatch, func(worker int) func() error {
+		sent := make([]*document, httpBatch)
+		var body []byte
+		for i := range sent {
+			sent[i] = codes[(worker*stride+i)%len(codes)]
+			body = fmt.Appendf(body, `{"id":%d,"credential":"%s"}`+"\n", i+1, sent[i].text)
+		}
+		return func() error { return h.postBatch(body, sent) }
+	})
+}
+
+func (h *server) postBatch(body []byte, sent []*document) error {
+	resp, err := h.batch.Post("http://"+h.address+"/v1/verify/batch", httpapi.LinesType, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%w: status %s", errWrongResult, resp.Status)
+	}
+	lines := bufio.NewScanner(resp.Body)
+	lines.Buffer(make([]byte, 64<<10), maxResponse)
+	var prefix []byte
+	for i, d := range sent {
+		if !lines.Scan() {
+			return fmt.Errorf("%w: %d responses to %d lines (%v)", errWrongResult, i, len(sent), lines.Err())
+		}
+		prefix = fmt.Appendf(prefix[:0], `{"line":%d,"id":%d,"verdict":%s`, i+1, i+1, startsValid)
+		if err := checkResponse(lines.Bytes(), prefix, d); err != nil {
+			return err
+		}
+	}
+	return errors.Join(require(!lines.Scan(), "more responses than lines"), lines.Err())
 }

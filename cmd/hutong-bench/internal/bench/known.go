@@ -1,123 +1,62 @@
 package bench
 
 import (
-	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// What is verified under known keys.
 const (
-	knownIssuers    = 64   // in turn
-	knownSignatures = 1024 // of the one issuer, and of the 64 together
-	knownBatch      = 64   // signatures of a batch
+	knownIssuers    = 64
+	knownSignatures = 1024 // in each of the two sets
+	knownBatch      = 64   // signatures per batch
 )
 
-// A knownSubject is signatures under keys that have tables.
-type knownSubject struct {
+// knownKeys are signatures under keys that have precomputed tables.
+type knownKeys struct {
 	tables *sm2sig.Tables
-	one    []knownSignature // of one issuer
-	turns  []knownSignature // of 64 issuers in turn
+	one    []*signature // of one issuer
+	many   []*signature // of 64 other issuers in turn
 }
 
-type knownSignature struct {
-	sm2sig.Signed
-	der []byte
+// newKnownKeys signs the messages of like with new keys and builds all tables.
+func newKnownKeys(like []*signature) *knownKeys {
+	k := &knownKeys{tables: must(sm2sig.NewTables((knownIssuers + 1) * sm2sig.TableSize))}
+	keys, public := make([]*sm2sig.PrivateKey, knownIssuers+1), make([]*sm2sig.PublicKey, knownIssuers+1)
+	for i := range keys {
+		keys[i] = trusttest.NewKey()
+		public[i] = keys[i].Public()
+	}
+	for i, s := range like[:knownSignatures] {
+		sign := func(by int) *signature { return newSignature(public[by], s.Message, must(keys[by].SignRaw(s.Message))) }
+		k.one, k.many = append(k.one, sign(knownIssuers)), append(k.many, sign(i%knownIssuers))
+	}
+	k.tables.Adopt(public)
+	for k.tables.BuildNext() {
+	}
+	return k
 }
 
-// newKnownSubject signs messages like the credentials' with new keys, and builds all tables.
-func newKnownSubject(s *subject) (*knownSubject, error) {
-	tables, err := sm2sig.NewTables((knownIssuers + 1) * sm2sig.TableSize)
-	if err != nil {
-		return nil, err
+// batches verifies the signatures of the one issuer, one batch per call.
+func (k *knownKeys) batches() *workload {
+	all := make([][]sm2sig.Signed, knownSignatures/knownBatch)
+	for i, s := range k.one {
+		all[i/knownBatch] = append(all[i/knownBatch], s.Signed)
 	}
-	k := &knownSubject{tables: tables}
-	var keys []*sm2sig.PublicKey
-	for i := range knownIssuers + 1 {
-		key, err := sm2sig.Generate(nil)
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, key.Public())
-		to, n := &k.turns, knownSignatures/knownIssuers
-		if i == knownIssuers {
-			to, n = &k.one, knownSignatures
-		}
-		for j := range n {
-			message := s.good[(i+j)%len(s.good)].message
-			rs, err := key.SignRaw(message)
-			if err != nil {
-				return nil, err
-			}
-			*to = append(*to, knownSignature{sm2sig.Signed{Key: key.Public(), Message: message, Signature: rs}, sm2sig.DER(rs)})
-		}
-	}
-	// Sorted by issuer they would come in runs.
-	inTurn := make([]knownSignature, 0, len(k.turns))
-	each := knownSignatures / knownIssuers
-	for i := range k.turns {
-		inTurn = append(inTurn, k.turns[i%knownIssuers*each+i/knownIssuers])
-	}
-	k.turns = inTurn
-	tables.Adopt(keys)
-	for tables.BuildNext() {
-	}
-	return k, k.seeItFail()
+	return newWorkload(cores(), knownBatch, func(worker int) func() error {
+		good := make([]bool, knownBatch)
+		return cycle(all, worker*stride, func(batch []sm2sig.Signed) error {
+			clear(good)
+			sm2sig.VerifyBatch(batch, good)
+			return require(!slices.Contains(good, false), "a good signature is rejected in a batch")
+		})
+	})
 }
 
-// seeItFail shows that the checks of an answer can fail.
-func (k *knownSubject) seeItFail() error {
-	q := k.one[0]
-	q.Signature, q.der = bytes.Clone(q.Signature), bytes.Clone(q.der)
-	q.Signature[0] ^= 1
-	q.der[len(q.der)-1] ^= 1
-	good := []bool{true, false}
-	sm2sig.VerifyBatch([]sm2sig.Signed{q.Signed, k.one[0].Signed}, good)
-	if good[0] || !good[1] || q.Key.Verify(q.Message, q.der) {
-		return fmt.Errorf("%w: a signature with a flipped bit verifies under a known key", errWrongAnswer)
-	}
-	return nil
-}
-
-// verify goes round signatures one by one.
-func (k *knownSubject) verify(signatures []knownSignature) func(worker int) (func() error, error) {
-	return func(worker int) (func() error, error) {
-		at := worker * 131 % len(signatures)
-		return func() error {
-			q := &signatures[at]
-			at = (at + 1) % len(signatures)
-			if !q.Key.Verify(q.Message, q.der) {
-				return fmt.Errorf("%w: a good signature does not verify under a known key", errWrongAnswer)
-			}
-			return nil
-		}, nil
-	}
-}
-
-// batch verifies those of the one issuer, a whole batch a call.
-func (k *knownSubject) batch(worker int) (func() error, error) {
-	all := make([]sm2sig.Signed, len(k.one))
-	for i := range all {
-		all[i] = k.one[i].Signed
-	}
-	good := make([]bool, knownBatch)
-	at := worker * 3 * knownBatch % len(all)
-	return func() error {
-		sm2sig.VerifyBatch(all[at:at+knownBatch], good)
-		at = (at + knownBatch) % len(all)
-		for i := range good {
-			if !good[i] {
-				return fmt.Errorf("%w: a good signature does not verify in a batch", errWrongAnswer)
-			}
-			good[i] = false
-		}
-		return nil
-	}, nil
-}
-
-// allKnown returns an error where a key had no table: what was measured was then something else.
-func (k *knownSubject) allKnown() error {
+// checkTables returns an error if any verification ran without a table, which invalidates the measurement.
+func (k *knownKeys) checkTables() error {
 	if s := k.tables.Stats(); s.Missed > 0 || s.Tables != knownIssuers+1 {
 		return fmt.Errorf("measuring known keys: %d of %d keys have tables, %d verifications had none", s.Tables, s.Known, s.Missed)
 	}

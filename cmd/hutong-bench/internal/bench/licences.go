@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
@@ -38,14 +37,18 @@ func newTemplate(n int) template {
 	return template{font: newFont(), background: noise(110<<10, 0xff), page: pageOfText(250, fmt.Sprint("模板", n))}
 }
 
-// makeLicences makes the documents of a mix.
-func (s *subject) makeLicences(mix Mix) ([]*document, error) {
+// of returns the ratio of a mix.
+func (r *VerifyRatios) of(m Mix) *float64 {
+	return map[Mix]*float64{MixShared: &r.OFDShared, MixOwnFont: &r.OFDOwnFont, MixUnshared: &r.OFDUnshared}[m]
+}
+
+// licences builds the documents of a mix.
+func (x *sealing) licences(mix Mix) (all []*document) {
 	common := make([]template, templates)
 	for i := range common {
 		common[i] = newTemplate(i)
 	}
-	made := make([]*document, licences[mix])
-	for i := range made {
+	for i := range licences[mix] {
 		t := common[i%templates]
 		switch mix {
 		case MixOwnFont:
@@ -53,44 +56,22 @@ func (s *subject) makeLicences(mix Mix) ([]*document, error) {
 		case MixUnshared:
 			t = newTemplate(i)
 		}
-		shown := ofdtest.Files{
+		resources := ofdtest.Files{
 			{Name: "Doc_0/Tpls/Tpl_0/Content.xml", Data: t.page}, {Name: "Doc_0/Res/font.ttf", Data: t.font},
 			{Name: "Doc_0/Res/back.png", Data: t.background}, {Name: "Doc_0/Res/photo.jpg", Data: noise(25<<10, 0xff)},
 		}
 		serial := fmt.Sprintf("2026%04d", i)
-		var err error
-		if made[i], err = s.seals.seal(s.Issuers[i%templates%issuers], serial, pageOfText(80, serial), shown); err != nil {
-			return nil, err
-		}
+		all = append(all, x.seal(x.issuers[i%templates%issuers], serial, pageOfText(80, serial), resources))
 	}
-	return made, nil
+	return all
 }
 
-// measureLicences measures verdicts on the licences of each mix, which s.seals makes.
-func (s *subject) measureLicences(ctx context.Context, r *VerifyReport, d time.Duration) error {
+func (r *VerifyReport) measureLicences(ctx context.Context, s *fixture, x *sealing, d time.Duration) (err error) {
 	r.Figures.Licences = map[Mix]FormatFigures{}
 	for _, mix := range mixes {
-		documents, err := s.makeLicences(mix)
-		if err != nil {
-			return fmt.Errorf("making licences: %w", err)
-		}
-		if r.Figures.Licences[mix], *r.Ratios.of(mix), err = s.measureDocuments(ctx, documents, d); err != nil {
+		if r.Figures.Licences[mix], *r.Ratios.of(mix), err = s.measureDocuments(ctx, x.licences(mix), d); err != nil {
 			return fmt.Errorf("measuring licences, %s: %w", mix, err)
 		}
 	}
 	return nil
-}
-
-// of returns the ratio of a mix.
-func (r *VerifyRatios) of(m Mix) *float64 {
-	return map[Mix]*float64{MixShared: &r.OFDShared, MixOwnFont: &r.OFDOwnFont, MixUnshared: &r.OFDUnshared}[m]
-}
-
-// printLicences writes one line a mix.
-func (r *VerifyReport) printLicences(w io.Writer) {
-	for _, mix := range mixes {
-		if f, measured := r.Figures.Licences[mix]; measured {
-			fmt.Fprintf(w, "%-24s %9.0f %9.0f %8.3f %9.0f %9.0f\n", "ofd licences, "+string(mix), f.Raw, f.Verdict, *r.Ratios.of(mix), f.P50, f.P99)
-		}
-	}
 }

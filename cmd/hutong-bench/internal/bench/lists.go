@@ -1,21 +1,22 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"os"
 	"path/filepath"
-	"runtime"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // MaxLists and MaxAnchors bound what is measured: every other province, and as many anchors as fit into a trust list.
@@ -42,95 +43,90 @@ type ListsReport struct {
 	Again    float64 `json:"second_any_ms"` // the one after it
 }
 
-// Lists has a node of one adopt trust lists of so many other provinces, each with so many anchors, and measures what that costs
-// it. Its folder is gone when it returns.
-func Lists(ctx context.Context, lists, anchors int, progress func(string)) (_ *ListsReport, err error) {
-	if lists < 1 || lists > MaxLists || anchors < 1 || anchors > MaxAnchors {
-		return nil, fmt.Errorf("measuring %d trust lists of %d anchors, want 1 to %d of 1 to %d", lists, anchors, MaxLists, MaxAnchors)
-	}
-	dir, err := os.MkdirTemp("", "hutong-bench-")
-	if err != nil {
+// Lists measures what it costs a single node to adopt the trust lists of other provinces.
+func Lists(ctx context.Context, lists, anchors int, progress func(string)) (*ListsReport, error) {
+	if err := cmp.Or(inRange("lists", 1, MaxLists, lists), inRange("anchors", 1, MaxAnchors, anchors)); err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	progress(fmt.Sprintf("making %d trust lists of %d anchors", lists, anchors))
-	c, err := newCountry(lists, anchors)
-	if err != nil {
-		return nil, fmt.Errorf("making trust lists: %w", err)
-	}
-	report := &ListsReport{Bench: "lists", Lists: lists, Anchors: anchors, Bytes: len(c.updates[0].List), Cores: runtime.GOMAXPROCS(0)}
-	const address = "127.0.0.1:0" // nobody else is ever dialled
-	cfg := consensus.Config{
-		Dir: filepath.Join(dir, "node"), NodeID: "bench", Bind: address, Bootstrap: true,
-		Members: []consensus.Member{{ID: "bench", Address: address}}, Own: ownProvince, Pin: c.pin, HeadKeys: []*sm2sig.PrivateKey{c.own},
-		Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: 50 * time.Millisecond,
-	}
-	progress("adopting them")
-	if err := c.adopt(ctx, cfg, report); err != nil {
-		return nil, err
-	}
-	progress("applying the same log again")
-	replay, err := consensus.ReplayLog(cfg, filepath.Join(dir, "replay"))
-	if err != nil {
-		return nil, err
-	}
-	report.Applying, report.Longest, report.Loading = milliseconds(replay.Applying), milliseconds(replay.Longest), milliseconds(replay.Loading)
-	progress("starting the node again")
-	return report, c.restart(cfg, report)
+	progress(fmt.Sprintf("building %d trust lists of %d anchors", lists, anchors))
+	w, updates := foreignLists(lists, anchors)
+	report := &ListsReport{Bench: "lists", Lists: lists, Anchors: anchors, Bytes: len(updates[0].List), Cores: cores()}
+	return report, withTempDir(func(dir string) error {
+		cfg := sample.RegistryConfig(filepath.Join(dir, "node"), w)
+		progress("adopting them")
+		r, stop, err := sample.StartRegistry(ctx, cfg.Dir, w)
+		if err != nil {
+			return err
+		}
+		start := time.Now()
+		for i := 0; err == nil && i < len(updates); i++ {
+			err = r.AdoptUpdate(ctx, updates[i])
+		}
+		report.Adopting = time.Since(start).Seconds()
+		if err := errors.Join(err, stop()); err != nil {
+			return err
+		}
+		progress("replaying the log")
+		replay, err := consensus.ReplayLog(cfg, filepath.Join(dir, "replay"))
+		if err != nil {
+			return err
+		}
+		report.Applying, report.Longest, report.Loading = milliseconds(replay.Applying), milliseconds(replay.Longest), milliseconds(replay.Loading)
+		progress("restarting the node")
+		return report.restart(cfg, updates[0].Province)
+	})
 }
 
-func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+// foreignLists returns a world and, for n other provinces, a trust list with a head over an empty log. To save time, all lists contain
+// the same certificates. The first anchor is the CA of the others.
+func foreignLists(n, anchors int) (w *trusttest.World, updates []registry.Update) {
+	w = trusttest.NewWorld(trusttest.Config{})
+	ca := w.Root.Subordinate("bench 0")
+	shared := make([]list.Anchor, anchors)
+	for i := range shared {
+		c := ca.Certificate
+		if i > 0 {
+			c = ca.Certify(certs.Template{CommonName: fmt.Sprint("bench ", i)}, trusttest.NewKey().Public())
+		}
+		a := trusttest.BareAnchor(fmt.Sprintf("anchor-%06d", i), c.Raw)
+		a.CredentialTypes, a.Formats, a.Since = []string{titleType}, []string{"HT1"}, c.NotBefore
+		a.StatusKeys = []list.StatusKey{{Key: trusttest.NewKey().Public()}}
+		shared[i] = a
+	}
+	w.Admit(sample.Code)
+	var others []*trusttest.Province
+	for _, code := range provincesExcept(sample.Code)[:n] {
+		others = append(others, w.Admit(code))
+	}
+	w.NextNational(nil)
+	for _, p := range others {
+		for i := range shared {
+			shared[i].Authority = trusttest.AuthorityCode(p.Code, i)
+		}
+		p.NewAnchors = shared
+		l := p.NextList(nil)
+		updates = append(updates, registry.Update{Province: p.Code, List: l.Raw, Head: p.NextHead(w.Now(), nil).Raw})
+		p.Lists = nil // parsed lists would slow down garbage collection during the measurement
+	}
+	return w, updates
+}
 
-// adopt runs a node until it holds all lists.
-func (c *country) adopt(ctx context.Context, cfg consensus.Config, report *ListsReport) (err error) {
-	r, err := consensus.Open(cfg)
+// restart reopens the registry and times the first anchor searches.
+func (r *ListsReport) restart(cfg consensus.Config, one trust.Province) error {
+	start := time.Now()
+	reopened, err := consensus.Open(cfg)
 	if err != nil {
 		return err
 	}
-	running, stop := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- r.Run(running) }()
-	defer func() {
-		stop()
-		err = errors.Join(err, <-ended, r.Close())
-	}()
-	for err = consensus.ErrNoLeader; errors.Is(err, consensus.ErrNoLeader) && ctx.Err() == nil; {
-		err = r.AdoptNational(ctx, [][]byte{c.national})
+	r.Opening = milliseconds(time.Since(start))
+	reading := reopened.Reading()
+	search := func(code trust.Province, took *float64) error {
+		start := time.Now()
+		found := reading.View.Candidates(&credential.Credential{Province: code, KIDRule: credential.KIDNone})
+		*took = milliseconds(time.Since(start))
+		return require(len(found) > 0, "the adopted trust lists contain no anchors")
 	}
-	begun := time.Now()
-	for i := 0; err == nil && i < len(c.updates); i++ {
-		err = r.AdoptUpdate(ctx, c.updates[i])
-	}
-	report.Adopting = time.Since(begun).Seconds()
-	return err
-}
-
-// restart opens the node's folder again and asks the first questions.
-func (c *country) restart(cfg consensus.Config, report *ListsReport) error {
-	begun := time.Now()
-	r, err := consensus.Open(cfg)
-	if err != nil {
-		return err
-	}
-	report.Opening = milliseconds(time.Since(begun))
-	reading := r.Reading()
-	ask := func(v *registry.View, code trust.Province) (float64, error) {
-		begun := time.Now()
-		found := v.Candidates(&credential.Credential{Province: code, KIDRule: credential.KIDNone})
-		if len(found) == 0 {
-			return 0, fmt.Errorf("the trust lists that were adopted name nobody")
-		}
-		return milliseconds(time.Since(begun)), nil
-	}
-	for _, question := range []struct {
-		code trust.Province
-		took *float64
-	}{{c.updates[0].Province, &report.One}, {"", &report.Any}, {"", &report.Again}} {
-		if *question.took, err = ask(reading.View, question.code); err != nil {
-			break
-		}
-	}
-	return errors.Join(err, reading.Close(), r.Close())
+	return errors.Join(search(one, &r.One), search("", &r.Any), search("", &r.Again), reading.Close(), reopened.Close())
 }
 
 // Print writes the report for people.

@@ -91,7 +91,7 @@ func writePlots(w io.Writer, plots []plot) error {
 func shares(took []time.Duration) (points []point) {
 	sorted := slices.Sorted(slices.Values(took))
 	for i, d := range sorted {
-		points = append(points, point{float64(d.Microseconds()) / 1000, 100 * float64(i+1) / float64(len(sorted))})
+		points = append(points, point{milliseconds(d), 100 * float64(i+1) / float64(len(sorted))})
 	}
 	return points
 }

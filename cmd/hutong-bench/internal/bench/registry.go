@@ -5,22 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
-	"runtime"
+	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 const (
-	// manyWriters is how many writers commit single events at once.
-	manyWriters = 64
-	smallBatch  = 1000
-	// bulkPiece is how many events are signed before they are sent: the memory of the measuring itself.
-	bulkPiece = 64 * statuslog.MaxEvents
-	// tellEvery is how often it is told how far a long stage is.
-	tellEvery = 5 * time.Second
+	manyWriters = 64 // commit single events concurrently
+	restarts    = 3
+
+	// Compactions count as finished when their metrics have not changed for quietFor. Fewer than compactsFrom events stay in memory.
+	quietFor     = 5 * time.Second
+	quietWithin  = 3 * time.Minute
+	compactsFrom = 100_000
 )
 
 // MaxEvents bounds the events of `hutong-bench registry`.
@@ -88,203 +90,195 @@ type RegistryRatios struct {
 	AuthorityCommitP99 float64 `json:"authority_commit_p99_over_fsync"`
 }
 
-// Registry measures a cluster of three real processes. Its folder is gone when it returns.
-func Registry(ctx context.Context, o RegistryOptions) (_ *RegistryReport, err error) {
-	if o.Events < 1 || o.Events > MaxEvents {
-		return nil, fmt.Errorf("measuring a registry with %d events, want 1 to %d", o.Events, MaxEvents)
+// Registry measures a cluster of three processes.
+func Registry(ctx context.Context, o RegistryOptions) (*RegistryReport, error) {
+	if err := inRange("events", 1000, MaxEvents, o.Events); err != nil {
+		return nil, err
 	}
 	o.Progress(fmt.Sprintf("%d nodes, %d events in batches of %d and %d by %d authorities, then single events by %d writers, on %d cores",
-		trioNodes, o.Events, statuslog.MaxEvents, smallBatch, bulkSenders, manyWriters, runtime.GOMAXPROCS(0)))
-	t, err := newTrio(ctx, o.Binary, manyWriters)
-	if err != nil {
-		return nil, fmt.Errorf("preparing the benchmark: %w", err)
-	}
-	defer func() { err = errors.Join(err, t.Close()) }()
-	m := &registryRun{trio: t, handles: newHandles(), ledger: &ledger{}, options: o}
-	m.report.Bench = "registry"
-	for _, stage := range []struct {
-		name string
-		run  func(context.Context) error
-	}{
-		{"bulk", m.writeBulk}, {"single events", m.writeSingles}, {"memory", m.weigh}, {"restart", m.restartOne}, {"look-ups", m.ask}, {"snapshot", m.weighSnapshot},
-	} {
-		o.Progress(stage.name)
-		if err := stage.run(ctx); err != nil {
-			return nil, fmt.Errorf("measuring %s: %w", stage.name, err)
+		clusterNodes, o.Events, statuslog.MaxEvents, smallBatch, bulkSenders, manyWriters, cores()))
+	f := RegistryFigures{Nodes: clusterNodes, Cores: cores(), Writers: manyWriters, BulkSenders: bulkSenders}
+	err := withCluster(ctx, o.Binary, manyWriters, func(c *cluster) error {
+		m := &registryRun{cluster: c, options: o, figures: &f}
+		for _, stage := range []struct {
+			name string
+			run  func(context.Context) error
+		}{
+			{"bulk", m.writeBulk}, {"compactions", m.waitCompactions}, {"one writer", m.writeAlone}, {"single events", m.writeSingles},
+			{"memory and restart", m.restart}, {"look-ups", m.lookUp}, {"snapshot", m.snapshot},
+		} {
+			o.Progress(stage.name)
+			if err := stage.run(ctx); err != nil {
+				return fmt.Errorf("measuring %s: %w", stage.name, err)
+			}
 		}
-	}
-	return &m.report, nil
-}
-
-// A registryRun is one measurement under way.
-type registryRun struct {
-	*trio
-	handles *handles
-	ledger  *ledger
-	options RegistryOptions
-	report  RegistryReport
-}
-
-// leading returns the leader's client and its folder, once there is one.
-func (m *registryRun) leading(ctx context.Context) (*client.Client, string, error) {
-	i := 0
-	err := m.Until(ctx, "a leader", startWithin, func(ctx context.Context) (err error) {
-		i, err = m.province.Leader(ctx)
-		return err
+		return nil
 	})
-	return m.province.Clients[i], m.dataDir(i), err
+	return &RegistryReport{Bench: "registry", Figures: f, Ratios: RegistryRatios{
+		CommitP50: round(f.CommitP50/f.FsyncP50, 1), CommitP99: round(f.CommitP99/f.FsyncP99, 1),
+		AuthorityCommitP50: round(f.AuthorityCommitP50/f.FsyncP50, 1), AuthorityCommitP99: round(f.AuthorityCommitP99/f.FsyncP99, 1),
+	}}, err
 }
 
-func (m *registryRun) dataDir(i int) string {
-	return filepath.Join(m.province.Dir(), m.province.Cluster.NodeConfig(i).DataDir)
+type registryRun struct {
+	*cluster
+	options RegistryOptions
+	figures *RegistryFigures
 }
 
-// writeBulk sends half of the events in large batches and half in small ones, piece by piece: signing a piece is not in
-// the time that counts.
-func (m *registryRun) writeBulk(ctx context.Context) error {
+// throughput measures one kind of write and waits until all nodes have applied it.
+func (m *registryRun) throughput(ctx context.Context, senders []*trusttest.Authority, total, size int) (float64, error) {
+	rate, err := m.writer.throughput(ctx, m.own, senders, total, size)
+	if err != nil {
+		return 0, err
+	}
+	return rate, m.waitReplicated(ctx)
+}
+
+// writeBulk writes half of the events in large batches and half in small ones, and then measures a running node's disk usage.
+func (m *registryRun) writeBulk(ctx context.Context) (err error) {
+	f, n := m.figures, m.options.Events
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go m.tell(ctx)
-	f := &m.report.Figures
-	half := m.options.Events / 2
-	for _, part := range []struct {
-		events, size int
-		rate         *float64
-	}{{m.options.Events - half, statuslog.MaxEvents, &f.Bulk}, {half, smallBatch, &f.SmallBulk}} {
-		var took time.Duration
-		for left := part.events; left > 0; {
-			n := min(left, bulkPiece)
-			left -= n
-			pushes := plan(m.signers[:bulkSenders], m.handles, n, part.size)
-			if err := sign(ctx, m.handles, pushes); err != nil {
-				return err
-			}
-			c, _, err := m.leading(ctx)
-			if err != nil {
-				return err
-			}
-			t, err := bulk(ctx, c, m.ledger, pushes)
-			if err != nil {
-				return err
-			}
-			took += t
+	go func() {
+		for localnet.Sleep(ctx, 5*time.Second) == nil {
+			m.options.Progress(fmt.Sprintf("bulk, %d of %d events written", m.writer.events.Load(), n))
 		}
-		*part.rate = whole(float64(part.events) / took.Seconds())
-		if err := m.settled(ctx, m.ledger.leaves()); err != nil {
+	}()
+	if f.Bulk, err = m.throughput(ctx, m.signers[:bulkSenders], n-n/2, statuslog.MaxEvents); err != nil {
+		return err
+	}
+	if f.SmallBulk, err = m.throughput(ctx, m.signers[:bulkSenders], n/2, smallBatch); err != nil {
+		return err
+	}
+	dir := m.own.Nodes[0].DataDir()
+	all, err := diskBytes(dir)
+	state, stateErr := diskBytes(filepath.Join(dir, "state"))
+	f.BytesPerEvent, f.StateBytes = round(float64(all)/float64(n), 1), round(float64(state)/float64(n), 1)
+	return errors.Join(err, stateErr)
+}
+
+// waitCompactions waits until the compactions caused by the bulk have finished, so that they do not affect the single events.
+func (m *registryRun) waitCompactions(ctx context.Context) error {
+	if m.options.Events < compactsFrom {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, quietWithin)
+	defer cancel()
+	start := time.Now()
+	changed := start
+	var last []float64
+	for time.Since(changed) < quietFor {
+		time.Sleep(200 * time.Millisecond)
+		debt, err := readMetrics(ctx, m.own.Nodes, "hutong_state_compaction_debt_bytes", "hutong_state_l0_files")
+		if err != nil {
+			return err
+		}
+		if !slices.Equal(debt, last) {
+			last, changed = debt, time.Now()
+		}
+	}
+	m.figures.Calm = round(changed.Sub(start).Seconds(), 1)
+	return nil
+}
+
+// writeAlone commits up to 300 pairs of single events sequentially, one signed by the operator and one by an authority. Before each pair
+// it appends 4 KiB to a file in the leader's data directory and syncs it, as a baseline.
+func (m *registryRun) writeAlone(ctx context.Context) error {
+	leader, err := m.own.WaitLeader(ctx)
+	if err != nil {
+		return err
+	}
+	file, err := os.OpenFile(filepath.Join(leader.DataDir(), "baseline"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(file.Name())
+	defer file.Close()
+	block, pairs := make([]byte, 4096), min(300, m.options.Events/30)
+	operated := m.writer.plan([]*trusttest.Authority{m.operated}, pairs, 1)
+	var fsync, byOperator, byAuthority latencies
+	for i, signed := range m.writer.plan(m.signers[:1], pairs, 1) {
+		if err := errors.Join(
+			fsync.time(func() error {
+				_, err := file.Write(block)
+				return errors.Join(err, file.Sync())
+			}),
+			byOperator.time(func() error { return m.writer.send(ctx, leader.Client, operated[i]) }),
+			byAuthority.time(func() error { return m.writer.send(ctx, leader.Client, signed) }),
+		); err != nil {
 			return err
 		}
 	}
-	return m.disk()
-}
-
-// tell says how many events were acknowledged, until ctx ends.
-func (m *registryRun) tell(ctx context.Context) {
-	every := time.NewTicker(tellEvery)
-	defer every.Stop()
-	for {
-		select {
-		case <-every.C:
-			m.options.Progress(fmt.Sprintf("bulk, %d of %d events written", m.ledger.written.Load(), m.options.Events))
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// disk measures what the bulk events take in the folder of a node, whose cluster runs.
-func (m *registryRun) disk() error {
-	all, err := diskBytes(m.dataDir(0))
-	if err != nil {
-		return err
-	}
-	state, err := diskBytes(filepath.Join(m.dataDir(0), "state"))
-	if err != nil {
-		return err
-	}
-	n := float64(m.options.Events)
-	m.report.Figures.BytesPerEvent, m.report.Figures.StateBytes = tenths(float64(all)/n), tenths(float64(state)/n)
+	f := m.figures
+	f.FsyncP50, f.FsyncP99 = fsync.percentiles(time.Microsecond, 0)
+	f.CommitP50, f.CommitP99 = byOperator.percentiles(time.Microsecond, 0)
+	f.AuthorityCommitP50, f.AuthorityCommitP99 = byAuthority.percentiles(time.Microsecond, 0)
 	return nil
 }
 
-func (m *registryRun) writeSingles(ctx context.Context) error {
-	rested, err := m.calm(ctx)
-	if err != nil {
+// writeSingles makes many writers commit up to 100 single events each, signed first by the operator and then by the writers themselves.
+func (m *registryRun) writeSingles(ctx context.Context) (err error) {
+	f, total := m.figures, manyWriters*min(100, m.options.Events/200)
+	if f.Singles, err = m.throughput(ctx, slices.Repeat([]*trusttest.Authority{m.operated}, manyWriters), total, 1); err != nil {
 		return err
 	}
-	m.report.Figures.Calm = tenths(rested.Seconds())
-	c, folder, err := m.leading(ctx)
-	if err != nil {
-		return err
-	}
-	alone, each := singles(m.options.Events)
-	a, err := m.oneWriter(ctx, c, m.handles, m.ledger, folder, alone)
-	if err != nil {
-		return err
-	}
-	f := &m.report.Figures
-	f.FsyncP50, f.FsyncP99 = microseconds(a.floor.percentiles())
-	f.CommitP50, f.CommitP99 = microseconds(a.operator.percentiles())
-	f.AuthorityCommitP50, f.AuthorityCommitP99 = microseconds(a.authority.percentiles())
-	m.report.Ratios = RegistryRatios{
-		CommitP50: tenths(f.CommitP50 / f.FsyncP50), CommitP99: tenths(f.CommitP99 / f.FsyncP99),
-		AuthorityCommitP50: tenths(f.AuthorityCommitP50 / f.FsyncP50), AuthorityCommitP99: tenths(f.AuthorityCommitP99 / f.FsyncP99),
-	}
-	if f.Singles, err = m.manyOperated(ctx, c, m.handles, m.ledger, manyWriters, each); err != nil {
-		return err
-	}
-	if f.AuthoritySingles, err = m.manySigned(ctx, c, m.handles, m.ledger, manyWriters, each); err != nil {
-		return err
-	}
-	f.Singles, f.AuthoritySingles = whole(f.Singles), whole(f.AuthoritySingles)
-	return m.settled(ctx, m.ledger.leaves())
-}
-
-func (m *registryRun) weigh(context.Context) error {
-	f := &m.report.Figures
-	for _, p := range m.province.Processes {
-		now, peak := memory(p.PID())
-		f.RSS, f.PeakRSS = max(f.RSS, mib(now)), max(f.PeakRSS, mib(peak))
-	}
-	return nil
-}
-
-func (m *registryRun) restartOne(ctx context.Context) error {
-	leader, err := m.province.Leader(ctx)
-	if err != nil {
-		return err
-	}
-	took, err := m.restart(ctx, (leader+1)%trioNodes)
-	m.report.Figures.Restart = thousandths(took.Seconds())
+	f.AuthoritySingles, err = m.throughput(ctx, m.signers, total, 1)
+	f.Events, f.Leaves = int(m.writer.events.Load()), int(m.writer.leaves())
 	return err
 }
 
-// ask stops the cluster and makes the look-ups on the folder of a node.
-func (m *registryRun) ask(ctx context.Context) (err error) {
-	m.province.Stop()
-	f := &m.report.Figures
-	f.Events, f.Leaves = m.ledger.events(), int(m.ledger.leaves())
-	f.Nodes, f.Cores, f.Writers, f.BulkSenders = trioNodes, runtime.GOMAXPROCS(0), manyWriters, bulkSenders
-	r, err := openStopped(m.province.Files[0])
+// restart records the nodes' memory, and then times a follower from the start of its process until it is ready. It leaves all nodes stopped.
+func (m *registryRun) restart(ctx context.Context) error {
+	f := m.figures
+	for _, n := range m.own.Nodes {
+		usage := memoryOf(n.Process().Pid)
+		f.RSS, f.PeakRSS = max(f.RSS, mib(usage.resident)), max(f.PeakRSS, mib(usage.peak))
+	}
+	leader, err := m.own.WaitLeader(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, r.Close()) }()
-	l, err := lookUp(ctx, r, m.handles, m.ledger)
-	if err != nil {
-		return err
+	n := m.own.Nodes[(slices.Index(m.own.Nodes, leader)+1)%clusterNodes]
+	var took latencies
+	for range restarts {
+		if err := n.Stop(); err != nil {
+			return err
+		}
+		start := time.Now()
+		if err := n.Start(); err != nil {
+			return err
+		}
+		if err := localnet.Retry(ctx, "the restarted node", localnet.Timeout, n.Ready, m.own.Nodes...); err != nil {
+			return err
+		}
+		took = append(took, time.Since(start))
 	}
-	f.PresentRate, f.AbsentRate = whole(l.presentRate), whole(l.absentRate)
-	f.PresentP50, f.PresentP99 = fineMicroseconds(l.present.percentiles())
-	f.AbsentP50, f.AbsentP99 = fineMicroseconds(l.absent.percentiles())
-	return nil
+	f.Restart, _ = took.percentiles(time.Second, 3)
+	return m.Close()
 }
 
-func tenths(x float64) float64 { return float64(int64(10*x+0.5)) / 10 }
-
-func mib(n int64) float64 { return tenths(float64(n) / (1 << 20)) }
-
-func fineMicroseconds(p50, p99 time.Duration) (a, b float64) {
-	return tenths(float64(p50.Nanoseconds()) / 1000), tenths(float64(p99.Nanoseconds()) / 1000)
+// snapshot measures a snapshot of a stopped node's state.
+func (m *registryRun) snapshot(context.Context) (err error) {
+	s, err := openStore(filepath.Join(m.own.Nodes[0].DataDir(), "state"))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	f, before := &m.figures.SnapshotFigures, ownMemory().resident
+	start := time.Now()
+	if err := s.Sync(); err != nil {
+		return err
+	}
+	f.Take = time.Since(start).Seconds()
+	start = time.Now()
+	c, err := s.Checkpoint()
+	if err != nil {
+		return err
+	}
+	_, err = c.WriteTo(io.Discard)
+	f.Send, f.SentBytes, f.RSS = time.Since(start).Seconds(), c.Header().Size, mib(max(0, ownMemory().resident-before))
+	return errors.Join(err, c.Remove())
 }
 
 // Print writes the report as a table of at most 80 columns.
@@ -311,4 +305,12 @@ func (r *RegistryReport) Print(w io.Writer) {
 	fmt.Fprintf(w, "%-43s %9.2f\n", "seconds from a node's start until ready", f.Restart)
 	fmt.Fprintf(w, "\n%d events in %d batches at the end; every answer was checked.\n", f.Events, f.Leaves)
 	fmt.Fprintf(w, "%d nodes and their clients on the same %d cores.\n", f.Nodes, f.Cores)
+}
+
+// SnapshotFigures say what Raft's snapshots of the state cost, on the folder of a node that was stopped.
+type SnapshotFigures struct {
+	Take      float64 `json:"snapshot_s"`             // what a node does every 8,192 entries: make the state durable
+	Send      float64 `json:"snapshot_send_s"`        // reading all of the state as the archive that a node far behind gets
+	SentBytes uint64  `json:"snapshot_bytes"`         // of that archive
+	RSS       float64 `json:"snapshot_extra_rss_mib"` // by which memory grew meanwhile; 0: the system does not say
 }

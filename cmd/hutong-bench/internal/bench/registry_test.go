@@ -13,34 +13,28 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func signers(t *testing.T, n int) []*signer {
-	t.Helper()
-	key, err := sm2sig.Generate(nil)
-	if err != nil {
-		t.Fatal(err)
+func signers(n int) []*trusttest.Authority {
+	p := trusttest.NewWorld(trusttest.Config{}).Admit(sample.Code)
+	for _, g := range grants("issuer-", n) {
+		p.AddAuthority(g)
 	}
-	var all []*signer
-	for i := range n {
-		all = append(all, &signer{code: string(rune('A' + i)), key: key})
-	}
-	return all
+	return p.Authorities
 }
 
 func TestPlanNumbersEachSignersBatches(t *testing.T) {
 	for _, c := range []struct{ signers, total, size, batches, last int }{
 		{1, 10, 4, 3, 2}, {3, 10, 4, 3, 2}, {2, 8, 4, 2, 4}, {2, 1, 1000, 1, 1}, {2, 0, 4, 0, 0},
 	} {
-		h := newHandles()
-		all := plan(signers(t, c.signers), h, c.total, c.size)
+		all := new(writer).plan(signers(c.signers), c.total, c.size)
 		if len(all) != c.batches {
 			t.Errorf("plan(%+v) made %d batches, want %d", c, len(all), c.batches)
 			continue
 		}
-		numbers, next := map[*signer]uint64{}, uint64(0)
+		numbers, next := map[*trusttest.Authority]uint64{}, uint64(0)
 		for _, p := range all {
 			numbers[p.by]++
 			if p.number != numbers[p.by] || p.first != next {
@@ -55,23 +49,19 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 }
 
 func TestSignedPushesAreReadableBatches(t *testing.T) {
-	h := newHandles()
-	by := signers(t, 1)
-	all := plan(by, h, 5, 3)
-	if err := sign(t.Context(), h, all); err != nil {
-		t.Fatal(err)
-	}
+	by := signers(1)
+	all := new(writer).plan(by, 5, 3)
 	seen := map[trust.Subject]bool{}
 	for _, p := range all {
 		s, err := statuslog.ReadBatch(p.signed)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !s.Verify(by[0].key.Public()) || s.Number != p.number || s.Digest != p.digest || len(s.Events) != p.events {
+		if !s.Verify(by[0].StatusKey.Public()) || s.Number != p.number || s.Digest != p.digest || len(s.Events) != p.events {
 			t.Errorf("batch %d reads as %+v", p.number, s.Batch)
 		}
 		for i, e := range s.Events {
-			if seen[e.Subject] || e.Subject != p.expectation(h, uint64(i)).subject {
+			if seen[e.Subject] || e.Subject != p.expectation(uint64(i)).subject {
 				t.Errorf("event %d of batch %d has a subject that stands twice or is not the expected one", i, p.number)
 			}
 			seen[e.Subject] = true
@@ -81,7 +71,7 @@ func TestSignedPushesAreReadableBatches(t *testing.T) {
 
 // TestReceiptsAreChecked shows that a receipt for anything but the batch that was sent is noticed.
 func TestReceiptsAreChecked(t *testing.T) {
-	p := &push{by: &signer{code: "A"}, number: 7, digest: trust.Digest{1}}
+	p := &push{by: &trusttest.Authority{Province: sample.Code, Grant: trusttest.Grant{Code: "A"}}, number: 7, digest: trust.Digest{1}}
 	good := httpapi.Receipt{Province: sample.Code, Authority: "A", Number: 7, Position: 3, Index: 9, Digest: trust.Digest{1}}
 	if err := p.check(good); err != nil {
 		t.Errorf("check(the batch's receipt) = %v, want nil", err)
@@ -95,8 +85,8 @@ func TestReceiptsAreChecked(t *testing.T) {
 	} {
 		bad := good
 		change(&bad)
-		if err := p.check(bad); !errors.Is(err, errWrongAnswer) {
-			t.Errorf("check(a receipt with another %s) = %v, want %v", name, err, errWrongAnswer)
+		if err := p.check(bad); !errors.Is(err, errWrongResult) {
+			t.Errorf("check(a receipt with another %s) = %v, want %v", name, err, errWrongResult)
 		}
 	}
 }
@@ -113,26 +103,26 @@ func TestRetryable(t *testing.T) {
 }
 
 func TestSampleKnowsWhereEventsStand(t *testing.T) {
-	h := newHandles()
-	l := &ledger{pushes: plan(signers(t, 2), h, 10, 4)}
+	var w writer
 	where := map[trust.Subject]statuslog.EventRef{}
-	for i, p := range l.pushes {
+	for i, p := range w.plan(signers(2), 10, 4) {
 		p.position = uint64(100 + i)
-		for j := range p.events {
-			where[statuslog.HandleSubject(h.at(p.first+uint64(j)))] = statuslog.EventRef{Position: p.position, Index: uint32(j)}
+		w.record(p)
+		w.record(&push{by: &trusttest.Authority{Grant: trusttest.Grant{Operated: true}}, events: 1, position: uint64(200 + i/2)})
+		for j, e := range revocations(p.first, p.events) {
+			where[e.Subject] = statuslog.EventRef{Position: p.position, Index: uint32(j)}
 		}
 	}
-	for _, e := range l.sample(h) {
+	for _, e := range w.sample() {
 		want, known := where[e.subject]
 		if !known || e.ref != want {
 			t.Fatalf("the sample has %+v, want %+v", e.ref, want)
 		}
 	}
-	l.single = []stated{{position: 200}, {position: 200}, {position: 201}}
-	if got := l.leaves(); got != 5 {
+	if got := w.leaves(); got != 5 {
 		t.Errorf("leaves = %d, want 5: two single events share one", got)
 	}
-	if got := l.events(); got != 13 {
+	if got := w.events.Load(); got != 13 {
 		t.Errorf("events = %d, want 13", got)
 	}
 }

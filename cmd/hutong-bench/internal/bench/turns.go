@@ -1,120 +1,151 @@
 package bench
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"math"
+	"runtime"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/hutong-project/hutong/node/localnet"
 )
 
-// A contender is one thing to measure: workers that do their work one piece after another.
-type contender struct {
-	name    string
-	pieces  int // done in one call of work
+// turnsEach is the number of turns into which each workload's time is divided.
+const turnsEach = 12
+
+// errWrongResult aborts a measurement, because the speed of a wrong result is meaningless.
+var errWrongResult = errors.New("wrong result")
+
+// require returns an errWrongResult with the given message unless ok is true.
+func require(ok bool, message string) error {
+	if !ok {
+		return fmt.Errorf("%w: %s", errWrongResult, message)
+	}
+	return nil
+}
+
+func cores() int { return runtime.GOMAXPROCS(0) }
+
+// A workload is one thing to measure. Each of its workers repeats a call in its own goroutine.
+type workload struct {
 	workers []*worker
+	pieces  int       // operations per call
+	rates   []float64 // operations per second, by turn
 }
 
-// A worker does one piece of work a call, or as many as its contender says; an error ends the measurement. It is used by one goroutine at a time.
 type worker struct {
-	work func() error
-	took []time.Duration // of each call in the turns that count
+	call func() error // an error aborts the measurement
+	took latencies
 }
 
-// newContender returns a contender of n workers.
-func newContender(name string, n int, work func(worker int) (func() error, error)) (*contender, error) {
-	c := &contender{name: name, pieces: 1}
-	for i := range n {
-		f, err := work(i)
-		if err != nil {
-			return nil, err
-		}
-		c.workers = append(c.workers, &worker{work: f})
+func newWorkload(workers, pieces int, newCall func(worker int) func() error) *workload {
+	l := &workload{pieces: pieces}
+	for i := range workers {
+		l.workers = append(l.workers, &worker{call: newCall(i)})
 	}
-	return c, nil
+	return l
 }
 
-// turn lets all workers work for d and returns the pieces done a second.
-func (c *contender) turn(d time.Duration) (perSecond float64, err error) {
-	var group sync.WaitGroup
-	counts := make([]int, len(c.workers))
-	errs := make([]error, len(c.workers))
+// stride separates the items at which workers start.
+const stride = 131
+
+// cycle returns a function that calls fn with the next item each time. It starts at index start and wraps around.
+func cycle[T any](items []T, start int, fn func(T) error) func() error {
+	next := start - 1
+	return func() error {
+		next = (next + 1) % len(items)
+		return fn(items[next])
+	}
+}
+
+// onAllCores returns a workload in which one worker per core cycles through items.
+func onAllCores[T any](items []T, fn func(T) error) *workload {
+	return newWorkload(cores(), 1, func(worker int) func() error { return cycle(items, worker*stride, fn) })
+}
+
+// turn runs all workers for d and records the rate. Calls in progress are finished and counted.
+func (l *workload) turn(d time.Duration) error {
+	var calls atomic.Int64
 	start := time.Now()
-	for i, w := range c.workers {
-		group.Go(func() { counts[i], errs[i] = w.until(start, d) })
-	}
-	group.Wait()
-	elapsed := time.Since(start)
-	total := 0
-	for i := range counts {
-		if errs[i] != nil {
-			return 0, errs[i]
-		}
-		total += counts[i]
-	}
-	return float64(total*c.pieces) / elapsed.Seconds(), nil
-}
-
-// until works until d has passed since start. A piece that was begun is finished and counted.
-func (w *worker) until(start time.Time, d time.Duration) (n int, err error) {
-	last := time.Since(start)
-	for last < d {
-		if err := w.work(); err != nil {
-			return n, err
-		}
-		now := time.Since(start)
-		w.took = append(w.took, now-last)
-		last = now
-		n++
-	}
-	return n, nil
-}
-
-// forget drops what was measured, as after a warm-up.
-func (c *contender) forget() {
-	for _, w := range c.workers {
-		w.took = w.took[:0]
-	}
-}
-
-// rates holds, for each contender, one rate a turn.
-type rates [][]float64
-
-// alternate warms all contenders up and then gives each a turn of d, turns times, beginning with another one each
-// time.
-func alternate(ctx context.Context, contenders []*contender, turns int, d time.Duration) (rates, error) {
-	for _, c := range contenders {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		if _, err := c.turn(d); err != nil {
-			return nil, err
-		}
-		c.forget()
-	}
-	measured := make(rates, len(contenders))
-	for t := range turns {
-		for i := range contenders {
-			if err := ctx.Err(); err != nil {
-				return nil, err
+	err := localnet.Parallel(l.workers, func(w *worker) error {
+		before := len(w.took)
+		for last := time.Since(start); last < d; {
+			if err := w.call(); err != nil {
+				return err
 			}
-			at := (t + i) % len(contenders)
-			rate, err := contenders[at].turn(d)
-			if err != nil {
-				return nil, err
-			}
-			measured[at] = append(measured[at], rate)
+			now := time.Since(start)
+			w.took, last = append(w.took, now-last), now
 		}
-	}
-	return measured, nil
+		calls.Add(int64(len(w.took) - before))
+		return nil
+	})
+	l.rates = append(l.rates, float64(calls.Load())*float64(l.pieces)/time.Since(start).Seconds())
+	return err
 }
 
-// ratio is the median of what a did in each turn in relation to b in the same round of turns.
-func (r rates) ratio(a, b int) float64 {
-	ratios := make([]float64, len(r[a]))
-	for t := range ratios {
-		ratios[t] = r[a][t] / r[b][t]
+// alternate warms the workloads up and then measures each for d, in alternating turns. Each round starts with a different workload.
+func alternate(ctx context.Context, d time.Duration, all ...*workload) error {
+	for _, l := range all {
+		if err := cmp.Or(l.turn(d/turnsEach), ctx.Err()); err != nil {
+			return err
+		}
+		l.rates = nil
+		for _, w := range l.workers {
+			w.took = w.took[:0]
+		}
 	}
-	return median(ratios)
+	for round := range turnsEach {
+		for i := range all {
+			if err := cmp.Or(all[(round+i)%len(all)].turn(d/turnsEach), ctx.Err()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// rate returns the median rate per second.
+func (l *workload) rate() float64 { return math.Round(median(l.rates)) }
+
+// over returns the median of the per-round ratios of l's rate to base's rate.
+func (l *workload) over(base *workload) float64 {
+	ratios := make([]float64, len(l.rates))
+	for i := range ratios {
+		ratios[i] = l.rates[i] / base.rates[i]
+	}
+	return round(median(ratios), 3)
+}
+
+// latencies returns the durations of all measured calls.
+func (l *workload) latencies() (all latencies) {
+	for _, w := range l.workers {
+		all = append(all, w.took...)
+	}
+	return all
+}
+
+type latencies []time.Duration
+
+// time calls fn and records its duration.
+func (l *latencies) time(fn func() error) error {
+	start := time.Now()
+	err := fn()
+	*l = append(*l, time.Since(start))
+	return err
+}
+
+// percentiles returns the median and the 99th percentile in the given unit, rounded to the given number of decimals.
+func (l latencies) percentiles(unit time.Duration, decimals int) (p50, p99 float64) {
+	if len(l) == 0 {
+		return 0, 0
+	}
+	slices.Sort(l)
+	at := func(i int) float64 { return round(float64(l[i])/float64(unit), decimals) }
+	return at((len(l) - 1) / 2), at((99*len(l)+99)/100 - 1)
 }
 
 func median(values []float64) float64 {
@@ -126,15 +157,10 @@ func median(values []float64) float64 {
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
-// percentiles returns how long the median piece of work took, and the one that 99 of 100 did not exceed.
-func (c *contender) percentiles() (p50, p99 time.Duration) {
-	var all []time.Duration
-	for _, w := range c.workers {
-		all = append(all, w.took...)
-	}
-	if len(all) == 0 {
-		return 0, 0
-	}
-	slices.Sort(all)
-	return all[(len(all)-1)/2], all[(99*len(all)+99)/100-1]
+func round(x float64, decimals int) float64 {
+	return math.Round(x*math.Pow10(decimals)) / math.Pow10(decimals)
 }
+
+func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+
+func mib(n int64) float64 { return round(float64(n)/(1<<20), 1) }

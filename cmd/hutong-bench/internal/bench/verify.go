@@ -2,19 +2,26 @@ package bench
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
-	"math"
-	"runtime"
+	"math/big"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // clients is how many keep-alive connections ask over HTTP.
 const clients = 16
-
-// turnsEach is into how many turns the time of each contender is cut.
-const turnsEach = 12
 
 // A VerifyReport is what `hutong-bench verify` prints.
 type VerifyReport struct {
@@ -74,97 +81,82 @@ type VerifyRatios struct {
 	VerdictOverRaw map[string]float64 `json:"verdict_over_raw,omitzero"` // by format, over what a verdict cannot avoid
 }
 
-// Verify measures for about fifteen times d, on all cores that GOMAXPROCS allows.
-func Verify(ctx context.Context, d time.Duration) (_ *VerifyReport, err error) {
-	s, err := newSubject(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("preparing the benchmark: %w", err)
+// Verify measures verification on all cores, for d per workload. An empty format measures HT1 codes in detail and then each of Formats,
+// which takes about 15 times d. "all" or one of Formats measures only by format, and includes the licence mixes with "ofd".
+func Verify(ctx context.Context, d time.Duration, format string) (*VerifyReport, error) {
+	names := Formats
+	if slices.Contains(Formats, format) {
+		names = []string{format}
+	} else if format != "" && format != "all" {
+		return nil, fmt.Errorf("--format %q, want %s or all", format, strings.Join(Formats, ", "))
 	}
-	defer func() { err = errors.Join(err, s.close()) }()
-	h, err := serve(s)
-	if err != nil {
-		return nil, fmt.Errorf("preparing the benchmark: %w", err)
-	}
-	defer func() { err = errors.Join(err, h.close()) }()
-	if err := seeThemFail(s, h); err != nil {
-		return nil, fmt.Errorf("trying the checks of the benchmark: %w", err)
-	}
-	k, err := newKnownSubject(s)
-	if err != nil {
-		return nil, fmt.Errorf("preparing known keys: %w", err)
-	}
-	r, err := measure(ctx, s, h, k, d)
-	if err != nil {
-		return nil, err
-	}
-	return r, s.measureFormats(ctx, r, d, Formats)
-}
-
-func measure(ctx context.Context, s *subject, h *service, k *knownSubject, d time.Duration) (*VerifyReport, error) {
-	cores := runtime.GOMAXPROCS(0)
-	var contenders []*contender
-	for _, c := range []struct {
-		name    string
-		workers int
-		work    func(worker int) (func() error, error)
-	}{
-		{"raw", cores, s.reference},
-		{"signature", cores, s.signature},
-		{"in process", cores, s.inProcess},
-		{"http", clients, h.ask},
-		{"known key", cores, k.verify(k.one)},
-		{"64 known keys", cores, k.verify(k.turns)},
-		{"batch", cores, k.batch},
-		{"http batch", cores, h.askTogether},
-		{"neighbour", cores, neighbour},
-	} {
-		made, err := newContender(c.name, c.workers, c.work)
-		if err != nil {
-			return nil, fmt.Errorf("preparing %s: %w", c.name, err)
+	r := &VerifyReport{Bench: "verify", Figures: VerifyFigures{Cores: cores(), Seconds: d.Seconds()}}
+	return r, withFixture(ctx, issuers, func(s *fixture) error {
+		if format == "" {
+			if err := s.withServer(func(h *server) error { return r.measureCodes(ctx, s, h, d) }); err != nil {
+				return fmt.Errorf("measuring codes: %w", err)
+			}
 		}
-		contenders = append(contenders, made)
-	}
-	const raw, signature, inProcess, overHTTP, knownKey, knownKeys, batch, batchHTTP, eu = 0, 1, 2, 3, 4, 5, 6, 7, 8
-	contenders[batch].pieces, contenders[batchHTTP].pieces = knownBatch, httpBatch
-	measured, err := alternate(ctx, contenders, turnsEach, d/turnsEach)
-	if err != nil {
-		return nil, fmt.Errorf("measuring verdicts: %w", err)
-	}
-	if err := k.allKnown(); err != nil {
-		return nil, err
-	}
-	r := &VerifyReport{
-		Bench: "verify",
-		Figures: VerifyFigures{
-			Raw: whole(median(measured[raw])), Signature: whole(median(measured[signature])),
-			InProcess: whole(median(measured[inProcess])), HTTP: whole(median(measured[overHTTP])), HTTPBatch: whole(median(measured[batchHTTP])), Neighbour: whole(median(measured[eu])),
-			KnownKey: whole(median(measured[knownKey])), KnownKeys64: whole(median(measured[knownKeys])), Batch: whole(median(measured[batch])),
-			Cores: cores, Clients: clients, Seconds: d.Seconds(), Issuers: issuers, Credentials: credentials,
-			StatusEvents: statusEvents + 2*credentials/lifted + 1, MessageBytes: len(s.good[0].message),
-		},
-		Ratios: VerifyRatios{
-			Signature: thousandths(measured.ratio(signature, raw)),
-			InProcess: thousandths(measured.ratio(inProcess, raw)),
-			HTTP:      thousandths(measured.ratio(overHTTP, raw)),
-			HTTPBatch: thousandths(measured.ratio(batchHTTP, raw)),
-			Neighbour: thousandths(measured.ratio(inProcess, eu)),
-
-			KnownKey:    thousandths(measured.ratio(knownKey, raw)),
-			KnownKeys64: thousandths(measured.ratio(knownKeys, raw)),
-			Batch:       thousandths(measured.ratio(batch, raw)),
-		},
-	}
-	r.Figures.InProcessP50, r.Figures.InProcessP99 = microseconds(contenders[inProcess].percentiles())
-	r.Figures.HTTPP50, r.Figures.HTTPP99 = microseconds(contenders[overHTTP].percentiles())
-	return r, nil
+		seals, err := s.grantFormats(ctx)
+		if err != nil {
+			return err
+		}
+		if err := r.measureFormats(ctx, s, seals.documents(names), d); err != nil || format == "" || !slices.Contains(names, "ofd") {
+			return err
+		}
+		return r.measureLicences(ctx, s, seals, d)
+	})
 }
 
-func whole(x float64) float64 { return math.Round(x) }
+func (r *VerifyReport) measureCodes(ctx context.Context, s *fixture, h *server, d time.Duration) error {
+	signatures := s.signatures()
+	k := newKnownKeys(signatures)
+	revoked := s.judge(s.revoked, s.revoked.parse())
+	if err := errors.Join(signatures[0].selfTest(), k.one[0].selfTest(), expectInvalid(revoked, verdict.CredentialRevoked), h.selfTest(s)); err != nil {
+		return fmt.Errorf("testing the checks: %w", err)
+	}
+	var (
+		raw       = onAllCores(signatures, (*signature).reference)
+		verified  = onAllCores(signatures, (*signature).verify)
+		inProcess = onAllCores(s.good, s.verifyCode)
+		overHTTP  = h.singles(s.good)
+		oneKey    = onAllCores(k.one, (*signature).verify)
+		manyKeys  = onAllCores(k.many, (*signature).verify)
+		batch     = k.batches()
+		batchHTTP = h.batches(s.good)
+		eu        = newWorkload(cores(), 1, verifyEU)
+	)
+	if err := alternate(ctx, d, raw, verified, inProcess, overHTTP, oneKey, manyKeys, batch, batchHTTP, eu); err != nil {
+		return err
+	}
+	f, q := &r.Figures, &r.Ratios
+	f.Raw = raw.rate()
+	f.Signature, q.Signature = verified.rate(), verified.over(raw)
+	f.InProcess, q.InProcess = inProcess.rate(), inProcess.over(raw)
+	f.HTTP, q.HTTP = overHTTP.rate(), overHTTP.over(raw)
+	f.HTTPBatch, q.HTTPBatch = batchHTTP.rate(), batchHTTP.over(raw)
+	f.KnownKey, q.KnownKey = oneKey.rate(), oneKey.over(raw)
+	f.KnownKeys64, q.KnownKeys64 = manyKeys.rate(), manyKeys.over(raw)
+	f.Batch, q.Batch = batch.rate(), batch.over(raw)
+	f.Neighbour, q.Neighbour = eu.rate(), inProcess.over(eu)
+	f.InProcessP50, f.InProcessP99 = inProcess.latencies().percentiles(time.Microsecond, 0)
+	f.HTTPP50, f.HTTPP99 = overHTTP.latencies().percentiles(time.Microsecond, 0)
+	f.Clients, f.Issuers, f.Credentials = clients, issuers, credentials
+	f.StatusEvents, f.MessageBytes = statusEvents+2*credentials/reinstatedEvery+1, len(signatures[0].Message)
+	return k.checkTables()
+}
 
-func thousandths(x float64) float64 { return math.Round(1000*x) / 1000 }
-
-func microseconds(p50, p99 time.Duration) (a, b float64) {
-	return whole(float64(p50.Nanoseconds()) / 1000), whole(float64(p99.Nanoseconds()) / 1000)
+// verifyEU imitates a verifier of EU certificates, such as coronaqr: base45, zlib, CBOR, and ES256 from the standard library. It uses this
+// project's decoder, because those verifiers are not available as modules everywhere.
+func verifyEU(int) func() error {
+	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	text := must(qrcodetest.HC1{Issuer: "AT", Issued: now(), Expires: now() + trusttest.Day, Health: qrcodetest.Health("v"), KID: make([]byte, 8)}.Sign(key))
+	return func() error {
+		c := must(qrcode.Decode(text))
+		digest := sha256.Sum256(c.Message)
+		r, s := new(big.Int).SetBytes(c.Signature[:32]), new(big.Int).SetBytes(c.Signature[32:])
+		return require(ecdsa.Verify(&key.PublicKey, digest[:], r, s), "a good EU certificate is rejected")
+	}
 }
 
 // Print writes the report as a table of at most 80 columns.

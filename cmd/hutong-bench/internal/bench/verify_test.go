@@ -12,7 +12,7 @@ import (
 
 // TestVerify runs the whole measurement, only shorter: it says that all of it works, not how fast it is.
 func TestVerify(t *testing.T) {
-	r, err := Verify(t.Context(), 120*time.Millisecond)
+	r, err := Verify(t.Context(), 120*time.Millisecond, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func TestVerify(t *testing.T) {
 func TestLicences(t *testing.T) {
 	defer func(all map[Mix]int) { licences = all }(licences)
 	licences = map[Mix]int{MixShared: 4 * templates, MixOwnFont: 4 * templates, MixUnshared: 4 * templates}
-	r, err := VerifyFormats(t.Context(), 60*time.Millisecond, []string{"ofd"})
+	r, err := Verify(t.Context(), 60*time.Millisecond, "ofd")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,35 +83,27 @@ func TestMedian(t *testing.T) {
 			t.Errorf("median(%v) = %v, want %v", c.values, got, c.want)
 		}
 	}
-	r := rates{{1, 20, 30}, {2, 10, 10}}
-	if got := r.ratio(0, 1); got != 2 {
+	a, b := &workload{rates: []float64{1, 20, 30}}, &workload{rates: []float64{2, 10, 10}}
+	if got := a.over(b); got != 2 {
 		t.Errorf("ratio = %v, want 2: the median of 0.5, 2 and 3", got)
 	}
 }
 
-// profiled returns what is judged in a benchmark, which is for a profiler.
-func profiled(b *testing.B) *subject {
-	s, err := newSubject(b.Context())
-	if err != nil {
+// profiled provides the fixture of the benchmarks below, which exist for profiling.
+func profiled(b *testing.B, use func(*fixture)) {
+	if err := withFixture(b.Context(), issuers, func(s *fixture) error {
+		use(s)
+		return nil
+	}); err != nil {
 		b.Fatal(err)
 	}
-	closeAfter(b, s.close)
-	return s
 }
 
-func closeAfter(b *testing.B, end func() error) {
-	b.Cleanup(func() {
-		if err := end(); err != nil {
-			b.Error(err)
-		}
-	})
-}
-
-func repeat(b *testing.B, name string, work func() error) {
+func repeat(b *testing.B, name string, l *workload) {
 	b.Run(name, func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if err := work(); err != nil {
+			if err := l.workers[0].call(); err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -119,47 +111,43 @@ func repeat(b *testing.B, name string, work func() error) {
 }
 
 func BenchmarkFormats(b *testing.B) {
-	s := profiled(b)
-	made, err := s.makeDocuments(b.Context(), Formats)
-	if err != nil {
-		b.Fatal(err)
-	}
-	for _, format := range Formats {
-		repeat(b, format+"/raw", rawOf(made[format], 0))
-		repeat(b, format+"/verdict", s.verdictsOf(made[format], 0))
-	}
+	profiled(b, func(s *fixture) {
+		all := must(s.grantFormats(b.Context())).documents(Formats)
+		for _, format := range Formats {
+			repeat(b, format+"/raw", rawOperations(all[format]))
+			repeat(b, format+"/verdict", onAllCores(all[format], s.verifyDocument))
+		}
+	})
 }
 
 func BenchmarkLicences(b *testing.B) {
-	s := profiled(b)
-	if _, err := s.makeDocuments(b.Context(), nil); err != nil {
-		b.Fatal(err)
-	}
-	for _, mix := range mixes {
-		made, err := s.makeLicences(mix)
-		if err != nil {
-			b.Fatal(err)
+	profiled(b, func(s *fixture) {
+		seals := must(s.grantFormats(b.Context()))
+		for _, mix := range mixes {
+			all := seals.licences(mix)
+			repeat(b, string(mix)+"/raw", rawOperations(all))
+			repeat(b, string(mix)+"/verdict", onAllCores(all, s.verifyDocument))
 		}
-		repeat(b, string(mix)+"/raw", rawOf(made, 0))
-		repeat(b, string(mix)+"/verdict", s.verdictsOf(made, 0))
-	}
+	})
 }
 
 func BenchmarkVerdict(b *testing.B) {
-	s := profiled(b)
-	h, err := serve(s)
-	if err != nil {
-		b.Fatal(err)
-	}
-	closeAfter(b, h.close)
-	for _, c := range []struct {
-		name string
-		work func(worker int) (func() error, error)
-	}{{"raw", s.reference}, {"signature", s.signature}, {"process", s.inProcess}, {"http", h.ask}} {
-		work, err := c.work(0)
-		if err != nil {
+	profiled(b, func(s *fixture) {
+		repeat(b, "raw", onAllCores(s.signatures(), (*signature).reference))
+		repeat(b, "signature", onAllCores(s.signatures(), (*signature).verify))
+		repeat(b, "process", onAllCores(s.good, s.verifyCode))
+		if err := s.withServer(func(h *server) error {
+			repeat(b, "http", h.singles(s.good))
+			return nil
+		}); err != nil {
 			b.Fatal(err)
 		}
-		repeat(b, c.name, work)
+	})
+}
+
+func TestLists(t *testing.T) {
+	r, err := Lists(t.Context(), 2, 3, func(string) {})
+	if err != nil || r.Bytes == 0 || r.Adopting <= 0 || r.Opening <= 0 {
+		t.Errorf("Lists() = %+v, %v, want measured figures", r, err)
 	}
 }

@@ -2,9 +2,11 @@ package bench
 
 import (
 	"context"
+	"encoding/binary"
+	"encoding/hex"
 	"errors"
-	"os"
-	"path/filepath"
+	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,176 +14,171 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 const (
-	bulkSenders = 8   // authorities that push bulk batches at once
-	aloneMost   = 300 // commits of one writer of each kind, each beside one fsync
-	eachMost    = 100 // commits of each of many writers
+	bulkSenders = 8                        // authorities that push bulk batches concurrently
+	smallBatch  = 1000                     // events
+	bulkPiece   = 64 * statuslog.MaxEvents // events signed ahead of sending; bounds the benchmark's own memory
 )
 
-// singles returns how many single events are committed when this many are written in bulk: few beside few, as for a
-// trial, and otherwise enough for a 99th percentile.
-func singles(events int) (alone, each int) {
-	return min(aloneMost, max(1, events/30)), min(eachMost, max(1, events/200))
-}
+// A writer revokes credentials with consecutive handles and records the acknowledged writes. The zero value is ready for use.
+type writer struct {
+	handles atomic.Uint64 // handles used so far
+	events  atomic.Int64  // acknowledged
 
-// A stated event is one that the operator signed, to be looked up later. Which place it has in its batch is not told:
-// the cluster may put what waits together into one.
-type stated struct {
-	handle   uint64
-	position uint64
-	by       *signer
-}
-
-// A ledger collects what was acknowledged: every batch, and for the look-ups its events.
-type ledger struct {
 	mu     sync.Mutex
-	pushes []*push
-	single []stated // signed by the operator
-
-	written atomic.Int64 // events of the pushes
+	pushes []*push // acknowledged
 }
 
-func (l *ledger) add(p *push) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.pushes = append(l.pushes, p)
-	l.written.Add(int64(p.events))
+// A push is one write request. The cluster signs the push of an operated authority and may merge it with others into one batch.
+type push struct {
+	by     *trusttest.Authority
+	first  uint64 // handle number of the first event
+	events int
+
+	number uint64 // number, signed and digest are unset if the authority is operated
+	signed []byte // released once acknowledged
+	digest trust.Digest
+
+	position uint64 // from the receipt
 }
 
-func (l *ledger) addSingle(s stated) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.single = append(l.single, s)
+func handleAt(i uint64) (h trusttest.Handle) {
+	binary.BigEndian.PutUint64(h[8:], i+1)
+	return h
 }
 
-// leaves is how many leaves the log must have.
-func (l *ledger) leaves() uint64 {
-	operated := map[uint64]struct{}{}
-	for _, s := range l.single {
-		operated[s.position] = struct{}{}
+func revocation(i uint64) statuslog.Event {
+	return trusttest.Event(handleAt(i), statuslog.StatusRevoked)
+}
+
+func revocations(first uint64, n int) []statuslog.Event {
+	events := make([]statuslog.Event, n)
+	for i := range events {
+		events[i] = revocation(first + uint64(i))
 	}
-	return uint64(len(l.pushes) + len(operated))
+	return events
 }
 
-// events is how many events the log must have.
-func (l *ledger) events() int {
-	n := len(l.single)
-	for _, p := range l.pushes {
-		n += p.events
-	}
-	return n
-}
+// reserve returns the number of the first of n unused handles.
+func (w *writer) reserve(n int) uint64 { return w.handles.Add(uint64(n)) - uint64(n) }
 
-// bulk sends all pushes, each signer's one after the other and the signers side by side, and returns the time from the
-// first byte to the last receipt.
-func bulk(ctx context.Context, c *client.Client, l *ledger, all []*push) (took time.Duration, err error) {
-	bySigner := map[*signer][]*push{}
-	for _, p := range all {
-		bySigner[p.by] = append(bySigner[p.by], p)
-	}
-	group, ctx := errgroup.WithContext(ctx)
-	start := time.Now()
-	for _, pushes := range bySigner {
-		group.Go(func() error {
-			for _, p := range pushes {
-				if err := p.send(ctx, c); err != nil {
-					return err
-				}
-				l.add(p)
-			}
+// plan splits total events into pushes of at most size events, assigns them to the senders in turn, and signs them on all cores.
+// Pushes of operated authorities must have size 1.
+func (w *writer) plan(senders []*trusttest.Authority, total, size int) (all []*push) {
+	var signing errgroup.Group
+	signing.SetLimit(cores())
+	for left := total; left > 0; left -= size {
+		n := min(size, left)
+		p := &push{by: senders[len(all)%len(senders)], first: w.reserve(n), events: n}
+		all = append(all, p)
+		if p.by.Operated {
+			continue
+		}
+		p.by.Number++
+		p.number = p.by.Number
+		signing.Go(func() error {
+			p.signed = p.by.Batch(p.number, revocations(p.first, n)...)
+			p.digest = sm3.Sum(p.signed)
 			return nil
 		})
 	}
-	if err := group.Wait(); err != nil {
-		return 0, err
-	}
-	return time.Since(start), nil
+	_ = signing.Wait() // never fails
+	return all
 }
 
-// alone is what one writer without company sees, and the floor that was measured between its commits.
-type alone struct {
-	floor, operator, authority contender
-}
-
-// oneWriter commits single events one after the other, signed by the operator and by an authority in turns, and
-// before each pair appends 4 KiB to a file beside the leader's data and syncs it.
-func (t *trio) oneWriter(ctx context.Context, c *client.Client, h *handles, l *ledger, folder string, commits int) (*alone, error) {
-	signed := plan(t.signers[:1], h, commits, 1)
-	if err := sign(ctx, h, signed); err != nil {
-		return nil, err
+// send sends a push, checks the receipt and records the write.
+func (w *writer) send(ctx context.Context, c *client.Client, p *push) (err error) {
+	var r httpapi.Receipt
+	if p.by.Operated {
+		h := handleAt(p.first)
+		events := []httpapi.Event{{Handle: hex.EncodeToString(h[:]), Status: statuslog.StatusRevoked.String()}}
+		r, err = c.PushEvents(ctx, p.by.Token, httpapi.Events{Authority: p.by.Code, Events: events})
+	} else {
+		r, err = pushBatch(ctx, c, p.by, p.signed)
 	}
-	f, err := os.OpenFile(filepath.Join(folder, "floor"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("pushing events of %s: %w", p.by.Code, err)
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // the whole folder goes at the end
-	defer f.Close()
-	block := make([]byte, 4096)
-	var took [3]worker
-	timed := func(w *worker, f func() error) error {
-		start := time.Now()
-		err := f()
-		w.took = append(w.took, time.Since(start))
-		return err
-	}
-	for _, p := range signed {
-		if err := errors.Join(
-			timed(&took[0], func() error {
-				if _, err := f.Write(block); err != nil {
-					return err
-				}
-				return f.Sync()
-			}),
-			timed(&took[1], func() error { return t.single(ctx, c, h, h.take(1), l) }),
-			timed(&took[2], func() error { return p.send(ctx, c) }),
-		); err != nil {
-			return nil, err
-		}
-		l.add(p)
-	}
-	of := func(name string, w *worker) contender { return contender{name: name, workers: []*worker{w}} }
-	return &alone{of("fsync", &took[0]), of("operator", &took[1]), of("authority", &took[2])}, nil
+	p.position, p.signed = r.Position, nil
+	w.record(p)
+	return p.check(r)
 }
 
-// single has the operator sign one event and notes it.
-func (t *trio) single(ctx context.Context, c *client.Client, h *handles, n uint64, l *ledger) error {
-	position, err := t.operated.pushOne(ctx, c, h.at(n))
-	if err != nil {
-		return err
+func (w *writer) record(p *push) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pushes = append(w.pushes, p)
+	w.events.Add(int64(p.events))
+}
+
+// check compares a receipt with the push.
+func (p *push) check(r httpapi.Receipt) error {
+	complete := r.Province == p.by.Province && r.Authority == p.by.Code && r.Number > 0 && r.Index > 0 && !r.Digest.IsZero()
+	if !complete || !p.by.Operated && (r.Number != p.number || r.Digest != p.digest) {
+		return fmt.Errorf("%w: the receipt of batch %d of %s is %+v", errWrongResult, p.number, p.by.Code, r)
 	}
-	l.addSingle(stated{handle: n, position: position, by: t.operated})
 	return nil
 }
 
-// manyOperated lets writers commit single events that the operator signs, so many each.
-func (t *trio) manyOperated(ctx context.Context, c *client.Client, h *handles, l *ledger, writers, each int) (perSecond float64, err error) {
-	group, ctx := errgroup.WithContext(ctx)
-	start := time.Now()
-	for range writers {
-		first := h.take(each)
-		group.Go(func() error {
-			for i := range uint64(each) {
-				if err := t.single(ctx, c, h, first+i, l); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+// pushBatch sends a signed batch and retries while the node is unavailable. A repeated batch never counts twice.
+func pushBatch(ctx context.Context, c *client.Client, a *trusttest.Authority, signed []byte) (httpapi.Receipt, error) {
+	for {
+		if r, err := c.PushBatch(ctx, a.Token, signed); !retryable(err) || ctx.Err() != nil {
+			return r, err
+		}
 	}
-	if err := group.Wait(); err != nil {
-		return 0, err
-	}
-	return float64(writers*each) / time.Since(start).Seconds(), nil
 }
 
-// manySigned lets writers commit single events that they signed before, each as an authority of its own.
-func (t *trio) manySigned(ctx context.Context, c *client.Client, h *handles, l *ledger, writers, each int) (perSecond float64, err error) {
-	signed := plan(t.signers[:writers], h, writers*each, 1)
-	if err := sign(ctx, h, signed); err != nil {
-		return 0, err
+func retryable(err error) bool {
+	p, ok := errors.AsType[*client.ProblemError](err)
+	return ok && p.Status == 503
+}
+
+// throughput writes total events to the leader and returns the acknowledged events per second. The senders run concurrently, each with
+// one request in flight. Signing is not timed.
+func (w *writer) throughput(ctx context.Context, c *localnet.Cluster, senders []*trusttest.Authority, total, size int) (float64, error) {
+	var took time.Duration
+	for left := total; left > 0; left -= bulkPiece {
+		all := w.plan(senders, min(left, bulkPiece), size)
+		leader, err := c.WaitLeader(ctx)
+		if err != nil {
+			return 0, err
+		}
+		group, ctx := errgroup.WithContext(ctx)
+		start := time.Now()
+		for sender := range senders {
+			group.Go(func() (err error) {
+				for i := sender; i < len(all) && err == nil; i += len(senders) {
+					err = w.send(ctx, leader.Client, all[i])
+				}
+				return err
+			})
+		}
+		if err := group.Wait(); err != nil {
+			return 0, err
+		}
+		took += time.Since(start)
 	}
-	took, err := bulk(ctx, c, l, signed)
-	return float64(writers*each) / took.Seconds(), err
+	return math.Round(float64(total) / took.Seconds()), nil
+}
+
+// leaves returns the number of leaves that the log must have.
+func (w *writer) leaves() (n uint64) {
+	shared := map[uint64]bool{}
+	for _, p := range w.pushes {
+		if p.by.Operated {
+			shared[p.position] = true
+		} else {
+			n++
+		}
+	}
+	return n + uint64(len(shared))
 }

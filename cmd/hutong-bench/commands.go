@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/bench"
+	hutong "github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/config"
+)
+
+func verify() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "verify",
+		Short: "Verdicts per second, in process and over HTTP, compared with raw SM2 verifications",
+		Long: `Measures verdicts on codes, in process and over HTTP, against raw SM2 verifications. It then measures each
+format against the work that no verdict can avoid: SM2, SM3 and decompression. --format runs only the second part.
+With --issuers or --events, it instead measures how the cost of a verdict grows with those numbers.
+100,000,000 generated events need about 7 GB in the temporary directory (TMPDIR).`,
+		Example: "  hutong-bench verify --issuers 1,8,64,256,1000 --events 10000,1000000,100000000 --plot growth.svg",
+	}
+	o := bench.GrowthOptions{Progress: progress}
+	c.Flags().DurationVar(&o.Duration, "duration", 3*time.Second, "how long to measure each workload")
+	format := c.Flags().String("format", "", "measure only by format: qr, sd-jwt, ofd or all")
+	c.Flags().IntSliceVar(&o.Issuers, "issuers", nil, "numbers of issuers to measure, up to 1000")
+	c.Flags().IntSliceVar(&o.Events, "events", nil, "numbers of status events to measure, 1000 to 200000000")
+	c.Flags().String("plot", "", "with --issuers or --events: write diagrams to this SVG file")
+	return measuring(c, func(ctx context.Context) (report, error) {
+		if o.Duration < 100*time.Millisecond || o.Duration > time.Hour {
+			return nil, fmt.Errorf("--duration %s, want 100ms to 1h", o.Duration)
+		}
+		if len(o.Issuers)+len(o.Events) > 0 {
+			return bench.Growth(ctx, o)
+		}
+		return bench.Verify(ctx, o.Duration, *format)
+	})
+}
+
+func registry() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "registry",
+		Short: "Writes, look-ups, memory, disk and restart of a cluster of three processes",
+		Long: `Starts three nodes of a province as child processes with TCP on loopback, and writes events over HTTP.
+As a baseline, it times a 4 KiB append with fsync on the same disk. Progress goes to standard error.
+1,000,000 events need about 0.6 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
+	}
+	o := bench.RegistryOptions{Progress: progress}
+	c.Flags().IntVar(&o.Events, "events", 10_000, "number of events to write in bulk batches")
+	return measuring(c, func(ctx context.Context) (_ report, err error) {
+		if o.Binary, err = os.Executable(); err != nil {
+			return nil, fmt.Errorf("finding this program: %w", err)
+		}
+		return bench.Registry(ctx, o)
+	})
+}
+
+func federation() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "federation",
+		Short: "Propagation of revocations, bytes on the wire, catch-up and memory",
+		Long: `Starts single-node provinces in this process, with TCP on loopback. It times revocations from the receipt
+to the last node's verdict, idle and at 1,000 events per second nationwide, and measures the traffic and CPU time
+per event. It then compares a province's catch-up rate with its own write rate.
+1,000,000 events need about 2 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
+		Example: "  hutong-bench federation --provinces 4,8,16,34 --events 1000000,5000000 --plot federation.svg",
+	}
+	o := bench.FederationOptions{Progress: progress}
+	c.Flags().IntSliceVar(&o.Provinces, "provinces", []int{8}, "numbers of provinces to measure, up to 34")
+	c.Flags().IntVar(&o.Samples, "samples", 40, "number of revocations to time, idle and again under load")
+	c.Flags().IntSliceVar(&o.Events, "events", []int{100_000}, "numbers of events to catch up with")
+	c.Flags().IntVar(&o.Singles, "singles", 2_000, "number of single events to catch up with")
+	c.Flags().IntVar(&o.CacheMiB, "cache-mib", 0, "disk.cacheMiB during the catch-up; a small cache exposes other memory growth (default: the node's)")
+	c.Flags().String("plot", "", "write diagrams to this SVG file")
+	return measuring(c, func(ctx context.Context) (report, error) { return bench.Federation(ctx, o) })
+}
+
+func lists() *cobra.Command {
+	c := &cobra.Command{Use: "lists", Short: "Cost of other provinces' trust lists: when applied, at start-up and at the first request"}
+	provinces := c.Flags().Int("lists", 31, "number of trust lists, one per province")
+	anchors := c.Flags().Int("anchors", 2000, "number of anchors per list")
+	return measuring(c, func(ctx context.Context) (report, error) { return bench.Lists(ctx, *provinces, *anchors, progress) })
+}
+
+func hostile() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "hostile",
+		Short: "CPU time of the most expensive inputs, and the delay that they cause",
+		Long: `Starts three nodes as registry does, and sends them the most expensive input of each kind that this program
+can build. It prints the CPU time of one input, and the longest latency of a revocation and of a verification while
+two inputs are in flight. It runs for at most three minutes.`,
+	}
+	return measuring(c, func(ctx context.Context) (report, error) {
+		binary, err := os.Executable()
+		if err != nil {
+			return nil, fmt.Errorf("finding this program: %w", err)
+		}
+		return bench.Hostile(ctx, binary, progress)
+	})
+}
+
+// node runs a child process of registry or hostile, like `hutong node`.
+func node() *cobra.Command {
+	c := &cobra.Command{Use: "node", Hidden: true, Args: cobra.NoArgs}
+	file := c.Flags().String("config", "", "the node's configuration (YAML)")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		cfg, err := config.Load(*file)
+		if err != nil {
+			return err
+		}
+		return hutong.Run(c.Context(), cfg, slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})), nil)
+	}
+	return c
+}

@@ -1,0 +1,109 @@
+// Package localnet runs the nodes of a federation on one machine, inside this process or as child processes. The demo, the tests, the
+// benchmarks and the fault injection runs all use it.
+//
+// It does not create keys or lists: the caller supplies each node's configuration. An unexpected exit is reported with the end of the
+// node's log. On Linux, child processes do not outlive this process, even if it is killed.
+package localnet
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Timeout bounds the wait for a node or cluster to become available.
+const Timeout = time.Minute
+
+// A Federation is a set of clusters.
+type Federation struct{ Clusters []*Cluster }
+
+// A Cluster is the nodes of one province.
+type Cluster struct {
+	Province trust.Province
+	Dir      string // contains the keys and the nodes' files
+	Nodes    []*Node
+}
+
+// Nodes returns the nodes of all clusters.
+func (f *Federation) Nodes() (all []*Node) {
+	for _, c := range f.Clusters {
+		all = append(all, c.Nodes...)
+	}
+	return all
+}
+
+// Start starts all nodes concurrently.
+func (f *Federation) Start() error { return Parallel(f.Nodes(), (*Node).Start) }
+
+// Close stops all running nodes concurrently and waits for them. The nodes can be started again.
+func (f *Federation) Close() error { return Parallel(f.Nodes(), (*Node).Stop) }
+
+// Exited returns an error if a node has exited unexpectedly.
+func (f *Federation) Exited() error { return exited(f.Nodes()) }
+
+// Await waits until check has succeeded for every node. what and within apply to each node, as in Retry.
+func (f *Federation) Await(ctx context.Context, what string, within time.Duration, check func(*Node, context.Context) error) error {
+	all := f.Nodes()
+	for _, n := range all {
+		if err := Retry(ctx, "node "+n.Name+" "+what, within, func(ctx context.Context) error { return check(n, ctx) }, all...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Leader returns the first node that reports being the leader. It queries all nodes concurrently, so a frozen node does not delay it.
+func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
+	found := make(chan *Node, len(c.Nodes))
+	for _, n := range c.Nodes {
+		go func() {
+			if state, err := n.Client.Node(ctx); err != nil || !state.Leading {
+				n = nil
+			}
+			found <- n
+		}()
+	}
+	for range c.Nodes {
+		if n := <-found; n != nil {
+			return n, nil
+		}
+	}
+	return nil, errors.New("no node is the leader")
+}
+
+// WaitLeader waits for a leader and returns it.
+func (c *Cluster) WaitLeader(ctx context.Context) (leader *Node, err error) {
+	err = Retry(ctx, "a leader in "+string(c.Province), Timeout, func(ctx context.Context) (err error) {
+		leader, err = c.Leader(ctx)
+		return err
+	}, c.Nodes...)
+	return leader, err
+}
+
+// PublishNational sends a national list to the leader. It retries while the cluster is unavailable.
+func (c *Cluster) PublishNational(ctx context.Context, envelope []byte) error {
+	return publish(ctx, c, "the national list", envelope, (*client.Client).PublishNational)
+}
+
+// PublishList sends a trust list to the leader. It retries while the cluster is unavailable.
+func (c *Cluster) PublishList(ctx context.Context, envelope []byte) error {
+	return publish(ctx, c, "a trust list", envelope, (*client.Client).PublishList)
+}
+
+func publish[T any](ctx context.Context, c *Cluster, what string, envelope []byte, send func(*client.Client, context.Context, []byte) (T, error)) error {
+	return Retry(ctx, "the cluster of "+string(c.Province)+" to accept "+what, Timeout, func(ctx context.Context) error {
+		leader, err := c.Leader(ctx)
+		if err != nil {
+			return err
+		}
+		_, err = send(leader.Client, ctx, envelope)
+		if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status != http.StatusServiceUnavailable {
+			return Permanent(err)
+		}
+		return err
+	}, c.Nodes...)
+}
