@@ -301,7 +301,7 @@ func TestUnsettledRefuses(t *testing.T) {
 		_, events := d.leader().AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("refused")})
 		list := d.leader().PublishList(t.Context(), own.NextList(nil).Raw)
 		for what, err := range map[string]error{"AppendBatch": batch, "AppendEvents": events, "PublishList": list} {
-			if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.NotReady || !strings.Contains(r.Detail, "unsettled") {
+			if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.NotReady || !strings.Contains(r.Detail, "recovering") {
 				t.Errorf("%s while unsettled = %v, want not-ready", what, err)
 			}
 		}
