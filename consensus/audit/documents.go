@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
@@ -91,17 +92,43 @@ func (a *Auditor) heads(ctx context.Context, v *store.View, code trust.Province,
 // statusKeys returns all keys that any of the province's lists gave for signing status batches.
 func statusKeys(v *store.View, code trust.Province) (map[trust.KeyID]*sm2sig.PublicKey, error) {
 	keys := map[trust.KeyID]*sm2sig.PublicKey{}
-	add := func(listed []list.StatusKey) {
-		for _, k := range listed {
-			keys[k.Key.ID()] = k.Key
-		}
-	}
 	err := eachList(v, code, func(l *list.Document) error {
-		add(l.OperatorStatusKeys)
-		for i := range l.Anchors {
-			add(l.Anchors[i].StatusKeys)
+		for _, key := range l.StatusSigners() {
+			keys[key.ID()] = key
 		}
 		return nil
 	})
 	return keys, err
+}
+
+// findings evaluates a province's trust list in force again and compares that with what its leader found out, which this node
+// believed. It costs about a signature an anchor, in one piece.
+func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Province, n *national.Document) error {
+	stored, err := state.StoredFacts(v, code)
+	if err != nil || stored == nil || n == nil {
+		return err
+	}
+	entry, listed := n.Province(code)
+	if !listed || stored.Findings.Version != list.FindingsVersion {
+		return nil
+	}
+	raw, err := v.Load(store.ListKey(code, stored.Summary.Digest))
+	if err == nil && raw == nil {
+		err = errors.New("the list is missing")
+	}
+	begun := time.Now()
+	var l *list.Document
+	if err == nil {
+		l, err = state.ReadList(raw)
+	}
+	if err == nil {
+		err = state.CheckFacts(stored, state.NewFacts(l, entry, n.Roots))
+	}
+	if err != nil {
+		return faulty(err, "what is known of trust list %d of %s (%s)", stored.Summary.Number, code, stored.Summary.Digest.Short())
+	}
+	if err := a.rest(ctx, time.Since(begun)); err != nil {
+		return err
+	}
+	return a.verified(ctx, len(l.List.Anchors))
 }

@@ -29,7 +29,9 @@ func (a *Auditor) log(ctx context.Context, code trust.Province) error {
 		if err != nil || done {
 			return err
 		}
-		a.saveNow(false)
+		if time.Since(a.saved) >= saveEvery {
+			a.save()
+		}
 	}
 }
 

@@ -59,14 +59,9 @@ func (a *Auditor) load() progress {
 	return p
 }
 
-func (a *Auditor) save() { a.saveNow(true) }
-
 // saveNow writes the progress, now or when it was last written some time ago. That it cannot be written costs
 // nothing but doing work again.
-func (a *Auditor) saveNow(now bool) {
-	if !now && time.Since(a.saved) < saveEvery {
-		return
-	}
+func (a *Auditor) save() {
 	a.saved = time.Now()
 	p := a.at
 	if p.Tree = nil; p.tree != nil {

@@ -2,9 +2,11 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"sync"
 	"syscall"
 	"time"
@@ -106,20 +108,16 @@ func (c *Canary) Run(ctx context.Context) error {
 // while, the timer is found due before the write is found done. After ctx it waits no less, so that no write
 // outlives Run on a disk that answers.
 func (c *Canary) await(ctx context.Context, done <-chan error, limit time.Duration) (ended bool, err error) {
-	t := time.NewTimer(limit)
-	defer t.Stop()
 	select {
 	case err = <-done:
 		return true, err
-	case <-t.C:
+	case <-time.After(limit):
 	case <-ctx.Done():
 	}
-	grace := time.NewTimer(min(c.cfg.Limit/4, time.Second))
-	defer grace.Stop()
 	select {
 	case err = <-done:
 		return true, err
-	case <-grace.C:
+	case <-time.After(min(c.cfg.Limit/4, time.Second)):
 		return false, nil
 	}
 }
@@ -128,18 +126,7 @@ func (c *Canary) await(ctx context.Context, done <-chan error, limit time.Durati
 // back first, would be room enough on a full disk.
 func (c *Canary) write() error {
 	next := c.cfg.FS.PathJoin(c.cfg.Dir, nextCanary)
-	f, err := c.cfg.FS.Create(next, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(bytes.Repeat([]byte{0xca}, canaryBytes))
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err != nil {
+	if err := WriteSynced(c.cfg.FS, next, bytes.NewReader(bytes.Repeat([]byte{0xca}, canaryBytes))); err != nil {
 		return err
 	}
 	return c.cfg.FS.Rename(next, c.cfg.FS.PathJoin(c.cfg.Dir, canaryFile))
@@ -182,4 +169,16 @@ func (c *Canary) Doubt() string {
 		return fmt.Sprintf("a test write has been under way for %s", time.Since(c.begun).Round(time.Millisecond))
 	}
 	return ""
+}
+
+// WriteSynced creates or truncates a file, copies content into it and syncs it. It does not sync the directory.
+func WriteSynced(fs vfs.FS, path string, content io.Reader) error {
+	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	if _, err = io.Copy(f, content); err == nil {
+		err = f.Sync()
+	}
+	return cmp.Or(err, f.Close())
 }

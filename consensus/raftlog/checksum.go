@@ -40,3 +40,12 @@ func (l *Log) guard(f func() error) (err error) {
 	}()
 	return f()
 }
+
+// guarded is guard for a function with a result.
+func guarded[T any](l *Log, f func() (T, error)) (result T, err error) {
+	err = l.guard(func() (err error) {
+		result, err = f()
+		return err
+	})
+	return result, err
+}

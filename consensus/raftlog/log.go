@@ -93,7 +93,7 @@ func syncFolder(path string) error {
 
 // load reads the records, and makes those of a new file.
 func (l *Log) load() error {
-	last, err := l.boltLast()
+	last, err := guarded(l, l.bolt.LastIndex)
 	if err != nil {
 		return err
 	}
@@ -111,14 +111,6 @@ func (l *Log) load() error {
 		return disk.Damaged(l.path, errors.New("it has no record of its last entry, or of its term: it was cut, or written by a version without checksums"))
 	}
 	return l.loadEnd()
-}
-
-func (l *Log) boltLast() (last uint64, err error) {
-	err = l.guard(func() (err error) {
-		last, err = l.bolt.LastIndex()
-		return err
-	})
-	return last, err
 }
 
 // loadEnd reads the record of the last entry, and removes entries after it: of a removal that was cut off.
@@ -153,10 +145,7 @@ func (l *Log) Free() int64 { return int64(l.bolt.Stats().FreeAlloc) }
 
 // FirstIndex is raft.LogStore's.
 func (l *Log) FirstIndex() (first uint64, err error) {
-	err = l.guard(func() (err error) {
-		first, err = l.bolt.FirstIndex()
-		return err
-	})
+	first, err = guarded(l, l.bolt.FirstIndex)
 	if first == endKey || first > l.last.Load() {
 		return 0, err
 	}

@@ -124,7 +124,7 @@ func TestCrashWhileTheEndIsRemoved(t *testing.T) {
 	}
 	l = open(t, path)
 	wantEntries(t, l, 1, 10)
-	if last, _ := l.boltLast(); last != endKey {
+	if last, _ := guarded(l, l.bolt.LastIndex); last != endKey {
 		t.Fatalf("the record of the last entry is gone")
 	}
 	var e raft.Log

@@ -26,11 +26,7 @@ var stableKey = []byte("stable")
 
 // loadStable reports whether there is a record.
 func (l *Log) loadStable() (known bool, err error) {
-	var raw []byte
-	err = l.guard(func() (err error) {
-		raw, err = l.bolt.Get(stableKey)
-		return err
-	})
+	raw, err := guarded(l, func() ([]byte, error) { return l.bolt.Get(stableKey) })
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
 		return false, nil
 	}

@@ -65,28 +65,14 @@ func Verify(r io.Reader) (Header, error) {
 	if err != nil {
 		return head, err
 	}
-	for range maxFiles {
-		var length [2]byte
-		if _, err := io.ReadFull(in, length[:]); err != nil {
-			return head, fmt.Errorf("reading an archive: %w", err)
-		}
-		n := binary.BigEndian.Uint16(length[:])
-		if n == 0 {
-			return head, in.checkEnd()
-		}
-		entry := make([]byte, int(n)+8)
-		if _, err := io.ReadFull(in, entry); err != nil {
-			return head, fmt.Errorf("reading an archive: %w", err)
-		}
-		size := binary.BigEndian.Uint64(entry[n:])
-		if size > math.MaxInt64 {
-			return head, fmt.Errorf("reading an archive: a file of %d bytes", size)
-		}
-		if _, err := io.CopyN(io.Discard, in, int64(size)); err != nil {
-			return head, fmt.Errorf("reading an archive: %w", err)
-		}
+	err = in.eachFile(func(_ string, content io.Reader) error {
+		_, err := io.Copy(io.Discard, content)
+		return err
+	})
+	if err != nil {
+		return head, fmt.Errorf("reading an archive: %w", err)
 	}
-	return head, fmt.Errorf("reading an archive: more than %d files", maxFiles)
+	return head, nil
 }
 
 // digestWriter hashes what passes. The first error sticks.
@@ -120,6 +106,36 @@ func (d *digestReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// eachFile calls f for each file after the header and then checks the archive's digest. f must read content to its end.
+func (d *digestReader) eachFile(f func(name string, content io.Reader) error) error {
+	for range maxFiles {
+		var n uint16
+		if err := binary.Read(d, binary.BigEndian, &n); err != nil {
+			return err
+		}
+		if n == 0 {
+			return d.checkEnd()
+		}
+		entry := make([]byte, int(n)+8)
+		if _, err := io.ReadFull(d, entry); err != nil {
+			return err
+		}
+		name, size := string(entry[:n]), binary.BigEndian.Uint64(entry[n:])
+		if size > math.MaxInt64 {
+			return fmt.Errorf("a file of %d bytes", size)
+		}
+		content := &io.LimitedReader{R: d, N: int64(size)}
+		err := f(name, content)
+		if err == nil && content.N > 0 {
+			err = io.ErrUnexpectedEOF
+		}
+		if err != nil {
+			return fmt.Errorf("file %.255q of %d bytes: %w", name, size, err)
+		}
+	}
+	return fmt.Errorf("more than %d files", maxFiles)
+}
+
 // checkEnd reads the digest that an archive ends with, and nothing may follow it.
 func (d *digestReader) checkEnd() error {
 	var got, want trust.Digest
@@ -131,7 +147,7 @@ func (d *digestReader) checkEnd() error {
 		return fmt.Errorf("the archive's digest is %s, its content gives %s", want.Short(), got.Short())
 	}
 	if n, _ := d.r.Read(make([]byte, 1)); n != 0 {
-		return fmt.Errorf("the archive goes on after its digest")
+		return errMore
 	}
 	return nil
 }

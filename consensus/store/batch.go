@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -117,7 +118,11 @@ func (b *Batch) Commit() error {
 // Drop forgets the batch.
 func (b *Batch) Drop() { b.b.Close() }
 
-func decodeApplied(v []byte) (index, term uint64, err error) {
+func loadApplied(r pebble.Reader) (index, term uint64, err error) {
+	v, err := load(r, appliedKey)
+	if err != nil {
+		return 0, 0, fmt.Errorf("reading the applied index: %w", err)
+	}
 	if v == nil {
 		return 0, 0, nil
 	}
@@ -164,11 +169,5 @@ func walk(r pebble.Reader, lower, upper []byte, first, next func(*pebble.Iterato
 			break
 		}
 	}
-	if e := it.Error(); err == nil {
-		err = e
-	}
-	if e := it.Close(); err == nil {
-		err = e
-	}
-	return damage(err)
+	return damage(cmp.Or(err, it.Error(), it.Close()))
 }

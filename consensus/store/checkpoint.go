@@ -2,6 +2,7 @@ package store
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -58,18 +59,13 @@ func (c *Checkpoint) look(keys [][]byte) error {
 	if err != nil {
 		return err
 	}
-	b, err := load(db, appliedKey)
-	if err == nil {
-		c.head.Index, c.head.Term, err = decodeApplied(b)
-	}
+	c.head.Index, c.head.Term, err = loadApplied(db)
 	for _, key := range keys {
 		if err == nil {
 			c.values[string(key)], err = load(db, key)
 		}
 	}
-	if e := db.Close(); err == nil {
-		err = e
-	}
+	err = cmp.Or(err, db.Close())
 	if err == nil {
 		err = c.measure()
 	}

@@ -53,7 +53,7 @@ func TestDamagedBlock(t *testing.T) {
 		t.Fatal(err)
 	}
 	content[len(content)/2] ^= 1
-	f, err := fs.Create(table, diskCategory)
+	f, err := fs.Create(table, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,19 +1,22 @@
 package store
 
 import (
+	"bytes"
+	"cmp"
+	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hutong-project/hutong/consensus/disk"
 )
 
 const (
 	dirMode  = 0o700
 	fileMode = 0o600
-
-	diskCategory = vfs.WriteCategoryUnspecified
 )
 
 // Disk is the file system of the operating system; what is created there can be read by its owner only.
@@ -60,22 +63,12 @@ func private(name string) func(vfs.File, error) (vfs.File, error) {
 // WriteFile replaces a small file so that a crash leaves the old content or the new one, and makes it durable.
 func WriteFile(fs vfs.FS, dir, name string, content []byte) error {
 	tmp := fs.PathJoin(dir, name+".new")
-	f, err := fs.Create(tmp, diskCategory)
-	if err != nil {
-		return fmt.Errorf("writing %s: %w", name, err)
-	}
-	_, err = f.Write(content)
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
+	err := disk.WriteSynced(fs, tmp, bytes.NewReader(content))
 	if err == nil {
 		err = fs.Rename(tmp, fs.PathJoin(dir, name))
 	}
 	if err == nil {
-		err = syncDir(fs, dir)
+		err = SyncDir(fs, dir)
 	}
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", name, err)
@@ -100,7 +93,11 @@ func ReadFile(fs vfs.FS, name string, limit int64) ([]byte, error) {
 
 // SyncDir makes the entries of a folder durable: a file that was created, renamed or removed in it is so after a crash.
 func SyncDir(fs vfs.FS, dir string) error {
-	if err := syncDir(fs, dir); err != nil {
+	d, err := fs.OpenDir(dir)
+	if err == nil {
+		err = cmp.Or(d.Sync(), d.Close())
+	}
+	if err != nil {
 		return fmt.Errorf("syncing the folder %s: %w", dir, err)
 	}
 	return nil
@@ -129,19 +126,7 @@ func MakeDir(fs vfs.FS, dir string) error {
 	if err := fs.MkdirAll(dir, dirMode); err != nil {
 		return err
 	}
-	return syncDir(fs, parent)
-}
-
-func syncDir(fs vfs.FS, dir string) error {
-	d, err := fs.OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	err = d.Sync()
-	if e := d.Close(); err == nil {
-		err = e
-	}
-	return err
+	return SyncDir(fs, parent)
 }
 
 // validName accepts the names that Pebble gives to the files of a checkpoint, and nothing that leaves a folder.
@@ -155,4 +140,83 @@ func MoveDir(fs vfs.FS, from, to string) error {
 		return fmt.Errorf("moving %s to %s: %w", from, to, err)
 	}
 	return SyncDir(fs, ParentDir(fs, to))
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// checkSize is what WriteChecked adds: a line with the checksum.
+const checkSize = 1 + 8 + 1
+
+// WriteChecked is WriteFile with a line after the content that holds its CRC-32C, in hexadecimal.
+func WriteChecked(fs vfs.FS, dir, name string, content []byte) error {
+	return WriteFile(fs, dir, name, fmt.Appendf(nil, "%s\n%08x\n", content, crc32.Checksum(content, castagnoli)))
+}
+
+// ReadChecked returns the content that WriteChecked wrote. The error is a disk.DamagedError where it is another one,
+// and one for which errors.Is(err, fs.ErrNotExist) holds where there is no file.
+func ReadChecked(fs vfs.FS, path string, limit int64) ([]byte, error) {
+	b, err := ReadFile(fs, path, limit+checkSize)
+	if err != nil {
+		return nil, err
+	}
+	n := len(b) - checkSize
+	if n < 0 || b[n] != '\n' || b[len(b)-1] != '\n' {
+		return nil, disk.Damaged(path, errors.New("it does not end with its checksum"))
+	}
+	content, got := b[:n], string(b[n+1:len(b)-1])
+	if want := fmt.Sprintf("%08x", crc32.Checksum(content, castagnoli)); got != want {
+		return nil, disk.Damaged(path, fmt.Errorf("its content has the checksum %s, it says %q", want, got))
+	}
+	return content, nil
+}
+
+// CopyDir copies a folder with all that is in it, but for the names at its top that skip tells, and makes the copy
+// durable. to must not exist.
+func CopyDir(fs vfs.FS, from, to string, skip func(name string) bool) error {
+	if err := fs.MkdirAll(to, dirMode); err != nil {
+		return fmt.Errorf("copying %s: %w", from, err)
+	}
+	names, err := fs.List(from)
+	if err != nil {
+		return fmt.Errorf("copying %s: %w", from, err)
+	}
+	for _, name := range names {
+		if skip != nil && skip(name) {
+			continue
+		}
+		source, target := fs.PathJoin(from, name), fs.PathJoin(to, name)
+		info, err := fs.Stat(source)
+		if err != nil {
+			return fmt.Errorf("copying %s: %w", source, err)
+		}
+		if info.IsDir() {
+			err = CopyDir(fs, source, target, nil)
+		} else {
+			err = copyFile(fs, source, target)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return SyncDir(fs, to)
+}
+
+func copyFile(fs vfs.FS, from, to string) error {
+	in, err := fs.Open(from)
+	if err == nil {
+		defer in.Close()
+		err = disk.WriteSynced(fs, to, in)
+	}
+	if err != nil {
+		return fmt.Errorf("copying %s: %w", from, err)
+	}
+	return nil
+}
+
+// syncDirAndParent makes the entries of dir durable, and its own entry in its parent.
+func syncDirAndParent(fs vfs.FS, dir string) error {
+	if err := SyncDir(fs, dir); err != nil {
+		return err
+	}
+	return SyncDir(fs, ParentDir(fs, dir))
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -22,11 +23,7 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte) error) erro
 	o := s.options()
 	o.EnsureDefaults()
 	w := sstable.NewWriter(objstorageprovider.NewFileWritable(file), o.MakeWriterOptions(len(o.Levels)-1, db.TableFormat()))
-	if err := f(w.Set); err != nil {
-		_ = w.Close()
-		return fmt.Errorf("filling the state: %w", err)
-	}
-	if err := w.Close(); err != nil {
+	if err := cmp.Or(f(w.Set), w.Close()); err != nil {
 		return fmt.Errorf("filling the state: %w", err)
 	}
 	if err := db.Ingest(context.Background(), []string{path}); err != nil {

@@ -2,16 +2,16 @@ package store
 
 import (
 	"bufio"
-	"encoding/binary"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"sync/atomic"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/hutong-project/hutong/consensus/disk"
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
@@ -41,19 +41,12 @@ func (s *Store) Receive() *Incoming {
 	go func() {
 		defer close(in.done)
 		in.err = in.unpack(bufio.NewReaderSize(r, 1<<20))
-		r.CloseWithError(cmpError(in.err, errMore))
+		r.CloseWithError(cmp.Or(in.err, errMore))
 	}()
 	return in
 }
 
 var errMore = errors.New("the archive goes on after its digest")
-
-func cmpError(err, otherwise error) error {
-	if err != nil {
-		return err
-	}
-	return otherwise
-}
 
 // Write takes the next bytes of the archive. An error says what is wrong with it, or with the disk.
 func (in *Incoming) Write(b []byte) (int, error) {
@@ -154,11 +147,7 @@ func (s *Store) Restored() int {
 }
 
 func checkRestored(db *pebble.DB, head Header) error {
-	b, err := load(db, appliedKey)
-	if err != nil {
-		return err
-	}
-	index, term, err := decodeApplied(b)
+	index, term, err := loadApplied(db)
 	if err == nil && (index != head.Index || term != head.Term) {
 		err = fmt.Errorf("the archive says entry %d of term %d, its database %d of %d", head.Index, head.Term, index, term)
 	}
@@ -187,57 +176,14 @@ func (in *Incoming) unpack(r io.Reader) error {
 	if err := fs.MkdirAll(dir, dirMode); err != nil {
 		return err
 	}
-	for range maxFiles {
-		more, err := in.store.unpackFile(archive, dir)
-		if err != nil {
-			return err
+	err = archive.eachFile(func(name string, content io.Reader) error {
+		if !validName(name) {
+			return errors.New("invalid file name")
 		}
-		if !more {
-			if err := archive.checkEnd(); err != nil {
-				return err
-			}
-			if err := syncDir(fs, dir); err != nil {
-				return err
-			}
-			return syncDir(fs, in.store.cfg.Dir)
-		}
-	}
-	return fmt.Errorf("more than %d files", maxFiles)
-}
-
-func (s *Store) unpackFile(in *digestReader, dir string) (more bool, err error) {
-	var length [2]byte
-	if _, err := io.ReadFull(in, length[:]); err != nil {
-		return false, err
-	}
-	n := binary.BigEndian.Uint16(length[:])
-	if n == 0 {
-		return false, nil
-	}
-	head := make([]byte, int(n)+8)
-	if _, err := io.ReadFull(in, head); err != nil {
-		return false, err
-	}
-	name, size := string(head[:n]), binary.BigEndian.Uint64(head[n:])
-	if size > math.MaxInt64 {
-		return false, fmt.Errorf("a file of %d bytes", size)
-	}
-	if !validName(name) {
-		return false, fmt.Errorf("a file called %q", name)
-	}
-	f, err := s.cfg.FS.Create(s.cfg.FS.PathJoin(dir, name), diskCategory)
+		return disk.WriteSynced(fs, fs.PathJoin(dir, name), content)
+	})
 	if err != nil {
-		return false, err
+		return err
 	}
-	_, err = io.CopyN(f, in, int64(size))
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err != nil {
-		return false, fmt.Errorf("unpacking %s of %d bytes: %w", name, size, err)
-	}
-	return true, nil
+	return syncDirAndParent(fs, dir)
 }

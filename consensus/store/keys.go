@@ -37,6 +37,11 @@ const (
 	tableCount    = 'I' // province → how the leaves of its log count
 	tableDecided  = 'a' // place in a ring → digest of what was decided up to an entry
 	tableStatus   = 'L' // province, address → status list that the province's trust list names
+	tablePublic   = 'T' // number → Token Status List that the province publishes
+	tablePlace    = 'P' // number, index → whose place it is in that list
+	tablePlaced   = 'S' // digest of authority and subject → its place
+	tableUsed     = 'k' // digest of authority and idempotency key → what was written under it
+	tableKeyQueue = 'o' // digest of authority (→ the queue's ends), serial (→ keys of one batch)
 )
 
 const (
@@ -207,11 +212,8 @@ func Spoken(p trust.Province, kind uint8, s trust.Subject, authority string) (lo
 
 // EventKeys are the bounds of all events of one kind in a province's log, sorted by subject, authority and then in log order.
 func EventKeys(p trust.Province, kind uint8) (lower, upper []byte) {
-	upper = EventPrefix(p, kind, trust.Subject{})
-	for i := len(upper) - trust.HashSize; i < len(upper); i++ {
-		upper[i] = 0xff
-	}
-	return EventPrefix(p, kind, trust.Subject{}), append(upper, bytes.Repeat([]byte{0xff}, eventKey-eventPrefix+1)...)
+	upper = append(of(tableEvent, p), kind)
+	return EventPrefix(p, kind, trust.Subject{}), append(upper, bytes.Repeat([]byte{0xff}, eventKey+1-len(upper))...)
 }
 
 // EventSubject returns the subject in an event's key, whose form EventPosition checks.
@@ -230,11 +232,7 @@ func EventPosition(key []byte) (position uint64, index uint32, err error) {
 
 // ProvinceOf returns the province that the key of a province's record names.
 func ProvinceOf(key []byte) trust.Province {
-	code := key[1 : 1+provinceSize]
-	for len(code) > 0 && code[len(code)-1] == 0 {
-		code = code[:len(code)-1]
-	}
-	return trust.Province(code)
+	return trust.Province(bytes.TrimRight(key[1:1+provinceSize], "\x00"))
 }
 
 // AllProvinces are the bounds of the provinces' records.
@@ -260,3 +258,61 @@ func indexed(table byte, p trust.Province, generation, index uint64) []byte {
 
 // NationalEnd returns the bound above all national lists.
 func NationalEnd() []byte { return []byte{tableNational + 1} }
+
+// MemberKey returns the key of the record of a node that joined the cluster or was removed from it.
+func MemberKey(id string) []byte { return append([]byte{tableMember}, id...) }
+
+// AllMembers are the bounds of the records of nodes.
+func AllMembers() (lower, upper []byte) { return []byte{tableMember}, []byte{tableMember + 1} }
+
+// StandingKey returns the key of what is kept of a node beside Raft's configuration.
+func StandingKey(id string) []byte { return append([]byte{tableStanding}, id...) }
+
+// AllStandings are the bounds of what StandingKey names.
+func AllStandings() (lower, upper []byte) { return []byte{tableStanding}, []byte{tableStanding + 1} }
+
+// TokenKey returns the key of a join token, which is known by its digest.
+func TokenKey(d trust.Digest) []byte { return append([]byte{tableToken}, d[:]...) }
+
+// AllTokens are the bounds of the join tokens.
+func AllTokens() (lower, upper []byte) { return []byte{tableToken}, []byte{tableToken + 1} }
+
+// PublicListKey returns the key of a Token Status List that the province publishes.
+func PublicListKey(number uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte{tablePublic}, number)
+}
+
+// PublicListNumber returns the number in the key of such a list.
+func PublicListNumber(key []byte) uint64 { return binary.BigEndian.Uint64(key[1:]) }
+
+// AllPublicLists are the bounds of those lists.
+func AllPublicLists() (lower, upper []byte) { return []byte{tablePublic}, []byte{tablePublic + 1} }
+
+// PlaceKey returns the key of a place in such a list.
+func PlaceKey(number uint64, index uint32) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64([]byte{tablePlace}, number), index)
+}
+
+// Places are the bounds of a list's places that are taken, in the order of their indexes.
+func Places(number uint64) (lower, upper []byte) {
+	return PlaceKey(number, 0), append(PlaceKey(number, 1<<32-1), 0)
+}
+
+// PlaceIndex returns the index in the key of a place.
+func PlaceIndex(key []byte) uint32 { return binary.BigEndian.Uint32(key[len(key)-4:]) }
+
+// PlacedKey returns the key under which the place of a subject is found: d is the digest of its authority and itself.
+func PlacedKey(d trust.Digest) []byte { return append([]byte{tablePlaced}, d[:]...) }
+
+// UsedKey returns the key under which the use of an idempotency key is found.
+func UsedKey(d trust.Digest) []byte { return append([]byte{tableUsed}, d[:]...) }
+
+// KeyQueueKey returns the key of the ends of an authority's queue of idempotency keys.
+func KeyQueueKey(authority trust.Digest) []byte {
+	return append([]byte{tableKeyQueue}, authority[:]...)
+}
+
+// KeyQueueEntry returns the key of one entry of that queue.
+func KeyQueueEntry(authority trust.Digest, serial uint64) []byte {
+	return binary.BigEndian.AppendUint64(KeyQueueKey(authority), serial)
+}

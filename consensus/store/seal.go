@@ -59,7 +59,11 @@ func (s *Store) seal(closed bool) error {
 		}
 		now.Files = append(now.Files, f)
 	}
-	raw, err := strictjson.Marshal(now)
+	return s.writeSeal(now)
+}
+
+func (s *Store) writeSeal(content seal) error {
+	raw, err := strictjson.Marshal(content)
 	if err != nil {
 		return fmt.Errorf("sealing the state: %w", err)
 	}
@@ -157,11 +161,7 @@ func (s *Store) checkSeal(number uint64) error {
 func (s *Store) reopenSeal(was seal) error {
 	was.Closed = false
 	was.Files = slices.DeleteFunc(was.Files, func(f sealedFile) bool { return !strings.HasPrefix(f.Name, "MANIFEST-") })
-	raw, err := strictjson.Marshal(was)
-	if err != nil {
-		return fmt.Errorf("sealing the state: %w", err)
-	}
-	return WriteChecked(s.cfg.FS, s.cfg.Dir, sealFile, raw)
+	return s.writeSeal(was)
 }
 
 func compareSealed(fs vfs.FS, path string, want sealedFile, closed bool) error {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -134,8 +135,8 @@ func (s *Store) settle(fresh bool) error {
 			return disk.Damaged(s.cfg.FS.PathJoin(s.cfg.Dir, current), fmt.Errorf("it is missing beside a database at entry %d", index))
 		}
 	}
-	if err := s.syncDirs(); err != nil { // CURRENT lasts before what it no longer names is removed
-		return fmt.Errorf("syncing its folder: %w", err)
+	if err := syncDirAndParent(s.cfg.FS, s.cfg.Dir); err != nil { // CURRENT lasts before what it no longer names is removed
+		return err
 	}
 	if err := s.Sync(); err != nil {
 		return err
@@ -180,15 +181,6 @@ func (s *Store) create() error {
 		}
 	}
 	return nil
-}
-
-// syncDirs makes the database's folder and its parent's entry for it durable: Pebble syncs what is inside.
-func (s *Store) syncDirs() error {
-	fs := s.cfg.FS
-	if err := syncDir(fs, s.cfg.Dir); err != nil {
-		return err
-	}
-	return syncDir(fs, ParentDir(fs, s.cfg.Dir))
 }
 
 // Sync makes all that was committed before the call durable, and seals it. It may be called by any goroutine.
@@ -339,11 +331,7 @@ func (s *Store) readPointer() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	found := false
-	for _, name := range names {
-		found = found || name == current
-	}
-	if !found {
+	if !slices.Contains(names, current) {
 		return 0, nil
 	}
 	path := s.cfg.FS.PathJoin(s.cfg.Dir, current)

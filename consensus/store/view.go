@@ -2,9 +2,9 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -77,17 +77,9 @@ func (v *View) Close() error {
 	v.mu.Unlock()
 	var err error
 	for _, it := range idle {
-		if e := it.Close(); err == nil {
-			err = e
-		}
+		err = cmp.Or(err, it.Close())
 	}
-	if e := v.snap.Close(); err == nil {
-		err = e
-	}
-	if e := v.handle.release(); err == nil {
-		err = e
-	}
-	return err
+	return cmp.Or(err, v.snap.Close(), v.handle.release())
 }
 
 // Load is Reader.Load.
@@ -100,11 +92,7 @@ func (v *View) Scan(lower, upper []byte, f func(key, value []byte) error) error 
 
 // Applied returns the entry that the view stands at.
 func (v *View) Applied() (index, term uint64, err error) {
-	b, err := v.Load(appliedKey)
-	if err != nil {
-		return 0, 0, fmt.Errorf("reading the applied index: %w", err)
-	}
-	return decodeApplied(b)
+	return loadApplied(v.snap)
 }
 
 // ScanPrefix calls f with each key and value under a prefix of the event table, that of a subject or a longer one. Where there is
@@ -120,15 +108,11 @@ func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error 
 			break
 		}
 	}
-	if e := it.Error(); err == nil {
-		err = e
-	}
+	err = cmp.Or(err, it.Error())
 	if err == nil && v.keep(it) {
 		return nil
 	}
-	if e := it.Close(); err == nil {
-		err = e
-	}
+	err = cmp.Or(err, it.Close())
 	return damage(err)
 }
 
