@@ -62,7 +62,15 @@ func Refuse(code RefusalCode, format string, args ...any) error {
 
 // AsRefusal returns the refusal in err's chain, if there is one.
 func AsRefusal(err error) (*Refusal, bool) {
-	var r *Refusal
-	ok := errors.As(err, &r)
-	return r, ok
+	return errors.AsType[*Refusal](err)
+}
+
+// BadField returns a Malformed refusal of the field at path.
+func BadField(path, format string, args ...any) error {
+	return Refuse(Malformed, "%s: %s", path, fmt.Sprintf(format, args...))
+}
+
+// Inconsistent returns a Contradiction refusal: the field at path conflicts with another field.
+func Inconsistent(path, format string, args ...any) error {
+	return Refuse(Contradiction, "%s: %s", path, fmt.Sprintf(format, args...))
 }

@@ -1,11 +1,16 @@
 package characters
 
-import "strings"
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
 
 const (
 	maxHostBytes  = 253 // of a name, RFC 1035, section 2.3.4
 	maxLabelBytes = 63
 	maxPort       = 65535
+	hexDigits     = Digits + "abcdefABCDEF"
 )
 
 // ValidHTTPS reports whether s is an https address in the one form that lists have: https://HOST, then perhaps :PORT, a path and a
@@ -40,30 +45,17 @@ func name(s string) bool {
 	}
 	last := ""
 	for label := range strings.SplitSeq(s, ".") {
-		if label == "" || len(label) > maxLabelBytes || label[0] == '-' || label[len(label)-1] == '-' {
+		if !Only(label, Alphanumeric+"-", maxLabelBytes) || label[0] == '-' || label[len(label)-1] == '-' {
 			return false
-		}
-		for _, c := range []byte(label) {
-			if !letter(c) && !digit(c) && c != '-' {
-				return false
-			}
 		}
 		last = label
 	}
-	return strings.Trim(last, "0123456789") != ""
+	return strings.Trim(last, Digits) != ""
 }
 
 func ipv4(s string) bool {
 	parts := strings.Split(s, ".")
-	if len(parts) != 4 {
-		return false
-	}
-	for _, part := range parts {
-		if !number(part, 255) {
-			return false
-		}
-	}
-	return true
+	return len(parts) == 4 && !slices.ContainsFunc(parts, func(part string) bool { return !number(part, 255) })
 }
 
 // ipv6 reads eight groups of one to four hexadecimal digits; one :: stands for one group of zeros or more.
@@ -80,7 +72,7 @@ func groups(s string) int {
 	}
 	n := 0
 	for group := range strings.SplitSeq(s, ":") {
-		if group == "" || len(group) > 4 || strings.Trim(group, "0123456789abcdefABCDEF") != "" {
+		if !Only(group, hexDigits, 4) {
 			return -1000
 		}
 		n++
@@ -89,35 +81,20 @@ func groups(s string) int {
 }
 
 // number reads digits without a zero in front, up to most.
-func number(s string, most int) bool {
-	if s == "" || len(s) > 5 || s[0] == '0' && len(s) > 1 {
-		return false
-	}
-	n := 0
-	for _, c := range []byte(s) {
-		if !digit(c) {
-			return false
-		}
-		n = 10*n + int(c-'0')
-	}
-	return n <= most
+func number(s string, limit int) bool {
+	n, err := strconv.Atoi(s)
+	return err == nil && 0 <= n && n <= limit && s == strconv.Itoa(n)
 }
 
 // visible takes what a path and a query may have: RFC 3986 without the fragment.
 func visible(s string) bool {
 	for i := range len(s) {
 		switch c := s[i]; {
-		case letter(c), digit(c), strings.IndexByte("/?:@!$&'()*+,;=-._~", c) >= 0:
-		case c == '%' && i+2 < len(s) && hexadecimal(s[i+1]) && hexadecimal(s[i+2]):
+		case strings.IndexByte(Alphanumeric+"/?:@!$&'()*+,;=-._~", c) >= 0:
+		case c == '%' && i+2 < len(s) && Only(s[i+1:i+3], hexDigits, 2):
 		default:
 			return false
 		}
 	}
 	return true
-}
-
-func digit(c byte) bool  { return '0' <= c && c <= '9' }
-func letter(c byte) bool { return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' }
-func hexadecimal(c byte) bool {
-	return digit(c) || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
 }

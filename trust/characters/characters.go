@@ -43,3 +43,16 @@ func Unprintable(s string) (r rune, found bool) {
 
 // Spaced reports whether s begins or ends with one of the two spaces that Printable allows.
 func Spaced(s string) bool { return strings.Trim(s, " \u3000") != s }
+
+// Character sets for Only.
+const (
+	Digits       = "0123456789"
+	Upper        = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	Lower        = "abcdefghijklmnopqrstuvwxyz"
+	Alphanumeric = Digits + Upper + Lower
+)
+
+// Only reports whether s consists of 1 to maxLen characters of the ASCII set.
+func Only(s, set string, maxLen int) bool {
+	return s != "" && len(s) <= maxLen && strings.TrimLeft(s, set) == ""
+}

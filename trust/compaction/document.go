@@ -11,6 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
+var format = dsse.Format{Name: "compaction", PayloadType: PayloadType, MaxBytes: MaxBytes}
+
 // A Document is a statement as it was read: structurally valid, not yet believed. It must not be changed and is then
 // safe for concurrent use.
 type Document struct {
@@ -24,15 +26,9 @@ type Document struct {
 // Read reads an enveloped statement and checks every rule about it alone. It copies raw. Signatures are not verified.
 // Refusals: TooLarge, Malformed, Contradiction.
 func Read(raw []byte) (*Document, error) {
-	if len(raw) > MaxBytes {
-		return nil, trust.Refuse(trust.TooLarge, "compaction: %d bytes, want at most %d", len(raw), MaxBytes)
-	}
-	envelope, err := dsse.Parse(raw, MaxBytes)
+	envelope, err := format.Parse(raw)
 	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "compaction: %v", err)
-	}
-	if envelope.PayloadType != PayloadType {
-		return nil, trust.Refuse(trust.Malformed, "compaction: payloadType %.100q, want %q", envelope.PayloadType, PayloadType)
+		return nil, err
 	}
 	s, err := readPayload(envelope.Payload)
 	if err != nil {
@@ -72,13 +68,7 @@ func (s *Statement) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	envelope := dsse.New(PayloadType, payload)
-	for _, key := range keys {
-		if err := envelope.Sign(key); err != nil {
-			return nil, fmt.Errorf("signing the compaction of generation %d of %s: %w", s.Old.Generation, s.Province, err)
-		}
-	}
-	raw, err := envelope.Marshal()
+	raw, err := format.Sign(payload, keys...)
 	if err == nil && len(raw) > MaxBytes {
 		err = trust.Refuse(trust.TooLarge, "compaction: %d bytes, want at most %d", len(raw), MaxBytes)
 	}

@@ -20,7 +20,7 @@ func Compact(log Log, l *list.List, old national.LogState, now trust.Time, reten
 		HistoryFrom: now - trust.Time(retention), Old: old,
 	}
 	if retention < MinRetention || s.HistoryFrom <= 0 {
-		return nil, malformed("retention", "%d s, want at least %d, and less than there are since 1970", retention, MinRetention)
+		return nil, trust.BadField("retention", "%d s, want at least %d, and less than there are since 1970", retention, MinRetention)
 	}
 	p := &planner{drops: map[uint64]uint64{}, newest: map[about]*statuslog.Entry{}}
 	var err error
@@ -152,8 +152,7 @@ func (p *planner) newestOf(a about) (*statuslog.Entry, error) {
 	}
 	if len(entries) <= mostTold[a.kind] {
 		if e := p.rule.newestCRL(entries); e != nil {
-			newest = new(statuslog.Entry)
-			*newest = *e
+			newest = new(*e)
 		}
 	}
 	p.newest[a] = newest

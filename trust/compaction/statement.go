@@ -1,7 +1,6 @@
 package compaction
 
 import (
-	"fmt"
 	"sort"
 
 	"github.com/hutong-project/hutong/trust"
@@ -76,19 +75,19 @@ func (s *Statement) Share() float64 { return float64(s.Leaves()) / float64(s.Old
 func (s *Statement) check() error {
 	switch {
 	case s.Version != FormatVersion:
-		return malformed("formatVersion", "%d, want %d", s.Version, FormatVersion)
+		return trust.BadField("formatVersion", "%d, want %d", s.Version, FormatVersion)
 	case !s.Province.Valid():
-		return malformed("province", "%.20q has no known form", s.Province)
+		return trust.BadField("province", "%.20q has no known form", s.Province)
 	case s.Session < 1:
-		return malformed("session", "0, want at least 1")
+		return trust.BadField("session", "0, want at least 1")
 	case s.Retention < MinRetention:
-		return malformed("retention", "%d s, want at least %d", s.Retention, MinRetention)
+		return trust.BadField("retention", "%d s, want at least %d", s.Retention, MinRetention)
 	case s.HistoryFrom <= 0 || s.Issued <= s.HistoryFrom:
-		return malformed("historyFrom", "%s, want a time after 1970 and before issued (%s)", s.HistoryFrom, s.Issued)
+		return trust.BadField("historyFrom", "%s, want a time after 1970 and before issued (%s)", s.HistoryFrom, s.Issued)
 	case uint64(s.Issued-s.HistoryFrom) != s.Retention:
-		return contradiction("historyFrom", "%s, want %d s before issued (%s)", s.HistoryFrom, s.Retention, s.Issued)
+		return trust.Inconsistent("historyFrom", "%s, want %d s before issued (%s)", s.HistoryFrom, s.Retention, s.Issued)
 	case s.New.Generation != s.Old.Generation+1:
-		return contradiction("new.generation", "%d, want %d", s.New.Generation, s.Old.Generation+1)
+		return trust.Inconsistent("new.generation", "%d, want %d", s.New.Generation, s.Old.Generation+1)
 	}
 	if err := s.Old.Check("old"); err != nil {
 		return err
@@ -101,23 +100,23 @@ func (s *Statement) check() error {
 
 func (s *Statement) checkDropped() error {
 	if len(s.Dropped) < 1 || len(s.Dropped) > MaxRanges {
-		return malformed("dropped", "%d ranges, want 1 to %d", len(s.Dropped), MaxRanges)
+		return trust.BadField("dropped", "%d ranges, want 1 to %d", len(s.Dropped), MaxRanges)
 	}
 	var count, end uint64
 	for i, r := range s.Dropped {
 		switch {
 		case r.From >= r.Until:
-			return malformed("dropped", "range %d from %d until %d is empty", i, r.From, r.Until)
+			return trust.BadField("dropped", "range %d from %d until %d is empty", i, r.From, r.Until)
 		case i > 0 && r.From <= end:
-			return malformed("dropped", "range %d starts at %d, want above %d", i, r.From, end)
+			return trust.BadField("dropped", "range %d starts at %d, want above %d", i, r.From, end)
 		}
 		count, end = count+r.Until-r.From, r.Until
 		if count > MaxDropped {
-			return malformed("dropped", "more than %d positions", MaxDropped)
+			return trust.BadField("dropped", "more than %d positions", MaxDropped)
 		}
 	}
 	if s.New.Size > s.Old.Size || s.Old.Size-s.New.Size != count {
-		return contradiction("dropped", "%d positions, a log of %d leaves became one of %d", count, s.Old.Size, s.New.Size)
+		return trust.Inconsistent("dropped", "%d positions, a log of %d leaves became one of %d", count, s.Old.Size, s.New.Size)
 	}
 	return nil
 }
@@ -148,12 +147,4 @@ func (s *Statement) CheckFollows(prev *Statement) error {
 		return trust.Refuse(trust.FastForward, "compaction of the log of %s issued %s, want at least %d s after the one before (%s)", s.Province, s.Issued, MinInterval, prev.Issued)
 	}
 	return nil
-}
-
-func malformed(at, format string, args ...any) error {
-	return trust.Refuse(trust.Malformed, "%s: %s", at, fmt.Sprintf(format, args...))
-}
-
-func contradiction(at, format string, args ...any) error {
-	return trust.Refuse(trust.Contradiction, "%s: %s", at, fmt.Sprintf(format, args...))
 }

@@ -103,3 +103,36 @@ func (e *Envelope) Sign(k *sm2sig.PrivateKey) error {
 	e.Signatures = append(kept, Signature{KeyID: id, Sig: sig})
 	return nil
 }
+
+// A Format describes one kind of signed document with a strict JSON payload.
+type Format struct {
+	Name        string // for errors, such as "trust list"
+	PayloadType string
+	MaxBytes    int // size limit of the envelope
+}
+
+// Parse parses an envelope of this format. It does not decode the payload or verify signatures. Refusals: TooLarge, Malformed.
+func (f Format) Parse(raw []byte) (*Envelope, error) {
+	if len(raw) > f.MaxBytes {
+		return nil, trust.Refuse(trust.TooLarge, "%s: %d bytes, want at most %d", f.Name, len(raw), f.MaxBytes)
+	}
+	e, err := Parse(raw, f.MaxBytes)
+	if err != nil {
+		return nil, trust.BadField(f.Name, "%v", err)
+	}
+	if e.PayloadType != f.PayloadType {
+		return nil, trust.BadField(f.Name, "payloadType %.100q, want %q", e.PayloadType, f.PayloadType)
+	}
+	return e, nil
+}
+
+// Sign returns payload in an envelope with a signature by each key.
+func (f Format) Sign(payload []byte, keys ...*sm2sig.PrivateKey) ([]byte, error) {
+	e := New(f.PayloadType, payload)
+	for _, key := range keys {
+		if err := e.Sign(key); err != nil {
+			return nil, fmt.Errorf("signing a %s: %w", f.Name, err)
+		}
+	}
+	return e.Marshal()
+}

@@ -12,6 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
+var format = dsse.Format{Name: "head", PayloadType: PayloadType, MaxBytes: MaxBytes}
+
 // A Document is a parsed head: well-formed but not verified. It must not be modified and is safe for concurrent use.
 type Document struct {
 	Head
@@ -24,15 +26,9 @@ type Document struct {
 // Read parses and validates an enveloped head. It copies raw and does not verify signatures. Refusals: TooLarge, Malformed,
 // Contradiction.
 func Read(raw []byte) (*Document, error) {
-	if len(raw) > MaxBytes {
-		return nil, trust.Refuse(trust.TooLarge, "head: %d bytes, want at most %d", len(raw), MaxBytes)
-	}
-	envelope, err := dsse.Parse(raw, MaxBytes)
+	envelope, err := format.Parse(raw)
 	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "head: %v", err)
-	}
-	if envelope.PayloadType != PayloadType {
-		return nil, trust.Refuse(trust.Malformed, "head: payloadType %.100q, want %q", envelope.PayloadType, PayloadType)
+		return nil, err
 	}
 	h, err := ReadPayload(envelope.Payload)
 	if err != nil {
@@ -80,35 +76,27 @@ func (h *Head) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 
 // SignPayload returns an agreed payload, unchanged and unparsed, in an envelope signed by key.
 func SignPayload(payload []byte, key *sm2sig.PrivateKey) ([]byte, error) {
-	envelope := dsse.New(PayloadType, payload)
-	if err := envelope.Sign(key); err != nil {
-		return nil, fmt.Errorf("signing a head: %w", err)
-	}
-	return envelope.Marshal()
+	return format.Sign(payload, key)
 }
 
 func (h *Head) check() error {
 	switch {
 	case h.Version != FormatVersion:
-		return malformed("formatVersion", "%d, want %d", h.Version, FormatVersion)
+		return trust.BadField("formatVersion", "%d, want %d", h.Version, FormatVersion)
 	case !h.Province.Valid():
-		return malformed("province", "%.20q has no known form", h.Province)
+		return trust.BadField("province", "%.20q has no known form", h.Province)
 	case h.Session < 1:
-		return malformed("session", "0, want at least 1")
+		return trust.BadField("session", "0, want at least 1")
 	case h.Sequence < 1:
-		return malformed("sequence", "0, want at least 1")
+		return trust.BadField("sequence", "0, want at least 1")
 	case h.Issued <= 0:
-		return malformed("issued", "%s, want a time after 1970", h.Issued)
+		return trust.BadField("issued", "%s, want a time after 1970", h.Issued)
 	case h.TrustList.Number < 1 || h.TrustList.Digest.IsZero():
-		return malformed("trustList", "version %d with digest %s names no list", h.TrustList.Number, h.TrustList.Digest.Short())
+		return trust.BadField("trustList", "version %d with digest %s names no list", h.TrustList.Number, h.TrustList.Digest.Short())
 	case h.NationalList.Sequence < 1 || h.NationalList.Digest.IsZero():
-		return malformed("nationalList", "sequence %d with digest %s names no list", h.NationalList.Sequence, h.NationalList.Digest.Short())
+		return trust.BadField("nationalList", "sequence %d with digest %s names no list", h.NationalList.Sequence, h.NationalList.Digest.Short())
 	}
 	return h.Log.Check("log")
-}
-
-func malformed(at, format string, args ...any) error {
-	return trust.Refuse(trust.Malformed, "%s: %s", at, fmt.Sprintf(format, args...))
 }
 
 // Age returns the time since the head was issued, or zero for a head from the future.

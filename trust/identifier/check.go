@@ -1,14 +1,19 @@
 package identifier
 
+import (
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/characters"
+)
+
 // CheckCharacter returns the check character of body by ISO/IEC 7064 MOD 37,36 (GB/T 17710-2008), and false if body
 // is empty or has other characters than 0-9 and A-Z. It finds every single substitution and every exchange of
 // neighbours.
 func CheckCharacter(body string) (byte, bool) {
-	const alphabet = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 	p := 36
 	for i := range len(body) {
-		v, ok := base36(body[i])
-		if !ok {
+		v := strings.IndexByte(base36, body[i])
+		if v < 0 {
 			return 0, false
 		}
 		if p = (p + v) % 36; p == 0 {
@@ -16,33 +21,10 @@ func CheckCharacter(body string) (byte, bool) {
 		}
 		p = p * 2 % 37
 	}
-	return alphabet[(37-p)%36], body != ""
+	return base36[(37-p)%36], body != ""
 }
 
-func base36(c byte) (int, bool) {
-	switch {
-	case c >= '0' && c <= '9':
-		return int(c - '0'), true
-	case c >= 'A' && c <= 'Z':
-		return int(c-'A') + 10, true
-	}
-	return 0, false
-}
+const base36 = characters.Digits + characters.Upper
 
-func isDigits(s string) bool {
-	for i := range len(s) {
-		if s[i] < '0' || s[i] > '9' {
-			return false
-		}
-	}
-	return s != ""
-}
-
-func isBase36(s string) bool {
-	for i := range len(s) {
-		if _, ok := base36(s[i]); !ok {
-			return false
-		}
-	}
-	return s != ""
-}
+func isDigits(s string) bool { return characters.Only(s, characters.Digits, len(s)) }
+func isBase36(s string) bool { return characters.Only(s, base36, len(s)) }

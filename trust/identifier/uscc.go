@@ -1,22 +1,16 @@
 package identifier
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/characters"
+)
 
 const (
 	usccLength   = 18
 	usccAlphabet = "0123456789ABCDEFGHJKLMNPQRTUWXY" // 31 characters: no I O S V Z
 )
-
-// usccValue holds the place of each character in the alphabet, −1 for those outside.
-var usccValue = func() (value [256]int8) {
-	for i := range value {
-		value[i] = -1
-	}
-	for i := range len(usccAlphabet) {
-		value[usccAlphabet[i]] = int8(i)
-	}
-	return value
-}()
 
 // A USCC is a unified social credit code: registration department (1), kind of body (1), region (6), organization
 // code with its own check (9), check character (1).
@@ -26,13 +20,8 @@ type USCC string
 // own check (see OrganizationCodeOK): such codes were given out. Any other departure is a *RefusedError.
 func ParseUSCC(s string) (USCC, error) {
 	const what = "unified social credit code"
-	if len(s) != usccLength || !isDigits(s[2:8]) {
+	if len(s) != usccLength || !isDigits(s[2:8]) || !characters.Only(s, usccAlphabet, usccLength) {
 		return "", &RefusedError{MalformedCode, what}
-	}
-	for i := range len(s) {
-		if usccValue[s[i]] < 0 {
-			return "", &RefusedError{MalformedCode, what}
-		}
 	}
 	if s[17] != usccCheck(s[:17]) {
 		return "", &RefusedError{WrongCheckCharacter, what}
@@ -55,7 +44,7 @@ func MakeUSCC(body, region, organization string) (USCC, error) {
 	}
 	first := body + region + organization + string(rune(organizationCheck(organization)))
 	for i := range len(first) {
-		if usccValue[first[i]] < 0 {
+		if strings.IndexByte(usccAlphabet, first[i]) < 0 {
 			return "", fmt.Errorf("making a credit code: character %d is not in the code's alphabet", i+1)
 		}
 	}
@@ -86,7 +75,7 @@ func (u USCC) Defects() []Defect {
 func usccCheck(first17 string) byte {
 	sum, weight := 0, 1
 	for i := range len(first17) {
-		sum += int(usccValue[first17[i]]) * weight
+		sum += strings.IndexByte(usccAlphabet, first17[i]) * weight
 		weight = weight * 3 % 31
 	}
 	return usccAlphabet[(31-sum%31)%31]
@@ -97,8 +86,7 @@ func organizationCheck(first8 string) byte {
 	weights := [8]int{3, 7, 9, 10, 5, 8, 4, 2}
 	sum := 0
 	for i := range len(first8) {
-		v, _ := base36(first8[i])
-		sum += v * weights[i]
+		sum += strings.IndexByte(base36, first8[i]) * weights[i]
 	}
 	return "0123456789X"[(11-sum%11)%11]
 }

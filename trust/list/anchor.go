@@ -1,6 +1,7 @@
 package list
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -18,51 +19,41 @@ func (a *Anchor) at() string {
 // check applies the rules about one anchor, its certificate and status keys aside.
 func (a *Anchor) check() error {
 	if !validID(a.ID) {
-		return malformed("anchors", "id %.70q, want 1 to %d of a-z, 0-9, point and hyphen", a.ID, MaxIDBytes)
+		return trust.BadField("anchors", "id %.70q, want 1 to %d of a-z, 0-9, point and hyphen", a.ID, MaxIDBytes)
 	}
-	if err := national.CheckText(a.at()+".name", a.Name); err != nil {
-		return err
+	at := a.at()
+	return cmp.Or(
+		national.CheckText(at+".name", a.Name),
+		national.CheckText(at+".authority", a.Authority),
+		checkRoles(at+".roles", a.Roles),
+		checkSet(at+".subjects", a.Subjects, MaxSubjects, validSubject),
+		checkSet(at+".credentialTypes", a.CredentialTypes, MaxCredentialTypes, national.ValidType),
+		checkSet(at+".formats", a.Formats, MaxFormats, validFormat),
+		a.checkStatus(),
+		a.checkStatusLists(),
+		a.checkSigner(),
+	)
+}
+
+func checkRoles(at string, roles []Role) error {
+	if len(roles) == 0 {
+		return trust.BadField(at, "is empty")
 	}
-	if err := national.CheckText(a.at()+".authority", a.Authority); err != nil {
-		return err
-	}
-	if len(a.Roles) == 0 {
-		return malformed(a.at()+".roles", "is empty")
-	}
-	known := func(r Role) bool { return r == RoleIssuer || r == RoleSealMaker || r == RoleTimeStamp }
-	if err := checkSet(a.at()+".roles", a.Roles, 3, known); err != nil {
-		return err
-	}
-	if err := checkSet(a.at()+".subjects", a.Subjects, MaxSubjects, validSubject); err != nil {
-		return err
-	}
-	if err := checkSet(a.at()+".credentialTypes", a.CredentialTypes, MaxCredentialTypes, national.ValidType); err != nil {
-		return err
-	}
-	if err := checkSet(a.at()+".formats", a.Formats, MaxFormats, validFormat); err != nil {
-		return err
-	}
-	if err := a.checkStatus(); err != nil {
-		return err
-	}
-	if err := a.checkStatusLists(); err != nil {
-		return err
-	}
-	return a.checkSigner()
+	return checkSet(at, roles, 3, func(r Role) bool { return r == RoleIssuer || r == RoleSealMaker || r == RoleTimeStamp })
 }
 
 // checkSet: at most max members, each of the right form, each once.
 func checkSet[T ~string](at string, members []T, max int, valid func(T) bool) error {
 	if len(members) > max {
-		return malformed(at, "%d members, want at most %d", len(members), max)
+		return trust.BadField(at, "%d members, want at most %d", len(members), max)
 	}
 	seen := make(map[T]bool, len(members))
 	for _, m := range members {
 		if !valid(m) {
-			return malformed(at, "%.70q is not allowed", m)
+			return trust.BadField(at, "%.70q is not allowed", m)
 		}
 		if seen[m] {
-			return malformed(at, "%q stands twice", m)
+			return trust.BadField(at, "%q stands twice", m)
 		}
 		seen[m] = true
 	}
@@ -71,15 +62,15 @@ func checkSet[T ~string](at string, members []T, max int, valid func(T) bool) er
 
 func (a *Anchor) checkStatus() error {
 	if len(a.History) > MaxHistory {
-		return malformed(a.at()+".history", "%d periods, want at most %d", len(a.History), MaxHistory)
+		return trust.BadField(a.at()+".history", "%d periods, want at most %d", len(a.History), MaxHistory)
 	}
 	var last trust.Time
 	for _, p := range a.periods() {
 		switch {
 		case p.Status != Granted && p.Status != Suspended && p.Status != Withdrawn:
-			return malformed(a.at(), "status %.20q, want %s, %s or %s", p.Status, Granted, Suspended, Withdrawn)
+			return trust.BadField(a.at(), "status %.20q, want %s, %s or %s", p.Status, Granted, Suspended, Withdrawn)
 		case p.Since <= last:
-			return contradiction(a.at(), "%s since %s, want later than %s", p.Status, p.Since, last)
+			return trust.Inconsistent(a.at(), "%s since %s, want later than %s", p.Status, p.Since, last)
 		}
 		if err := national.CheckReason(a.at()+".reason", p.Reason); err != nil {
 			return err
@@ -89,26 +80,26 @@ func (a *Anchor) checkStatus() error {
 	compromised := !a.CompromisedSince.IsZero()
 	switch {
 	case a.CompromisedSince < 0:
-		return malformed(a.at()+".compromisedSince", "%s, want a time after 1970", a.CompromisedSince)
+		return trust.BadField(a.at()+".compromisedSince", "%s, want a time after 1970", a.CompromisedSince)
 	case compromised && a.LastTrustedIndex == nil:
-		return contradiction(a.at(), "compromisedSince without lastTrustedIndex")
+		return trust.Inconsistent(a.at(), "compromisedSince without lastTrustedIndex")
 	case !compromised && a.LastTrustedIndex != nil:
-		return contradiction(a.at(), "lastTrustedIndex without compromisedSince")
+		return trust.Inconsistent(a.at(), "lastTrustedIndex without compromisedSince")
 	}
 	return nil
 }
 
 func (a *Anchor) checkSigner() error {
 	if a.StatusSigner != SignerSelf && a.StatusSigner != SignerOperator {
-		return malformed(a.at()+".statusSigner", "%.20q, want %s or %s", a.StatusSigner, SignerSelf, SignerOperator)
+		return trust.BadField(a.at()+".statusSigner", "%.20q, want %s or %s", a.StatusSigner, SignerSelf, SignerOperator)
 	}
 	switch c := a.StatusCoverage; {
 	case c.Kind != CoverageLog && c.Kind != CoverageNone:
-		return malformed(a.at()+".statusCoverage.kind", "%.20q, want %s or %s", c.Kind, CoverageLog, CoverageNone)
+		return trust.BadField(a.at()+".statusCoverage.kind", "%.20q, want %s or %s", c.Kind, CoverageLog, CoverageNone)
 	case c.Kind == CoverageLog && c.Since <= 0:
-		return contradiction(a.at()+".statusCoverage", "log without a since after 1970")
+		return trust.Inconsistent(a.at()+".statusCoverage", "log without a since after 1970")
 	case c.Kind == CoverageNone && !c.Since.IsZero():
-		return contradiction(a.at()+".statusCoverage", "none with a since")
+		return trust.Inconsistent(a.at()+".statusCoverage", "none with a since")
 	}
 	return nil
 }

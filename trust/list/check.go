@@ -1,9 +1,9 @@
 package list
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/characters"
@@ -26,30 +26,13 @@ const (
 	maxSubjectBytes    = 64
 )
 
-// malformed refuses one member for itself; contradiction refuses members that do not go together.
-func malformed(at, format string, args ...any) error {
-	return trust.Refuse(trust.Malformed, "%s: %s", at, fmt.Sprintf(format, args...))
-}
-
-func contradiction(at, format string, args ...any) error {
-	return trust.Refuse(trust.Contradiction, "%s: %s", at, fmt.Sprintf(format, args...))
-}
-
 func (l *List) check() error {
-	if err := l.checkHead(); err != nil {
-		return err
-	}
-	if err := l.checkSubjectKeys(); err != nil {
-		return err
-	}
-	if err := checkSupplyPoints(l.SupplyPoints); err != nil {
-		return err
-	}
-	if err := national.CheckPeers("peers", l.Peers); err != nil {
+	err := cmp.Or(l.checkHead(), l.checkSubjectKeys(), checkSupplyPoints(l.SupplyPoints), national.CheckPeers("peers", l.Peers))
+	if err != nil {
 		return err
 	}
 	if len(l.Anchors) > MaxAnchors {
-		return malformed("anchors", "%d, want at most %d", len(l.Anchors), MaxAnchors)
+		return trust.BadField("anchors", "%d, want at most %d", len(l.Anchors), MaxAnchors)
 	}
 	keys, lists := make(map[trust.KeyID]string), 0
 	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, keys); err != nil {
@@ -58,7 +41,7 @@ func (l *List) check() error {
 	for i := range l.Anchors {
 		a := &l.Anchors[i]
 		if i > 0 && l.Anchors[i-1].ID >= a.ID {
-			return malformed(a.at(), "stands after %.64q, want ascending ids, each once", l.Anchors[i-1].ID)
+			return trust.BadField(a.at(), "stands after %.64q, want ascending ids, each once", l.Anchors[i-1].ID)
 		}
 		if err := a.check(); err != nil {
 			return err
@@ -67,7 +50,7 @@ func (l *List) check() error {
 			return err
 		}
 		if lists += len(a.StatusLists); lists > MaxStatusLists {
-			return malformed(a.at()+".statusLists", "%d with those of the anchors before, want at most %d", lists, MaxStatusLists)
+			return trust.BadField(a.at()+".statusLists", "%d with those of the anchors before, want at most %d", lists, MaxStatusLists)
 		}
 	}
 	return nil
@@ -76,21 +59,21 @@ func (l *List) check() error {
 func (l *List) checkHead() error {
 	switch {
 	case l.Version != FormatVersion:
-		return malformed("formatVersion", "%d, want %d", l.Version, FormatVersion)
+		return trust.BadField("formatVersion", "%d, want %d", l.Version, FormatVersion)
 	case !l.Province.Valid():
-		return malformed("province", "%.20q has no known form", l.Province)
+		return trust.BadField("province", "%.20q has no known form", l.Province)
 	case l.Session < 1:
-		return malformed("session", "0, want at least 1")
+		return trust.BadField("session", "0, want at least 1")
 	case l.Number < 1 || l.Number > strictjson.MaxInteger:
-		return malformed("version", "%d, want 1 to %d", l.Number, uint64(strictjson.MaxInteger))
+		return trust.BadField("version", "%d, want 1 to %d", l.Number, uint64(strictjson.MaxInteger))
 	case l.Number == 1 && !l.Previous.IsZero():
-		return contradiction("previous", "stands in list 1, the first of its session")
+		return trust.Inconsistent("previous", "stands in list 1, the first of its session")
 	case l.Number > 1 && l.Previous.IsZero():
-		return contradiction("previous", "is missing in list %d", l.Number)
+		return trust.Inconsistent("previous", "is missing in list %d", l.Number)
 	case l.Issued <= 0:
-		return malformed("issued", "%s, want a time after 1970", l.Issued)
+		return trust.BadField("issued", "%s, want a time after 1970", l.Issued)
 	case l.NextUpdate <= l.Issued:
-		return contradiction("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
+		return trust.Inconsistent("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
 	}
 	return nil
 }
@@ -98,18 +81,18 @@ func (l *List) checkHead() error {
 // checkSupplyPoints reads addresses as text; nothing is looked up.
 func checkSupplyPoints(points []string) error {
 	if len(points) > MaxSupplyPoints {
-		return malformed("supplyPoints", "%d, want at most %d", len(points), MaxSupplyPoints)
+		return trust.BadField("supplyPoints", "%d, want at most %d", len(points), MaxSupplyPoints)
 	}
 	for i, point := range points {
 		at := fmt.Sprintf("supplyPoints[%d]", i)
 		if len(point) > MaxURLBytes {
-			return malformed(at, "%d bytes, want at most %d", len(point), MaxURLBytes)
+			return trust.BadField(at, "%d bytes, want at most %d", len(point), MaxURLBytes)
 		}
 		if !characters.ValidHTTPS(point) {
-			return malformed(at, "%.100q, want an https address without user and fragment", point)
+			return trust.BadField(at, "%.100q, want an https address without user and fragment", point)
 		}
 		if slices.Contains(points[:i], point) {
-			return malformed(at, "%.100q stands twice", point)
+			return trust.BadField(at, "%.100q stands twice", point)
 		}
 	}
 	return nil
@@ -118,14 +101,14 @@ func checkSupplyPoints(points []string) error {
 // checkStatusKeys: a key in two places could sign for two authorities.
 func checkStatusKeys(at string, keys []StatusKey, place map[trust.KeyID]string) error {
 	if len(keys) > MaxStatusKeys {
-		return malformed(at, "%d keys, want at most %d", len(keys), MaxStatusKeys)
+		return trust.BadField(at, "%d keys, want at most %d", len(keys), MaxStatusKeys)
 	}
 	for i, k := range keys {
 		if k.Until != nil && k.From >= *k.Until {
-			return contradiction(fmt.Sprintf("%s[%d]", at, i), "from %d is not below until %d", k.From, *k.Until)
+			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "from %d is not below until %d", k.From, *k.Until)
 		}
 		if other, ok := place[k.Key.ID()]; ok {
-			return contradiction(fmt.Sprintf("%s[%d]", at, i), "key %s stands in %s too", k.Key.ID().Short(), other)
+			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "key %s stands in %s too", k.Key.ID().Short(), other)
 		}
 		place[k.Key.ID()] = at
 	}
@@ -133,32 +116,14 @@ func checkStatusKeys(at string, keys []StatusKey, place map[trust.KeyID]string) 
 }
 
 func validID(s string) bool {
-	if s == "" || len(s) > MaxIDBytes {
-		return false
-	}
-	for _, c := range []byte(s) {
-		if (c < '0' || c > '9') && (c < 'a' || c > 'z') && c != '.' && c != '-' {
-			return false
-		}
-	}
-	return true
+	return characters.Only(s, characters.Digits+characters.Lower+".-", MaxIDBytes)
 }
 
 func validFormat(s string) bool {
-	if s == "" || len(s) > MaxFormatBytes {
-		return false
-	}
-	return strings.IndexFunc(s, func(r rune) bool {
-		return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') && r != '.' && r != '-' && r != '+'
-	}) < 0
+	return characters.Only(s, characters.Alphanumeric+".-+", MaxFormatBytes)
 }
 
 // validSubject takes an organization code as certificates carry it, or the 64 digits of an SM3.
 func validSubject(s string) bool {
-	if s == "" || len(s) > maxSubjectBytes {
-		return false
-	}
-	return strings.IndexFunc(s, func(r rune) bool {
-		return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') && r != '-'
-	}) < 0
+	return characters.Only(s, characters.Alphanumeric+"-", maxSubjectBytes)
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
+var format = dsse.Format{Name: "trust list", PayloadType: PayloadType, MaxBytes: MaxBytes}
+
 // A Document is a list as it was read: structurally valid, not yet believed. It must not be changed and is then safe
 // for concurrent use.
 type Document struct {
@@ -24,15 +26,9 @@ type Document struct {
 // and certificates are not parsed: one that cannot be read makes its anchor not count (see Evaluate), not the list.
 // Refusals: TooLarge, Malformed, Contradiction.
 func Read(raw []byte) (*Document, error) {
-	if len(raw) > MaxBytes {
-		return nil, trust.Refuse(trust.TooLarge, "trust list: %d bytes, want at most %d", len(raw), MaxBytes)
-	}
-	envelope, err := dsse.Parse(raw, MaxBytes)
+	envelope, err := format.Parse(raw)
 	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "trust list: %v", err)
-	}
-	if envelope.PayloadType != PayloadType {
-		return nil, trust.Refuse(trust.Malformed, "trust list: payloadType %.100q, want %q", envelope.PayloadType, PayloadType)
+		return nil, err
 	}
 	l, err := readPayload(envelope.Payload)
 	if err != nil {
@@ -71,11 +67,5 @@ func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	envelope := dsse.New(PayloadType, payload)
-	for _, key := range keys {
-		if err := envelope.Sign(key); err != nil {
-			return nil, fmt.Errorf("signing trust list %d of %s: %w", l.Number, l.Province, err)
-		}
-	}
-	return envelope.Marshal()
+	return format.Sign(payload, keys...)
 }

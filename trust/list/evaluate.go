@@ -122,7 +122,7 @@ func anchored(a *Anchor, province trust.Province, path []*certs.Certificate, pin
 // checkClaims refuses an anchor that asks for more than entry grants.
 func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) error {
 	if len(a.Subjects) > 0 && !c.CA {
-		return contradiction("subjects", "%d, for a certificate that is no CA's and speaks for itself alone", len(a.Subjects))
+		return trust.Inconsistent("subjects", "%d, for a certificate that is no CA's and speaks for itself alone", len(a.Subjects))
 	}
 	if !mayUse(entry, c) {
 		algorithm, ok := c.Algorithm()

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
@@ -238,7 +239,7 @@ func TestStatusAt(t *testing.T) {
 	}
 }
 
-func TestStatusKeyFor(t *testing.T) {
+func TestStatusSigners(t *testing.T) {
 	l := list1()
 	l.Anchors[0].Authority, l.Anchors[0].StatusSigner = "hospital", list.SignerOperator
 	self := l.Anchors[2].Authority
@@ -264,9 +265,14 @@ func TestStatusKeyFor(t *testing.T) {
 		{"a stranger", 40, self, false, 7, trust.UnknownKey, false},
 		{"unknown authority", 21, "nobody", false, 7, trust.UnknownAuthority, false},
 	} {
-		got, err := l.StatusKeyFor(key(test.n).Public().ID(), test.authority, test.operator, test.position)
+		m := statuslog.LeafMeta{
+			Province: l.Province, KeyID: key(test.n).Public().ID(), Authority: test.authority, Operator: test.operator, Position: test.position,
+		}
+		counter := statuslog.NewCounter(l)
+		got, _ := counter.Key(m)
+		err := counter.CheckSigner(m)
 		if codeOf(err) != test.want || (err == nil) != got.Equal(key(test.n).Public()) || errors.Is(err, list.ErrOutsideSpan) != test.outside {
-			t.Errorf("%s: StatusKeyFor() = %v, %v, want %q (outside a span: %v)", test.name, got, err, test.want, test.outside)
+			t.Errorf("%s: Key(), CheckSigner() = %v, %v, want %q (outside a span: %v)", test.name, got, err, test.want, test.outside)
 		}
 	}
 }

@@ -53,21 +53,12 @@ const (
 	maxDetails = 256 << 10 // bytes of all; what comes after them has none
 )
 
+// The options are constant and valid, so these calls cannot fail.
 var (
-	encoder = func() cbor.EncMode {
-		m, err := cbor.CoreDetEncOptions().EncMode()
-		if err != nil {
-			panic(err)
-		}
-		return m
-	}()
-	decoder = func() cbor.DecMode {
-		m, err := cbor.DecOptions{IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden, MaxNestedLevels: 4, MaxArrayElements: 1 << 20}.DecMode()
-		if err != nil {
-			panic(err)
-		}
-		return m
-	}()
+	encoder, _ = cbor.CoreDetEncOptions().EncMode()
+	decoder, _ = cbor.DecOptions{
+		IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden, MaxNestedLevels: 4, MaxArrayElements: 1 << 20,
+	}.DecMode()
 )
 
 // Find evaluates a list. That is all that costs signatures about a list: see Evaluate for how many.

@@ -1,6 +1,11 @@
 package list
 
-import "github.com/hutong-project/hutong/trust"
+import (
+	"errors"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+)
 
 // Signers say which keys may sign status batches, by their ids. That is enough to tell which leaves of a log count; to verify a
 // signature takes the list.
@@ -52,4 +57,20 @@ func spans(to []KeySpan, keys []StatusKey) []KeySpan {
 		}
 	}
 	return to
+}
+
+// ErrOutsideSpan is returned with an UnknownKey refusal when the key is listed, but not for the position asked about.
+var ErrOutsideSpan = errors.New("log position outside the key's span")
+
+// StatusSigners returns all keys that may sign status batches, whatever their spans; one may be there more than once.
+func (l *List) StatusSigners() (keys []*sm2sig.PublicKey) {
+	for i := range l.Anchors {
+		for _, k := range l.Anchors[i].StatusKeys {
+			keys = append(keys, k.Key)
+		}
+	}
+	for _, k := range l.OperatorStatusKeys {
+		keys = append(keys, k.Key)
+	}
+	return keys
 }

@@ -3,6 +3,7 @@ package list
 import (
 	"fmt"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/characters"
 )
@@ -28,18 +29,18 @@ func (a *Anchor) checkStatusLists() error {
 		at := fmt.Sprintf("%s.statusLists[%d]", a.at(), i)
 		switch {
 		case len(l.URI) > MaxURLBytes:
-			return malformed(at, "an address of %d bytes, want at most %d", len(l.URI), MaxURLBytes)
+			return trust.BadField(at, "an address of %d bytes, want at most %d", len(l.URI), MaxURLBytes)
 		case !characters.ValidHTTPS(l.URI):
-			return malformed(at, "%.100q, want an https address without user and fragment", l.URI)
+			return trust.BadField(at, "%.100q, want an https address without user and fragment", l.URI)
 		case seen[l.URI]:
-			return malformed(at, "%.100q stands twice", l.URI)
+			return trust.BadField(at, "%.100q stands twice", l.URI)
 		case len(l.Keys) > MaxStatusListKeys:
-			return malformed(at, "%d keys, want at most %d", len(l.Keys), MaxStatusListKeys)
+			return trust.BadField(at, "%d keys, want at most %d", len(l.Keys), MaxStatusListKeys)
 		}
 		seen[l.URI] = true
 		for _, key := range l.Keys {
 			if len(key) == 0 || len(key) > maxStatusKeyBytes {
-				return malformed(at, "a key of %d bytes, want 1 to %d", len(key), maxStatusKeyBytes)
+				return trust.BadField(at, "a key of %d bytes, want 1 to %d", len(key), maxStatusKeyBytes)
 			}
 		}
 	}

@@ -19,16 +19,16 @@ func (l *List) checkSubjectKeys() error {
 	const at = "earlierSubjectKeys"
 	switch {
 	case len(l.EarlierSubjectKeys) > MaxEarlierSubjectKeys:
-		return malformed(at, "%d keys, want at most %d", len(l.EarlierSubjectKeys), MaxEarlierSubjectKeys)
+		return trust.BadField(at, "%d keys, want at most %d", len(l.EarlierSubjectKeys), MaxEarlierSubjectKeys)
 	case len(l.EarlierSubjectKeys) > 0 && l.SubjectKeyDigest.IsZero():
-		return contradiction(at, "stands without subjectKeyDigest")
+		return trust.Inconsistent(at, "stands without subjectKeyDigest")
 	}
 	for i, d := range l.EarlierSubjectKeys {
 		switch {
 		case d.IsZero():
-			return malformed(at, "a digest is all zero")
+			return trust.BadField(at, "a digest is all zero")
 		case d == l.SubjectKeyDigest, slices.Contains(l.EarlierSubjectKeys[:i], d):
-			return malformed(at, "%s stands twice", d.Short())
+			return trust.BadField(at, "%s stands twice", d.Short())
 		}
 	}
 	return nil

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/characters"
 	"github.com/hutong-project/hutong/trust/identifier"
 )
 
@@ -15,13 +17,13 @@ const shortestAuthorities = 8
 func (p *Province) checkAuthorities() error {
 	at := p.at() + ".authorities"
 	if p.Authorities != nil && len(p.Authorities) == 0 {
-		return malformed(at, "is empty; it is left out where there is none")
+		return trust.BadField(at, "is empty; it is left out where there is none")
 	}
 	if len(p.Authorities) > MaxAuthorities {
-		return malformed(at, "%d patterns, want at most %d", len(p.Authorities), MaxAuthorities)
+		return trust.BadField(at, "%d patterns, want at most %d", len(p.Authorities), MaxAuthorities)
 	}
 	if len(p.Authorities) > 0 && p.Code.Partner() {
-		return contradiction(at, "%d patterns for a partner, which lists authorities of its own", len(p.Authorities))
+		return trust.Inconsistent(at, "%d patterns for a partner, which lists authorities of its own", len(p.Authorities))
 	}
 	seen := make(map[string]bool, len(p.Authorities))
 	for _, pattern := range p.Authorities {
@@ -32,10 +34,10 @@ func (p *Province) checkAuthorities() error {
 		}
 		_, placed := identifier.Home(example)
 		switch {
-		case !placed || strings.Trim(prefix, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") != "":
-			return malformed(at, "%.40q, want the code of an authority, or its first %d characters or more with * at the end", pattern, shortestAuthorities)
+		case !placed || strings.Trim(prefix, characters.Digits+characters.Upper) != "":
+			return trust.BadField(at, "%.40q, want the code of an authority, or its first %d characters or more with * at the end", pattern, shortestAuthorities)
 		case seen[pattern]:
-			return malformed(at, "%q stands twice", pattern)
+			return trust.BadField(at, "%q stands twice", pattern)
 		}
 		seen[pattern] = true
 	}
@@ -54,10 +56,13 @@ func (p *Province) MayName(authority string) bool {
 
 // Granted reports whether Authorities covers this authority code: the province is the home of it, where no other is by the code itself.
 func (p *Province) Granted(authority string) bool {
-	return slices.ContainsFunc(p.Authorities, func(pattern string) bool {
-		if prefix, several := strings.CutSuffix(pattern, "*"); several {
-			return strings.HasPrefix(authority, prefix)
-		}
-		return pattern == authority
+	return matchesAny(p.Authorities, authority)
+}
+
+// matchesAny reports whether s matches a pattern. A pattern is an exact value, or a prefix followed by *.
+func matchesAny(patterns []string, s string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		prefix, wildcard := strings.CutSuffix(pattern, "*")
+		return s == pattern || wildcard && strings.HasPrefix(s, prefix)
 	})
 }

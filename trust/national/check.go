@@ -34,15 +34,6 @@ func DefaultPolicy() Policy {
 	return Policy{Clocks: Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 86400}, Skew: 60, FormatVersion: 1}
 }
 
-// malformed refuses one member for itself; contradiction refuses members that do not go together.
-func malformed(at, format string, args ...any) error {
-	return trust.Refuse(trust.Malformed, "%s: %s", at, fmt.Sprintf(format, args...))
-}
-
-func contradiction(at, format string, args ...any) error {
-	return trust.Refuse(trust.Contradiction, "%s: %s", at, fmt.Sprintf(format, args...))
-}
-
 // check applies every rule about the list alone but the proofs of its keys, and returns its roots.
 func (l *List) check() ([]*certs.Certificate, error) {
 	if err := l.checkHead(); err != nil {
@@ -52,12 +43,12 @@ func (l *List) check() ([]*certs.Certificate, error) {
 		return nil, err
 	}
 	if len(l.Provinces) > MaxProvinces {
-		return nil, malformed("provinces", "%d entries, want at most %d", len(l.Provinces), MaxProvinces)
+		return nil, trust.BadField("provinces", "%d entries, want at most %d", len(l.Provinces), MaxProvinces)
 	}
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
 		if i > 0 && l.Provinces[i-1].Code >= p.Code {
-			return nil, malformed(p.at(), "stands after %s, want ascending codes, each once", l.Provinces[i-1].Code)
+			return nil, trust.BadField(p.at(), "stands after %s, want ascending codes, each once", l.Provinces[i-1].Code)
 		}
 		if err := p.check(l); err != nil {
 			return nil, err
@@ -79,27 +70,27 @@ func (l *List) check() ([]*certs.Certificate, error) {
 func (l *List) checkHead() error {
 	switch {
 	case l.Version != FormatVersion:
-		return malformed("formatVersion", "%d, want %d", l.Version, FormatVersion)
+		return trust.BadField("formatVersion", "%d, want %d", l.Version, FormatVersion)
 	case l.Sequence < 1 || l.Sequence > strictjson.MaxInteger:
-		return malformed("sequence", "%d, want 1 to %d", l.Sequence, uint64(strictjson.MaxInteger))
+		return trust.BadField("sequence", "%d, want 1 to %d", l.Sequence, uint64(strictjson.MaxInteger))
 	case l.Sequence == 1 && !l.Previous.IsZero():
-		return contradiction("previous", "stands in list 1, which follows none")
+		return trust.Inconsistent("previous", "stands in list 1, which follows none")
 	case l.Sequence > 1 && l.Previous.IsZero():
-		return contradiction("previous", "is missing in list %d", l.Sequence)
+		return trust.Inconsistent("previous", "is missing in list %d", l.Sequence)
 	case l.Issued <= 0:
-		return malformed("issued", "%s, want a time after 1970", l.Issued)
+		return trust.BadField("issued", "%s, want a time after 1970", l.Issued)
 	case l.NextUpdate <= l.Issued:
-		return contradiction("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
+		return trust.Inconsistent("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
 	}
 	return CheckText("operator", l.Operator)
 }
 
 func (p Policy) check() error {
 	if p.FormatVersion < 1 || p.FormatVersion > maxFormat {
-		return malformed("policy.formatVersion", "%d, want 1 to %d", p.FormatVersion, maxFormat)
+		return trust.BadField("policy.formatVersion", "%d, want 1 to %d", p.FormatVersion, maxFormat)
 	}
 	if p.Skew < 1 || p.Skew > maxSkew {
-		return malformed("policy.skew", "%d s, want 1 to %d", p.Skew, maxSkew)
+		return trust.BadField("policy.skew", "%d s, want 1 to %d", p.Skew, maxSkew)
 	}
 	return p.Clocks.check("policy.clocks")
 }
@@ -107,13 +98,13 @@ func (p Policy) check() error {
 func (c Clocks) check(at string) error {
 	switch {
 	case c.HeadInterval < 1 || c.HeadInterval > maxHeadInterval:
-		return malformed(at+".headInterval", "%d s, want 1 to %d", c.HeadInterval, maxHeadInterval)
+		return trust.BadField(at+".headInterval", "%d s, want 1 to %d", c.HeadInterval, maxHeadInterval)
 	case c.MaxHeadAge < 1 || c.MaxHeadAge > maxMaxHeadAge:
-		return malformed(at+".maxHeadAge", "%d s, want 1 to %d", c.MaxHeadAge, maxMaxHeadAge)
+		return trust.BadField(at+".maxHeadAge", "%d s, want 1 to %d", c.MaxHeadAge, maxMaxHeadAge)
 	case c.MaxHeadAge <= c.HeadInterval:
-		return contradiction(at, "maxHeadAge %d s is not above headInterval %d s", c.MaxHeadAge, c.HeadInterval)
+		return trust.Inconsistent(at, "maxHeadAge %d s is not above headInterval %d s", c.MaxHeadAge, c.HeadInterval)
 	case c.Grace < 0 || c.Grace > maxGrace:
-		return malformed(at+".grace", "%d s, want 0 to %d", c.Grace, maxGrace)
+		return trust.BadField(at+".grace", "%d s, want 0 to %d", c.Grace, maxGrace)
 	}
 	return nil
 }
@@ -132,11 +123,11 @@ func (l *List) checkHosts() error {
 		host, ok := byCode[p.Host]
 		switch {
 		case !ok:
-			return contradiction(p.at()+".host", "%s is not in the list", p.Host)
+			return trust.Inconsistent(p.at()+".host", "%s is not in the list", p.Host)
 		case host.Host != "":
-			return contradiction(p.at()+".host", "%s is itself hosted by %s", p.Host, host.Host)
+			return trust.Inconsistent(p.at()+".host", "%s is itself hosted by %s", p.Host, host.Host)
 		case host.Status == Withdrawn && p.Status != Withdrawn:
-			return contradiction(p.at()+".host", "%s is withdrawn, %s is %s", p.Host, p.Code, p.Status)
+			return trust.Inconsistent(p.at()+".host", "%s is withdrawn, %s is %s", p.Host, p.Code, p.Status)
 		}
 	}
 	return nil
@@ -149,7 +140,7 @@ func (l *List) checkPeersOnce() error {
 		p := &l.Provinces[i]
 		for _, peer := range p.Peers {
 			if other, ok := owner[peer.ID]; ok {
-				return contradiction(p.at()+".peers", "peer %s stands in %s too", peer.ID, other)
+				return trust.Inconsistent(p.at()+".peers", "peer %s stands in %s too", peer.ID, other)
 			}
 			owner[peer.ID] = p.Code
 		}
@@ -159,22 +150,22 @@ func (l *List) checkPeersOnce() error {
 
 func (l *List) parseRoots() ([]*certs.Certificate, error) {
 	if len(l.Roots) > MaxRoots {
-		return nil, malformed("roots", "%d certificates, want at most %d", len(l.Roots), MaxRoots)
+		return nil, trust.BadField("roots", "%d certificates, want at most %d", len(l.Roots), MaxRoots)
 	}
 	roots := make([]*certs.Certificate, len(l.Roots))
 	for i, der := range l.Roots {
 		at := fmt.Sprintf("roots[%d]", i)
 		for j := range i {
 			if bytes.Equal(der, l.Roots[j]) {
-				return nil, malformed(at, "the same certificate as roots[%d]", j)
+				return nil, trust.BadField(at, "the same certificate as roots[%d]", j)
 			}
 		}
 		root, err := certs.Parse(der)
 		if err != nil {
-			return nil, malformed(at, "%v", err)
+			return nil, trust.BadField(at, "%v", err)
 		}
 		if !root.CA {
-			return nil, malformed(at, "not a CA certificate")
+			return nil, trust.BadField(at, "not a CA certificate")
 		}
 		roots[i] = root
 	}
@@ -186,15 +177,15 @@ func (l *List) checkKeys() error {
 	place := make(map[trust.KeyID]string)
 	return l.eachGroup(func(at string, keys []Key, threshold int, _ Role, _ trust.Province) error {
 		if len(keys) < 1 || len(keys) > MaxKeys {
-			return malformed(at, "%d keys, want 1 to %d", len(keys), MaxKeys)
+			return trust.BadField(at, "%d keys, want 1 to %d", len(keys), MaxKeys)
 		}
 		if threshold < 1 || threshold > len(keys) {
-			return contradiction(at, "threshold %d with %d keys, want 1 to %d", threshold, len(keys), len(keys))
+			return trust.Inconsistent(at, "threshold %d with %d keys, want 1 to %d", threshold, len(keys), len(keys))
 		}
 		for i, k := range keys {
 			here := fmt.Sprintf("%s[%d]", at, i)
 			if other, ok := place[k.Key.ID()]; ok {
-				return contradiction(here, "key %s stands in %s too", k.Key.ID().Short(), other)
+				return trust.Inconsistent(here, "key %s stands in %s too", k.Key.ID().Short(), other)
 			}
 			place[k.Key.ID()] = here
 		}
@@ -238,11 +229,11 @@ var emptyRoot = sm3.Sum()
 func (s LogState) Check(at string) error {
 	switch {
 	case s.Root.IsZero():
-		return malformed(at+".root", "is zero")
+		return trust.BadField(at+".root", "is zero")
 	case s.Size == 0 && s.Root != emptyRoot:
-		return contradiction(at, "root %s with size 0, want %s, the SM3 of nothing", s.Root.Short(), emptyRoot.Short())
+		return trust.Inconsistent(at, "root %s with size 0, want %s, the SM3 of nothing", s.Root.Short(), emptyRoot.Short())
 	case s.Size > 0 && s.Root == emptyRoot:
-		return contradiction(at, "the root of an empty log with size %d", s.Size)
+		return trust.Inconsistent(at, "the root of an empty log with size %d", s.Size)
 	}
 	return nil
 }

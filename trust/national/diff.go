@@ -1,7 +1,9 @@
 package national
 
 import (
+	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -56,21 +58,11 @@ func (c *changes) value(name string, old, new any) {
 
 // show prints a value; what was never set prints as nothing.
 func show(v any) string {
-	switch v := v.(type) {
-	case trust.Time:
-		if v.IsZero() {
-			return ""
-		}
-	case int:
-		if v == 0 {
-			return ""
-		}
-	case uint64:
-		if v == 0 {
-			return ""
-		}
-	case []string:
-		return strings.Join(v, " ")
+	if words, ok := v.([]string); ok {
+		return strings.Join(words, " ")
+	}
+	if reflect.ValueOf(v).IsZero() {
+		return ""
 	}
 	return fmt.Sprint(v)
 }
@@ -109,12 +101,7 @@ func (c *changes) keys(name string, old, new []Key) {
 }
 
 func (c *changes) clocks(name string, old, new *Clocks) {
-	if old == nil {
-		old = &Clocks{}
-	}
-	if new == nil {
-		new = &Clocks{}
-	}
+	old, new = cmp.Or(old, &Clocks{}), cmp.Or(new, &Clocks{})
 	c.value(name+"head interval (s)", old.HeadInterval, new.HeadInterval)
 	c.value(name+"max head age (s)", old.MaxHeadAge, new.MaxHeadAge)
 	c.value(name+"grace (s)", old.Grace, new.Grace)

@@ -11,6 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
+var format = dsse.Format{Name: "national list", PayloadType: PayloadType, MaxBytes: MaxBytes}
+
 // A Document is a list as it was read: structurally valid, not yet believed. It must not be changed and is then safe
 // for concurrent use.
 type Document struct {
@@ -39,15 +41,9 @@ func Read(raw []byte) (*Document, error) {
 
 // ReadProved is Read for a list that was read before by somebody who is believed: the proofs of its keys are not verified.
 func ReadProved(raw []byte) (*Document, error) {
-	if len(raw) > MaxBytes {
-		return nil, trust.Refuse(trust.TooLarge, "national list: %d bytes, want at most %d", len(raw), MaxBytes)
-	}
-	envelope, err := dsse.Parse(raw, MaxBytes)
+	envelope, err := format.Parse(raw)
 	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "national list: %v", err)
-	}
-	if envelope.PayloadType != PayloadType {
-		return nil, trust.Refuse(trust.Malformed, "national list: payloadType %.100q, want %q", envelope.PayloadType, PayloadType)
+		return nil, err
 	}
 	d, err := readPayload(envelope.Payload)
 	if err != nil {
@@ -102,13 +98,7 @@ func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	envelope := dsse.New(PayloadType, payload)
-	for _, key := range keys {
-		if err := envelope.Sign(key); err != nil {
-			return nil, fmt.Errorf("signing national list %d: %w", l.Sequence, err)
-		}
-	}
-	return envelope.Marshal()
+	return format.Sign(payload, keys...)
 }
 
 // Province returns the entry of code. It takes constant time.

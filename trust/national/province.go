@@ -1,6 +1,7 @@
 package national
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -14,25 +15,20 @@ func (p *Province) at() string { return "province " + string(p.Code) }
 // check applies the rules about one entry, keys and host aside, which need the whole list.
 func (p *Province) check(l *List) error {
 	if !p.Code.Valid() {
-		return malformed("provinces", "code %.20q has no known form", p.Code)
+		return trust.BadField("provinces", "code %.20q has no known form", p.Code)
 	}
-	if err := CheckText(p.at()+".nameZh", p.NameZH); err != nil {
-		return err
-	}
-	if err := CheckText(p.at()+".nameEn", p.NameEN); err != nil {
-		return err
-	}
-	if err := p.checkStatus(l.Issued); err != nil {
-		return err
-	}
-	if err := p.checkSession(); err != nil {
-		return err
-	}
-	if err := CheckPeers(p.at()+".peers", p.Peers); err != nil {
+	err := cmp.Or(
+		CheckText(p.at()+".nameZh", p.NameZH),
+		CheckText(p.at()+".nameEn", p.NameEN),
+		p.checkStatus(l.Issued),
+		p.checkSession(),
+		CheckPeers(p.at()+".peers", p.Peers),
+	)
+	if err != nil {
 		return err
 	}
 	if p.Host != "" && len(p.Peers) > 0 {
-		return contradiction(p.at(), "is hosted by %s and has %d peers of its own", p.Host, len(p.Peers))
+		return trust.Inconsistent(p.at(), "is hosted by %s and has %d peers of its own", p.Host, len(p.Peers))
 	}
 	if p.Clocks != nil {
 		if err := p.Clocks.check(p.at() + ".clocks"); err != nil {
@@ -44,18 +40,18 @@ func (p *Province) check(l *List) error {
 
 func (p *Province) checkStatus(issued trust.Time) error {
 	if len(p.History) > MaxHistory {
-		return malformed(p.at()+".history", "%d periods, want at most %d", len(p.History), MaxHistory)
+		return trust.BadField(p.at()+".history", "%d periods, want at most %d", len(p.History), MaxHistory)
 	}
 	var last trust.Time
 	periods := p.periods()
 	for i, period := range periods {
 		switch {
 		case period.Status != Admitted && period.Status != Suspended && period.Status != Withdrawn:
-			return malformed(p.at(), "status %.20q, want %s, %s or %s", period.Status, Admitted, Suspended, Withdrawn)
+			return trust.BadField(p.at(), "status %.20q, want %s, %s or %s", period.Status, Admitted, Suspended, Withdrawn)
 		case period.Status == Withdrawn && i < len(periods)-1:
-			return contradiction(p.at()+".history", "a withdrawal that ended, which none does")
+			return trust.Inconsistent(p.at()+".history", "a withdrawal that ended, which none does")
 		case period.Since <= last:
-			return contradiction(p.at(), "%s since %s, want later than %s", period.Status, period.Since, last)
+			return trust.Inconsistent(p.at(), "%s since %s, want later than %s", period.Status, period.Since, last)
 		}
 		if err := CheckReason(p.at()+".reason", period.Reason); err != nil {
 			return err
@@ -64,35 +60,35 @@ func (p *Province) checkStatus(issued trust.Time) error {
 	}
 	switch withdrawn := p.Status == Withdrawn; {
 	case withdrawn && p.LastHead == nil:
-		return contradiction(p.at(), "is withdrawn and lacks lastHead")
+		return trust.Inconsistent(p.at(), "is withdrawn and lacks lastHead")
 	case !withdrawn && p.LastHead != nil:
-		return contradiction(p.at(), "has lastHead and is %s", p.Status)
+		return trust.Inconsistent(p.at(), "has lastHead and is %s", p.Status)
 	case withdrawn && p.Since > issued:
-		return contradiction(p.at(), "withdrawn since %s, after the list was issued (%s): its last head cannot be known", p.Since, issued)
+		return trust.Inconsistent(p.at(), "withdrawn since %s, after the list was issued (%s): its last head cannot be known", p.Since, issued)
 	}
 	return nil
 }
 
 func (p *Province) checkSession() error {
 	if p.Session < 1 {
-		return malformed(p.at()+".session", "0, want at least 1")
+		return trust.BadField(p.at()+".session", "0, want at least 1")
 	}
 	if h := p.LastHead; h != nil {
 		if h.Session != p.Session {
-			return contradiction(p.at()+".lastHead", "session %d, want the entry's %d", h.Session, p.Session)
+			return trust.Inconsistent(p.at()+".lastHead", "session %d, want the entry's %d", h.Session, p.Session)
 		}
 		if h.Sequence < 1 || h.Digest.IsZero() {
-			return malformed(p.at()+".lastHead", "sequence %d with digest %s names no head", h.Sequence, h.Digest.Short())
+			return trust.BadField(p.at()+".lastHead", "sequence %d with digest %s names no head", h.Sequence, h.Digest.Short())
 		}
 	}
 	if p.LogState == nil {
 		if p.Session > 1 && p.Host == "" {
-			return contradiction(p.at(), "session %d lacks logState, which says what of the log stands", p.Session)
+			return trust.Inconsistent(p.at(), "session %d lacks logState, which says what of the log stands", p.Session)
 		}
 		return nil
 	}
 	if p.Host != "" && p.LogState.Size > 0 {
-		return contradiction(p.at()+".logState", "size %d of a hosted jurisdiction, whose log is empty", p.LogState.Size)
+		return trust.Inconsistent(p.at()+".logState", "size %d of a hosted jurisdiction, whose log is empty", p.LogState.Size)
 	}
 	return p.LogState.Check(p.at() + ".logState")
 }
@@ -102,30 +98,30 @@ func (p *Province) checkGrants(l *List) error {
 	switch p.Anchoring {
 	case Chained:
 		if len(l.Roots) == 0 {
-			return contradiction(p.at()+".anchoring", "chained, in a list without roots")
+			return trust.Inconsistent(p.at()+".anchoring", "chained, in a list without roots")
 		}
 	case Pinned:
 		if !p.Code.Partner() {
-			return contradiction(p.at()+".anchoring", "pinned, which only a partner may be")
+			return trust.Inconsistent(p.at()+".anchoring", "pinned, which only a partner may be")
 		}
 	default:
-		return malformed(p.at()+".anchoring", "%.20q, want %s or %s", p.Anchoring, Chained, Pinned)
+		return trust.BadField(p.at()+".anchoring", "%.20q, want %s or %s", p.Anchoring, Chained, Pinned)
 	}
 	if len(p.Algorithms) == 0 {
-		return malformed(p.at()+".algorithms", "is empty")
+		return trust.BadField(p.at()+".algorithms", "is empty")
 	}
 	for i, a := range p.Algorithms {
 		switch certs.Algorithm(a) {
 		case certs.SM2:
 		case certs.ES256, certs.PS256:
 			if !p.Code.Partner() {
-				return contradiction(p.at()+".algorithms", "%s, which only a partner may use", a)
+				return trust.Inconsistent(p.at()+".algorithms", "%s, which only a partner may use", a)
 			}
 		default:
-			return malformed(p.at()+".algorithms", "%.20q, want SM2, ES256 or PS256", a)
+			return trust.BadField(p.at()+".algorithms", "%.20q, want SM2, ES256 or PS256", a)
 		}
 		if slices.Contains(p.Algorithms[:i], a) {
-			return malformed(p.at()+".algorithms", "%s stands twice", a)
+			return trust.BadField(p.at()+".algorithms", "%s stands twice", a)
 		}
 	}
 	if err := p.checkAuthorities(); err != nil {
@@ -137,20 +133,20 @@ func (p *Province) checkGrants(l *List) error {
 func (p *Province) checkTypes() error {
 	at := p.at() + ".types"
 	if len(p.Types) > MaxTypes {
-		return malformed(at, "%d patterns, want at most %d", len(p.Types), MaxTypes)
+		return trust.BadField(at, "%d patterns, want at most %d", len(p.Types), MaxTypes)
 	}
 	seen := make(map[string]bool, len(p.Types))
 	for _, pattern := range p.Types {
 		prefix, _ := strings.CutSuffix(pattern, "*")
 		switch {
 		case pattern == "*" && p.Code.Partner():
-			return contradiction(at, "* for a partner, which gets only what is named")
+			return trust.Inconsistent(at, "* for a partner, which gets only what is named")
 		case prefix != "" && !ValidType(prefix):
-			return malformed(at, "%.40q, want a type, or the beginning of types with * at its end", pattern)
+			return trust.BadField(at, "%.40q, want a type, or the beginning of types with * at its end", pattern)
 		case pattern == "":
-			return malformed(at, "an empty pattern")
+			return trust.BadField(at, "an empty pattern")
 		case seen[pattern]:
-			return malformed(at, "%q stands twice", pattern)
+			return trust.BadField(at, "%q stands twice", pattern)
 		}
 		seen[pattern] = true
 	}
@@ -159,15 +155,7 @@ func (p *Province) checkTypes() error {
 
 // MayGrant reports whether a pattern of the entry covers the credential type. Nothing covers the empty type.
 func (p *Province) MayGrant(credentialType string) bool {
-	if credentialType == "" {
-		return false
-	}
-	return slices.ContainsFunc(p.Types, func(pattern string) bool {
-		if prefix, open := strings.CutSuffix(pattern, "*"); open {
-			return strings.HasPrefix(credentialType, prefix)
-		}
-		return pattern == credentialType
-	})
+	return credentialType != "" && matchesAny(p.Types, credentialType)
 }
 
 // ClocksOf returns the clocks by which the province's data ages: its own, else the policy's.

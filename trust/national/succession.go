@@ -67,9 +67,9 @@ func (d *Document) checkContent(prev *Document) error {
 		return trust.Refuse(trust.WrongSuccession, "previous of national list %d is %s, want %s", d.Sequence, d.Previous, prev.Digest)
 	case d.Issued < prev.Issued:
 		return trust.Refuse(trust.Rollback, "national list %d issued %s, before list %d (%s)", d.Sequence, d.Issued, prev.Sequence, prev.Issued)
-	}
-	if err := d.checkFormat(&prev.List); err != nil {
-		return err
+	case d.Policy.FormatVersion < prev.Policy.FormatVersion: // data written under the newer rules may break the older ones
+		return trust.Refuse(trust.Rollback, "policy.formatVersion %d of national list %d, below %d",
+			d.Policy.FormatVersion, d.Sequence, prev.Policy.FormatVersion)
 	}
 	for i := range prev.Provinces {
 		old := &prev.Provinces[i]

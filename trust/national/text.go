@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/characters"
 )
 
@@ -24,7 +25,7 @@ const (
 // refusal's detail starts with at.
 func CheckText(at, s string) error {
 	if s == "" {
-		return malformed(at, "is empty")
+		return trust.BadField(at, "is empty")
 	}
 	return checkText(at, s, MaxTextRunes)
 }
@@ -34,16 +35,16 @@ func CheckReason(at, s string) error { return checkText(at, s, MaxReasonRunes) }
 
 func checkText(at, s string, maxRunes int) error {
 	if len(s) > maxRunes*utf8.UTFMax || utf8.RuneCountInString(s) > maxRunes {
-		return malformed(at, "longer than %d characters", maxRunes)
+		return trust.BadField(at, "longer than %d characters", maxRunes)
 	}
 	if !utf8.ValidString(s) {
-		return malformed(at, "is not UTF-8")
+		return trust.BadField(at, "is not UTF-8")
 	}
 	if r, found := characters.Unprintable(s); found {
-		return malformed(at, "holds the unprintable character %U", r)
+		return trust.BadField(at, "holds the unprintable character %U", r)
 	}
 	if characters.Spaced(s) {
-		return malformed(at, "begins or ends with space")
+		return trust.BadField(at, "begins or ends with space")
 	}
 	return nil
 }
@@ -51,15 +52,7 @@ func checkText(at, s string, maxRunes int) error {
 // ValidType reports whether s has the form of a credential type: 1 to 128 printable ASCII characters without space,
 // quotation mark, backslash and *.
 func ValidType(s string) bool {
-	if s == "" || len(s) > MaxTypeBytes {
-		return false
-	}
-	for _, c := range []byte(s) {
-		if c <= ' ' || c >= 0x7f || strings.IndexByte(`"*\`, c) >= 0 {
-			return false
-		}
-	}
-	return true
+	return s != "" && len(s) <= MaxTypeBytes && visibleASCII(s) && !strings.ContainsAny(s, `"*\`)
 }
 
 // CheckPeers refuses, with Malformed, peers that no list may hold: too many, one twice, ids that are not base58 or
@@ -67,50 +60,37 @@ func ValidType(s string) bool {
 // federation's to find. The refusal's detail starts with at.
 func CheckPeers(at string, peers []Peer) error {
 	if len(peers) > MaxPeers {
-		return malformed(at, "%d peers, want at most %d", len(peers), MaxPeers)
+		return trust.BadField(at, "%d peers, want at most %d", len(peers), MaxPeers)
 	}
 	seen := make(map[string]bool, len(peers))
 	for i, peer := range peers {
 		here := fmt.Sprintf("%s[%d]", at, i)
-		if !validPeerID(peer.ID) {
-			return malformed(here+".id", "%.40q, want 1 to %d letters and digits", peer.ID, MaxPeerIDBytes)
+		if !characters.Only(peer.ID, characters.Alphanumeric, MaxPeerIDBytes) {
+			return trust.BadField(here+".id", "%.40q, want 1 to %d letters and digits", peer.ID, MaxPeerIDBytes)
 		}
 		if seen[peer.ID] {
-			return malformed(here+".id", "%s stands twice", peer.ID)
+			return trust.BadField(here+".id", "%s stands twice", peer.ID)
 		}
 		seen[peer.ID] = true
 		if len(peer.Addrs) > MaxPeerAddrs {
-			return malformed(here+".addrs", "%d addresses, want at most %d", len(peer.Addrs), MaxPeerAddrs)
+			return trust.BadField(here+".addrs", "%d addresses, want at most %d", len(peer.Addrs), MaxPeerAddrs)
 		}
 		for j, addr := range peer.Addrs {
 			if !validAddress(addr) {
-				return malformed(fmt.Sprintf("%s.addrs[%d]", here, j), "%.60q, want a multiaddress of at most %d bytes", addr, MaxAddressBytes)
+				return trust.BadField(fmt.Sprintf("%s.addrs[%d]", here, j), "%.60q, want a multiaddress of at most %d bytes", addr, MaxAddressBytes)
 			}
 		}
 	}
 	return nil
 }
 
-func validPeerID(s string) bool {
-	if s == "" || len(s) > MaxPeerIDBytes {
-		return false
-	}
-	for _, c := range []byte(s) {
-		if (c < '0' || c > '9') && (c < 'A' || c > 'Z') && (c < 'a' || c > 'z') {
-			return false
-		}
-	}
-	return true
-}
-
 func validAddress(s string) bool {
-	if len(s) < 2 || len(s) > MaxAddressBytes || s[0] != '/' {
+	if len(s) < 2 || len(s) > MaxAddressBytes || s[0] != '/' || !visibleASCII(s) {
 		return false
-	}
-	for _, c := range []byte(s) {
-		if c <= ' ' || c >= 0x7f {
-			return false
-		}
 	}
 	return !strings.Contains(s, "/p2p/") && !strings.Contains(s, "/ipfs/") // the id stands beside the address
+}
+
+func visibleASCII(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f })
 }

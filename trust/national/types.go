@@ -129,3 +129,11 @@ type Policy struct {
 	Skew          int    `json:"skew"`          // how far ahead signed times may be, seconds: 60
 	FormatVersion int    `json:"formatVersion"` // whose rules hold, of all signed forms; see NewestFormat
 }
+
+// NewestFormat is the highest policy.formatVersion by whose rules this program judges. It judges by those of every lower one, too.
+// The rules of one version are fixed for ever: what any of them accepts, decides or writes changes only under a higher number,
+// which the national list puts in force for all provinces at once. docs/formats/national-list.md says how.
+const NewestFormat = 1
+
+// maxFormat is how high policy.formatVersion can be: a list that asks for more was typed wrong.
+const maxFormat = 1000

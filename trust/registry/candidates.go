@@ -45,12 +45,12 @@ type caID struct {
 
 func idOf(ca *certs.Certificate) caID { return caID{ca.Subject(), ca.SigningKey()} }
 
-func newIndex(of *list.Held) *index { return &index{of: of} }
+var emptyIndex index // read only
 
 // search returns p's index, or nil where there is none. The first call for a list reads its anchors.
 func (p *Province) search() *index {
 	if p.index == nil {
-		return nil
+		return &emptyIndex
 	}
 	p.index.once.Do(p.index.fill)
 	return p.index
@@ -124,9 +124,6 @@ func (p *Province) candidates(c *credential.Credential) []*list.Anchored {
 		return nil
 	}
 	x := p.search()
-	if x == nil {
-		return nil
-	}
 	if c.Anchor != "" {
 		a := x.byID[c.Anchor]
 		if a == nil || !x.signs(a, c) && (len(c.Chain) == 0 || !vouches(a)) {
@@ -154,8 +151,7 @@ func (p *Province) candidates(c *credential.Credential) []*list.Anchored {
 // Signs reports whether the key of a, an anchor of p's list, may itself have signed c: a speaks for its own
 // certificate, and that fits c's key hint.
 func (p *Province) Signs(a *list.Anchored, c *credential.Credential) bool {
-	x := p.search()
-	return x != nil && x.signs(a, c)
+	return p.search().signs(a, c)
 }
 
 func (x *index) signs(a *list.Anchored, c *credential.Credential) bool {
@@ -197,35 +193,17 @@ func HintFits(c *credential.Credential, signer *certs.Certificate) bool {
 }
 
 // PathSubjects returns the status subjects of the certificates of a.Path, in its order. The caller must not change it.
-func (p *Province) PathSubjects(a *list.Anchored) []trust.Subject {
-	if x := p.search(); x != nil {
-		return x.paths[a]
-	}
-	return nil
-}
+func (p *Province) PathSubjects(a *list.Anchored) []trust.Subject { return p.search().paths[a] }
 
 // CRLs returns the status subjects of the CRLs of the CA with this name, one for each of its keys. The caller must not change them.
-func (p *Province) CRLs(ca certs.Name) []trust.Subject {
-	if x := p.search(); x != nil {
-		return x.crls[ca]
-	}
-	return nil
-}
+func (p *Province) CRLs(ca certs.Name) []trust.Subject { return p.search().crls[ca] }
 
 // Speakers returns the authorities whose anchor is a certificate of this CA, under the same name and key: they speak about what it issued. The caller
 // must not change it.
-func (p *Province) Speakers(ca *certs.Certificate) []string {
-	if x := p.search(); x != nil {
-		return x.speakers[idOf(ca)]
-	}
-	return nil
-}
+func (p *Province) Speakers(ca *certs.Certificate) []string { return p.search().speakers[idOf(ca)] }
 
 // HasAuthority reports whether an anchor of p's trust list has this authority.
-func (p *Province) HasAuthority(code string) bool {
-	x := p.search()
-	return x != nil && x.authorities[code]
-}
+func (p *Province) HasAuthority(code string) bool { return p.search().authorities[code] }
 
 // Refused returns the first anchor of p's list that does not count and that c means: the one that c names, or, where c names
 // none, one whose certificate fits c's key hint and is such that signed says it made the signature.

@@ -30,10 +30,9 @@ var Standings = []Standing{
 // Standing returns how a province of the national list stands at now.
 func (v *View) Standing(code trust.Province, now trust.Time) Standing {
 	p := v.Provinces[code]
-	if p == nil || p.Entry == nil {
-		return StandingUnavailable
-	}
 	switch {
+	case p == nil || p.Entry == nil:
+		return StandingUnavailable
 	case p.Entry.Status == national.Withdrawn:
 		return StandingWithdrawn
 	case p.Entry.Status == national.Suspended:
@@ -43,13 +42,5 @@ func (v *View) Standing(code trust.Province, now trust.Time) Standing {
 	case p.Diverged:
 		return StandingDiverged
 	}
-	switch v.Age(code, now).Freshness {
-	case Unavailable:
-		return StandingUnavailable
-	case Expired:
-		return StandingExpired
-	case Stale:
-		return StandingStale
-	}
-	return StandingFresh
+	return Standing(v.Age(code, now).Freshness.String()) // the remaining standings are named after the freshness
 }

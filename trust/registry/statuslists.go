@@ -11,18 +11,13 @@ import (
 
 // StatusLists returns the addresses of the status lists that p's trust list names, in the order of its anchors, each once. The caller must
 // not change it.
-func (p *Province) StatusLists() []string {
-	if x := p.search(); x != nil {
-		return x.statusLists
-	}
-	return nil
-}
+func (p *Province) StatusLists() []string { return p.search().statusLists }
 
 // CheckStatusList says whether t is a status list that p's trust list names, signed by who may sign it there. Refusals: Incomplete (no anchor
 // names the address), BadSignature.
 func (p *Province) CheckStatusList(t *tokenstatus.Token) error {
 	x := p.search()
-	if x == nil || len(x.byStatusList[t.Address]) == 0 {
+	if len(x.byStatusList[t.Address]) == 0 {
 		return trust.Refuse(trust.Incomplete, "no anchor of %s names the status list %s", p.Code, t.Address)
 	}
 	for _, a := range x.byStatusList[t.Address] {

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
 // A View is what a cluster believed after one applied command. It is made with New and read only.
@@ -178,7 +179,7 @@ func New(v View) *View {
 	for _, code := range v.codes {
 		p := v.Provinces[code]
 		if p.List != nil && (p.index == nil || p.index.of != p.List) {
-			p.index = newIndex(p.List)
+			p.index = &index{of: p.List}
 		}
 		if p.Head != nil {
 			heads = append(heads, p.Head)
@@ -212,4 +213,23 @@ func (v *View) OtherProvinces() int {
 		}
 	}
 	return n
+}
+
+// SubjectKeys are the subject keys of provinces that a node holds.
+type SubjectKeys interface {
+	// SubjectKey returns the key with that SM3; nil: it is not held. It is safe for concurrent use.
+	SubjectKey(digest trust.Digest) *statuslog.SubjectKey
+}
+
+// A StatusReader reads the status logs that belong to one View: the View and the reader must come from one state, or a
+// verdict would mix two.
+type StatusReader interface {
+	// Events returns what the counting leaves of p's log, as far as the View's head pins it, say about a subject, in log order:
+	// those of one authority, or of all together where none is named, but for authorities that said more than a thousand
+	// things of it. No events is an empty answer; an error means that the log could not be
+	// read, and then nothing is known about the subject. It is safe for concurrent use.
+	Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error)
+	// StatusList returns the newest status list that is held of an address which p's trust list names, signed by who may sign it
+	// there. Nil: none is held. The caller must not change it. It is safe for concurrent use.
+	StatusList(p trust.Province, address string) (*tokenstatus.List, error)
 }

@@ -3,6 +3,8 @@ package strictjson
 import (
 	"fmt"
 	"strings"
+
+	"github.com/hutong-project/hutong/trust/characters"
 )
 
 // maxPath is how much of a path stands in an error: names may come from outside.
@@ -15,7 +17,7 @@ func pathOf(path []step) string {
 		switch {
 		case s.index >= 0:
 			fmt.Fprintf(&b, "[%d]", s.index)
-		case plainName(s.name):
+		case characters.Only(string(s.name), characters.Alphanumeric+"_", 60):
 			if b.Len() > 0 {
 				b.WriteByte('.')
 			}
@@ -31,13 +33,4 @@ func pathOf(path []step) string {
 		return "value"
 	}
 	return b.String()
-}
-
-func plainName(s []byte) bool {
-	for _, c := range s {
-		if c != '_' && (c < '0' || c > '9') && (c < 'A' || c > 'Z') && (c < 'a' || c > 'z') {
-			return false
-		}
-	}
-	return len(s) > 0 && len(s) <= 60
 }

@@ -28,23 +28,24 @@ const (
 	shapeAny                  // as what is in it; it can only be written
 )
 
+// shapeKinds maps a shape to the kind of JSON value that it accepts, or to 0.
+var shapeKinds = [shapeAny + 1]Kind{
+	shapeString: String, shapeText: String, shapeBytes: String,
+	shapeBoolean: Boolean,
+	shapeInt:     Number, shapeUint: Number, shapeFloat: Number,
+	shapeObject: Object, shapeMap: Object,
+	shapeList: Array, shapeArray: Array,
+}
+
 // String returns what JSON calls it, for errors.
 func (s shape) String() string {
-	switch s {
-	case shapeString, shapeText:
-		return "a string"
-	case shapeBytes:
+	switch {
+	case s == shapeBytes:
 		return "a base64 string"
-	case shapeBoolean:
-		return "a boolean"
-	case shapeInt, shapeUint, shapeFloat:
-		return "a number"
-	case shapeObject, shapeMap:
-		return "an object"
-	case shapeList, shapeArray:
-		return "a list"
+	case shapeKinds[s] == 0:
+		return "another value"
 	}
-	return "another value"
+	return shapeKinds[s].String()
 }
 
 // A plan is what is known of one Go type. Plans are made once a type and then only read.
@@ -59,12 +60,11 @@ type plan struct {
 
 // A member is a field of a struct, or of one embedded in it without a name of its own.
 type member struct {
-	name     string
-	index    []int // as reflect.Value.FieldByIndex takes it
-	plan     *plan
-	required bool
-	zero     bool // left out when it is zero
-	empty    bool // left out when its JSON is null, "", {} or []
+	name  string
+	index []int // as reflect.Value.FieldByIndex takes it
+	plan  *plan
+	zero  bool // left out when it is zero
+	empty bool // left out when its JSON is null, "", {} or []
 }
 
 type (
@@ -109,18 +109,15 @@ func makePlan(t reflect.Type) *plan {
 	switch {
 	case t.Kind() == reflect.Pointer:
 		p.shape, p.element = shapePointer, makePlan(t.Elem())
-		return p
 	case t.Kind() == reflect.Interface:
 		p.shape = shapeAny
-		return p
 	case pointer.Implements(rawReaderType), pointer.Implements(rawWriterType):
 		p.shape = shapeRaw
-		return p
 	case pointer.Implements(textReaderType), pointer.Implements(textWriterType):
 		p.shape = shapeText
-		return p
+	default:
+		p.fill(t)
 	}
-	p.fill(t)
 	return p
 }
 
@@ -174,12 +171,11 @@ func (p *plan) addFields(t reflect.Type, at []int) {
 		if name == "" {
 			name = field.Name
 		}
-		m := member{name: name, index: index, plan: makePlan(field.Type), required: true}
+		m := member{name: name, index: index, plan: makePlan(field.Type)}
 		for option := range strings.SplitSeq(options, ",") {
 			m.zero = m.zero || option == "omitzero"
 			m.empty = m.empty || option == "omitempty"
 		}
-		m.required = !m.zero && !m.empty
 		p.named[name] = len(p.members)
 		p.members = append(p.members, m)
 	}

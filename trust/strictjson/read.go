@@ -1,6 +1,7 @@
 package strictjson
 
 import (
+	"bytes"
 	"encoding"
 	"encoding/base64"
 	"reflect"
@@ -25,7 +26,7 @@ func (s *scanner) read(p *plan, v reflect.Value) error {
 	if p.shape == shapeRaw {
 		return s.readRaw(v)
 	}
-	if !p.shape.takes(kind) {
+	if shapeKinds[p.shape] != kind {
 		return s.fault("is %s, want %s", kind, p.shape)
 	}
 	switch p.shape {
@@ -43,23 +44,6 @@ func (s *scanner) read(p *plan, v reflect.Value) error {
 		return s.readList(p, v)
 	}
 	return s.readNumber(p.shape, v)
-}
-
-// takes reports whether a value of this kind can have the shape.
-func (s shape) takes(k Kind) bool {
-	switch s {
-	case shapeString, shapeText, shapeBytes:
-		return k == String
-	case shapeBoolean:
-		return k == Boolean
-	case shapeInt, shapeUint, shapeFloat:
-		return k == Number
-	case shapeObject, shapeMap:
-		return k == Object
-	case shapeList, shapeArray:
-		return k == Array
-	}
-	return false
 }
 
 func (s *scanner) readString(p shape, v reflect.Value) error {
@@ -86,10 +70,8 @@ func (s *scanner) readString(p shape, v reflect.Value) error {
 
 // readBytes takes the one encoding of a byte string. Other readers skip line breaks or ignore the unused bits.
 func (s *scanner) readBytes(said []byte, v reflect.Value) error {
-	for _, c := range said {
-		if c == '\r' || c == '\n' {
-			return s.fault("line break inside base64")
-		}
+	if bytes.ContainsAny(said, "\r\n") {
+		return s.fault("line break inside base64")
 	}
 	b, err := base64.StdEncoding.Strict().AppendDecode(make([]byte, 0, base64.StdEncoding.DecodedLen(len(said))), said)
 	if err != nil {
@@ -156,7 +138,7 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 		return err
 	}
 	for i := range p.members {
-		if m := &p.members[i]; m.required && !seen[i] {
+		if m := &p.members[i]; !m.zero && !m.empty && !seen[i] {
 			s.path = append(s.path, step{[]byte(m.name), -1})
 			return s.fault("missing")
 		}

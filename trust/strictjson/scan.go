@@ -130,51 +130,31 @@ func (s *scanner) number() (string, error) {
 // chars takes a string and returns what it says. It is a part of the text where that has no escapes, so it must be copied
 // by who keeps it.
 func (s *scanner) chars() ([]byte, error) {
-	s.at++ // the quotation mark
-	start, ascii := s.at, true
-	for ; s.at < len(s.text); s.at++ {
+	s.at++             // the quotation mark
+	var decoded []byte // the content before start; nil until the first escape
+	for start := s.at; s.at < len(s.text); {
 		switch c := s.text[s.at]; {
 		case c == '"':
-			said := s.text[start:s.at]
-			if !ascii && !utf8.Valid(said) {
+			content := s.text[start:s.at]
+			if decoded != nil {
+				content = append(decoded, content...)
+			}
+			if !utf8.Valid(content) {
 				return nil, s.syntax("bad UTF-8")
 			}
 			s.at++
-			return said, nil
+			return content, nil
 		case c == '\\':
-			return s.escaped(start)
-		case c < ' ':
-			return nil, s.syntax("control character in a string")
-		case c >= utf8.RuneSelf:
-			ascii = false
-		}
-	}
-	return nil, s.syntax("the text ends inside a string")
-}
-
-// escaped is chars for a string with escapes; it begins anew at start.
-func (s *scanner) escaped(start int) ([]byte, error) {
-	s.at = start
-	var said []byte
-	for s.at < len(s.text) {
-		switch c := s.text[s.at]; {
-		case c == '"':
-			if !utf8.Valid(said) {
-				return nil, s.syntax("bad UTF-8")
-			}
-			s.at++
-			return said, nil
-		case c < ' ':
-			return nil, s.syntax("control character in a string")
-		case c != '\\':
-			said = append(said, c)
-			s.at++
-		default:
+			decoded = append(decoded, s.text[start:s.at]...)
 			r, err := s.escape()
 			if err != nil {
 				return nil, err
 			}
-			said = utf8.AppendRune(said, r)
+			decoded, start = utf8.AppendRune(decoded, r), s.at
+		case c < ' ':
+			return nil, s.syntax("control character in a string")
+		default:
+			s.at++
 		}
 	}
 	return nil, s.syntax("the text ends inside a string")

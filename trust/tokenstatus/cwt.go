@@ -46,25 +46,14 @@ type (
 	}
 )
 
-var strictCBOR = func() cbor.DecMode {
-	mode, err := cbor.DecOptions{
+// The options are constant and valid, so these calls cannot fail.
+var (
+	strictCBOR, _ = cbor.DecOptions{
 		DupMapKey: cbor.DupMapKeyEnforcedAPF, TagsMd: cbor.TagsForbidden, UTF8: cbor.UTF8RejectInvalid, FieldNameMatching: cbor.FieldNameMatchingCaseSensitive,
 		NaN: cbor.NaNDecodeForbidden, Inf: cbor.InfDecodeForbidden, MaxNestedLevels: 16, MaxArrayElements: 64, MaxMapPairs: 64,
 	}.DecMode()
-	if err != nil {
-		panic(err) // constant options
-	}
-	return mode
-}()
-
-// deterministic writes RFC 8949, section 4.2.1.
-var deterministic = func() cbor.EncMode {
-	mode, err := cbor.CoreDetEncOptions().EncMode()
-	if err != nil {
-		panic(err) // the library's own options
-	}
-	return mode
-}()
+	deterministic, _ = cbor.CoreDetEncOptions().EncMode() // RFC 8949, section 4.2.1
+)
 
 // readCWT reads the form of section 5.2 of the draft. Claims and labels that it does not name are passed over.
 func readCWT(token []byte) (*Token, error) {

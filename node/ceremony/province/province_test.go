@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 func TestNodesCanBeLoaded(t *testing.T) {
@@ -285,11 +286,12 @@ func TestOperatorSigns(t *testing.T) {
 	}
 	d := w.sign(1, now)
 	operator := d.OperatorStatusKeys[0].Key.ID()
-	if _, err := d.StatusKeyFor(operator, police, true, 0); err != nil {
-		t.Errorf("StatusKeyFor(operator) = %v", err)
+	counter := statuslog.NewCounter(&d.List)
+	if err := counter.CheckSigner(statuslog.LeafMeta{Province: d.Province, KeyID: operator, Authority: police, Operator: true}); err != nil {
+		t.Errorf("CheckSigner(operator) = %v", err)
 	}
-	if _, err := d.StatusKeyFor(a.StatusKey.ID(), police, false, 0); codeOf(err) != trust.UnknownKey {
-		t.Errorf("StatusKeyFor(the authority's own) = %v, want %s", err, trust.UnknownKey)
+	if err := counter.CheckSigner(statuslog.LeafMeta{Province: d.Province, KeyID: a.StatusKey.ID(), Authority: police}); codeOf(err) != trust.UnknownKey {
+		t.Errorf("CheckSigner(the authority's own) = %v, want %s", err, trust.UnknownKey)
 	}
 }
 

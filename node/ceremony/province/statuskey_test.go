@@ -63,7 +63,7 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 	if err := after.CheckKeeps(before); err != nil {
 		t.Errorf("CheckKeeps = %v, want no error", err)
 	}
-	if got := after.OperatorStatusKeys; len(got) != 2 || got[0].Holds(7) || !got[0].Holds(6) || !holds(got[1], k) {
+	if got := after.OperatorStatusKeys; len(got) != 2 || covers(got[0], 7) || !covers(got[0], 6) || !holds(got[1], k) {
 		t.Errorf("operatorStatusKeys = %+v, want the old one until 7 and the new one", got)
 	}
 	if got, want := w.province.Cluster.NodeConfig(0).Keys.Operator, "keys/operator-2.pem"; got != want {
@@ -72,5 +72,9 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 }
 
 func holds(listed list.StatusKey, k *province.StatusKey) bool {
-	return listed.Key.Equal(k.Key) && listed.Holds(7)
+	return listed.Key.Equal(k.Key) && covers(listed, 7)
+}
+
+func covers(k list.StatusKey, position uint64) bool {
+	return k.From <= position && (k.Until == nil || position < *k.Until)
 }
