@@ -15,8 +15,6 @@ const (
 	VersionZero         Defect = "version-000"           // versions start at 001
 	WrongCheckCharacter Defect = "wrong-check-character" // not the one that the rest asks for
 	MalformedCode       Defect = "malformed-code"        // not the length and characters that the standard has
-	WrongDate           Defect = "wrong-date"            // no day of the calendar
-	UnknownProvince     Defect = "unknown-province"      // no province has these digits
 )
 
 // Defects with which an identifier is accepted and reported: they occur in identifiers that authorities gave out.
