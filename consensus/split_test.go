@@ -228,7 +228,7 @@ func TestResync(t *testing.T) {
 					if !forgotten {
 						break
 					}
-					b := other.store.Apart()
+					b := other.store.NewBulkBatch()
 					b.DeleteRange(store.DecidedKey(0), store.DecidedKey(stood+1))
 					if err := b.Commit(); err != nil {
 						t.Fatal(err)

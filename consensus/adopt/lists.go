@@ -110,7 +110,7 @@ func checkRival(v store.Reader, last, doc *national.Document) error {
 		}
 		return err
 	}
-	before, err := national.ReadProved(raw)
+	before, err := national.ReadTrusted(raw)
 	if err != nil {
 		return fmt.Errorf("reading national list %d: %w", doc.Sequence-1, err)
 	}
@@ -118,7 +118,7 @@ func checkRival(v store.Reader, last, doc *national.Document) error {
 }
 
 func sameNational(raw []byte, doc *national.Document) bool {
-	held, err := national.ReadProved(raw)
+	held, err := national.ReadTrusted(raw)
 	return err == nil && held.Digest == doc.Digest
 }
 

@@ -147,12 +147,12 @@ func (a *Auditor) wait(ctx context.Context, n int) error {
 
 // rest follows work that took so long, so that all of it together stays within the share. What the work costs cannot be
 // told beforehand: an event is compared in two microseconds while Pebble has it in memory, and in a hundred where it has not.
-func (a *Auditor) rest(ctx context.Context, worked time.Duration) error {
+func (a *Auditor) throttle(ctx context.Context, worked time.Duration) error {
 	if a.cfg.Share <= 0 || a.cfg.Share >= 1 {
 		return nil
 	}
 	a.owed += time.Duration(float64(worked) * (1 - a.cfg.Share) / a.cfg.Share)
-	if a.owed < leastRest {
+	if a.owed < minPause {
 		return nil
 	}
 	pause := time.NewTimer(a.owed)
@@ -167,7 +167,7 @@ func (a *Auditor) rest(ctx context.Context, worked time.Duration) error {
 }
 
 // leastRest keeps the timers few.
-const leastRest = 10 * time.Millisecond
+const minPause = 10 * time.Millisecond
 
 // documents verifies all that is no log, and returns the provinces that have one.
 func (a *Auditor) documents(ctx context.Context) ([]trust.Province, error) {

@@ -127,7 +127,7 @@ func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Provin
 	if err != nil {
 		return faulty(err, "what is known of trust list %d of %s (%s)", stored.Summary.Number, code, stored.Summary.Digest.Short())
 	}
-	if err := a.rest(ctx, time.Since(begun)); err != nil {
+	if err := a.throttle(ctx, time.Since(begun)); err != nil {
 		return err
 	}
 	return a.verified(ctx, len(l.List.Anchors))

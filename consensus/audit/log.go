@@ -56,7 +56,7 @@ func (a *Auditor) leaves(ctx context.Context, v *store.View, code trust.Province
 		if err := a.leaf(v, code, log.Generation, index, keys); err != nil {
 			return false, err
 		}
-		if err := a.rest(ctx, time.Since(begun)); err != nil {
+		if err := a.throttle(ctx, time.Since(begun)); err != nil {
 			return false, err
 		}
 		if err := a.wait(ctx, 1); err != nil {

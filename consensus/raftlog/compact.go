@@ -63,7 +63,7 @@ func Compact(path string) (s Sizes, err error) {
 		err = compactStep("sync")
 	}
 	if err == nil {
-		err = syncFolder(path)
+		err = syncParent(path)
 	}
 	if err != nil {
 		return s, fmt.Errorf("compacting the Raft log: %w", err)

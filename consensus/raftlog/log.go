@@ -75,14 +75,14 @@ func openSynced(path string, synced bool) (*Log, error) {
 		l.bolt.Close()
 		return nil, err
 	}
-	return l, syncFolder(path)
+	return l, syncParent(path)
 }
 
 func options() *bbolt.Options {
 	return &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: lockWait}
 }
 
-func syncFolder(path string) error {
+func syncParent(path string) error {
 	d, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err

@@ -83,7 +83,7 @@ func (g *Builder) Advance(s *store.Store, stop func() error) (more bool, err err
 	if g.ended || g.refusal != nil {
 		return false, nil
 	}
-	return g.copyPiece(v, s.Apart())
+	return g.copyPiece(v, s.NewBulkBatch())
 }
 
 func (g *Builder) target() logStore { return logStore{g.Province, g.Statement.New.Generation} }
@@ -216,7 +216,7 @@ func (g *Builder) finish(b *store.Batch) error {
 	}
 	for more := true; more; {
 		var err error
-		if more, err = g.copyPiece(b, b.Apart()); err != nil {
+		if more, err = g.copyPiece(b, b.NewBulkBatch()); err != nil {
 			return err
 		}
 	}

@@ -180,7 +180,7 @@ func TestDigestCoversTables(t *testing.T) {
 func TestFloorSurvivesRestart(t *testing.T) {
 	w, p := consensustest.New(), newPair(t)
 	for i, s := range p.stores {
-		b := s.Apart()
+		b := s.NewBulkBatch()
 		MarkRecovering(b, consensustest.Start, "restored", false)
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)

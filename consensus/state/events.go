@@ -27,7 +27,7 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 		return eventsOfAll(v, p, kind, subject)
 	}
 	var entries []statuslog.Entry
-	err := v.ScanPrefix(store.SpokenPrefix(p.Code, uint8(kind), subject, authority), func(key, value []byte) error {
+	err := v.ScanPrefix(store.AuthorityPrefix(p.Code, uint8(kind), subject, authority), func(key, value []byte) error {
 		entry, counts, err := countedEvent(p, kind, key, value)
 		if counts && entry.Authority == authority {
 			if len(entries) == maxEvents {

@@ -25,7 +25,7 @@ func (n *nationalChain) load(v *store.View) (err error) {
 	if found, err := loadOptional(v, nationalKey, &sequence); err != nil || !found {
 		return err
 	}
-	if n.list, err = loadDocument(v, store.NationalKey(sequence), national.ReadProved); err != nil {
+	if n.list, err = loadDocument(v, store.NationalKey(sequence), national.ReadTrusted); err != nil {
 		return err
 	}
 	if n.list == nil {
@@ -86,7 +86,7 @@ func (m *Machine) adoptNational(b *store.Batch, c *AdoptNational) error {
 	docs := make([]*national.Document, len(c.Raws))
 	for i, raw := range c.Raws {
 		var err error
-		if docs[i], err = national.ReadProved(raw); err != nil {
+		if docs[i], err = national.ReadTrusted(raw); err != nil {
 			return err
 		}
 	}

@@ -54,17 +54,17 @@ type SetReader struct {
 
 // Registrations returns the registrations of all nodes, ordered by id.
 func Registrations(r store.Reader) ([]Registration, error) {
-	lower, upper := store.AllStandings()
+	lower, upper := store.AllRegistrations()
 	return loadAll[Registration](r, lower, upper)
 }
 
 func loadRegistration(b *store.Batch, id string) (Registration, error) {
 	s := Registration{ID: id}
-	_, err := loadOptional(b, store.StandingKey(id), &s)
+	_, err := loadOptional(b, store.RegistrationKey(id), &s)
 	return s, err
 }
 
-func saveRegistration(b *store.Batch, s Registration) { b.Set(store.StandingKey(s.ID), encode(s)) }
+func saveRegistration(b *store.Batch, s Registration) { b.Set(store.RegistrationKey(s.ID), encode(s)) }
 
 func (r roster) register(c *Register) error {
 	s, err := loadRegistration(r.batch, c.ID)

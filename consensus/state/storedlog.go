@@ -45,7 +45,7 @@ func (s *storedLog) Leaves(from, to uint64, f func(index uint64, raw []byte) err
 }
 
 func (s *storedLog) Events(authority string, kind statuslog.Kind, subject trust.Subject) (entries []statuslog.Entry, err error) {
-	lower, upper := store.Spoken(s.db.code, uint8(kind), subject, authority)
+	lower, upper := store.AuthorityEvents(s.db.code, uint8(kind), subject, authority)
 	err = s.r.Scan(lower, upper, func(key, value []byte) error {
 		e, err := readEvent(key, value, kind, subject)
 		if err == nil && e.Authority == authority && (s.before == nil || !s.before.Drops(e.Ref.Position)) {

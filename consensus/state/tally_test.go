@@ -48,7 +48,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	if err := v.Scan(first, last, func(key, value []byte) error { marks[string(key)] = append([]byte(nil), value...); return nil }); err != nil {
 		t.Fatal(err)
 	}
-	b := m.store.Apart()
+	b := m.store.NewBulkBatch()
 	b.DeleteRange(first, last) // reading them now fails
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 		t.Errorf("%v do not count, want those from position 4 to the new one", not)
 	}
 
-	b = m.store.Apart()
+	b = m.store.NewBulkBatch()
 	for key, value := range marks {
 		b.Set([]byte(key), value)
 	}
@@ -91,7 +91,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 	kept := consensustest.Must(v.Load(key))
 	v.Close()
 	change := func(f func(b *store.Batch)) {
-		b := m.store.Apart()
+		b := m.store.NewBulkBatch()
 		f(b)
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)

@@ -147,7 +147,7 @@ func (d *digestReader) checkEnd() error {
 		return fmt.Errorf("the archive's digest is %s, its content gives %s", want.Short(), got.Short())
 	}
 	if n, _ := d.r.Read(make([]byte, 1)); n != 0 {
-		return errMore
+		return errTrailing
 	}
 	return nil
 }

@@ -68,11 +68,11 @@ func (b *Batch) Tables() (tables []byte) {
 
 // Apart returns a batch of its own for keys that nothing reads before b is committed, where they are too many for b. It
 // is committed first; if b then never is, the same is written again.
-func (b *Batch) Apart() *Batch { return &Batch{store: b.store, b: b.store.db.db.NewBatch()} }
+func (b *Batch) NewBulkBatch() *Batch { return &Batch{store: b.store, b: b.store.db.db.NewBatch()} }
 
 // Apart returns a batch that reads nothing of what it writes, for many keys that nothing else reads yet. It may be used by any
 // goroutine, beside the one that commits.
-func (s *Store) Apart() *Batch {
+func (s *Store) NewBulkBatch() *Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return &Batch{store: s, b: s.db.db.NewBatch()}

@@ -42,7 +42,7 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 		return nil, fmt.Errorf("making a checkpoint: %w", err)
 	}
 	if err = v.handle.db.Checkpoint(dir, pebble.WithFlushedWAL()); err == nil {
-		err = c.look(keys)
+		err = c.inspect(keys)
 	}
 	if err != nil {
 		c.Remove()
@@ -52,7 +52,7 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 }
 
 // look reads what the checkpoint holds, without changing its folder.
-func (c *Checkpoint) look(keys [][]byte) error {
+func (c *Checkpoint) inspect(keys [][]byte) error {
 	o := c.store.options()
 	o.ReadOnly, o.CacheSize = true, 1<<20
 	db, err := pebble.Open(c.dir, o)

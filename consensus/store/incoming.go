@@ -41,12 +41,12 @@ func (s *Store) Receive() *Incoming {
 	go func() {
 		defer close(in.done)
 		in.err = in.unpack(bufio.NewReaderSize(r, 1<<20))
-		r.CloseWithError(cmp.Or(in.err, errMore))
+		r.CloseWithError(cmp.Or(in.err, errTrailing))
 	}()
 	return in
 }
 
-var errMore = errors.New("the archive goes on after its digest")
+var errTrailing = errors.New("the archive goes on after its digest")
 
 // Write takes the next bytes of the archive. An error says what is wrong with it, or with the disk.
 func (in *Incoming) Write(b []byte) (int, error) {
@@ -115,7 +115,7 @@ func (s *Store) Adopt(in *Incoming) error {
 	s.restored++
 	s.mu.Unlock()
 	s.durable.Store(in.head.Index)
-	old.gone = func() { s.cfg.FS.RemoveAll(oldPath) }
+	old.onClose = func() { s.cfg.FS.RemoveAll(oldPath) }
 	if err := old.release(); err != nil { // the new one is in force all the same
 		s.cfg.Logger.Warn("the database that was replaced was not closed cleanly", "error", err)
 	}

@@ -11,37 +11,37 @@ import (
 
 // The first byte of a key says which table it belongs to. docs/consensus.md lists the values.
 const (
-	tableMeta     = 'm'
-	tableNational = 'n' // sequence → national list
-	tableRival    = 'r' // a second valid national list of one number
-	tableList     = 'l' // province, digest → trust list
-	tableProvince = 'p' // province → where its log and list stand
-	tableHead     = 'h' // province → last signed or adopted head
-	tablePending  = 'w' // province → payload that waits for its signature
-	tableEvidence = 'q' // province → two heads of its session that contradict each other
-	tablePast     = 'g' // province, session → the same, kept for ever
-	tableLeaf     = 'b' // province, generation, index → leaf
-	tableMark     = 'i' // province, generation, index → what counting a leaf needs
-	tableBatch    = 'd' // province, digest of a signed batch → position of its leaf
-	tableFloor    = 'f' // province → head below which none is adopted
-	tableAside    = 'u' // province, position → leaf that stood beyond the last head of an unsettled cluster
-	tableEvent    = 'e' // province, kind, subject | authority, position, index → entry
-	tableMember   = 'c' // id → node that joined or was removed
-	tableToken    = 't' // digest → join token
-	tableStanding = 'y' // id → the node's data directory, and whether it is to vote
-	tableNode     = 's' // province, generation, level, index → root of a perfect subtree of the log
-	tableFacts    = 'x' // province → what its leader found out about the trust list in force
-	tableCompact  = 'z' // province, generation → statement that started the generation
-	tableNext     = 'v' // province → how far its log has come on the way to the next generation
-	tablePiece    = 'j' // index → piece of a large command that is not complete yet
-	tableCount    = 'I' // province → how the leaves of its log count
-	tableDecided  = 'a' // place in a ring → digest of what was decided up to an entry
-	tableStatus   = 'L' // province, address → status list that the province's trust list names
-	tablePublic   = 'T' // number → Token Status List that the province publishes
-	tablePlace    = 'P' // number, index → whose place it is in that list
-	tablePlaced   = 'S' // digest of authority and subject → its place
-	tableUsed     = 'k' // digest of authority and idempotency key → what was written under it
-	tableKeyQueue = 'o' // digest of authority (→ the queue's ends), serial (→ keys of one batch)
+	tableMeta         = 'm'
+	tableNational     = 'n' // sequence → national list
+	tableRival        = 'r' // a second valid national list of one number
+	tableList         = 'l' // province, digest → trust list
+	tableProvince     = 'p' // province → where its log and list stand
+	tableHead         = 'h' // province → last signed or adopted head
+	tablePending      = 'w' // province → payload that waits for its signature
+	tableEvidence     = 'q' // province → two heads of its session that contradict each other
+	tablePast         = 'g' // province, session → the same, kept for ever
+	tableLeaf         = 'b' // province, generation, index → leaf
+	tableMark         = 'i' // province, generation, index → what counting a leaf needs
+	tableBatch        = 'd' // province, digest of a signed batch → position of its leaf
+	tableFloor        = 'f' // province → head below which none is adopted
+	tableAside        = 'u' // province, position → leaf that stood beyond the last head of an unsettled cluster
+	tableEvent        = 'e' // province, kind, subject | authority, position, index → entry
+	tableMember       = 'c' // id → node that joined or was removed
+	tableToken        = 't' // digest → join token
+	tableRegistration = 'y' // id → the node's data directory, and whether it is to vote
+	tableNode         = 's' // province, generation, level, index → root of a perfect subtree of the log
+	tableFacts        = 'x' // province → what its leader found out about the trust list in force
+	tableCompact      = 'z' // province, generation → statement that started the generation
+	tableNext         = 'v' // province → how far its log has come on the way to the next generation
+	tablePiece        = 'j' // index → piece of a large command that is not complete yet
+	tableCount        = 'I' // province → how the leaves of its log count
+	tableDecided      = 'a' // place in a ring → digest of what was decided up to an entry
+	tableStatus       = 'L' // province, address → status list that the province's trust list names
+	tablePublic       = 'T' // number → Token Status List that the province publishes
+	tablePlace        = 'P' // number, index → whose place it is in that list
+	tablePlaced       = 'S' // digest of authority and subject → its place
+	tableUsed         = 'k' // digest of authority and idempotency key → what was written under it
+	tableKeyQueue     = 'o' // digest of authority (→ the queue's ends), serial (→ keys of one batch)
 )
 
 const (
@@ -51,8 +51,8 @@ const (
 	// eventPrefix is the length of the part of an event's key that the bloom filters see.
 	eventPrefix = 1 + provinceSize + subjectSize
 	// speakerSize is that of the checksum of an authority's code, which follows: enough to pass over what others said.
-	speakerSize = 4
-	eventKey    = eventPrefix + speakerSize + 8 + 4
+	authoritySize = 4
+	eventKey      = eventPrefix + authoritySize + 8 + 4
 )
 
 // MetaKey returns the key of the one value called name.
@@ -78,23 +78,25 @@ func NationalKey(sequence uint64) []byte {
 func RivalKey() []byte { return []byte{tableRival} }
 
 // ListKey returns the key of a trust list.
-func ListKey(p trust.Province, d trust.Digest) []byte { return append(of(tableList, p), d[:]...) }
+func ListKey(p trust.Province, d trust.Digest) []byte {
+	return append(provinceKey(tableList, p), d[:]...)
+}
 
 // FactsKey returns the key of what was found out about a province's trust list in force.
-func FactsKey(p trust.Province) []byte { return of(tableFacts, p) }
+func FactsKey(p trust.Province) []byte { return provinceKey(tableFacts, p) }
 
 // CountKey returns the key of how the leaves of a province's log count.
-func CountKey(p trust.Province) []byte { return of(tableCount, p) }
+func CountKey(p trust.Province) []byte { return provinceKey(tableCount, p) }
 
 // Lists are the bounds of a province's trust lists.
 func Lists(p trust.Province) (lower, upper []byte) {
-	lower = of(tableList, p)
+	lower = provinceKey(tableList, p)
 	return lower, append(append([]byte(nil), lower...), bytes.Repeat([]byte{0xff}, trust.HashSize+1)...)
 }
 
 // StatusListKey returns the key of a province's status list at an address.
 func StatusListKey(p trust.Province, address string) []byte {
-	return append(of(tableStatus, p), address...)
+	return append(provinceKey(tableStatus, p), address...)
 }
 
 // StatusListAddress returns the address in such a key.
@@ -102,24 +104,24 @@ func StatusListAddress(key []byte) string { return string(key[1+provinceSize:]) 
 
 // StatusLists are the bounds of a province's status lists, in the order of their addresses, which are ASCII.
 func StatusLists(p trust.Province) (lower, upper []byte) {
-	return of(tableStatus, p), append(of(tableStatus, p), 0xff)
+	return provinceKey(tableStatus, p), append(provinceKey(tableStatus, p), 0xff)
 }
 
 // ProvinceKey returns the key of a province's record.
-func ProvinceKey(p trust.Province) []byte { return of(tableProvince, p) }
+func ProvinceKey(p trust.Province) []byte { return provinceKey(tableProvince, p) }
 
 // HeadKey returns the key of a province's last head.
-func HeadKey(p trust.Province) []byte { return of(tableHead, p) }
+func HeadKey(p trust.Province) []byte { return provinceKey(tableHead, p) }
 
 // PendingKey returns the key of a province's head payload that is agreed and not yet signed.
-func PendingKey(p trust.Province) []byte { return of(tablePending, p) }
+func PendingKey(p trust.Province) []byte { return provinceKey(tablePending, p) }
 
 // EvidenceKey returns the key of a province's equivocation.
-func EvidenceKey(p trust.Province) []byte { return of(tableEvidence, p) }
+func EvidenceKey(p trust.Province) []byte { return provinceKey(tableEvidence, p) }
 
 // PastEvidenceKey returns the key of a province's equivocation in a session.
 func PastEvidenceKey(p trust.Province, session uint64) []byte {
-	return binary.BigEndian.AppendUint64(of(tablePast, p), session)
+	return binary.BigEndian.AppendUint64(provinceKey(tablePast, p), session)
 }
 
 // PastEvidence are the bounds of a province's equivocations, in the order of sessions.
@@ -139,7 +141,7 @@ func MarkKey(p trust.Province, generation, index uint64) []byte {
 
 // NodeKey returns the key of the root of a perfect subtree of a log.
 func NodeKey(p trust.Province, generation uint64, level uint, index uint64) []byte {
-	k := binary.BigEndian.AppendUint64(of(tableNode, p), generation)
+	k := binary.BigEndian.AppendUint64(provinceKey(tableNode, p), generation)
 	return binary.BigEndian.AppendUint64(append(k, byte(level)), index)
 }
 
@@ -154,31 +156,33 @@ func Generation(p trust.Province, generation uint64) [][2][]byte {
 
 // CompactionKey returns the key of the statement that started a generation of a log.
 func CompactionKey(p trust.Province, generation uint64) []byte {
-	return binary.BigEndian.AppendUint64(of(tableCompact, p), generation)
+	return binary.BigEndian.AppendUint64(provinceKey(tableCompact, p), generation)
 }
 
 // NextKey returns the key of how far a province's log has come on the way to the next generation.
-func NextKey(p trust.Province) []byte { return of(tableNext, p) }
+func NextKey(p trust.Province) []byte { return provinceKey(tableNext, p) }
 
 // WholeLog are the bounds of all that a province's log holds, of whatever generation: leaves, marks, roots, batches and events.
 func WholeLog(p trust.Province) (all [][2][]byte) {
 	for _, table := range []byte{tableLeaf, tableMark, tableNode, tableBatch, tableEvent} {
-		lower := of(table, p)
-		upper := append(of(table, p), bytes.Repeat([]byte{0xff}, eventKey)...)
+		lower := provinceKey(table, p)
+		upper := append(provinceKey(table, p), bytes.Repeat([]byte{0xff}, eventKey)...)
 		all = append(all, [2][]byte{lower, upper})
 	}
 	return all
 }
 
 // BatchKey returns the key under which a signed batch of the own log is found by its digest.
-func BatchKey(p trust.Province, d trust.Digest) []byte { return append(of(tableBatch, p), d[:]...) }
+func BatchKey(p trust.Province, d trust.Digest) []byte {
+	return append(provinceKey(tableBatch, p), d[:]...)
+}
 
 // FloorKey returns the key of the head below which none of a province is adopted.
-func FloorKey(p trust.Province) []byte { return of(tableFloor, p) }
+func FloorKey(p trust.Province) []byte { return provinceKey(tableFloor, p) }
 
 // AsideKey returns the key of a leaf that was set aside from a position.
 func AsideKey(p trust.Province, position uint64) []byte {
-	return binary.BigEndian.AppendUint64(of(tableAside, p), position)
+	return binary.BigEndian.AppendUint64(provinceKey(tableAside, p), position)
 }
 
 // AsideKeys are the bounds of what was set aside from a province's log, in the order of positions.
@@ -195,24 +199,24 @@ func EventPrefix(p trust.Province, kind uint8, s trust.Subject) []byte {
 
 // SpokenPrefix returns what the keys of all events start with that one authority told of a subject: other authorities may tell
 // as much as they like of it without making this search longer. Two authorities may share a prefix, so compare them.
-func SpokenPrefix(p trust.Province, kind uint8, s trust.Subject, authority string) []byte {
+func AuthorityPrefix(p trust.Province, kind uint8, s trust.Subject, authority string) []byte {
 	return binary.BigEndian.AppendUint32(EventPrefix(p, kind, s), crc32.ChecksumIEEE([]byte(authority)))
 }
 
 // EventKey returns the key of one event. Keys of one subject and authority sort in log order.
 func EventKey(p trust.Province, kind uint8, s trust.Subject, authority string, position uint64, index uint32) []byte {
-	k := binary.BigEndian.AppendUint64(SpokenPrefix(p, kind, s, authority), position)
+	k := binary.BigEndian.AppendUint64(AuthorityPrefix(p, kind, s, authority), position)
 	return binary.BigEndian.AppendUint32(k, index)
 }
 
 // Spoken are the bounds of all events that one authority told of a subject.
-func Spoken(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
-	return SpokenPrefix(p, kind, s, authority), append(EventKey(p, kind, s, authority, 1<<64-1, 1<<32-1), 0)
+func AuthorityEvents(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
+	return AuthorityPrefix(p, kind, s, authority), append(EventKey(p, kind, s, authority, 1<<64-1, 1<<32-1), 0)
 }
 
 // EventKeys are the bounds of all events of one kind in a province's log, sorted by subject, authority and then in log order.
 func EventKeys(p trust.Province, kind uint8) (lower, upper []byte) {
-	upper = append(of(tableEvent, p), kind)
+	upper = append(provinceKey(tableEvent, p), kind)
 	return EventPrefix(p, kind, trust.Subject{}), append(upper, bytes.Repeat([]byte{0xff}, eventKey+1-len(upper))...)
 }
 
@@ -226,7 +230,7 @@ func EventPosition(key []byte) (position uint64, index uint32, err error) {
 	if len(key) != eventKey || key[0] != tableEvent {
 		return 0, 0, fmt.Errorf("reading the key of an event: %d bytes in table %q, want %d in %q", len(key), key[:min(1, len(key))], eventKey, tableEvent)
 	}
-	at := key[eventPrefix+speakerSize:]
+	at := key[eventPrefix+authoritySize:]
 	return binary.BigEndian.Uint64(at), binary.BigEndian.Uint32(at[8:]), nil
 }
 
@@ -238,7 +242,7 @@ func ProvinceOf(key []byte) trust.Province {
 // AllProvinces are the bounds of the provinces' records.
 func AllProvinces() (lower, upper []byte) { return []byte{tableProvince}, []byte{tableProvince + 1} }
 
-func of(table byte, p trust.Province) []byte {
+func provinceKey(table byte, p trust.Province) []byte {
 	return append([]byte{table}, padded(p)...)
 }
 
@@ -252,7 +256,7 @@ func padded(p trust.Province) []byte {
 }
 
 func indexed(table byte, p trust.Province, generation, index uint64) []byte {
-	k := binary.BigEndian.AppendUint64(of(table, p), generation)
+	k := binary.BigEndian.AppendUint64(provinceKey(table, p), generation)
 	return binary.BigEndian.AppendUint64(k, index)
 }
 
@@ -266,10 +270,12 @@ func MemberKey(id string) []byte { return append([]byte{tableMember}, id...) }
 func AllMembers() (lower, upper []byte) { return []byte{tableMember}, []byte{tableMember + 1} }
 
 // StandingKey returns the key of what is kept of a node beside Raft's configuration.
-func StandingKey(id string) []byte { return append([]byte{tableStanding}, id...) }
+func RegistrationKey(id string) []byte { return append([]byte{tableRegistration}, id...) }
 
 // AllStandings are the bounds of what StandingKey names.
-func AllStandings() (lower, upper []byte) { return []byte{tableStanding}, []byte{tableStanding + 1} }
+func AllRegistrations() (lower, upper []byte) {
+	return []byte{tableRegistration}, []byte{tableRegistration + 1}
+}
 
 // TokenKey returns the key of a join token, which is known by its digest.
 func TokenKey(d trust.Digest) []byte { return append([]byte{tableToken}, d[:]...) }

@@ -31,7 +31,7 @@ const (
 // 1 million events take 130 MiB, and a block that is not there costs ten times what the rest of a look-up does. Of a large state the filters
 // and indexes must have room: each look-up needs them.
 const (
-	leastCache   = 192 << 20
+	minCache     = 192 << 20
 	stateByCache = 16 // bytes of the state, as it is when it is opened, for each of the cache
 )
 
@@ -116,7 +116,7 @@ func (s *Store) load() error {
 		return fmt.Errorf("opening the state in %s: %w", s.path(number), err)
 	}
 	s.db, s.number = newHandle(db), number
-	if err := s.settle(fresh); err != nil {
+	if err := s.finishOpen(fresh); err != nil {
 		db.Close()
 		return fmt.Errorf("opening the state in %s: %w", cfg.Dir, err)
 	}
@@ -124,7 +124,7 @@ func (s *Store) load() error {
 }
 
 // settle makes what was opened durable and the only thing there.
-func (s *Store) settle(fresh bool) error {
+func (s *Store) finishOpen(fresh bool) error {
 	if fresh {
 		// Without a pointer there can only be what a crash left of the very first start.
 		index, _, err := s.Applied()
@@ -253,7 +253,7 @@ func (s *Store) options() *pebble.Options {
 	o := &pebble.Options{
 		FS:                 fs,
 		Comparer:           comparer,
-		CacheSize:          cmp.Or(s.cfg.Cache, leastCache),
+		CacheSize:          cmp.Or(s.cfg.Cache, minCache),
 		FormatMajorVersion: formatMajorVersion,
 		Logger:             logger{s.cfg.Logger, s.cfg.Fatal},
 		MemTableSize:       16 << 20,
@@ -303,11 +303,11 @@ func (s *Store) open(number uint64, sealed bool) (db *pebble.DB, err error) {
 	}
 	o := s.options()
 	if s.cfg.Cache == 0 {
-		o.CacheSize = max(leastCache, s.size(path)/stateByCache)
+		o.CacheSize = max(minCache, s.size(path)/stateByCache)
 	}
 	o.ErrorIfNotExists = true // only create makes one
 	db, err = pebble.Open(path, o)
-	if err != nil && sealed && !operating(err) {
+	if err != nil && sealed && !isSystemError(err) {
 		err = disk.Damaged(path, err)
 	}
 	return db, err
@@ -315,7 +315,7 @@ func (s *Store) open(number uint64, sealed bool) (db *pebble.DB, err error) {
 
 // operating reports whether a database was not opened for a reason that lies in the operating system: in use, no room, no
 // permission. A file that is missing is not one.
-func operating(err error) bool {
+func isSystemError(err error) bool {
 	var number syscall.Errno
 	return errors.As(err, &number) && number != syscall.ENOENT || strings.Contains(err.Error(), "lock held")
 }

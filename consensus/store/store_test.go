@@ -317,7 +317,7 @@ func TestScanPrefixOfOneAuthority(t *testing.T) {
 	defer v.Close()
 	for authority, want := range map[string]string{"harbour": "[1 4 7 10 13 16 19 22 25 28]", "nobody": "[]"} {
 		var got []uint64
-		if err := v.ScanPrefix(SpokenPrefix("310000", 1, subject, authority), func(key, _ []byte) error {
+		if err := v.ScanPrefix(AuthorityPrefix("310000", 1, subject, authority), func(key, _ []byte) error {
 			position, _, err := EventPosition(key)
 			got = append(got, position)
 			return err

@@ -19,9 +19,9 @@ var ErrClosed = errors.New("the state is closed")
 
 // handle counts who uses a database: the Store while it is the current one, and each View.
 type handle struct {
-	db    *pebble.DB
-	users atomic.Int64
-	gone  func() // called after the database was closed; may be nil
+	db      *pebble.DB
+	users   atomic.Int64
+	onClose func() // called after the database was closed; may be nil
 }
 
 func newHandle(db *pebble.DB) *handle {
@@ -35,8 +35,8 @@ func (h *handle) release() error {
 		return nil
 	}
 	err := h.db.Close()
-	if h.gone != nil {
-		h.gone()
+	if h.onClose != nil {
+		h.onClose()
 	}
 	return err
 }

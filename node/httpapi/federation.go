@@ -154,7 +154,7 @@ func endingAnchors(p *registry.Province, now trust.Time) []EndingAnchor {
 	if p.List == nil {
 		return ending
 	}
-	for _, a := range p.List.Evaluated().Ending(now.Add(list.EndingSoon)) {
+	for _, a := range p.List.Evaluated().Expiring(now.Add(list.ExpiryWarning)) {
 		first := a.Certificate.NotAfter
 		for _, c := range a.Path {
 			first = min(first, c.NotAfter)

@@ -25,7 +25,7 @@ func ValidHTTPS(s string) bool {
 	if end < 0 {
 		end = len(rest)
 	}
-	return authority(rest[:end]) && visible(rest[end:])
+	return authority(rest[:end]) && pathAndQuery(rest[end:])
 }
 
 // authority reads HOST or HOST:PORT.
@@ -87,7 +87,7 @@ func number(s string, limit int) bool {
 }
 
 // visible takes what a path and a query may have: RFC 3986 without the fragment.
-func visible(s string) bool {
+func pathAndQuery(s string) bool {
 	for i := range len(s) {
 		switch c := s[i]; {
 		case strings.IndexByte(Alphanumeric+"/?:@!$&'()*+,;=-._~", c) >= 0:

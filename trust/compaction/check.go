@@ -24,19 +24,19 @@ type Log interface {
 
 // A count is how the leaves of a log count under one list.
 type count struct {
-	not     map[uint64]statuslog.Why // by position: why a leaf does not count
-	last    map[string]uint64
-	highest map[string]uint64 // position of the leaf with that number
-	above   map[uint64]bool   // positions whose number keeps a later leaf from counting
-	end     uint64            // position after the last leaf of the compacted part
-	size    uint64
+	uncounted map[uint64]statuslog.Why // by position: why a leaf does not count
+	last      map[string]uint64
+	highest   map[string]uint64 // position of the leaf with that number
+	above     map[uint64]bool   // positions whose number keeps a later leaf from counting
+	end       uint64            // position after the last leaf of the compacted part
+	size      uint64
 }
 
 // unverified stands for the reason why a leaf does not count whose signature does not verify.
 const unverified statuslog.Why = "not-verified"
 
 func countLeaves(log Log, l *list.List, size uint64, skip func(position uint64) bool) (*count, error) {
-	c := &count{not: map[uint64]statuslog.Why{}, highest: map[string]uint64{}, above: map[uint64]bool{}}
+	c := &count{uncounted: map[uint64]statuslog.Why{}, highest: map[string]uint64{}, above: map[uint64]bool{}}
 	counter := statuslog.NewCounter(l)
 	err := log.Marks(func(index uint64, m statuslog.LeafMeta, verified bool) error {
 		c.size++
@@ -60,7 +60,7 @@ func countLeaves(log Log, l *list.List, size uint64, skip func(position uint64) 
 		case statuslog.NumberNotAbove:
 			c.above[c.highest[m.Authority]] = true
 		}
-		c.not[m.Position] = why
+		c.uncounted[m.Position] = why
 		return nil
 	})
 	c.last = counter.Last()
@@ -74,7 +74,7 @@ func countLeaves(log Log, l *list.List, size uint64, skip func(position uint64) 
 // It reads the compacted part once, and the events about every subject of a dropped batch. What it costs grows with the log, whatever
 // is in it.
 func (s *Statement) Check(log Log, l *list.List) error {
-	all, err := countLeaves(log, l, s.Old.Size, nothing)
+	all, err := countLeaves(log, l, s.Old.Size, skipNone)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (s *Statement) Check(log Log, l *list.List) error {
 	if err := s.checkCounts(all, kept); err != nil {
 		return err
 	}
-	j := judge{log: log, all: all, known: map[about]string{}, rule: rule{cutoff: s.HistoryFrom, end: all.end, drops: s.Drops}}
+	j := judge{log: log, all: all, cache: map[subjectKey]string{}, rule: rule{cutoff: s.HistoryFrom, end: all.end, drops: s.Drops}}
 	before, after := statuslog.NewTree(), statuslog.NewTree()
 	events := 0
 	err = log.Leaves(0, s.Old.Size, func(_ uint64, raw []byte) error {
@@ -128,12 +128,12 @@ func (s *Statement) Check(log Log, l *list.List) error {
 
 // checkCounts: what stays counts as it did, and every authority goes on with the number that it had.
 func (s *Statement) checkCounts(all, kept *count) error {
-	for _, position := range slices.Sorted(maps.Keys(all.not)) {
-		if kept.not[position] != all.not[position] {
-			return trust.Refuse(trust.WrongDrop, "compaction of %s makes another of position %d, which does not count (%s)", s.Province, position, all.not[position])
+	for _, position := range slices.Sorted(maps.Keys(all.uncounted)) {
+		if kept.uncounted[position] != all.uncounted[position] {
+			return trust.Refuse(trust.WrongDrop, "compaction of %s makes another of position %d, which does not count (%s)", s.Province, position, all.uncounted[position])
 		}
 	}
-	if len(kept.not) != len(all.not) {
+	if len(kept.uncounted) != len(all.uncounted) {
 		return trust.Refuse(trust.WrongDrop, "compaction of %s keeps leaves from counting", s.Province)
 	}
 	if !maps.Equal(all.last, kept.last) {
@@ -142,37 +142,37 @@ func (s *Statement) checkCounts(all, kept *count) error {
 	return nil
 }
 
-func nothing(uint64) bool { return false }
+func skipNone(uint64) bool { return false }
 
 // A judge asks the rule about batches.
 type judge struct {
 	log   Log
 	all   *count
 	rule  rule
-	known map[about]string // objections to subjects of which so much was said that they are not looked at for each event; "": none
+	cache map[subjectKey]string // objections to subjects of which so much was said that they are not looked at for each event; "": none
 }
 
 // An about is what one authority speaks of.
-type about struct {
+type subjectKey struct {
 	authority string
 	kind      statuslog.Kind
 	subject   trust.Subject
 }
 
 // remembered is how many events about a subject make it worth a place in judge.known.
-const remembered = 8
+const cacheThreshold = 8
 
 // objection says why a batch must stay, or "".
 func (j *judge) objection(leaf *statuslog.Leaf, b *statuslog.SignedBatch) (string, error) {
 	switch {
 	case leaf.Recorded > j.rule.cutoff:
 		return "recorded " + leaf.Recorded.String() + ", within the retention time", nil
-	case j.all.not[leaf.Position] != statuslog.Counts:
+	case j.all.uncounted[leaf.Position] != statuslog.Counts:
 		return "does not count, and so is shown", nil
 	}
 	for i := range b.Events {
 		e := &b.Events[i]
-		why, err := j.about(about{b.Authority, e.Kind, e.Subject})
+		why, err := j.subjectObjection(subjectKey{b.Authority, e.Kind, e.Subject})
 		if err != nil {
 			return "", err
 		}
@@ -184,8 +184,8 @@ func (j *judge) objection(leaf *statuslog.Leaf, b *statuslog.SignedBatch) (strin
 }
 
 // about returns the rule's objection to a subject.
-func (j *judge) about(a about) (string, error) {
-	if why, known := j.known[a]; known {
+func (j *judge) subjectObjection(a subjectKey) (string, error) {
+	if why, known := j.cache[a]; known {
 		return why, nil
 	}
 	entries, err := j.counting(a.kind, a.subject, a.authority)
@@ -193,8 +193,8 @@ func (j *judge) about(a about) (string, error) {
 		return "", err
 	}
 	why := j.rule.objection(a.kind, entries)
-	if len(entries) > remembered {
-		j.known[a] = why
+	if len(entries) > cacheThreshold {
+		j.cache[a] = why
 	}
 	return why, nil
 }
@@ -206,6 +206,6 @@ func (j *judge) counting(kind statuslog.Kind, subject trust.Subject, authority s
 		return nil, err
 	}
 	return slices.DeleteFunc(entries, func(e statuslog.Entry) bool {
-		return j.all.not[e.Ref.Position] != statuslog.Counts
+		return j.all.uncounted[e.Ref.Position] != statuslog.Counts
 	}), nil
 }

@@ -22,13 +22,13 @@ func Compact(log Log, l *list.List, old national.LogState, now trust.Time, reten
 	if retention < MinRetention || s.HistoryFrom <= 0 {
 		return nil, trust.BadField("retention", "%d s, want at least %d, and less than there are since 1970", retention, MinRetention)
 	}
-	p := &planner{drops: map[uint64]uint64{}, newest: map[about]*statuslog.Entry{}}
+	p := &planner{drops: map[uint64]uint64{}, newest: map[subjectKey]*statuslog.Entry{}}
 	var err error
-	if p.all, err = countLeaves(log, l, old.Size, nothing); err != nil {
+	if p.all, err = countLeaves(log, l, old.Size, skipNone); err != nil {
 		return nil, err
 	}
 	p.rule = rule{cutoff: s.HistoryFrom, end: p.all.end, drops: p.dropped}
-	p.known = map[about]string{}
+	p.cache = map[subjectKey]string{}
 	p.log = log
 	if err := p.choose(old.Size); err != nil {
 		return nil, err
@@ -56,10 +56,10 @@ func (s *Statement) fillNew(log Log) error {
 // A planner starts from every batch that could go by itself, and gives back those that others need.
 type planner struct {
 	judge
-	drops  map[uint64]uint64 // positions of what is to go → index
-	events int
-	again  []uint64                   // indexes of batches that were given back: their subjects are to be looked at once more
-	newest map[about]*statuslog.Entry // the CRL that replaces earlier ones, where there is one; it always stays
+	drops    map[uint64]uint64 // positions of what is to go → index
+	events   int
+	toReview []uint64                        // indexes of batches that were given back: their subjects are to be looked at once more
+	newest   map[subjectKey]*statuslog.Entry // the CRL that replaces earlier ones, where there is one; it always stays
 }
 
 func (p *planner) dropped(position uint64) bool {
@@ -72,9 +72,9 @@ func (p *planner) choose(size uint64) error {
 		return err
 	}
 	for _, index := range p.drops {
-		p.again = append(p.again, index)
+		p.toReview = append(p.toReview, index)
 	}
-	slices.Sort(p.again) // the outcome must not follow the order of a map
+	slices.Sort(p.toReview) // the outcome must not follow the order of a map
 	for {
 		if err := p.reviewAll(); err != nil {
 			return err
@@ -85,7 +85,7 @@ func (p *planner) choose(size uint64) error {
 		}
 		for _, r := range all[MaxRanges:] {
 			for position := r.From; position < r.Until; position++ {
-				p.giveBack(position)
+				p.retain(position)
 			}
 		}
 	}
@@ -103,14 +103,14 @@ func (p *planner) candidates(size uint64) error {
 			return err
 		}
 		if leaf.Recorded > p.rule.cutoff || stays[leaf.Position] || p.all.above[leaf.Position] ||
-			p.all.not[leaf.Position] != statuslog.Counts || len(p.drops) == MaxDropped {
+			p.all.uncounted[leaf.Position] != statuslog.Counts || len(p.drops) == MaxDropped {
 			return nil
 		}
 		b, err := statuslog.ReadBatch(leaf.Signed)
-		if err != nil || p.events+len(b.Events) > MaxEvents || hopeless(b) {
+		if err != nil || p.events+len(b.Events) > MaxEvents || hasPermanentEvent(b) {
 			return err
 		}
-		may, err := p.couldGo(&leaf, b)
+		may, err := p.isCandidate(&leaf, b)
 		if err == nil && may {
 			p.events += len(b.Events)
 			p.drops[leaf.Position] = index
@@ -120,20 +120,20 @@ func (p *planner) candidates(size uint64) error {
 }
 
 // couldGo asks the rule as if everything else were dropped, too; of CRLs as if nothing else were.
-func (p *planner) couldGo(leaf *statuslog.Leaf, b *statuslog.SignedBatch) (bool, error) {
-	all := judge{log: p.log, all: p.all, known: p.known, rule: p.rule}
+func (p *planner) isCandidate(leaf *statuslog.Leaf, b *statuslog.SignedBatch) (bool, error) {
+	all := judge{log: p.log, all: p.all, cache: p.cache, rule: p.rule}
 	all.rule.drops = func(position uint64) bool { return position < p.rule.end }
 	for i := range b.Events {
 		e := &b.Events[i]
 		if e.Kind == statuslog.KindCRL {
-			newest, err := p.newestOf(about{b.Authority, e.Kind, e.Subject})
+			newest, err := p.newestOf(subjectKey{b.Authority, e.Kind, e.Subject})
 			this := statuslog.Entry{Ref: statuslog.EventRef{Position: leaf.Position, Index: uint32(i)}, Event: *e}
 			if err != nil || !replaces(newest, &this) {
 				return false, err
 			}
 			continue
 		}
-		if why, err := all.about(about{b.Authority, e.Kind, e.Subject}); err != nil || why != "" {
+		if why, err := all.subjectObjection(subjectKey{b.Authority, e.Kind, e.Subject}); err != nil || why != "" {
 			return false, err
 		}
 	}
@@ -141,7 +141,7 @@ func (p *planner) couldGo(leaf *statuslog.Leaf, b *statuslog.SignedBatch) (bool,
 }
 
 // newestOf returns the CRL that replaces earlier ones; nil: none does, or there are too many.
-func (p *planner) newestOf(a about) (*statuslog.Entry, error) {
+func (p *planner) newestOf(a subjectKey) (*statuslog.Entry, error) {
 	newest, known := p.newest[a]
 	if known {
 		return newest, nil
@@ -150,7 +150,7 @@ func (p *planner) newestOf(a about) (*statuslog.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(entries) <= mostTold[a.kind] {
+	if len(entries) <= maxSubjectEvents[a.kind] {
 		if e := p.rule.newestCRL(entries); e != nil {
 			newest = new(*e)
 		}
@@ -160,7 +160,7 @@ func (p *planner) newestOf(a about) (*statuslog.Entry, error) {
 }
 
 // hopeless reports whether a batch speaks of something that always stays.
-func hopeless(b *statuslog.SignedBatch) bool {
+func hasPermanentEvent(b *statuslog.SignedBatch) bool {
 	return slices.ContainsFunc(b.Events, func(e statuslog.Event) bool {
 		return e.Kind == statuslog.KindCertificate || e.Kind == statuslog.KindSeal || e.Predecessor != nil || e.Successor != nil
 	})
@@ -189,16 +189,16 @@ func (p *planner) review(raw []byte) error {
 			continue
 		}
 		for i := range entries {
-			p.giveBack(entries[i].Ref.Position)
+			p.retain(entries[i].Ref.Position)
 		}
 	}
 	return nil
 }
 
 func (p *planner) reviewAll() error {
-	for len(p.again) > 0 {
-		index := p.again[0]
-		p.again = p.again[1:]
+	for len(p.toReview) > 0 {
+		index := p.toReview[0]
+		p.toReview = p.toReview[1:]
 		if err := p.log.Leaves(index, index+1, func(_ uint64, raw []byte) error { return p.review(raw) }); err != nil {
 			return err
 		}
@@ -207,10 +207,10 @@ func (p *planner) reviewAll() error {
 }
 
 // giveBack keeps a batch after all. What it says weighs again, so its subjects are looked at once more.
-func (p *planner) giveBack(position uint64) {
+func (p *planner) retain(position uint64) {
 	if index, dropped := p.drops[position]; dropped {
 		delete(p.drops, position)
-		p.again = append(p.again, index)
+		p.toReview = append(p.toReview, index)
 	}
 }
 

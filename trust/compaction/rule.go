@@ -17,7 +17,7 @@ type rule struct {
 
 // mostTold is how many events of one authority a subject may have to be dropped. Every cluster checks a statement. What it costs grows with
 // the square of a credential's events, so they are few, and then the whole check grows with the log alone.
-var mostTold = map[statuslog.Kind]int{statuslog.KindCredential: 1 << 6, statuslog.KindCRL: 1 << 16}
+var maxSubjectEvents = map[statuslog.Kind]int{statuslog.KindCredential: 1 << 6, statuslog.KindCRL: 1 << 16}
 
 // objection says why no batch that speaks of a subject may be dropped as drops says, or "". entries are those of the
 // counting leaves about it by one authority, in log order, those beyond the compacted part included.
@@ -27,7 +27,7 @@ var mostTold = map[statuslog.Kind]int{statuslog.KindCredential: 1 << 6, statuslo
 // is a CRL, and the newest one that is kept took its place before the cutoff. Certificates and seals are asked about as long
 // as there are signatures made with them, and a link is what another province's transfer rests on: these stay.
 func (r *rule) objection(kind statuslog.Kind, entries []statuslog.Entry) string {
-	if most := mostTold[kind]; most > 0 && len(entries) > most {
+	if most := maxSubjectEvents[kind]; most > 0 && len(entries) > most {
 		return fmt.Sprintf("has more than %d events", most)
 	}
 	end := slices.IndexFunc(entries, func(e statuslog.Entry) bool { return e.Ref.Position >= r.end })
@@ -48,11 +48,11 @@ func (r *rule) objection(kind statuslog.Kind, entries []statuslog.Entry) string 
 		return "is a " + kind.String() + ", which is asked about for ever"
 	case slices.ContainsFunc(before, func(e statuslog.Entry) bool { return e.Predecessor != nil || e.Successor != nil }):
 		return "is linked to another one"
-	case len(kept) == 0 && r.ended(before):
+	case len(kept) == 0 && r.expired(before):
 		return ""
-	case !r.rests(before):
+	case !r.staysValid(before):
 		return "is neither valid nor ended at " + r.cutoff.String()
-	case !r.alike(entries, kept):
+	case !r.equivalent(entries, kept):
 		return "would have another status"
 	}
 	return ""
@@ -61,12 +61,12 @@ func (r *rule) objection(kind statuslog.Kind, entries []statuslog.Entry) string 
 // ended reports whether the subject ended by its own date before the cutoff, and nothing was said of it after that date.
 // A date that had passed when it was stated ends nothing: databases write such dates (1900-01-01) for "none", and the
 // credential may be good for ever but for the revocation that states it.
-func (r *rule) ended(entries []statuslog.Entry) bool {
+func (r *rule) expired(entries []statuslog.Entry) bool {
 	end := statuslog.Fold(entries, r.cutoff).Expires
 	for i := range entries {
 		e := &entries[i]
-		said := max(e.Effective, e.Recorded)
-		if said >= end || !e.Expires.IsZero() && (e.Expires <= said || e.Expires >= r.cutoff) {
+		stated := max(e.Effective, e.Recorded)
+		if stated >= end || !e.Expires.IsZero() && (e.Expires <= stated || e.Expires >= r.cutoff) {
 			return false
 		}
 	}
@@ -74,9 +74,9 @@ func (r *rule) ended(entries []statuslog.Entry) bool {
 }
 
 // rests reports whether nothing speaks against the subject from the cutoff on.
-func (r *rule) rests(entries []statuslog.Entry) bool {
+func (r *rule) staysValid(entries []statuslog.Entry) bool {
 	for _, at := range r.moments(entries) {
-		if state := statuslog.Fold(entries, at); !quiet(&state) {
+		if state := statuslog.Fold(entries, at); !validAndUnlinked(&state) {
 			return false
 		}
 	}
@@ -84,10 +84,10 @@ func (r *rule) rests(entries []statuslog.Entry) bool {
 }
 
 // alike reports whether two tellings come to the same at every moment from the cutoff on.
-func (r *rule) alike(all, kept []statuslog.Entry) bool {
+func (r *rule) equivalent(all, kept []statuslog.Entry) bool {
 	for _, at := range r.moments(all) {
 		a, b := statuslog.Fold(all, at), statuslog.Fold(kept, at)
-		if quiet(&a) && quiet(&b) {
+		if validAndUnlinked(&a) && validAndUnlinked(&b) {
 			continue // an absent subject passes like a valid one; no verdict rests on the log's word of when it ends
 		}
 		if a.Status != b.Status || a.Since != b.Since || a.Final != b.Final || a.Status != 0 && a.Entry.Ref != b.Entry.Ref ||
@@ -135,7 +135,7 @@ func (r *rule) moments(entries []statuslog.Entry) []trust.Time {
 	return at
 }
 
-func quiet(s *statuslog.State) bool {
+func validAndUnlinked(s *statuslog.State) bool {
 	return (s.Status == 0 || s.Status == statuslog.StatusValid) && s.Successor == nil && s.Predecessor == nil
 }
 

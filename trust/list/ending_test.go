@@ -20,10 +20,10 @@ func TestEnding(t *testing.T) {
 			first = min(first, c.NotAfter)
 		}
 	}
-	if got := e.Ending(first); len(got) != 0 {
+	if got := e.Expiring(first); len(got) != 0 {
 		t.Errorf("Ending(the last second) = %d anchors, want none: it is still in force", len(got))
 	}
-	got := e.Ending(first + 1)
+	got := e.Expiring(first + 1)
 	if len(got) == 0 {
 		t.Fatal("Ending(a second later) = no anchor, want the first that ends")
 	}
@@ -33,7 +33,7 @@ func TestEnding(t *testing.T) {
 		a.Status, a.Since = list.Withdrawn, a.Since+1
 	}
 	e = list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
-	if got := e.Ending(first + 1); len(got) != 0 {
+	if got := e.Expiring(first + 1); len(got) != 0 {
 		t.Errorf("Ending(of withdrawn anchors) = %d, want none", len(got))
 	}
 }

@@ -41,7 +41,7 @@ type Anchored struct {
 }
 
 // partnerless are the formats that only provinces of GB/T 2260 issue: a partner gets its own formats.
-var partnerless = []string{"HT1"}
+var domesticFormats = []string{"HT1"}
 
 // evaluateWork is what the paths of one list may cost: 20,000 signatures, about a second of one core. The largest list, of 16 MiB,
 // holds some 12,000 anchors with certificates of the usual size, and each takes one signature.
@@ -102,7 +102,7 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 		}
 		e.Anchors = append(e.Anchors, anchored(a, entry.Code, path, pinned))
 	}
-	e.join(roots)
+	e.buildPool(roots)
 	return e
 }
 
@@ -140,7 +140,7 @@ func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) err
 		}
 	}
 	for _, f := range a.Formats {
-		if entry.Code.Partner() && slices.Contains(partnerless, f) {
+		if entry.Code.Partner() && slices.Contains(domesticFormats, f) {
 			return trust.Refuse(trust.OverClaim, "formats: %q, which a partner may not grant", f)
 		}
 	}

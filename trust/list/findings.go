@@ -172,7 +172,7 @@ func (f *Findings) restore(d *Document, roots []*certs.Certificate) (*Evaluated,
 		paths = paths[1:]
 		e.Anchors = append(e.Anchors, anchored(a, d.Province, path, o.Pinned))
 	}
-	e.join(roots)
+	e.buildPool(roots)
 	return e, nil
 }
 

@@ -10,7 +10,7 @@ import (
 
 // join lets the anchors that count, if they are chained, find other paths through each other's certificates. It takes the paths that
 // they have for proved, so that nothing is verified, and a list that was evaluated gives the same as one that was restored.
-func (e *Evaluated) join(roots []*certs.Certificate) {
+func (e *Evaluated) buildPool(roots []*certs.Certificate) {
 	var cas []*certs.Certificate
 	var links []certs.Link
 	seen, renewals := make(map[trust.Digest]bool), make(map[trust.KeyID]int)
@@ -70,11 +70,11 @@ func (a *Anchored) Renewals(ca *certs.Certificate) []*certs.Certificate {
 
 // EndingSoon is how long before the end of an anchor's certificate people are told: a renewed certificate is a new
 // anchor, which an authority asks for and list keys sign.
-const EndingSoon = 30 * 24 * time.Hour
+const ExpiryWarning = 30 * 24 * time.Hour
 
 // Ending returns the granted anchors whose certificate, or one above it, is no longer in force at by, in the order of the
 // list. What they signed before stays good; what they sign after it does not.
-func (e *Evaluated) Ending(by trust.Time) []*Anchored {
+func (e *Evaluated) Expiring(by trust.Time) []*Anchored {
 	var ending []*Anchored
 	for _, a := range e.Anchors {
 		if a.Status == Granted && slices.ContainsFunc(a.Path, func(c *certs.Certificate) bool { return c.NotAfter < by }) {

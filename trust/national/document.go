@@ -29,7 +29,7 @@ type Document struct {
 // raw. The envelope's signatures are not verified: a list on its way from signer to signer is read too.
 // Refusals: TooLarge, Malformed, Contradiction, BadSignature (a key's proof).
 func Read(raw []byte) (*Document, error) {
-	d, err := ReadProved(raw)
+	d, err := ReadTrusted(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func Read(raw []byte) (*Document, error) {
 }
 
 // ReadProved is Read for a list that was read before by somebody who is believed: the proofs of its keys are not verified.
-func ReadProved(raw []byte) (*Document, error) {
+func ReadTrusted(raw []byte) (*Document, error) {
 	envelope, err := format.Parse(raw)
 	if err != nil {
 		return nil, err

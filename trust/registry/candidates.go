@@ -31,7 +31,7 @@ type index struct {
 	paths       map[*list.Anchored][]trust.Subject // status subjects of the certificates of each path
 	checks      certs.SignatureCache               // what was verified under this list
 	crls        map[certs.Name][]trust.Subject     // status subjects of the CRLs of a CA, by its name: one for each of its keys
-	speakers    map[caID][]string                  // authorities of the anchors with a CA certificate
+	byCA        map[caID][]string                  // authorities of the anchors with a CA certificate
 
 	statusLists  []string                    // addresses, each once
 	byStatusList map[string][]*list.Anchored // anchors that name an address
@@ -68,7 +68,7 @@ func (x *index) fill() {
 	x.authorities = make(map[string]bool)
 	x.paths = make(map[*list.Anchored][]trust.Subject, len(x.anchors))
 	x.crls = make(map[certs.Name][]trust.Subject)
-	x.speakers = make(map[caID][]string)
+	x.byCA = make(map[caID][]string)
 	x.byStatusList = make(map[string][]*list.Anchored)
 	for _, a := range x.anchors {
 		key, sum := a.Certificate.KeyID(), a.Certificate.SHA256()
@@ -87,8 +87,8 @@ func (x *index) fill() {
 				x.addCRLs(c)
 			}
 		}
-		if ca := a.Certificate; ca.CA && !slices.Contains(x.speakers[idOf(ca)], a.Authority) {
-			x.speakers[idOf(ca)] = append(x.speakers[idOf(ca)], a.Authority)
+		if ca := a.Certificate; ca.CA && !slices.Contains(x.byCA[idOf(ca)], a.Authority) {
+			x.byCA[idOf(ca)] = append(x.byCA[idOf(ca)], a.Authority)
 		}
 	}
 }
@@ -200,7 +200,7 @@ func (p *Province) CRLs(ca certs.Name) []trust.Subject { return p.search().crls[
 
 // Speakers returns the authorities whose anchor is a certificate of this CA, under the same name and key: they speak about what it issued. The caller
 // must not change it.
-func (p *Province) Speakers(ca *certs.Certificate) []string { return p.search().speakers[idOf(ca)] }
+func (p *Province) AuthoritiesOf(ca *certs.Certificate) []string { return p.search().byCA[idOf(ca)] }
 
 // HasAuthority reports whether an anchor of p's trust list has this authority.
 func (p *Province) HasAuthority(code string) bool { return p.search().authorities[code] }

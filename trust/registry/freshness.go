@@ -118,7 +118,7 @@ func (v *View) Age(code trust.Province, now trust.Time) Age {
 		return age
 	}
 	age.worsen(p.ownAge(v.National.List.Policy, now))
-	if p.Head != nil && p.names(p.Head, v.National) {
+	if p.Head != nil && p.namesNewerList(p.Head, v.National) {
 		age.worsen(Age{Freshness: Stale, Part: PartNationalHead})
 	}
 	return age
@@ -138,7 +138,7 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 	if p.Log.Size == 0 && p.Head.Log.Size > 0 { // dropped, to be fetched anew: that it says nothing of a credential means nothing
 		return Age{Freshness: Unavailable, Part: PartHead}
 	}
-	if p.restsOnLastHead() || p.Equivocation == nil && p.passedLastHead() {
+	if p.atLastHead() || p.Equivocation == nil && p.passedLastHead() {
 		return Age{}
 	}
 	clocks := p.Entry.ClocksOf(policy)
@@ -156,7 +156,7 @@ func (p *Province) Counts() bool {
 }
 
 // restsOnLastHead reports whether p is withdrawn and its head is the one that the coordinator named as the last.
-func (p *Province) restsOnLastHead() bool {
+func (p *Province) atLastHead() bool {
 	return p.Entry.Status == national.Withdrawn && p.Entry.LastHead != nil && p.Entry.LastHead.Digest == p.Head.Digest
 }
 

@@ -28,7 +28,7 @@ func (v *View) NewerList(heads []*head.Document) uint64 {
 	named := map[head.NationalRef]map[trust.Province]bool{}
 	for _, h := range heads {
 		p := v.Provinces[h.Province]
-		if p == nil || !p.names(h, v.National) || p.Entry.Signer() == v.Own {
+		if p == nil || !p.namesNewerList(h, v.National) || p.Entry.Signer() == v.Own {
 			continue
 		}
 		if named[h.NationalList] == nil {
@@ -46,6 +46,6 @@ func (v *View) NewerList(heads []*head.Document) uint64 {
 }
 
 // names reports whether a head of p names a newer national list than the one in force, and may be heard on it.
-func (p *Province) names(h *head.Document, inForce *national.Document) bool {
+func (p *Province) namesNewerList(h *head.Document, inForce *national.Document) bool {
 	return p.Equivocation == nil && p.Entry != nil && p.Entry.Status == national.Admitted && h.NationalList.Sequence > inForce.Sequence
 }

@@ -32,7 +32,7 @@ func CheckPlan(crl *certs.CRL, ca *certs.Certificate, events []statuslog.Event) 
 			continue
 		}
 		delete(open, subject)
-		got, want := events[i], in.said(subject, &e)
+		got, want := events[i], in.eventFor(subject, &e)
 		if got.Corrects != nil && want.Status == statuslog.StatusRevoked && got.Effective <= want.Effective {
 			want.Corrects, want.Effective = got.Corrects, got.Effective
 		}

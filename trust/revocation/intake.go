@@ -46,7 +46,7 @@ func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, 
 	case crl.NextUpdate <= now:
 		return nil, trust.Refuse(trust.Expired, "CRL: nextUpdate %s has passed; get the newest one from the CA", crl.NextUpdate)
 	}
-	if err := checkStanding(crl, ca, log, now.Add(skew)); err != nil {
+	if err := checkCAStatus(crl, ca, log, now.Add(skew)); err != nil {
 		return nil, err
 	}
 	in := &Intake{CRL: crl, CA: ca, tag: tagOf(crl, ca), at: now.Add(skew)}
@@ -66,12 +66,12 @@ func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, 
 
 // checkStanding refuses a list whose signer's certificate had been ended when it was made, or was revoked at any time: who has a lost key writes
 // the dates that he likes.
-func checkStanding(crl *certs.CRL, ca *certs.Certificate, log Log, at trust.Time) error {
-	said, err := log.Events(statuslog.KindCertificate, statuslog.CertificateSubject(ca.Issuer(), ca.SerialDER))
+func checkCAStatus(crl *certs.CRL, ca *certs.Certificate, log Log, at trust.Time) error {
+	entries, err := log.Events(statuslog.KindCertificate, statuslog.CertificateSubject(ca.Issuer(), ca.SerialDER))
 	if err != nil {
 		return err
 	}
-	if state := statuslog.Fold(said, at); state.Status == statuslog.StatusRevoked || state.Status.Final() && state.Since <= crl.ThisUpdate {
+	if state := statuslog.Fold(entries, at); state.Status == statuslog.StatusRevoked || state.Status.Final() && state.Since <= crl.ThisUpdate {
 		return trust.Refuse(trust.BadSignature, "CRL: the certificate of its CA is ended: %s since %s", state.Status, state.Since)
 	}
 	return nil

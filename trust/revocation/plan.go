@@ -37,17 +37,17 @@ func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		if in.held(entries) {
+		if in.onHold(entries) {
 			listed[subject] = true
 		}
-		event, change := in.compare(in.said(subject, &e), entries)
+		event, change := in.compare(in.eventFor(subject, &e), entries)
 		if change > kept && len(p.Events) >= limit {
 			return p, nil
 		}
 		p.add(event, change)
 	}
 	err := log.Certificates(func(s trust.Subject, entries []statuslog.Entry) error {
-		if listed[s] || !in.held(entries) {
+		if listed[s] || !in.onHold(entries) {
 			return nil
 		}
 		if len(p.Events) >= limit {
@@ -70,7 +70,7 @@ func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
 }
 
 // said returns what an entry of the CRL says about a certificate.
-func (in *Intake) said(subject trust.Subject, e *certs.RevokedEntry) statuslog.Event {
+func (in *Intake) eventFor(subject trust.Subject, e *certs.RevokedEntry) statuslog.Event {
 	if e.Reason == certs.RemoveFromCRL {
 		return in.lift(subject)
 	}
@@ -148,48 +148,48 @@ func (p *Plan) add(e statuslog.Event, c change) {
 
 // compare returns what said changes, and the event to say it with. Nothing final gets better: of two final words the
 // earlier date stands, and 吊销 before every other.
-func (in *Intake) compare(said statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
+func (in *Intake) compare(event statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
 	have := statuslog.Fold(entries, in.at)
 	switch {
-	case said.Status == statuslog.StatusValid:
-		if in.held(entries) {
-			return said, lifted
+	case event.Status == statuslog.StatusValid:
+		if in.onHold(entries) {
+			return event, lifted
 		}
-		return said, known
-	case said.Status == statuslog.StatusSuspended:
+		return event, known
+	case event.Status == statuslog.StatusSuspended:
 		switch {
 		case have.Final:
-			return said, kept
+			return event, kept
 		case have.Status == statuslog.StatusSuspended:
-			return said, known
+			return event, known
 		}
-		return said, added
+		return event, added
 	case !have.Final:
 		if have.Status == statuslog.StatusSuspended {
-			return said, changed
+			return event, changed
 		}
-		return said, added
+		return event, added
 	}
-	revokes, revoked := said.Status == statuslog.StatusRevoked, have.Status == statuslog.StatusRevoked
+	revokes, revoked := event.Status == statuslog.StatusRevoked, have.Status == statuslog.StatusRevoked
 	switch {
 	case revoked && !revokes:
-		return said, kept
+		return event, kept
 	case revokes && !revoked:
 		// The fold takes the earliest final word, so the milder one is taken back.
-		said.Effective = min(said.Effective, have.Since)
+		event.Effective = min(event.Effective, have.Since)
 		ref := have.Entry.Ref
-		said.Corrects = &ref
-		return said, changed
-	case said.Effective > have.Since:
-		return said, kept
-	case said.Effective == have.Since:
-		return said, known
+		event.Corrects = &ref
+		return event, changed
+	case event.Effective > have.Since:
+		return event, kept
+	case event.Effective == have.Since:
+		return event, known
 	}
-	return said, changed
+	return event, changed
 }
 
 // held reports whether a certificate is on hold because of a CRL of this CA.
-func (in *Intake) held(entries []statuslog.Entry) bool {
+func (in *Intake) onHold(entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
 	return have.Status == statuslog.StatusSuspended && have.Entry.Event.Reason == in.tag
 }

@@ -21,13 +21,13 @@ func (s *scanner) read(p *plan, v reflect.Value) error {
 		return err
 	}
 	if kind == Null {
-		return s.fault("is null")
+		return s.errorf("is null")
 	}
 	if p.shape == shapeRaw {
 		return s.readRaw(v)
 	}
 	if shapeKinds[p.shape] != kind {
-		return s.fault("is %s, want %s", kind, p.shape)
+		return s.errorf("is %s, want %s", kind, p.shape)
 	}
 	switch p.shape {
 	case shapeString, shapeText, shapeBytes:
@@ -47,42 +47,42 @@ func (s *scanner) read(p *plan, v reflect.Value) error {
 }
 
 func (s *scanner) readString(p shape, v reflect.Value) error {
-	said, err := s.chars()
+	content, err := s.chars()
 	if err != nil {
 		return err
 	}
 	switch p {
 	case shapeString:
-		v.SetString(string(said))
+		v.SetString(string(content))
 	case shapeText:
 		reader, ok := v.Addr().Interface().(encoding.TextUnmarshaler)
 		if !ok {
-			return s.fault("%s can only be written", v.Type())
+			return s.errorf("%s can only be written", v.Type())
 		}
-		if err := reader.UnmarshalText(said); err != nil {
-			return s.fault("%w", err)
+		if err := reader.UnmarshalText(content); err != nil {
+			return s.errorf("%w", err)
 		}
 	case shapeBytes:
-		return s.readBytes(said, v)
+		return s.readBytes(content, v)
 	}
 	return nil
 }
 
 // readBytes takes the one encoding of a byte string. Other readers skip line breaks or ignore the unused bits.
-func (s *scanner) readBytes(said []byte, v reflect.Value) error {
-	if bytes.ContainsAny(said, "\r\n") {
-		return s.fault("line break inside base64")
+func (s *scanner) readBytes(content []byte, v reflect.Value) error {
+	if bytes.ContainsAny(content, "\r\n") {
+		return s.errorf("line break inside base64")
 	}
-	b, err := base64.StdEncoding.Strict().AppendDecode(make([]byte, 0, base64.StdEncoding.DecodedLen(len(said))), said)
+	b, err := base64.StdEncoding.Strict().AppendDecode(make([]byte, 0, base64.StdEncoding.DecodedLen(len(content))), content)
 	if err != nil {
-		return s.fault("is not canonical standard base64 with padding: %w", err)
+		return s.errorf("is not canonical standard base64 with padding: %w", err)
 	}
 	if v.Kind() == reflect.Slice {
 		v.SetBytes(b)
 		return nil
 	}
 	if len(b) != v.Len() {
-		return s.fault("%d bytes, want %d", len(b), v.Len())
+		return s.errorf("%d bytes, want %d", len(b), v.Len())
 	}
 	reflect.Copy(v, reflect.ValueOf(b))
 	return nil
@@ -90,20 +90,20 @@ func (s *scanner) readBytes(said []byte, v reflect.Value) error {
 
 // whole takes 0 and what starts with another digit and has digits only, up to 2^53 − 1. The fault does not repeat the number:
 // it may be somebody's.
-func (s *scanner) whole() (uint64, error) {
+func (s *scanner) integer() (uint64, error) {
 	text, err := s.number()
 	if err != nil {
 		return 0, err
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || n > MaxInteger {
-		return 0, s.fault("want a whole number from 0 to %d in digits alone", uint64(MaxInteger))
+		return 0, s.errorf("want a whole number from 0 to %d in digits alone", uint64(MaxInteger))
 	}
 	return n, nil
 }
 
 func (s *scanner) readNumber(p shape, v reflect.Value) error {
-	n, err := s.whole()
+	n, err := s.integer()
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (s *scanner) readNumber(p shape, v reflect.Value) error {
 	case p == shapeUint && !v.OverflowUint(n):
 		v.SetUint(n)
 	default:
-		return s.fault("is too large")
+		return s.errorf("is too large")
 	}
 	return nil
 }
@@ -126,9 +126,9 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 		i, known := p.named[string(name)]
 		switch {
 		case !known:
-			return s.fault("unknown member")
+			return s.errorf("unknown member")
 		case seen[i]:
-			return s.fault("duplicate member")
+			return s.errorf("duplicate member")
 		}
 		seen[i] = true
 		m := &p.members[i]
@@ -140,7 +140,7 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 	for i := range p.members {
 		if m := &p.members[i]; !m.zero && !m.empty && !seen[i] {
 			s.path = append(s.path, step{[]byte(m.name), -1})
-			return s.fault("missing")
+			return s.errorf("missing")
 		}
 	}
 	return nil
@@ -152,13 +152,13 @@ func (s *scanner) readMap(p *plan, v reflect.Value) error {
 		key := reflect.New(v.Type().Key()).Elem()
 		if p.key.shape == shapeText {
 			if err := key.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText(name); err != nil {
-				return s.fault("%w", err)
+				return s.errorf("%w", err)
 			}
 		} else {
 			key.SetString(string(name))
 		}
 		if v.MapIndex(key).IsValid() {
-			return s.fault("duplicate member")
+			return s.errorf("duplicate member")
 		}
 		element := reflect.New(v.Type().Elem()).Elem()
 		if err := s.read(p.element, element); err != nil {
@@ -174,7 +174,7 @@ func (s *scanner) readList(p *plan, v reflect.Value) error {
 	err := s.eachItem(func(i int) error {
 		n = i + 1
 		if p.shape == shapeArray && n > v.Len() {
-			return s.fault("is one too many, want %d", v.Len())
+			return s.errorf("is one too many, want %d", v.Len())
 		}
 		if p.shape == shapeList {
 			if n > v.Cap() {
@@ -188,7 +188,7 @@ func (s *scanner) readList(p *plan, v reflect.Value) error {
 	case err != nil:
 		return err
 	case p.shape == shapeArray && n < v.Len():
-		return s.fault("%d items, want %d", n, v.Len())
+		return s.errorf("%d items, want %d", n, v.Len())
 	case p.shape == shapeList && n == 0:
 		v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 	}
@@ -203,10 +203,10 @@ func (s *scanner) readRaw(v reflect.Value) error {
 	}
 	reader, ok := v.Addr().Interface().(rawReader)
 	if !ok {
-		return s.fault("%s can only be written", v.Type())
+		return s.errorf("%s can only be written", v.Type())
 	}
 	if err := reader.UnmarshalJSON(s.text[start:s.at]); err != nil {
-		return s.fault("%w", err)
+		return s.errorf("%w", err)
 	}
 	return nil
 }
@@ -219,9 +219,9 @@ func (s *scanner) skip() error {
 	}
 	switch kind {
 	case Null:
-		return s.fault("is null")
+		return s.errorf("is null")
 	case Number:
-		_, err = s.whole()
+		_, err = s.integer()
 	case Boolean:
 		_, err = s.word()
 	case String:
@@ -232,7 +232,7 @@ func (s *scanner) skip() error {
 		seen := map[string]bool{}
 		err = s.eachMember(func(name []byte) error {
 			if seen[string(name)] {
-				return s.fault("duplicate member")
+				return s.errorf("duplicate member")
 			}
 			seen[string(name)] = true
 			return s.skip()

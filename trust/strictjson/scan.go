@@ -24,7 +24,7 @@ type step struct {
 }
 
 // fault returns an error at the value that is being read.
-func (s *scanner) fault(format string, args ...any) error {
+func (s *scanner) errorf(format string, args ...any) error {
 	return fmt.Errorf("%s: %w", pathOf(s.path), fmt.Errorf(format, args...))
 }
 
@@ -252,7 +252,7 @@ func (s *scanner) eachItem(read func(i int) error) error {
 func (s *scanner) open() error {
 	s.at++
 	if s.depth++; s.depth > MaxDepth {
-		return s.fault("more than %d levels", MaxDepth)
+		return s.errorf("more than %d levels", MaxDepth)
 	}
 	return nil
 }

@@ -76,9 +76,9 @@ func (s *scanner) readValue() (v Value, err error) {
 	case Number:
 		v.Text, err = s.number()
 	case String:
-		var said []byte
-		said, err = s.chars()
-		v.Text = string(said)
+		var content []byte
+		content, err = s.chars()
+		v.Text = string(content)
 	case Array:
 		err = s.eachItem(func(int) error {
 			item, err := s.readValue()
@@ -111,7 +111,7 @@ func (s *scanner) readMembers(v *Value) error {
 			seen[m.Name] = true
 		}
 		if found {
-			return s.fault("duplicate member")
+			return s.errorf("duplicate member")
 		}
 		var err error
 		m.Value, err = s.readValue()

@@ -10,7 +10,7 @@ import (
 // BenchmarkParse reads the costliest list: as many statuses as may be, and a few that are not valid.
 func BenchmarkParse(b *testing.B) {
 	l := sample()
-	l.Packed = make([]byte, tokenstatus.MaxUnpacked)
+	l.Packed = make([]byte, tokenstatus.MaxDecompressed)
 	random := rand.New(rand.NewPCG(1, 2))
 	for range l.Len() / 200 {
 		l.Set(random.IntN(l.Len()), tokenstatus.Invalid)

@@ -58,8 +58,8 @@ func checkVector(t *testing.T, v *vector) *List {
 		t.Errorf("%s in CBOR: %d bits, %v, want %d", v.Name, inCBOR.Bits, err, v.Bits)
 	}
 	var l *List
-	for form, packed := range map[string][]byte{"JSON": packed, "CBOR": inCBOR.Packed} {
-		data, err := unpack(packed)
+	for form, packed := range map[string][]byte{"JSON": packed, "CBOR": inCBOR.Compressed} {
+		data, err := decompress(packed)
 		if err != nil {
 			t.Fatalf("%s in %s: %v", v.Name, form, err)
 		}

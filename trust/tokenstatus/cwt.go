@@ -41,8 +41,8 @@ type (
 		TTL     *float64 `cbor:"65534,keyasint"`
 	}
 	listCWT struct {
-		Bits   int    `cbor:"bits"`
-		Packed []byte `cbor:"lst"`
+		Bits       int    `cbor:"bits"`
+		Compressed []byte `cbor:"lst"`
 	}
 )
 
@@ -95,11 +95,11 @@ func readCWT(token []byte) (*Token, error) {
 		return nil, err
 	}
 	if claims.TTL != nil {
-		if t.TTL, err = spanOf(*claims.TTL); err != nil {
+		if t.TTL, err = ttlOf(*claims.TTL); err != nil {
 			return nil, err
 		}
 	}
-	t.Packed, err = unpack(claims.List.Packed)
+	t.Packed, err = decompress(claims.List.Compressed)
 	return t, err
 }
 
@@ -120,7 +120,7 @@ func toSign(protected, payload []byte) ([]byte, error) {
 }
 
 // CWT returns the list as a signed CWT. What Parse would refuse is refused.
-func (l *List) CWT(s Signer) ([]byte, error) { return l.sealed(l.writeCWT, s) }
+func (l *List) CWT(s Signer) ([]byte, error) { return l.encode(l.writeCWT, s) }
 
 func (l *List) writeCWT(s Signer) ([]byte, error) {
 	header := map[int]any{16: TypeCWT}
@@ -136,7 +136,7 @@ func (l *List) writeCWT(s Signer) ([]byte, error) {
 	if s.KeyID != "" {
 		unprotected[4] = []byte(s.KeyID)
 	}
-	claims := map[int]any{2: l.Address, 6: int64(l.Issued), 65533: map[string]any{"bits": l.Bits, "lst": pack(l.Packed)}}
+	claims := map[int]any{2: l.Address, 6: int64(l.Issued), 65533: map[string]any{"bits": l.Bits, "lst": compress(l.Packed)}}
 	if !l.Expires.IsZero() {
 		claims[4] = int64(l.Expires)
 	}

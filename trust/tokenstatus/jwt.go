@@ -40,7 +40,7 @@ func readJWT(token []byte) (*Token, error) {
 		if ttl.Kind != strictjson.Number || err != nil {
 			seconds = -1
 		}
-		if t.TTL, err = spanOf(seconds); err != nil {
+		if t.TTL, err = ttlOf(seconds); err != nil {
 			return nil, err
 		}
 	}
@@ -59,16 +59,16 @@ func (t *Token) readStatuses(payload *strictjson.Value) error {
 	if lst == nil || lst.Kind != strictjson.String {
 		return trust.Refuse(trust.Malformed, "lst of a status list is missing or no text")
 	}
-	packed, err := jws.Decode([]byte(lst.Text), "lst of a status list")
+	compressed, err := jws.Decode([]byte(lst.Text), "lst of a status list")
 	if err != nil {
 		return err
 	}
-	t.Packed, err = unpack(packed)
+	t.Packed, err = decompress(compressed)
 	return err
 }
 
 // spanOf reads a number of seconds, whose fraction is dropped.
-func spanOf(seconds float64) (time.Duration, error) {
+func ttlOf(seconds float64) (time.Duration, error) {
 	if !(seconds >= 1 && seconds <= MaxTTL.Seconds()) {
 		return 0, trust.Refuse(trust.Malformed, "ttl of a status list is not 1 to %d seconds", int(MaxTTL/time.Second))
 	}
@@ -76,7 +76,7 @@ func spanOf(seconds float64) (time.Duration, error) {
 }
 
 // JWT returns the list as a signed JWT. What Parse would refuse is refused.
-func (l *List) JWT(s Signer) ([]byte, error) { return l.sealed(l.writeJWT, s) }
+func (l *List) JWT(s Signer) ([]byte, error) { return l.encode(l.writeJWT, s) }
 
 func (l *List) writeJWT(s Signer) ([]byte, error) {
 	header := []strictjson.Member{jws.Member("alg", jws.Text(s.Algorithm)), jws.Member("typ", jws.Text(typJWT))}
@@ -91,6 +91,6 @@ func (l *List) writeJWT(s Signer) ([]byte, error) {
 		payload = append(payload, jws.Member("ttl", jws.Number(int64(l.TTL/time.Second))))
 	}
 	payload = append(payload, jws.Member("status_list", jws.Object(
-		jws.Member("bits", jws.Number(l.Bits)), jws.Member("lst", jws.Text(jws.Base64.EncodeToString(pack(l.Packed)))))))
+		jws.Member("bits", jws.Number(l.Bits)), jws.Member("lst", jws.Text(jws.Base64.EncodeToString(compress(l.Packed)))))))
 	return jws.Sign(jws.Object(header...), jws.Object(payload...), s.Sign)
 }

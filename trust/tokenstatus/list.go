@@ -16,10 +16,10 @@ const (
 
 // Limits of a list, in bytes unless said otherwise.
 const (
-	MaxSize     = 1 << 20              // of a token as carried
-	MaxUnpacked = 2 << 20              // of all statuses: eight million that may be suspended, sixteen million that may not
-	MaxAddress  = 512                  // of the list's own address
-	MaxTTL      = 366 * 24 * time.Hour // how long an issuer may ask for a copy to be kept
+	MaxSize         = 1 << 20              // of a token as carried
+	MaxDecompressed = 2 << 20              // of all statuses: eight million that may be suspended, sixteen million that may not
+	MaxAddress      = 512                  // of the list's own address
+	MaxTTL          = 366 * 24 * time.Hour // how long an issuer may ask for a copy to be kept
 )
 
 // A Status is what a list says about one credential (section 7.1 of the draft). Others than these are the issuer's own.
@@ -97,8 +97,8 @@ func (l *List) check() error {
 		return trust.Refuse(trust.Malformed, "bits of a status list is none of 1, 2, 4, 8")
 	case len(l.Packed) == 0:
 		return trust.Refuse(trust.Malformed, "a status list without a status")
-	case len(l.Packed) > MaxUnpacked:
-		return trust.Refuse(trust.TooLarge, "a status list unpacks to more than %d bytes", MaxUnpacked)
+	case len(l.Packed) > MaxDecompressed:
+		return trust.Refuse(trust.TooLarge, "a status list unpacks to more than %d bytes", MaxDecompressed)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func TestParseRefusesJWT(t *testing.T) {
 	if _, err := tokenstatus.Parse(rawJWT(plainHeader, `{`+good+`,"exp":1795305601.5,"ttl":60.0,"aggregation_uri":"x","iss":"y"`+list)); err != nil {
 		t.Fatalf("Parse of the good one = %v", err)
 	}
-	bomb := packed(make([]byte, tokenstatus.MaxUnpacked+1))
+	bomb := packed(make([]byte, tokenstatus.MaxDecompressed+1))
 	if len(bomb) > 8<<10 {
 		t.Fatalf("the bomb has %d bytes: it shows nothing", len(bomb))
 	}
@@ -110,7 +110,7 @@ func TestParseRefusesCWT(t *testing.T) {
 		"bits 3":               func(_, _, c m) { c[65533] = m{"bits": 3, "lst": deflated([]byte{1})} },
 		"lst text":             func(_, _, c m) { c[65533] = m{"bits": 1, "lst": packed([]byte{1})} },
 		"names in capitals":    func(_, _, c m) { c[65533] = m{"BITS": 1, "LST": deflated([]byte{1})} },
-		"a decompression bomb": func(_, _, c m) { c[65533] = m{"bits": 1, "lst": deflated(make([]byte, tokenstatus.MaxUnpacked+1))} },
+		"a decompression bomb": func(_, _, c m) { c[65533] = m{"bits": 1, "lst": deflated(make([]byte, tokenstatus.MaxDecompressed+1))} },
 	} {
 		h, u, c := header(), m{}, claims()
 		change(h, u, c)

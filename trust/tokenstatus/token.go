@@ -39,30 +39,30 @@ func Parse(token []byte) (*Token, error) {
 }
 
 // unpack returns what a zlib stream holds, which ends where packed ends. Not more than MaxUnpacked and a byte is ever unpacked.
-func unpack(packed []byte) ([]byte, error) {
-	source := bytes.NewReader(packed)
+func decompress(compressed []byte) ([]byte, error) {
+	source := bytes.NewReader(compressed)
 	stream, err := zlib.NewReader(source)
 	if err != nil {
 		return nil, trust.Refuse(trust.Malformed, "lst of a status list: %v", err)
 	}
-	data, err := io.ReadAll(io.LimitReader(stream, MaxUnpacked+1))
+	data, err := io.ReadAll(io.LimitReader(stream, MaxDecompressed+1))
 	switch {
 	case err != nil:
 		return nil, trust.Refuse(trust.Malformed, "lst of a status list: %v", err)
-	case len(data) > MaxUnpacked:
-		return nil, trust.Refuse(trust.TooLarge, "a status list unpacks to more than %d bytes", MaxUnpacked)
+	case len(data) > MaxDecompressed:
+		return nil, trust.Refuse(trust.TooLarge, "a status list unpacks to more than %d bytes", MaxDecompressed)
 	case source.Len() > 0:
 		return nil, trust.Refuse(trust.Malformed, "lst of a status list has %d bytes after the zlib stream", source.Len())
 	}
 	return data, nil
 }
 
-func pack(data []byte) []byte {
-	var packed bytes.Buffer
-	stream, _ := zlib.NewWriterLevel(&packed, zlib.DefaultCompression) // the best takes four times as long for a tenth less; fails for unknown levels only
-	_, _ = stream.Write(data)                                          // a buffer takes everything
+func compress(data []byte) []byte {
+	var compressed bytes.Buffer
+	stream, _ := zlib.NewWriterLevel(&compressed, zlib.DefaultCompression) // the best takes four times as long for a tenth less; fails for unknown levels only
+	_, _ = stream.Write(data)                                              // a buffer takes everything
 	_ = stream.Close()
-	return packed.Bytes()
+	return compressed.Bytes()
 }
 
 // A Signer signs lists.
@@ -93,7 +93,7 @@ func ES256Signer(key *ecdsa.PrivateKey, keyID string) Signer {
 }
 
 // sealed returns what write made, unless Parse would refuse it.
-func (l *List) sealed(write func(Signer) ([]byte, error), s Signer) ([]byte, error) {
+func (l *List) encode(write func(Signer) ([]byte, error), s Signer) ([]byte, error) {
 	if err := l.check(); err != nil {
 		return nil, fmt.Errorf("writing a status list: %w", err)
 	}

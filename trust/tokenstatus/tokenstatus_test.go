@@ -177,7 +177,7 @@ func TestWritingRefuses(t *testing.T) {
 		"half a second":       func(l *tokenstatus.List) { l.TTL = 1500 * time.Millisecond },
 		"three bits":          func(l *tokenstatus.List) { l.Bits = 3 },
 		"no statuses":         func(l *tokenstatus.List) { l.Packed = nil },
-		"too many statuses":   func(l *tokenstatus.List) { l.Packed = make([]byte, tokenstatus.MaxUnpacked+1) },
+		"too many statuses":   func(l *tokenstatus.List) { l.Packed = make([]byte, tokenstatus.MaxDecompressed+1) },
 		"a negative lifetime": func(l *tokenstatus.List) { l.TTL = -time.Second },
 	} {
 		l := sample()

@@ -48,7 +48,7 @@ func responsibleFor(p *registry.Province, a *list.Anchored, path []*certs.Certif
 	if i+1 == len(path) {
 		return all
 	}
-	for _, authority := range p.Speakers(path[i+1]) {
+	for _, authority := range p.AuthoritiesOf(path[i+1]) {
 		if authority != a.Authority {
 			all = append(all, authority)
 		}

@@ -168,7 +168,7 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 	for _, r := range evaluated.Refused {
 		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, r.Detail)
 	}
-	for _, a := range evaluated.Ending(max(now.Add(list.EndingSoon), d.NextUpdate)) {
+	for _, a := range evaluated.Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate)) {
 		warn("expires soon, so issue a renewed certificate as a new anchor: %s until %s", a.ID, a.Certificate.NotAfter)
 	}
 	for _, a := range d.Anchors {
