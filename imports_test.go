@@ -42,6 +42,7 @@ var only = map[string][]string{
 	"github.com/makiuchi-d/gozxing":       {"trust/credential/photo"},
 	"golang.org/x/image":                  {"trust/credential/photo"},
 	"github.com/prometheus/client_golang": {"consensus", "federation", "node"},
+	"github.com/chromedp":                 {"node/console"},
 	"github.com/spf13/cobra":              {"cmd"},
 }
 

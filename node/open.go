@@ -21,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/console"
 	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
@@ -216,6 +217,7 @@ func (s *startup) openAPI() error {
 		Members:     membership{s.registry},
 		Prepared:    s.ahead.Done,
 		StatusLists: s.lists,
+		Console:     console.New(),
 		Bundles:     s.registry,
 		Compactor:   s.registry,
 		LogShrunk:   s.cfg.Federation.LogShrunk,

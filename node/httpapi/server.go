@@ -41,6 +41,7 @@ type Config struct {
 	Members     Members     // nil disables the cluster routes
 	Certificate Certificate // may be nil
 	StatusLists StatusLists // may be nil
+	Console     Console     // nil disables the web console
 	Metrics     http.Handler
 	Verdicts    Verdicts // the zero value counts nothing
 	Logger      *slog.Logger
@@ -73,6 +74,7 @@ type Server struct {
 	connections *connections
 	gate        *access.Gate
 	handlers    *handlers
+	console     Console
 	mux         *http.ServeMux
 	log         *slog.Logger
 }
@@ -90,6 +92,9 @@ func New(cfg Config) *Server {
 				(&call{w: w, r: r, log: cfg.Logger, tokens: cfg.Tokens}).serve(&rt)
 			})
 		}
+	}
+	if s.console = cfg.Console; s.console != nil {
+		s.mux.Handle("GET "+consolePath, s.console)
 	}
 	s.http = &http.Server{
 		Handler:           s,
@@ -126,7 +131,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}()
 	switch s.gate.Admit(r) {
 	case http.StatusForbidden:
-		writeProblem(w, errAddressForbidden.Problem)
+		s.forbid(w, r)
 	case http.StatusTooManyRequests:
 		writeProblem(w, errRateLimited.Problem)
 	default:
@@ -137,8 +142,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// noRoute responds with 405 if the path exists for another method, and with 404 otherwise.
+// noRoute responds with 405 if the path exists for another method, and with 404 otherwise. It sends browsers from the root to the console.
 func (s *Server) noRoute(c *call) error {
+	if s.opensConsole(c.r) {
+		http.Redirect(c.w, c.r, consolePath, http.StatusFound)
+		return nil
+	}
 	var allowed []string
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
 		other := c.r.Clone(c.r.Context())

@@ -1,0 +1,77 @@
+package browsertest
+
+import (
+	_ "embed"
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/chromedp"
+)
+
+//go:embed audit.js
+var auditScript string
+
+// A Size is the size of a screen, in CSS pixels.
+type Size struct {
+	Name          string
+	Width, Height int64
+}
+
+// The sizes at which each state is audited.
+var (
+	Desktop = Size{"desktop", 1440, 900}
+	Phone   = Size{"phone", 390, 844}
+)
+
+// Resize changes the size of the screen.
+func (p *Page) Resize(s Size) {
+	p.t.Helper()
+	p.Run(chromedp.EmulateViewport(s.Width, s.Height))
+}
+
+// Audit reports the Problems of the current state at both sizes as test errors, and leaves the page at desktop size.
+// With -pictures it saves STATE-desktop.png and STATE-phone.png.
+func (p *Page) Audit(state string) {
+	p.t.Helper()
+	p.Eval("audit.saveFocus()", nil)
+	for _, size := range []Size{Phone, Desktop} {
+		p.Resize(size)
+		if *pictures != "" {
+			p.Eval("audit.restoreFocus()", nil)
+			p.savePicture(state + "-" + size.Name + ".png")
+		}
+		for _, problem := range p.Problems() {
+			p.t.Errorf("%s, %s: %s", state, size.Name, problem)
+		}
+	}
+	p.Eval("audit.restoreFocus()", nil)
+}
+
+// Problems lists policy violations, uncaught exceptions, text with a contrast below 4.5 (WCAG 2.2, 1.4.3), content that is wider than
+// the screen, controls without a label, and controls that the Tab key does not reach. It moves the focus.
+func (p *Page) Problems() []string {
+	p.t.Helper()
+	var problems, unreached []string
+	p.Eval("audit.inspect()", &problems)
+	p.Eval("audit.startTabbing()", &unreached)
+	tab := input.DispatchKeyEvent(input.KeyRawDown).WithKey("Tab").WithCode("Tab").WithWindowsVirtualKeyCode(9)
+	// Some controls, such as date fields, have several stops.
+	for round := 0; round < 10 && len(unreached) > 0; round++ {
+		for range unreached {
+			p.Run(tab)
+		}
+		p.Eval("audit.unreached()", &unreached)
+	}
+	return append(append(problems, unreached...), p.takeFaults()...)
+}
+
+func (p *Page) savePicture(name string) {
+	p.t.Helper()
+	var png []byte
+	p.Run(chromedp.FullScreenshot(&png, 100))
+	if err := errors.Join(os.MkdirAll(*pictures, 0o755), os.WriteFile(filepath.Join(*pictures, name), png, 0o644)); err != nil {
+		p.t.Fatal(err)
+	}
+}

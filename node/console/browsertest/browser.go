@@ -1,0 +1,89 @@
+// Package browsertest tests the console in headless Chromium, against real nodes.
+//
+// Its tests are skipped unless the flag -browser is set. With -pictures DIR, Page.Audit also saves a screenshot of each state.
+// All tests of a binary share one browser process.
+package browsertest
+
+import (
+	"context"
+	"flag"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/hutong-project/hutong/node/nodetest"
+)
+
+var (
+	enabled  = flag.Bool("browser", false, "run the tests that need Chromium")
+	pictures = flag.String("pictures", "", "save a screenshot of each audited state in this `directory`")
+	patience = flag.Duration("patience", 45*time.Second, "limit of each wait for the browser")
+)
+
+// RemoteHost is a name that the browser resolves to 127.0.0.1 but treats as another machine, so plain HTTP is not a secure context.
+const RemoteHost = "node.test"
+
+var stopBrowser = func() {}
+
+// browser starts the shared process at its first call.
+var browser = sync.OnceValues(func() (context.Context, error) {
+	options := append(chromedp.DefaultExecAllocatorOptions[:],
+		chromedp.NoSandbox, chromedp.DisableGPU, chromedp.IgnoreCertErrors, chromedp.WSURLReadTimeout(2*time.Minute),
+		chromedp.Flag("no-proxy-server", true),
+		chromedp.Flag("host-resolver-rules", "MAP "+RemoteHost+" 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1"),
+		chromedp.Env("TZ=Asia/Shanghai"))
+	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
+	// chromedp logs an error for each event that is newer than its protocol tables.
+	ctx, cancel := chromedp.NewContext(allocator, chromedp.WithErrorf(func(string, ...any) {}))
+	stopBrowser = func() { cancel(); stop() }
+	return ctx, chromedp.Run(ctx)
+})
+
+// Main runs the tests, stops the browser and exits. TestMain must call it.
+func Main(m *testing.M) {
+	code := m.Run()
+	stopBrowser()
+	os.Exit(code)
+}
+
+// Require skips the test unless -browser is set.
+func Require(t testing.TB) {
+	t.Helper()
+	if !*enabled {
+		t.Skip("needs Chromium: pass -browser")
+	}
+}
+
+// Start calls Require, starts a federation in this process, and waits until every node has every trust list. It sets plan.Dir.
+// The nodes stop when the test ends.
+func Start(t testing.TB, plan nodetest.Plan) *nodetest.Federation {
+	t.Helper()
+	Require(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	plan.Dir = t.TempDir()
+	f, err := nodetest.Start(ctx, plan)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := f.Close(); err != nil {
+			t.Errorf("stopping the nodes: %v", err)
+		}
+	})
+	if err := f.PublishAll(ctx); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range f.Nodes() {
+		if err := f.WaitLists(ctx, n); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return f
+}
+
+// URL returns the plain HTTP address of a console page at n. The empty name stands for the check page.
+func URL(n *nodetest.Node, page string) string { return "http://" + n.API() + "/console/" + page }

@@ -1,0 +1,129 @@
+// Package console serves the web console: static HTML, CSS and ES modules that are embedded in the binary.
+//
+// The pages use only the public HTTP API, and the package imports no other part of the node. It does no access control: the files hold
+// no secrets. docs/console describes the pages.
+package console
+
+import (
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"embed"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"path"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Path is the URL path of the console.
+const Path = "/console/"
+
+// Policy is the Content-Security-Policy of every response.
+const Policy = "default-src 'none'; script-src 'self' 'wasm-unsafe-eval'; style-src 'self'; img-src 'self' blob:; connect-src 'self'; " +
+	"manifest-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+//go:embed static
+var static embed.FS
+
+// mediaTypes replaces package mime, whose answers depend on the host. Files with other extensions are not served.
+var mediaTypes = map[string]string{
+	".html":        "text/html; charset=utf-8",
+	".css":         "text/css; charset=utf-8",
+	".js":          "text/javascript; charset=utf-8",
+	".json":        "application/json",
+	".webmanifest": "application/manifest+json",
+	".svg":         "image/svg+xml",
+	".png":         "image/png",
+	".wasm":        "application/wasm",
+}
+
+// A file is an embedded file that is ready to be sent.
+type file struct {
+	plain, gzipped []byte
+	etag           string
+}
+
+// A Handler serves the files below Path. It is safe for concurrent use.
+type Handler struct {
+	files map[string]func() file // by URL path; each file is compressed once, at its first request
+}
+
+// New returns a handler for the embedded files.
+func New() *Handler {
+	h := &Handler{files: map[string]func() file{}}
+	// Reading an embedded file system cannot fail.
+	_ = fs.WalkDir(static, "static", func(name string, _ fs.DirEntry, _ error) error {
+		if mediaTypes[path.Ext(name)] != "" {
+			h.files[Path+strings.TrimPrefix(name, "static/")] = sync.OnceValue(func() file { return load(name) })
+		}
+		return nil
+	})
+	return h
+}
+
+// load reads and compresses an embedded file. It ignores errors because it only touches memory.
+func load(name string) file {
+	plain, _ := static.ReadFile(name)
+	var gzipped bytes.Buffer
+	w, _ := gzip.NewWriterLevel(&gzipped, gzip.BestCompression)
+	_, _ = w.Write(plain)
+	_ = w.Close()
+	sum := sha256.Sum256(plain)
+	return file{plain, gzipped.Bytes(), fmt.Sprintf(`W/"%x"`, sum[:8])}
+}
+
+// ServeHTTP sends a file. Browsers must revalidate their copies, so they load the new pages after an upgrade.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	protect(w.Header())
+	name := r.URL.Path
+	if name == Path {
+		name += "check.html"
+	}
+	open, ok := h.files[name]
+	if !ok {
+		http.Error(w, "没有这个页面。No such page.", http.StatusNotFound)
+		return
+	}
+	f := open()
+	w.Header().Set("Content-Type", mediaTypes[path.Ext(name)])
+	w.Header().Set("ETag", f.etag)
+	w.Header().Set("Vary", "Accept-Encoding")
+	body := f.plain
+	if acceptsGzip(r) {
+		w.Header().Set("Content-Encoding", "gzip")
+		body = f.gzipped
+	}
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
+}
+
+// Forbidden sends status 403 and a page that tells the user whom to ask for access. The page needs no other file.
+func (h *Handler) Forbidden(w http.ResponseWriter) {
+	protect(w.Header())
+	w.Header().Set("Content-Type", mediaTypes[".html"])
+	w.WriteHeader(http.StatusForbidden)
+	_, _ = w.Write(h.files[Path+"forbidden.html"]().plain)
+}
+
+// protect sets the headers that every response has.
+func protect(h http.Header) {
+	h.Set("Content-Security-Policy", Policy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("X-Frame-Options", "DENY")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cache-Control", "no-cache")
+}
+
+// acceptsGzip reports whether Accept-Encoding lists gzip with a weight above zero (RFC 9110, section 12.5.3).
+func acceptsGzip(r *http.Request) bool {
+	for item := range strings.SplitSeq(strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", ""), ",") {
+		if coding, weight, weighted := strings.Cut(item, ";q="); coding == "gzip" {
+			q, _ := strconv.ParseFloat(weight, 64)
+			return !weighted || q > 0
+		}
+	}
+	return false
+}

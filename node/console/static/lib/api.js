@@ -1,0 +1,29 @@
+// Calls the node's HTTP API (docs/http-api.md).
+
+/** A failed request. status is 0 if no complete response came. problem is the RFC 9457 body, or {}. */
+export class APIError extends Error {
+  constructor(status, problem = {}) {
+    super(problem.detail ?? problem.title ?? `HTTP ${status}`);
+    this.status = status;
+    this.problem = problem;
+  }
+}
+
+/**
+ * Sends a request and returns its JSON body, or null for status 204. It throws an APIError unless the status is 2xx.
+ * The options are those of fetch, and: json, a value to POST; timeout, in milliseconds; send, a replacement for fetch.
+ */
+export async function api(path, { json, timeout, send = fetch, ...init } = {}) {
+  if (json !== undefined) {
+    init = { method: "POST", ...init, body: JSON.stringify(json), headers: { "Content-Type": "application/json", ...init.headers } };
+  }
+  if (timeout) init.signal = AbortSignal.timeout(timeout);
+  let response;
+  try {
+    response = await send(path, init);
+    if (response.ok) return response.status === 204 ? null : await response.json();
+  } catch {
+    throw new APIError(0);
+  }
+  throw new APIError(response.status, await response.json().catch(() => ({})));
+}

@@ -1,0 +1,60 @@
+// The user's settings and language, and times in that language.
+
+/** Returns a setting (language, large, desk or tones), or "" if it is not set. */
+export function setting(name) {
+  try {
+    return localStorage.getItem(name) ?? "";
+  } catch {
+    return ""; // The browser blocks storage.
+  }
+}
+
+/** Stores a setting. It does nothing if the browser blocks storage. */
+export function saveSetting(name, value) {
+  try {
+    localStorage.setItem(name, value);
+  } catch {}
+}
+
+/** "zh" or "en". A change of language reloads the page. */
+export const language = setting("language") === "en" ? "en" : "zh";
+
+/** Returns the text in the user's language. */
+export const t = (zh, en) => (language === "en" ? en : zh);
+
+/** Translates static HTML. An element has its Chinese text as content and its English text in data-en. */
+export function translate() {
+  document.documentElement.lang = t("zh-CN", "en");
+  if (language !== "en") return;
+  for (const element of document.querySelectorAll("[data-en]")) element.textContent = element.dataset.en;
+}
+
+/** Formats seconds in the largest unit that fits: "8 秒", "3 天". */
+export function duration(seconds) {
+  const count = (unit) => Math.max(0, Math.floor(seconds / unit));
+  if (seconds < 60) return count(1) + t(" 秒", " s");
+  if (seconds < 3600) return count(60) + t(" 分钟", " min");
+  if (seconds < 2 * 86400) return count(3600) + t(" 小时", " h");
+  return count(86400) + t(" 天", " days");
+}
+
+/** Formats an age in seconds: "8 秒前". */
+export const ago = (seconds) => duration(seconds) + t("前", " ago");
+
+// The functions below take whatever the Date constructor takes, and use local time.
+// They avoid Intl, whose first use would delay the first result.
+
+/** "09:12", or "09:12:07" with seconds. */
+export function clock(time, seconds = false) {
+  const d = new Date(time);
+  return [d.getHours(), d.getMinutes(), d.getSeconds()].slice(0, seconds ? 3 : 2).map((n) => String(n).padStart(2, "0")).join(":");
+}
+
+/** "2026年12月18日". */
+export function date(time) {
+  const d = new Date(time);
+  return t(`${d.getFullYear()}年${d.getMonth() + 1}月${d.getDate()}日`, `${d.getDate()} ${d.toDateString().slice(4, 7)} ${d.getFullYear()}`);
+}
+
+/** "今天 09:12", or the date and time for another day. */
+export const when = (time) => `${date(time) === date(Date.now()) ? t("今天", "today") : date(time)} ${clock(time)}`;
