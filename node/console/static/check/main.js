@@ -1,3 +1,122 @@
-import { startShell } from "../lib/shell.js";
+// The check page. It shows one view at a time, and drops a response if its view has been replaced meanwhile.
+
+import { $, button, fill, h, notice, sign } from "../lib/dom.js";
+import { isSystemFile, listenForDrops, prepare } from "../lib/files.js";
+import { listenForScans } from "../lib/scanner.js";
+import { node, startShell, watchNode } from "../lib/shell.js";
+import { clock, t } from "../lib/text.js";
+import { Batch, jobsOf } from "./batch.js";
+import { record, startDesk } from "./desk.js";
+import { Result } from "./result.js";
+import { pending, verify } from "./verify.js";
+
+const resultLifetime = 60_000;
+const busyAfter = 1000;
+const field = $("#code");
+
+let view; // a Result, a Batch or a message; each has an element
+let timer; // belongs to the view
+let batch = null; // survives scans, so that a stray key does not discard hundreds of results
+let lost = false;
+
+function show(next) {
+  clearTimeout(timer);
+  view = next;
+  fill($("#result"), view.element);
+  field.placeholder = view instanceof Result ? t("可以扫下一个", "Ready for the next one") : t("可以扫码了", "Ready to scan");
+  return view;
+}
+
+const showMessage = (title, text, action) => show({ element: h("div.wait", sign("unread"), h("h1", title), h("p", text), action) });
+
+function showWaiting() {
+  const title = [
+    h("span.desk-only", t("请扫描对方的亮证码", "Scan the code on the holder's phone")),
+    h("span.phone-only", t("请拍对方的亮证码", "Take a photo of the code")),
+  ];
+  const back = batch && button(t("返回文件清单", "Back to the files"), () => show(batch));
+  showMessage(title, t("结果会显示在这里，不用按任何键。", "The result appears here. No key is needed."), back);
+}
+
+function showReading() {
+  if (!lost) fill($("#connection"));
+  return showMessage(t("正在读取…", "Reading…"), t("上一个结果已收起。", "The last result has been put away."));
+}
+
+// Checks one credential, or a promise of one, while the view says "reading".
+async function check(source, { inputMethod } = {}) {
+  const reading = view;
+  const earlier = [...pending];
+  timer = setTimeout(() => {
+    const ahead = earlier.filter((request) => pending.has(request)).length;
+    fill($("h1", reading.element), ahead > 0 ? t(`排队中，前面还有 ${ahead} 个`, `Queued behind ${ahead}`) : t("排队中，请稍候", "Queued, please wait"));
+  }, busyAfter);
+  const credential = await source;
+  const v = await verify(credential);
+  if (view !== reading) return;
+  show(new Result(credential, v));
+  timer = setTimeout(showWaiting, resultLifetime);
+  if (inputMethod && v.result === "not-read") {
+    view.element.append(notice("open", h("strong", t("输入法处于中文状态，扫码可能出错。", "An input method is on and may garble scans. ")),
+      t("请按 Shift 切换到英文，再扫一次。", "Press Shift to switch to English, and scan again.")));
+  }
+  record(v);
+  if (v.local || lost) watchNode();
+}
+
+async function checkFiles(files) {
+  const reading = showReading();
+  const jobs = await jobsOf(files);
+  if (view !== reading) return;
+  if (jobs.length === 0) return showMessage(t("文件夹是空的", "The folder is empty"));
+  if (jobs.length === 1 && jobs[0].file) return check(prepare(jobs[0].file));
+  batch?.stop();
+  batch = show(new Batch());
+  batch.run(jobs);
+}
+
+function dismiss() {
+  if (view === batch) {
+    batch.stop();
+    batch = null;
+  }
+  $("#settings").open = false;
+  if (!view.closeReceipt?.()) showWaiting();
+  field.focus();
+}
+
+function showConnection() {
+  if (lost === Boolean(node.lostAt)) return;
+  lost = !lost;
+  fill($("#connection"), lost
+    ? notice("no", h("strong", t("连不上核验服务，现在不能核验。", "The service is unreachable. ")),
+      t(`${clock(node.lostAt)} 起断开，系统每 5 秒自动重试，恢复后会提示，不用刷新。`, "This page retries every 5 s. Do not reload it. "),
+      h("a", { href: "patrol.html", target: "_blank" }, t("离线核验（需事先安装）", "Check offline (if installed)")))
+    : notice("ok", t("核验服务已恢复，可以扫码了。", "The service is back. You can scan again.")));
+}
+
+const shortcuts = { F2: () => view.toggleName?.(), F4: () => $("#files").click(), F8: () => view.print?.(), Escape: dismiss };
+
+document.addEventListener("keydown", (event) => {
+  if (!shortcuts[event.key] || event.altKey || event.ctrlKey) return;
+  event.preventDefault();
+  shortcuts[event.key]();
+});
+document.addEventListener("click", ({ target }) => target.closest(".button") && field.focus({ preventScroll: true }));
+document.addEventListener("node", showConnection);
+addEventListener("pagehide", showWaiting); // The Back button must not bring back a result.
+for (const input of document.querySelectorAll("input[type=file]")) {
+  $(`[data-opens=${input.id}]`).onclick = () => input.click();
+  input.onchange = () => {
+    checkFiles([...input.files].filter((file) => !input.webkitdirectory || !isSystemFile(file)));
+    input.value = "";
+  };
+}
 
 startShell({ page: "check" });
+startDesk();
+showWaiting();
+listenForScans(field, { onStart: showReading, onScan: check, onCancel: showWaiting });
+listenForDrops(checkFiles);
+field.focus();
+performance.mark("ready");

@@ -1,0 +1,115 @@
+// Checks many files, or the lines of a text file, and lists first what needs a person.
+
+import { button, download, fill, h, sign } from "../lib/dom.js";
+import { pathOf, prepare } from "../lib/files.js";
+import { t } from "../lib/text.js";
+import { faceOf, faces, findings, provinceOf, textOf, typeOf } from "../lib/verdict.js";
+import { verify, verifyLines } from "./verify.js";
+
+const maxRequest = 60_000; // bytes; the node gives precedence to bodies below 64 KiB
+const shownValid = 6;
+const columns = t(["结果", "文件", "证照类型", "省份", "原因", "现在请"], ["Result", "File", "Type", "Province", "Reason", "Do this now"]);
+
+// Returns the lines of a text file that has several credentials, and null for any other file.
+async function linesOf(file) {
+  if (!/\.(txt|csv)$/i.test(file.name) || file.size > 16 << 20) return null;
+  const lines = (await file.text().catch(() => "")).split(/\r?\n/);
+  return lines.filter((line) => /^(H[TC]1:|eyJ.*~)/.test(line)).length > 1 ? lines : null;
+}
+
+/** Splits files into jobs of one request each. A job has the names of its rows, and either a file or texts. */
+export async function jobsOf(files) {
+  const jobs = [];
+  for (const file of files.sort((a, b) => pathOf(a).localeCompare(pathOf(b)))) {
+    const lines = await linesOf(file);
+    if (!lines) jobs.push({ names: [pathOf(file)], file });
+    let room = 0;
+    for (const [i, line] of (lines ?? []).entries()) {
+      if (line === "") continue;
+      const size = new TextEncoder().encode(JSON.stringify({ credential: line })).length + 1;
+      if (size > room) {
+        jobs.push({ names: [], texts: [] });
+        room = maxRequest;
+      }
+      room -= size;
+      jobs.at(-1).names.push(`${pathOf(file)}:${i + 1}`);
+      jobs.at(-1).texts.push(line);
+    }
+  }
+  return jobs;
+}
+
+function rowOf(name, v) {
+  const [face, [reason]] = [faceOf(v), findings(v)];
+  const cells = [face.word, name, typeOf(v), provinceOf(v), reason ? textOf(reason) : "", reason ? textOf(reason.advice) : ""];
+  const quiet = face === faces.valid && !reason;
+  return { face, cells, quiet, rank: Object.values(faces).indexOf(face) + (quiet ? 1 : 0) };
+}
+
+const renderRow = ({ face, cells: [word, ...rest] }) =>
+  h(`tr.${face.kind}`, h("td.nowrap", sign(face.kind), " ", h("b", word)), rest.map((cell) => (cell ? h("td", cell) : h("td.none", "–"))));
+
+// Strangers choose the file names, so a cell must not start a formula. The byte order mark tells Excel that this is UTF-8.
+function toCSV(rows) {
+  const quote = (cell) => `"${cell.replace(/^\s*[=+\-@]/, "'$&").replaceAll('"', '""')}"`;
+  return "\ufeff" + [columns, ...rows.map((row) => row.cells)].map((cells) => `${cells.map(quote).join(",")}\r\n`).join("");
+}
+
+/** A Batch runs jobs two at a time. Its element shows the progress, and then the results. */
+export class Batch {
+  element = h("section.sheet.batch", { "aria-live": "off" });
+  #rows = null;
+  #stopped = false;
+
+  async run(jobs) {
+    const total = jobs.reduce((sum, job) => sum + job.names.length, 0);
+    const title = t(`正在核验 ${total} 份…`, `Checking ${total} items…`);
+    const progress = h("progress", { max: total, value: 0, "aria-label": title });
+    fill(this.element, h("div.pad", h("h1", title), progress));
+    const queue = jobs.entries(); // shared by the workers
+    const results = [];
+    const work = async () => {
+      for (const [i, { names, file, texts }] of queue) {
+        if (this.#stopped) return;
+        const verdicts = file ? [await verify(await prepare(file))] : await verifyLines(texts);
+        results[i] = verdicts.map((v, line) => rowOf(names[line], v));
+        progress.value += names.length;
+      }
+    };
+    await Promise.all([work(), work()]);
+    this.#rows = results.flat().sort((a, b) => a.rank - b.rank);
+    this.#render(shownValid);
+  }
+
+  /** Starts no further job. */
+  stop() {
+    this.#stopped = true;
+  }
+
+  /** Prints all rows. It does nothing while jobs are running. */
+  print() {
+    if (!this.#rows) return;
+    this.#render(Infinity);
+    window.print();
+  }
+
+  #render(maxQuiet) {
+    const rows = this.#rows;
+    const count = (face) => rows.filter((row) => row.face === face).length;
+    const open = rows.length - count(faces.valid);
+    const shown = rows.slice(0, rows.filter((row) => !row.quiet).length + maxQuiet);
+    const more = rows.length - shown.length;
+    const totals = [faces.valid, faces.invalid, faces.indeterminate, faces["not-read"]];
+    fill(this.element,
+      h("div.head",
+        h("h1", { role: "alert" }, t(`共 ${rows.length} 份，${open} 份需要处理`, `${rows.length} checked, ${open} to attend to`)),
+        h("div.buttons",
+          button(t("导出表格", "Export the table"), () => download(t("核验结果.csv", "results.csv"), "text/csv", toCSV(rows))),
+          button(t("打印清单", "Print the list"), () => this.print(), "F8"))),
+      h("div.pad", h("div.sum", totals.map((face) => h("div", sign(face.kind), face.word, h("b", count(face)))))),
+      h("div.scroll", { tabindex: 0, role: "region", "aria-label": t("核验结果", "Results") },
+        h("table.stack", h("thead", h("tr", columns.map((name) => h("th", name)))), h("tbody", shown.map(renderRow)))),
+      more > 0 && h("p.pad.muted.small", t(`需要处理的排在前面。另有 ${more} 份有效。`, `${more} more are valid. `),
+        button(t("全部显示", "Show all"), () => this.#render(Infinity))));
+  }
+}

@@ -1,0 +1,79 @@
+// Asks the node for verdicts. A failed request gives a verdict too, which is never valid and has local: true.
+
+import { APIError, api } from "../lib/api.js";
+
+const maxFile = 16 << 20; // httpapi.MaxFile
+const timeout = 30_000;
+const attempts = 4;
+
+// The node detects the format from the bytes. With its own media type, a JSON file could set parameters such as validAt.
+const headers = { "Content-Type": "application/octet-stream" };
+
+function localVerdict(result, code, message, advice) {
+  return { local: true, result, evaluatedAt: Date.now(), reasons: [{ code, ...message, advice }] };
+}
+
+/** Returns the verdict for a request that failed with an HTTP status, or with 0 if no response came. */
+export function unanswered(status) {
+  const message = status
+    ? { zh: `核验服务没有给出结果（${status}）`, en: `The service gave no result (${status}).` }
+    : { zh: "刚才的证照没有送到核验服务", en: "The credential did not reach the service." };
+  return localVerdict("indeterminate", "unanswered", message, {
+    zh: "请对方出示实体证照，按本单位人工核验的规定办理。告诉值班人员：核验服务没有应答。",
+    en: "Ask for the paper or card, and follow your office's rules for manual checks. Tell the engineer on duty.",
+  });
+}
+
+const unusableFile = () => localVerdict("not-read", "unusable-file",
+  { zh: "文件是空的、打不开，或大于 16 MB", en: "The file is empty, unreadable, or larger than 16 MB." },
+  { zh: "请对方提供签发时的原文件。", en: "Ask for the file as it was issued." });
+
+// Repeats a request each second while the node is busy.
+async function patiently(request) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await request();
+    } catch (error) {
+      if (attempt === attempts || ![429, 503].includes(error.status)) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, 1000));
+  }
+}
+
+/** Posts a credential, which is text or a Blob, and returns the response. It throws an APIError. */
+export const post = (path, body) => patiently(() => api(path, { method: "POST", headers, body, timeout }));
+
+/** The requests of this page that the node has not answered yet. */
+export const pending = new Set();
+
+/** Returns the verdict on a credential. */
+export async function verify(credential, query = "") {
+  if (credential.size === 0 || credential.size > maxFile) return unusableFile();
+  const request = post(`/v1/verify${query}`, credential);
+  pending.add(request);
+  try {
+    const v = await request;
+    return v?.reasons ? v : unanswered(0);
+  } catch (error) {
+    return unanswered(error.status);
+  } finally {
+    pending.delete(request);
+  }
+}
+
+/** Returns one verdict for each text, in order, from one request. */
+export async function verifyLines(texts) {
+  const body = texts.map((credential) => `${JSON.stringify({ credential })}\n`).join("");
+  try {
+    const lines = await patiently(async () => {
+      const init = { method: "POST", headers: { "Content-Type": "application/x-ndjson" }, body, signal: AbortSignal.timeout(timeout) };
+      const response = await fetch("/v1/verify/batch", init);
+      if (!response.ok) throw new APIError(response.status);
+      return (await response.text()).trim().split("\n").map((line) => JSON.parse(line));
+    });
+    const answers = new Map(lines.map((answer) => [answer.line, answer]));
+    return texts.map((_, i) => answers.get(i + 1)).map((answer) => answer?.verdict ?? unanswered(answer?.error?.status));
+  } catch (error) {
+    return texts.map(() => unanswered(error.status));
+  }
+}

@@ -1,0 +1,116 @@
+// Reads barcode scanners that act as keyboards, and pasted text.
+//
+// The field is read-only, which makes browsers bypass input methods. If one interferes anyway, event.key is wrong but
+// event.code still names the physical key, so both readings are kept. Spaces are never trimmed: they are base45 digits.
+
+import { t } from "./text.js";
+
+const sendAfter = 120; // ms of silence after which a QR code is sent without Enter
+const endAfter = 1500; // ms of silence that end any scan
+const maxLength = 65536;
+const prefix = /^H[TC]1[:：]/i;
+
+// The US layout, which scanners assume: each key's character without and with Shift.
+const layout = {
+  Space: "  ", Minus: "-_", Equal: "=+", Semicolon: ";:", Period: ".>", Slash: "/?", Backquote: "`~",
+  NumpadAdd: "++", NumpadSubtract: "--", NumpadMultiply: "**", NumpadDivide: "//", NumpadDecimal: "..",
+};
+for (const c of "ABCDEFGHIJKLMNOPQRSTUVWXYZ") layout[`Key${c}`] = c.toLowerCase() + c;
+for (const d of "0123456789") Object.assign(layout, { [`Digit${d}`]: d + ")!@#$%^&*("[d], [`Numpad${d}`]: d + d });
+
+/** Undoes Caps Lock and full-width colons in a QR code's text. Other text, such as an SD-JWT, is case-sensitive and stays. */
+const normalize = (text) => (prefix.test(text) ? text.toUpperCase().replaceAll("：", ":") : text);
+
+function textOf(keys) {
+  const physical = keys.map((k) => k.physical ?? k.typed).join("");
+  return normalize(prefix.test(physical) ? physical : keys.map((k) => k.typed ?? k.physical).join(""));
+}
+
+/**
+ * Takes scans anywhere on the page, unless another text field has the focus. field shows only how many characters came.
+ * It calls onStart() at the first character, and then onScan(text, { inputMethod }), or onCancel() for a stray key or Escape.
+ * If a scanner pauses in a code, onScan gets the part and later the whole. The returned function stops listening.
+ */
+export function listenForScans(field, { onStart, onScan, onCancel }) {
+  let keys = [];
+  let sent = 0; // how many of the keys onScan has seen
+  let timer, frame;
+  field.readOnly = true;
+
+  function showCount() {
+    frame = 0;
+    const reading = field.classList.toggle("reading", keys.length > sent);
+    field.value = reading ? t(`正在读取，已收到 ${keys.length} 个字符`, `Reading: ${keys.length} characters`) : "";
+  }
+
+  function reset() {
+    clearTimeout(timer);
+    [keys, sent] = [[], 0];
+    showCount();
+  }
+
+  function send() {
+    if (keys.length === sent) return;
+    if (/^(H[TC]1:|eyJ)/.test(textOf(keys.slice(sent, sent + 4)))) keys = keys.slice(sent); // a new credential
+    sent = keys.length;
+    showCount();
+    if (keys.length < 4) onCancel?.();
+    else onScan(textOf(keys), { inputMethod: keys.some((k) => !k.typed || k.typed > "~") });
+  }
+
+  function end() {
+    send();
+    reset();
+  }
+
+  function pause() {
+    if (prefix.test(textOf(keys))) send();
+    timer = setTimeout(end, endAfter - sendAfter);
+  }
+
+  function add(key) {
+    if (keys.length === sent) {
+      field.focus();
+      onStart?.();
+    }
+    if (keys.length < maxLength) keys.push(key);
+    frame ||= requestAnimationFrame(showCount);
+    clearTimeout(timer);
+    timer = setTimeout(pause, sendAfter);
+  }
+
+  function keydown(event) {
+    if (event.ctrlKey || event.metaKey || event.altKey) return;
+    const key = { physical: layout[event.code]?.[+event.shiftKey], typed: event.key.length === 1 ? event.key : undefined };
+    const is = (name) => event.key === name || event.code.endsWith(name);
+    if (is("Escape") && keys.length > 0) {
+      reset();
+      onCancel?.();
+    } else if ((is("Enter") || is("Tab")) && keys.length > 0) {
+      event.preventDefault();
+      end();
+    } else if ((key.physical ?? key.typed) && (keys.length > 0 || event.key !== " ")) { // A first space presses a button.
+      event.preventDefault();
+      add(key);
+    }
+  }
+
+  function paste(event) {
+    const text = event.clipboardData.getData("text").replace(/[\r\n\t]+$/, "");
+    if (!text || event.clipboardData.files.length > 0) return;
+    event.preventDefault();
+    reset();
+    onStart?.();
+    onScan(normalize(text), { inputMethod: false });
+  }
+
+  const listening = new AbortController();
+  const elsewhere = ({ target }) => target !== field && target.matches?.(":read-write, select, :modal *");
+  for (const [type, handle] of Object.entries({ keydown, paste })) {
+    document.addEventListener(type, (event) => elsewhere(event) || handle(event), { signal: listening.signal });
+  }
+  return () => {
+    listening.abort();
+    reset();
+  };
+}

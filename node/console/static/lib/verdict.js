@@ -1,0 +1,158 @@
+// Shows a verdict, in the JSON form of POST /v1/verify. It makes no requests, so it also serves the offline page.
+// Reasons and advice come with the verdict, from the table in trust/verdict.
+
+import { button, fill, h, sign } from "./dom.js";
+import { ago, clock, date, t, when } from "./text.js";
+
+/** The sign and the word of each result, in the order in which they need attention. */
+export const faces = {
+  invalid: { kind: "no", word: t("无效", "Invalid") },
+  indeterminate: { kind: "open", word: t("无法判定", "Undecided") },
+  "not-read": { kind: "unread", word: t("没有读到证照", "Not read") },
+  valid: { kind: "ok", word: t("有效", "Valid") },
+};
+
+/** Returns the face of a verdict. An unknown result is undecided. */
+export const faceOf = (v) => faces[v.result] ?? faces.indeterminate;
+
+/** Returns the text of a reason or of its advice in the user's language. */
+export const textOf = (message) => t(message.zh, message.en);
+
+/** Returns the message of a reason with a full stop. */
+export const sentenceOf = (reason) => t(`${reason.zh}。`, reason.en);
+
+/** Returns the reasons that ask for an action. Those of a valid verdict are its warnings. */
+export const findings = (v) => v.reasons.filter((r) => r.advice.en !== "Nothing needs to be done.");
+
+/** Returns the credential's type, or "" if no known issuer signed it. */
+export const typeOf = (v) => (v.issuer && (v.credential.typeName ?? v.credential.type)) ?? "";
+
+/** Returns the name of the issuer's province, or "". */
+export const provinceOf = (v) => (v.issuer ? t(v.issuer.provinceZh, v.issuer.provinceEn) : "");
+
+/** Returns one sentence that explains the result. */
+export function explain(v) {
+  if (v.result !== "valid") return v.reasons.length > 0 ? sentenceOf(v.reasons[0]) : "";
+  const { name } = v.issuer;
+  if (findings(v).length > 0) return t(`证照真实，由${name}签发。`, `Genuine, issued by ${name}.`);
+  return t(`证照真实，由${name}签发，目前有效。`, `Genuine, issued by ${name}, and in force.`);
+}
+
+/** Names the data that a verdict used. */
+export function evidenceOf({ evidence: { nationalList, trustList, log, head } = {} }) {
+  return [
+    nationalList && t(`国家清单第 ${nationalList} 号`, `national list ${nationalList}`),
+    trustList && t(`信任清单第 ${trustList.version} 号`, `trust list ${trustList.version}`),
+    log && t(`状态日志共 ${log.size} 条`, `status log of size ${log.size}`),
+    log?.position >= 0 && t(`依据位置 ${log.position}`, `decided at position ${log.position}`),
+    head && t(`${ago(head.ageSeconds)}更新`, `updated ${ago(head.ageSeconds)}`),
+  ].filter(Boolean).join(t("；", "; "));
+}
+
+function instructions(v) {
+  if (v.result === "valid") {
+    const caution = (r) => h("p.caution", sign("open"), h("span", h("b", sentenceOf(r)), t("", " "), textOf(r.advice)));
+    return [t("核对出示的人就是持证人本人，然后办理。", "Check that this person is the holder, then proceed."), findings(v).map(caution)];
+  }
+  const advice = v.reasons.length > 0 ? textOf(v.reasons[0].advice) : "";
+  if (v.result === "invalid") return advice;
+  const steps = advice.match(/[^。.]+[。.]?/g) ?? [];
+  if (v.result !== "not-read") steps.unshift(t("不要当作有效。", "Do not treat it as valid."));
+  return steps.length > 1 ? h("ol", steps.map((step) => h("li", step))) : steps;
+}
+
+// Returns what to say to the holder. It never speaks of forgery.
+function refusal(v) {
+  const [reason] = v.reasons;
+  if (v.result !== "invalid") {
+    return t("系统暂时无法确认，这不代表您的证照有问题。请您出示一下实体证照。",
+      "The system cannot confirm it right now. That does not mean anything is wrong with it. May I see the paper or card?");
+  }
+  if (/^(code-ended|copy-ended|holder-proof-)/.test(reason.code)) {
+    return t("请您在自己的证照应用里重新出示一次。", "Please show it again from your own app.");
+  }
+  if (v.issuer && /^(credential-|expired|not-yet-valid)/.test(reason.code)) {
+    return t(`系统显示${reason.zh}，我不能用它办理。您可以向${v.issuer.name}查询。`,
+      `${reason.en} I cannot accept it. ${v.issuer.name} can tell you more.`);
+  }
+  return t("系统没能确认这个证照，我不能用它办理。您可以向签发机关查询。",
+    "The system could not confirm this credential, so I cannot accept it. The issuing authority can tell you more.");
+}
+
+function remark(v) {
+  if (v.result !== "not-read") return t(`可以这样说：“${refusal(v)}”`, `You could say: “${refusal(v)}”`);
+  return t("连续三次读不到，请按“无法判定”处理：不要当作有效，请对方出示实体证照。",
+    "After three tries, treat it as undecided: do not accept it, and ask for the paper or card.");
+}
+
+const fact = (name, value, note) => h("div", h("dt", name), h("dd", value, note && h("small", note)));
+
+function dateFact({ credential: c, statusSince, evaluatedAt }) {
+  if (statusSince) return fact(t("状态生效时间", "Status since"), when(statusSince), ago((new Date(evaluatedAt) - new Date(statusSince)) / 1000));
+  const issued = c.issued && t(`${date(c.issued)}签发`, `issued ${date(c.issued)}`);
+  if (!c.expires) return fact(t("有效期", "Expires"), t("长期", "never"), issued);
+  return c.presentation ? fact(t("亮证码有效至", "Code expires"), when(c.expires)) : fact(t("有效期至", "Expires"), date(c.expires), issued);
+}
+
+function facts(v) {
+  const province = provinceOf(v);
+  const age = v.evidence.head && !v.reasons.some((r) => r.code === "coverage-none") && ago(v.evidence.head.ageSeconds);
+  return h("dl.facts",
+    fact(t("证照类型", "Type"), typeOf(v) || "–"),
+    fact(t("签发机关", "Issued by"), v.issuer.name, province),
+    dateFact(v),
+    fact(t("状态数据", "Status data"), age || t("没有", "none"), age && t(`${province}提供`, `from ${province}`)));
+}
+
+const stepNames = t(
+  ["读取证照", "验证签名", "签发证书链", "签发机关资格", "签发权限", "格式规则", "有效期", "证照状态", "数据新鲜度"],
+  ["Reading", "Signature", "Certificate chain", "Issuer's standing", "Right to issue", "Format rules", "Dates", "Status", "Freshness"]);
+
+const outcomes = {
+  passed: { kind: "ok", word: t("通过", "passed") },
+  failed: { kind: "no", word: t("未通过", "failed") },
+  unknown: { kind: "open", word: t("不明", "is undecided") },
+};
+
+function details(v) {
+  const row = ({ step, outcome }) => {
+    const { kind, word = t("不适用或未进行", "skipped") } = outcomes[outcome] ?? {};
+    const text = v.reasons.filter((r) => r.step === step).map(sentenceOf).join(" ") || word;
+    return h(kind ? "li" : "li.skipped", kind ? sign(kind, word) : h("span", "–"), h("span", `${step}. ${stepNames[step - 1]}`), h("span.muted", text));
+  };
+  const passed = v.checks.filter((c) => c.outcome === "passed").length;
+  let summary = t(`${passed} 步通过`, `${passed} steps passed`);
+  if (v.result !== "valid" && v.reasons.length > 0) {
+    const [{ step, outcome }] = v.reasons;
+    const [name, { word }] = [stepNames[step - 1], outcomes[outcome] ?? outcomes.unknown];
+    summary = t(`第 ${step} 步“${name}”${word}`, `step ${step}, “${name}”, ${word}`);
+  }
+  const copyButton = button(t("复制技术信息", "Copy technical details"), () => copy(v) && fill(copyButton, t("已复制", "Copied")));
+  return h("details", { "aria-live": "off" },
+    h("summary", t("核验过程与依据 ", "Steps and evidence "), h("span.muted", summary)),
+    h("ol.steps", v.checks.map(row)), h("p.steps.muted", evidenceOf(v)), h("p.steps", copyButton));
+}
+
+// Copies a verdict without personal data. navigator.clipboard would need HTTPS.
+function copy(v) {
+  document.oncopy = (event) => {
+    event.preventDefault();
+    event.clipboardData.setData("text/plain", JSON.stringify(v, (key, value) => (key === "face" ? undefined : value), 2));
+  };
+  const copied = document.execCommand("copy");
+  document.oncopy = null;
+  return copied;
+}
+
+/** Returns the section that shows a verdict, with an array of buttons. The caller puts it into an aria-live region. */
+export function renderVerdict(v, { actions = [] } = {}) {
+  const { kind, word } = faceOf(v);
+  const judged = v.result !== "not-read" && v.checks?.length > 0;
+  return h(`section.verdict.${kind}`,
+    h("div.face", sign(kind), h("div", h("h1.word", word), h("p.why", explain(v))),
+      h("p.at", judged ? t("核验于 ", "Checked ") : t("扫描于 ", "Scanned "), h("time", clock(v.evaluatedAt, true)))),
+    h("div.now", h("h2", t("现在请", "Do this now")), h("div.do", instructions(v)), kind !== "ok" && h("p.say", remark(v))),
+    v.issuer && facts(v),
+    actions.length > 0 && h("div.buttons", actions),
+    judged && details(v));
+}
