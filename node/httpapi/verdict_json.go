@@ -122,6 +122,7 @@ func (w *writer) verdict(v *verdict.Verdict) {
 		w.hash(`,"subject":`, s.Subject)
 		w.raw(`}`)
 	}
+	w.timeUnlessZero(`,"statusSince":`, v.StatusSince)
 	w.time(`,"evaluatedAt":`, v.EvaluatedAt)
 	w.time(`,"validAt":`, v.ValidAt)
 	w.evidence(&v.Evidence)
@@ -154,6 +155,7 @@ func (w *writer) check(c *verdict.Check) {
 func (w *writer) credential(c *verdict.Credential) {
 	w.text(`,"credential":{"format":`, c.Format)
 	w.textUnlessEmpty(`,"type":`, c.Type)
+	w.textUnlessEmpty(`,"typeName":`, c.TypeName)
 	w.textUnlessEmpty(`,"province":`, string(c.Province))
 	w.hash(`,"digest":`, c.Digest)
 	w.timeUnlessZero(`,"issued":`, c.Issued)

@@ -130,6 +130,7 @@ func (j *judgement) assess(s *signer) *Verdict {
 	j.judgeGrant(v, s)
 	j.judgeFormat(v, s)
 	j.judgeDates(v)
+	v.nameType(j.cred.Face)
 	j.judgeStatus(v, s, status)
 	j.judgeFreshness(v, a.Province)
 	return v.conclude()

@@ -132,6 +132,7 @@ func (j *judgement) judgeState(v *Verdict, s *signer, f *statusFacts, state stat
 	detail := ""
 	if state.Status != statuslog.StatusValid {
 		detail = fmt.Sprintf("%s since %s", state.Status, state.Since)
+		v.StatusSince = state.Since
 	}
 	switch state.Status {
 	case statuslog.StatusValid:

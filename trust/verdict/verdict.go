@@ -113,8 +113,9 @@ type Verdict struct {
 	Reasons     []Reason    `json:"reasons"` // worst outcome first, notes last; empty if there are no findings
 	Checks      []Check     `json:"checks"`  // all steps, in order
 	Credential  *Credential `json:"credential,omitzero"`
-	Issuer      *Issuer     `json:"issuer,omitzero"`    // present if the signature identified the issuer
-	Successor   *Successor  `json:"successor,omitzero"` // the credential that replaced this one
+	Issuer      *Issuer     `json:"issuer,omitzero"`      // present if the signature identified the issuer
+	Successor   *Successor  `json:"successor,omitzero"`   // the credential that replaced this one
+	StatusSince trust.Time  `json:"statusSince,omitzero"` // when a logged status other than valid took effect
 	EvaluatedAt trust.Time  `json:"evaluatedAt"`
 	ValidAt     trust.Time  `json:"validAt"`
 	Evidence    Evidence    `json:"evidence"`
@@ -148,6 +149,7 @@ type Check struct {
 type Credential struct {
 	Format       string         `json:"format"`
 	Type         string         `json:"type,omitzero"`
+	TypeName     string         `json:"typeName,omitzero"` // from the face, if the issuer's signature covers it
 	Province     trust.Province `json:"province,omitzero"`
 	Digest       trust.Digest   `json:"digest"`
 	Issued       trust.Time     `json:"issued,omitzero"`
