@@ -218,6 +218,7 @@ func (s *startup) openAPI() error {
 		Prepared:    s.ahead.Done,
 		StatusLists: s.lists,
 		Console:     console.New(),
+		HeadKeys:    s.keys.head,
 		Bundles:     s.registry,
 		Compactor:   s.registry,
 		LogShrunk:   s.cfg.Federation.LogShrunk,

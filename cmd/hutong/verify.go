@@ -39,6 +39,7 @@ func verifyCommand() *cobra.Command {
 	}
 	c := command("verify FILE|TEXT|-…|--batch FILE (--node URL | --registry FILE --national DIGEST)", arity,
 		"Say whether credentials are good: OFD, SD-JWT, a code's text, or its picture; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
+	c.AddCommand(verifyReceiptCommand())
 	f := c.Flags()
 	f.StringVar(&flags.node, "node", "", "address of a node, such as http://127.0.0.1:8101")
 	f.StringVar(&flags.registry, "registry", "", "judge without a node, by a file that hutong federation export wrote")

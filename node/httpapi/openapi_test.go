@@ -45,6 +45,8 @@ var routeDocs = []routeDoc{
 	{pattern: "POST /v1/verify", zh: "核验一份证照", en: "Verify one credential", query: verifyParameters,
 		media: "text/plain application/dc+sd-jwt application/ofd image/png image/jpeg image/webp multipart/form-data", out: verdict.Verdict{}},
 	{pattern: "POST /v1/verify/batch", zh: "核验多份证照,一行一份", en: "Verify many credentials, one per line", query: verifyParameters, media: "application/x-ndjson", out: LineResponse{}},
+	{pattern: "POST /v1/verify/receipt", zh: "核验一份证照并签发回执", en: "Verify one credential and sign a receipt", query: verifyParameters,
+		media: "text/plain application/octet-stream multipart/form-data", out: SignedVerdict{}},
 	{pattern: "POST /v1/status-batches", zh: "提交状态变更", en: "Push changes of status", query: "wait", in: Events{}, out: Receipt{}, token: "authority"},
 	{pattern: "POST /v1/crls", zh: "导入证书吊销列表", en: "Import a CRL of the authority's CA", query: "plan", media: "application/pkix-crl", out: CRLImport{}, token: "authority"},
 	{pattern: "GET /v1/credentials/status", zh: "查询证照状态", en: "Look up a credential's status", query: "province handle consistency index", out: CredentialStatus{}},

@@ -42,6 +42,7 @@ func (h *handlers) routes() []route {
 	return []route{
 		{"POST /v1/verify", anyone, h.verify.single, always},
 		{"POST /v1/verify/batch", anyone, h.verify.batch, always},
+		{"POST /v1/verify/receipt", anyone, h.verify.receipt, always},
 		{"GET /v1/credentials/status", anyone, h.status.byQuery, always},
 		{"POST /v1/credentials/status", anyone, h.status.byBody, always}, // a lookup by identifier needs a token
 		{"POST /v1/credentials/uses", authorityOrHolders, h.uses.find, h.uses.records != nil},
@@ -93,7 +94,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 	verifyBodies := newBodyQuota(maxVerifyBodies, maxVerifyBodies/4)
 	return &handlers{
 		verify: &verifyHandler{
-			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies,
+			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies, signer: receiptSigner{cfg.Province, cfg.Node, cfg.HeadKeys},
 			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, records: cfg.Records, verdicts: cfg.Verdicts},
 			files: newFairQueue(maxFiles), batches: newSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		},

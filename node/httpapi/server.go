@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // Config holds the settings and dependencies of a Server. Peers, Health and Metrics may be nil, as may the fields marked so.
@@ -29,6 +30,7 @@ type Config struct {
 	Health      Health
 	Backups     Backups              // nil disables the snapshot route
 	Publication Publication          // if nil, no batch is ever confirmed as published
+	HeadKeys    []*sm2sig.PrivateKey // sign verification receipts; may be nil
 	SubjectKeys registry.SubjectKeys // may be nil
 	Tokens      *access.Tokens
 	Gate        *access.Gate

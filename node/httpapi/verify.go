@@ -57,6 +57,7 @@ func (v *Verifier) conclude(in verdict.Input, c *credential.Credential, parseErr
 type verifyHandler struct {
 	source   source
 	base     Verifier // copied and completed for each request
+	signer   receiptSigner
 	gate     *access.Gate
 	stopping context.Context
 	bodies   *bodyQuota
@@ -66,14 +67,7 @@ type verifyHandler struct {
 }
 
 func (h *verifyHandler) single(c *call) error {
-	in, err := h.readRequest(c)
-	var parseErr error
-	if large, ok := errors.AsType[*http.MaxBytesError](err); ok { // gets a verdict, because the person at the counter needs its advice
-		parseErr = trust.Refuse(trust.TooLarge, "more than %d bytes", large.Limit)
-	} else if err != nil {
-		return err
-	}
-	v, err := h.judge(c, in, parseErr)
+	v, err := h.answer(c)
 	if err != nil {
 		return err
 	}
@@ -83,6 +77,18 @@ func (h *verifyHandler) single(c *call) error {
 	}
 	c.w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	return c.write(jsonType, body)
+}
+
+// answer reads a request about one credential and returns the verdict.
+func (h *verifyHandler) answer(c *call) (*verdict.Verdict, error) {
+	in, err := h.readRequest(c)
+	var parseErr error
+	if large, ok := errors.AsType[*http.MaxBytesError](err); ok { // gets a verdict, because the person at the counter needs its advice
+		parseErr = trust.Refuse(trust.TooLarge, "more than %d bytes", large.Limit)
+	} else if err != nil {
+		return nil, err
+	}
+	return h.judge(c, in, parseErr)
 }
 
 // judge parses the credential, unless parseErr is already set, and returns the verdict. It stops work if the client disconnects.

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/receipt"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A receiptCheck is the output of verify receipt.
+type receiptCheck struct {
+	Result  verdict.Result   `json:"result"` // about the receipt, not about the credential
+	Detail  string           `json:"detail,omitzero"`
+	Receipt *receipt.Receipt `json:"receipt,omitzero"` // present if a signature verified
+}
+
+var receiptWords = map[verdict.Result]string{
+	verdict.Valid: "RECEIPT CONFIRMED 回执属实", verdict.Invalid: "RECEIPT REFUSED 回执不属实",
+	verdict.Indeterminate: "RECEIPT UNDECIDED 回执无法判定", verdict.NotRead: "RECEIPT NOT READ 没有读到回执",
+}
+
+func verifyReceiptCommand() *cobra.Command {
+	var flags verifyFlags
+	c := command("receipt FILE|- (--node URL | --registry FILE --national DIGEST)", cobra.ExactArgs(1),
+		"Check a receipt, as a file or a photo of its code; exit code 0 confirmed, 1 refused, 2 undecided, 4 not read")
+	c.Flags().StringVar(&flags.node, "node", "", "address of a node that you trust, in any province")
+	c.Flags().StringVar(&flags.registry, "registry", "", "check without a node, by a file that hutong federation export wrote")
+	c.Flags().StringVar(&flags.national, "national", "", "with --registry: the digest of a national list that you trust")
+	exactlyOne(c, "node", "registry")
+	c.MarkFlagsRequiredTogether("registry", "national")
+	return does(c, func(args []string) error {
+		data, err := credentialText(c, args[0])
+		if err != nil {
+			return notVerified(err)
+		}
+		out, err := flags.checkReceipt(c, []byte(data))
+		if err != nil {
+			return notVerified(err)
+		}
+		if err := emit(c, out, out.print); err != nil {
+			return err
+		}
+		return resultOf(out.Result)
+	})
+}
+
+// checkReceipt confirms a receipt only under the national list in force. A key that has left the list may have been stolen, and a
+// thief can backdate receipts.
+func (flags *verifyFlags) checkReceipt(c *cobra.Command, data []byte) (receiptCheck, error) {
+	d, err := receipt.Read(data, budget.New(verdict.MaxWork, c.Context().Done()))
+	if err != nil {
+		return receiptCheck{Result: verdict.NotRead, Detail: err.Error()}, nil
+	}
+	l, err := flags.nationalList(c, "")
+	if err != nil {
+		return receiptCheck{}, err
+	}
+	if err = d.Verify(l); err == nil {
+		return receiptCheck{Result: verdict.Valid, Receipt: &d.Receipt}, nil
+	}
+	out, named := receiptCheck{Result: verdict.Invalid, Detail: err.Error()}, d.Evidence.NationalList
+	switch refusal, _ := trust.AsRefusal(err); {
+	case refusal.Code != trust.UnknownKey || named == l.Sequence || named == 0:
+	case flags.node == "" || named > l.Sequence:
+		out.Result = verdict.Indeterminate
+		out.Detail += fmt.Sprintf("; ask a node that has list %d, which the receipt names", named)
+	default:
+		if l, err = flags.nationalList(c, fmt.Sprint("?sequence=", named)); err != nil {
+			return receiptCheck{}, err
+		}
+		if d.Verify(l) == nil {
+			out.Result, out.Receipt = verdict.Indeterminate, &d.Receipt
+			out.Detail += fmt.Sprintf("; list %d did, and the signature is good: ask the province why the key was retired", l.Sequence)
+		}
+	}
+	return out, nil
+}
+
+// nationalList returns the list of the registry file, or the node's list that query selects.
+func (flags *verifyFlags) nationalList(c *cobra.Command, query string) (*national.List, error) {
+	if flags.registry != "" {
+		held, err := flags.openCopy(c)
+		if err != nil {
+			return nil, err
+		}
+		return &held.View.National.List, nil
+	}
+	raw, err := callNode(flags.node, func(n *client.Client) ([]byte, error) { return n.Raw(c.Context(), "/v1/national-list"+query) })
+	if err != nil {
+		return nil, err
+	}
+	d, err := national.Read(raw)
+	if err != nil {
+		return nil, err
+	}
+	return &d.List, nil
+}
+
+func (out receiptCheck) print(w io.Writer) {
+	fmt.Fprintln(w, receiptWords[out.Result])
+	if out.Detail != "" {
+		indented(w, 2, out.Detail)
+	}
+	r := out.Receipt
+	if r == nil {
+		return
+	}
+	var about table
+	about.row("it says", resultWords[r.Result])
+	for _, code := range r.Reasons {
+		zh, _, _ := verdict.Message(code)
+		about.row("  reason", string(code)+": "+zh)
+	}
+	about.row("  as of", r.ValidAt.String())
+	if r.Credential != (trust.Digest{}) {
+		about.row("credential", r.Credential.String())
+	}
+	if r.Type != "" {
+		about.row("  type", r.Type)
+	}
+	if r.Issuer != "" {
+		about.row("  issuer", string(r.IssuedIn)+": "+r.Issuer)
+	}
+	about.row("signed", fmt.Sprintf("%s by node %s of %s", r.EvaluatedAt, r.Node, r.Province))
+	about.row("evidence", evidence(&verdict.Verdict{Evidence: r.Evidence}))
+	about.print(w)
+}

@@ -1,0 +1,52 @@
+package httpapi
+
+import (
+	"errors"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/receipt"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A SignedVerdict is a verdict with its verification receipt (docs/formats/receipt.md).
+type SignedVerdict struct {
+	Verdict  *verdict.Verdict `json:"verdict"`
+	Province trust.Province   `json:"province"` // of the node that signed
+	Node     string           `json:"node"`
+	Envelope string           `json:"envelope"` // the signed receipt, as text to save in a file
+	PNG      []byte           `json:"png"`      // the envelope as a QR code
+}
+
+// A receiptSigner is the identity under which a node signs receipts.
+type receiptSigner struct {
+	province trust.Province
+	node     string
+	keys     []*sm2sig.PrivateKey
+}
+
+var errNoReceiptKey = unavailable("not-ready", "This node has no key that may sign receipts")
+
+// receipt verifies one credential and signs the verdict.
+func (h *verifyHandler) receipt(c *call) error {
+	current := h.source.view().National
+	if current == nil {
+		return errNoReceiptKey
+	}
+	v, err := h.answer(c)
+	if err != nil {
+		return err
+	}
+	s := h.signer
+	envelope, err := receipt.New(s.province, s.node, v).Sign(&current.List, s.keys)
+	if errors.Is(err, receipt.ErrNoKey) {
+		return errNoReceiptKey
+	} else if err != nil {
+		return err
+	}
+	png, err := receipt.PNG(envelope)
+	if err != nil {
+		return err
+	}
+	return c.writePrivateJSON(SignedVerdict{Verdict: v, Province: s.province, Node: s.node, Envelope: string(envelope), PNG: png})
+}
