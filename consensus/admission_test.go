@@ -13,7 +13,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/peers"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -132,7 +135,7 @@ func (w *wired) wantStop(id string, code int) {
 	w.t.Helper()
 	select {
 	case err := <-w.ended[id]:
-		var stop *StopError
+		var stop *lifecycle.StopError
 		if !errors.As(err, &stop) || stop.Code != code {
 			w.t.Errorf("%s ended with %v, want exit code %d", id, err, code)
 		}
@@ -166,19 +169,19 @@ func TestFoundingNodesMeetFirst(t *testing.T) {
 	w := newWired(t, "n1", "n2", "n3")
 	w.start("n1", "n2")
 	w.until("n1 and n2 have met", func() bool {
-		return len(w.nodes["n1"].dir.Identity().Met) == 1 && len(w.nodes["n2"].dir.Identity().Met) == 1
+		return len(identity(w.nodes["n1"]).Met) == 1 && len(identity(w.nodes["n2"]).Met) == 1
 	})
 	for _, id := range []string{"n1", "n2"} {
-		if w.nodes[id].dir.Identity().Admitted {
+		if identity(w.nodes[id]).Admitted {
 			t.Errorf("%s takes part before n3 has noted it", id)
 		}
 	}
 	w.start("n3")
 	w.begin()
 	w.until("all directories are registered", func() bool {
-		held := w.leader().standings()
+		held := records(w.leader()).Registrations()
 		for id, r := range w.nodes {
-			if held[id].Incarnation != r.dir.Identity().Incarnation {
+			if held[id].Incarnation != identity(r).Incarnation {
 				return false
 			}
 		}
@@ -202,21 +205,21 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 			w.start("n1", "n2", "n3")
 			w.begin()
 			if test.roll < time.Hour {
-				w.until("n3 is registered", func() bool { return w.nodes["n1"].Registered("n3") })
+				w.until("n3 is registered", func() bool { return registered(w.nodes["n1"], "n3") })
 			}
 			w.stop("n3")
 			w.wipe("n3")
 			w.start("n3")
-			w.wantStop("n3", ExitWiped)
+			w.wantStop("n3", lifecycle.ExitWiped)
 			w.start("n3") // a restart does not help
-			w.wantStop("n3", ExitWiped)
+			w.wantStop("n3", lifecycle.ExitWiped)
 
 			w.stop("n2")
 			w.wipe("n3") // nor does it help when one node is all that is left, whose word alone stops nobody
 			w.start("n3")
 			w.wantApart("n3", "n1 says")
 			w.start("n2")
-			w.wantStop("n3", ExitWiped)
+			w.wantStop("n3", lifecycle.ExitWiped)
 			w.append(1, consensustest.Revoked("a"))
 		})
 	}
@@ -231,8 +234,8 @@ func TestWipedNodeAloneTakesNoPart(t *testing.T) {
 	w.stop("n2")
 	w.wipe("n2")
 	w.start("n2")
-	w.until("n2 stands for election", func() bool { return w.nodes["n2"].raft.State() == raft.Candidate })
-	if id, _, _ := w.nodes["n2"].Leader(); id != "" || w.nodes["n2"].dir.Identity().Admitted {
+	w.until("n2 stands for election", func() bool { return w.nodes["n2"].core.Node().Raft().State() == raft.Candidate })
+	if id, _, _ := w.nodes["n2"].Leader(); id != "" || identity(w.nodes["n2"]).Admitted {
 		t.Errorf("a wiped node that is alone has leader %q, want none", id)
 	}
 	w.start("n1")
@@ -253,12 +256,12 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	w.start("n4") // waits: it has not been let in
 	ctx := w.ctx
 	w.until("a token is made", func() bool {
-		return w.leader().AddJoinToken(ctx, trust.Digest{1}, w.leader().cfg.now().Add(time.Hour)) == nil
+		return w.leader().Cluster().AddJoinToken(ctx, trust.Digest{1}, w.leader().cfg.Now().Add(time.Hour)) == nil
 	})
 	joins := NewMember{ID: m.ID, Address: m.Address}
-	w.until("n4 is let in", func() bool { return w.leader().Join(ctx, trust.Digest{1}, joins) == nil })
+	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(ctx, trust.Digest{1}, joins) == nil })
 	w.until("n4 is registered and caught up", func() bool { return w.nodes["n4"].CaughtUp() })
-	if got, want := w.leader().standings()["n4"].Incarnation, w.nodes["n4"].dir.Identity().Incarnation; got != want {
+	if got, want := records(w.leader()).Registrations()["n4"].Incarnation, identity(w.nodes["n4"]).Incarnation; got != want {
 		t.Errorf("n4 is registered with %x, want %x", got, want)
 	}
 	w.stop("n4")
@@ -267,7 +270,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.start("n4")
-	w.wantStop("n4", ExitWiped)
+	w.wantStop("n4", lifecycle.ExitWiped)
 	w.wipe("n4")
 	if err := os.Rename(kept, w.configs["n4"].Dir); err != nil {
 		t.Fatal(err)
@@ -276,12 +279,12 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	w.until("n4 has a leader", func() bool { id, _, _ := w.nodes["n4"].Leader(); return id != "" })
 
 	w.until("n4 is removed", func() bool {
-		err := w.leader().Remove(ctx, "n4", true)
+		err := w.leader().Cluster().Remove(ctx, "n4", true)
 		return err == nil || strings.HasPrefix(err.Error(), "unknown-member") // the answer before this one was lost
 	})
-	w.wantStop("n4", ExitRemoved)
+	w.wantStop("n4", lifecycle.ExitRemoved)
 	w.start("n4")
-	w.wantStop("n4", ExitRemoved)
+	w.wantStop("n4", lifecycle.ExitRemoved)
 	w.append(1, consensustest.Revoked("a"))
 }
 
@@ -308,9 +311,9 @@ func TestCopiedDirectoryStops(t *testing.T) {
 	}
 	defer r.Close()
 	err = r.Run(w.ctx)
-	var stop *StopError
-	if !errors.As(err, &stop) || stop.Code != ExitTwin {
-		t.Errorf("the copy ended with %v, want exit code %d", err, ExitTwin)
+	var stop *lifecycle.StopError
+	if !errors.As(err, &stop) || stop.Code != lifecycle.ExitTwin {
+		t.Errorf("the copy ended with %v, want exit code %d", err, lifecycle.ExitTwin)
 	}
 	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
 }
@@ -338,11 +341,11 @@ func TestTwinsAtOneAddressStop(t *testing.T) {
 	}
 	defer r.Close()
 	err = r.Run(w.ctx)
-	var stop *StopError
-	if !errors.As(err, &stop) || stop.Code != ExitTwin {
-		t.Errorf("the copy ended with %v, want exit code %d", err, ExitTwin)
+	var stop *lifecycle.StopError
+	if !errors.As(err, &stop) || stop.Code != lifecycle.ExitTwin {
+		t.Errorf("the copy ended with %v, want exit code %d", err, lifecycle.ExitTwin)
 	}
-	w.wantStop("n3", ExitTwin)
+	w.wantStop("n3", lifecycle.ExitTwin)
 	w.append(1, consensustest.Revoked("a"))
 	w.start("n3") // one alone goes on, as a new run
 	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
@@ -353,10 +356,13 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	w := newWired(t, "n1", "n2")
 	w.start("n1", "n2")
 	one, two := w.nodes["n1"], w.nodes["n2"]
-	w.until("both take part", func() bool { return one.peers.TakesPart() && two.peers.TakesPart() })
-	running := one.running.Swap(nil)
+	w.until("both take part", func() bool { return one.peers.Participates() && two.peers.Participates() })
+	w.stop("n1")
+	starting := consensustest.Must(assemble(one.cfg))
+	consensustest.Must(starting.peers.Listen())
 	_, err := two.peers.Connect("n1", time.Minute)
-	one.running.Store(running)
+	starting.Close()
+	w.start("n1")
 	if err == nil || !strings.Contains(err.Error(), "is still starting") {
 		t.Errorf("Connect(a node that does not run Raft yet) = %v, want that it is still starting", err)
 	}
@@ -367,4 +373,15 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 		}
 		return err == nil
 	})
+}
+
+func records(r *Registry) peers.Records { return peers.NewRecords(r.Source, r.cfg.Logger) }
+
+// identity returns the identity on the node's disk.
+func identity(r *Registry) datadir.Identity {
+	return consensustest.Must(datadir.Load(r.cfg.Disk(), r.cfg.Dir, r.cfg.Identity())).Identity()
+}
+
+func registered(r *Registry, id string) bool {
+	return !records(r).Registrations()[id].Incarnation.IsZero()
 }

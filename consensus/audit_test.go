@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/audit"
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
@@ -54,12 +55,12 @@ func TestAuditOfASoundState(t *testing.T) {
 		c := audited(t, 3)
 		time.Sleep(5 * time.Minute)
 		for _, m := range c.nodes {
-			if err := m.failed(); err != nil {
+			if err := m.core.Life().Failure(); err != nil {
 				t.Fatalf("%s stopped: %v", m.id, err)
 			}
 			// a national list by two of its keys and of the chain's, four trust lists, three heads, the batches
 			const least = 7 + ownBatches + 1
-			if passes, signatures := m.auditor.Passes(), m.auditor.Signatures(); passes < 3 || signatures < least*passes {
+			if passes, signatures := m.watcher.Auditor().Passes(), m.watcher.Auditor().Signatures(); passes < 3 || signatures < least*passes {
 				t.Errorf("%s made %d passes over %d signatures, want 3 of at least %d", m.id, passes, signatures, least)
 			}
 		}
@@ -71,16 +72,16 @@ func TestAuditAcrossSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := audited(t, 1)
 		m, p := c.nodes[0], c.world.Provinces[own]
-		log := m.view().Provinces[own].Log
+		log := m.View().Provinces[own].Log
 		c.newSession(own, national.LogState{Size: log.Size, Root: log.Root})
 		next := p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
 		if err := m.PublishList(t.Context(), next.Raw); err != nil {
 			t.Fatal(err)
 		}
-		passes := m.auditor.Passes()
+		passes := m.watcher.Auditor().Passes()
 		time.Sleep(5 * time.Minute)
-		if err := m.failed(); err != nil || m.auditor.Passes() < passes+3 {
-			t.Errorf("after %d more passes the node stopped for %v, want 3 and no stop", m.auditor.Passes()-passes, err)
+		if err := m.core.Life().Failure(); err != nil || m.watcher.Auditor().Passes() < passes+3 {
+			t.Errorf("after %d more passes the node stopped for %v, want 3 and no stop", m.watcher.Auditor().Passes()-passes, err)
 		}
 	})
 }
@@ -104,10 +105,10 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		}, 5, "leaf 1 of the log of 310000, generation 0: event 0"},
 		"the first national list": {func(*cluster, *node) []byte { return store.NationalKey(1) }, 300, "national list"},
 		"an old trust list": {func(c *cluster, m *node) []byte {
-			return store.ListKey(own, m.view().Provinces[own].List.Previous)
+			return store.ListKey(own, m.View().Provinces[own].List.Previous)
 		}, 40, "trust list"},
 		"the trust list in force": {func(c *cluster, m *node) []byte {
-			return store.ListKey(own, m.view().Provinces[own].List.Digest)
+			return store.ListKey(own, m.View().Provinces[own].List.Digest)
 		}, 40, "trust list"},
 		"what was found out about a trust list": {func(*cluster, *node) []byte { return store.FactsKey(own) }, 1, "what is known of trust list"},
 		"a foreign head":                        {func(*cluster, *node) []byte { return store.HeadKey(consensustest.Foreign) }, 40, "head"},
@@ -117,12 +118,12 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 				c := audited(t, 1)
 				m := c.nodes[0]
 				flip(t, m, test.key(c, m), test.at)
-				c.eventually("the end of the node", func() bool { return m.failed() != nil })
-				var stop *StopError
+				c.eventually("the end of the node", func() bool { return m.core.Life().Failure() != nil })
+				var stop *lifecycle.StopError
 				var fault *audit.Fault
-				err := m.failed()
-				if !errors.As(err, &stop) || stop.Code != ExitState || !errors.As(err, &fault) {
-					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d", err, ExitState)
+				err := m.core.Life().Failure()
+				if !errors.As(err, &stop) || stop.Code != lifecycle.ExitState || !errors.As(err, &fault) {
+					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d", err, lifecycle.ExitState)
 				}
 				if !strings.Contains(fault.Error(), test.want) {
 					t.Errorf("the fault is %q, want %q in it", fault, test.want)
@@ -135,7 +136,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 // flip changes one byte of a stored value, counted from its end.
 func flip(t *testing.T, m *node, key []byte, at int) {
 	t.Helper()
-	v, err := m.store.View()
+	v, err := m.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +147,7 @@ func flip(t *testing.T, m *node, key []byte, at int) {
 	}
 	changed := bytes.Clone(value)
 	changed[len(changed)-at] ^= 1
-	b := m.store.NewBatch()
+	b := m.core.Store().NewBatch()
 	b.Set(key, changed)
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
@@ -158,14 +159,14 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := audited(t, 1)
 		m := c.nodes[0]
-		b := m.store.NewBatch()
+		b := m.core.Store().NewBatch()
 		b.Delete(store.NodeKey(own, 0, 3, 0))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
-		c.eventually("the end of the node", func() bool { return m.failed() != nil })
+		c.eventually("the end of the node", func() bool { return m.core.Life().Failure() != nil })
 		var fault *audit.Fault
-		if err := m.failed(); !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 of level 3 of the log of 310000, generation 0") {
+		if err := m.core.Life().Failure(); !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 of level 3 of the log of 310000, generation 0") {
 			t.Errorf("the node stopped for %v, want a fault that names the root", err)
 		}
 	})
@@ -184,12 +185,12 @@ func TestAuditGoesOnAfterARestart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c.eventually("some of the audit", func() bool { return m.auditor.Signatures() > 250 })
+		c.eventually("some of the audit", func() bool { return m.watcher.Auditor().Signatures() > 250 })
 		c.stop(m)
 		c.start(m)
 		c.leader()
-		c.eventually("the rest of the audit", func() bool { return m.auditor.Passes() > 0 })
-		if got := m.auditor.Signatures(); got > batches-100 {
+		c.eventually("the rest of the audit", func() bool { return m.watcher.Auditor().Passes() > 0 })
+		if got := m.watcher.Auditor().Signatures(); got > batches-100 {
 			t.Errorf("after a restart the pass verified %d signatures, want only the rest of %d", got, batches)
 		}
 	})

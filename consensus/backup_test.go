@@ -3,13 +3,13 @@ package consensus
 import (
 	"bytes"
 	"errors"
-	"io"
 	"slices"
 	"testing"
 	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
@@ -42,7 +42,7 @@ func TestBackupHoldsTheState(t *testing.T) {
 		}()
 		for range 5 {
 			file := backupOf(t, m)
-			label, view, err := InspectBackup(bytes.NewReader(file), vfs.NewMem(), "inspected")
+			label, view, err := backup.Inspect(bytes.NewReader(file), vfs.NewMem(), "inspected")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -54,11 +54,11 @@ func TestBackupHoldsTheState(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.settle()
-		_, view, err := InspectBackup(bytes.NewReader(backupOf(t, m)), vfs.NewMem(), "inspected")
+		_, view, err := backup.Inspect(bytes.NewReader(backupOf(t, m)), vfs.NewMem(), "inspected")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := view.Provinces[consensustest.Own].Log, m.view().Provinces[consensustest.Own].Log; got != want || got.Size != 20 {
+		if got, want := view.Provinces[consensustest.Own].Log, m.View().Provinces[consensustest.Own].Log; got != want || got.Size != 20 {
 			t.Errorf("log in the backup = %+v, want %+v with 20 leaves", got, want)
 		}
 		names := must(t, m.fs.List, "data/state")
@@ -85,11 +85,11 @@ func TestDamagedBackup(t *testing.T) {
 		file := backupOf(t, c.leader())
 		check := func(what string, bad []byte) {
 			t.Helper()
-			if _, err := VerifyBackup(bytes.NewReader(bad)); !errors.Is(err, ErrNotBackup) {
+			if _, err := backup.Verify(bytes.NewReader(bad)); !errors.Is(err, backup.ErrInvalid) {
 				t.Errorf("VerifyBackup(%s) = %v, want ErrNotBackup", what, err)
 			}
 		}
-		if _, err := VerifyBackup(bytes.NewReader(file)); err != nil {
+		if _, err := backup.Verify(bytes.NewReader(file)); err != nil {
 			t.Fatalf("VerifyBackup(as it is) = %v, want no error", err)
 		}
 		for at := 0; at < len(file); at += 1 + at/40 {
@@ -105,31 +105,9 @@ func TestDamagedBackup(t *testing.T) {
 		for _, at := range []int{len(file) / 3, len(file) - 5} {
 			bad := bytes.Clone(file)
 			bad[at] ^= 1
-			if _, _, err := InspectBackup(bytes.NewReader(bad), vfs.NewMem(), "inspected"); !errors.Is(err, ErrNotBackup) {
+			if _, _, err := backup.Inspect(bytes.NewReader(bad), vfs.NewMem(), "inspected"); !errors.Is(err, backup.ErrInvalid) {
 				t.Errorf("InspectBackup(byte %d changed) = %v, want ErrNotBackup", at, err)
 			}
-		}
-	})
-}
-
-func FuzzReadLabel(f *testing.F) {
-	label, err := Label{Province: consensustest.Own, Node: "n1", Index: 7}.bytes()
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Add(label)
-	f.Add([]byte(backupMagic))
-	f.Fuzz(func(t *testing.T, file []byte) {
-		l, err := ReadLabel(bytes.NewReader(file))
-		if err != nil {
-			return
-		}
-		again, err := l.bytes()
-		if err != nil {
-			t.Fatalf("bytes() of what was read = %v, want no error", err)
-		}
-		if back, err := ReadLabel(io.MultiReader(bytes.NewReader(again))); err != nil || back != l {
-			t.Errorf("ReadLabel(what was read and written) = %+v, %v; want %+v", back, err, l)
 		}
 	})
 }

@@ -82,7 +82,7 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 				if got := codeOf(m.StageLeaves(t.Context(), u)); got != test.want {
 					t.Errorf("StageLeaves() = %q, want %q", got, test.want)
 				}
-				if v := m.view().Provinces[foreign]; v.Log.Size != many || v.Staged.Size != 0 {
+				if v := m.View().Provinces[foreign]; v.Log.Size != many || v.Staged.Size != 0 {
 					t.Errorf("held %d leaves, staged up to %d; want %d and none", v.Log.Size, v.Staged.Size, many)
 				}
 				few := stretch(u, p, many, many+10)

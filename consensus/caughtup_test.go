@@ -26,11 +26,11 @@ func TestCaughtUp(t *testing.T) {
 		c.cut(m)
 		time.Sleep(time.Minute)
 		if m.CaughtUp() {
-			t.Errorf("CaughtUp() = true without a leader, with %d applied", m.view().Applied)
+			t.Errorf("CaughtUp() = true without a leader, with %d applied", m.View().Applied)
 		}
 		c.join(m)
 		c.eventually("it to have caught up", m.CaughtUp)
-		if got := m.view().Applied; got < receipt.Index {
+		if got := m.View().Applied; got < receipt.Index {
 			t.Errorf("CaughtUp() = true with %d applied, want at least %d", got, receipt.Index)
 		}
 	})

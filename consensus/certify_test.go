@@ -8,6 +8,8 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/adopt"
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/forward"
+	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/wire"
 	"github.com/hutong-project/hutong/trust"
@@ -34,25 +36,29 @@ func TestLeaderBelievesNoForwardingNode(t *testing.T) {
 		foreignHead := c.world.Provinces[foreign]
 		forgedList := foreignHead.NextList(nil).Raw
 		events := revokedNow("b")
+		places := &adopt.Input{Kind: adopt.KindPlaces, Raws: [][]byte{consensustest.Must(wire.Marshal([]any{consensustest.Police, []trust.Subject{{1}}}))}}
 		for _, test := range []struct {
 			name string
-			q    request
+			q    forward.Request
 			want trust.RefusalCode
 		}{
-			{"events for the operator to sign, without a token", request{Authority: consensustest.Labour, Events: events}, trust.BadToken},
-			{"events of one authority with the token of another", request{Authority: consensustest.Labour, Events: events, Access: "token of " + consensustest.Police}, trust.BadToken},
-			{"a join token", request{Change: &change{Op: opToken, Token: trust.Digest{1}, Until: now() + 60}}, trust.BadToken},
-			{"the removal of a node", request{Change: &change{Op: opRemove, Member: NewMember{ID: leader.id}, Force: true}}, trust.BadToken},
-			{"the removal of a node, with an authority's token", request{Change: &change{Op: opRemove, Member: NewMember{ID: leader.id}, Force: true}, Access: "token of " + consensustest.Labour}, trust.BadToken},
-			{"a node that joins without a join token", request{Change: &change{Op: opJoin, Member: NewMember{ID: "n9", Address: "n9:1"}}}, trust.BadToken},
-			{"a batch that its authority did not sign", request{Input: &adopt.Input{Kind: adopt.KindBatch, Raws: [][]byte{forged}}}, trust.BadSignature},
-			{"a trust list of another province", request{Input: &adopt.Input{Kind: adopt.KindList, Raws: [][]byte{forgedList}}}, trust.ForeignProvince},
-			{"leaves of another province, without its head", request{Input: &adopt.Input{Kind: adopt.KindLeaves, Update: &adopt.Update{Province: foreign, Leaves: [][]byte{{1}}}}}, trust.Malformed},
-			{"an input without documents", request{Input: &adopt.Input{Kind: adopt.KindList}}, trust.Malformed},
-			{"an unknown input", request{Input: &adopt.Input{Kind: 99, Raws: [][]byte{{1}}}}, trust.Malformed},
-			{"nothing at all", request{}, trust.Malformed},
+			{"events for the operator to sign, without a token", forward.Request{Authority: consensustest.Labour, Events: events}, trust.BadToken},
+			{"events of one authority with the token of another", forward.Request{Authority: consensustest.Labour, Events: events, Access: "token of " + consensustest.Police}, trust.BadToken},
+			{"places without a token", forward.Request{Input: places}, trust.BadToken},
+			{"places disguised as a join", forward.Request{Input: places, Change: &members.Change{Op: members.OpJoin}}, trust.BadToken},
+			{"places disguised as a registration", forward.Request{Input: places, Directory: &forward.Directory{ID: liar.id}}, trust.BadToken},
+			{"a join token", forward.Request{Change: &members.Change{Op: members.OpToken, Token: trust.Digest{1}, Until: now() + 60}}, trust.BadToken},
+			{"the removal of a node", forward.Request{Change: &members.Change{Op: members.OpRemove, Member: NewMember{ID: leader.id}, Force: true}}, trust.BadToken},
+			{"the removal of a node, with an authority's token", forward.Request{Change: &members.Change{Op: members.OpRemove, Member: NewMember{ID: leader.id}, Force: true}, Access: "token of " + consensustest.Labour}, trust.BadToken},
+			{"a node that joins without a join token", forward.Request{Change: &members.Change{Op: members.OpJoin, Member: NewMember{ID: "n9", Address: "n9:1"}}}, trust.BadToken},
+			{"a batch that its authority did not sign", forward.Request{Input: &adopt.Input{Kind: adopt.KindBatch, Raws: [][]byte{forged}}}, trust.BadSignature},
+			{"a trust list of another province", forward.Request{Input: &adopt.Input{Kind: adopt.KindList, Raws: [][]byte{forgedList}}}, trust.ForeignProvince},
+			{"leaves of another province, without its head", forward.Request{Input: &adopt.Input{Kind: adopt.KindLeaves, Update: &adopt.Update{Province: foreign, Leaves: [][]byte{{1}}}}}, trust.Malformed},
+			{"an input without documents", forward.Request{Input: &adopt.Input{Kind: adopt.KindList}}, trust.Malformed},
+			{"an unknown input", forward.Request{Input: &adopt.Input{Kind: 99, Raws: [][]byte{{1}}}}, trust.Malformed},
+			{"nothing at all", forward.Request{}, trust.Malformed},
 		} {
-			reply, err := liar.forward(t.Context(), leader.id, test.q)
+			reply, err := forward.Send(t.Context(), liar.core.Calls(), leader.id, test.q)
 			if err == nil {
 				err = reply.Err()
 			}
@@ -63,7 +69,7 @@ func TestLeaderBelievesNoForwardingNode(t *testing.T) {
 		// A command that a node says it has verified is no request.
 		command := consensustest.Must(state.Encode(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
 		raw := consensustest.Must(wire.Marshal([]any{command, false, "", nil, nil, "", nil, ""}))
-		if _, err := leader.calls.Answer(t.Context(), liar.id, callForward, raw); codeOf(err) != trust.Malformed {
+		if _, err := leader.core.Calls().Table().Serve(t.Context(), liar.id, forward.Call, raw); codeOf(err) != trust.Malformed {
 			t.Errorf("the leader was handed a command: %v, want %s", err, trust.Malformed)
 		}
 		if got := sizeOf(leader.Registry); got != 0 {
@@ -74,7 +80,7 @@ func TestLeaderBelievesNoForwardingNode(t *testing.T) {
 		if _, err := liar.AppendEvents(ctx, consensustest.Labour, events); err != nil {
 			t.Errorf("AppendEvents() with the authority's token = %v", err)
 		}
-		if err := liar.AddJoinToken(WithAccess(t.Context(), "token of "), trust.Digest{1}, now()+60); err != nil {
+		if err := liar.Cluster().AddJoinToken(WithAccess(t.Context(), "token of "), trust.Digest{1}, now()+60); err != nil {
 			t.Errorf("AddJoinToken() with an operator's token = %v", err)
 		}
 	})
@@ -87,15 +93,15 @@ func TestRemovedFoundingNodeIsRecorded(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
 		gone := c.follower()
-		if err := c.leader().Remove(t.Context(), gone.id, false); err != nil {
+		if err := c.leader().Cluster().Remove(t.Context(), gone.id, false); err != nil {
 			t.Fatal(err)
 		}
-		if _, ids := c.leader().Others(); len(ids) != 1 || ids[0] == gone.id {
+		if _, ids := c.leader().Cluster().Others(); len(ids) != 1 || ids[0] == gone.id {
 			t.Errorf("Others() = %v, want the one remaining follower", ids)
 		}
 		want := state.Member{ID: gone.id, Address: gone.id, Removed: true}
-		if all, err := c.leader().Directory(); err != nil || !slices.Contains(all, want) {
-			t.Errorf("Directory() = %+v, %v, want %+v", all, err, want)
+		if all := records(c.leader().Registry).Members(); all[gone.id] != want {
+			t.Errorf("Members() = %+v, want %+v", all, want)
 		}
 	})
 }
@@ -114,11 +120,14 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 		if r == leader || r == liar {
 			continue
 		}
-		wrong := directory{ID: id, Incarnation: state.Incarnation{1}}
-		if _, err := liar.forward(w.ctx, leader.cfg.NodeID, request{Directory: &wrong}); codeOf(err) != trust.Contradiction {
+		wrong := forward.Directory{ID: id, Incarnation: state.Incarnation{1}}
+		if _, err := forward.Send(w.ctx, liar.core.Calls(), leader.cfg.NodeID, forward.Request{Directory: &wrong}); codeOf(err) != trust.Contradiction {
 			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
 		}
-		if err := insist(w.ctx, func() error { return liar.register(w.ctx, id, r.dir.Identity().Incarnation) }); err != nil {
+		if err := insist(w.ctx, func() error {
+			_, err := liar.router.Submit(w.ctx, forward.Request{Directory: &forward.Directory{ID: id, Incarnation: identity(r).Incarnation}})
+			return err
+		}); err != nil {
 			t.Errorf("the leader was told of the directory of %s: %v, want no error", id, err)
 		}
 	}

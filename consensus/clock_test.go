@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -28,7 +27,7 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 		c.begin()
 		m := c.leader()
 		sequence := func() uint64 {
-			if h := m.view().Provinces[own].Head; h != nil {
+			if h := m.View().Provinces[own].Head; h != nil {
 				return h.Sequence
 			}
 			return 0
@@ -99,7 +98,7 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				for _, m := range c.nodes {
-					if newest := m.view().Newest; newest > trust.TimeOf(time.Now()) || newest < trust.TimeOf(time.Now().Add(-time.Minute)) {
+					if newest := m.View().Newest; newest > trust.TimeOf(time.Now()) || newest < trust.TimeOf(time.Now().Add(-time.Minute)) {
 						t.Errorf("%s holds %s as the latest time, now is %s", m.cfg.NodeID, newest, trust.TimeOf(time.Now()))
 					}
 				}
@@ -151,7 +150,7 @@ func TestTimeToComeIsPutRight(t *testing.T) {
 		clock.jump(-8 * time.Hour)
 		time.Sleep(2 * time.Minute)
 		for _, m := range c.nodes {
-			if newest := m.view().Newest; newest > trust.TimeOf(time.Now()) {
+			if newest := m.View().Newest; newest > trust.TimeOf(time.Now()) {
 				t.Errorf("%s holds %s as the latest time, now is %s", m.cfg.NodeID, newest, trust.TimeOf(time.Now()))
 			}
 		}
@@ -177,7 +176,7 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 		all[other.cfg.NodeID].jump(-8 * time.Hour)
 		all[m.cfg.NodeID].jump(8 * time.Hour)
 		c.push(2, "while the leader is wrong")
-		if newest := c.leader().view().Newest; newest > now() {
+		if newest := c.leader().View().Newest; newest > now() {
 			t.Errorf("the latest time is %s, now is %s", newest, now())
 		}
 	})
@@ -190,32 +189,15 @@ func TestTimeOfAClockThatWasMoved(t *testing.T) {
 		c.begin()
 		m := c.leader()
 		synctest.Wait()
-		before := m.view()
+		before := m.View()
 		for _, off := range []trust.Time{-3600, 120} {
-			_, err := m.lone(t.Context(), &state.ResetTime{Now: now() + off})
+			_, err := m.leader.Proposer.Commit(t.Context(), &state.ResetTime{Now: now() + off})
 			if !errors.Is(err, ErrNoLeader) {
 				t.Errorf("a command with a time %d s off = %v, want %v", off, err, ErrNoLeader)
 			}
 		}
-		if after := m.view(); after.Applied != before.Applied || after.Newest != before.Newest {
+		if after := m.View(); after.Applied != before.Applied || after.Newest != before.Newest {
 			t.Errorf("then entry %d says %s, want still entry %d with %s", after.Applied, after.Newest, before.Applied, before.Newest)
 		}
 	})
-}
-
-// After an attempt of unknown outcome, a leader that takes nothing says nothing of that attempt.
-func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
-	notReady, wrongNumber := state.Reply{Outcome: state.Refused, Code: trust.NotReady}, state.Reply{Outcome: state.Refused, Code: trust.WrongNumber}
-	unknown := fmt.Errorf("%w: a test", ErrUnknownOutcome)
-	for _, test := range []struct {
-		reply state.Reply
-		last  error
-		want  bool
-	}{
-		{notReady, nil, true}, {notReady, ErrNoLeader, true}, {notReady, unknown, false}, {wrongNumber, unknown, true}, {state.Reply{Index: 7}, unknown, true},
-	} {
-		if got := settles(test.reply, test.last); got != test.want {
-			t.Errorf("settles(%+v, after %v) = %v, want %v", test.reply, test.last, got, test.want)
-		}
-	}
 }

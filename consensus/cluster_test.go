@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
@@ -106,10 +105,15 @@ func (c *cluster) start(m *node) {
 	if !m.cutOff {
 		c.ways.Store(m.id, r)
 	}
+	m.run()
+	c.join(m)
+}
+
+// run calls Run until m.stop is called.
+func (m *node) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	m.stop, m.ran = cancel, make(chan error, 1)
-	go func() { m.ran <- r.Run(ctx) }()
-	c.join(m)
+	go func() { m.ran <- m.Run(ctx) }()
 }
 
 // address returns where the others find the node.
@@ -172,7 +176,7 @@ type link struct {
 func (l link) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	_, out := l.c.ways.Load(l.from)
 	if r, ok := l.c.ways.Load(to); ok && out {
-		return r.(*Registry).calls.Answer(ctx, l.from, kind, request)
+		return r.(*Registry).core.Calls().Table().Serve(ctx, l.from, kind, request)
 	}
 	return nil, fmt.Errorf("%w: there is no way to %s", calls.ErrNotReached, to)
 }
@@ -221,13 +225,6 @@ func (c *cluster) eventually(what string, ok func() bool) {
 	}
 }
 
-// view returns what a node believes.
-func (m *node) view() *registry.View {
-	d := m.Reading()
-	defer d.Close()
-	return d.View
-}
-
 // settle waits until all running, connected nodes have applied the same entry.
 func (c *cluster) settle() {
 	c.t.Helper()
@@ -236,7 +233,7 @@ func (c *cluster) settle() {
 		seen := map[uint64]bool{}
 		for _, m := range c.nodes {
 			if m.Registry != nil && !m.cutOff {
-				seen[m.view().Applied] = true
+				seen[m.View().Applied] = true
 			}
 		}
 		return len(seen) == 1 && !seen[0]
@@ -246,7 +243,7 @@ func (c *cluster) settle() {
 // digest returns a hash over all keys and values of a node's database.
 func (m *node) digest(t *testing.T) string {
 	t.Helper()
-	v, err := m.store.View()
+	v, err := m.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -292,7 +289,7 @@ func (c *cluster) watch(m *node) {
 			d.Close()
 			select {
 			case <-changed:
-			case <-r.done:
+			case <-r.core.Life().UntilClosed().Done():
 				return
 			}
 		}

@@ -88,8 +88,8 @@ func compactAndCrash(t *testing.T, moment time.Duration, leader bool) {
 	<-compacted
 	write(consensustest.Revoked("after the compaction"))
 	m = c.published()
-	c.eventually("what was dropped is removed", func() bool { return m.view().Provinces[own].Next == nil })
-	if log := m.view().Provinces[own].Log; log.Generation != 1 || log.Size != number-2 || log.End != number {
+	c.eventually("what was dropped is removed", func() bool { return m.View().Provinces[own].Next == nil })
+	if log := m.View().Provinces[own].Log; log.Generation != 1 || log.Size != number-2 || log.End != number {
 		t.Errorf("log = %+v, want %d leaves of generation 1 up to position %d", log, number-2, number)
 	}
 	for _, handle := range []string{"b", "c", "meanwhile", "after the crash", "after the compaction"} {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/compaction"
@@ -76,7 +77,7 @@ func TestCompactTheOwnLog(t *testing.T) {
 		c.watch(c.leader())
 		d := compactOwn(t, c, clock, func(*node) {})
 		m := c.published()
-		v := m.view().Provinces[own]
+		v := m.View().Provinces[own]
 		if v.Log.Generation != 1 || v.Log.Size != 3 || v.Log.End != 5 || v.Log.HistoryFrom != d.HistoryFrom || v.Head.Log.Generation != 1 {
 			t.Errorf("log after the compaction = %+v under %+v, want 3 leaves of generation 1 up to position 5", v.Log, v.Head.Log)
 		}
@@ -150,7 +151,7 @@ func TestCompactRefuses(t *testing.T) {
 				t.Errorf("Compact(%s) = %v, want %s", name, err, trust.ThresholdMissed)
 			}
 		}
-		if log := m.view().Provinces[own].Log; log.Generation != 0 || log.Size != 4 {
+		if log := m.View().Provinces[own].Log; log.Generation != 0 || log.Size != 4 {
 			t.Errorf("log after the refusals = %+v (state %s, was %s), want it untouched", log, m.digest(t), before)
 		}
 	})
@@ -163,21 +164,21 @@ func TestRestoredFromBeforeACompaction(t *testing.T) {
 		c := startCluster(t, 1, clock.set)
 		c.begin()
 		c.watch(c.leader())
-		var backup []byte
-		d := compactOwn(t, c, clock, func(m *node) { backup = backupOf(t, m) })
+		var saved []byte
+		d := compactOwn(t, c, clock, func(m *node) { saved = backupOf(t, m) })
 		c.push(6, "after")
 		world := &others{}
 		world.hold(t, c.published())
 		after := backupOf(t, c.nodes[0])
 		c.stop(c.nodes[0])
 
-		for name, copy := range map[string][]byte{"before": backup, "after": after} {
-			e := c.twin(3, copy, Restoring{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
+		for name, copy := range map[string][]byte{"before": saved, "after": after} {
+			e := c.twin(3, copy, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
 			world.serve(e)
 			e.watch(e.nodes[0])
 			e.settled()
 			m := e.published()
-			v := m.view().Provinces[own]
+			v := m.View().Provinces[own]
 			if v.Log.Generation != 1 || v.Log.Size != 4 || v.Log.HistoryFrom != d.HistoryFrom || len(v.NotCounting) > 0 {
 				t.Errorf("restored from %s: log %+v, not counting %v, want 4 leaves of generation 1", name, v.Log, v.NotCounting)
 			}

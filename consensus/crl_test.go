@@ -58,7 +58,7 @@ func TestCRLFloor(t *testing.T) {
 			t.Error("AppendEvents with a lower number: no error")
 		}
 		c.eventually("a head over the batches", func() bool {
-			h := m.view().Provinces[own].Head
+			h := m.View().Provinces[own].Head
 			return h != nil && h.Log.Size == number+1
 		})
 		d := m.Reading()

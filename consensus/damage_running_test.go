@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 )
 
 // A table that is damaged under a running node: what a reader asks for is answered with an error or with the truth,
@@ -58,9 +59,9 @@ func TestDamageUnderARunningNode(t *testing.T) {
 			t.Error("no reading failed: the test shows nothing")
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		var stopped *StopError
-		if err := m.failed(); a.exit(m.id) != ExitState || !errors.As(err, &stopped) || !strings.Contains(err.Error(), ".sst") {
-			t.Errorf("exit code %d for %v, want %d and the file", a.exit(m.id), err, ExitState)
+		var stopped *lifecycle.StopError
+		if err := m.core.Life().Failure(); a.exit(m.id) != lifecycle.ExitState || !errors.As(err, &stopped) || !strings.Contains(err.Error(), ".sst") {
+			t.Errorf("exit code %d for %v, want %d and the file", a.exit(m.id), err, lifecycle.ExitState)
 		}
 	})
 }

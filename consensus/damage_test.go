@@ -15,6 +15,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 )
 
 var longDamage = flag.Bool("damage.long", false, "damage many more bytes of each file")
@@ -36,7 +38,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 		c.push(number+1, fmt.Sprint(number))
 	}
 	c.published()
-	if err := m.raft.Snapshot().Error(); err != nil {
+	if err := m.core.Node().Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(m)
@@ -44,7 +46,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	c.leader()
 	c.push(first+1, "second")
 	c.published()
-	if err := m.raft.Snapshot().Error(); err != nil {
+	if err := m.core.Node().Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.push(first+2, "third")
@@ -53,7 +55,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	<-m.ran
 	m.ran <- nil
 	synctest.Wait()
-	left := &stoppedNode{digest: m.digest(t), applied: m.view().Applied}
+	left := &stoppedNode{digest: m.digest(t), applied: m.View().Applied}
 	if !crashed {
 		c.stop(m)
 	}
@@ -169,12 +171,12 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	cfg.Exit = func(code int) { exit.CompareAndSwap(0, int32(code)) }
 	r, err := Open(cfg)
 	if err != nil {
-		var stopped *StopError
-		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != ExitState) {
-			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, ExitState)
+		var stopped *lifecycle.StopError
+		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != lifecycle.ExitState) {
+			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, lifecycle.ExitState)
 		}
 		if !strings.Contains(err.Error(), "data") || !strings.Contains(err.Error(), "new id") && !strings.Contains(err.Error(), "another directory") && !strings.Contains(err.Error(), "empty directory") &&
-			!strings.Contains(err.Error(), "version of the program") {
+			!strings.Contains(err.Error(), "version of hutong") {
 			t.Errorf("Open(%s %s) = %v, want the place and the remedy", path, what, err)
 		}
 		return "refused"
@@ -182,10 +184,10 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	m.Registry = r
 	defer r.Close()
 	deadline := time.Now().Add(time.Minute)
-	for m.view().Applied < left.applied && exit.Load() == 0 && time.Now().Before(deadline) {
+	for m.View().Applied < left.applied && exit.Load() == 0 && time.Now().Before(deadline) {
 		time.Sleep(20 * time.Millisecond)
 	}
-	v, err := r.store.View()
+	v, err := r.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,14 +197,14 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	time.Sleep(10 * time.Second)
 	switch {
 	case exit.Load() != 0:
-		if exit.Load() != ExitState || !strings.Contains(r.failed().Error(), "state") {
-			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.failed(), ExitState)
+		if exit.Load() != lifecycle.ExitState || !strings.Contains(r.core.Life().Failure().Error(), "state") {
+			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.core.Life().Failure(), lifecycle.ExitState)
 		}
 		return "stopped" // where a block is read after the start alone: see store's TestDamagedBlock
 	case err != nil:
 		t.Errorf("with %s %s reading gave %v, and the process did not end", path, what, err)
 	case digest.String() != left.digest:
-		t.Errorf("with %s %s the state is %s at %d, want %s at %d or a refusal", path, what, digest, m.view().Applied, left.digest, left.applied)
+		t.Errorf("with %s %s the state is %s at %d, want %s at %d or a refusal", path, what, digest, m.View().Applied, left.digest, left.applied)
 	}
 	return "unaffected"
 }

@@ -29,7 +29,7 @@ func TestDroppedListKeys(t *testing.T) {
 		}
 		is := func(m *node, want registry.Freshness, part registry.Part) {
 			t.Helper()
-			v := m.view()
+			v := m.View()
 			if got := v.Age(foreign, now()); got.Freshness != want || got.Part != part {
 				t.Errorf("the province is %s by its %s, want %s by %s", got.Freshness, got.Part, want, part)
 			}
@@ -131,7 +131,7 @@ func TestCompleteCopyMendsAList(t *testing.T) {
 			c.settle()
 			for _, m := range c.nodes {
 				for code := range second {
-					if got := m.view().Provinces[code].ListKeysRevoked; got != want {
+					if got := m.View().Provinces[code].ListKeysRevoked; got != want {
 						t.Errorf("ListKeysRevoked = %v of %s on %s, want %v", got, code, m.cfg.NodeID, want)
 					}
 				}

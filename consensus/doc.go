@@ -1,18 +1,15 @@
-// Package consensus is the registry of one cluster: what the nodes of a province believe, kept equal on all of them
-// by Raft (hashicorp/raft over raft-boltdb) and held in Pebble.
+// Package consensus is the registry of one cluster: the trust data of a province's nodes, replicated by Raft and stored in Pebble.
 //
-// It promises:
-//   - one way in: whatever changes the registry, of the own province or a foreign one, is one Raft command;
-//   - a write that returned without an error is durable on a majority of the cluster and visible on the node that
-//     took it; one that returned ErrUnknownOutcome may or may not have happened, and repeating it is safe where the
-//     method says so;
-//   - a Reading is one moment: its View and its events belong together, and stay while it is open;
-//   - a head is signed only after the cluster has agreed on its bytes, so a deposed leader can repeat what was
-//     agreed and nothing else;
-//   - a node whose disk's state is unknown, or which would do something else than its peers, stops.
+// It guarantees:
+//   - Every change to the registry, local or foreign, is one Raft command.
+//   - A successful write is durable on a majority and visible on the node that accepted it. A write that returns ErrUnknownOutcome may
+//     have taken effect; each method says whether it can be repeated.
+//   - A Reading is a consistent snapshot of the View and its events until it is closed.
+//   - A head is signed only after the cluster has committed its payload, so a deposed leader cannot sign a conflicting one.
+//   - A node stops if the content of its disk is unknown or its state diverges from that of the others.
 //
-// It does not talk to other provinces (federation does), check who may call it, or judge credentials.
+// It does not contact other provinces, authenticate its callers or judge credentials.
 //
-// docs/consensus.md describes commands, keys and invariants; the subpackages state (commands and what they do) and
-// store (Pebble) the two layers below.
+// Registry is a facade. A write passes through the subpackages forward, adopt, propose, replica and state, in this order.
+// docs/consensus.md lists all subpackages and describes the commands, keys and invariants.
 package consensus

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/settings"
 )
 
 // An injector makes one of a node's durable steps fail: on its file system, its Raft log or its snapshots. Once the
@@ -80,7 +81,7 @@ func (i *injector) files(fs vfs.FS) vfs.FS {
 
 // stepLogs is a Raft log whose steps fail.
 type stepLogs struct {
-	LogStore
+	settings.LogStore
 	i *injector
 }
 

@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/replica"
 )
 
 // A frail is a node of a cluster whose process ends when a step of its Raft log fails.
@@ -77,7 +79,7 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 		if cfg.NodeID == "n1" && f.code.Load() == 0 {
 			cfg.Logs, cfg.Exit = stepLogs{cfg.Logs, &f.i}, f.exit
 		}
-		cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 32, time.Second, 2*maxInFlight
+		cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 32, time.Second, 2*replica.MaxInFlight
 		if kind == "cut log" {
 			cfg.TrailingLogs = 16
 		}
@@ -92,7 +94,7 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 	c.eventually("the leader", func() bool {
 		_, _, self := lead.Leader()
 		if !self {
-			_ = c.leader().TransferLeader(t.Context(), lead.id)
+			_ = c.leader().Cluster().TransferLeader(t.Context(), lead.id)
 		}
 		return self
 	})
@@ -102,12 +104,12 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 	c.eventually("the end of the process", func() bool {
 		if strings.HasPrefix(kind, "set ") && f.code.Load() == 0 { // sooner or later it votes for one of the others
 			next := c.nodes[1+rand.IntN(2)]
-			_ = c.leading(nil).TransferLeader(t.Context(), next.id)
+			_ = c.leading(nil).Cluster().TransferLeader(t.Context(), next.id)
 		}
 		return f.code.Load() != 0
 	})
-	if got := f.code.Load(); got != ExitStorage {
-		t.Errorf("exit code %d, want %d", got, ExitStorage)
+	if got := f.code.Load(); got != lifecycle.ExitStorage {
+		t.Errorf("exit code %d, want %d", got, lifecycle.ExitStorage)
 	}
 	before := l.acked.Load()
 	c.eventually("writes without the node", func() bool { return l.acked.Load() > before+3 })

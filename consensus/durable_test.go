@@ -138,7 +138,7 @@ func (l *diskLife) work(ctx context.Context, r *Registry, batches uint64) {
 			err := step(within)
 			cancel()
 			l.see(r)
-			if r.usable() != nil || tries == 5 {
+			if r.core.Life().Usable() != nil || tries == 5 {
 				return
 			}
 			if err == nil {
@@ -205,9 +205,9 @@ func (rem *remains) check(t *testing.T, what string, world *consensustest.World)
 
 func (rem *remains) checkOpened(t *testing.T, what string, l *diskLife, r *Registry) {
 	deadline := time.Now().Add(time.Minute)
-	for !r.settled.Load() {
+	for !r.leader.Proposer.Ready() {
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: no leader within a minute: %v", what, r.failed())
+			t.Fatalf("%s: no leader within a minute: %v", what, r.core.Life().Failure())
 		}
 		time.Sleep(20 * time.Millisecond)
 	}

@@ -22,8 +22,8 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, m := range c.nodes {
-			c.eventually("the list", func() bool { return m.view().Provinces[own].List.Digest == next.Digest })
-			held := m.view().Provinces[own].List
+			c.eventually("the list", func() bool { return m.View().Provinces[own].List.Digest == next.Digest })
+			held := m.View().Provinces[own].List
 			if refused := held.Evaluated().Refused; held.Refused != 1 || len(refused) != 1 || refused[0].Code != trust.OverClaim {
 				t.Errorf("%s refuses %v, want the anchor that claims too much", m.id, refused)
 			}
@@ -46,7 +46,7 @@ func TestNationalListBringsFindings(t *testing.T) {
 		c.begin()
 		m := c.follower()
 		c.eventually("the first list", func() bool { return holdsList(m) })
-		before := m.view().Provinces[own].List
+		before := m.View().Provinces[own].List
 		adopt := func(change func(*national.List)) {
 			t.Helper()
 			next := c.world.NextNational(change)
@@ -54,11 +54,11 @@ func TestNationalListBringsFindings(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, m := range c.nodes {
-				c.eventually("the national list", func() bool { return m.view().National.Digest == next.Digest })
+				c.eventually("the national list", func() bool { return m.View().National.Digest == next.Digest })
 			}
 		}
 		adopt(func(l *national.List) { l.Operator = "another name" })
-		if m.view().Provinces[own].List != before {
+		if m.View().Provinces[own].List != before {
 			t.Error("the trust list was evaluated again, though nothing changed that it rests on")
 		}
 		adopt(func(l *national.List) {
@@ -69,7 +69,7 @@ func TestNationalListBringsFindings(t *testing.T) {
 			}
 		})
 		for _, m := range c.nodes {
-			if held := m.view().Provinces[own].List; held.Counting != 0 || held.Refused != before.Counting || len(held.Evaluated().Anchors) != 0 {
+			if held := m.View().Provinces[own].List; held.Counting != 0 || held.Refused != before.Counting || len(held.Evaluated().Anchors) != 0 {
 				t.Errorf("on %s %d anchors count, want none: the province may not grant their types any more", m.id, held.Counting)
 			}
 		}
@@ -77,6 +77,6 @@ func TestNationalListBringsFindings(t *testing.T) {
 }
 
 func holdsList(m *node) bool {
-	p := m.view().Provinces[own]
+	p := m.View().Provinces[own]
 	return p != nil && p.List != nil
 }

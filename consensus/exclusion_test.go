@@ -3,7 +3,6 @@ package consensus
 import (
 	"encoding/binary"
 	"io"
-	"maps"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/wire"
 )
@@ -102,19 +102,15 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 		l.serve(t, w.configs["n3"].Bind)
 		// n1 and n2 note the third founding node, which meets them like any other.
 		noted := state.Incarnation{9}
-		w.start("n1", "n2")
 		for _, id := range []string{"n1", "n2"} {
-			err := w.nodes[id].dir.Change(func(own *datadir.Identity) {
-				own.Met = maps.Clone(own.Met)
-				if own.Met == nil {
-					own.Met = map[string]state.Incarnation{}
-				}
-				own.Met["n3"] = noted
+			err := consensustest.Must(replica.Claim(w.configs[id])).Change(func(own *datadir.Identity) {
+				own.Met = map[string]state.Incarnation{"n3": noted}
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
+		w.start("n1", "n2")
 		w.begin()
 		l.answer.Store(&greetingEnd{Answer: says, Text: "you must go"})
 		for _, id := range []string{"n1", "n2"} {

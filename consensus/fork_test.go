@@ -40,7 +40,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		if got := codeOf(m.AdoptProof(t.Context(), moved)); got != trust.Malformed && got != trust.RootMismatch {
 			t.Errorf("AdoptProof(a fork that proves nothing) = %q, want a refusal of the fork", got)
 		}
-		if m.view().Provinces[foreign].Equivocation != nil {
+		if m.View().Provinces[foreign].Equivocation != nil {
 			t.Fatal("a fork that proves nothing was kept")
 		}
 		for range 2 {
@@ -53,7 +53,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		c.start(c.nodes[2])
 		c.settle()
 		for _, m := range c.nodes {
-			v := m.view().Provinces[foreign]
+			v := m.View().Provinces[foreign]
 			if v.Equivocation == nil || v.Equivocation.Fork == nil || v.Head.Digest != first.Digest {
 				t.Errorf("evidence on %s = %+v, want the fork under the first head", m.id, v.Equivocation)
 			}
@@ -105,7 +105,7 @@ func TestProofIsTakenFromAnotherCluster(t *testing.T) {
 		if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
-		if got := m.view().Provinces[foreign].Head.Digest; got != third.Digest {
+		if got := m.View().Provinces[foreign].Head.Digest; got != third.Digest {
 			t.Fatalf("held is head %s, want the third", got.Short())
 		}
 		stranger := consensustest.Must(double.Sign(c.world.Provinces[own].HeadKey()))
@@ -130,7 +130,7 @@ func TestProofIsTakenFromAnotherCluster(t *testing.T) {
 				t.Errorf("AdoptProof(%s) = %q, want %q", name, got, test.want)
 			}
 		}
-		if m.view().Provinces[foreign].Equivocation != nil {
+		if m.View().Provinces[foreign].Equivocation != nil {
 			t.Fatal("a proof that was refused was kept")
 		}
 		if err := m.AdoptProof(t.Context(), proof); err != nil {
@@ -139,7 +139,7 @@ func TestProofIsTakenFromAnotherCluster(t *testing.T) {
 		c.settle()
 		c.checkEqual()
 		for _, m := range c.nodes {
-			if v := m.view().Provinces[foreign]; v.Equivocation == nil || v.Head.Digest != third.Digest {
+			if v := m.View().Provinces[foreign]; v.Equivocation == nil || v.Head.Digest != third.Digest {
 				t.Errorf("evidence on %s = %+v, want the proof under the third head", m.id, v.Equivocation)
 			}
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -49,8 +50,8 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	child.Stdout, child.Stderr = &out, &log
 	err := child.Run()
 	var exit *exec.ExitError
-	if !errors.As(err, &exit) || exit.ExitCode() != ExitDiskFull {
-		t.Fatalf("the process ended with %v, want exit code %d; it said\n%s", err, ExitDiskFull, log.String())
+	if !errors.As(err, &exit) || exit.ExitCode() != lifecycle.ExitDiskFull {
+		t.Fatalf("the process ended with %v, want exit code %d; it said\n%s", err, lifecycle.ExitDiskFull, log.String())
 	}
 	if !strings.Contains(log.String(), "--free-reserve") {
 		t.Errorf("it said\n%s\nwant the remedy in it", log.String())
@@ -78,7 +79,7 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	}
 	defer r.Close()
 	waitLeader(t, ctx, r)
-	if err := r.raft.Barrier(10 * time.Second).Error(); err != nil {
+	if err := r.core.Node().Raft().Barrier(10 * time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
 	d := r.Reading()

@@ -115,7 +115,7 @@ func TestOperatorEventsAreGathered(t *testing.T) {
 			})
 		}
 		group.Wait()
-		if got := m.view().Provinces[own].Log.Size; got != uint64(len(batches)) {
+		if got := m.View().Provinces[own].Log.Size; got != uint64(len(batches)) {
 			t.Errorf("the log holds %d batches, receipts name %d", got, len(batches))
 		}
 		d := m.Reading()
@@ -139,14 +139,14 @@ func TestOperatorEventsAreGathered(t *testing.T) {
 // Beyond its bound the queue says at once that the cluster is busy; what waits in it and gives up has changed nothing.
 func TestQueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout = 20 * time.Second })
+		c := startCluster(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.MaxQueued = 20*time.Second, 10 })
 		c.begin()
 		m, p := c.leader(), c.world.Provinces[own]
 		if err := m.PublishList(t.Context(), p.NextList(manyAuthorities).Raw); err != nil {
 			t.Fatal(err)
 		}
 		c.settle()
-		m.gathering.limit = 10
+		const batchLanes = 2        // entries of batches in flight
 		for _, o := range c.nodes { // nothing commits from here on
 			if o != m {
 				c.cut(o)
@@ -184,7 +184,7 @@ func TestQueueIsBounded(t *testing.T) {
 			c.join(o)
 		}
 		c.settle()
-		if got := m.view().Provinces[trust.Province(own)].Log.Size; got > batchLanes {
+		if got := m.View().Provinces[trust.Province(own)].Log.Size; got > batchLanes {
 			t.Errorf("the log holds %d batches, want those at most that were under way", got)
 		}
 	})

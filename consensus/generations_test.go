@@ -100,7 +100,7 @@ func (g *twoGenerations) with(s *compaction.Statement) registry.Update {
 
 func (g *twoGenerations) checkAdopted(t *testing.T, m *node) {
 	t.Helper()
-	v := m.view().Provinces[foreign]
+	v := m.View().Provinces[foreign]
 	if v.Log.Generation != 1 || v.Log.Size != 4 || v.Log.Root != g.p.Tree.Root() || v.Log.HistoryFrom != g.statement.HistoryFrom || v.Head.Log.Generation != 1 {
 		t.Errorf("log = %+v under %+v, want 4 leaves of generation 1", v.Log, v.Head.Log)
 	}
@@ -242,7 +242,7 @@ func TestHostileCompactions(t *testing.T) {
 			if err := m.AdoptCompaction(t.Context(), test.make()); codeOf(err) != test.want {
 				t.Errorf("AdoptCompaction(%s) = %v, want %s", test.name, err, test.want)
 			}
-			if log := m.view().Provinces[foreign].Log; log.Generation != 0 || log.Size != 6 {
+			if log := m.View().Provinces[foreign].Log; log.Generation != 0 || log.Size != 6 {
 				t.Fatalf("log after %s = %+v, want it untouched", test.name, log)
 			}
 		}
@@ -252,7 +252,7 @@ func TestHostileCompactions(t *testing.T) {
 			if err := m.AdoptCompaction(t.Context(), again); codeOf(err) != trust.WrongDrop {
 				t.Errorf("AdoptCompaction(again) = %v, want %s", err, trust.WrongDrop)
 			}
-			applied[i] = m.view().Applied
+			applied[i] = m.View().Applied
 		}
 		if applied[1] != applied[0] {
 			t.Errorf("the same refusal took %d entries, want none", applied[1]-applied[0])
@@ -308,7 +308,7 @@ func TestJoinerChecksTheBeginning(t *testing.T) {
 		if err := m.AdoptUpdate(t.Context(), g.next); codeOf(err) != trust.RootMismatch {
 			t.Errorf("AdoptUpdate(a log that does not begin as stated) = %v, want %s", err, trust.RootMismatch)
 		}
-		if h := m.view().Provinces[foreign].Head; h != nil {
+		if h := m.View().Provinces[foreign].Head; h != nil {
 			t.Errorf("head %d was adopted, want none", h.Sequence)
 		}
 	})
@@ -352,13 +352,13 @@ func TestCompactALargeLog(t *testing.T) {
 		if err := m.AdoptCompaction(t.Context(), with); err != nil {
 			t.Fatal(err)
 		}
-		if v := m.view().Provinces[foreign]; v.Log.Size != 0 || v.Staged.Size != 6 {
+		if v := m.View().Provinces[foreign]; v.Log.Size != 0 || v.Staged.Size != 6 {
 			t.Errorf("log after the compaction = %+v with %+v staged, want nothing and 6 leaves", v.Log, v.Staged)
 		}
 		if err := m.AdoptUpdate(t.Context(), next); err != nil {
 			t.Fatal(err)
 		}
-		if v := m.view().Provinces[foreign]; v.Log.Size != 9 || v.Log.Root != tree.Root() {
+		if v := m.View().Provinces[foreign]; v.Log.Size != 9 || v.Log.Root != tree.Root() {
 			t.Errorf("log = %+v, want 9 leaves with root %s", v.Log, tree.Root())
 		}
 		for index := range uint64(9) { // every path is made of what was copied
@@ -414,7 +414,7 @@ func TestGenerationsWereMissed(t *testing.T) {
 		if err := m.AdoptUpdate(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
-		if log := m.view().Provinces[foreign].Log; log.Generation != 2 || log.Size != 3 || log.HistoryFrom != second.HistoryFrom {
+		if log := m.View().Provinces[foreign].Log; log.Generation != 2 || log.Size != 3 || log.HistoryFrom != second.HistoryFrom {
 			t.Errorf("log = %+v, want 3 leaves of generation 2", log)
 		}
 	})

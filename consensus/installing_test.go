@@ -27,7 +27,7 @@ func TestInstalling(t *testing.T) {
 		m := c.leader()
 		c.push(1, "first")
 		c.published()
-		meta, stream, err := snapshots{m.Registry}.Open(stateSnapshot)
+		meta, stream, err := m.core.Snapshots().Open("state")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +38,7 @@ func TestInstalling(t *testing.T) {
 		stream.Close()
 		want, files := m.digest(t), len(must(t, m.fs.List, "data/state"))
 		create := func() raft.SnapshotSink {
-			s, err := snapshots{m.Registry}.Create(1, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
+			s, err := m.core.Snapshots().Create(1, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -58,7 +58,7 @@ func TestInstalling(t *testing.T) {
 				} else if err := s.Close(); err == nil && at > 0 {
 					t.Errorf("Close() with byte %d spoilt=%v = nil, want an error", at, spoil)
 				}
-				if _, under := m.Installing(); under {
+				if m.Health().Installing != nil {
 					t.Errorf("after byte %d spoilt=%v a snapshot is still on its way", at, spoil)
 				}
 			}
@@ -71,9 +71,9 @@ func TestInstalling(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait() // the header is read
-		now, under := m.Installing()
-		if !under || now.Phase != phaseReceiving || now.Received != uint64(len(archive)/2) || now.Expected != uint64(len(archive)) || now.Entry != meta.Index {
-			t.Errorf("Installing() half way = %+v, %v, want %d of %d bytes up to entry %d", now, under, len(archive)/2, len(archive), meta.Index)
+		now := m.Health().Installing
+		if now == nil || now.Phase != "receiving" || now.Received != uint64(len(archive)/2) || now.Expected != uint64(len(archive)) || now.Entry != meta.Index {
+			t.Errorf("Installing() half way = %+v, want %d of %d bytes up to entry %d", now, len(archive)/2, len(archive), meta.Index)
 		}
 		if _, err := s.Write(archive[len(archive)/2:]); err != nil {
 			t.Fatal(err)
@@ -81,8 +81,8 @@ func TestInstalling(t *testing.T) {
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if now, _ := m.Installing(); now.Phase != phaseInstalling {
-			t.Errorf("phase of a whole snapshot = %q, want %q", now.Phase, phaseInstalling)
+		if now := m.Health().Installing; now.Phase != "installing" {
+			t.Errorf("phase of a whole snapshot = %q, want %q", now.Phase, "installing")
 		}
 		if got := m.digest(t); got != want {
 			t.Errorf("the state before the snapshot is adopted = %s, want %s", got, want)
@@ -114,7 +114,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 			}
 			crash.node.Store(m)
 			c.join(m)
-			c.eventually("the end of the installation", func() bool { return m.store.Restored() > 0 })
+			c.eventually("the end of the installation", func() bool { return m.core.Store().Restored() > 0 })
 			crash.node.Store(nil)
 			c.cut(m)
 			c.stop(m)
@@ -122,7 +122,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 				m.fs, m.logs = crash.fs, crash.logs
 			}
 			c.start(m)
-			before := m.view().Provinces[own].Log.Size
+			before := m.View().Provinces[own].Log.Size
 			outcomes[fmt.Sprintf("crashed=%v new=%v", crash.fs != nil, before >= 28)]++
 			c.checkEqual()
 			whole = crash.fs == nil // it makes fewer changes than that
@@ -150,7 +150,7 @@ func (c *crashing) inject(op errorfs.Op) error {
 	if m == nil || op.Kind.ReadOrWrite() != errorfs.OpIsWrite || strings.HasSuffix(op.Path, "canary") {
 		return nil
 	}
-	if _, under := m.Installing(); !under { // the other nodes write as well, but take in nothing
+	if m.core.Snapshots().Installing() == nil { // the other nodes write as well, but take in nothing
 		return nil
 	}
 	c.mu.Lock()

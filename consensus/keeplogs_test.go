@@ -64,7 +64,7 @@ func decided(t *rapid.T, log []*raft.Log) (entries []consensustest.KeptEntry) {
 	for _, l := range log {
 		r.apply([]*raft.Log{l})
 		e := consensustest.KeptEntry{Index: l.Index, Term: l.Term, Command: l.Type == raft.LogCommand, Data: l.Data}
-		digest := r.machine.Digest()
+		digest := consensustest.Must(r.core.Agreement().DecidedAt(l.Index)).Digest
 		copy(e.Digest[:], digest[:])
 		entries = append(entries, e)
 	}

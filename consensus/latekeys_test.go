@@ -32,7 +32,7 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 			t.Fatal(err)
 		}
 		checkEvents(t, m, foreign, event, 0)
-		if got, want := m.view().Provinces[foreign].NotCounting, (registry.Uncounted{{Why: string(statuslog.NoKey)}}); !slices.Equal(got, want) {
+		if got, want := m.View().Provinces[foreign].NotCounting, (registry.Uncounted{{Why: string(statuslog.NoKey)}}); !slices.Equal(got, want) {
 			t.Errorf("NotCounting = %v, want %v", got, want)
 		}
 		time.Sleep(time.Second)
@@ -109,7 +109,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 		if want := []int{0, state.MaxMarks, 100}; !slices.Equal(marked, want) {
 			t.Errorf("commands mark %d leaves, want %d", marked, want)
 		}
-		if n := len(m.view().Provinces[foreign].NotCounting); n != 0 {
+		if n := len(m.View().Provinces[foreign].NotCounting); n != 0 {
 			t.Errorf("%d leaves do not count, want none", n)
 		}
 		for _, number := range []int{0, state.MaxMarks - 1, state.MaxMarks, leaves - 1} {

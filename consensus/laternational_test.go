@@ -21,7 +21,7 @@ func TestSettlingPastAnInventedNationalList(t *testing.T) {
 		p.NextList(nil)
 		h := p.NextHead(now(), func(h *head.Head) { h.NationalList.Sequence = 99 })
 		heard := []Testimony{{Province: foreign, Heads: [][]byte{h.Raw}}}
-		v := c.leader().view()
+		v := c.leader().View()
 		if got := recovery.LaterNational(v, heard); got != 0 {
 			t.Errorf("laterNational = %d on the word of one province, want 0", got)
 		}
@@ -37,14 +37,14 @@ func TestSettlingBesideASuspendedProvince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
-		v := *c.leader().view()
+		v := *c.leader().View()
 		suspended, entry := *v.Provinces[foreign], *v.Provinces[foreign].Entry
 		entry.Code, entry.Status = "440000", national.Suspended
 		suspended.Code, suspended.Entry = entry.Code, &entry
 		v.Recovering = &registry.Recovering{Why: "restored"}
 		v.Provinces = maps.Clone(v.Provinces)
 		v.Provinces[entry.Code] = &suspended
-		found := c.leader().settler.Weigh(registry.New(v), []Testimony{{Province: foreign}})
+		found := c.leader().leader.Recoverer.Evaluate(registry.New(v), []Testimony{{Province: foreign}})
 		if !found.Enough || found.Trouble != "" {
 			t.Errorf("weigh = enough %v, trouble %q, want enough: the only province that can be asked has answered", found.Enough, found.Trouble)
 		}
@@ -53,7 +53,7 @@ func TestSettlingBesideASuspendedProvince(t *testing.T) {
 
 // ownHead is the cluster's last head as if it had named another national list.
 func ownHead(c *cluster, national uint64) *head.Head {
-	h := c.published().view().Provinces[own].Head.Head
+	h := c.published().View().Provinces[own].Head.Head
 	h.NationalList.Sequence = national
 	return &h
 }

@@ -6,9 +6,12 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hutong-project/hutong/consensus/lead"
 )
 
 // messages notes the messages that were logged.
@@ -51,24 +54,28 @@ func TestLeaderTriesAgain(t *testing.T) {
 				log := newMessages()
 				c := startCluster(t, 1, func(cfg *Config) { cfg.Logger = slog.New(log) })
 				m := c.nodes[0]
-				allow := func(ask bool) { // as if Raft's queue were full
-					m.entry.Lock()
-					defer m.entry.Unlock()
-					m.entering = ask
+				m.stop() // before the first election
+				<-m.ran
+				var allowed atomic.Bool
+				m.leader.Barrier = func(ctx context.Context) error {
+					if !allowed.Load() { // as if Raft's queue were full
+						return ErrBusy
+					}
+					return m.core.Node().Barrier(ctx)
 				}
-				allow(false)
+				m.run()
 				c.eventually("failures to lead", func() bool { return log.count("leading ended early") == tries })
-				if m.settled.Load() {
+				if m.leader.Proposer.Ready() {
 					t.Error("the leader settled without a barrier")
 				}
-				allow(true)
+				allowed.Store(true)
 				begin := time.Now()
-				c.eventually("a leader that leads", func() bool { return m.settled.Load() })
-				if took := time.Since(begin); took > leadAgain+100*time.Millisecond {
-					t.Errorf("it led %s after it could, want within %s", took, leadAgain)
+				c.eventually("a leader that leads", func() bool { return m.leader.Proposer.Ready() })
+				if took := time.Since(begin); took > lead.RetryInterval+100*time.Millisecond {
+					t.Errorf("it led %s after it could, want within %s", took, lead.RetryInterval)
 				}
 				c.begin()
-				c.eventually("a head", func() bool { return m.view().Provinces[own].Head != nil })
+				c.eventually("a head", func() bool { return m.View().Provinces[own].Head != nil })
 				if got := log.count("leading ended early"); got != tries {
 					t.Errorf("it failed to lead %d times, want %d", got, tries)
 				}
@@ -84,21 +91,21 @@ func TestLeadsAfter(t *testing.T) {
 		leader := c.leader()
 		for _, m := range c.nodes {
 			begin := time.Now()
-			if got := m.leadsAfter(t.Context(), leadAgain); got != (m == leader) {
+			if got := m.core.Node().LeadsAfter(t.Context(), lead.RetryInterval); got != (m == leader) {
 				t.Errorf("leadsAfter() on %s = %v, want %v", m.id, got, m == leader)
 			}
-			if took := time.Since(begin); took != leadAgain {
-				t.Errorf("leadsAfter() took %s, want %s", took, leadAgain)
+			if took := time.Since(begin); took != lead.RetryInterval {
+				t.Errorf("leadsAfter() took %s, want %s", took, lead.RetryInterval)
 			}
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if leader.leadsAfter(ctx, time.Hour) {
+		if leader.core.Node().LeadsAfter(ctx, time.Hour) {
 			t.Error("leadsAfter(a context that ended) = true")
 		}
 		waited := make(chan bool)
 		r := leader.Registry
-		go func() { waited <- r.leadsAfter(t.Context(), time.Hour) }()
+		go func() { waited <- r.core.Node().LeadsAfter(t.Context(), time.Hour) }()
 		synctest.Wait()
 		c.stop(leader)
 		if <-waited {

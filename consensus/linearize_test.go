@@ -25,11 +25,11 @@ func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 			if err := reader.Linearize(t.Context()); err != nil {
 				t.Fatalf("Linearize() on %s = %v", reader.id, err)
 			}
-			if got := reader.view().Provinces[own].Log.Size; got < number {
+			if got := reader.View().Provinces[own].Log.Size; got < number {
 				t.Fatalf("%s shows %d batches after Linearize(), %d were acknowledged", reader.id, got, number)
 			}
 			if number == 15 { // a new leader knows what the old one acknowledged
-				if err := c.leader().raft.LeadershipTransfer().Error(); err != nil {
+				if err := c.leader().core.Node().Raft().LeadershipTransfer().Error(); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -61,7 +61,7 @@ func TestLinearizeOnADeposedLeader(t *testing.T) {
 		}
 		c.join(old)
 		c.eventually("a way to the new leader", func() bool { return old.Linearize(t.Context()) == nil })
-		if got := old.view().Provinces[own].Log.Size; got != 1 {
+		if got := old.View().Provinces[own].Log.Size; got != 1 {
 			t.Errorf("the node that came back shows %d batches after Linearize(), want 1", got)
 		}
 	})
@@ -73,7 +73,7 @@ func TestLinearizeWaitsForNoEmptyEntry(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		m := c.leader() // of an empty registry: nothing but Raft's own entries
 		for range 3 {
-			if err := m.raft.Barrier(time.Second).Error(); err != nil {
+			if err := m.core.Node().Raft().Barrier(time.Second).Error(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -99,7 +99,7 @@ func TestWaitApplied(t *testing.T) {
 		if err := f.WaitApplied(t.Context(), receipt.Index); err != nil {
 			t.Fatal(err)
 		}
-		if got := f.view().Provinces[own].Log.Size; got != 1 {
+		if got := f.View().Provinces[own].Log.Size; got != 1 {
 			t.Errorf("after WaitApplied(%d) the follower shows %d batches, want 1", receipt.Index, got)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

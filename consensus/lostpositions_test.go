@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
@@ -31,9 +32,9 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				clock := new(jumpingClock)
 				c := startCluster(t, 1, clock.set)
 				c.begin()
-				var backup []byte
+				var saved []byte
 				var stands national.LogState // what the coordinator will name: the cluster must have it
-				compactOwn(t, c, clock, func(m *node) { backup, stands = backupOf(t, m), logOf(m, own) })
+				compactOwn(t, c, clock, func(m *node) { saved, stands = backupOf(t, m), logOf(m, own) })
 				c.push(6, "lost")
 				if test.sessions > 1 {
 					c.newSession(own, firstLeaf(t, c.published()))
@@ -44,7 +45,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				world.hold(t, c.published())
 				c.stop(c.nodes[0])
 
-				d := c.twin(3, backup, Restoring{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
+				d := c.twin(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
 				world.serve(d)
 				m := d.leader()
 				if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
@@ -59,12 +60,12 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 					stands = logOf(m, own)
 				}
 				d.eventually("that it says what helps", func() bool {
-					u := m.view().Recovering
+					u := m.View().Recovering
 					return u != nil && strings.Contains(u.Trouble, "new session")
 				})
 				time.Sleep(time.Minute)
 				for _, n := range d.nodes {
-					if v := n.view(); v.Recovering == nil || v.Provinces[own].Head.Log.Generation != 0 {
+					if v := n.View(); v.Recovering == nil || v.Provinces[own].Head.Log.Generation != 0 {
 						t.Fatalf("after a minute %s is unsettled: %+v, with head %+v; want it to wait and to sign nothing", n.id, v.Recovering, v.Provinces[own].Head.Head)
 					}
 				}
@@ -119,8 +120,8 @@ func TestRestoredFromBeforeASession(t *testing.T) {
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
 
-		for name, backup := range map[string][]byte{"before the compaction": before, "after it": between} {
-			d := c.twin(1, backup, Restoring{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
+		for name, saved := range map[string][]byte{"before the compaction": before, "after it": between} {
+			d := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
 			world.serve(d)
 			m := d.leader()
 			if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
@@ -128,7 +129,7 @@ func TestRestoredFromBeforeASession(t *testing.T) {
 			}
 			d.settled()
 			d.published()
-			if v := m.view().Provinces[own]; v.Diverged || v.Log.Size != 5 || len(v.NotCounting) > 0 {
+			if v := m.View().Provinces[own]; v.Diverged || v.Log.Size != 5 || len(v.NotCounting) > 0 {
 				t.Errorf("restored from %s: log %+v, diverged %v, not counting %v; want 5 leaves", name, v.Log, v.Diverged, v.NotCounting)
 			}
 			if r := d.push(8, "afterwards"); r.Leaf != 5 {

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -19,7 +20,7 @@ import (
 func (c *cluster) token(m *node, b byte, d time.Duration) trust.Digest {
 	c.t.Helper()
 	digest := trust.Digest{b}
-	if err := m.AddJoinToken(c.t.Context(), digest, now().Add(d)); err != nil {
+	if err := m.Cluster().AddJoinToken(c.t.Context(), digest, now().Add(d)); err != nil {
 		c.t.Fatalf("AddJoinToken() = %v", err)
 	}
 	return digest
@@ -58,12 +59,12 @@ func wantCode(t *testing.T, what string, err error, code trust.RefusalCode) {
 	}
 }
 
-func (m *node) member(t *testing.T, id string) (MemberState, bool) {
+func (m *node) member(t *testing.T, id string) (members.Info, bool) {
 	t.Helper()
-	all := m.Members(t.Context())
-	i := slices.IndexFunc(all, func(s MemberState) bool { return s.ID == id })
+	all := m.Cluster().Members(t.Context())
+	i := slices.IndexFunc(all, func(s members.Info) bool { return s.ID == id })
 	if i < 0 {
-		return MemberState{}, false
+		return members.Info{}, false
 	}
 	return all[i], true
 }
@@ -76,26 +77,26 @@ func TestJoinPromoteRemove(t *testing.T) {
 		follower := c.follower()
 		token := c.token(follower, 1, time.Hour) // through a follower: handed to the leader
 		m, joins := c.newcomer("n4")
-		if err := follower.Join(t.Context(), token, joins); err != nil {
+		if err := follower.Cluster().Join(t.Context(), token, joins); err != nil {
 			t.Fatalf("Join() = %v", err)
 		}
-		if err := follower.Join(t.Context(), token, joins); err != nil {
+		if err := follower.Cluster().Join(t.Context(), token, joins); err != nil {
 			t.Errorf("the same Join() again = %v, want no error", err)
 		}
-		if follower.Registered("n4") {
+		if registered(follower.Registry, "n4") {
 			t.Error("a node that only had a join token is registered")
 		}
-		wantCode(t, "Promote(a node that does not run)", follower.Promote(t.Context(), "n4", false), trust.Behind)
+		wantCode(t, "Promote(a node that does not run)", follower.Cluster().Promote(t.Context(), "n4", false), trust.Behind)
 		c.joining(m)
 		c.settle()
-		if s, ok := c.leader().member(t, "n4"); !ok || s.Voter || !s.Answers {
+		if s, ok := c.leader().member(t, "n4"); !ok || s.Voter || !s.Reachable {
 			t.Errorf("n4 after joining = %+v, %v, want a node without a vote that answers", s, ok)
 		}
-		if err := follower.Promote(t.Context(), "n4", false); err != nil {
+		if err := follower.Cluster().Promote(t.Context(), "n4", false); err != nil {
 			t.Fatalf("Promote() = %v", err)
 		}
 		old := c.leader()
-		if err := old.Remove(t.Context(), old.id, false); err != nil { // the leader hands over first
+		if err := old.Cluster().Remove(t.Context(), old.id, false); err != nil { // the leader hands over first
 			t.Fatalf("Remove(the leader) = %v", err)
 		}
 		c.stop(old)
@@ -110,12 +111,12 @@ func TestJoinPromoteRemove(t *testing.T) {
 			t.Errorf("AppendBatch() after the change = %v", err)
 		}
 		synctest.Wait() // for the head that follows the batch
-		before := next.view().Applied
-		wantCode(t, "Join(with a token that nobody made)", next.Join(t.Context(), trust.Digest{99}, NewMember{ID: "n8", Address: "n8:1"}), trust.BadToken)
-		if after := next.view().Applied; after != before {
+		before := next.View().Applied
+		wantCode(t, "Join(with a token that nobody made)", next.Cluster().Join(t.Context(), trust.Digest{99}, NewMember{ID: "n8", Address: "n8:1"}), trust.BadToken)
+		if after := next.View().Applied; after != before {
 			t.Errorf("that wrote entries %d to %d", before+1, after)
 		}
-		wantCode(t, "Join(the id of a removed node)", next.Join(t.Context(), c.token(next, 2, time.Hour), NewMember{ID: old.id, Address: "n9:1"}), trust.MemberExists)
+		wantCode(t, "Join(the id of a removed node)", next.Cluster().Join(t.Context(), c.token(next, 2, time.Hour), NewMember{ID: old.id, Address: "n9:1"}), trust.MemberExists)
 		for _, s := range next.peers.Servers() {
 			if string(s.ID) == old.id {
 				t.Error("a removed node is still let in")
@@ -151,18 +152,18 @@ func TestJoinRefuses(t *testing.T) {
 		_, n4 := c.newcomer("n4")
 		_, n5 := c.newcomer("n5")
 		ctx := t.Context()
-		wantCode(t, "Join(unknown token)", leader.Join(ctx, trust.Digest{77}, n4), trust.BadToken)
+		wantCode(t, "Join(unknown token)", leader.Cluster().Join(ctx, trust.Digest{77}, n4), trust.BadToken)
 		late := c.token(leader, 1, time.Minute)
 		time.Sleep(2 * time.Minute)
-		wantCode(t, "Join(expired token)", leader.Join(ctx, late, n4), trust.BadToken)
+		wantCode(t, "Join(expired token)", leader.Cluster().Join(ctx, late, n4), trust.BadToken)
 		once := c.token(leader, 2, time.Hour)
-		if err := leader.Join(ctx, once, n4); err != nil {
+		if err := leader.Cluster().Join(ctx, once, n4); err != nil {
 			t.Fatal(err)
 		}
-		wantCode(t, "Join(used token)", leader.Join(ctx, once, n5), trust.BadToken)
+		wantCode(t, "Join(used token)", leader.Cluster().Join(ctx, once, n5), trust.BadToken)
 		again := n4
 		again.Address = "another:1"
-		wantCode(t, "Join(used token, another address)", leader.Join(ctx, once, again), trust.MemberExists)
+		wantCode(t, "Join(used token, another address)", leader.Cluster().Join(ctx, once, again), trust.MemberExists)
 		good := c.token(leader, 3, time.Hour)
 		for name, spoil := range map[string]func(*NewMember){
 			"id of a joined node":     func(m *NewMember) { m.ID = "n4" },
@@ -172,7 +173,7 @@ func TestJoinRefuses(t *testing.T) {
 		} {
 			m := n5
 			spoil(&m)
-			err := leader.Join(ctx, good, m)
+			err := leader.Cluster().Join(ctx, good, m)
 			if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.MemberExists && r.Code != trust.BadToken {
 				t.Errorf("Join(%s) = %v, want a refusal", name, err)
 			}
@@ -181,15 +182,15 @@ func TestJoinRefuses(t *testing.T) {
 			"no id": {Address: "a:1"}, "an id with a slash": {ID: "a/b", Address: "a:1"},
 			"no port": {ID: "n5", Address: "a"},
 		} {
-			wantCode(t, "Join("+name+")", leader.Join(ctx, good, m), trust.Malformed)
+			wantCode(t, "Join("+name+")", leader.Cluster().Join(ctx, good, m), trust.Malformed)
 		}
-		if err := leader.Join(ctx, good, n5); err != nil {
+		if err := leader.Cluster().Join(ctx, good, n5); err != nil {
 			t.Errorf("Join() with the token that was refused for others = %v, want no error", err)
 		}
-		wantCode(t, "AddJoinToken(two days)", leader.AddJoinToken(ctx, trust.Digest{8}, now().Add(48*time.Hour)), trust.Malformed)
-		wantCode(t, "AddJoinToken(past)", leader.AddJoinToken(ctx, trust.Digest{8}, now()), trust.Malformed)
+		wantCode(t, "AddJoinToken(two days)", leader.Cluster().AddJoinToken(ctx, trust.Digest{8}, now().Add(48*time.Hour)), trust.Malformed)
+		wantCode(t, "AddJoinToken(past)", leader.Cluster().AddJoinToken(ctx, trust.Digest{8}, now()), trust.Malformed)
 		for i := range byte(70) {
-			if err := leader.AddJoinToken(ctx, trust.Digest{100, i}, now().Add(time.Hour)); err != nil {
+			if err := leader.Cluster().AddJoinToken(ctx, trust.Digest{100, i}, now().Add(time.Hour)); err != nil {
 				wantCode(t, "AddJoinToken(too many)", err, trust.BadToken)
 				if i < 60 {
 					t.Errorf("only %d tokens could be made", i)
@@ -214,24 +215,24 @@ func TestChangesKeepAMajority(t *testing.T) {
 			}
 		}
 		ctx := t.Context()
-		wantCode(t, "Remove(nobody)", leader.Remove(ctx, "n7", false), trust.UnknownMember)
-		wantCode(t, "Promote(nobody)", leader.Promote(ctx, "n7", false), trust.UnknownMember)
-		wantCode(t, "TransferLeader(nobody)", leader.TransferLeader(ctx, "n7"), trust.UnknownMember)
+		wantCode(t, "Remove(nobody)", leader.Cluster().Remove(ctx, "n7", false), trust.UnknownMember)
+		wantCode(t, "Promote(nobody)", leader.Cluster().Promote(ctx, "n7", false), trust.UnknownMember)
+		wantCode(t, "TransferLeader(nobody)", leader.Cluster().TransferLeader(ctx, "n7"), trust.UnknownMember)
 		c.cut(others[0])
-		wantCode(t, "Remove(one of two that answer)", leader.Remove(ctx, others[1].id, false), trust.NoQuorum)
-		wantCode(t, "Demote(one of two that answer)", leader.Demote(ctx, others[1].id, false), trust.NoQuorum)
-		if err := leader.Remove(ctx, others[0].id, false); err != nil {
+		wantCode(t, "Remove(one of two that answer)", leader.Cluster().Remove(ctx, others[1].id, false), trust.NoQuorum)
+		wantCode(t, "Demote(one of two that answer)", leader.Cluster().Demote(ctx, others[1].id, false), trust.NoQuorum)
+		if err := leader.Cluster().Remove(ctx, others[0].id, false); err != nil {
 			t.Errorf("Remove(the one that does not answer) = %v, want no error", err)
 		}
-		if err := leader.Demote(ctx, others[1].id, false); err != nil {
+		if err := leader.Cluster().Demote(ctx, others[1].id, false); err != nil {
 			t.Errorf("Demote(one of two, the leader stays) = %v, want no error", err)
 		}
-		wantCode(t, "TransferLeader(a node without a vote)", leader.TransferLeader(ctx, others[1].id), trust.NoQuorum)
-		wantCode(t, "Remove(the last vote)", leader.Remove(ctx, leader.id, true), trust.NoQuorum)
-		if err := leader.Promote(ctx, others[1].id, false); err != nil {
+		wantCode(t, "TransferLeader(a node without a vote)", leader.Cluster().TransferLeader(ctx, others[1].id), trust.NoQuorum)
+		wantCode(t, "Remove(the last vote)", leader.Cluster().Remove(ctx, leader.id, true), trust.NoQuorum)
+		if err := leader.Cluster().Promote(ctx, others[1].id, false); err != nil {
 			t.Fatal(err)
 		}
-		if err := others[1].TransferLeader(ctx, others[1].id); err != nil {
+		if err := others[1].Cluster().TransferLeader(ctx, others[1].id); err != nil {
 			t.Fatal(err)
 		}
 		c.eventually("the new leader", func() bool { _, _, self := others[1].Leader(); return self })
@@ -270,20 +271,20 @@ func TestDirectorySurvives(t *testing.T) {
 		m := c.leader()
 		_, n4 := c.newcomer("n4")
 		token := c.token(m, 1, time.Hour)
-		if err := m.Join(t.Context(), token, n4); err != nil {
+		if err := m.Cluster().Join(t.Context(), token, n4); err != nil {
 			t.Fatal(err)
 		}
-		if err := m.raft.Snapshot().Error(); err != nil {
+		if err := m.core.Node().Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 		c.stop(m)
 		c.start(m)
 		c.leader()
-		all, err := m.Directory()
-		if want := (state.Member{ID: n4.ID, Address: n4.Address}); err != nil || len(all) != 1 || all[0] != want {
-			t.Errorf("Directory() after a restart = %+v, %v, want %+v", all, err, want)
+		all := records(m.Registry).Members()
+		if want := (state.Member{ID: n4.ID, Address: n4.Address}); len(all) != 1 || all[n4.ID] != want {
+			t.Errorf("Members() after a restart = %+v, want %+v", all, want)
 		}
 		_, n5 := c.newcomer("n5")
-		wantCode(t, "Join(token used before the restart)", m.Join(t.Context(), token, n5), trust.BadToken)
+		wantCode(t, "Join(token used before the restart)", m.Cluster().Join(t.Context(), token, n5), trust.BadToken)
 	})
 }

@@ -32,7 +32,7 @@ func TestMetrics(t *testing.T) {
 	if _, err := r.AppendBatch(t.Context(), w.Provinces[own].Batch(1, consensustest.Revoked("a"))); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.raft.Snapshot().Error(); err != nil {
+	if err := r.core.Node().Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	metrics := prometheus.NewPedanticRegistry()
@@ -75,7 +75,7 @@ func TestMetrics(t *testing.T) {
 
 // checkMetricsPage holds docs/metrics.md to the names in metrics.go.
 func checkMetricsPage(t *testing.T) {
-	code, err := os.ReadFile("metrics.go")
+	code, err := os.ReadFile("health/metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func checkMetricsPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	var named []string
-	for _, m := range regexp.MustCompile(`desc\("([a-z0-9_]+)"`).FindAllStringSubmatch(string(code), -1) {
+	for _, m := range regexp.MustCompile(`\t\{"([a-z0-9_]+)"`).FindAllStringSubmatch(string(code), -1) {
 		named = append(named, "hutong_"+m[1])
 		if !strings.Contains(string(page), "`hutong_"+m[1]+"`") {
 			t.Errorf("docs/metrics.md does not list hutong_%s", m[1])

@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/hutong-project/hutong/consensus/adopt"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/reading"
+	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
@@ -37,7 +38,7 @@ type delivery struct {
 
 type model struct {
 	t          *testing.T
-	r          *Registry // for its verification and its configuration; nothing runs
+	adopter    *adopt.Adopter // for its verification and its configuration; nothing runs
 	deliveries []delivery
 	lists      map[trust.Digest]bool // that list keys signed and an honest cluster published
 	roots      map[trust.Digest]bool // of the logs that it published
@@ -55,8 +56,8 @@ func newModel(t *testing.T) *model {
 	w := consensustest.New()
 	clock := consensustest.Start + 1000
 	m := &model{t: t, lists: map[trust.Digest]bool{}, roots: map[trust.Digest]bool{statuslog.EmptyRoot(): true}}
-	m.r = newRegistry(Config{
-		Own: own, Pin: w.Chain[0].Digest, Clock: func() time.Time { return clock.Std() }, Logger: slog.New(slog.DiscardHandler),
+	m.adopter = adopt.New(adopt.Config{
+		Own: own, Pin: w.Chain[0].Digest, Now: func() trust.Time { return clock }, Source: replica.New(Config{Own: own}).Source(),
 	})
 	p := w.Provinces[foreign]
 	update := func(name string, h []byte, l *list.Document, size uint64, honest bool) {
@@ -248,9 +249,9 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 // verify is what a proposer does, with the code of the proposer.
 func (m *model) verify(d *Reading, what delivery) (any, error) {
 	if what.national != nil {
-		return m.r.adopter.VerifyNational(m.t.Context(), d, what.national)
+		return m.adopter.VerifyNational(m.t.Context(), d, what.national)
 	}
-	return m.r.adopter.VerifyUpdate(m.t.Context(), d, what.update, what.head, what.list)
+	return m.adopter.VerifyUpdate(m.t.Context(), d, what.update, what.head, what.list)
 }
 
 // summary tells two states apart by all that decides what comes after.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -101,11 +102,12 @@ func TestAppendOnce(t *testing.T) {
 		}
 		// A leader that did not know of the key when it signed learns it from the state.
 		leader := c.leader()
-		parts := partsOf([]*gathered{{request: request{Key: key, Events: revokedNow("a")}}})
-		if reply, err := leader.appendNumbered(consensustest.Labour, parts, 3); err != nil || reply.Outcome != state.Moved {
+		batch := statuslog.Batch{Province: own, Authority: consensustest.Labour, Number: 3, Time: now(), Operator: true, Events: []statuslog.Event{consensustest.Revoked("a")}}
+		command := &state.AppendEvents{Now: now(), Signed: consensustest.Must(batch.Sign(leader.cfg.OperatorKey)), Parts: []state.Part{{Key: key, Count: 1}}}
+		if reply, err := leader.leader.Proposer.Propose(t.Context(), command); err != nil || reply.Outcome != state.Moved {
 			t.Errorf("proposing under a used key = %+v, %v, want it answered as moved", reply, err)
 		}
-		if got := f.view().Provinces[own].Log.Size; got != 2 {
+		if got := f.View().Provinces[own].Log.Size; got != 2 {
 			t.Errorf("log size = %d, want 2", got)
 		}
 		c.checkEqual()
@@ -168,8 +170,8 @@ func TestOnceGathered(t *testing.T) {
 				t.Errorf("count of %s = %d, want 2", name, r.Count)
 			}
 		}
-		if len(batches) > writers/4 || uint64(len(batches)) != c.nodes[0].view().Provinces[own].Log.Size {
-			t.Errorf("receipts name %d batches, the log has %d; want few", len(batches), c.nodes[0].view().Provinces[own].Log.Size)
+		if len(batches) > writers/4 || uint64(len(batches)) != c.nodes[0].View().Provinces[own].Log.Size {
+			t.Errorf("receipts name %d batches, the log has %d; want few", len(batches), c.nodes[0].View().Provinces[own].Log.Size)
 		}
 		c.checkEqual()
 	})
@@ -275,7 +277,7 @@ func TestOnceSurvives(t *testing.T) {
 		}
 		c.join(away)
 		c.settle()
-		if away.store.Restored() == 0 {
+		if away.core.Store().Restored() == 0 {
 			t.Fatalf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 		again, err := away.once(t, "kept", "a")
@@ -298,10 +300,10 @@ func TestOnceSurvives(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		backup := backupOf(t, m)
+		saved := backupOf(t, m)
 		c.stop(m)
 		m.logs = raft.NewInmemStore()
-		if _, err := Restore(c.config(m), bytes.NewReader(backup), Restoring{Force: true, NoOtherProvince: true}); err != nil {
+		if _, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true, NoOtherProvince: true}); err != nil {
 			t.Fatal(err)
 		}
 		c.start(m)
@@ -318,7 +320,7 @@ func TestOnceSurvives(t *testing.T) {
 // rows counts what a node keeps in a table.
 func (m *node) rows(t *testing.T, table byte) int {
 	t.Helper()
-	v, err := m.store.View()
+	v, err := m.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -380,7 +382,7 @@ func TestOperatorBatchFromOutside(t *testing.T) {
 		if r, err := m.AppendBatch(t.Context(), signed); codeOf(err) != trust.UnknownKey {
 			t.Errorf("AppendBatch(signed by the operator) = %+v, %v, want %s", r, err, trust.UnknownKey)
 		}
-		if got := m.view().Provinces[own].Log.Size; got != 0 {
+		if got := m.View().Provinces[own].Log.Size; got != 0 {
 			t.Errorf("log size = %d, want 0", got)
 		}
 	})

@@ -19,10 +19,9 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/consensus/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 // onDisk returns the configuration of the only node of a cluster, on a real disk and a real port.
@@ -47,6 +46,8 @@ func alone(w *consensustest.World, dir string) (Config, error) {
 		Own: own, Pin: w.Chain[0].Digest, Logger: slog.New(slog.DiscardHandler),
 		Clock:            func() time.Time { return consensustest.Start.Std().Add(time.Since(begin)) },
 		HeartbeatTimeout: 60 * time.Millisecond,
+		// A panic shows which test it was; an exit code does not.
+		Exit: func(code int) { panic(fmt.Sprintf("a node exited the test process with code %d", code)) },
 	}, nil
 }
 
@@ -82,7 +83,7 @@ func TestRealDiskAndPort(t *testing.T) {
 			t.Errorf("receipt after restart %d = %+v, want %+v", round, receipt, first)
 		}
 		if round == 1 {
-			if err := r.raft.Snapshot().Error(); err != nil {
+			if err := r.core.Node().Raft().Snapshot().Error(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -217,17 +218,17 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		m := c.leader()
-		before := m.view().Applied
+		before := m.View().Applied
 		command := consensustest.Must(state.Encode(&state.CutHead{Now: now(), Province: own}))
 		command[1]++ // the version
-		if _, err := m.proposeEntry(t.Context(), command); !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, ErrStopped) {
+		if _, err := m.core.Node().Apply(t.Context(), command); !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, ErrStopped) {
 			t.Errorf("proposeEntry(newer command) = %v, want ErrUnknownOutcome and ErrStopped", err)
 		}
 		if err := <-m.ran; !errors.Is(err, state.ErrUnknown) {
 			t.Errorf("Run() = %v, want ErrUnknown", err)
 		}
 		m.ran <- nil
-		if got := m.view().Applied; got > before+4 {
+		if got := m.View().Applied; got > before+4 {
 			t.Errorf("applied after the node stopped = %d, want what it was (%d)", got, before)
 		}
 		if _, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a"))); !errors.Is(err, ErrStopped) {
@@ -251,20 +252,20 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := m.raft.Snapshot().Error(); err != nil {
+		if err := m.core.Node().Raft().Snapshot().Error(); err != nil {
 			t.Fatal(err)
 		}
 		c.stop(m)
 		now := m.fs
 		m.fs = behind
 		_, m.transport = raft.NewInmemTransport(m.address())
-		var stopped *StopError
-		if _, err := Open(c.config(m)); !errors.As(err, &stopped) || stopped.Code != ExitState || !strings.Contains(err.Error(), "new id") {
-			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy", err, ExitState)
+		var stopped *lifecycle.StopError
+		if _, err := Open(c.config(m)); !errors.As(err, &stopped) || stopped.Code != lifecycle.ExitState || !strings.Contains(err.Error(), "new id") {
+			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy", err, lifecycle.ExitState)
 		}
 		m.fs = now
 		c.start(m)
-		if got := m.view().Provinces[own].Log.Size; got != 10 {
+		if got := m.View().Provinces[own].Log.Size; got != 10 {
 			t.Errorf("log size after the start = %d, want 10", got)
 		}
 	})
@@ -295,19 +296,3 @@ func FuzzCommand(f *testing.F) {
 		}
 	})
 }
-
-func FuzzForwarded(f *testing.F) {
-	f.Add(consensustest.Must(wire.Marshal(request{Position: true})))
-	f.Add(consensustest.Must(wire.Marshal(request{Authority: "x", Events: []statuslog.Event{consensustest.Revoked("a")}})))
-	closed := newRegistry(Config{})
-	close(closed.done)
-	closed.answerCalls()
-	f.Fuzz(func(t *testing.T, b []byte) {
-		reply, err := closed.calls.Answer(context.Background(), "n2", callForward, b)
-		if (reply == nil) == (err == nil) {
-			t.Errorf("answer(%x) = %x, %v, want one of the two", b, reply, err)
-		}
-	})
-}
-
-var _ raft.BatchingFSM = fsm{}

@@ -22,8 +22,8 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		if err := c.leader().AdoptNational(t.Context(), [][]byte{raise.Raw}); err != nil && c.leader() != old {
 			t.Fatal(err)
 		}
-		c.eventually("the list on the old node", func() bool { return old.view().UnreadFormat() == 2 })
-		at := old.view().Applied
+		c.eventually("the list on the old node", func() bool { return old.View().UnreadFormat() == 2 })
+		at := old.View().Applied
 		if err := old.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw); codeOf(err) != trust.NotReady {
 			t.Errorf("PublishList() on an outdated node = %v, want %s", err, trust.NotReady)
 		}
@@ -33,11 +33,11 @@ func TestOutdatedNodeWaits(t *testing.T) {
 			t.Fatalf("PublishList() beside an outdated node = %v", err)
 		}
 		time.Sleep(time.Minute)
-		if got := old.view().Applied; got != at {
+		if got := old.View().Applied; got != at {
 			t.Errorf("the outdated node stands at entry %d, want %d: it does not know the rules for more", got, at)
 		}
-		if age := old.view().NationalAge(consensustest.Start); newer.view().UnreadFormat() != 0 || old.failed() != nil {
-			t.Errorf("unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs", newer.view().UnreadFormat(), age, old.failed())
+		if age := old.View().NationalAge(consensustest.Start); newer.View().UnreadFormat() != 0 || old.core.Life().Failure() != nil {
+			t.Errorf("unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs", newer.View().UnreadFormat(), age, old.core.Life().Failure())
 		}
 		c.stop(old)
 		reads["n3"] = 2

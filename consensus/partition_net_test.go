@@ -59,7 +59,7 @@ func (l line) Call(ctx context.Context, to, kind string, request []byte) ([]byte
 	if !there {
 		return nil, fmt.Errorf("%w: there is no way to %s", calls.ErrNotReached, to)
 	}
-	answer, err := r.calls.Answer(ctx, l.from, kind, request)
+	answer, err := r.core.Calls().Table().Serve(ctx, l.from, kind, request)
 	if _, back := l.w.way(to, l.from); !back {
 		return nil, errors.New("no way back from " + to)
 	}
@@ -174,7 +174,7 @@ func (l *workload) write() {
 func (l *workload) read(m *node) {
 	r, id := m.Registry, m.id
 	l.ended.Go(func() {
-		for l.ctx.Err() == nil && r.usable() == nil {
+		for l.ctx.Err() == nil && r.core.Life().Usable() == nil {
 			low := l.acked.Load()
 			within, done := context.WithTimeout(l.ctx, time.Second)
 			err := r.Linearize(within)

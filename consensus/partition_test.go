@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -37,7 +38,7 @@ func (l *workload) healed() {
 			c.t.Errorf("%s has %d batches, want the %d that were acknowledged, and perhaps one more", m.id, got, acked)
 		}
 		checkEventsOf(c.t, m.id, m.Registry, own, acked)
-		got := fmt.Sprint(m.raft.GetConfiguration().Configuration().Servers)
+		got := fmt.Sprint(m.core.Node().Raft().GetConfiguration().Configuration().Servers)
 		if want == "" {
 			want = got
 		}
@@ -57,7 +58,7 @@ func TestOneWayPartitions(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			w := startNetwork(t, 3, func(cfg *Config) {
-				cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 64, time.Second, 2*maxInFlight
+				cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 64, time.Second, 2*replica.MaxInFlight
 			})
 			w.c.begin()
 			l := w.work()
@@ -97,7 +98,7 @@ func TestMinorityLeaderGivesNoStaleReading(t *testing.T) {
 				w.c.eventually("n1 to lead", func() bool {
 					_, _, self := old.Leader()
 					if !self {
-						_ = w.c.leader().TransferLeader(t.Context(), old.id) // again, where it was too early
+						_ = w.c.leader().Cluster().TransferLeader(t.Context(), old.id) // again, where it was too early
 					}
 					return self
 				})
@@ -140,23 +141,23 @@ func TestMembersChangeInPartitions(t *testing.T) {
 		w.isolate(away)
 		n4 := l.joins("n4", 1, away)
 		c.change("Promote(n4)", away, func(ctx context.Context, leader *node) bool {
-			return leader.Promote(ctx, "n4", false) == nil
+			return leader.Cluster().Promote(ctx, "n4", false) == nil
 		})
 		w.block(c.leading(away), n4)
 		time.Sleep(3 * time.Second)
 		w.heal()
 		w.isolate(away)
 		c.change("Remove(the one that is away)", away, func(ctx context.Context, leader *node) bool {
-			err := leader.Remove(ctx, away.id, false)
+			err := leader.Cluster().Remove(ctx, away.id, false)
 			_, there := leader.member(t, away.id) // an unknown outcome, and then nobody to remove
 			return err == nil || !there
 		})
 
 		// It comes back and must not disturb anybody.
 		w.heal()
-		term := c.leading(away).raft.CurrentTerm()
+		term := c.leading(away).core.Node().Raft().CurrentTerm()
 		time.Sleep(10 * time.Second)
-		if now := c.leading(away).raft.CurrentTerm(); now != term {
+		if now := c.leading(away).core.Node().Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d when a removed node came back", term, now)
 		}
 		w.drop(away)
@@ -165,7 +166,7 @@ func TestMembersChangeInPartitions(t *testing.T) {
 		old := c.leader()
 		other := c.follower()
 		w.isolate(old)
-		own := old.raft.DemoteVoter(raft.ServerID(other.id), 0, 0)
+		own := old.core.Node().Raft().DemoteVoter(raft.ServerID(other.id), 0, 0)
 		n5 := l.joins("n5", 2, old)
 		w.heal()
 		if err := own.Error(); err == nil {
@@ -173,7 +174,7 @@ func TestMembersChangeInPartitions(t *testing.T) {
 		}
 		c.eventually("n5 to be a member for all", func() bool {
 			_, ok := old.member(t, "n5")
-			return ok && n5.view().Applied > 0
+			return ok && n5.View().Applied > 0
 		})
 		l.healed()
 		if s, ok := old.member(t, other.id); !ok || !s.Voter {
@@ -188,10 +189,10 @@ func (l *workload) joins(id string, b byte, without *node) *node {
 	c.t.Helper()
 	m, joins := c.newcomer(id)
 	c.change("AddJoinToken", without, func(ctx context.Context, leader *node) bool {
-		return leader.AddJoinToken(ctx, trust.Digest{b}, now().Add(time.Hour)) == nil
+		return leader.Cluster().AddJoinToken(ctx, trust.Digest{b}, now().Add(time.Hour)) == nil
 	})
 	c.change("Join("+id+")", without, func(ctx context.Context, leader *node) bool {
-		return leader.Join(ctx, trust.Digest{b}, joins) == nil
+		return leader.Cluster().Join(ctx, trust.Digest{b}, joins) == nil
 	})
 	c.joining(m)
 	w.block(m, without)

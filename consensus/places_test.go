@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 )
@@ -96,14 +97,14 @@ func TestPlacesAfterRestore(t *testing.T) {
 		c := startCluster(t, 1, publishing)
 		c.begin()
 		held := c.give(c.leader(), consensustest.Police, "held")[0]
-		backup := backupOf(t, c.nodes[0])
+		saved := backupOf(t, c.nodes[0])
 		lost := c.give(c.leader(), consensustest.Police, "lost")[0]
 		if lost.List != held.List {
 			t.Fatalf("list %016x began after %016x, which had room", lost.List, held.List)
 		}
 		c.stop(c.nodes[0])
 
-		restored := c.twin(1, backup, Restoring{NoOtherProvince: true}, publishing)
+		restored := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, publishing)
 		restored.settled()
 		m := restored.leader()
 		if again := restored.give(m, consensustest.Police, "held")[0]; again != held {
@@ -145,8 +146,10 @@ func TestPlacesRefused(t *testing.T) {
 			}
 		}
 		refused(consensustest.Labour, trust.OverClaim)
-		m.cfg.PublicLists = ""
-		m.adopter = m.newAdopter()
+		c.stop(m)
+		c.edit = nil // no PublicLists
+		c.start(m)
+		c.leader()
 		refused(consensustest.Police, trust.NotReady)
 	})
 }

@@ -260,7 +260,7 @@ func (d *driver) cutHead(t *rapid.T) {
 }
 
 func (d *driver) pending(code trust.Province) []byte {
-	v, err := d.a.store.View()
+	v, err := d.a.core.Store().View()
 	if err != nil {
 		d.t.Fatal(err)
 	}

@@ -129,7 +129,7 @@ func (d *driver) adoptUpdate(t *rapid.T) {
 
 // stagedUnder returns the list under which what is staged was verified; zero: nothing is, or under several.
 func (d *driver) stagedUnder() trust.Digest {
-	v, err := d.a.store.View()
+	v, err := d.a.core.Store().View()
 	if err != nil {
 		d.t.Fatalf("looking at a replica: %v", err)
 	}

@@ -91,7 +91,7 @@ func (d *driver) retire(t *rapid.T) {
 }
 
 func (d *driver) checkMembers(t *rapid.T) {
-	v, err := d.a.store.View()
+	v, err := d.a.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ type belief struct {
 	leaves map[trust.Province][][]byte
 }
 
-func beliefOf(t *rapid.T, r *replica) belief {
+func beliefOf(t *rapid.T, r *bareReplica) belief {
 	d := r.Reading()
 	defer d.Close()
 	b := belief{d.View, map[trust.Province][][]byte{}}
@@ -171,7 +171,7 @@ func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error)
 }
 
 // checkLog looks at one log as a stranger would: positions, times, root, and what each subject's status follows from.
-func checkLog(t *rapid.T, known signatures, r *replica, p *registry.Province, leaves [][]byte) folded {
+func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province, leaves [][]byte) folded {
 	recorded, end := trust.Time(0), uint64(0)
 	for i, raw := range leaves {
 		leaf, err := statuslog.ReadLeaf(raw)

@@ -53,7 +53,7 @@ func (d *driver) givePlaces(t *rapid.T) {
 
 // places returns whose each place is; each can be found by its owner.
 func (d *driver) places(t *rapid.T) (map[state.Place]state.Placed, map[uint64]state.PublicList) {
-	v, err := d.a.store.View()
+	v, err := d.a.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}

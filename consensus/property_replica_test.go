@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -12,70 +13,71 @@ import (
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/reading"
+	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A replica is a node without Raft: a log is given to its state machine as Raft would give it.
-type replica struct {
-	t  *rapid.T
-	fs *vfs.MemFS
-	*Registry
+// A bareReplica is a node without Raft: a log is given to its state machine as Raft would give it.
+type bareReplica struct {
+	t    *rapid.T
+	fs   *vfs.MemFS
+	core *replica.Replica
+	*reading.Source
 }
 
-func openReplica(t *rapid.T, fs *vfs.MemFS) *replica {
-	r := newRegistry(Config{
-		Dir: "data", Own: own, Logger: slog.New(slog.DiscardHandler), ElectionTimeout: time.Second, Clock: time.Now,
+func openReplica(t *rapid.T, fs *vfs.MemFS) *bareReplica {
+	r := replica.New(Config{
+		Dir: "data", FS: fs, Own: own, Logger: slog.New(slog.DiscardHandler), ElectionTimeout: time.Second, Clock: time.Now,
 		Exit: func(int) { panic("the node ended the process") },
 	})
-	if err := r.openState(fs); err != nil {
+	if err := r.OpenState(); err != nil {
 		t.Fatalf("opening a replica: %v", err)
 	}
-	if err := r.loadMachine(); err != nil {
-		t.Fatalf("loading a replica: %v", err)
-	}
-	r.publish()
-	return &replica{t, fs, r}
+	return &bareReplica{t, fs, r, r.Source()}
 }
 
 // reopened closes the replica and opens its directory again.
-func (r *replica) reopened() *replica {
+func (r *bareReplica) reopened() *bareReplica {
 	r.shut()
 	return openReplica(r.t, r.fs)
 }
 
 // crashed opens what a loss of power leaves of it.
-func (r *replica) crashed(percent int, seed uint64) *replica {
+func (r *bareReplica) crashed(percent int, seed uint64) *bareReplica {
 	clone := r.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(seed, 1))})
 	r.shut()
 	return openReplica(r.t, clone)
 }
 
-func (r *replica) shut() {
-	if err := r.closeAll(); err != nil {
+func (r *bareReplica) shut() {
+	if err := r.core.Close(nil); err != nil {
 		r.t.Fatalf("closing a replica: %v", err)
 	}
 }
 
 // apply gives the replica entries as one batch and returns the replies, by index, to those that it had not applied.
-func (r *replica) apply(logs []*raft.Log) map[uint64]state.Reply {
+func (r *bareReplica) apply(logs []*raft.Log) map[uint64]state.Reply {
 	replies := map[uint64]state.Reply{}
-	for i, answer := range (fsm{r.Registry}).ApplyBatch(logs) {
+	for i, answer := range r.core.FSM().ApplyBatch(logs) {
 		switch a := answer.(type) {
 		case state.Reply:
 			replies[logs[i].Index] = a
 		case nil: // applied before, or of no concern to the registry
 		default:
-			r.t.Fatalf("applying entry %d = %v; the node stopped for %v", logs[i].Index, a, r.failed())
+			r.t.Fatalf("applying entry %d = %v; the node stopped for %v", logs[i].Index, a, r.core.Life().Failure())
 		}
 	}
 	return replies
 }
 
 // archive returns a snapshot of the state.
-func (r *replica) archive() []byte {
-	c, err := r.store.Checkpoint()
+func (r *bareReplica) archive() []byte {
+	c, err := r.core.Store().Checkpoint()
 	if err != nil {
 		r.t.Fatalf("making a snapshot: %v", err)
 	}
@@ -87,23 +89,25 @@ func (r *replica) archive() []byte {
 	return b.Bytes()
 }
 
-func (r *replica) restore(archive []byte) {
-	in := r.store.Receive()
+func (r *bareReplica) restore(archive []byte) {
+	h := consensustest.Must(store.Verify(bytes.NewReader(archive)))
+	in := consensustest.Must(r.core.Snapshots().Create(raft.SnapshotVersionMax, h.Index, h.Term, raft.Configuration{}, 0, nil))
 	if _, err := io.Copy(in, bytes.NewReader(archive)); err != nil {
 		r.t.Fatalf("receiving a snapshot: %v", err)
 	}
-	if _, err := in.Finish(); err != nil {
+	if err := in.Close(); err != nil {
 		r.t.Fatalf("verifying a snapshot: %v", err)
 	}
-	if err := (fsm{r.Registry}).Restore(received{in}); err != nil {
+	_, received, err := r.core.Snapshots().Open(in.ID())
+	if err := cmp.Or(err, r.core.FSM().Restore(received)); err != nil {
 		r.t.Fatalf("restoring a snapshot: %v", err)
 	}
 }
 
-func (r *replica) applied() uint64 { return r.machine.AppliedIndex() }
+func (r *bareReplica) applied() uint64 { return r.core.Source().View().Applied }
 
-func (r *replica) stateDigest() trust.Digest {
-	v, err := r.store.View()
+func (r *bareReplica) stateDigest() trust.Digest {
+	v, err := r.core.Store().View()
 	if err != nil {
 		r.t.Fatalf("looking at a replica: %v", err)
 	}
@@ -116,7 +120,7 @@ func (r *replica) stateDigest() trust.Digest {
 }
 
 // checkSame fails when two replicas of one log differ: in their bytes, or in what they believe.
-func checkSame(t *rapid.T, what string, a, b *replica) {
+func checkSame(t *rapid.T, what string, a, b *bareReplica) {
 	if a.applied() != b.applied() {
 		t.Fatalf("%s: one replica is at entry %d, the other at %d", what, a.applied(), b.applied())
 	}

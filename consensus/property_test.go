@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
+	"github.com/hutong-project/hutong/consensus/adopt"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
@@ -62,7 +63,7 @@ type driver struct {
 	log   []*raft.Log
 	seen  map[string]int // commands, by kind and outcome
 
-	a, b    *replica
+	a, b    *bareReplica
 	given   int // entries of log that b was given
 	replies map[uint64]string
 
@@ -142,20 +143,17 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 
 // complete does what a leader does with the lists in a command before it proposes it, and returns its answer where that decides.
 func (d *driver) complete(body any) (reply state.Reply, decided bool) {
-	d.a.cfg.Clock = d.clock.Std
-	reading := d.a.Reading()
+	reading := d.a.core.Source().Reading()
 	defer reading.Close()
 	var err error
 	switch c := body.(type) {
 	case *state.AdoptNational:
-		d.a.cfg.Pin = c.Pin
-		d.a.adopter = d.a.newAdopter()
 		var docs []*national.Document
 		for _, raw := range c.Raws {
 			docs = append(docs, consensustest.Must(national.Read(raw)))
 		}
 		var news any
-		if news, err = d.a.adopter.VerifyNational(context.Background(), reading, docs); err == nil && news == nil {
+		if news, err = d.adopter(c.Pin).VerifyNational(context.Background(), reading, docs); err == nil && news == nil {
 			return reply, true
 		}
 		if err == nil {
@@ -186,9 +184,9 @@ func (d *driver) newList(reading *Reading, raw []byte) (verified []uint64, n *st
 	if err := doc.CheckSigned(p.Entry); err != nil {
 		return nil, nil, err
 	}
-	_, verified, err = d.a.adopter.BasisOf(reading, p, doc)
+	_, verified, err = d.adopter(d.world.Chain[0].Digest).BasisOf(reading, p, doc)
 	if err == nil {
-		n, err = d.a.adopter.NewList(context.Background(), reading, p, doc, verified)
+		n, err = d.adopter(d.world.Chain[0].Digest).NewList(context.Background(), reading, p, doc, verified)
 	}
 	return verified, n, err
 }
@@ -316,4 +314,8 @@ func (d *driver) actions() map[string]func(*rapid.T) {
 func (d *driver) start(t *rapid.T) {
 	d.propose(&state.AdoptNational{Now: d.tick(t, 0), Pin: d.world.Chain[0].Digest, Raws: d.world.Raws()}, applied)
 	d.propose(&state.PublishList{Now: d.tick(t, 0), Basis: d.basis(own), Raw: d.world.Provinces[own].NextList(nil).Raw}, applied)
+}
+
+func (d *driver) adopter(pin trust.Digest) *adopt.Adopter {
+	return adopt.New(adopt.Config{Own: own, Pin: pin, Now: func() trust.Time { return d.clock }, Source: d.a.core.Source()})
 }

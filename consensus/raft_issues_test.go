@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,7 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/raftlog"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
@@ -22,7 +22,7 @@ import (
 // snapshot for ever. A deposed leader's tail is at most the writes that wait for Raft (maxInFlight, and a few entries of
 // its own), which lies far below TrailingLogs: the snapshot that it is sent lies beyond its tail, and it comes back.
 func TestRaft697DivergentTail(t *testing.T) {
-	const trailing = 2 * maxInFlight
+	const trailing = 2 * replica.MaxInFlight
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 64, time.Second, trailing
@@ -33,14 +33,14 @@ func TestRaft697DivergentTail(t *testing.T) {
 		c.cut(old)
 		before, _ := old.logs.LastIndex()
 		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
-		for range 2 * maxInFlight { // twice what may be under way
-			go old.propose(ctx, &state.CutHead{Now: now(), Province: own})
+		for range 2 * replica.MaxInFlight { // twice what may be under way
+			go old.leader.Proposer.Propose(ctx, &state.CutHead{Now: now(), Province: own})
 		}
 		time.Sleep(500 * time.Millisecond)
 		cancel()
 		tail, _ := old.logs.LastIndex()
-		if n := tail - before; n < maxInFlight/2 || n > trailing-maxInFlight/2 {
-			t.Fatalf("the tail of the deposed leader has %d entries, want about %d", n, maxInFlight)
+		if n := tail - before; n < replica.MaxInFlight/2 || n > trailing-replica.MaxInFlight/2 {
+			t.Fatalf("the tail of the deposed leader has %d entries, want about %d", n, replica.MaxInFlight)
 		}
 		p := c.world.Provinces[own]
 		next := c.leader()
@@ -57,7 +57,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 		}
 		c.join(old)
 		c.checkEqual()
-		if old.store.Restored() == 0 {
+		if old.core.Store().Restored() == 0 {
 			t.Error("the deposed leader was brought up without a snapshot: the test shows nothing")
 		}
 	})
@@ -65,7 +65,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 
 // hungLogs is a Raft log whose writes do not come back.
 type hungLogs struct {
-	LogStore
+	settings.LogStore
 	hang    *atomic.Bool
 	release chan struct{}
 }
@@ -116,34 +116,12 @@ func TestRaft503HungLeader(t *testing.T) {
 			}
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		if got := a.exit(m.id); got != ExitDiskHung {
-			t.Errorf("exit code %d, want %d", got, ExitDiskHung)
+		if got := a.exit(m.id); got != lifecycle.ExitDiskHung {
+			t.Errorf("exit code %d, want %d", got, lifecycle.ExitDiskHung)
 		}
 		c.cut(m) // as its process is gone
 		if _, err := c.leader().AppendBatch(t.Context(), signed); err != nil {
 			t.Errorf("AppendBatch() on the others = %v", err)
 		}
 	})
-}
-
-// Raft v1.7.3 writes its term from the goroutine that stands for election and from the one that hears heartbeats. What was written last may be
-// the older term; the node must not forget the newer one, in which it took entries.
-func TestTermNeverGoesBack(t *testing.T) {
-	logs, err := raftlog.Open(filepath.Join(t.TempDir(), "log.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer logs.Close()
-	g := guardedLogs{LogStore: logs, failed: func(err error) { t.Error(err) }, term: new(sync.Mutex)}
-	for _, write := range []struct {
-		key         []byte
-		value, want uint64
-	}{{keyCurrentTerm, 4, 4}, {keyCurrentTerm, 6, 6}, {keyCurrentTerm, 5, 6}, {[]byte("LastVoteTerm"), 6, 6}, {[]byte("LastVoteTerm"), 5, 5}} {
-		if err := g.SetUint64(write.key, write.value); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := logs.GetUint64(write.key); err != nil || got != write.want {
-			t.Errorf("%s after %d was written = %d, %v, want %d", write.key, write.value, got, err, write.want)
-		}
-	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -51,11 +52,11 @@ func (w *wired) logSize(id string) uint64 {
 // that were given up are told that they were removed.
 func TestRecoverFromLostQuorum(t *testing.T) {
 	w, cfg := recovered(t)
-	found, err := Inspect(cfg)
+	found, err := repair.Inspect(cfg)
 	if err != nil || found.LastIndex == 0 || found.LastTerm == 0 || len(found.Members) != 3 || !found.Members[0].Voter {
 		t.Fatalf("Inspect() = %+v, %v, want three nodes and a log", found, err)
 	}
-	if _, err := Recover(w.ctx, cfg, Recovery{Lost: []string{"n1", "n2"}, NoOtherProvince: true}); err != nil {
+	if _, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true}); err != nil {
 		t.Fatalf("Recover() = %v", err)
 	}
 	if _, err := os.Stat(cfg.Dir + ".before-recover"); err != nil {
@@ -80,13 +81,13 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	joining.Bootstrap = false
 	w.configs["n4"] = joining
 	w.until("a token is made", func() bool {
-		return w.leader().AddJoinToken(w.ctx, trust.Digest{1}, w.leader().cfg.now().Add(time.Hour)) == nil
+		return w.leader().Cluster().AddJoinToken(w.ctx, trust.Digest{1}, w.leader().cfg.Now().Add(time.Hour)) == nil
 	})
 	joins := NewMember{ID: m.ID, Address: m.Address}
-	w.until("n4 is let in", func() bool { return w.leader().Join(w.ctx, trust.Digest{1}, joins) == nil })
+	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(w.ctx, trust.Digest{1}, joins) == nil })
 	w.start("n4")
 	w.until("n4 holds all batches", func() bool { return w.nodes["n4"].CaughtUp() && w.logSize("n4") == 4 })
-	w.until("n4 has a vote", func() bool { return w.leader().Promote(w.ctx, "n4", false) == nil })
+	w.until("n4 has a vote", func() bool { return w.leader().Cluster().Promote(w.ctx, "n4", false) == nil })
 }
 
 // What is refused leaves the directory alone.
@@ -99,35 +100,35 @@ func TestRecoverRefuses(t *testing.T) {
 		want   error
 		says   string
 	}{
-		{"nobody given up", nil, nil, ErrRecover, "n1,n2"},
-		{"one not given up", []string{"n1"}, nil, ErrRecover, "n2 is not given up"},
-		{"a stranger given up", []string{"n1", "n2", "n9"}, nil, ErrRecover, "n9"},
-		{"itself given up", []string{"n1", "n2", "n3"}, nil, ErrRecover, "goes on"},
+		{"nobody given up", nil, nil, repair.ErrRecover, "n1,n2"},
+		{"one not given up", []string{"n1"}, nil, repair.ErrRecover, "n2 is not declared lost"},
+		{"a stranger given up", []string{"n1", "n2", "n9"}, nil, repair.ErrRecover, "n9"},
+		{"itself given up", []string{"n1", "n2", "n3"}, nil, repair.ErrRecover, "surviving node"},
 		{"another node's directory", []string{"n1", "n3"}, func(c *Config) { c.NodeID = "n2" }, ErrWrongDir, "n3"},
 		{"another cluster", []string{"n1", "n2"}, func(c *Config) { c.Founded = trust.Digest{7} }, ErrWrongDir, "cluster"},
-		{"no directory", []string{"n1", "n2"}, func(c *Config) { c.Dir += ".none" }, ErrRecover, "no node"},
+		{"no directory", []string{"n1", "n2"}, func(c *Config) { c.Dir += ".none" }, repair.ErrRecover, "no node"},
 	} {
 		changed := cfg
 		if test.change != nil {
 			test.change(&changed)
 		}
-		_, err := Recover(w.ctx, changed, Recovery{Lost: test.giveUp})
+		_, err := repair.Recover(w.ctx, changed, repair.RecoverOptions{Lost: test.giveUp})
 		if !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.says) {
 			t.Errorf("Recover(%s) = %v, want %v with %q", test.name, err, test.want, test.says)
 		}
 	}
 	w.start("n3")
-	if _, err := Recover(w.ctx, cfg, Recovery{Lost: []string{"n1", "n2"}}); !errors.Is(err, ErrRecover) || !strings.Contains(err.Error(), "running") {
+	if _, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}}); !errors.Is(err, repair.ErrRecover) || !strings.Contains(err.Error(), "running") {
 		t.Errorf("Recover(a running node) = %v, want ErrRecover", err)
 	}
-	if _, err := Inspect(cfg); !errors.Is(err, ErrRecover) {
+	if _, err := repair.Inspect(cfg); !errors.Is(err, repair.ErrRecover) {
 		t.Errorf("Inspect(a running node) = %v, want ErrRecover", err)
 	}
 	w.stop("n3")
 	if err := os.Mkdir(cfg.Dir+".before-recover", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Recover(w.ctx, cfg, Recovery{Lost: []string{"n1", "n2"}}); !errors.Is(err, ErrRecover) {
+	if _, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}}); !errors.Is(err, repair.ErrRecover) {
 		t.Errorf("Recover() over an earlier one = %v, want ErrRecover", err)
 	}
 	beside, err := os.ReadDir(cfg.Dir + "/..")
@@ -145,7 +146,7 @@ func TestRecoverRefuses(t *testing.T) {
 // not take that for a new one and found a rival of its own cluster; running the recovery again helps, with a start in between or without.
 func TestRecoveryThatWasCutOff(t *testing.T) {
 	w, cfg := recovered(t)
-	how := Recovery{Lost: []string{"n1", "n2"}, NoOtherProvince: true}
+	how := repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true}
 	cut := func() {
 		t.Helper()
 		cfg, moved := cfg, false
@@ -156,7 +157,7 @@ func TestRecoveryThatWasCutOff(t *testing.T) {
 			moved = op.Kind == "rename" && op.Path == cfg.Dir+".before-recover"
 			return consensustest.None
 		})
-		if _, err := Recover(w.ctx, cfg, how); !errors.Is(err, consensustest.ErrInjected) || !moved {
+		if _, err := repair.Recover(w.ctx, cfg, how); !errors.Is(err, consensustest.ErrInjected) || !moved {
 			t.Fatalf("Recover() = %v, want it cut off between the moves", err)
 		}
 		if _, err := os.Stat(cfg.Dir); !errors.Is(err, fs.ErrNotExist) {
@@ -164,19 +165,19 @@ func TestRecoveryThatWasCutOff(t *testing.T) {
 		}
 	}
 	cut()
-	if _, err := Inspect(cfg); !errors.Is(err, ErrWrongDir) || !strings.Contains(err.Error(), "cut off; run it again") {
+	if _, err := repair.Inspect(cfg); !errors.Is(err, ErrWrongDir) || !strings.Contains(err.Error(), "cut off; run it again") {
 		t.Errorf("Inspect() after a recovery that was cut off = %v, want ErrWrongDir and a remedy", err)
 	}
 	cut() // again: the first cut is undone
 	alone := cfg
-	alone.Members, alone.Bootstrap = []Member{cfg.self()}, true
+	alone.Members, alone.Bootstrap = []Member{{ID: cfg.NodeID, Address: cfg.Address(cfg.NodeID)}}, true
 	if r, err := Open(alone); !errors.Is(err, ErrWrongDir) {
 		if err == nil {
 			r.Close()
 		}
 		t.Fatalf("Open() after a recovery that was cut off = %v, want ErrWrongDir", err)
 	}
-	if _, err := Recover(w.ctx, cfg, how); err != nil {
+	if _, err := repair.Recover(w.ctx, cfg, how); err != nil {
 		t.Fatalf("Recover() again = %v", err)
 	}
 	w.start("n3")
@@ -190,7 +191,7 @@ func TestRecoveryThatWasCutOff(t *testing.T) {
 func TestRecoverAuditsTheCopy(t *testing.T) {
 	w, cfg := recovered(t)
 	spoil(t, cfg)
-	_, err := Recover(w.ctx, cfg, Recovery{Lost: []string{"n1", "n2"}, NoOtherProvince: true})
+	_, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true})
 	if err == nil || !strings.Contains(err.Error(), "does not verify") {
 		t.Errorf("Recover(a spoilt state) = %v, want that it does not verify", err)
 	}
@@ -202,7 +203,7 @@ func TestRecoverAuditsTheCopy(t *testing.T) {
 // spoil changes a byte of a signed batch in the state of a stopped node.
 func spoil(t *testing.T, cfg Config) {
 	t.Helper()
-	s, err := store.Open(store.Config{Dir: filepath.Join(cfg.Dir, "state"), Cluster: clusterID(&cfg), Logger: cfg.Logger})
+	s, err := store.Open(store.Config{Dir: filepath.Join(cfg.Dir, "state"), Cluster: cfg.ClusterID(), Logger: cfg.Logger})
 	if err != nil {
 		t.Fatal(err)
 	}

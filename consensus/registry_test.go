@@ -40,10 +40,10 @@ func TestSingleNode(t *testing.T) {
 			t.Errorf("Events() = %v, %v, want one revocation recorded %s", entries, err, receipt.Recorded)
 		}
 		c.eventually("a head over the batch", func() bool {
-			h := m.view().Provinces[own].Head
+			h := m.View().Provinces[own].Head
 			return h != nil && h.Log.Size == 1
 		})
-		h := m.view().Provinces[own].Head
+		h := m.View().Provinces[own].Head
 		if h.TrustList.Digest != c.world.Provinces[own].Lists[0].Digest {
 			t.Errorf("the head pins list %s, want %s", h.TrustList.Digest, c.world.Provinces[own].Lists[0].Digest)
 		}
@@ -51,12 +51,12 @@ func TestSingleNode(t *testing.T) {
 		if err := h.CheckSigned(entry); err != nil {
 			t.Errorf("CheckSigned(head) = %v, want no error", err)
 		}
-		if h := m.view().Provinces[hosted].Head; h == nil || h.Log.Size != 0 {
+		if h := m.View().Provinces[hosted].Head; h == nil || h.Log.Size != 0 {
 			t.Errorf("head of the hosted jurisdiction = %v, want one with an empty log", h)
 		}
 		sequence := h.Sequence
 		time.Sleep(5 * time.Minute)
-		if got := m.view().Provinces[own].Head.Sequence - sequence; got < 9 || got > 11 {
+		if got := m.View().Provinces[own].Head.Sequence - sequence; got < 9 || got > 11 {
 			t.Errorf("heads in 5 quiet minutes = %d, want 10", got)
 		}
 	})
@@ -74,7 +74,7 @@ func TestWritesThroughAFollower(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := f.view().Applied; got < receipt.Index {
+		if got := f.View().Applied; got < receipt.Index {
 			t.Errorf("applied on the follower = %d, want at least %d, its own write", got, receipt.Index)
 		}
 		operated, err := f.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("b")})
@@ -123,9 +123,9 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			if _, err := next.AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint("s", number)))); err != nil {
 				t.Fatal(err)
 			}
-			before := next.view().Provinces[own].Head.Sequence
+			before := next.View().Provinces[own].Head.Sequence
 			time.Sleep(time.Minute)
-			if got := next.view().Provinces[own].Head.Sequence; got <= before {
+			if got := next.View().Provinces[own].Head.Sequence; got <= before {
 				t.Errorf("head after a failover = %d, want above %d", got, before)
 			}
 			c.join(old)
@@ -191,7 +191,7 @@ func TestRestart(t *testing.T) {
 		}
 		c.checkEqual()
 		for _, m := range c.nodes {
-			if got := m.view().Provinces[own].Log.Size; got != 60 {
+			if got := m.View().Provinces[own].Log.Size; got != 60 {
 				t.Errorf("log size on %s = %d, want 60", m.id, got)
 			}
 		}
@@ -216,7 +216,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		}
 		c.join(m)
 		c.checkEqual()
-		if m.store.Restored() == 0 {
+		if m.core.Store().Restored() == 0 {
 			t.Errorf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 		if n, err := kept.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject); err != nil || len(n) != 0 {

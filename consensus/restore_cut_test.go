@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/repair"
 )
 
 // TestRestoreThatWasCutOff: a process that ends between the two moves of a restore leaves no data directory. The node
@@ -20,7 +21,7 @@ func TestRestoreThatWasCutOff(t *testing.T) {
 		c.begin()
 		c.push(1, "a")
 		c.published()
-		backup := backupOf(t, c.nodes[0])
+		saved := backupOf(t, c.nodes[0])
 		m := c.nodes[0]
 		c.stop(m)
 		cfg := c.config(m)
@@ -36,7 +37,7 @@ func TestRestoreThatWasCutOff(t *testing.T) {
 		})
 		fresh := func() { cfg.Logs = raft.NewInmemStore() }
 		fresh()
-		if _, err := Restore(cfg, bytes.NewReader(backup), Restoring{Force: true}); !errors.Is(err, consensustest.ErrInjected) || moves != 2 {
+		if _, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true}); !errors.Is(err, consensustest.ErrInjected) || moves != 2 {
 			t.Fatalf("Restore() = %v after %d moves, want it cut off in the second", err, moves)
 		}
 		cfg.FS = m.fs
@@ -48,13 +49,13 @@ func TestRestoreThatWasCutOff(t *testing.T) {
 			t.Fatalf("Open() after a restore that was cut off = %v, want ErrWrongDir", err)
 		}
 		fresh()
-		if _, err := Restore(cfg, bytes.NewReader(backup), Restoring{Force: true}); err != nil {
+		if _, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true}); err != nil {
 			t.Fatal(err)
 		}
 		m.fs, m.logs = cfg.FS.(*vfs.MemFS), cfg.Logs.(*raft.InmemStore)
 		c.start(m)
 		c.leader()
-		if got := m.view().Provinces[own].Log.Size; got != 1 {
+		if got := m.View().Provinces[own].Log.Size; got != 1 {
 			t.Errorf("log size after the second restore = %d, want 1", got)
 		}
 	})

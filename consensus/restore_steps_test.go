@@ -16,6 +16,8 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/consensus/replica"
 )
 
 // TestEachStepOfARestoreFails: whatever step fails, with or without effect, and whatever a crash keeps then, there is the
@@ -27,7 +29,7 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 		c.push(1, "a")
 		c.published()
 		m := c.nodes[0]
-		backup := backupOf(t, m)
+		saved := backupOf(t, m)
 		c.push(2, "b")
 		c.stop(m)
 		seen := map[string]int{}
@@ -46,7 +48,7 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 					hit = fmt.Sprint(op, " ", fault)
 					return fault
 				})
-				err := restoreBackup(cfg, backup)
+				err := restoreBackup(cfg, saved)
 				if hit == "" && err != nil {
 					t.Errorf("Restore() = %v", err)
 				}
@@ -61,7 +63,7 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 						continue // the others are much alike
 					}
 					cfg.FS = left
-					if err := restoreBackup(cfg, backup); err != nil {
+					if err := restoreBackup(cfg, saved); err != nil {
 						t.Errorf("%s, %s: Restore() again = %v", hit, what, err)
 					} else if what := stateLeft(t, hit, c, m, left); what != "restored" {
 						t.Errorf("%s: after Restore() again the state is %s", hit, what)
@@ -78,9 +80,9 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 	})
 }
 
-func restoreBackup(cfg Config, backup []byte) error {
+func restoreBackup(cfg Config, saved []byte) error {
 	cfg.Logs = raft.NewInmemStore()
-	_, err := Restore(cfg, bytes.NewReader(backup), Restoring{Force: true})
+	_, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true})
 	return err
 }
 
@@ -89,8 +91,7 @@ func stateLeft(t *testing.T, what string, c *cluster, m *node, disk *vfs.MemFS) 
 	t.Helper()
 	cfg := c.config(m)
 	cfg.FS, cfg.Logs = disk, raft.NewInmemStore()
-	cfg, err := cfg.filled()
-	if err != nil {
+	if err := cfg.Fill(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := disk.Stat("data/identity.json"); errors.Is(err, fs.ErrNotExist) {
@@ -103,11 +104,14 @@ func stateLeft(t *testing.T, what string, c *cluster, m *node, disk *vfs.MemFS) 
 		}
 		return "refused"
 	}
-	dir, err := datadir.Claim(disk, cfg.Dir, cfg.identity())
+	dir, err := datadir.Claim(disk, cfg.Dir, cfg.Identity())
 	if err != nil || !dir.Identity().Begun {
 		t.Errorf("%s: the directory is %+v, %v, want one that Raft has run in", what, dir, err)
 	}
-	v, err := viewIn(&cfg, disk)
+	core := replica.New(cfg)
+	defer core.Close(nil)
+	err = core.OpenState()
+	v := core.Source().View()
 	if err != nil {
 		t.Errorf("%s: the state: %v", what, err)
 		return "broken"

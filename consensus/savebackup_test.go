@@ -11,24 +11,25 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
 // TestEachStepOfSavingABackupFails: whatever step fails, with or without effect, and whatever a crash keeps, there is no
 // file under the name or a whole one, and it is there where it was said to be.
 func TestEachStepOfSavingABackupFails(t *testing.T) {
-	var backup []byte
+	var saved []byte
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		c.push(1, "a")
-		backup = backupOf(t, c.published())
+		saved = backupOf(t, c.published())
 	})
 	write := func(w io.Writer) (int64, error) {
-		n, err := w.Write(backup)
+		n, err := w.Write(saved)
 		return int64(n), err
 	}
-	saved, failed := 0, 0
+	kept, failed := 0, 0
 	for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
 		for k := 1; ; k++ {
 			disk, hit := vfs.NewCrashableMem(), consensustest.Op{}
@@ -39,9 +40,9 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 				hit = op
 				return fault
 			})
-			label, n, err := SaveBackup(faulty, "saved", write)
-			if err == nil && (n != int64(len(backup)) || label.Index == 0) {
-				t.Errorf("SaveBackup() = %+v, %d, want the label and %d bytes", label, n, len(backup))
+			label, n, err := backup.Save(faulty, "saved", write)
+			if err == nil && (n != int64(len(saved)) || label.Index == 0) {
+				t.Errorf("SaveBackup() = %+v, %d, want the label and %d bytes", label, n, len(saved))
 			}
 			for _, left := range []*vfs.MemFS{disk, disk.CrashClone(vfs.CrashCloneCfg{}), disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})} {
 				_, e := verifyFile(left, "saved")
@@ -50,7 +51,7 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 					t.Errorf("%s %s: SaveBackup() = %v, and the file: %v, want none or a whole one, and one where nothing was wrong", hit, fault, err, e)
 				}
 				if there {
-					saved++
+					kept++
 				} else {
 					failed++
 				}
@@ -63,8 +64,8 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 			}
 		}
 	}
-	if saved == 0 || failed == 0 {
-		t.Errorf("%d files were there and %d were not, want both", saved, failed)
+	if kept == 0 || failed == 0 {
+		t.Errorf("%d files were there and %d were not, want both", kept, failed)
 	}
 }
 
@@ -75,7 +76,7 @@ func TestSaveBackupReplacesNothing(t *testing.T) {
 		n, err := fmt.Fprint(w, "no backup")
 		return int64(n), err
 	}
-	if _, _, err := SaveBackup(disk, "saved", junk); !errors.Is(err, ErrNotBackup) {
+	if _, _, err := backup.Save(disk, "saved", junk); !errors.Is(err, backup.ErrInvalid) {
 		t.Errorf("SaveBackup(no backup) = %v, want ErrNotBackup", err)
 	}
 	names, err := disk.List("")
@@ -85,7 +86,16 @@ func TestSaveBackupReplacesNothing(t *testing.T) {
 	if f, err := disk.Create("saved", vfs.WriteCategoryUnspecified); err != nil || f.Close() != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := SaveBackup(disk, "saved", junk); !errors.Is(err, fs.ErrExist) {
+	if _, _, err := backup.Save(disk, "saved", junk); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("SaveBackup(over a file) = %v, want fs.ErrExist", err)
 	}
+}
+
+func verifyFile(disk vfs.FS, path string) (backup.Label, error) {
+	f, err := disk.Open(path)
+	if err != nil {
+		return backup.Label{}, err
+	}
+	defer f.Close()
+	return backup.Verify(f)
 }

@@ -60,7 +60,7 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 		}
 		checkEvents(t, m, own, consensustest.Revoked("1"), 1)
 		checkEvents(t, m, own, consensustest.Revoked("2"), 1)
-		old := m.view().Provinces[own].Head
+		old := m.View().Provinces[own].Head
 		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
 			t.Fatal(err)
 		}
@@ -73,16 +73,16 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 			t.Errorf("AppendBatch(the next) = %+v, %v, want position 6 of leaf 4", receipt, err)
 		}
 		c.eventually("a head of session 2", func() bool {
-			h := m.view().Provinces[own].Head
+			h := m.View().Provinces[own].Head
 			return h.Session == 2 && h.Log.Size == 5
 		})
-		if h := m.view().Provinces[own].Head; h.Sequence > 3 || h.Issued < old.Issued {
+		if h := m.View().Provinces[own].Head; h.Sequence > 3 || h.Issued < old.Issued {
 			t.Errorf("head of session 2 = %d issued %s, want a low number, not before %s", h.Sequence, h.Issued, old.Issued)
 		}
 		c.newSession(own, at[0])
 		c.settle()
 		for _, member := range c.nodes {
-			if log := member.view().Provinces[own].Log; log.Size != 5 || log.End != 12 {
+			if log := member.View().Provinces[own].Log; log.Size != 5 || log.End != 12 {
 				t.Errorf("log of %s after a third session = %d leaves up to position %d, want 5 up to 12", member.id, log.Size, log.End)
 			}
 		}
@@ -114,18 +114,18 @@ func TestNewSessionWithAnotherLogStops(t *testing.T) {
 			t.Errorf("AppendBatch() = %v, want %s", err, trust.NotReady)
 		}
 		time.Sleep(time.Minute)
-		if h := m.view().Provinces[own].Head; h.Session != 1 {
+		if h := m.View().Provinces[own].Head; h.Session != 1 {
 			t.Errorf("a head of session %d was signed, want none", h.Session)
 		}
 		if got := logOf(m, own); got != before {
 			t.Errorf("log = %+v, want it kept as %+v", got, before)
 		}
-		if !m.view().Provinces[own].Diverged {
+		if !m.View().Provinces[own].Diverged {
 			t.Error("Diverged of the own province = false, want true: operators have to see it")
 		}
 		// A further session that names what the log is ends it.
 		c.newSession(own, before)
-		if m.view().Provinces[own].Diverged {
+		if m.View().Provinces[own].Diverged {
 			t.Error("Diverged after a session that names the own log = true, want false")
 		}
 		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 3, 1, trust.Digest{} }).Raw); err != nil {
@@ -159,7 +159,7 @@ func TestNewSessionDropsAForeignLog(t *testing.T) {
 		if got := logOf(m, foreign); got.Size != 0 {
 			t.Errorf("log of a province whose log is another one = %d leaves, want 0", got.Size)
 		}
-		if got := m.view().Age(foreign, now()); got.Freshness != registry.Unavailable {
+		if got := m.View().Age(foreign, now()); got.Freshness != registry.Unavailable {
 			t.Errorf("a province without its log is %s, want unavailable: its revocations are not here", got.Freshness)
 		}
 		l = other.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
@@ -174,6 +174,6 @@ func TestNewSessionDropsAForeignLog(t *testing.T) {
 }
 
 func logOf(m *node, p trust.Province) national.LogState {
-	l := m.view().Provinces[p].Log
+	l := m.View().Provinces[p].Log
 	return national.LogState{Generation: l.Generation, Size: l.Size, Root: l.Root}
 }

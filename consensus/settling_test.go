@@ -15,7 +15,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
+	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
@@ -24,7 +26,7 @@ import (
 )
 
 // twin starts n nodes that were restored from a backup of c's cluster: an older or another life of the same province.
-func (c *cluster) twin(n int, backup []byte, how Restoring, edit func(*Config)) *cluster {
+func (c *cluster) twin(n int, saved []byte, how repair.RestoreOptions, edit func(*Config)) *cluster {
 	c.t.Helper()
 	d := &cluster{t: c.t, world: c.world, edit: edit, heads: map[string]*head.Document{}}
 	var members []Member
@@ -36,7 +38,7 @@ func (c *cluster) twin(n int, backup []byte, how Restoring, edit func(*Config)) 
 	for _, m := range d.nodes {
 		m.members = members
 		how.Members = d.config(m).Members // a cluster of another size than the one that made the backup
-		if _, err := Restore(d.config(m), bytes.NewReader(backup), how); err != nil {
+		if _, err := repair.Restore(d.config(m), bytes.NewReader(saved), how); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -79,7 +81,7 @@ func (o *others) hold(t *testing.T, m *node) {
 	t.Helper()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	p := m.view().Provinces[consensustest.Own]
+	p := m.View().Provinces[consensustest.Own]
 	o.own, o.list = p, p.List.Raw()
 	var err error
 	if o.leaves, err = m.Leaves(consensustest.Own, p.Head.Log.Generation, 0, p.Head.Log.Size, 1<<30); err != nil {
@@ -151,7 +153,7 @@ func (c *cluster) settled() {
 	c.t.Helper()
 	c.eventually("a settled cluster", func() bool {
 		for _, m := range c.nodes {
-			if v := m.view(); v.Recovering != nil || v.Applied == 0 {
+			if v := m.View(); v.Recovering != nil || v.Applied == 0 {
 				return false
 			}
 		}
@@ -164,7 +166,7 @@ func (c *cluster) published() *node {
 	c.t.Helper()
 	m := c.leader()
 	c.eventually("a head over the whole log", func() bool {
-		p := m.view().Provinces[consensustest.Own]
+		p := m.View().Provinces[consensustest.Own]
 		return p.Head != nil && p.Head.Session == p.Entry.Session && p.Head.Log == logOf(m, consensustest.Own)
 	})
 	return m
@@ -187,7 +189,7 @@ func TestRestoredClusterTakesBack(t *testing.T) {
 		c.begin()
 		c.push(1, "first")
 		c.watch(c.published())
-		backup := backupOf(t, c.nodes[0])
+		saved := backupOf(t, c.nodes[0])
 
 		// One life goes on and publishes; the other, without keys, only takes events that nobody ever sees.
 		for n := range uint64(5) {
@@ -196,7 +198,7 @@ func TestRestoredClusterTakesBack(t *testing.T) {
 		world := &others{}
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
-		mute := c.twin(1, backup, Restoring{NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys = nil })
+		mute := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys = nil })
 		mute.settled()
 		events := []statuslog.Event{consensustest.Revoked("never published")}
 		before, err := mute.leader().AppendOnce(t.Context(), consensustest.Labour, "key", events)
@@ -206,13 +208,13 @@ func TestRestoredClusterTakesBack(t *testing.T) {
 		later := backupOf(t, mute.nodes[0])
 		mute.stop(mute.nodes[0])
 
-		d := c.twin(3, later, Restoring{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
+		d := c.twin(3, later, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
 		world.serve(d)
 		d.watch(d.nodes[0])
 		d.settled()
 		d.checkEqual()
 		m := d.published()
-		p := m.view().Provinces[consensustest.Own]
+		p := m.View().Provinces[consensustest.Own]
 		if p.Log.Size != 7 || len(p.NotCounting) > 0 {
 			t.Errorf("log after settling has %d leaves, not counting %v; want 7 that all count", p.Log.Size, p.NotCounting)
 		}
@@ -245,7 +247,7 @@ func TestRestoredClusterTakesBack(t *testing.T) {
 		d.mu.Unlock()
 		d.checkHeads()
 		d.settle()
-		if got := d.nodes[0].view().Provinces[consensustest.Own].Head.Sequence; got <= lost.Sequence {
+		if got := d.nodes[0].View().Provinces[consensustest.Own].Head.Sequence; got <= lost.Sequence {
 			t.Errorf("the head goes on at %d, want above %d", got, lost.Sequence)
 		}
 	})
@@ -262,14 +264,14 @@ func TestNothingLost(t *testing.T) {
 		c.push(2, "second")
 		signed := c.world.Provinces[consensustest.Own].Batch(3, consensustest.Revoked("in no head yet"))
 		receipt := consensustest.Must(c.leader().AppendBatch(t.Context(), signed))
-		backup := backupOf(t, c.nodes[0])
-		_, view, err := InspectBackup(bytes.NewReader(backup), vfs.NewMem(), "inspected")
+		saved := backupOf(t, c.nodes[0])
+		_, view, err := backup.Inspect(bytes.NewReader(saved), vfs.NewMem(), "inspected")
 		if p := view.Provinces[consensustest.Own]; err != nil || p.Head.Log.Size >= p.Log.Size {
 			t.Fatalf("the backup's head pins %d of %d leaves, %v; want leaves beyond it", p.Head.Log.Size, p.Log.Size, err)
 		}
 		c.stop(c.nodes[0])
 
-		d := c.twin(1, backup, Restoring{}, func(cfg *Config) { cfg.Witnesses = world })
+		d := c.twin(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Witnesses = world })
 		world.serve(d)
 		d.settled()
 		again, err := d.leader().AppendBatch(t.Context(), signed)
@@ -288,11 +290,11 @@ func TestUnsettledRefuses(t *testing.T) {
 		c.begin()
 		c.push(1, "first")
 		m := c.published()
-		backup := backupOf(t, m)
-		was := m.view().Provinces[consensustest.Own].Head.Sequence
+		saved := backupOf(t, m)
+		was := m.View().Provinces[consensustest.Own].Head.Sequence
 		c.stop(c.nodes[0])
 		world := &others{silent: true}
-		d := c.twin(3, backup, Restoring{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
+		d := c.twin(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
 		world.serve(d)
 		d.leader()
 		time.Sleep(2 * time.Minute)
@@ -305,7 +307,7 @@ func TestUnsettledRefuses(t *testing.T) {
 				t.Errorf("%s while unsettled = %v, want not-ready", what, err)
 			}
 		}
-		v := d.follower().view()
+		v := d.follower().View()
 		if got := v.Provinces[consensustest.Own]; got.Head.Sequence != was || got.Log.Size != 1 || v.Recovering == nil || !strings.Contains(v.Recovering.Trouble, "0 of 1 other provinces") {
 			t.Errorf("while unsettled the head is %d, the log %d, the trouble %+v; want head %d, 1 leaf, and that nobody answered", got.Head.Sequence, got.Log.Size, v.Recovering, was)
 		}
@@ -326,39 +328,39 @@ func TestPeerShowsALostHead(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		c.push(1, "first")
-		backup := backupOf(t, c.published())
+		saved := backupOf(t, c.published())
 		c.push(2, "second")
 		world := &others{}
 		world.hold(t, c.published())
 		lost := world.own.Head
 		c.stop(c.nodes[0])
 
-		d := c.twin(3, backup, Restoring{Force: true, NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Witnesses = nil, nil })
+		d := c.twin(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Witnesses = nil, nil })
 		d.settled()
 		m := d.leader()
-		if err := m.AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)}); err == nil || m.view().Recovering != nil {
-			t.Errorf("AdoptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else", err, m.view().Recovering)
+		if err := m.AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)}); err == nil || m.View().Recovering != nil {
+			t.Errorf("AdoptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else", err, m.View().Recovering)
 		}
 		if err := m.AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw}); err == nil {
 			t.Error("AdoptUpdate(a bare own head) = nil, want a refusal")
 		}
 		d.settle()
 		for _, n := range d.nodes {
-			if u := n.view().Recovering; u == nil || !strings.Contains(u.Why, fmt.Sprint("head ", lost.Sequence)) {
+			if u := n.View().Recovering; u == nil || !strings.Contains(u.Why, fmt.Sprint("head ", lost.Sequence)) {
 				t.Errorf("unsettled on %s = %+v, want because of head %d", n.id, u, lost.Sequence)
 			}
 		}
 
 		// Another life signed other heads under the same numbers.
-		e := c.twin(1, backup, Restoring{NoOtherProvince: true}, nil)
+		e := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
 		e.settled()
 		e.push(2, "something else")
 		e.eventually("as many heads", func() bool {
-			return e.leader().view().Provinces[consensustest.Own].Head.Sequence >= lost.Sequence
+			return e.leader().View().Provinces[consensustest.Own].Head.Sequence >= lost.Sequence
 		})
 		e.nodes[0].cfg.Witnesses = nil
 		_ = e.leader().AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
-		if e.leader().view().Recovering == nil {
+		if e.leader().View().Recovering == nil {
 			t.Fatal("a head that contradicts the own one leaves the cluster settled, want it unsettled")
 		}
 	})
@@ -377,30 +379,30 @@ func TestConflictNeedsASession(t *testing.T) {
 		c.begin()
 		c.push(1, "first")
 		firstLog := logOf(c.published(), consensustest.Own)
-		backup := backupOf(t, c.nodes[0])
+		saved := backupOf(t, c.nodes[0])
 		c.push(2, "second")
 		world := &others{}
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
-		e := c.twin(1, backup, Restoring{NoOtherProvince: true}, nil)
+		e := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
 		e.settled()
 		e.push(2, "something else")
 		e.eventually("a contradiction", func() bool {
-			_, yes := head.Contradicts(e.leader().view().Provinces[consensustest.Own].Head, world.own.Head)
+			_, yes := head.Contradicts(e.leader().View().Provinces[consensustest.Own].Head, world.own.Head)
 			return yes
 		})
 		later := backupOf(t, e.published())
 		e.stop(e.nodes[0])
 
-		d := c.twin(1, later, Restoring{}, func(cfg *Config) { cfg.Witnesses = world })
+		d := c.twin(1, later, repair.RestoreOptions{}, func(cfg *Config) { cfg.Witnesses = world })
 		world.serve(d)
 		m := d.leader()
-		d.eventually("that it is stuck", func() bool { u := m.view().Recovering; return u != nil && u.Stuck })
-		if u := m.view().Recovering; !strings.Contains(u.Trouble, "new session") {
+		d.eventually("that it is stuck", func() bool { u := m.View().Recovering; return u != nil && u.Stuck })
+		if u := m.View().Recovering; !strings.Contains(u.Trouble, "new session") {
 			t.Errorf("trouble = %q, want it to say that a new session helps", u.Trouble)
 		}
 		time.Sleep(time.Minute)
-		if m.view().Recovering == nil {
+		if m.View().Recovering == nil {
 			t.Fatal("after a minute the conflict is settled, want it to stay")
 		}
 		d.newSession(consensustest.Own, firstLog)
@@ -414,7 +416,7 @@ func TestConflictNeedsASession(t *testing.T) {
 			t.Errorf("batch 3 in the new session = position %d of leaf %d, want one far above those of both branches, of leaf 2", got.Position, got.Leaf)
 		}
 		d.eventually("a head of session 2", func() bool {
-			h := m.view().Provinces[consensustest.Own].Head
+			h := m.View().Provinces[consensustest.Own].Head
 			return h.Session == 2 && h.Log.Size == 3
 		})
 	})
@@ -426,7 +428,7 @@ func TestFloorsAreRaised(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		c.push(1, "first")
-		backup := backupOf(t, c.published())
+		saved := backupOf(t, c.published())
 		c.stop(c.nodes[0])
 		foreign := c.world.Provinces[consensustest.Foreign]
 		l := foreign.NextList(nil)
@@ -436,7 +438,7 @@ func TestFloorsAreRaised(t *testing.T) {
 		foreign.NextHead(now(), nil)
 		high := update(foreign, l, 0)
 		world := &others{heads: [][]byte{high.Head}}
-		d := c.twin(1, backup, Restoring{}, func(cfg *Config) { cfg.Witnesses = world })
+		d := c.twin(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Witnesses = world })
 		world.serve(d)
 		d.settled()
 		m := d.leader()

@@ -26,7 +26,7 @@ func TestListThatEmptiesItselfIsShown(t *testing.T) {
 				t.Fatal(err)
 			}
 			c.checkEqual()
-			return c.leader().view().Provinces[foreign].Shrunk
+			return c.leader().View().Provinces[foreign].Shrunk
 		}
 		if got := adopt(nil); got != "" {
 			t.Errorf("Shrunk after the first list = %q, want nothing", got)

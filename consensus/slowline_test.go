@@ -167,12 +167,12 @@ func TestNodeCatchesUpOverASlowLine(t *testing.T) {
 		leader := c.leader()
 		const entries, size = 24, 1 << 20
 		for range entries {
-			if _, err := leader.propose(t.Context(), &state.Piece{Count: 2, Data: bytes.Repeat([]byte{7}, size)}); err != nil {
+			if _, err := leader.leader.Proposer.Propose(t.Context(), &state.Piece{Count: 2, Data: bytes.Repeat([]byte{7}, size)}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		behind := leader.view().Applied
-		term := leader.raft.CurrentTerm()
+		behind := leader.View().Applied
+		term := leader.core.Node().Raft().CurrentTerm()
 		start := time.Now()
 		c.start(away)
 		if err := away.WaitApplied(t.Context(), behind); err != nil {
@@ -182,7 +182,7 @@ func TestNodeCatchesUpOverASlowLine(t *testing.T) {
 		if took > 2*line {
 			t.Errorf("catching up with %d MiB over 10 Mbit/s took %s, want at most %s, twice what the line needs", entries*size>>20, took, 2*line)
 		}
-		if now := leader.raft.CurrentTerm(); now != term {
+		if now := leader.core.Node().Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
 		}
 	})
@@ -195,12 +195,12 @@ func TestLargestCommandOverSlowLines(t *testing.T) {
 		c.begin()
 		c.settle()
 		leader := c.leader()
-		term := leader.raft.CurrentTerm()
+		term := leader.core.Node().Raft().CurrentTerm()
 		stop := c.revoking()
 		large := &state.RecordEquivocation{Province: foreign, A: make([]byte, state.MaxCommandBytes-100)}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
-		reply, err := leader.propose(ctx, large)
+		reply, err := leader.leader.Proposer.Propose(ctx, large)
 		if err != nil || reply.Outcome != state.Moved {
 			t.Errorf("propose(%d MiB) = %+v, %v, want it judged by the state", len(large.A)>>20, reply, err)
 		}
@@ -208,7 +208,7 @@ func TestLargestCommandOverSlowLines(t *testing.T) {
 		if n < 20 || longest > 3*time.Second {
 			t.Errorf("%d revocations meanwhile, one of which took %s, want at least 20 within 3s each", n, longest)
 		}
-		if now := leader.raft.CurrentTerm(); now != term {
+		if now := leader.core.Node().Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
 		}
 		c.checkEqual()

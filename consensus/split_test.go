@@ -13,6 +13,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
@@ -63,7 +65,7 @@ func (s *splitCluster) watchShown(r *Registry) {
 			d.Close()
 			select {
 			case <-changed:
-			case <-r.done:
+			case <-r.core.Life().UntilClosed().Done():
 				return
 			}
 		}
@@ -108,8 +110,8 @@ func (s *splitCluster) stopped() (ids []string) {
 		if n.Registry == nil {
 			continue
 		}
-		var stop *StopError
-		if err := n.failed(); errors.As(err, &stop) && stop.Code == ExitParted {
+		var stop *lifecycle.StopError
+		if err := n.core.Life().Failure(); errors.As(err, &stop) && stop.Code == lifecycle.ExitDiverged {
 			ids = append(ids, n.id)
 			if !strings.Contains(err.Error(), "a command PublishList") {
 				s.t.Errorf("%s stopped: %v, want the entry and the command that it decided otherwise", n.id, err)
@@ -153,8 +155,8 @@ func TestMinorityStops(t *testing.T) {
 					if r, err := Open(s.config(n)); err == nil {
 						r.Close()
 						t.Errorf("%s started again with a state that the others do not have", n.id)
-					} else if stop := new(StopError); !errors.As(err, &stop) || stop.Code != ExitParted {
-						t.Errorf("starting %s again = %v, want exit code %d", n.id, err, ExitParted)
+					} else if stop := new(lifecycle.StopError); !errors.As(err, &stop) || stop.Code != lifecycle.ExitDiverged {
+						t.Errorf("starting %s again = %v, want exit code %d", n.id, err, lifecycle.ExitDiverged)
 					}
 				}
 				before := s.lastShown()
@@ -186,13 +188,13 @@ func TestNoMajority(t *testing.T) {
 				before := s.lastShown()
 				s.part()
 				split := func() bool {
-					return !slices.ContainsFunc(s.nodes, func(n *node) bool { return n.view().Split == "" })
+					return !slices.ContainsFunc(s.nodes, func(n *node) bool { return n.View().Split == "" })
 				}
 				s.eventually("every node to know of the split", split)
 				if ids := s.stopped(); len(ids) > 0 {
 					t.Errorf("%v stopped, want that nobody does without a majority", ids)
 				}
-				if text := s.nodes[0].view().Split; !strings.Contains(text, "a command PublishList") {
+				if text := s.nodes[0].View().Split; !strings.Contains(text, "a command PublishList") {
 					t.Errorf("the split is told as %q, want the entry and the command", text)
 				}
 				if refusal, _ := trust.AsRefusal(s.append(1)); refusal == nil || refusal.Code != trust.NotReady {
@@ -222,13 +224,13 @@ func TestResync(t *testing.T) {
 				s.part()
 				s.eventually("the minority to stop", func() bool { return len(s.stopped()) == 1 })
 				n := s.nodes[0]
-				stood := n.machine.AppliedIndex()
+				stood := n.core.Source().View().Applied
 				s.stop(n)
 				for _, other := range s.nodes[1:] {
 					if !forgotten {
 						break
 					}
-					b := other.store.NewBulkBatch()
+					b := other.core.Store().NewBulkBatch()
 					b.DeleteRange(store.DecidedKey(0), store.DecidedKey(stood+1))
 					if err := b.Commit(); err != nil {
 						t.Fatal(err)
@@ -241,13 +243,13 @@ func TestResync(t *testing.T) {
 				delete(s.reasons, n.id) // the right version is installed
 				_, n.transport = raft.NewInmemTransport(n.address())
 				s.ways.Store(n.id, new(Registry)) // it asks, and answers nothing
-				done, err := Resync(t.Context(), s.config(n), "")
+				done, err := repair.Resync(t.Context(), s.config(n), "")
 				if err != nil || done.From == "" || done.Entry <= stood {
 					t.Fatalf("Resync() = %+v, %v; want the state of another node, beyond entry %d", done, err, stood)
 				}
 				s.start(n)
 				s.settle()
-				if got := n.view().Provinces[own]; got.List.Number != 2 || got.Log.Size != 1 {
+				if got := n.View().Provinces[own]; got.List.Number != 2 || got.Log.Size != 1 {
 					t.Errorf("the node has trust list %d and %d leaves, want 2 and 1", got.List.Number, got.Log.Size)
 				}
 				s.checkEqual()

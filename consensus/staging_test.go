@@ -27,7 +27,7 @@ func stretch(u registry.Update, p *consensustest.Province, from, to int) registr
 	return u
 }
 
-func staged(m *node) registry.LogInfo { return m.view().Provinces[foreign].Staged }
+func staged(m *node) registry.LogInfo { return m.View().Provinces[foreign].Staged }
 
 // treeOf returns the tree of a log's first n leaves.
 func treeOf(p *consensustest.Province, n int) *statuslog.Tree {
@@ -99,7 +99,7 @@ func TestStagedLeavesStay(t *testing.T) {
 		for _, handle := range []string{"1", "10", "14", "20", "late", "26"} {
 			checkEvents(t, next, foreign, consensustest.Revoked(handle), 1)
 		}
-		if v := next.view().Provinces[foreign]; v.Log.Size != 26 || v.Staged.Size != 0 || len(v.NotCounting) != 0 {
+		if v := next.View().Provinces[foreign]; v.Log.Size != 26 || v.Staged.Size != 0 || len(v.NotCounting) != 0 {
 			t.Errorf("log of %d leaves, %d staged, %d not counting; want 26, 0, 0", v.Log.Size, v.Staged.Size, len(v.NotCounting))
 		}
 		c.checkEqual()
@@ -161,7 +161,7 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				if err := m.AdoptUpdate(t.Context(), first); err != nil {
 					t.Fatal(err)
 				}
-				v := m.view().Provinces[foreign]
+				v := m.View().Provinces[foreign]
 				if v.Log.Size != 21 || v.Log.Root != treeOf(p, 21).Root() {
 					t.Errorf("log = %d leaves, root %s; want 21, %s", v.Log.Size, v.Log.Root, treeOf(p, 21).Root())
 				}

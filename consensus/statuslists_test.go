@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -49,9 +50,9 @@ func TestStatusListsInABackup(t *testing.T) {
 		if err := c.leader().AdoptStatusList(t.Context(), own, statusList, raw); err != nil {
 			t.Fatal(err)
 		}
-		backup := backupOf(t, c.nodes[0])
+		saved := backupOf(t, c.nodes[0])
 		c.stop(c.nodes[0])
-		restored := c.twin(1, backup, Restoring{NoOtherProvince: true}, nil)
+		restored := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
 		for _, when := range []string{"after a restore", "after the restored cluster has settled"} {
 			if got := place3(t, restored.nodes[0]); got != tokenstatus.Suspended {
 				t.Errorf("%s the place has status %d, want %d", when, got, tokenstatus.Suspended)

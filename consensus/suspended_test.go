@@ -30,7 +30,7 @@ func TestSuspendedJurisdictionStandsStill(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		sequence := func() [2]uint64 {
-			v := m.view()
+			v := m.View()
 			return [2]uint64{v.Provinces[hosted].Head.Sequence, v.Provinces[own].Head.Sequence}
 		}
 		time.Sleep(time.Second)

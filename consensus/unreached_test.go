@@ -33,7 +33,7 @@ func TestWhoDoesNotAnswerIsNamed(t *testing.T) {
 		silent := r.peers.Unreached()
 		named = len(silent) == 2
 		for i, m := range cfg.Members[1:] {
-			named = named && strings.HasPrefix(silent[i].Text, m.ID+" at "+m.Address+": ") && strings.Contains(silent[i].Text, "refused") && silent[i].Remedy == peers.RemedyAway
+			named = named && strings.HasPrefix(silent[i].Text, m.ID+" at "+m.Address+": ") && strings.Contains(silent[i].Text, "refused") && silent[i].Remedy == peers.RemedyDown
 		}
 	}
 	if missing := r.Missing(t.Context()); len(missing) != 2 || missing[0].ID != "n2" || missing[1].ID != "n3" {

@@ -63,7 +63,7 @@ func TestAdoptUpdate(t *testing.T) {
 			t.Fatal(err)
 		}
 		checkEvents(t, f, foreign, consensustest.Revoked("b"), 1)
-		v := f.view().Provinces[foreign]
+		v := f.View().Provinces[foreign]
 		if v.Log.Size != 2 || v.Log.Root != p.Tree.Root() || v.Head.Digest != p.Heads[1].Digest {
 			t.Errorf("adopted log %d %s under head %d, want 2 %s under 2", v.Log.Size, v.Log.Root, v.Head.Sequence, p.Tree.Root())
 		}
@@ -211,7 +211,7 @@ func TestAdoptUpdateRefuses(t *testing.T) {
 			if got := codeOf(err); got != tc.want {
 				t.Errorf("AdoptUpdate(%s) = %v, want %s", tc.name, err, tc.want)
 			}
-			v := m.view().Provinces[foreign]
+			v := m.View().Provinces[foreign]
 			if v.Head.Sequence != 1 || v.Log.Size != 1 || v.List.Digest != first.Digest {
 				t.Fatalf("after AdoptUpdate(%s): head %d, log %d, list %d; want 1, 1, 1", tc.name, v.Head.Sequence, v.Log.Size, v.List.Number)
 			}
@@ -263,7 +263,7 @@ func TestEquivocationIsKept(t *testing.T) {
 		}
 		c.checkEqual()
 		for _, m := range c.nodes {
-			v := m.view().Provinces[foreign]
+			v := m.View().Provinces[foreign]
 			if v.Equivocation == nil || v.Equivocation.A.Digest != first.Digest || v.Head.Digest != first.Digest {
 				t.Errorf("evidence on %s = %v, want both heads and the first in force", m.id, v.Equivocation)
 			}
@@ -285,7 +285,7 @@ func TestEquivocationIsKept(t *testing.T) {
 		if err := m.AdoptUpdate(t.Context(), update(p, next, 0)); err != nil {
 			t.Fatal(err)
 		}
-		if v := m.view().Provinces[foreign]; v.Equivocation != nil || v.Head.Session != 2 {
+		if v := m.View().Provinces[foreign]; v.Equivocation != nil || v.Head.Session != 2 {
 			t.Errorf("after a new session: evidence %v, head of session %d; want none and 2", v.Equivocation, v.Head.Session)
 		}
 		c.checkEqual()
@@ -322,7 +322,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 		if err := m.AdoptUpdate(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
-		if got := m.view().Provinces[foreign].Log.Size; got != 20 {
+		if got := m.View().Provinces[foreign].Log.Size; got != 20 {
 			t.Errorf("log size = %d, want 20", got)
 		}
 		checkEvents(t, m, foreign, consensustest.Revoked("19 2499"), 1)
@@ -345,7 +345,7 @@ func TestContestedNationalList(t *testing.T) {
 		if got := codeOf(m.AdoptNational(t.Context(), [][]byte{rival.Raw})); got != trust.Equivocation {
 			t.Errorf("AdoptNational(rival) = %q, want %q", got, trust.Equivocation)
 		}
-		v := m.view()
+		v := m.View()
 		if !v.Contested || v.National.Digest != c.world.National().Digest {
 			t.Errorf("contested %v with list %s, want true with %s", v.Contested, v.National.Digest, c.world.National().Digest)
 		}
@@ -359,7 +359,7 @@ func TestContestedNationalList(t *testing.T) {
 		if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)
 		}
-		if m.view().Contested {
+		if m.View().Contested {
 			t.Errorf("still contested after a list that continues the own one")
 		}
 		chain, err := m.NationalChain(2, 1<<20)
@@ -428,7 +428,7 @@ func TestWritesAreRefused(t *testing.T) {
 		if err := m.PublishList(t.Context(), consensustest.Must(l.Sign(p.ListKey()))); codeOf(err) != trust.WrongSuccession {
 			t.Errorf("PublishList(without an anchor that was there) = %v, want %s", err, trust.WrongSuccession)
 		}
-		if got := m.view().Provinces[own].Log.Size; got != 0 {
+		if got := m.View().Provinces[own].Log.Size; got != 0 {
 			t.Errorf("log size after refusals only = %d, want 0", got)
 		}
 		c.checkEqual()

@@ -15,6 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/settings"
 )
 
 // ailing makes nodes of a cluster whose disks can be made bad, and notes how their processes end.
@@ -64,7 +66,7 @@ func (a *ailing) exit(id string) int {
 
 // fullLogs is a Raft log on a disk that may have no room.
 type fullLogs struct {
-	LogStore
+	settings.LogStore
 	full func() bool
 }
 
@@ -96,8 +98,8 @@ func TestHungDisk(t *testing.T) {
 				begin := time.Now()
 				c.eventually("doubt", func() bool { return m.Health().Disk != "" })
 				c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-				if got := a.exit(m.id); got != ExitDiskHung {
-					t.Errorf("exit code %d, want %d", got, ExitDiskHung)
+				if got := a.exit(m.id); got != lifecycle.ExitDiskHung {
+					t.Errorf("exit code %d, want %d", got, lifecycle.ExitDiskHung)
 				}
 				if took := time.Since(begin); took > 10*time.Second {
 					t.Errorf("the process ended after %s, want 10 s at most", took)
@@ -108,7 +110,7 @@ func TestHungDisk(t *testing.T) {
 				if _, err := m.AppendBatch(t.Context(), nil); err == nil {
 					t.Error("AppendBatch() on the stopped node succeeded")
 				}
-				if err := m.failed(); err == nil || !strings.Contains(err.Error(), "dmesg") {
+				if err := m.core.Life().Failure(); err == nil || !strings.Contains(err.Error(), "dmesg") {
 					t.Errorf("it stopped for %v, want the remedy in it", err)
 				}
 			})
@@ -133,10 +135,10 @@ func TestFullRaftLog(t *testing.T) {
 			t.Errorf("AppendBatch() on a full disk = %+v, %v, want an error that promises nothing", receipt, err)
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		if got := a.exit(m.id); got != ExitDiskFull {
-			t.Fatalf("exit code %d, want %d", got, ExitDiskFull)
+		if got := a.exit(m.id); got != lifecycle.ExitDiskFull {
+			t.Fatalf("exit code %d, want %d", got, lifecycle.ExitDiskFull)
 		}
-		if err := m.failed(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
+		if err := m.core.Life().Failure(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
 			t.Errorf("it stopped for %v, want the remedy in it", err)
 		}
 		c.cut(m) // as its process is gone

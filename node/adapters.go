@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/httpapi"
@@ -55,7 +56,7 @@ func (w *witnesses) QueryHeads(ctx context.Context, connected bool) (all []conse
 }
 
 // membership implements httpapi.Members.
-type membership struct{ *consensus.Registry }
+type membership struct{ *members.Cluster }
 
 // Nodes returns the members of the cluster.
 func (m membership) Nodes(ctx context.Context) ([]httpapi.ClusterNode, error) {
@@ -63,7 +64,7 @@ func (m membership) Nodes(ctx context.Context) ([]httpapi.ClusterNode, error) {
 	for _, s := range m.Members(ctx) {
 		n := httpapi.ClusterNode{
 			ID: s.ID, Address: s.Address,
-			Voter: s.Voter, Leader: s.Leader, Reachable: s.Answers, Applied: s.Applied, ReadOnly: s.ReadOnly, Health: httpapi.HealthUnknown,
+			Voter: s.Voter, Leader: s.Leader, Reachable: s.Reachable, Applied: s.Applied, ReadOnly: s.ReadOnly, Health: httpapi.HealthUnknown,
 		}
 		if s.Health != nil {
 			n.Health, n.HealthSince = httpapi.HealthBad, trust.TimeOf(s.Health.Since)

@@ -70,13 +70,13 @@ func membersOnly[Q, A any](c *cluster, handle func(context.Context, Q) (A, error
 func call[A any](ctx context.Context, c *cluster, to, kind string, request any) (A, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	link, _ := c.registry.Others()
+	link, _ := c.registry.Cluster().Others()
 	return calls.Ask[A](ctx, link, to, kind, request)
 }
 
 // Others returns the ids of the other members.
 func (c *cluster) Others() []string {
-	_, ids := c.registry.Others()
+	_, ids := c.registry.Cluster().Others()
 	return ids
 }
 

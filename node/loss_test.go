@@ -11,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
@@ -38,7 +39,7 @@ func TestLosingACluster(t *testing.T) {
 	f := l.f
 
 	l.push(ctx)
-	backup := l.backup(ctx)
+	saved := l.backup(ctx)
 	load, stopLoad := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	group.Go(func() { l.load(load) })
@@ -47,7 +48,7 @@ func TestLosingACluster(t *testing.T) {
 	l.loseAll()
 	stopLoad()
 	group.Wait()
-	_, old, err := consensus.InspectBackup(bytes.NewReader(backup), store.Disk, t.TempDir())
+	_, old, err := backup.Inspect(bytes.NewReader(saved), store.Disk, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +56,7 @@ func TestLosingACluster(t *testing.T) {
 	if had := old.Provinces[home].Log.Size; had+10 > l.survived {
 		t.Errorf("the backup has %d of %d leaves that others hold, want it to lack some", had, l.survived)
 	}
-	l.restore(backup)
+	l.restore(saved)
 
 	for _, n := range f.Clusters[0].Nodes {
 		if err := n.Start(); err != nil {
@@ -261,7 +262,7 @@ func (l *loss) restore(backup []byte) {
 		if err != nil {
 			l.t.Fatal(err)
 		}
-		if _, err := node.Restore(cfg, bytes.NewReader(backup), consensus.Restoring{}, slog.New(slog.DiscardHandler)); err != nil {
+		if _, err := node.Restore(cfg, bytes.NewReader(backup), repair.RestoreOptions{}, slog.New(slog.DiscardHandler)); err != nil {
 			l.t.Fatal(err)
 		}
 	}

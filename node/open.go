@@ -213,7 +213,7 @@ func (s *startup) openAPI() error {
 	c := httpapi.Config{
 		Node: s.cfg.Node, Province: s.cfg.Code(),
 		Reader: s.registry, Consistency: s.registry, Lists: s.registry, StatusLog: s.registry, Peers: peerStatus{s.federation},
-		Members:     membership{s.registry},
+		Members:     membership{s.registry.Cluster()},
 		Prepared:    s.ahead.Done,
 		StatusLists: s.lists,
 		Bundles:     s.registry,

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 )
@@ -50,7 +50,7 @@ func TestRecoveringACluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := node.Recover(ctx, cfg, consensus.Recovery{Lost: []string{"node-2", "node-3"}}, log); err != nil {
+	if _, err := node.Recover(ctx, cfg, repair.RecoverOptions{Lost: []string{"node-2", "node-3"}}, log); err != nil {
 		t.Fatalf("Recover(a log of %d entries) = %v", found.LastIndex, err)
 	}
 	if err := last.Start(); err != nil {

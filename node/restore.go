@@ -8,8 +8,9 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
@@ -17,8 +18,8 @@ import (
 
 // Restore rebuilds the data directory of a stopped node from a backup. It needs no keys. It keeps the node's records of use, which are
 // not part of a backup.
-func Restore(cfg *config.Config, backup io.Reader, how consensus.Restoring, log *slog.Logger) (consensus.Label, error) {
-	label, err := consensus.Restore(registryConfig(cfg, keys{}, &witnesses{}, log), backup, how)
+func Restore(cfg *config.Config, backup io.Reader, how repair.RestoreOptions, log *slog.Logger) (backup.Label, error) {
+	label, err := repair.Restore(registryConfig(cfg, keys{}, &witnesses{}, log), backup, how)
 	if err != nil {
 		return label, err
 	}
@@ -30,29 +31,29 @@ func Restore(cfg *config.Config, backup io.Reader, how consensus.Restoring, log 
 	return label, nil
 }
 
-// Recover makes a cluster of one from a stopped node whose cluster lost its majority for good: see consensus.Recover.
-func Recover(ctx context.Context, cfg *config.Config, how consensus.Recovery, log *slog.Logger) (consensus.Inspection, error) {
-	return consensus.Recover(ctx, registryConfig(cfg, keys{}, &witnesses{}, log), how)
+// Recover makes a cluster of one from a stopped node whose cluster lost its majority for good: see repair.Recover.
+func Recover(ctx context.Context, cfg *config.Config, how repair.RecoverOptions, log *slog.Logger) (repair.Inspection, error) {
+	return repair.Recover(ctx, registryConfig(cfg, keys{}, &witnesses{}, log), how)
 }
 
-// Resync gives a stopped node the state of the others, whom it asks over the port of the cluster: see consensus.Resync.
-func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logger) (consensus.Resynced, error) {
+// Resync gives a stopped node the state of the others, whom it asks over the port of the cluster: see repair.Resync.
+func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logger) (repair.Resynced, error) {
 	registry := registryConfig(cfg, keys{}, &witnesses{}, log)
 	passphrase, err := keyfile.Passphrase(cfg.Keys.PassphraseFile)
 	if err != nil {
-		return consensus.Resynced{}, err
+		return repair.Resynced{}, err
 	}
 	certificate, err := openCertificate(cfg, passphrase, log)
 	if err != nil {
-		return consensus.Resynced{}, err
+		return repair.Resynced{}, err
 	}
 	if certificate != nil {
 		registry.TLS = certificate
 	}
-	return consensus.Resync(ctx, registry, from)
+	return repair.Resync(ctx, registry, from)
 }
 
-// Inspect says what the data folder of a stopped node holds: see consensus.Inspect.
-func Inspect(cfg *config.Config, log *slog.Logger) (consensus.Inspection, error) {
-	return consensus.Inspect(registryConfig(cfg, keys{}, &witnesses{}, log))
+// Inspect says what the data folder of a stopped node holds: see repair.Inspect.
+func Inspect(cfg *config.Config, log *slog.Logger) (repair.Inspection, error) {
+	return repair.Inspect(registryConfig(cfg, keys{}, &witnesses{}, log))
 }

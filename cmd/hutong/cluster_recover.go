@@ -8,20 +8,20 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 )
 
 type recoveredOutput struct {
 	Kept string `json:"kept"` // the folder as it was before
-	consensus.Inspection
+	repair.Inspection
 }
 
 // clusterRecover lets the last node of a cluster go on alone.
 func clusterRecover() *cobra.Command {
 	var inspect bool
-	var how consensus.Recovery
+	var how repair.RecoverOptions
 	c := command("recover --config FILE (--inspect | --lost ID,ID…)", cobra.NoArgs,
 		"After most nodes were lost for good: look into a stopped node, or let it go on alone")
 	c.Long = `For a cluster that has lost most of its nodes for good; docs/cluster.md has the procedure. The node of the configuration must
@@ -53,7 +53,7 @@ starts unsettled: it takes no events and signs nothing before it has asked other
 	})
 }
 
-func printInspection(w io.Writer, f consensus.Inspection) {
+func printInspection(w io.Writer, f repair.Inspection) {
 	fmt.Fprintf(w, "%s: last entry is %d of term %d, newest snapshot %d, in %s\n", f.Node, f.LastIndex, f.LastTerm, f.Snapshot, f.DataDir)
 	var t table
 	t.row("node", "vote", "address")

@@ -13,7 +13,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 )
 
 const (
@@ -84,7 +84,7 @@ func TestUnit(t *testing.T) {
 			t.Errorf("%s of the unit = %s, want at least %s", key, got, least)
 		}
 	}
-	want := fmt.Sprintf("%d %d %d %d %d %d %d", consensus.ExitStorage, consensus.ExitDiskFull, consensus.ExitState, consensus.ExitWiped, consensus.ExitRemoved, consensus.ExitTwin, consensus.ExitParted)
+	want := fmt.Sprintf("%d %d %d %d %d %d %d", lifecycle.ExitStorage, lifecycle.ExitDiskFull, lifecycle.ExitState, lifecycle.ExitWiped, lifecycle.ExitRemoved, lifecycle.ExitTwin, lifecycle.ExitDiverged)
 	if got := unit["Service.RestartPreventExitStatus"]; len(got) != 1 || got[0] != want {
 		t.Errorf("RestartPreventExitStatus = %q, want the exit codes that need somebody to act, %q", got, want)
 	}

@@ -8,7 +8,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/trust"
@@ -22,7 +24,7 @@ const (
 	exitIndeterminate = 2 // could not be decided
 	exitCouldNotRun   = 3 // usage, files, network, a node that is not ready
 	exitNotRead       = 4 // there was no credential to judge
-	// consensus.ExitStorage and its neighbours: 74 and above, of a node whose disk or state is bad
+	// lifecycle.ExitStorage and its neighbours: 74 and above, of a node whose disk or state is bad
 )
 
 // A resultError ends the program with a code when everything has been said already.
@@ -47,7 +49,7 @@ func resultOf(r verdict.Result) error {
 func exitCode(err error) int {
 	var result resultError
 	var problem *client.ProblemError
-	var stopped *consensus.StopError
+	var stopped *lifecycle.StopError
 	switch {
 	case err == nil:
 		return exitDone
@@ -60,7 +62,7 @@ func exitCode(err error) int {
 			return exitCouldNotRun
 		}
 		return exitRefused
-	case errors.Is(err, consensus.ErrNotBackup), errors.Is(err, consensus.ErrRestore), errors.Is(err, consensus.ErrRecover), errors.Is(err, consensus.ErrResync),
+	case errors.Is(err, backup.ErrInvalid), errors.Is(err, repair.ErrRestore), errors.Is(err, repair.ErrRecover), errors.Is(err, repair.ErrResync),
 		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete):
 		return exitRefused
 	}

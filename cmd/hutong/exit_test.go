@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
@@ -42,7 +42,7 @@ func TestExitCodes(t *testing.T) {
 		{signing.ErrPending, 1, "publish it"},
 		{fmt.Errorf("x: %w", signing.ErrComplete), 1, "equivocation"},
 		{&net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}, 3, "is a node running there?"},
-		{fmt.Errorf("opening: %w", &consensus.StopError{Code: consensus.ExitDiskFull, Err: errors.New("full"), Remedy: "make room"}), 75, "full; make room"},
+		{fmt.Errorf("opening: %w", &lifecycle.StopError{Code: lifecycle.ExitDiskFull, Err: errors.New("full"), Remedy: "make room"}), 75, "full; make room"},
 		{context.Canceled, 3, "interrupted"},
 		{fs.ErrNotExist, 3, "not exist"},
 		{errors.New("unknown flag: --x"), 3, "--help lists them"},

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
@@ -121,7 +121,7 @@ func nodeCompactLog() *cobra.Command {
 the two entry by entry, and puts the new one in the place of the old one. It needs as much room as the entries take. When it is
 cut off, the old log or the new one is there, whole.`
 	return withStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
-		s, err := consensus.CompactLog(cfg.DataDir)
+		s, err := repair.CompactLog(cfg.DataDir)
 		if err != nil {
 			return err
 		}

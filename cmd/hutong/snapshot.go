@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/client"
@@ -28,13 +30,13 @@ func snapshotCommand() *cobra.Command {
 type savedOutput struct {
 	File  string `json:"file"`
 	Bytes int64  `json:"bytes"`
-	consensus.Label
+	backup.Label
 }
 
 func snapshotSave() *cobra.Command {
 	c := command("save --node URL FILE", cobra.ExactArgs(1), "Save the whole state of a node into a new file; an operator's token is needed")
 	return withNode(c, operatorToken, func(node *client.Client, token string, args []string) error {
-		label, size, err := consensus.SaveBackup(store.Disk, args[0], func(w io.Writer) (int64, error) { return node.Snapshot(c.Context(), token, w) })
+		label, size, err := backup.Save(store.Disk, args[0], func(w io.Writer) (int64, error) { return node.Snapshot(c.Context(), token, w) })
 		if err != nil {
 			return err
 		}
@@ -46,7 +48,7 @@ func snapshotSave() *cobra.Command {
 type inspectOutput struct {
 	File          string `json:"file"`
 	FormatVersion int    `json:"formatVersion"`
-	consensus.Label
+	backup.Label
 	National  uint64              `json:"nationalList"` // sequence; 0: none
 	Provinces []inspectedProvince `json:"provinces"`
 }
@@ -94,11 +96,11 @@ func inspectSnapshot(path string) (out inspectOutput, err error) {
 		return out, fmt.Errorf("inspecting a snapshot: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	label, view, err := consensus.InspectBackup(f, store.Disk, dir)
+	label, view, err := backup.Inspect(f, store.Disk, dir)
 	if err != nil {
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}
-	out = inspectOutput{File: path, FormatVersion: consensus.BackupVersion, Label: label, Provinces: inspected(view)}
+	out = inspectOutput{File: path, FormatVersion: backup.Version, Label: label, Provinces: inspected(view)}
 	if view.National != nil {
 		out.National = view.National.Sequence
 	}
@@ -124,11 +126,11 @@ func inspected(v *registry.View) []inspectedProvince {
 type restoredOutput struct {
 	File    string `json:"file"`
 	DataDir string `json:"dataDir"`
-	consensus.Label
+	backup.Label
 }
 
 func snapshotRestore() *cobra.Command {
-	var how consensus.Restoring
+	var how repair.RestoreOptions
 	var members []string
 	c := command("restore --config FILE SNAPSHOT", cobra.ExactArgs(1),
 		"Make the data folder of a stopped node from a snapshot; do it for every member of the lost cluster")

@@ -1,162 +1,132 @@
-// Package agreement compares what the nodes of a cluster decided. Equal logs lead to equal states only where all programs do the same with them. A node
-// that decided otherwise than a majority stops; without a majority nobody writes, signs or judges. And a head is shown to
-// other provinces only once a majority has made the same one.
+// Package agreement compares the state digests of a cluster's nodes, because equal logs give equal states only if all programs apply them
+// alike. A node that diverges from a majority stops. Without a majority no node writes, signs or judges. A head is shown to other
+// provinces only after a majority has computed the same one. See docs/consensus.md, "When nodes disagree".
 package agreement
 
 import (
-	"context"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/reading"
-	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Config is what an Agreement needs of its node.
+// Config configures an Agreement.
 type Config struct {
-	Self   string          // the id of this node
-	Voters func() []string // the ids of the nodes with a vote
-	Every  time.Duration   // how often nodes compare
-	Source *reading.Source
-	Logger *slog.Logger
-	// Ask asks another node, whose Answer it returns.
-	Ask func(ctx context.Context, id string, q Question) (state.Decided, error)
-	// Parted is called when a majority of all voters decided otherwise than this node.
-	Parted func(why string)
-	// Show has the views of the newest reading made anew, with the method Show.
-	Show func()
-	// News tells who waits for a change that there is one.
-	News   func()
-	Remedy string // what an operator has to do where there is no majority
+	Self     string          // the id of this node
+	Voters   func() []string // returns the ids of the voters
+	Every    time.Duration   // the interval between comparisons
+	Source   *reading.Source
+	Readings *reading.Writer // of Source
+	Calls    *calls.Endpoint
+	Logger   *slog.Logger
+	Diverged func(why string) // called when a majority of the voters agrees on another digest
+	Remedy   string           // what the operator should do if there is no majority
 }
 
-// An Agreement is what a node knows of how the others decide. It may be used by many goroutines.
+// An Agreement tracks how far the other nodes agree with this one. It is safe for concurrent use.
 type Agreement struct {
 	cfg Config
 
-	mu     sync.Mutex
-	voters []string
-	alike  map[string]uint64                 // by node: the last entry known up to which it decided like this one
-	heads  map[trust.Province]*head.Document // of each local province the last one that a majority has confirmed
-	held   bool                              // a newer one waits for that
-	split  string                            // see registry.View
+	mu       sync.Mutex
+	voters   []string
+	matched  map[string]uint64                 // by node: the last entry at which its digest matched
+	heads    map[trust.Province]*head.Document // by local province: the last head that a majority confirmed
+	withheld bool                              // a newer head awaits confirmation
+	split    string
 }
 
-// New returns an agreement that knows nothing of the others yet.
-func New(cfg Config) *Agreement { return &Agreement{cfg: cfg} }
+// New returns an Agreement and registers its call.
+func New(cfg Config) *Agreement {
+	a := &Agreement{cfg: cfg, matched: map[string]uint64{cfg.Self: Latest}, heads: map[trust.Province]*head.Document{}}
+	calls.Handle(cfg.Calls.Table(), callDecided, a.serve)
+	return a
+}
 
-// confirmed returns the last entry up to which a majority of the voters is known to have decided like this node.
+// confirmed returns the last entry at which a majority of the voters matches this node. The caller holds mu.
 func (a *Agreement) confirmed() uint64 {
-	if len(a.voters) == 0 {
-		return 0
-	}
-	var entries []uint64
+	entries := []uint64{0} // the result if there are no voters
 	for _, id := range a.voters {
-		if id == a.cfg.Self {
-			entries = append(entries, ^uint64(0))
-		} else {
-			entries = append(entries, a.alike[id])
-		}
+		entries = append(entries, a.matched[id])
 	}
 	slices.Sort(entries)
-	return entries[len(entries)-Majority(a.voters)]
+	return entries[len(entries)-settings.Majority(a.voters)]
 }
 
-// noteAlike notes that a node had decided like this one up to an entry.
-func (a *Agreement) noteAlike(id string, index uint64) {
-	a.agree(func() {
-		if a.alike == nil {
-			a.alike = map[string]uint64{}
-		}
-		a.alike[id] = max(a.alike[id], index)
-	})
+func (a *Agreement) recordMatch(id string, index uint64) {
+	a.update(func() { a.matched[id] = max(a.matched[id], index) })
 }
 
-func (a *Agreement) noteVoters(ids []string) { a.agree(func() { a.voters = ids }) }
+// Forget discards all matches. Call it when the state is replaced.
+func (a *Agreement) Forget() { a.update(func() { a.matched = map[string]uint64{a.cfg.Self: Latest} }) }
 
-// Forget is called when the state is replaced: what others agreed with is gone.
-func (a *Agreement) Forget() { a.agree(func() { a.alike = nil }) }
-
-// setSplit says how the nodes disagree without a majority; empty: they do not.
 func (a *Agreement) setSplit(split string) {
 	was := a.Split()
-	a.agree(func() { a.split = split })
+	a.update(func() { a.split = split })
 	switch {
 	case was == "" && split != "":
-		a.cfg.Logger.Error("the nodes of this cluster disagree: it takes no writes, signs nothing and judges nothing", "split", split)
+		a.cfg.Logger.Error("the nodes of this cluster disagree: it accepts no writes, signs nothing and judges nothing", "split", split)
 	case was != "" && split == "":
 		a.cfg.Logger.Info("a majority of the nodes of this cluster agrees again")
 	}
 }
 
-// Split says how the nodes disagree without a majority; empty: they do not.
+// Split describes a disagreement that leaves no majority, or returns "".
 func (a *Agreement) Split() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.split
 }
 
-// holdsBack reports whether a head waits until a majority has confirmed it.
-func (a *Agreement) holdsBack() bool {
+func (a *Agreement) withholds() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.held
+	return a.withheld
 }
 
-// agree changes what is known of the others, and what readings show because of it.
-func (a *Agreement) agree(change func()) {
-	held, split := a.holdsBack(), a.Split()
+// update calls change under the lock and refreshes the views that depend on it.
+func (a *Agreement) update(change func()) {
 	a.mu.Lock()
+	withheld, split := a.withheld, a.split
 	change()
 	a.mu.Unlock()
-	a.cfg.Show()
-	if held && !a.holdsBack() || split != a.Split() {
-		a.cfg.News()
+	a.cfg.Readings.Show()
+	if withheld && !a.withholds() || split != a.Split() {
+		a.cfg.Readings.Announce()
 	}
 }
 
-// Show makes two views of what was applied: with the split, if there is one, and for other provinces without the own heads that no majority
-// has confirmed yet.
+// Show derives two views from the applied one. own includes the split, if any. published is for other provinces and also omits local
+// heads that no majority has confirmed yet.
 func (a *Agreement) Show(applied *registry.View) (own, published *registry.View) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	own = applied
-	if own.Split != a.split {
-		v := *own
-		v.Split = a.split
-		own = &v
+	if own = applied; own.Split != a.split {
+		own = new(*applied)
+		own.Split = a.split
 	}
-	a.held = false
-	confirmed := a.confirmed()
-	var provinces map[trust.Province]*registry.Province
+	published, confirmed := own, a.confirmed()
 	for code, p := range own.Provinces {
-		if !p.Local || p.Head == nil || a.heads[code] == p.Head {
-			continue
-		}
-		if p.HeadEntry <= confirmed && a.split == "" {
-			if a.heads == nil {
-				a.heads = map[trust.Province]*head.Document{}
-			}
+		switch {
+		case !p.Local || p.Head == nil || a.heads[code] == p.Head:
+		case p.HeadEntry <= confirmed && a.split == "":
 			a.heads[code] = p.Head
-			continue
+		default:
+			if published == own {
+				published = new(*own)
+				published.Provinces = maps.Clone(own.Provinces)
+			}
+			published.Provinces[code] = new(*p)
+			published.Provinces[code].Head = a.heads[code]
 		}
-		if provinces == nil {
-			provinces = maps.Clone(own.Provinces)
-		}
-		earlier := *p
-		earlier.Head = a.heads[code]
-		provinces[code], a.held = &earlier, true
 	}
-	if provinces == nil {
-		return own, own
-	}
-	v := *own
-	v.Provinces = provinces
-	return own, &v
+	a.withheld = published != own
+	return own, published
 }

@@ -8,6 +8,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"sync"
+	"time"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/wire"
@@ -18,7 +21,7 @@ const (
 	// maxRequest bounds the request of a call: a command of the largest size and what goes with it.
 	maxRequest = state.MaxCommandBytes + 1<<10
 	// maxAnswer bounds the response to a call. A full page of records of use must fit.
-	maxAnswer = 2 << 20
+	maxResponse = 2 << 20
 )
 
 // ErrNotReached is returned when a call did not reach the member: it had no effect.
@@ -65,9 +68,6 @@ func Handle[Q, A any](t *Table, kind string, answer func(ctx context.Context, fr
 
 // Ask asks a member of the cluster and returns its answer. Errors are those of Link.Call; without a link nobody is reached.
 func Ask[A any](ctx context.Context, link Link, to, kind string, question any) (a A, err error) {
-	if link == nil {
-		return a, fmt.Errorf("%w: there is no way to other nodes", ErrNotReached)
-	}
 	request, err := wire.Marshal(question)
 	if err != nil {
 		return a, fmt.Errorf("%w: encoding a call %q: %v", ErrNotReached, kind, err)
@@ -83,7 +83,7 @@ func Ask[A any](ctx context.Context, link Link, to, kind string, question any) (
 }
 
 // Answer answers a call of the member from. Every Link ends here.
-func (t *Table) Answer(ctx context.Context, from, kind string, request []byte) ([]byte, error) {
+func (t *Table) Serve(ctx context.Context, from, kind string, request []byte) ([]byte, error) {
 	handle := t.handlers[kind]
 	if handle == nil {
 		return nil, trust.Refuse(trust.Malformed, "there is no call %.100q", kind)
@@ -92,8 +92,54 @@ func (t *Table) Answer(ctx context.Context, from, kind string, request []byte) (
 		return nil, trust.Refuse(trust.TooLarge, "a call %q of %d bytes, want at most %d", kind, len(request), maxRequest)
 	}
 	answer, err := handle(ctx, from, request)
-	if err == nil && len(answer) > maxAnswer {
-		return nil, fmt.Errorf("the answer to a call %q has %d bytes, want at most %d", kind, len(answer), maxAnswer)
+	if err == nil && len(answer) > maxResponse {
+		return nil, fmt.Errorf("the answer to a call %q has %d bytes, want at most %d", kind, len(answer), maxResponse)
 	}
 	return answer, err
+}
+
+// An Endpoint is a node's Table together with its Link, which may be set after the handlers are registered.
+type Endpoint struct {
+	table Table
+	link  Link
+}
+
+// NewEndpoint returns an Endpoint with a copy of t. link may be nil.
+func NewEndpoint(t Table, link Link) *Endpoint { return &Endpoint{Table{maps.Clone(t.handlers)}, link} }
+
+// Table returns the handlers.
+func (e *Endpoint) Table() *Table { return &e.table }
+
+// SetLink sets the link. It must precede the first call.
+func (e *Endpoint) SetLink(link Link) { e.link = link }
+
+// Call implements Link.
+func (e *Endpoint) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
+	if e.link == nil {
+		return nil, fmt.Errorf("%w: there is no link to other nodes", ErrNotReached)
+	}
+	return e.link.Call(ctx, to, kind, request)
+}
+
+// PollTimeout is how long a member has to respond to a poll.
+const PollTimeout = 2 * time.Second
+
+// Poll calls ask concurrently for all ids, with a context that expires after PollTimeout. It returns the successful results by id.
+func Poll[A any](ctx context.Context, ids []string, ask func(ctx context.Context, id string) (A, error)) map[string]A {
+	ctx, cancel := context.WithTimeout(ctx, PollTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	results := map[string]A{}
+	for _, id := range ids {
+		wg.Go(func() {
+			if a, err := ask(ctx, id); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				results[id] = a
+			}
+		})
+	}
+	wg.Wait()
+	return results
 }

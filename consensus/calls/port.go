@@ -23,18 +23,18 @@ import (
 const (
 	// atOnce bounds the connections to one member for one kind of call. Further calls wait for one that ends. Each kind
 	// has its own, so that writes which wait for Raft delay no question about the clock.
-	atOnce = 64
+	maxConnsPerKind = 64
 	// maxGuestConns bounds the connections for calls from one member.
-	maxGuestConns = 256
+	maxCallerConns = 256
 	// maxGuestBytes bounds the requests of one member that are read or worked on at a time.
-	maxGuestBytes = 32 << 20
+	maxCallerBytes = 32 << 20
 	// idle is how long a connection without a call is kept. The listening side keeps it longer, so that no call meets a
 	// connection that is just being closed.
-	idle = time.Minute
+	idleTimeout = time.Minute
 	// within bounds a call, on top of the time that its bytes take on the slowest line.
-	within = 30 * time.Second
+	callTimeout = 30 * time.Second
 	// slowestLine is the line in bytes a second that a call of any size still gets over.
-	slowestLine = 128 << 10
+	minBandwidth = 128 << 10
 )
 
 // A Port is the Link of a running cluster: calls travel as HTTP/1.1 over connections whose two ends have proved who they
@@ -44,43 +44,40 @@ type Port struct {
 	connect func(id string, timeout time.Duration) (net.Conn, error)
 	clients map[string]*http.Transport // by kind
 
-	server http.Server
-	taken  taken
-	ended  chan struct{} // once the server has ended
+	server   http.Server
+	listener connListener
+	ended    chan struct{} // once the server has ended
 
 	mu     sync.Mutex
-	guests map[string]*guest // by member; never more than the cluster ever had
+	quotas map[string]*quota // by member; never more than the cluster ever had
 }
 
-// A guest is what one member has under way here.
-type guest struct {
-	conns int                 // under Port.mu
-	bytes *semaphore.Weighted // of its requests
-}
+// A quota bounds the connections and the request bytes of one calling member.
+type quota struct{ conns, bytes *semaphore.Weighted }
 
 // Open starts to answer the calls of a table on the connections that Take is given. Calls to other members go over those that
 // connect makes.
 func Open(t *Table, connect func(id string, timeout time.Duration) (net.Conn, error), log *slog.Logger) *Port {
 	p := &Port{
-		table: t, connect: connect, clients: map[string]*http.Transport{}, guests: map[string]*guest{},
-		taken: taken{conns: make(chan net.Conn), closed: make(chan struct{})}, ended: make(chan struct{}),
+		table: t, connect: connect, clients: map[string]*http.Transport{}, quotas: map[string]*quota{},
+		listener: connListener{conns: make(chan net.Conn), closed: make(chan struct{})}, ended: make(chan struct{}),
 	}
 	for kind := range t.handlers {
 		p.clients[kind] = &http.Transport{
 			DialContext: p.dial, DisableCompression: true,
-			MaxConnsPerHost: atOnce, MaxIdleConnsPerHost: atOnce, IdleConnTimeout: idle,
+			MaxConnsPerHost: maxConnsPerKind, MaxIdleConnsPerHost: maxConnsPerKind, IdleConnTimeout: idleTimeout,
 		}
 	}
 	p.server = http.Server{
-		Handler: p, ReadHeaderTimeout: wire.StepTimeout, IdleTimeout: 2 * idle, MaxHeaderBytes: 4 << 10,
+		Handler: p, ReadHeaderTimeout: wire.StepTimeout, IdleTimeout: 2 * idleTimeout, MaxHeaderBytes: 4 << 10,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, callerKey{}, c.(*guestConn))
+			return context.WithValue(ctx, callerKey{}, c.(*callerConn))
 		},
 	}
 	go func() {
 		defer close(p.ended)
-		_ = p.server.Serve(p.taken) // until Close
+		_ = p.server.Serve(p.listener) // until Close
 	}()
 	return p
 }
@@ -104,7 +101,7 @@ func (p *Port) Call(ctx context.Context, to, kind string, request []byte) ([]byt
 	if client == nil {
 		return nil, fmt.Errorf("%w: there is no call %q", ErrNotReached, kind)
 	}
-	ctx, cancel := context.WithTimeout(ctx, within+time.Duration(len(request)/slowestLine)*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(len(request)/minBandwidth)*time.Second)
 	defer cancel()
 	q, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+hex.EncodeToString([]byte(to))+"/"+kind, bytes.NewReader(request))
 	if err != nil {
@@ -115,12 +112,12 @@ func (p *Port) Call(ctx context.Context, to, kind string, request []byte) ([]byt
 		return nil, err
 	}
 	defer response.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1))
+	answer, err := io.ReadAll(io.LimitReader(response.Body, maxResponse+1))
 	switch {
 	case err != nil:
 		return nil, err
-	case len(answer) > maxAnswer:
-		return nil, fmt.Errorf("an answer of more than %d bytes", maxAnswer)
+	case len(answer) > maxResponse:
+		return nil, fmt.Errorf("an answer of more than %d bytes", maxResponse)
 	case response.StatusCode == http.StatusOK:
 		return answer, nil
 	case response.StatusCode == http.StatusUnprocessableEntity:
@@ -147,60 +144,52 @@ func (p *Port) dial(_ context.Context, _, address string) (net.Conn, error) {
 }
 
 // A guestConn is a connection on which a member calls this node.
-type guestConn struct {
+type callerConn struct {
 	net.Conn
 	from  string
-	guest *guest
+	quota *quota
 	leave func()
 }
 
 type callerKey struct{} // of the *guestConn in a request's context
 
 // Close ends the connection. It may be called again.
-func (c *guestConn) Close() error {
+func (c *callerConn) Close() error {
 	c.leave()
 	return c.Conn.Close()
 }
 
 // Take serves a connection of a member, and closes it when that is over.
-func (p *Port) Take(conn net.Conn, from string) error {
+func (p *Port) ServeConn(conn net.Conn, from string) error {
 	p.mu.Lock()
-	g := p.guests[from]
+	g := p.quotas[from]
 	if g == nil {
-		g = &guest{bytes: semaphore.NewWeighted(maxGuestBytes)}
-		p.guests[from] = g
-	}
-	full := g.conns >= maxGuestConns
-	if !full {
-		g.conns++
+		g = &quota{conns: semaphore.NewWeighted(maxCallerConns), bytes: semaphore.NewWeighted(maxCallerBytes)}
+		p.quotas[from] = g
 	}
 	p.mu.Unlock()
-	if full {
+	if !g.conns.TryAcquire(1) {
 		conn.Close()
-		return fmt.Errorf("%s has %d connections for calls already", from, maxGuestConns)
+		return fmt.Errorf("%s has %d connections for calls already", from, maxCallerConns)
 	}
-	c := &guestConn{Conn: conn, from: from, guest: g, leave: sync.OnceFunc(func() {
-		p.mu.Lock()
-		g.conns--
-		p.mu.Unlock()
-	})}
+	c := &callerConn{Conn: conn, from: from, quota: g, leave: sync.OnceFunc(func() { g.conns.Release(1) })}
 	select {
-	case p.taken.conns <- c:
+	case p.listener.conns <- c:
 		return nil
-	case <-p.taken.closed:
+	case <-p.listener.closed:
 		c.Close()
 		return net.ErrClosed
 	}
 }
 
 // taken is the net.Listener of the server: connections come from Take.
-type taken struct {
+type connListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
 }
 
 // Accept returns the next connection.
-func (t taken) Accept() (net.Conn, error) {
+func (t connListener) Accept() (net.Conn, error) {
 	select {
 	case conn := <-t.conns:
 		return conn, nil
@@ -210,17 +199,17 @@ func (t taken) Accept() (net.Conn, error) {
 }
 
 // Close ends Accept. The server calls it once.
-func (t taken) Close() error {
+func (t connListener) Close() error {
 	close(t.closed)
 	return nil
 }
 
 // Addr is of no address: the connections came to another port.
-func (t taken) Addr() net.Addr { return &net.TCPAddr{} }
+func (t connListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // ServeHTTP answers one call.
 func (p *Port) ServeHTTP(w http.ResponseWriter, q *http.Request) {
-	caller := q.Context().Value(callerKey{}).(*guestConn)
+	caller := q.Context().Value(callerKey{}).(*callerConn)
 	answer, err := p.serve(http.NewResponseController(w), q, caller)
 	status := http.StatusOK
 	w.Header().Set("Content-Type", "application/cbor")
@@ -230,22 +219,22 @@ func (p *Port) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	} else if err != nil {
 		status, answer = http.StatusInternalServerError, []byte(err.Error())
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(within))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(callTimeout))
 	w.WriteHeader(status)
 	_, _ = w.Write(answer) // who does not read it learns nothing
 }
 
-func (p *Port) serve(control *http.ResponseController, q *http.Request, caller *guestConn) ([]byte, error) {
+func (p *Port) serve(control *http.ResponseController, q *http.Request, caller *callerConn) ([]byte, error) {
 	if err := control.SetReadDeadline(time.Now().Add(wire.StepTimeout)); err != nil { // also for what the server reads after a refusal
 		return nil, err
 	}
 	if q.ContentLength < 0 || q.ContentLength > maxRequest {
 		return nil, trust.Refuse(trust.TooLarge, "a call of %d bytes, want at most %d", q.ContentLength, maxRequest)
 	}
-	if err := caller.guest.bytes.Acquire(q.Context(), q.ContentLength); err != nil {
+	if err := caller.quota.bytes.Acquire(q.Context(), q.ContentLength); err != nil {
 		return nil, err
 	}
-	defer caller.guest.bytes.Release(q.ContentLength)
+	defer caller.quota.bytes.Release(q.ContentLength)
 	request := make([]byte, q.ContentLength)
 	for rest := request; len(rest) > 0; {
 		piece := rest[:min(len(rest), wire.PieceBytes)]
@@ -264,5 +253,5 @@ func (p *Port) serve(control *http.ResponseController, q *http.Request, caller *
 	if _, err := q.Body.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		return nil, trust.Refuse(trust.Malformed, "a call that is longer than it says")
 	}
-	return p.table.Answer(q.Context(), caller.from, strings.TrimPrefix(q.URL.Path, "/"), request)
+	return p.table.Serve(q.Context(), caller.from, strings.TrimPrefix(q.URL.Path, "/"), request)
 }

@@ -42,7 +42,7 @@ func newCallers(t *testing.T, answer func(ctx context.Context, from string, q wo
 		}
 		c.dialled.Add(1)
 		near, far := net.Pipe()
-		go c.port.Take(far, "n1")
+		go c.port.ServeConn(far, "n1")
 		return near, nil
 	}, log)
 	t.Cleanup(func() {
@@ -68,11 +68,11 @@ func TestCallOutcomes(t *testing.T) {
 			case "fail":
 				return word{}, errors.New("no luck")
 			case "long":
-				return word{Text: strings.Repeat("x", maxAnswer)}, nil
+				return word{Text: strings.Repeat("x", maxResponse)}, nil
 			}
 			return word{Text: from + " said " + q.Text}, nil
 		})
-		large := strings.Repeat("y", maxAnswer-100)
+		large := strings.Repeat("y", maxResponse-100)
 		for _, said := range []string{"hello", "", large} {
 			if got, err := c.say(t.Context(), said); err != nil || got != "n1 said "+said {
 				t.Errorf("say(%.20q) = %.40q, %v, want it answered", said, got, err)
@@ -97,10 +97,10 @@ func TestCallOutcomes(t *testing.T) {
 		if _, err := Ask[word](t.Context(), c.caller, "n7", "say", word{}); !errors.Is(err, ErrNotReached) {
 			t.Errorf("calling a node that is not there = %v, want ErrNotReached", err)
 		}
-		if _, err := c.table.Answer(t.Context(), "n1", "unknown", nil); codeOf(err) != trust.Malformed {
+		if _, err := c.table.Serve(t.Context(), "n1", "unknown", nil); codeOf(err) != trust.Malformed {
 			t.Errorf("Answer(a kind that there is not) = %v, want %s", err, trust.Malformed)
 		}
-		if _, err := c.table.Answer(t.Context(), "n1", "say", []byte{0x81}); codeOf(err) != trust.Malformed {
+		if _, err := c.table.Serve(t.Context(), "n1", "say", []byte{0x81}); codeOf(err) != trust.Malformed {
 			t.Errorf("Answer(half a request) = %v, want %s", err, trust.Malformed)
 		}
 	})
@@ -125,8 +125,8 @@ func TestCallEndsWithItsCaller(t *testing.T) {
 			t.Errorf("the other node worked for %s, want 3s", worked)
 		}
 		start = time.Now()
-		if _, err := c.say(t.Context(), "wait"); err == nil || time.Since(start) != within {
-			t.Errorf("say() without a deadline = %v after %s, want an error after %s", err, time.Since(start), within)
+		if _, err := c.say(t.Context(), "wait"); err == nil || time.Since(start) != callTimeout {
+			t.Errorf("say() without a deadline = %v after %s, want an error after %s", err, time.Since(start), callTimeout)
 		}
 		<-ended
 	})
@@ -146,7 +146,7 @@ func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 			return q, nil
 		})
 		var waiting sync.WaitGroup
-		for range 3 * atOnce {
+		for range 3 * maxConnsPerKind {
 			waiting.Go(func() {
 				if _, err := c.say(t.Context(), "wait"); err != nil {
 					t.Errorf("say(wait) = %v", err)
@@ -159,14 +159,14 @@ func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 		}
 		close(release)
 		waiting.Wait()
-		if most.Load() != atOnce {
-			t.Errorf("%d calls at a time, want %d", most.Load(), atOnce)
+		if most.Load() != maxConnsPerKind {
+			t.Errorf("%d calls at a time, want %d", most.Load(), maxConnsPerKind)
 		}
-		time.Sleep(idle + time.Second)
+		time.Sleep(idleTimeout + time.Second)
 		c.port.mu.Lock()
 		defer c.port.mu.Unlock()
-		if n := c.port.guests["n1"].conns; n != 0 {
-			t.Errorf("%d connections are open after a minute without a call, want none", n)
+		if !c.port.quotas["n1"].conns.TryAcquire(maxCallerConns) {
+			t.Error("connections are open after a minute without a call, want none")
 		}
 	})
 }
@@ -179,7 +179,7 @@ func TestHostileCallerIsBounded(t *testing.T) {
 		dial := func() (net.Conn, error) {
 			near, far := net.Pipe()
 			open = append(open, near)
-			return near, c.port.Take(far, "n3")
+			return near, c.port.ServeConn(far, "n3")
 		}
 		head := "POST /say HTTP/1.1\r\nHost: x\r\nContent-Length: "
 		for _, test := range []struct{ name, sent, want string }{
@@ -203,13 +203,13 @@ func TestHostileCallerIsBounded(t *testing.T) {
 			conn.Close()
 		}
 		synctest.Wait()
-		for range maxGuestConns {
+		for range maxCallerConns {
 			if _, err := dial(); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if _, err := dial(); err == nil {
-			t.Errorf("connection %d of one member was taken, want at most %d", maxGuestConns+1, maxGuestConns)
+			t.Errorf("connection %d of one member was taken, want at most %d", maxCallerConns+1, maxCallerConns)
 		}
 		if _, err := c.say(t.Context(), "x"); err != nil {
 			t.Errorf("another member's call = %v, want its answer", err)

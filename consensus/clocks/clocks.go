@@ -4,10 +4,13 @@ package clocks
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/calls"
+	"github.com/hutong-project/hutong/consensus/reading"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
@@ -15,47 +18,43 @@ import (
 )
 
 const (
-	// clockAnswerWithin is how long the leader waits for the members to tell their time.
-	clockAnswerWithin = 2 * time.Second
+	callClock = "clock"
+
 	// silence is how long the registry may have stood still before a leader wants to hear the other provinces' time, too: all machines of
 	// a province may start with one wrong clock, such as one that runs in local time.
-	silence = 5 * time.Minute
+	maxIdle = 5 * time.Minute
 	// enoughPeers is how many other provinces there have to be for that.
 	enoughPeers = 2
 	// hearPeers is how long a leader waits for that.
-	hearPeers = 15 * time.Second
+	peerWait = 15 * time.Second
 )
 
-// Config is what Clocks need of their node.
-type Config struct {
-	Self   string           // the id of this node
-	Now    func() time.Time // what its clock shows
-	Logger *slog.Logger
-	View   func() *registry.View // the newest
-
-	// Peers returns how far this node's clock is behind the median of the other provinces'; false where that is not known. Nil: never known.
-	Peers func() (behind time.Duration, known bool)
-	// Members returns the ids of the nodes of the cluster, and of those with a vote.
-	Members func() (all, voters []string)
-	// Ask returns what the clock of another member shows.
-	Ask func(ctx context.Context, id string) (time.Time, error)
-	// HandOver makes another member the leader.
-	HandOver func(ctx context.Context, id string) error
+type clockResponse struct {
+	_         struct{} `cbor:",toarray"`
+	UnixMilli int64
 }
 
 // Clocks know what the clocks of the members and of the other provinces show. They may be used by many goroutines.
 type Clocks struct {
-	cfg    Config
-	opened time.Time
-	heard  heard
+	cfg     settings.Config
+	node    *replica.Node
+	source  *reading.Source
+	link    calls.Link
+	opened  time.Time
+	samples samples
 
 	asking    sync.Mutex // held while the members are asked
 	asked     time.Time  // when that began last
 	resigning sync.Mutex // held while leadership is handed over
 }
 
-// New returns the clocks of a node that has just started.
-func New(cfg Config) *Clocks { return &Clocks{cfg: cfg, opened: time.Now()} }
+// New returns the Clocks of a node that has just started, and registers its call.
+func New(cfg settings.Config, core *replica.Replica) *Clocks {
+	calls.Handle(core.Calls().Table(), callClock, func(context.Context, string, calls.Nothing) (clockResponse, error) {
+		return clockResponse{UnixMilli: cfg.Clock().UnixMilli()}, nil
+	})
+	return &Clocks{cfg: cfg, node: core.Node(), source: core.Source(), link: core.Calls(), opened: time.Now()}
+}
 
 // Doubt returns why this node must not sign; empty when it may. Signed times beyond skew are refused everywhere:
 // a clock that is off by half of it is wrong, and soon costs the province its freshness.
@@ -75,10 +74,10 @@ func (c *Clocks) Doubt(v *registry.View) string {
 }
 
 func (c *Clocks) peerClock() (behind time.Duration, known bool) {
-	if c.cfg.Peers == nil {
+	if c.cfg.PeerClock == nil {
 		return 0, false
 	}
-	return c.cfg.Peers()
+	return c.cfg.PeerClock()
 }
 
 // limitOf returns how far two clocks may differ that agree: half of the skew that is allowed between provinces.
@@ -93,24 +92,24 @@ func limitOf(v *registry.View) time.Duration {
 // Check returns nil when this node, which must be the leader, may put its time into the log. Where another member's clock is
 // the right one, that member is made the leader, and the error wraps state.ErrNoLeader. Where nobody knows whose is right, it is a refusal.
 func (c *Clocks) Check(ctx context.Context) error {
-	v := c.cfg.View()
+	v := c.source.View()
 	begun := time.Now()
-	q, answered := c.question(v)
-	if answered != c.cfg.Self {
+	q, winner := c.vote(v)
+	if winner != c.cfg.NodeID {
 		c.readClocks(ctx, begun)
-		q, answered = c.question(v)
+		q, winner = c.vote(v)
 	}
 	switch {
 	case q.known && q.behind < -q.limit:
 		return trust.Refuse(trust.NotReady, "the clocks of this cluster are %s ahead of the median of the other provinces'; what they wrote now could not be published before that time",
 			q.behind.Abs().Round(time.Second))
-	case answered == c.cfg.Self && !q.known && c.afterSilence(v):
+	case winner == c.cfg.NodeID && !q.known && c.awaitsPeers(v):
 		return fmt.Errorf("%w yet: after a long silence this node first compares its clock with other provinces'", state.ErrNoLeader)
-	case answered == c.cfg.Self:
+	case winner == c.cfg.NodeID:
 		return nil
-	case answered != "":
-		c.resign(ctx, answered, q.ahead[answered])
-		return fmt.Errorf("%w: the clock of this node, which led, is %s off that of %s, with which most agree", state.ErrNoLeader, q.ahead[answered].Abs().Round(time.Second), answered)
+	case winner != "":
+		c.resign(ctx, winner, q.ahead[winner])
+		return fmt.Errorf("%w: the clock of this node, which led, is %s off that of %s, with which most agree", state.ErrNoLeader, q.ahead[winner].Abs().Round(time.Second), winner)
 	case 2*len(q.ahead) <= q.voters:
 		return fmt.Errorf("%w: %d of %d nodes have told their time", state.ErrNoLeader, len(q.ahead), q.voters)
 	}
@@ -124,26 +123,26 @@ func (c *Clocks) CheckStamp(body any) error {
 	if stamped == 0 {
 		return nil
 	}
-	if ago := time.Duration(trust.TimeOf(c.cfg.Now())-stamped) * time.Second; ago.Abs() > limitOf(c.cfg.View()) {
+	if ago := time.Duration(c.cfg.Now()-stamped) * time.Second; ago.Abs() > limitOf(c.source.View()) {
 		return fmt.Errorf("%w: the clock of this node, which led, was moved by %s meanwhile", state.ErrNoLeader, ago)
 	}
 	return nil
 }
 
 // question returns the question whose clock may be used, and its answer.
-func (c *Clocks) question(v *registry.View) (q question, answer string) {
-	_, voters := c.cfg.Members()
-	q = question{self: c.cfg.Self, voters: len(voters), limit: limitOf(v), ahead: c.heard.offsets(c.cfg.Self, voters, c.cfg.Now())}
+func (c *Clocks) vote(v *registry.View) (q ballot, winner string) {
+	voters := c.node.Voters()
+	q = ballot{self: c.cfg.NodeID, voters: len(voters), limit: limitOf(v), ahead: c.samples.offsets(c.cfg.NodeID, voters, c.cfg.Clock())}
 	q.behind, q.known = c.peerClock()
-	return q, q.answer()
+	return q, q.winner()
 }
 
 // afterSilence reports whether this node leads a registry that stood still for long, and the other provinces' time may still be heard.
-func (c *Clocks) afterSilence(v *registry.View) bool {
-	if c.cfg.Peers == nil || v.Newest == 0 || v.OtherProvinces() < enoughPeers || trust.TimeOf(c.cfg.Now()) < v.Newest+trust.Time(silence/time.Second) {
+func (c *Clocks) awaitsPeers(v *registry.View) bool {
+	if c.cfg.PeerClock == nil || v.Newest == 0 || v.OtherProvinces() < enoughPeers || c.cfg.Now() < v.Newest+trust.Time(maxIdle/time.Second) {
 		return false
 	}
-	return time.Since(c.opened) < hearPeers
+	return time.Since(c.opened) < peerWait
 }
 
 // readClocks asks all other members for their time, unless somebody has begun to do so since.
@@ -154,21 +153,14 @@ func (c *Clocks) readClocks(ctx context.Context, since time.Time) {
 		return
 	}
 	c.asked = time.Now()
-	ctx, cancel := context.WithTimeout(ctx, clockAnswerWithin)
-	defer cancel()
-	var all sync.WaitGroup
-	members, _ := c.cfg.Members()
-	for _, id := range members {
-		if id != c.cfg.Self {
-			all.Go(func() {
-				asked := time.Now()
-				if theirs, err := c.cfg.Ask(ctx, id); err == nil {
-					c.heard.note(id, theirs, c.cfg.Now(), asked, time.Now())
-				}
-			})
+	calls.Poll(ctx, settings.Without(settings.IDs(c.node.Servers()), c.cfg.NodeID), func(ctx context.Context, id string) (clockResponse, error) {
+		sent := time.Now()
+		r, err := calls.Ask[clockResponse](ctx, c.link, id, callClock, calls.Nothing{})
+		if err == nil {
+			c.samples.record(id, time.UnixMilli(r.UnixMilli), c.cfg.Clock(), sent, time.Now())
 		}
-	}
-	all.Wait()
+		return r, err
+	})
 }
 
 // resign hands leadership to a member whose clock is right.
@@ -178,13 +170,13 @@ func (c *Clocks) resign(ctx context.Context, to string, ahead time.Duration) {
 	}
 	defer c.resigning.Unlock()
 	c.cfg.Logger.Error("this node's clock is wrong: it hands leadership over", "to", to, "their clock is ahead by", ahead.Round(time.Second))
-	if err := c.cfg.HandOver(ctx, to); err != nil {
+	if err := c.node.Transfer(ctx, to); err != nil {
 		c.cfg.Logger.Warn("leadership was not handed over", "to", to, "error", err)
 	}
 }
 
 // Overtaken reports whether the registry holds a time that the clocks of the cluster have not reached, and this node may put it right: no leader of
 // today's would put it there.
-func (c *Clocks) Overtaken(ctx context.Context, v *registry.View) bool {
-	return v.Newest > trust.TimeOf(c.cfg.Now())+2*trust.Time(limitOf(v)/time.Second) && c.Check(ctx) == nil
+func (c *Clocks) StateInFuture(ctx context.Context, v *registry.View) bool {
+	return v.Newest > c.cfg.Now()+2*trust.Time(limitOf(v)/time.Second) && c.Check(ctx) == nil
 }

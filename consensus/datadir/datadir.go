@@ -22,7 +22,7 @@ import (
 
 const (
 	identityFile   = "identity.json"
-	identityFormat = 2
+	identityFormat = 3 // of the whole directory; it changes whenever an older state can no longer be read
 	maxIdentity    = 4 << 10
 )
 
@@ -56,7 +56,7 @@ type Identity struct {
 	// Met are the directories of the other founding nodes, by id; see package peers. The map is replaced, never written to.
 	Met map[string]state.Incarnation `json:"met,omitempty"`
 	// Parted is why the node stopped when a majority had decided otherwise; it does not start before it has their state.
-	Parted string `json:"parted,omitempty"`
+	Diverged string `json:"parted,omitempty"`
 }
 
 // A Dir is the data directory of this node. Its methods may be called by many goroutines.
@@ -91,7 +91,7 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 		return nil, fmt.Errorf("%w: %s holds %s and %d more, but no %s; name an empty directory, or the one of this node",
 			ErrWrong, path, names[0], len(names)-1, identityFile)
 	}
-	if err := checkNotCutOff(path, disk); err != nil {
+	if err := checkNotInterrupted(path, disk); err != nil {
 		return nil, err
 	}
 	want.Format = identityFormat
@@ -108,7 +108,7 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	d, err := open(disk, path, want)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err := checkNotCutOff(path, disk); err != nil {
+		if err := checkNotInterrupted(path, disk); err != nil {
 			return nil, err
 		}
 	}
@@ -134,7 +134,7 @@ func open(disk vfs.FS, path string, want Identity) (*Dir, error) {
 }
 
 // checkNotCutOff refuses to begin anew where a restore or a recovery was cut off: what was here, or was to come, lies beside.
-func checkNotCutOff(dir string, disk vfs.FS) error {
+func checkNotInterrupted(dir string, disk vfs.FS) error {
 	for _, cut := range []struct{ what, made, before string }{
 		{"restore into", Restoring, BeforeRestore},
 		{"recovery of", Recovering, BeforeRecover},
@@ -154,7 +154,8 @@ func (have Identity) check(want Identity, dir string) error {
 	const remedy = "correct the configuration, or name another directory"
 	switch {
 	case have.Format != identityFormat:
-		return fmt.Errorf("%w: %s has format %d, want %d; start it with the version of the program that wrote it", ErrWrong, dir, have.Format, identityFormat)
+		return fmt.Errorf("%w: %s has format %d, want %d; start it with the version of hutong that wrote it, or join this node to the cluster "+
+			"under a new id with an empty directory (`hutong province add-node`, `hutong cluster join`)", ErrWrong, dir, have.Format, identityFormat)
 	case have.Province != want.Province:
 		return fmt.Errorf("%w: %s is of province %s, want %s; %s", ErrWrong, dir, have.Province, want.Province, remedy)
 	case have.Pin != want.Pin:

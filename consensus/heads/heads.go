@@ -28,11 +28,11 @@ const (
 
 // Config is what a Signer needs of its node.
 type Config struct {
-	Keys     []*sm2sig.PrivateKey // of which the national list names one for each province
-	Source   *reading.Source
-	Clock    func() time.Time
-	Patience time.Duration // for one head
-	Logger   *slog.Logger
+	Keys    []*sm2sig.PrivateKey // of which the national list names one for each province
+	Source  *reading.Source
+	Clock   func() time.Time
+	Timeout time.Duration // for one head
+	Logger  *slog.Logger
 	// Propose proposes a command that only a leader may.
 	Propose func(ctx context.Context, command any) (state.Reply, error)
 	// Compare has the other nodes say whether they decided alike up to an entry. It does not wait for them.
@@ -50,10 +50,10 @@ func New(cfg Config) *Signer { return &Signer{cfg: cfg, paces: map[trust.Provinc
 
 // pace is when a province's head may be cut again.
 type pace struct {
-	last    time.Time // of the last attempt
-	spacing time.Duration
-	mute    string // why no head can be signed, as it was logged last
-	failure string // of the last attempt, as it was logged
+	last     time.Time // of the last attempt
+	spacing  time.Duration
+	obstacle string // why no head can be signed, as it was logged last
+	failure  string // of the last attempt, as it was logged
 }
 
 // report logs why an attempt failed, once for attempts that fail alike.
@@ -89,9 +89,7 @@ func (s *Signer) Cut(ctx context.Context, d *reading.Reading) time.Duration {
 		}
 		wait = min(wait, c.spacing)
 		c.next(time.Now())
-		group.Go(func() {
-			c.report(s.cfg.Logger, code, s.cutHead(ctx, d, p, key))
-		})
+		group.Go(func() { c.report(s.cfg.Logger, code, s.cutHead(ctx, d, p, key)) })
 	}
 	group.Wait()
 	return wait
@@ -111,23 +109,13 @@ func (c *pace) next(now time.Time) {
 // a trust list, there is none.
 func (s *Signer) due(d *reading.Reading, p *registry.Province, c *pace) (*sm2sig.PrivateKey, time.Duration) {
 	key := s.headKey(p.Entry)
-	switch {
-	case p.Entry.Status == national.Withdrawn:
-		s.mute(c, p, "it is withdrawn")
-		return nil, time.Minute
-	case p.Entry.Status == national.Suspended && p.Entry.Host != "":
-		// Who has nodes of its own is cut off from the others; of a hosted one they would go on adopting what this cluster
-		// signs. The coordinator names the head at which all stand when it withdraws the jurisdiction.
-		s.mute(c, p, "it is hosted and suspended")
-		return nil, time.Minute
-	case key == nil:
-		s.mute(c, p, "no head key of this node is in its national entry")
-		return nil, time.Minute
-	case p.List == nil || p.List.Session != p.Entry.Session:
-		s.mute(c, p, "it has no trust list in the current session")
-		return nil, time.Minute
+	why := obstacle(p, key)
+	if why != "" && why != c.obstacle {
+		s.cfg.Logger.Warn("no heads are signed for a province", "province", p.Code, "why", why)
 	}
-	c.mute = ""
+	if c.obstacle = why; why != "" {
+		return nil, idle
+	}
 	soonest := c.spacing - time.Since(c.last)
 	pending, err := s.pending(d, p.Code)
 	if err != nil || pending != nil || behind(d.View, p) {
@@ -138,11 +126,21 @@ func (s *Signer) due(d *reading.Reading, p *registry.Province, c *pace) (*sm2sig
 	return key, max(soonest, interval-age)
 }
 
-func (s *Signer) mute(c *pace, p *registry.Province, why string) {
-	if c.mute != why {
-		c.mute = why
-		s.cfg.Logger.Warn("no heads are signed for a province", "province", p.Code, "why", why)
+// obstacle returns why no head of p may be signed, or "".
+func obstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
+	switch {
+	case p.Entry.Status == national.Withdrawn:
+		return "it is withdrawn"
+	case p.Entry.Status == national.Suspended && p.Entry.Host != "":
+		// A suspended province with its own nodes is disconnected, but peers would keep adopting the heads of a hosted one. They must all
+		// stay at one head, which the coordinator names when it withdraws the jurisdiction.
+		return "it is hosted and suspended"
+	case key == nil:
+		return "no head key of this node is in its national entry"
+	case p.List == nil || p.List.Session != p.Entry.Session:
+		return "it has no trust list in the current session"
 	}
+	return ""
 }
 
 // behind reports whether the state is another one than the last head says.
@@ -175,7 +173,7 @@ func (s *Signer) pending(d *reading.Reading, p trust.Province) ([]byte, error) {
 // cutHead has the cluster agree on the next head, unless one is agreed already, signs it and hands the signature
 // in.
 func (s *Signer) cutHead(ctx context.Context, d *reading.Reading, p *registry.Province, key *sm2sig.PrivateKey) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Patience)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	payload, err := s.pending(d, p.Code)
 	if err != nil {
@@ -183,7 +181,7 @@ func (s *Signer) cutHead(ctx context.Context, d *reading.Reading, p *registry.Pr
 	}
 	made := d.View.Applied
 	if payload == nil {
-		if payload, made, err = s.agreeHead(ctx, p.Code); err != nil || payload == nil {
+		if payload, made, err = s.commitPayload(ctx, p.Code); err != nil || payload == nil {
 			return err
 		}
 	}
@@ -198,7 +196,7 @@ func (s *Signer) cutHead(ctx context.Context, d *reading.Reading, p *registry.Pr
 
 // agreeHead returns the payload that the cluster has agreed on, and the entry that made it. It has been applied on this node,
 // the leader, by the time the reply is here, though perhaps not yet published.
-func (s *Signer) agreeHead(ctx context.Context, p trust.Province) (payload []byte, made uint64, err error) {
+func (s *Signer) commitPayload(ctx context.Context, p trust.Province) (payload []byte, made uint64, err error) {
 	reply, err := s.cfg.Propose(ctx, &state.CutHead{Now: trust.TimeOf(s.cfg.Clock()), Province: p})
 	if err != nil {
 		return nil, 0, err
@@ -218,9 +216,8 @@ func (s *Signer) proposeSigned(ctx context.Context, p trust.Province, raw []byte
 	if err != nil {
 		return err
 	}
-	d := s.cfg.Source.Reading()
-	entry, _, err := d.View.Member(p)
-	d.Close()
+	v := s.cfg.Source.View()
+	entry, _, err := v.Member(p)
 	if err != nil {
 		return err
 	}
@@ -228,6 +225,6 @@ func (s *Signer) proposeSigned(ctx context.Context, p trust.Province, raw []byte
 	if err != nil {
 		return err
 	}
-	_, err = s.cfg.Propose(ctx, state.NewSignHead(state.BasisOf(d.View), verified))
+	_, err = s.cfg.Propose(ctx, state.NewSignHead(state.BasisOf(v), verified))
 	return err
 }

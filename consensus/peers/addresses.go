@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -27,13 +28,13 @@ const (
 
 // addressBook is which members have moved, as this node was told.
 type addressBook struct {
-	mu   sync.Mutex
-	kept keptAddresses                 // its maps are replaced, never written to once they are here
-	over bool                          // a move is over, which the disk does not say yet
-	met  map[string]raft.ServerAddress // by id: where a member that moves was last met
+	mu     sync.Mutex
+	stored storedAddresses               // its maps are replaced, never written to once they are here
+	dirty  bool                          // a move is over, which the disk does not say yet
+	met    map[string]raft.ServerAddress // by id: where a member that moves was last met
 }
 
-type keptAddresses struct {
+type storedAddresses struct {
 	Configured map[string]string `json:"configured"` // by id: what the configuration said at the last start
 	Moved      map[string]move   `json:"moved"`      // by id
 }
@@ -51,7 +52,7 @@ func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	var kept keptAddresses
+	var kept storedAddresses
 	if err == nil {
 		err = strictjson.Unmarshal(raw, &kept)
 	}
@@ -59,26 +60,26 @@ func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 		log.Warn("what members' addresses were configured at the last start cannot be read: those that the cluster agreed on count", "error", err)
 		return
 	}
-	a.kept = kept
+	a.stored = kept
 }
 
 // follow compares the configuration with that of the last start, and returns who has moved since, by id.
 func (a *addressBook) follow(dir *datadir.Dir, configured, agreed []raft.Server) (moved map[string]move, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	next := keptAddresses{Configured: map[string]string{}, Moved: map[string]move{}}
+	next := storedAddresses{Configured: map[string]string{}, Moved: map[string]move{}}
 	moved = map[string]move{}
 	for _, s := range configured {
 		next.Configured[string(s.ID)] = string(s.Address)
 	}
 	for _, s := range agreed {
 		id := string(s.ID)
-		says, was := next.Configured[id], a.kept.Configured[id]
-		if m, ok := a.kept.Moved[id]; ok && m.From == s.Address {
+		says, was := next.Configured[id], a.stored.Configured[id]
+		if m, ok := a.stored.Moved[id]; ok && m.From == s.Address {
 			next.Moved[id] = m
 		}
 		// On a first start nothing is new. Later on a member is that the last configuration did not have: it had joined meanwhile.
-		if says != "" && says != was && a.kept.Configured != nil {
+		if says != "" && says != was && a.stored.Configured != nil {
 			delete(next.Moved, id)
 			if says != string(s.Address) {
 				next.Moved[id] = move{s.Address, raft.ServerAddress(says)}
@@ -86,14 +87,14 @@ func (a *addressBook) follow(dir *datadir.Dir, configured, agreed []raft.Server)
 			}
 		}
 	}
-	if maps.Equal(next.Configured, a.kept.Configured) && maps.Equal(next.Moved, a.kept.Moved) {
+	if maps.Equal(next.Configured, a.stored.Configured) && maps.Equal(next.Moved, a.stored.Moved) {
 		return moved, nil
 	}
-	a.kept = next
+	a.stored = next
 	return moved, next.write(dir)
 }
 
-func (k keptAddresses) write(dir *datadir.Dir) error {
+func (k storedAddresses) write(dir *datadir.Dir) error {
 	raw, err := strictjson.Marshal(k)
 	if err == nil && len(raw) > maxAddresses {
 		err = fmt.Errorf("%d bytes, want at most %d", len(raw), maxAddresses)
@@ -112,7 +113,7 @@ func (k keptAddresses) write(dir *datadir.Dir) error {
 func (a *addressBook) of(s raft.Server) raft.ServerAddress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	m, ok := a.kept.Moved[string(s.ID)]
+	m, ok := a.stored.Moved[string(s.ID)]
 	if ok && m.From == s.Address {
 		if a.met[string(s.ID)] == m.From {
 			return m.From
@@ -120,9 +121,9 @@ func (a *addressBook) of(s raft.Server) raft.ServerAddress {
 		return m.To
 	}
 	if ok {
-		a.kept.Moved = maps.Clone(a.kept.Moved)
-		delete(a.kept.Moved, string(s.ID))
-		a.over = true
+		a.stored.Moved = maps.Clone(a.stored.Moved)
+		delete(a.stored.Moved, string(s.ID))
+		a.dirty = true
 	}
 	return s.Address
 }
@@ -134,7 +135,7 @@ func (a *addressBook) mayBeAt(s raft.Server, at raft.ServerAddress) bool {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	m, ok := a.kept.Moved[string(s.ID)]
+	m, ok := a.stored.Moved[string(s.ID)]
 	return ok && (at == m.From || at == m.To)
 }
 
@@ -142,7 +143,7 @@ func (a *addressBook) mayBeAt(s raft.Server, at raft.ServerAddress) bool {
 func (a *addressBook) meet(id string, at raft.ServerAddress) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if m, ok := a.kept.Moved[id]; ok && (at == m.From || at == m.To) {
+	if m, ok := a.stored.Moved[id]; ok && (at == m.From || at == m.To) {
 		if a.met == nil {
 			a.met = map[string]raft.ServerAddress{}
 		}
@@ -158,10 +159,10 @@ func (a *addressBook) wasMetAt(id string, at raft.ServerAddress) bool {
 }
 
 // forget makes durable that moves are over.
-func (a *addressBook) forget(dir *datadir.Dir) error {
+func (a *addressBook) flush(dir *datadir.Dir) error {
 	a.mu.Lock()
-	over, kept := a.over, a.kept
-	a.over = false
+	over, kept := a.dirty, a.stored
+	a.dirty = false
 	a.mu.Unlock()
 	if !over {
 		return nil
@@ -171,7 +172,7 @@ func (a *addressBook) forget(dir *datadir.Dir) error {
 
 // FollowConfiguration takes in what the configuration says anew of the members' addresses. It needs Raft to run.
 func (n *Node) FollowConfiguration() error {
-	moved, err := n.addresses.follow(n.cfg.Dir, n.cfg.Configured, n.agreed())
+	moved, err := n.addresses.follow(n.cfg.Data, n.cfg.Servers(), n.agreed())
 	for id, m := range moved {
 		n.cfg.Logger.Warn("the configuration gives a member a new address, which counts until the cluster agrees on one", "member", id, "was", string(m.From), "now", string(m.To))
 	}
@@ -179,17 +180,14 @@ func (n *Node) FollowConfiguration() error {
 }
 
 // agreeOnMoves has the cluster agree on the new addresses of nodes that moved and were met there. Only a leader can.
-func (n *Node) agreeOnMoves(node *raft.Raft) {
+func (n *Node) commitMoves(ctx context.Context) {
 	for _, s := range n.agreed() {
 		at := n.addresses.of(s)
-		if at == s.Address || string(s.ID) != n.cfg.ID && !n.addresses.wasMetAt(string(s.ID), at) {
+		if at == s.Address || string(s.ID) != n.cfg.NodeID && !n.addresses.wasMetAt(string(s.ID), at) {
 			continue
 		}
-		add := node.AddVoter
-		if s.Suffrage != raft.Voter {
-			add = node.AddNonvoter
-		}
-		if err := add(s.ID, at, 0, n.cfg.Patience).Error(); err != nil {
+		s.Address = at
+		if err := n.raft.SetServer(ctx, s); err != nil {
 			n.cfg.Logger.Warn("the cluster has not agreed on a member's new address yet", "member", string(s.ID), "address", string(at), "error", err)
 			return
 		}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
 )
 
 // TestAddressesOfTheConfiguration: a configuration counts for what it says anew, not for what it has said since before the cluster agreed on
@@ -49,7 +51,7 @@ func TestAddressesOfTheConfiguration(t *testing.T) {
 // its new address is moved.
 func TestWhereAMemberIsMet(t *testing.T) {
 	const from, to, other = "10.0.0.1:7101", "10.0.0.2:7101", "10.0.0.3:7101"
-	book := addressBook{kept: keptAddresses{Moved: map[string]move{"n1": {From: from, To: to}}}}
+	book := addressBook{stored: storedAddresses{Moved: map[string]move{"n1": {From: from, To: to}}}}
 	server := raft.Server{ID: "n1", Address: from}
 	for i, step := range []struct{ met, want raft.ServerAddress }{{"", to}, {from, from}, {other, from}, {to, to}} {
 		book.meet("n1", step.met)
@@ -73,10 +75,8 @@ func TestStoppedNodeKnowsWhoMoved(t *testing.T) {
 	dir := consensustest.Must(datadir.Claim(vfs.NewMem(), "data", datadir.Identity{}))
 	member := func(at raft.ServerAddress) []raft.Server { return []raft.Server{{ID: "n2", Address: at}} }
 	open := func(configured raft.ServerAddress) *Node {
-		return Open(Config{
-			ID: "n1", Configured: member(configured), Idle: member(from), Dir: dir, Logger: slog.New(slog.DiscardHandler),
-			Raft: func() *raft.Raft { return nil }, Removed: func() map[string]bool { return nil },
-		})
+		cfg := settings.Config{NodeID: "n1", Members: []settings.Member{{ID: "n2", Address: string(configured)}}, Logger: slog.New(slog.DiscardHandler)}
+		return Open(replica.New(cfg), Config{Config: cfg, Offline: member(from), Data: dir})
 	}
 	for _, configured := range []raft.ServerAddress{from, to} {
 		if err := open(configured).FollowConfiguration(); err != nil {

@@ -1,206 +1,138 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A node whose data was lost has forgotten whom it voted for: under its old id it could vote twice, and two leaders of
-// one term would follow. So a directory that has not been admitted takes no part in Raft, in either direction.
+// A node that lost its data has forgotten its vote. Under its old id it could vote twice and elect two leaders in one term. A data
+// directory therefore exchanges no Raft traffic until it is admitted.
 //
-// A founding directory (made by bootstrap, or restored from a backup) is admitted when every other founding node has noted
-// it: each then refuses another directory under that id, for ever. Any other directory, and a founding one that comes
-// late, is admitted when the cluster has agreed on it by the command Register. A leader registers what it noted as a
-// founding node, so that nodes which join later know it, too.
+// A founding directory (bootstrapped or restored) is admitted when every other founder has noted it. Each of them then permanently rejects
+// any other directory under that id. Other directories, and founding ones that start late, are admitted when the cluster commits
+// a Register command. The leader registers the founders that it noted, so that later members know them too.
 
-const (
-	rollWithin = 2 * time.Second        // for one node to answer
-	knockEvery = 200 * time.Millisecond // how often a node asks at first that is not admitted; later every rollWithin
-)
-
-// hello is what this node says of itself.
 func (n *Node) hello(p purpose) hello {
-	id := n.cfg.Dir.Identity()
+	id := n.cfg.Data.Identity()
 	h := hello{
-		Version: greetingVersion, Purpose: p, Cluster: id.Cluster, ID: id.Node, Incarnation: id.Incarnation, Process: n.run,
-		Founding: id.Founding, Admitted: id.Admitted, Nonce: newNonce(),
+		Version: protocolVersion, Purpose: p, Cluster: id.Cluster, ID: id.Node, Address: n.cfg.Address(id.Node), Incarnation: id.Incarnation,
+		Process: n.process, Founding: id.Founding, Admitted: id.Admitted, Nonce: newNonce(),
 	}
-	for _, s := range n.cfg.Configured {
-		if string(s.ID) == h.ID {
-			h.Address = string(s.Address)
-		}
-	}
-	for _, s := range n.agreed() {
-		if string(s.ID) == h.ID && string(s.Address) == h.Address {
-			h.Agreed = n.agreedIndex()
-		}
+	if s, err := settings.Find(n.agreed(), h.ID); err == nil && string(s.Address) == h.Address {
+		h.Agreed = n.agreedIndex()
 	}
 	return h
 }
 
-func (n *Node) counterHello(echo [16]byte) counterHello {
-	id := n.cfg.Dir.Identity()
-	return counterHello{ID: id.Node, Incarnation: id.Incarnation, Process: n.run, Echo: echo, Nonce: newNonce()}
+// incarnationOf returns the data directory under which this node knows a member, or zero.
+func (n *Node) incarnationOf(id string) state.Incarnation {
+	return cmp.Or(n.records.Registrations()[id].Incarnation, n.cfg.Data.Identity().Met[id])
 }
 
-// note makes a founding node known again, durably, and returns the directory under which it is known.
-func (n *Node) note(id string, i state.Incarnation) (state.Incarnation, error) {
-	if known, ok := n.cfg.Dir.Identity().Met[id]; ok {
-		return known, nil
+// decide returns the result for a hello whose sender has been authenticated.
+func (n *Node) decide(h hello) result {
+	own, known, at := n.cfg.Data.Identity(), n.incarnationOf(h.ID), raft.ServerAddress(h.Address)
+	switch agreed, err := settings.Find(n.agreed(), h.ID); {
+	case h.Version != protocolVersion:
+		return resultf(statusUnknown, "%.64q uses cluster protocol %d, %s uses %d: install the same version of hutong on all nodes",
+			h.ID, h.Version, own.Node, protocolVersion)
+	case h.Cluster != own.Cluster:
+		return resultf(statusUnknown, "it belongs to cluster %s, %s to cluster %s", h.Cluster.Short(), own.Node, own.Cluster.Short())
+	case n.records.Removed(h.ID):
+		return resultf(statusRemoved, "%s was removed from the cluster", h.ID)
+	case !slices.Contains(settings.IDs(n.Servers()), h.ID):
+		return resultf(statusUnknown, "%.100q is not a member of the cluster", h.ID)
+	case err == nil && !n.addresses.mayBeAt(agreed, at) && h.Agreed <= n.agreedIndex():
+		return resultf(statusElsewhere, "the cluster knows %s at %s, this process claims to be at %.100q", h.ID, n.addresses.of(agreed), at)
+	case !known.IsZero() && known != h.Incarnation:
+		return resultf(statusWiped, "%s knows %s with another data directory", own.Node, h.ID)
+	case n.processes.observe(h.ID, h.Process):
+		return resultf(statusTwin, "two processes run as %s", h.ID)
 	}
-	known := i
-	err := n.cfg.Dir.Change(func(own *datadir.Identity) {
-		met := map[string]state.Incarnation{}
-		for k, v := range own.Met {
-			met[k] = v
+	n.addresses.meet(h.ID, at)
+	switch {
+	case h.Purpose != forRoll && (!n.Participates() || n.life.Usable() != nil):
+		return resultf(statusLater, "%s does not participate yet", own.Node)
+	case h.Purpose == forCall && n.raft.Raft() == nil: // the port opens before Raft starts
+		return resultf(statusLater, "%s is still starting", own.Node)
+	case h.Purpose == forCall && known.IsZero(): // a join token alone does not permit calls
+		return resultf(statusLater, "%s does not know the data directory of %s yet", own.Node, h.ID)
+	case h.Purpose != forRoll || h.Admitted:
+		return result{Status: statusAccepted}
+	}
+	s, err := n.admit(h, own)
+	if refusal, ok := trust.AsRefusal(err); ok && refusal.Code == trust.MemberExists {
+		return result{Status: statusWiped, Text: refusal.Detail}
+	} else if err != nil {
+		return resultf(statusLater, "%s cannot decide yet: %v", own.Node, err)
+	}
+	return result{Status: s}
+}
+
+// admit notes or registers the dialer's directory. It returns a MemberExists refusal if another one is known.
+func (n *Node) admit(h hello, own datadir.Identity) (status, error) {
+	switch member := slices.Contains(n.founders(), h.ID); {
+	case n.records.Registrations()[h.ID].Incarnation == h.Incarnation:
+		return statusRegistered, nil
+	case h.Founding && own.Founding && member:
+		return statusNoted, n.note(h.ID, h.Incarnation)
+	case !own.Admitted || n.raft.Raft() == nil:
+		return statusLater, state.ErrNoLeader
+	case !member: // the configuration may name a node that has not joined yet
+		return statusLater, fmt.Errorf("%s has not joined the cluster, as far as %s knows", h.ID, own.Node)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), rollTimeout)
+	defer cancel()
+	return statusRegistered, n.cfg.Register(ctx, h.ID, h.Incarnation)
+}
+
+// note durably stores the first directory that a founder presents.
+func (n *Node) note(id string, i state.Incarnation) error {
+	if _, known := n.cfg.Data.Identity().Met[id]; !known {
+		err := n.cfg.Data.Change(func(own *datadir.Identity) {
+			met := map[string]state.Incarnation{id: i}
+			maps.Copy(met, own.Met) // a concurrent connection may have been first
+			own.Met = met
+		})
+		if err != nil {
+			return err
 		}
-		if earlier, ok := met[id]; ok { // by another connection meanwhile
-			known = earlier
-		}
-		met[id] = known
-		own.Met = met
-	})
-	if err == nil {
 		select {
-		case n.knocked <- struct{}{}:
+		case n.wake <- struct{}{}:
 		default:
 		}
 	}
-	return known, err
+	if n.cfg.Data.Identity().Met[id] != i {
+		return trust.Refuse(trust.MemberExists, "%s knows %s with another data directory", n.cfg.NodeID, id)
+	}
+	return nil
 }
 
-// incarnationOf returns the data directory under which a node is known here; zero where it is not.
-func (n *Node) incarnationOf(id string) state.Incarnation {
-	if i := n.cfg.Standings()[id].Incarnation; !i.IsZero() {
-		return i
-	}
-	return n.cfg.Dir.Identity().Met[id]
-}
-
-// receive answers the greeting of another node, whose certificate has been looked at.
-func (n *Node) receive(h hello) greetingEnd {
-	end := func(a greetingAnswer, format string, args ...any) greetingEnd {
-		return greetingEnd{Answer: a, Text: fmt.Sprintf(format, args...)}
-	}
-	own := n.cfg.Dir.Identity()
-	if h.Cluster != own.Cluster {
-		return end(answerStranger, "it is of cluster %s, %s is of cluster %s", h.Cluster.Short(), own.Node, own.Cluster.Short())
-	}
-	if n.left(h.ID) {
-		return end(answerRemoved, "%s was removed from the cluster", h.ID)
-	}
-	if !slices.ContainsFunc(n.Servers(), func(s raft.Server) bool { return string(s.ID) == h.ID }) {
-		return end(answerStranger, "%.100q is no member of the cluster", h.ID)
-	}
-	if at := n.elsewhere(h.ID, h.Address); at != "" && h.Agreed <= n.agreedIndex() {
-		return end(answerElsewhere, "the cluster knows %s at %s, this process says that it is at %.100q", h.ID, at, h.Address)
-	}
-	known := n.incarnationOf(h.ID)
-	if !known.IsZero() && known != h.Incarnation {
-		return end(answerWiped, "%s knows %s with another data directory", own.Node, h.ID)
-	}
-	if n.processes.sighted(h.ID, h.Process) {
-		return end(answerTwin, "two processes run as %s", h.ID)
-	}
-	n.addresses.meet(h.ID, raft.ServerAddress(h.Address))
-	switch {
-	case h.Purpose != forRoll && (!n.TakesPart() || n.cfg.Usable() != nil):
-		return end(answerLater, "%s takes no part yet", own.Node)
-	case h.Purpose == forCall && n.cfg.Raft() == nil: // its port is open first
-		return end(answerLater, "%s is still starting", own.Node)
-	case h.Purpose == forCall && known.IsZero(): // a join token alone makes no node that may ask for anything
-		return end(answerLater, "%s does not know the data directory of %s yet", own.Node, h.ID)
-	case h.Purpose != forRoll || h.Admitted:
-		return end(answerWelcome, "")
-	}
-	return n.letIn(h, own)
-}
-
-// elsewhere returns where a node of Raft's configuration is, when that is not at the given address; else nothing.
-func (n *Node) elsewhere(id, at string) string {
-	for _, s := range n.agreed() {
-		if string(s.ID) == id && !n.addresses.mayBeAt(s, raft.ServerAddress(at)) {
-			return string(n.addresses.of(s))
-		}
-	}
-	return ""
-}
-
-// letIn notes or registers the directory of a node that is not admitted yet.
-func (n *Node) letIn(h hello, own datadir.Identity) greetingEnd {
-	later := func(err error) greetingEnd {
-		return greetingEnd{Answer: answerLater, Text: fmt.Sprintf("%s cannot say yet: %v", own.Node, err)}
-	}
-	if n.cfg.Standings()[h.ID].Incarnation == h.Incarnation {
-		return greetingEnd{Answer: answerRegistered}
-	}
-	member := slices.Contains(n.founders(), h.ID)
-	if h.Founding && own.Founding && member {
-		known, err := n.note(h.ID, h.Incarnation)
-		switch {
-		case err != nil:
-			return later(err)
-		case known != h.Incarnation:
-			return greetingEnd{Answer: answerWiped, Text: fmt.Sprintf("%s knows %s with another data directory", own.Node, h.ID)}
-		}
-		return greetingEnd{Answer: answerNoted}
-	}
-	if !own.Admitted || n.cfg.Raft() == nil {
-		return later(state.ErrNoLeader)
-	}
-	if !member { // a configuration may name who is yet to join
-		return later(fmt.Errorf("%s has not joined the cluster, as far as %s knows", h.ID, own.Node))
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), rollWithin)
-	defer cancel()
-	if err := n.cfg.Register(ctx, h.ID, h.Incarnation); err != nil {
-		if refusal, ok := trust.AsRefusal(err); ok && refusal.Code == trust.MemberExists {
-			return greetingEnd{Answer: answerWiped, Text: refusal.Detail}
-		}
-		return later(err)
-	}
-	return greetingEnd{Answer: answerRegistered}
-}
-
-// Confirm asks the node itself whether a directory is its own: a member that is not the one could shut it out for good by
-// naming another.
+// Confirm asks the member id whether i is its directory. Otherwise another member could lock it out by registering a false one.
 func (n *Node) Confirm(id string, i state.Incarnation) error {
 	if n.port == nil {
-		return nil // nodes without greetings are registered by nobody
+		return nil // without handshakes no directory is checked
 	}
-	for _, s := range n.Servers() {
-		if string(s.ID) != id {
-			continue
-		}
-		conn, theirs, _, err := n.greet(s.Address, forRoll, rollWithin)
-		if err != nil {
-			return fmt.Errorf("asking %s which data directory it has: %w", id, err)
-		}
-		conn.Close()
-		if theirs.Incarnation != i {
-			return trust.Refuse(trust.Contradiction, "%s says that it has another data directory", id)
-		}
-		return nil
+	s, err := settings.Find(n.Servers(), id)
+	if err != nil {
+		return err
 	}
-	return trust.Refuse(trust.UnknownMember, "the cluster has no node %.100q", id)
-}
-
-// missing returns the founding nodes that have not noted this one, given those that have.
-func (n *Node) missing(noted []string) string {
-	var ids []string
-	for _, id := range n.founders() {
-		if id != n.cfg.ID && !slices.Contains(noted, id) {
-			ids = append(ids, id)
-		}
+	_, theirs, _, err := n.dial(s.Address, forRoll, rollTimeout)
+	if err != nil {
+		return fmt.Errorf("asking %s for its data directory: %w", id, err)
 	}
-	return strings.Join(ids, ", ")
+	if theirs.Incarnation != i {
+		return trust.Refuse(trust.Contradiction, "%s reports another data directory", id)
+	}
+	return nil
 }

@@ -3,130 +3,97 @@ package peers
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/settings"
 )
 
-// A member may say that this node must not take part: that it was removed, that another process runs under its id, that it
-// belongs elsewhere, or that it has another data directory than the cluster knows. One member may be wrong or lie, so a
-// node stops only when a majority of the voters says the same. While neither that many exclude it nor a majority, itself
-// included, welcomes it, the node stays apart: it runs, and neither votes nor leads nor takes entries.
+// A member may exclude this node as removed, duplicated, misplaced or wiped. One member can be wrong or lie, so the node stops only if
+// a majority of the voters gives the same reason. If some exclude it and no majority, counting itself, accepts it, the node stays apart:
+// it runs, but does not vote, lead or receive entries.
 
-// An Exclusion is why a node must not run on as what it is.
-type Exclusion uint8
-
-const (
-	Removed Exclusion = 1 // it was removed from its cluster
-	Twin    Exclusion = 2 // another process runs under its id
-	Wiped   Exclusion = 3 // the cluster knows it with another data directory
-)
-
-// An ExcludedError is returned by Run when this node must not run on.
-type ExcludedError struct {
-	Why  Exclusion
-	text string
+// exitCodes lists the statuses that exclude a node.
+var exitCodes = map[status]int{
+	statusRemoved: lifecycle.ExitRemoved, statusTwin: lifecycle.ExitTwin, statusElsewhere: lifecycle.ExitTwin, statusWiped: lifecycle.ExitWiped,
 }
 
-// Error says who excludes the node, and why.
-func (e *ExcludedError) Error() string { return e.text }
-
-// errApart is returned for traffic of a node that stays apart.
-var errApart = errors.New("this node takes no part in its cluster")
-
-// excludes returns why an answer excludes a node; 0: it does not.
-func (a greetingAnswer) excludes() Exclusion {
-	switch a {
-	case answerRemoved:
-		return Removed
-	case answerTwin, answerElsewhere:
-		return Twin
-	case answerWiped:
-		return Wiped
-	}
-	return 0
+var remedies = map[int]string{
+	lifecycle.ExitWiped: "a node that lost its data has forgotten its vote and must not return under its id: remove it " +
+		"(`hutong cluster remove`) and add a new node (`hutong province add-node`, `hutong cluster join`); after a restore, stop every " +
+		"node that still has its old data",
+	lifecycle.ExitRemoved: "check `hutong cluster members` on a running node; an id is never reused: to have a node here again, add a new one " +
+		"with `hutong province add-node`. Keep this node's data until you are sure that nobody needs it",
+	lifecycle.ExitTwin: "a data directory was copied, or its configuration names another address: run only one process, at the address " +
+		"that `hutong cluster members` shows; if the node has moved, run `hutong cluster move`; if both processes ran for long, remove " +
+		"the node and add a new one under a new id",
 }
 
-// welcomes reports whether an answer counts for this node. One that does not know yet says nothing.
-func (a greetingAnswer) welcomes() bool {
-	return a == answerWelcome || a == answerNoted || a == answerRegistered
+func excluded(code int, format string, args ...any) error {
+	return &lifecycle.StopError{Code: code, Err: fmt.Errorf(format, args...), Remedy: remedies[code]}
 }
 
-// weigh returns what follows for the node self from the answers of one roll call, by member: the exclusion that a majority of
-// the voters agrees on, or whether the node stays apart. Who did not answer says nothing.
-func weigh(self string, voters []string, answers map[string]greetingEnd) (stop Exclusion, apart bool) {
-	majority := len(voters)/2 + 1
-	welcome, excluded, says := 0, false, map[Exclusion]int{}
+// errApart is returned for the traffic of a node that stays apart.
+var errApart = errors.New("this node does not participate in its cluster")
+
+// tally evaluates the results of a roll call. It returns the exit code on which a majority of the voters agrees, or else whether the node
+// stays apart. Members that are unreachable or undecided abstain.
+func tally(self string, voters []string, results map[string]result) (exitCode int, apart bool) {
+	accepting, excluding := 0, map[int]int{}
 	for _, id := range voters {
-		end, answered := answers[id]
-		if id == self || answered && end.Answer.welcomes() {
-			welcome++
-		} else if why := end.Answer.excludes(); why != 0 {
-			excluded = true
-			says[why]++
+		if res, ok := results[id]; id == self || ok && res.Status.accepts() {
+			accepting++
+		} else if code := exitCodes[res.Status]; code != 0 {
+			if excluding[code]++; excluding[code] >= settings.Majority(voters) {
+				return code, false
+			}
 		}
 	}
-	for why, n := range says {
-		if n >= majority {
-			return why, false
-		}
-	}
-	return 0, excluded && welcome < majority
+	return 0, len(excluding) > 0 && accepting < settings.Majority(voters)
 }
 
-// heed does what follows from the answers of a roll call.
-func (n *Node) heed(answers map[string]greetingEnd) error {
+type objections struct {
+	text  string
+	apart bool
+}
+
+// checkExclusion records the objections of a roll call. It returns a StopError if this node must stop.
+func (n *Node) checkExclusion(results map[string]result) error {
 	var against []string
-	for id, end := range answers {
-		if end.Answer.excludes() != 0 {
-			against = append(against, fmt.Sprintf("%s says: %s", id, end.Text))
+	for _, id := range slices.Sorted(maps.Keys(results)) {
+		if exitCodes[results[id].Status] != 0 {
+			against = append(against, fmt.Sprintf("%s says: %s", id, results[id].Text))
 		}
 	}
-	slices.Sort(against)
-	said := strings.Join(against, "; ")
-	voters := n.Voters()
-	if len(voters) == 0 { // it has not heard from a leader yet
-		for _, s := range n.cfg.Configured {
-			voters = append(voters, string(s.ID))
-		}
+	text := strings.Join(against, "; ")
+	voters := settings.Voters(n.agreed())
+	if len(voters) == 0 { // no leader has contacted this node yet
+		voters = settings.IDs(n.cfg.Servers())
 	}
-	stop, apart := weigh(n.cfg.ID, voters, answers)
-	if stop == Wiped && n.cfg.Dir.Identity().Admitted {
-		// This directory was admitted, so it is the others that remember another life of the cluster.
-		stop, apart = 0, true
+	code, apart := tally(n.cfg.NodeID, voters, results)
+	if code == lifecycle.ExitWiped && n.cfg.Data.Identity().Admitted {
+		apart = true // this directory was admitted, so the others must come from another life of the cluster
+	} else if code != 0 {
+		return excluded(code, "a majority of the %d voters excludes this node: %s", len(voters), text)
 	}
-	if stop != 0 {
-		return &ExcludedError{stop, fmt.Sprintf("a majority of the %d nodes with a vote excludes this one: %s", len(voters), said)}
-	}
-	now := objections{said, apart}
-	before := n.objections.Swap(&now)
-	switch {
-	case before != nil && *before == now:
+	switch now := (objections{text, apart}); {
+	case *n.objections.Swap(&now) == now:
 	case apart:
-		n.cfg.Logger.Error("this node takes no part in its cluster: others exclude it, and no majority says otherwise", "said", said)
-	case said != "":
-		n.cfg.Logger.Warn("another node excludes this one, against a majority; look at that node", "said", said)
-	case before != nil && before.said != "":
+		n.cfg.Logger.Error("this node does not participate in its cluster: others exclude it, and no majority accepts it", "objections", text)
+	case text != "":
+		n.cfg.Logger.Warn("another node excludes this one although a majority accepts it; check that node", "objections", text)
+	default:
 		n.cfg.Logger.Info("no other node excludes this one any more")
 	}
 	return nil
 }
 
-// objections are what other members hold against this node.
-type objections struct {
-	said  string // who says what; empty: nobody
-	apart bool   // no majority says otherwise
-}
+// Objections returns the reasons for which members exclude this node, even if a majority accepts it, or "".
+func (n *Node) Objections() string { return n.objections.Load().text }
 
-// Against returns what other members hold against this node, also where a majority says otherwise; empty: nothing.
-func (n *Node) Against() string {
-	if o := n.objections.Load(); o != nil {
-		return o.said
-	}
-	return ""
-}
-
-// TakesPart reports whether this node may have traffic of Raft and calls. Nodes that do not greet each other are admitted at once.
-func (n *Node) TakesPart() bool {
-	o := n.objections.Load()
-	return n.port == nil || n.cfg.Dir.Identity().Admitted && (o == nil || !o.apart)
+// Participates reports whether this node may exchange Raft traffic and calls. Without handshakes it always may.
+func (n *Node) Participates() bool {
+	return n.port == nil || n.cfg.Data.Identity().Admitted && !n.objections.Load().apart
 }

@@ -1,144 +1,170 @@
-// Package peers knows the other nodes of a cluster for one of them: which they are, where they are reached, and whether each is
-// still the node, the data directory and the only process that the cluster knows under its id. It also tells whether the others say
-// so of this node: until they do, nothing of Raft and no call goes through.
+// Package peers connects a node to the other members of its cluster. It knows their addresses and checks that each still has the data
+// directory that the cluster registered and runs as a single process. The others check this node in the same way, and until they accept
+// it, no Raft traffic and no call passes.
 //
-// Who belongs to the cluster is agreed in Raft; this package asks for it and changes nothing there but the address of a node that
-// has moved. docs/cluster.md describes the greeting and what follows from it.
+// Raft defines the membership. This package changes only the address of a member that moved. docs/cluster.md describes the handshake.
 package peers
 
 import (
 	"context"
 	"log/slog"
-	"net"
 	"slices"
-	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/reading"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/consensus/transport"
-	"github.com/hutong-project/hutong/trust"
 )
 
-// Config says which node this is, and what it needs to know of Raft and the state. Its functions are called by many goroutines.
+// Config configures a Node.
 type Config struct {
-	ID              string
-	Own             trust.Province
-	Bind, Advertise string                // as transport.Config has them
-	TLS             transport.Credentials // nil: all nodes are on this machine
-	Configured      []raft.Server         // the nodes that the configuration names, this one included
-	Founders        []raft.Server         // those of them that make a new cluster
-	Dir             *datadir.Dir
-	Logger          *slog.Logger
-	RollCall        time.Duration // how often the node looks whether it is still the one that its cluster knows
-	Patience        time.Duration // how long the node waits for the cluster to agree on something
+	settings.Config
+	Data    *datadir.Dir
+	Offline []raft.Server // the members, for a node that never starts Raft
 
-	Raft      func() *raft.Raft // nil: it does not run
-	Idle      []raft.Server     // the members, where Raft never runs
-	Standings func() map[string]state.Registration
-	Removed   func() map[string]bool // the ids of the nodes that were removed
-	// Usable returns why this node answers nobody; nil: it does.
-	Usable func() error
-	// Register has the cluster agree on the data directory of a node.
+	// Register commits the data directory of a member. It must be safe for concurrent use.
 	Register func(ctx context.Context, id string, i state.Incarnation) error
 }
 
-// A Node is this node among its peers. Its methods may be called by many goroutines.
+// A Node is this node's end of the cluster network. After Listen it is safe for concurrent use.
 type Node struct {
-	cfg     Config
-	run     process         // of this process
-	port    *transport.Port // nil: the nodes do not greet each other
-	serve   func(conn net.Conn, from string) error
-	knocked chan struct{} // a founding node was noted that may note this one now
+	cfg      Config
+	life     *lifecycle.Supervisor
+	raft     *replica.Node
+	endpoint *calls.Endpoint
+	records  Records
+	process  process
+	wake     chan struct{} // signals that a founder was noted and may now note this node
+
+	// Set by Listen, unless the configuration supplies a transport. There are no handshakes then.
+	port    *transport.Port
+	calls   *calls.Port
+	traffic transport.Traffic
 
 	addresses  addressBook
 	processes  processes
-	ungreeted  ungreeted // connections to the port
+	pending    pendingConns
 	unreached  unreached
-	objections atomic.Pointer[objections] // by the last roll call; nil: there was none
+	objections atomic.Pointer[objections] // from the last roll call
 }
 
-// Open returns the node, and reads which members have moved. It is reached from Listen on.
-func Open(c Config) *Node {
-	n := &Node{cfg: c, run: newNonce(), knocked: make(chan struct{}, 1)}
-	n.addresses.load(c.Dir, c.Logger)
+// Open returns the Node of a replica and loads the stored addresses.
+func Open(core *replica.Replica, c Config) *Node {
+	n := &Node{
+		cfg: c, life: core.Life(), raft: core.Node(), endpoint: core.Calls(), records: NewRecords(core.Source(), c.Logger),
+		process: newNonce(), wake: make(chan struct{}, 1),
+	}
+	n.objections.Store(&objections{})
+	n.addresses.load(c.Data, c.Logger)
 	return n
 }
 
-// agreed returns the servers of Raft's newest configuration, committed or not. Before Raft runs there are none.
-func (n *Node) agreed() []raft.Server {
-	if node := n.cfg.Raft(); node != nil {
-		return node.GetConfiguration().Configuration().Servers
+// Listen opens the node's port, connects the replica's calls to it, and returns the transport for Raft.
+func (n *Node) Listen() (_ raft.Transport, err error) {
+	c := &n.cfg
+	if c.Transport != nil {
+		return c.Transport, nil
 	}
-	return n.cfg.Idle
+	n.port, err = transport.Listen(transport.Config{
+		Bind: c.Bind, Advertise: c.Advertise, Own: c.Own, Credentials: c.TLS, Members: n.Servers, Removed: n.records.Removed,
+	})
+	if err != nil {
+		return nil, err
+	}
+	n.calls = calls.Open(n.endpoint.Table(), n.Connect, c.Logger)
+	n.endpoint.SetLink(n.calls)
+	n.traffic = transport.NewTraffic(streamLayer{n.port, n}, transport.Members(n.Servers), c.Logger)
+	return n.traffic, nil
 }
 
-// agreedIndex returns the index of Raft's newest configuration.
+// HangUp closes the port and all connections, so that no peer delays the shutdown. Pending calls get their responses first.
+func (n *Node) HangUp() {
+	if n.port != nil {
+		n.calls.Close(n.cfg.Timeout())
+		_ = n.traffic.Close()
+		n.port.HangUp()
+	}
+}
+
+// agreed returns the servers of Raft's latest configuration, committed or not.
+func (n *Node) agreed() []raft.Server { return slices.Concat(n.raft.Servers(), n.cfg.Offline) }
+
+// agreedIndex returns the index of that configuration.
 func (n *Node) agreedIndex() uint64 {
-	if node := n.cfg.Raft(); node != nil {
-		return node.GetConfiguration().Index()
+	if running := n.raft.Raft(); running != nil {
+		return running.GetConfiguration().Index()
 	}
 	return 0
 }
 
-// Voters returns the ids of the nodes with a vote, by Raft's newest configuration.
-func (n *Node) Voters() (ids []string) {
-	for _, s := range n.agreed() {
-		if s.Suffrage == raft.Voter {
-			ids = append(ids, string(s.ID))
-		}
-	}
-	return ids
-}
-
-// Servers returns the members as this node knows them: those of Raft's newest configuration, committed or not, and
-// those of its own configuration file that were not removed since. The latter are all that a node knows which has yet
-// to hear from its leader, and the way in for members that joined while it was away.
+// Servers returns the members in Raft's latest configuration, and the configured members that were not removed. The latter are all that
+// a node knows before it hears from a leader, and they let it accept members that joined while it was down.
 func (n *Node) Servers() []raft.Server {
-	known := slices.Clone(n.agreed())
+	known := n.agreed()
 	for i, s := range known {
 		known[i].Address = n.addresses.of(s)
 	}
-	removed := n.cfg.Removed()
-	for _, s := range n.cfg.Configured {
+	for _, s := range n.cfg.Servers() {
 		same := func(k raft.Server) bool { return k.ID == s.ID || k.Address == s.Address }
-		if !removed[string(s.ID)] && !slices.ContainsFunc(known, same) {
+		if !slices.ContainsFunc(known, same) && !n.records.Removed(string(s.ID)) {
 			known = append(known, s)
 		}
 	}
 	return known
 }
 
-// founders returns the ids of the nodes that have to meet before a new or restored cluster begins. Raft was told them when the
-// directory was made, and they stay those until it begins.
-func (n *Node) founders() (ids []string) {
-	servers := n.agreed()
-	if len(servers) == 0 {
-		servers = n.cfg.Founders
+// founders returns the ids of the nodes that must meet before a new or restored cluster starts. Afterwards it returns Raft's members.
+func (n *Node) founders() []string {
+	if servers := n.agreed(); len(servers) > 0 {
+		return settings.IDs(servers)
 	}
-	for _, s := range servers {
-		ids = append(ids, string(s.ID))
-	}
-	return ids
+	return settings.IDs(n.cfg.Founders())
 }
 
-// nameStale tells the operator of a configuration that names nodes which are gone.
-func (n *Node) nameStale() {
-	removed := n.cfg.Removed()
-	var stale []string
-	for _, s := range n.cfg.Configured {
-		if id := string(s.ID); removed[id] && id != n.cfg.ID {
-			stale = append(stale, id)
-		}
-	}
-	if len(stale) > 0 {
-		n.cfg.Logger.Warn("the configuration names nodes that were removed from the cluster; they are passed over", "members", strings.Join(stale, ", "),
-			"remedy", "`hutong cluster members --node URL --write FILE` writes the nodes of today into it")
-	}
+// Records reads the state's records about members. Its methods return empty results after the registry is closed.
+type Records struct {
+	source *reading.Source
+	log    *slog.Logger
 }
 
-// left reports whether a node was removed.
-func (n *Node) left(id string) bool { return n.cfg.Removed()[id] }
+// NewRecords returns Records that read the latest state of source and log errors.
+func NewRecords(source *reading.Source, log *slog.Logger) Records { return Records{source, log} }
+
+// Members returns the nodes that joined the running cluster or were removed, by id.
+func (r Records) Members() map[string]state.Member {
+	return byID(r, state.Members, func(m state.Member) string { return m.ID })
+}
+
+// Removed reports whether a node was removed.
+func (r Records) Removed(id string) bool { return r.Members()[id].Removed }
+
+// Registrations returns the data directories and read-only marks of the members, by id.
+func (r Records) Registrations() map[string]state.Registration {
+	return byID(r, state.Registrations, func(m state.Registration) string { return m.ID })
+}
+
+func byID[T any](r Records, load func(store.Reader) ([]T, error), id func(T) string) map[string]T {
+	d := r.source.Reading()
+	defer d.Close()
+	v, err := d.Database()
+	if err != nil {
+		return nil
+	}
+	all, err := load(v)
+	if err != nil {
+		r.log.Error("the records of the members cannot be read", "error", err)
+	}
+	found := map[string]T{}
+	for _, record := range all {
+		found[id(record)] = record
+	}
+	return found
+}

@@ -25,7 +25,7 @@ type runs struct {
 }
 
 // sighted notes a run of node id that is alive, and reports whether it is one of two.
-func (p *processes) sighted(id string, run process) bool {
+func (p *processes) observe(id string, run process) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.runs == nil {

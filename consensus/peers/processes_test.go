@@ -21,10 +21,10 @@ func TestProcesses(t *testing.T) {
 		var p processes
 		got := -1
 		for i, run := range test.seen {
-			if p.sighted("n1", run) && got < 0 {
+			if p.observe("n1", run) && got < 0 {
 				got = i
 			}
-			if p.sighted("n2", process{9}) {
+			if p.observe("n2", process{9}) {
 				t.Errorf("%s: n2, which runs once, is one of two", test.name)
 			}
 		}
@@ -34,7 +34,7 @@ func TestProcesses(t *testing.T) {
 	}
 	var p processes
 	for i := range 1000 {
-		p.sighted("n1", process{byte(i), byte(i >> 8)})
+		p.observe("n1", process{byte(i), byte(i >> 8)})
 	}
 	if got := len(p.runs["n1"].before); got > maxProcesses {
 		t.Errorf("remembers %d runs, want at most %d", got, maxProcesses)

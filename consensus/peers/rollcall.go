@@ -2,135 +2,110 @@ package peers
 
 import (
 	"context"
-	"errors"
-	"sync"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/settings"
 )
 
-// Run asks for this node to be admitted, and then, again and again, whether it is still the one that the other nodes know, until ctx
-// ends. It returns an *ExcludedError when this node must not run on, and any other error when its directory could not be written.
-// It needs Listen and a Raft that runs.
+const (
+	rollTimeout = 2 * time.Second        // for one handshake of a roll call
+	minBackoff  = 200 * time.Millisecond // between the roll calls of a node that does not participate; doubles up to rollTimeout
+)
+
+// Run gets this node admitted and then checks periodically that the others still accept it, until ctx is done. It returns a StopError if
+// the node is excluded. Raft must be running.
 func (n *Node) Run(ctx context.Context) error {
-	n.nameStale()
-	var telling sync.WaitGroup
-	defer telling.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	telling.Go(func() { n.tellSilence(ctx) })
-	told, knock := "", knockEvery
-	for {
-		noted, err := n.roll()
+	if n.port == nil {
+		return nil
+	}
+	others := settings.Without(settings.IDs(n.cfg.Servers()), n.cfg.NodeID)
+	if stale := slices.DeleteFunc(others, func(id string) bool { return !n.records.Removed(id) }); len(stale) > 0 {
+		n.cfg.Logger.Warn("the configuration names nodes that were removed from the cluster; they are ignored", "members", strings.Join(stale, ", "),
+			"remedy", "`hutong cluster members --node URL --write FILE` writes the current members into it")
+	}
+	n.life.Go(func() error { return n.logUnreachable(ctx) })
+	for logged, backoff := "", minBackoff; ; {
+		unmet, err := n.rollCall(ctx)
 		if err != nil {
 			return err
 		}
-		if err := n.addresses.forget(n.cfg.Dir); err != nil {
+		if err := n.addresses.flush(n.cfg.Data); err != nil {
 			n.cfg.Logger.Warn("a member's earlier address is still on the disk", "error", err)
 		}
+		if text := strings.Join(unmet, ", "); text != logged && !n.cfg.Data.Identity().Admitted {
+			n.cfg.Logger.Info("this node is waiting to be admitted", "has_not_met", text)
+			logged = text
+		}
 		pause := n.cfg.RollCall
-		if !n.TakesPart() {
-			pause = min(pause, knock)
-			knock = min(2*knock, rollWithin)
+		if !n.Participates() {
+			pause, backoff = min(pause, backoff), min(2*backoff, rollTimeout)
 		}
-		if !n.cfg.Dir.Identity().Admitted {
-			if missing := n.missing(noted); missing != told {
-				n.cfg.Logger.Info("this node takes part once it has been admitted", "has_not_met", missing)
-				told = missing
-			}
-		}
-		t := time.NewTimer(pause)
 		select {
-		case <-t.C:
-		case <-n.knocked:
-			knock = knockEvery
+		case <-time.After(pause):
+		case <-n.wake:
+			backoff = minBackoff
 		case <-ctx.Done():
-			t.Stop()
 			return nil
 		}
-		t.Stop()
 	}
 }
 
-// roll greets every other node once and does what follows from the answers. It returns the founding nodes that have
-// noted this one.
-func (n *Node) roll() (noted []string, err error) {
-	if n.left(n.cfg.ID) { // agreed and applied here
-		return nil, &ExcludedError{Removed, n.cfg.ID + " was removed from the cluster"}
+// rollCall performs a handshake with every other member and acts on the results. It returns the founders that have not noted this node.
+func (n *Node) rollCall(ctx context.Context) (unmet []string, err error) {
+	self, servers := n.cfg.NodeID, n.Servers()
+	if n.records.Removed(self) {
+		return nil, excluded(lifecycle.ExitRemoved, "%s was removed from the cluster", self)
 	}
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	answers := map[string]greetingEnd{}
-	for _, s := range n.Servers() {
-		if string(s.ID) == n.cfg.ID {
-			continue
+	results := calls.Poll(ctx, settings.Without(settings.IDs(servers), self), func(_ context.Context, id string) (result, error) {
+		s, _ := settings.Find(servers, id)
+		_, _, res, err := n.dial(s.Address, forRoll, rollTimeout)
+		if err != nil {
+			n.cfg.Logger.Debug("roll call failed", "member", id, "error", err)
 		}
-		asking.Go(func() {
-			conn, _, end, err := n.greet(s.Address, forRoll, rollWithin)
-			if err != nil {
-				n.cfg.Logger.Debug("greeting a node of the cluster", "member", string(s.ID), "error", err)
-				return
-			}
-			conn.Close()
-			mu.Lock()
-			defer mu.Unlock()
-			answers[string(s.ID)] = end
-		})
-	}
-	asking.Wait()
-	if err := n.heed(answers); err != nil {
+		return res, err
+	})
+	if err := n.checkExclusion(results); err != nil {
 		return nil, err
 	}
-	registered := false
-	for id, end := range answers {
-		registered = registered || end.Answer == answerRegistered
-		if end.Answer == answerNoted {
-			noted = append(noted, id)
+	unmet = slices.DeleteFunc(n.founders(), func(id string) bool { return id == self || results[id].Status == statusNoted })
+	registered := slices.ContainsFunc(servers, func(s raft.Server) bool { return results[string(s.ID)].Status == statusRegistered })
+	switch own := n.cfg.Data.Identity(); {
+	case n.life.Usable() != nil:
+	case own.Admitted && n.raft.Leads():
+		n.registerFounders(ctx, own)
+		n.commitMoves(ctx)
+	case !own.Admitted && (registered || own.Founding && len(unmet) == 0):
+		if err := n.cfg.Data.Change(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
+			n.life.DiskFailed(err)
+			return nil, err
 		}
+		n.cfg.Logger.Info("this node was admitted", "registered", registered)
 	}
-	id := n.cfg.Dir.Identity()
-	switch {
-	case id.Admitted:
-		n.registerMet()
-	case registered, id.Founding && n.missing(noted) == "":
-		if n.cfg.Usable() != nil {
-			return noted, nil
-		}
-		if err := n.cfg.Dir.Change(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
-			return noted, err
-		}
-		n.cfg.Logger.Info("this node was admitted and takes part", "registered", registered)
-	}
-	return noted, nil
+	return unmet, nil
 }
 
-// registerMet has the cluster agree on the directories of the founding nodes, where this node leads.
-func (n *Node) registerMet() {
-	node := n.cfg.Raft()
-	if node == nil || node.State() != raft.Leader {
-		return
-	}
-	own := n.cfg.Dir.Identity()
-	held := n.cfg.Standings()
-	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.Patience)
+// registerFounders commits the directories that this node, the leader, has noted, and its own.
+func (n *Node) registerFounders(ctx context.Context, own datadir.Identity) {
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.Timeout())
 	defer cancel()
-	register := func(id string) {
+	registrations := n.records.Registrations()
+	for _, id := range n.founders() {
 		i := own.Met[id]
 		if id == own.Node {
 			i = own.Incarnation
 		}
-		if i.IsZero() || !held[id].Incarnation.IsZero() || n.left(id) {
-			return
+		if i.IsZero() || !registrations[id].Incarnation.IsZero() || n.records.Removed(id) {
+			continue
 		}
-		if err := n.cfg.Register(ctx, id, i); err != nil && !errors.Is(err, state.ErrClosed) {
+		if err := n.cfg.Register(ctx, id, i); err != nil && n.life.Usable() == nil {
 			n.cfg.Logger.Warn("the data directory of a node was not registered", "member", id, "error", err)
 		}
 	}
-	for _, id := range n.founders() {
-		register(id)
-	}
-	n.agreeOnMoves(node)
 }

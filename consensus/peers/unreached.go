@@ -17,15 +17,15 @@ import (
 const (
 	// leaderless is how long a cluster may look for its leader before the log says who does not answer, and how often it is
 	// repeated.
-	leaderless   = 5 * time.Second
-	repeatSilent = time.Minute
+	leaderless    = 5 * time.Second
+	repeatWarning = time.Minute
 )
 
 // What helps when a node cannot be reached. RemedyAway is for nodes that do not run, as far as this one can tell.
 const (
-	RemedyAway = "start them, and see that no firewall is between them; where they have new addresses, write these into cluster.members of every node " +
+	RemedyDown = "start them, and see that no firewall is between them; where they have new addresses, write these into cluster.members of every node " +
 		"and start the nodes again"
-	remedyEnded = "a certificate of the cluster has ended, or a clock is wrong: make new ones with `hutong province renew --dir DIR` and copy each node's " +
+	remedyExpired = "a certificate of the cluster has ended, or a clock is wrong: make new ones with `hutong province renew --dir DIR` and copy each node's " +
 		"cluster.pem to it; no start is needed"
 	remedyRefused = "they run and turn this node away: see whether it is in `hutong cluster members --node URL` of one of them. One that was left out of a restore " +
 		"does not come back: add a new one with `hutong province add-node`"
@@ -41,8 +41,8 @@ type unreached struct {
 }
 
 // reached notes how an attempt to greet the node at an address ended.
-func (s *unreached) reached(at raft.ServerAddress, end greetingEnd, err error) {
-	if err == nil && end.Answer == answerStranger {
+func (s *unreached) record(at raft.ServerAddress, end result, err error) {
+	if err == nil && end.Status == statusUnknown {
 		err = fmt.Errorf("%w: %s", errRefused, end.Text)
 	}
 	s.mu.Lock()
@@ -65,12 +65,12 @@ type Absence struct {
 
 // Unreached returns the members that could not be reached when they were last greeted, in the order of their ids.
 func (n *Node) Unreached() []Absence {
-	ended := n.certificateEnded()
+	ended := n.certificateExpired()
 	n.unreached.mu.Lock()
 	defer n.unreached.mu.Unlock()
 	var all []Absence
 	for _, s := range n.Servers() {
-		if why := n.unreached.why[s.Address]; why != nil && string(s.ID) != n.cfg.ID {
+		if why := n.unreached.why[s.Address]; why != nil && string(s.ID) != n.cfg.NodeID {
 			all = append(all, Absence{string(s.ID), remedyFor(why, ended), fmt.Sprintf("%s at %s: %v", s.ID, s.Address, why)})
 		}
 	}
@@ -85,15 +85,15 @@ func remedyFor(why error, ended bool) string {
 	refused := errors.Is(why, errRefused) || errors.As(why, &network) && network.Op == "remote error" // an alert of TLS
 	switch {
 	case errors.As(why, &invalid) && invalid.Reason == x509.Expired, refused && ended:
-		return remedyEnded
+		return remedyExpired
 	case refused:
 		return remedyRefused
 	}
-	return RemedyAway
+	return RemedyDown
 }
 
 // certificateEnded reports whether the certificate that this node shows to the others is no longer good.
-func (n *Node) certificateEnded() bool {
+func (n *Node) certificateExpired() bool {
 	if n.cfg.TLS == nil {
 		return false
 	}
@@ -105,41 +105,24 @@ func (n *Node) certificateEnded() bool {
 	return err == nil && time.Now().After(c.NotAfter)
 }
 
-// hasLeader reports whether this node knows a leader. One to whom leadership was handed keeps naming the old leader, for as long as
-// it is not elected.
-func (n *Node) hasLeader() bool {
-	node := n.cfg.Raft()
-	if node == nil || node.State() == raft.Candidate {
-		return false
-	}
-	_, id := node.LeaderWithID()
-	return id != ""
-}
-
-// tellSilence logs who does not answer while the cluster has no leader.
-func (n *Node) tellSilence(ctx context.Context) {
-	t := time.NewTimer(leaderless)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			return
+// logUnreachable logs the unreachable members while the cluster has no leader. It returns nil when ctx is done.
+func (n *Node) logUnreachable(ctx context.Context) error {
+	for pause := leaderless; n.life.Sleep(ctx, pause); {
+		pause = leaderless
+		if leader, _, _ := n.raft.Leader(); leader != "" {
+			continue
 		}
-		next := leaderless
-		if !n.hasLeader() {
-			var who, remedies []string
-			for _, m := range n.Unreached() {
-				who = append(who, m.Text)
-				if !slices.Contains(remedies, m.Remedy) {
-					remedies = append(remedies, m.Remedy)
-				}
-			}
-			if len(who) > 0 {
-				next = repeatSilent
-				n.cfg.Logger.Warn("the cluster has no leader, and nodes of it cannot be reached", "unreached", strings.Join(who, "; "), "remedy", strings.Join(remedies, "; "))
+		var texts, advice []string
+		for _, m := range n.Unreached() {
+			texts = append(texts, m.Text)
+			if !slices.Contains(advice, m.Remedy) {
+				advice = append(advice, m.Remedy)
 			}
 		}
-		t.Reset(next)
+		if len(texts) > 0 {
+			pause = repeatWarning
+			n.cfg.Logger.Warn("the cluster has no leader, and some of its nodes are unreachable", "unreached", strings.Join(texts, "; "), "remedy", strings.Join(advice, "; "))
+		}
 	}
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
@@ -21,14 +22,14 @@ func TestRemedyFitsTheReason(t *testing.T) {
 		own, theirs *consensustest.Credentials
 		want        string
 	}{
-		{"the other's certificate ended", ca.Issue(n1, nil), ca.Issue(n2, expired), remedyEnded},
-		{"the own certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyEnded},
+		{"the other's certificate ended", ca.Issue(n1, nil), ca.Issue(n2, expired), remedyExpired},
+		{"the own certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyExpired},
 		{"left out", ca.Issue(n1, nil), ca.Issue(n2, nil), remedyRefused},
 	} {
 		members := []raft.Server{{ID: "n1", Address: raft.ServerAddress(freeports.Address())}, {ID: "n2", Address: raft.ServerAddress(freeports.Address())}}
 		err := talk(t, members, test.own, test.theirs)
-		n := &Node{cfg: Config{TLS: test.own}}
-		if got := remedyFor(err, n.certificateEnded()); got != test.want {
+		n := &Node{cfg: Config{Config: settings.Config{TLS: test.own}}}
+		if got := remedyFor(err, n.certificateExpired()); got != test.want {
 			t.Errorf("%s: remedyFor(%v) = %q, want %q", test.name, err, got, test.want)
 		}
 	}

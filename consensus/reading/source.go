@@ -46,6 +46,13 @@ func (s *Source) Reading() *Reading {
 	return &Reading{View: s.newest.view, published: s.newest.published, snapshot: s.newest}
 }
 
+// View returns the View of the latest reading.
+func (s *Source) View() *registry.View {
+	d := s.Reading()
+	defer d.Close()
+	return d.View
+}
+
 // Changed returns a channel that is closed at the next change of state or leadership. Call it before Reading, so that no change is
 // missed.
 func (s *Source) Changed() <-chan struct{} {

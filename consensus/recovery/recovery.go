@@ -32,13 +32,13 @@ type Testimony struct {
 
 const (
 	// greetWithin is how long a new leader waits for what the connected peers hold before it takes up its work.
-	greetWithin = time.Second
+	checkTimeout = time.Second
 	// testifyWithin is how long an unsettled cluster waits for one round of answers, and settlePause the time between two.
-	testifyWithin = 5 * time.Second
-	settlePause   = time.Second
+	queryTimeout  = 5 * time.Second
+	roundInterval = time.Second
 	// witnesses is how many other provinces must have answered before an unsettled cluster goes on: all where there
 	// are fewer.
-	witnesses = 2
+	minWitnesses = 2
 )
 
 // Config is what a Settler needs of its node.
@@ -46,24 +46,24 @@ type Config struct {
 	Source    *reading.Source
 	Witnesses Witnesses // nil: nobody is asked
 	Now       func() trust.Time
-	Patience  time.Duration // for one command
+	Timeout   time.Duration // for one command
 	Logger    *slog.Logger
 	// Propose proposes a command that only a leader may.
 	Propose func(ctx context.Context, command any) (state.Reply, error)
 }
 
 // A Settler works on the leader. It may be used by many goroutines.
-type Settler struct{ cfg Config }
+type Recoverer struct{ cfg Config }
 
 // New returns a settler.
-func New(cfg Config) *Settler { return &Settler{cfg} }
+func New(cfg Config) *Recoverer { return &Recoverer{cfg} }
 
 // Greet is what every new leader does first: the heads that connected peers hold tell whether the state lacks any.
-func (s *Settler) Greet(ctx context.Context) {
+func (s *Recoverer) CheckPeers(ctx context.Context) {
 	if s.cfg.Witnesses == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, greetWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	for _, t := range s.cfg.Witnesses.QueryHeads(ctx, true) {
 		for _, raw := range t.Heads {
@@ -80,15 +80,15 @@ func (s *Settler) Greet(ctx context.Context) {
 
 // NoticeLost makes the cluster unsettled when h is a head that it signed and does not hold. Any other head is none of
 // its business.
-func (s *Settler) NoticeLost(ctx context.Context, h *head.Document) error {
+func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
 	d := s.cfg.Source.Reading()
 	defer d.Close()
 	if d.View.Recovering != nil || d.View.National == nil || !s.lost(d.View, h) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Patience)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	_, err := s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.Basis{National: d.View.National.Digest}, Head: h.Raw})
+	_, err := s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Head: h.Raw})
 	if err != nil {
 		return fmt.Errorf("a peer holds head %d of %s, which this cluster does not hold: %w", h.Sequence, h.Province, err)
 	}
@@ -98,7 +98,7 @@ func (s *Settler) NoticeLost(ctx context.Context, h *head.Document) error {
 }
 
 // lost reports whether h is a validly signed head of an own or hosted province that follows or contradicts the one held.
-func (s *Settler) lost(v *registry.View, h *head.Document) bool {
+func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
 	if err != nil || !p.Local || h.Session != entry.Session || h.CheckSigned(entry) != nil {
 		return false
@@ -116,40 +116,39 @@ func (s *Settler) lost(v *registry.View, h *head.Document) bool {
 }
 
 // Step does one round of settling, on the leader, and returns how long to wait for the next.
-func (s *Settler) Step(ctx context.Context, d *reading.Reading) time.Duration {
+func (s *Recoverer) Step(ctx context.Context, d *reading.Reading) time.Duration {
 	u := *d.View.Recovering
 	if d.View.National == nil {
-		return settlePause // an operator has to publish it
+		return roundInterval // an operator has to publish it
 	}
 	var heard []Testimony
 	if s.cfg.Witnesses != nil {
-		asking, cancel := context.WithTimeout(ctx, testifyWithin)
+		asking, cancel := context.WithTimeout(ctx, queryTimeout)
 		heard = s.cfg.Witnesses.QueryHeads(asking, false)
 		cancel()
 	}
-	found := s.Weigh(d.View, heard)
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Patience)
+	found := s.Evaluate(d.View, heard)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	var err error
 	switch {
 	case u.Stuck:
-	case found.Trouble == "" && (found.Enough || u.NoOtherProvince) && !untidy(d.View):
-		if _, err = s.cfg.Propose(ctx, &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.Basis{National: d.View.National.Digest}, Floors: found.Floors}); err == nil {
+	case found.Trouble == "" && (found.Enough || u.NoOtherProvince) && !hasUnpublishedLeaves(d.View):
+		if _, err = s.cfg.Propose(ctx, &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Floors: found.Floors}); err == nil {
 			s.cfg.Logger.Info("this cluster is settled again", "answers", len(heard), "floors", len(found.Floors))
 		}
-	case found.Trouble != u.Trouble || found.Stuck || untidy(d.View):
-		basis := state.Basis{National: d.View.National.Digest}
-		_, err = s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: basis, Trouble: found.Trouble, Stuck: found.Stuck})
+	case found.Trouble != u.Trouble || found.Stuck || hasUnpublishedLeaves(d.View):
+		_, err = s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Trouble: found.Trouble, Stuck: found.Stuck})
 		s.cfg.Logger.Warn("this cluster is unsettled", "why", u.Why, "waits_for", found.Trouble, "stuck", found.Stuck)
 	}
 	if err != nil {
 		s.cfg.Logger.Warn("settling did not get on", "error", err)
 	}
-	return settlePause
+	return roundInterval
 }
 
 // untidy reports whether leaves beyond the last own head, or the start of the session, are still to be set aside.
-func untidy(v *registry.View) bool {
+func hasUnpublishedLeaves(v *registry.View) bool {
 	p := v.Provinces[v.Own]
 	switch {
 	case p == nil || p.Entry == nil:
@@ -170,7 +169,7 @@ type Findings struct {
 }
 
 // Weigh goes through what peers answered. Only what is signed counts: nobody can hold the cluster up by a claim.
-func (s *Settler) Weigh(v *registry.View, heard []Testimony) (f Findings) {
+func (s *Recoverer) Evaluate(v *registry.View, heard []Testimony) (f Findings) {
 	if number := LaterNational(v, heard); number > 0 {
 		f.Trouble = fmt.Sprintf("heads name national list %d, held is %d: it is being fetched, as it may have begun a new session; where no peer has it, an operator has to publish it",
 			number, v.National.Sequence)
@@ -211,7 +210,7 @@ func (s *Settler) Weigh(v *registry.View, heard []Testimony) (f Findings) {
 		}
 	}
 	others := v.OtherProvinces()
-	want := min(witnesses, others)
+	want := min(minWitnesses, others)
 	f.Enough = want > 0 && len(answered) >= want
 	if f.Trouble == "" && !f.Enough && !v.Recovering.NoOtherProvince {
 		f.Trouble = fmt.Sprintf("%d of %d other provinces have said what they hold, want %d", len(answered), others, want)
@@ -246,7 +245,7 @@ func LaterNational(v *registry.View, heard []Testimony) uint64 {
 }
 
 // follows returns nil for a head that is signed, of the session, and follows what is held.
-func (s *Settler) follows(v *registry.View, h *head.Document) error {
+func (s *Recoverer) follows(v *registry.View, h *head.Document) error {
 	entry, p, err := v.Member(h.Province)
 	if err != nil {
 		return err
@@ -263,7 +262,7 @@ func (s *Settler) follows(v *registry.View, h *head.Document) error {
 var errHeld = errors.New("the head is held")
 
 // conflicting reports whether an own head contradicts the one held or another that somebody showed.
-func (s *Settler) conflicting(v *registry.View, h, other *head.Document) (string, bool) {
+func (s *Recoverer) conflicting(v *registry.View, h, other *head.Document) (string, bool) {
 	entry, p, err := v.Member(h.Province)
 	if err != nil || !p.Local || h.Session != entry.Session || h.CheckSigned(entry) != nil {
 		return "", false

@@ -32,7 +32,7 @@ func NodeURI(p trust.Province, id string) *url.URL {
 const nodeScheme = "hutong-node"
 
 // ErrStranger is returned when what is at the other end of a connection is not the node that it has to be.
-var ErrStranger = errors.New("the other end is not the node that it has to be")
+var ErrWrongPeer = errors.New("the other end is not the node that it has to be")
 
 // mutual is TCP under TLS 1.3, with a certificate from both ends. Who dials makes sure that it has reached the member
 // whose address it dialled; who listens, that a member dialled. Handshakes are not resumed: each one looks anew.
@@ -42,7 +42,7 @@ type mutual struct {
 	own         trust.Province
 	credentials Credentials
 	members     Members
-	left        func(id string) bool // nil: nobody was removed
+	removed     func(id string) bool // nil: nobody was removed
 	recheck     time.Duration        // how long a connection is trusted before its member is looked up again
 }
 
@@ -60,7 +60,7 @@ func (m *mutual) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	}
 	c, err := m.settings(x509.ExtKeyUsageServerAuth, func(id string) error {
 		if id != want {
-			return fmt.Errorf("%w: %s is at %s, want %s", ErrStranger, id, to, want)
+			return fmt.Errorf("%w: %s is at %s, want %s", ErrWrongPeer, id, to, want)
 		}
 		return nil
 	})
@@ -90,7 +90,7 @@ func (m *mutual) Accept() (net.Conn, error) {
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			return m.settings(x509.ExtKeyUsageClientAuth, func(id string) error {
 				a.id, a.checked = id, time.Now()
-				if m.left != nil && m.left(id) {
+				if m.removed != nil && m.removed(id) {
 					return nil
 				}
 				_, err := m.members.ServerAddr(raft.ServerID(id))
@@ -126,7 +126,7 @@ func (m *mutual) settings(usage x509.ExtKeyUsage, check func(id string) error) (
 // verify returns the id of the node of this cluster whose certificate it is.
 func (m *mutual) verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) (string, error) {
 	if len(chain) == 0 {
-		return "", fmt.Errorf("%w: it shows no certificate", ErrStranger)
+		return "", fmt.Errorf("%w: it shows no certificate", ErrWrongPeer)
 	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -134,7 +134,7 @@ func (m *mutual) verify(chain []*x509.Certificate, roots *x509.CertPool, usage x
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}})
 	if err != nil {
-		return "", fmt.Errorf("%w: %w", ErrStranger, err)
+		return "", fmt.Errorf("%w: %w", ErrWrongPeer, err)
 	}
 	return nodeOf(chain[0], m.own)
 }
@@ -142,12 +142,12 @@ func (m *mutual) verify(chain []*x509.Certificate, roots *x509.CertPool, usage x
 // nodeOf returns the id in a certificate. A certificate with no name, several, or another province's is nobody's.
 func nodeOf(c *x509.Certificate, own trust.Province) (string, error) {
 	if len(c.URIs) != 1 {
-		return "", fmt.Errorf("%w: its certificate has %d names, want 1", ErrStranger, len(c.URIs))
+		return "", fmt.Errorf("%w: its certificate has %d names, want 1", ErrWrongPeer, len(c.URIs))
 	}
 	u := c.URIs[0]
 	id := strings.TrimPrefix(u.Path, "/")
 	if id == "" || *u != *NodeURI(own, id) {
-		return "", fmt.Errorf("%w: its certificate is for %.100q, want %s", ErrStranger, u, NodeURI(own, "…"))
+		return "", fmt.Errorf("%w: its certificate is for %.100q, want %s", ErrWrongPeer, u, NodeURI(own, "…"))
 	}
 	return id, nil
 }
@@ -156,24 +156,24 @@ func nodeOf(c *x509.Certificate, own trust.Province) (string, error) {
 // One goroutine reads from it.
 type accepted struct {
 	*tls.Conn
-	from    *mutual
-	shaken  bool
-	id      string
-	checked time.Time // when id was last found to be a member
+	from       *mutual
+	handshaken bool
+	id         string
+	checked    time.Time // when id was last found to be a member
 }
 
 // Proven returns the id in the other end's certificate, once something was read.
-func (a *accepted) Proven() string { return a.id }
+func (a *accepted) PeerID() string { return a.id }
 
 // Read makes the handshake first.
 func (a *accepted) Read(b []byte) (int, error) {
-	if !a.shaken {
+	if !a.handshaken {
 		ctx, cancel := context.WithTimeout(context.Background(), wire.StepTimeout)
 		defer cancel()
 		if err := a.HandshakeContext(ctx); err != nil {
 			return 0, err
 		}
-		a.shaken = true
+		a.handshaken = true
 	}
 	n, err := a.Conn.Read(b)
 	if err != nil {

@@ -91,12 +91,12 @@ func TestMutualRefuses(t *testing.T) {
 				{ID: "n1", Address: raft.ServerAddress(good.Listener.Addr().String())},
 				{ID: "n2", Address: raft.ServerAddress(bad.Listener.Addr().String())},
 			}
-			if err, _ := talk(t, good, bad); !errors.Is(err, ErrStranger) || !strings.Contains(err.Error(), test.says) {
-				t.Errorf("Dial(a node with %s) = %v, want ErrStranger with %q", test.name, err, test.says)
+			if err, _ := talk(t, good, bad); !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), test.says) {
+				t.Errorf("Dial(a node with %s) = %v, want ErrWrongPeer with %q", test.name, err, test.says)
 			}
 			dialled, accepted := talk(t, bad, good)
-			if !errors.Is(accepted, ErrStranger) || !strings.Contains(accepted.Error(), test.says) {
-				t.Errorf("reading from a node with %s = %v, want ErrStranger with %q", test.name, accepted, test.says)
+			if !errors.Is(accepted, ErrWrongPeer) || !strings.Contains(accepted.Error(), test.says) {
+				t.Errorf("reading from a node with %s = %v, want ErrWrongPeer with %q", test.name, accepted, test.says)
 			}
 			if dialled == nil {
 				t.Errorf("a node with %s had an answer", test.name)
@@ -116,16 +116,16 @@ func TestMutualRefusesAnotherMember(t *testing.T) {
 		t.Errorf("talk(n1, n2) = %v, %v, want no error", dialled, accepted)
 	}
 	members[1].Address, members[2].Address = at(n3), at(n2)
-	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrStranger) || !strings.Contains(err.Error(), "want n3") {
-		t.Errorf("Dial(the address of n3, where n2 is) = %v, want ErrStranger that names n3", err)
+	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), "want n3") {
+		t.Errorf("Dial(the address of n3, where n2 is) = %v, want ErrWrongPeer that names n3", err)
 	}
-	if _, err := n1.Dial("127.0.0.1:1", time.Second); !errors.Is(err, ErrStranger) {
-		t.Errorf("Dial(nobody's address) = %v, want ErrStranger", err)
+	if _, err := n1.Dial("127.0.0.1:1", time.Second); !errors.Is(err, ErrWrongPeer) {
+		t.Errorf("Dial(nobody's address) = %v, want ErrWrongPeer", err)
 	}
 	members = members[:2] // n2, with a good certificate, was removed
 	members[1] = raft.Server{ID: "n3", Address: at(n3)}
-	if _, accepted := talk(t, n2, n1); !errors.Is(accepted, ErrStranger) || !strings.Contains(accepted.Error(), "n2") {
-		t.Errorf("reading from a removed member = %v, want ErrStranger that names it", accepted)
+	if _, accepted := talk(t, n2, n1); !errors.Is(accepted, ErrWrongPeer) || !strings.Contains(accepted.Error(), "n2") {
+		t.Errorf("reading from a removed member = %v, want ErrWrongPeer that names it", accepted)
 	}
 }
 
@@ -166,8 +166,8 @@ func TestMutualEndsWithTheMembership(t *testing.T) {
 	mu.Lock()
 	members = members[:1]
 	mu.Unlock()
-	if err := say(); !errors.Is(err, ErrStranger) {
-		t.Errorf("reading from a node that was removed = %v, want ErrStranger", err)
+	if err := say(); !errors.Is(err, ErrWrongPeer) {
+		t.Errorf("reading from a node that was removed = %v, want ErrWrongPeer", err)
 	}
 }
 
@@ -217,8 +217,8 @@ func TestMutualTakesUpNewCertificates(t *testing.T) {
 		{ID: "n2", Address: raft.ServerAddress(n2.Listener.Addr().String())},
 	}
 	second.Present(next.Issue(NodeURI(own, "n2"), nil))
-	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrStranger) {
-		t.Errorf("Dial(a node under a new CA) = %v, want ErrStranger", err)
+	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrWrongPeer) {
+		t.Errorf("Dial(a node under a new CA) = %v, want ErrWrongPeer", err)
 	}
 	first.Trust(next)
 	if err, accepted := talk(t, n1, n2); err != nil || accepted != nil {

@@ -24,7 +24,7 @@ type Config struct {
 	Credentials Credentials // nil: the traffic is not protected, and all nodes are on one machine
 	Members     Members
 	// Left reports whether a node was removed: it may come in to be told so.
-	Left func(id string) bool
+	Removed func(id string) bool
 }
 
 // Members returns the members of the cluster, as this node knows them now. It is called by many goroutines.
@@ -37,7 +37,7 @@ func (m Members) At(address raft.ServerAddress) (string, error) {
 			return string(s.ID), nil
 		}
 	}
-	return "", fmt.Errorf("%w: no member is at %s", ErrStranger, address)
+	return "", fmt.Errorf("%w: no member is at %s", ErrWrongPeer, address)
 }
 
 // ServerAddr returns the address of the member id. It is raft.ServerAddressProvider's.
@@ -47,7 +47,7 @@ func (m Members) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 			return s.Address, nil
 		}
 	}
-	return "", fmt.Errorf("%w: %.100q is no member of the cluster", ErrStranger, string(id))
+	return "", fmt.Errorf("%w: %.100q is no member of the cluster", ErrWrongPeer, string(id))
 }
 
 // A Port is where a node is reached by the others. It knows the connections that the node made, so that they can be ended all
@@ -69,7 +69,7 @@ func Listen(c Config) (*Port, error) {
 		return Over(plain{Listener: l, advertise: c.Advertise}), nil
 	}
 	return Over(&mutual{
-		Listener: l, advertise: c.Advertise, own: c.Own, credentials: c.Credentials, members: c.Members, left: c.Left, recheck: memberRecheck,
+		Listener: l, advertise: c.Advertise, own: c.Own, credentials: c.Credentials, members: c.Members, removed: c.Removed, recheck: memberRecheck,
 	}), nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/characters"
 )
@@ -114,7 +114,7 @@ func (c *Config) checkTLS(p *problems) {
 		return
 	}
 	for i, m := range c.Cluster.Members {
-		if _, _, err := net.SplitHostPort(m.Address); err == nil && !consensus.Loopback(m.Address) {
+		if _, _, err := net.SplitHostPort(m.Address); err == nil && !settings.Loopback(m.Address) {
 			p.add("cluster.tls", "missing, and cluster.members[%d] at %.60q is on another machine: name certificate, key and ca, which `hutong province init` and `hutong province nodes` make", i, m.Address)
 			return
 		}

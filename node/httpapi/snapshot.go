@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
 )
 
 // SnapshotType is the media type of a backup of the cluster's state.
@@ -13,7 +14,7 @@ const SnapshotType = "application/vnd.hutong.backup"
 
 // Backups writes backups of the node's applied state.
 type Backups interface {
-	WriteBackup(w io.Writer) (consensus.Label, error)
+	WriteBackup(w io.Writer) (backup.Label, error)
 }
 
 // snapshotHandler serves backups, one at a time.

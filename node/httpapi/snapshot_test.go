@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/sample"
 )
@@ -27,7 +27,7 @@ func TestSnapshot(t *testing.T) {
 	if answer.Code != http.StatusOK {
 		t.Fatalf("status %d %s, want 200", answer.Code, answer.Body)
 	}
-	label, err := consensus.VerifyBackup(bytes.NewReader(answer.Body.Bytes()))
+	label, err := backup.Verify(bytes.NewReader(answer.Body.Bytes()))
 	if err != nil || label.Province != sample.Code {
 		t.Errorf("VerifyBackup(the answer) = %+v, %v; want a backup of %s", label, err, sample.Code)
 	}
@@ -58,7 +58,7 @@ func TestSnapshot(t *testing.T) {
 // backups calls a function instead of writing a backup.
 type backups func(io.Writer)
 
-func (b backups) WriteBackup(w io.Writer) (consensus.Label, error) {
+func (b backups) WriteBackup(w io.Writer) (backup.Label, error) {
 	b(w)
-	return consensus.Label{}, nil
+	return backup.Label{}, nil
 }

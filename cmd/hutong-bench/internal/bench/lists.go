@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
@@ -67,7 +68,7 @@ func Lists(ctx context.Context, lists, anchors int, progress func(string)) (*Lis
 			return err
 		}
 		progress("replaying the log")
-		replay, err := consensus.ReplayLog(cfg, filepath.Join(dir, "replay"))
+		replay, err := repair.ReplayLog(cfg, filepath.Join(dir, "replay"))
 		if err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 	hutong "github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 )
@@ -53,7 +53,7 @@ func runNode(file string) int {
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		if stop := (*consensus.StopError)(nil); errors.As(err, &stop) { // as the program itself ends
+		if stop := (*lifecycle.StopError)(nil); errors.As(err, &stop) { // as the program itself ends
 			return stop.Code
 		}
 		return 1

@@ -236,7 +236,7 @@ func TestProves(t *testing.T) {
 func TestAfterARestore(t *testing.T) {
 	h, e := sample()
 	e.locate()
-	next := h.after(e, backup{size: 2})
+	next := h.after(e, savedBackup{size: 2})
 	left := end{batches: e.batches[:2], roots: e.roots[:3]}
 	if wrong := findings(next, left); len(wrong) > 0 {
 		t.Errorf("check(what the backup holds) = %v, want nothing", wrong)

@@ -34,7 +34,7 @@ type cluster struct {
 	signs     *nodeproc.Authority // signs what it says
 	signed    *nodeproc.Authority // the cluster signs for it
 	liar      *liar               // who lies in the name of one node; nil: nobody
-	backup    backup
+	backup    savedBackup
 	stopped   bool
 }
 

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 )
 
 const (
@@ -49,8 +49,8 @@ func (t *tormentor) overflow(ctx context.Context, n *node) error {
 	if err := t.fillUntilEnd(n, filler); err != nil {
 		return err
 	}
-	if got := n.process.Exit().ExitCode(); got != consensus.ExitDiskFull {
-		return fmt.Errorf("it ended with %s, want exit code %d; %w", n.process.Exit(), consensus.ExitDiskFull, n.process.Ended())
+	if got := n.process.Exit().ExitCode(); got != lifecycle.ExitDiskFull {
+		return fmt.Errorf("it ended with %s, want exit code %d; %w", n.process.Exit(), lifecycle.ExitDiskFull, n.process.Ended())
 	}
 	t.count(full)
 	if leads {

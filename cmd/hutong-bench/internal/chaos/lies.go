@@ -118,7 +118,7 @@ func (l *liar) greeting() (g greeting, err error) {
 	if err := json.Unmarshal(raw, &id); err != nil {
 		return g, err
 	}
-	g = greeting{Version: 1, Purpose: forCall, Cluster: id.Cluster, ID: l.node.id, Address: l.announced(l.node.number), Admitted: true}
+	g = greeting{Version: 2, Purpose: forCall, Cluster: id.Cluster, ID: l.node.id, Address: l.announced(l.node.number), Admitted: true}
 	_, err = hex.Decode(g.Incarnation[:], []byte(id.Incarnation))
 	return g, err
 }

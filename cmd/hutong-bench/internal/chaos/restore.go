@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -21,11 +21,11 @@ const (
 	movedFrom, movedTo = "127.0.0.1", "127.0.0.2"
 )
 
-// A backup is what was saved while clients wrote and nodes were harmed.
-type backup struct {
+// A savedBackup is what was saved while clients wrote and nodes were harmed.
+type savedBackup struct {
 	file  string // empty: none yet
 	least uint64 // batches that the node had shown before it was asked for it
-	label consensus.Label
+	label backup.Label
 	size  uint64 // batches in it
 	root  trust.Digest
 }
@@ -38,11 +38,11 @@ func (t *tormentor) save(ctx context.Context, half time.Duration) error {
 	}
 	for tries := 0; ctx.Err() == nil; tries++ {
 		n := t.nodes[t.rng.IntN(len(t.nodes))]
-		b := backup{file: filepath.Join(t.province.Dir(), fmt.Sprint(tries, ".", backupFile))}
+		b := savedBackup{file: filepath.Join(t.province.Dir(), fmt.Sprint(tries, ".", backupFile))}
 		_, log, err := n.log(ctx)
 		if err == nil {
 			b.least = log.Size
-			b.label, _, err = consensus.SaveBackup(store.Disk, b.file, n.snapshot(ctx, t.operator))
+			b.label, _, err = backup.Save(store.Disk, b.file, n.snapshot(ctx, t.operator))
 		}
 		if err == nil {
 			t.backup = b
@@ -114,7 +114,7 @@ func (c *cluster) restore(ctx context.Context, h *history, e end) (*history, err
 }
 
 // inspect reads what the file holds.
-func (b *backup) inspect() error {
+func (b *savedBackup) inspect() error {
 	f, err := os.Open(b.file)
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func (b *backup) inspect() error {
 	if err != nil {
 		return err
 	}
-	_, view, err := consensus.InspectBackup(f, store.Disk, dir)
+	_, view, err := backup.Inspect(f, store.Disk, dir)
 	if err = errors.Join(err, os.RemoveAll(dir)); err != nil {
 		return fmt.Errorf("%w: %w", ErrWrong, err)
 	}
@@ -136,7 +136,7 @@ func (b *backup) inspect() error {
 
 // after returns a history in which what a backup holds was written, batch by batch, before it began. It must still be there with the
 // positions, times and digests that it had; what was written after the backup is gone, and must not come back.
-func (h *history) after(e end, b backup) *history {
+func (h *history) after(e end, b savedBackup) *history {
 	next := newHistory()
 	taken := map[handle]bool{}
 	for _, w := range h.writes {

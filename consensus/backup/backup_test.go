@@ -1,0 +1,31 @@
+package backup
+
+import (
+	"bytes"
+	"io"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+)
+
+func FuzzReadLabel(f *testing.F) {
+	label, err := Label{Province: consensustest.Own, Node: "n1", Index: 7}.bytes()
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(label)
+	f.Add([]byte(backupMagic))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		l, err := ReadLabel(bytes.NewReader(file))
+		if err != nil {
+			return
+		}
+		again, err := l.bytes()
+		if err != nil {
+			t.Fatalf("bytes() of what was read = %v, want no error", err)
+		}
+		if back, err := ReadLabel(io.MultiReader(bytes.NewReader(again))); err != nil || back != l {
+			t.Errorf("ReadLabel(what was read and written) = %+v, %v; want %+v", back, err, l)
+		}
+	})
+}

@@ -1,0 +1,56 @@
+package backup
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/store"
+)
+
+// Save makes a backup file of what write writes and returns its label and length. It writes beside the file, syncs
+// and verifies that, and only then gives it its name, which it makes durable: what has the name is whole, and where there
+// is no error it is there after a crash. It replaces nothing: an error wraps fs.ErrExist where there is a file already.
+// After an error of the last step the file may be there, and is whole then.
+func Save(disk vfs.FS, path string, write func(io.Writer) (int64, error)) (label Label, n int64, err error) {
+	fail := func(err error) (Label, int64, error) { return label, n, fmt.Errorf("saving a backup: %w", err) }
+	if _, err := disk.Stat(path); err == nil {
+		return fail(fmt.Errorf("%w: %s; name a new file", fs.ErrExist, path))
+	}
+	part := path + "." + rand.Text()
+	f, err := disk.Create(part, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return fail(err)
+	}
+	n, err = write(f)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		label, err = verifyFile(disk, part)
+	}
+	if err == nil {
+		err = disk.Link(part, path)
+	}
+	err = errors.Join(err, disk.Remove(part))
+	if err == nil {
+		err = store.SyncDir(disk, store.ParentDir(disk, path))
+	}
+	if err != nil {
+		return fail(err)
+	}
+	return label, n, nil
+}
+
+func verifyFile(disk vfs.FS, path string) (Label, error) {
+	f, err := disk.Open(path)
+	if err != nil {
+		return Label{}, err
+	}
+	defer f.Close()
+	return Verify(f)
+}

@@ -1,0 +1,50 @@
+package forward
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/peers"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/wire"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// After an attempt of unknown outcome, a leader that takes nothing says nothing of that attempt.
+func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
+	notReady, wrongNumber := state.Reply{Outcome: state.Refused, Code: trust.NotReady}, state.Reply{Outcome: state.Refused, Code: trust.WrongNumber}
+	unknown := fmt.Errorf("%w: a test", state.ErrUnknownOutcome)
+	for _, test := range []struct {
+		reply state.Reply
+		last  error
+		want  bool
+	}{
+		{notReady, nil, true}, {notReady, state.ErrNoLeader, true}, {notReady, unknown, false}, {wrongNumber, unknown, true}, {state.Reply{Index: 7}, unknown, true},
+	} {
+		if got := conclusive(test.reply, test.last); got != test.want {
+			t.Errorf("conclusive(%+v, after %v) = %v, want %v", test.reply, test.last, got, test.want)
+		}
+	}
+}
+
+func FuzzForwarded(f *testing.F) {
+	f.Add(consensustest.Must(wire.Marshal(Request{Position: true})))
+	f.Add(consensustest.Must(wire.Marshal(Request{Authority: "x", Events: []statuslog.Event{consensustest.Revoked("a")}})))
+	cfg := settings.Config{Logger: slog.New(slog.DiscardHandler)}
+	closed := replica.New(cfg)
+	closed.Life().Drain(time.Second)
+	NewExecutor(cfg, closed, Targets{Peers: &peers.Node{}})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		reply, err := closed.Calls().Table().Serve(context.Background(), "n2", Call, b)
+		if (reply == nil) == (err == nil) {
+			t.Errorf("answer(%x) = %x, %v, want one of the two", b, reply, err)
+		}
+	})
+}

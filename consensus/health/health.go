@@ -1,0 +1,122 @@
+// Package health watches a node's disk, audits its stored signatures in the background, and reports its condition and metrics.
+package health
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/audit"
+	"github.com/hutong-project/hutong/consensus/clocks"
+	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/peers"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/store"
+)
+
+const (
+	reserveEvery = time.Minute      // how often a released reserve is restored, space permitting
+	troubleLasts = 30 * time.Second // how long a slow operation or a background error is reported
+)
+
+const remedyState = "this node must not serve: keep its directory for an investigation and replace it by a new node with an empty directory " +
+	"and a new id; if other nodes stop at the same entry, it was accepted unverified and the cluster must be restored from a backup"
+
+// A Status is the condition of a node. An empty string means that there is no problem.
+type Status struct {
+	Disk    string        // why the disk is in doubt
+	Clock   string        // why the clock is in doubt; the node then signs nothing
+	Apart   string        // why the node does not participate in its cluster
+	Against string        // objections of other members, even if a majority accepts the node
+	Canary  time.Duration // duration of the last or the pending test write
+	Reserve int64         // bytes of disk space in reserve
+	Trouble store.Trouble
+
+	Installing *replica.Installing // the snapshot that is being received, or nil
+}
+
+// A Watcher watches one node. It is safe for concurrent use.
+type Watcher struct {
+	cfg      settings.Config
+	core     *replica.Replica
+	peers    *peers.Node
+	clocks   *clocks.Clocks
+	canary   *disk.Canary
+	auditor  *audit.Auditor
+	reserved atomic.Int64
+}
+
+// Start watches a node until it is closed. A signature that does not verify stops the node: the entry may be forged or damaged.
+func Start(cfg settings.Config, core *replica.Replica, p *peers.Node, c *clocks.Clocks) *Watcher {
+	w := &Watcher{cfg: cfg, core: core, peers: p, clocks: c}
+	w.canary = disk.New(disk.Config{FS: cfg.Disk(), Dir: cfg.Dir, Every: cfg.CanaryEvery, Limit: cfg.DiskLimit})
+	w.auditor = audit.New(audit.Config{
+		View: core.Store().View, Pin: cfg.Pin, FS: cfg.Disk(), Dir: cfg.Dir,
+		Rate: max(cfg.AuditRate, 1), Share: cfg.AuditShare, Every: cfg.AuditEvery, Logger: cfg.Logger,
+	})
+	life := core.Life()
+	life.Go(func() error {
+		if err := w.canary.Run(life.UntilClosed()); err != nil {
+			life.DiskFailed(err)
+		}
+		return nil
+	})
+	if cfg.FS == nil {
+		life.Go(w.keepReserve)
+	}
+	if cfg.AuditRate >= 0 {
+		life.Go(func() error {
+			if err := w.auditor.Run(life.UntilClosed()); err != nil {
+				return &lifecycle.StopError{Code: lifecycle.ExitState, Err: fmt.Errorf("the state does not verify: %w", err), Remedy: remedyState}
+			}
+			return nil
+		})
+	}
+	return w
+}
+
+// keepReserve maintains the disk reserve. A missing reserve does not stop the node.
+func (w *Watcher) keepReserve() error {
+	for logged := false; ; {
+		size, err := disk.KeepReserve(w.cfg.Dir, w.cfg.Reserve)
+		w.reserved.Store(size)
+		if size < w.cfg.Reserve && !logged {
+			w.cfg.Logger.Warn("the disk has no space for the reserve", "want", w.cfg.Reserve, "error", err)
+		}
+		logged = size < w.cfg.Reserve
+		if !w.core.Life().Sleep(context.Background(), reserveEvery) {
+			return nil
+		}
+	}
+}
+
+// Auditor returns the background audit, for its counters.
+func (w *Watcher) Auditor() *audit.Auditor { return w.auditor }
+
+// Status returns the node's condition without accessing the disk.
+func (w *Watcher) Status() Status {
+	s := Status{
+		Disk: w.canary.Doubt(), Clock: w.clocks.Doubt(w.core.Source().View()), Against: w.peers.Objections(), Canary: w.canary.Latency(),
+		Reserve: w.reserved.Load(), Trouble: w.core.Store().Trouble(), Installing: w.core.Snapshots().Installing(),
+	}
+	switch {
+	case w.peers.Participates():
+	case s.Against != "":
+		s.Apart = "other nodes exclude this one, and no majority of the cluster accepts it: " + s.Against
+	default:
+		s.Apart = "this node has not been admitted to its cluster yet"
+	}
+	switch t := s.Trouble; {
+	case s.Disk != "":
+	case t.Stalled:
+		s.Disk = "writes of the state wait for flushes or compactions"
+	case time.Since(t.ErrorAt) < troubleLasts:
+		s.Disk = "background work on the state failed: " + t.LastError
+	case time.Since(t.SlowAt) < troubleLasts:
+		s.Disk = "an operation on the state's files took more than five seconds"
+	}
+	return s
+}

@@ -1,0 +1,67 @@
+package consensus
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/state"
+)
+
+// A node of build 7ef8cff uses protocol 1. It gets a rejection that it can decode and log, and the new node logs it too.
+func TestOldNodeIsRejected(t *testing.T) {
+	w, log := newWired(t, "n1", "n2"), newMessages()
+	cfg := w.configs["n1"]
+	cfg.Logger = slog.New(log)
+	w.configs["n1"] = cfg
+	w.start("n1")
+	conn := consensustest.Must(net.Dial("tcp", cfg.Bind))
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(time.Minute))
+
+	nonce := [16]byte{7}
+	hello := []any{1, 2, cfg.ClusterID(), "n2", cfg.Address("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce}
+	var reply [5]any
+	if err := cmp.Or(say(conn, hello), hear(conn, &reply)); err != nil || !bytes.Equal(reply[3].([]byte), nonce[:]) {
+		t.Fatalf("reply to the old hello = %v, %v, want the nonce echoed", reply, err)
+	}
+	var got greetingEnd
+	if err := cmp.Or(say(conn, reply[4:]), hear(conn, &got)); err != nil {
+		t.Fatal(err)
+	}
+	if want := (greetingEnd{Answer: 2, Text: `"n2" uses cluster protocol 1, n1 uses 2: install the same version of hutong on all nodes`}); got != want {
+		t.Errorf("result = %+v, want %+v", got, want)
+	}
+	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("Read() after the rejection = %v, want EOF", err)
+	}
+	if n, met := log.count("a node was rejected"), identity(w.nodes["n1"]).Met; n != 1 || len(met) != 0 {
+		t.Errorf("the new node logged %d rejections and noted %v, want 1 and nothing", n, met)
+	}
+}
+
+// A data directory of build 7ef8cff has format 2. It is rejected with one line before anything is opened.
+func TestOldDataDirectoryIsRejected(t *testing.T) {
+	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
+	if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 2 }); err != nil {
+		t.Fatal(err)
+	}
+	_, err := Open(cfg)
+	if !errors.Is(err, ErrWrongDir) || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), "under a new id with an empty directory") {
+		t.Errorf("Open(format 2) = %v, want ErrWrongDir and a remedy on one line", err)
+	}
+	if files := consensustest.Must(os.ReadDir(cfg.Dir)); len(files) != 1 {
+		t.Errorf("the directory has %v, want identity.json alone", files)
+	}
+}

@@ -1,0 +1,176 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/consensus/adopt"
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/forward"
+	"github.com/hutong-project/hutong/consensus/health"
+	"github.com/hutong-project/hutong/consensus/lead"
+	"github.com/hutong-project/hutong/consensus/members"
+	"github.com/hutong-project/hutong/consensus/peers"
+	"github.com/hutong-project/hutong/consensus/reading"
+	"github.com/hutong-project/hutong/consensus/recovery"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// Types of the subpackages that appear in the methods of Registry.
+type (
+	Config      = settings.Config    // the configuration of a node
+	Member      = settings.Member    // a configured member
+	Autopilot   = settings.Autopilot // thresholds for health and promotion
+	Witnesses   = recovery.Witnesses // the clusters of other provinces
+	Testimony   = recovery.Testimony // the heads that one of them has
+	NewMember   = members.NewMember  // a node that wants to join
+	NodeHealth  = members.NodeHealth // the leader's view of a member
+	Health      = health.Status      // the condition of this node
+	Reading     = reading.Reading    // a View with its events
+	Receipt     = state.Receipt      // the position of a status batch in the log
+	NumberError = state.NumberError  // a status batch has an unexpected number
+	PublicList  = state.PublicList   // a Token Status List that the province publishes
+	Place       = reading.Place      // a credential's slot in such a list
+	Placed      = state.Placed       // the credential in a slot
+)
+
+// Limits that the subpackages document.
+const (
+	PublicListSize = state.PublicListSize
+	MaxPlaces      = state.MaxPlaces
+	MaxKeyBytes    = state.MaxKeyBytes
+	MaxTokenLife   = members.MaxTokenLife
+)
+
+// Errors other than refusals. Packages state and datadir say when each is returned.
+var (
+	ErrNoLeader       = state.ErrNoLeader
+	ErrUnknownOutcome = state.ErrUnknownOutcome
+	ErrBusy           = state.ErrBusy
+	ErrClosed         = state.ErrClosed
+	ErrStopped        = state.ErrStopped
+	ErrWrongDir       = datadir.ErrWrong
+)
+
+// WithAccess returns a context that carries the client's access token, for writes that are forwarded to the leader.
+func WithAccess(ctx context.Context, token string) context.Context {
+	return forward.WithAccess(ctx, token)
+}
+
+// A Registry is one node of the cluster. It is safe for concurrent use.
+type Registry struct {
+	*reading.Source // reads the applied state
+	*adopt.Client   // submits signed documents
+
+	cfg      Config
+	core     *replica.Replica
+	peers    *peers.Node
+	adopter  *adopt.Adopter
+	router   *forward.Router
+	cluster  *members.Cluster
+	leader   lead.Config
+	watcher  *health.Watcher
+	close    func() error
+	caughtUp atomic.Bool
+}
+
+// Run performs the leader's duties whenever this node is elected. It returns nil when ctx is done or the registry is closed, and the
+// reason when the node stops.
+func (r *Registry) Run(ctx context.Context) error {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() {
+		if r.router.CatchUp(ctx) {
+			r.caughtUp.Store(true)
+			r.core.Announce()
+		}
+	})
+	return lead.Run(ctx, r.leader)
+}
+
+// Close transfers leadership, disconnects and closes the data directory, within a few election timeouts. Open readings stay valid until
+// they are closed. Further calls wait for the first and return its result.
+func (r *Registry) Close() error { return r.close() }
+
+// CaughtUp reports whether this node has reached the cluster's commit index at some time since Open. Until then it may show an older
+// state than before its restart, because Raft replays the last entries only once a leader confirms them. It requires Run.
+func (r *Registry) CaughtUp() bool { return r.caughtUp.Load() }
+
+// Leader returns the id and Raft address of the leader, and whether it is this node. Both strings are empty if no leader is known.
+func (r *Registry) Leader() (id, address string, self bool) { return r.core.Node().Leader() }
+
+// Linearize waits until this node's readings include every write that any node acknowledged before the call. It returns ErrNoLeader if
+// the leader cannot be asked, and ErrBusy if this node does not catch up in time.
+func (r *Registry) Linearize(ctx context.Context) error {
+	reply, err := r.router.Submit(ctx, forward.Request{Position: true})
+	if errors.Is(err, ErrUnknownOutcome) {
+		return fmt.Errorf("%w: asking for the commit index: %v", ErrNoLeader, err)
+	}
+	if err != nil {
+		return err
+	}
+	return r.WaitApplied(ctx, reply.Index)
+}
+
+// AppendEvents has the leader sign events with the operator key and append them as the authority's next batch. The authority's trust
+// list entry must have statusSigner operator. An event without an effective time takes effect when it is signed. Repeating the call
+// after ErrUnknownOutcome may log the events twice; use AppendOnce for that.
+func (r *Registry) AppendEvents(ctx context.Context, authority string, events []statuslog.Event) (Receipt, error) {
+	return r.AppendOnce(ctx, authority, "", events)
+}
+
+// AppendOnce is AppendEvents with an idempotency key of 1 to 64 visible ASCII characters, scoped to the authority. For at least a day
+// the same key and events return the same receipt, and other events are rejected as KeyReused. A rejected write does not consume its
+// key. The receipt identifies the caller's events within the batch.
+func (r *Registry) AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (Receipt, error) {
+	switch {
+	case strings.ContainsFunc(key, func(c rune) bool { return c <= ' ' || c > '~' }):
+		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key: want only visible ASCII characters")
+	case len(key) > MaxKeyBytes:
+		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key: %d bytes, want at most %d", len(key), MaxKeyBytes)
+	case len(events) == 0:
+		return Receipt{}, trust.Refuse(trust.Malformed, "no events")
+	}
+	reply, err := r.router.Submit(ctx, forward.Request{Authority: authority, Key: key, Events: events})
+	if err != nil {
+		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(events), authority, err)
+	}
+	return reply.Receipt()
+}
+
+// DropStatusLists deletes the copies of status lists that no trust list names. It works only on the leader.
+func (r *Registry) DropStatusLists(ctx context.Context) error { return r.adopter.DropStatusLists(ctx) }
+
+// WriteBackup writes a backup of the applied state; see backup.Write.
+func (r *Registry) WriteBackup(w io.Writer) (backup.Label, error) {
+	if err := r.core.Life().Usable(); err != nil {
+		return backup.Label{}, err
+	}
+	return backup.Write(w, r.core.Store(), backup.Label{Province: r.cfg.Own, Pin: r.cfg.Pin, Node: r.cfg.NodeID, Made: r.cfg.Now()}, r.cfg.Logger)
+}
+
+// Cluster returns the interface that lists and changes the members.
+func (r *Registry) Cluster() *members.Cluster { return r.cluster }
+
+// Missing returns the members that are down or far behind.
+func (r *Registry) Missing(ctx context.Context) []NodeHealth { return r.cluster.Missing(ctx) }
+
+// Health returns the node's condition without accessing the disk.
+func (r *Registry) Health() Health { return r.watcher.Status() }
+
+// Collector returns the registry's Prometheus metrics, which docs/metrics.md lists.
+func (r *Registry) Collector() prometheus.Collector {
+	return r.watcher.Collector(r.cluster.AutopilotState)
+}

@@ -1,0 +1,195 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/audit"
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/store"
+)
+
+// RecoverOptions are the operator's statements for Recover.
+type RecoverOptions struct {
+	Lost            []string // all other members; their ids are retired
+	NoOtherProvince bool     // no other province has data of this one
+}
+
+// Recover turns a stopped node whose cluster has permanently lost its majority into a cluster of one. Every entry in the node's Raft log
+// takes effect, committed or not, and the other members are removed. The cluster is then recovering: it signs nothing until it has asked
+// other provinces for its heads. New nodes join as usual.
+//
+// Recover works on a copy, which it audits and starts before swapping it in. The original is kept as Dir.before-recover. After a crash
+// between the two renames the node does not start, and Recover begins again from the original.
+//
+// The error wraps ErrRecover for a rejection and datadir.ErrWrong for the directory of another node.
+func Recover(ctx context.Context, cfg settings.Config, how RecoverOptions) (Inspection, error) {
+	if err := cfg.Fill(); err != nil {
+		return Inspection{}, err
+	}
+	if err := undoInterrupted(cfg.Disk(), cfg.Dir); err != nil {
+		return Inspection{}, fmt.Errorf("undoing an interrupted recovery: %w", err)
+	}
+	return inspect(cfg, func(servers []raft.Server) error {
+		if err := how.check(cfg.NodeID, settings.IDs(servers)); err != nil {
+			return err
+		}
+		files, before, copied := cfg.Disk(), cfg.Dir+datadir.BeforeRecover, cfg
+		if _, err := files.Stat(before); err == nil {
+			return fmt.Errorf("%w: %s is left from an earlier recovery; move it away first", ErrRecover, before)
+		}
+		copied.Dir += datadir.Recovering
+		if err := recoverCopy(ctx, cfg.Dir, copied, how); err != nil {
+			return errors.Join(fmt.Errorf("recovering a copy of %s: %w", cfg.Dir, err), files.RemoveAll(copied.Dir))
+		}
+		if err := store.MoveDir(files, cfg.Dir, before); err != nil {
+			return err
+		}
+		return store.MoveDir(files, copied.Dir, cfg.Dir)
+	})
+}
+
+// undoInterrupted moves the original back if Recover crashed between its two renames. dir is then missing, or empty after a failed start.
+func undoInterrupted(files vfs.FS, dir string) error {
+	names, err := files.List(dir)
+	if len(names) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, suffix := range []string{datadir.Recovering, datadir.BeforeRecover} {
+		if _, err := files.Stat(dir + suffix); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	return replaceDir(files, dir+datadir.BeforeRecover, dir)
+}
+
+// replaceDir removes to, because a rename does not even replace an empty directory, and moves from there.
+func replaceDir(files vfs.FS, from, to string) error {
+	if err := files.RemoveAll(to); err != nil {
+		return err
+	}
+	return store.MoveDir(files, from, to)
+}
+
+// check requires Lost to name exactly the other members, which shows that the operator knows them.
+func (how RecoverOptions) check(self string, ids []string) error {
+	others := settings.Without(ids, self)
+	switch unknown, unnamed := settings.Without(how.Lost, ids...), settings.Without(others, how.Lost...); {
+	case !slices.Contains(ids, self):
+		return fmt.Errorf("%w: %s is not in the latest configuration of its own log; it was removed or never admitted", ErrRecover, self)
+	case slices.Contains(how.Lost, self):
+		return fmt.Errorf("%w: %s cannot be declared lost, it is the surviving node", ErrRecover, self)
+	case len(unknown) > 0:
+		return fmt.Errorf("%w: the cluster has no node %.100q; the others are %s", ErrRecover, unknown[0], strings.Join(others, ","))
+	case len(unnamed) > 0:
+		return fmt.Errorf("%w: %s is not declared lost; only this node survives, the others (%s) join again under new ids", ErrRecover, unnamed[0], strings.Join(others, ","))
+	}
+	return nil
+}
+
+// recoverCopy creates cfg.Dir from the directory from: it replays the log, replaces Raft's configuration and audits the state.
+func recoverCopy(ctx context.Context, from string, cfg settings.Config, how RecoverOptions) error {
+	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
+		return err
+	}
+	if err := store.CopyDir(cfg.Disk(), from, cfg.Dir, func(name string) bool { return name == disk.ReserveFile }); err != nil {
+		return err
+	}
+	self, _ := settings.Find(cfg.Servers(), cfg.NodeID)
+	alone := raft.Configuration{Servers: []raft.Server{self}}
+	_, offline := raft.NewInmemTransport(self.Address)
+	err := withReplica(cfg, func(core *replica.Replica, _ *datadir.Dir) error {
+		if err := core.CheckLog(); err != nil {
+			return err
+		}
+		fsm := recoveryFSM{core.FSM(), func() error { return how.mark(cfg, core, alone) }}
+		if err := cmp.Or(raft.RecoverCluster(cfg.Raft(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone), core.Life().Failure()); err != nil {
+			return err
+		}
+		const unlimited = 1 << 30
+		auditor := audit.New(audit.Config{View: core.Store().View, Pin: cfg.Pin, FS: cfg.Disk(), Dir: cfg.Dir, Rate: unlimited, Every: time.Hour, Logger: cfg.Logger})
+		if err := auditor.Check(ctx); err != nil {
+			return fmt.Errorf("the state does not verify: %w", err)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return trialRun(ctx, cfg, offline)
+}
+
+// mark removes the lost members from the state and marks it as recovering.
+func (how RecoverOptions) mark(cfg settings.Config, core *replica.Replica, alone raft.Configuration) error {
+	b := core.Store().NewBatch()
+	replica.SetMembers(b, core.Source().View().Applied, raft.EncodeConfiguration(alone))
+	if err := cmp.Or(core.Life().Failure(), state.MarkAlone(b, cfg.NodeID, how.Lost)); err != nil {
+		b.Drop()
+		return err
+	}
+	why := fmt.Sprintf("its cluster permanently lost %s and was recovered from this node alone", strings.Join(how.Lost, ", "))
+	state.MarkRecovering(b, cfg.Now(), why, how.NoOtherProvince)
+	return b.Commit()
+}
+
+// recoveryFSM is the state machine for raft.RecoverCluster.
+type recoveryFSM struct {
+	raft.FSM
+	replayed func() error
+}
+
+// Restore does nothing, because the snapshot is the state itself.
+func (recoveryFSM) Restore(archive io.ReadCloser) error { return archive.Close() }
+
+// Snapshot is called after the last entry has been applied.
+func (f recoveryFSM) Snapshot() (raft.FSMSnapshot, error) {
+	if err := f.replayed(); err != nil {
+		return nil, err
+	}
+	return f.FSM.Snapshot()
+}
+
+// trialRun starts the recovered node without a network. It must become the leader and be recovering.
+func trialRun(ctx context.Context, cfg settings.Config, offline raft.Transport) error {
+	if _, err := replica.Claim(cfg); err != nil {
+		return err
+	}
+	cfg.HeartbeatTimeout, cfg.ElectionTimeout = 200*time.Millisecond, 200*time.Millisecond
+	return withReplica(cfg, func(core *replica.Replica, _ *datadir.Dir) error {
+		if err := core.CheckLog(); err != nil {
+			return err
+		}
+		if err := core.Start(offline); err != nil {
+			return err
+		}
+		defer core.Life().Drain(cfg.Timeout())
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		select {
+		case <-core.Node().Raft().LeaderCh():
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		err := core.Node().Barrier(ctx)
+		if err == nil && core.Source().View().Recovering == nil {
+			err = errors.New("the state is not marked as recovering")
+		}
+		return err
+	})
+}

@@ -1,0 +1,81 @@
+// Package repair works on the data directory of a stopped node: it restores a backup, recovers a cluster that lost its majority, replaces
+// a diverged state, and inspects, compacts or replays the Raft log. docs/backup.md and docs/cluster.md describe the procedures.
+package repair
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/raftlog"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/store"
+)
+
+var (
+	// ErrRunning is returned by CompactLog when the node is running.
+	ErrRunning = errors.New("the node is running; stop it first")
+	// ErrRestore is returned when an intact backup is rejected.
+	ErrRestore = errors.New("the backup is not restored")
+	// ErrRecover is returned when a recovery is rejected. The data directory is unchanged.
+	ErrRecover = errors.New("the node is not recovered")
+	// ErrResync is returned when a resync is rejected.
+	ErrResync = errors.New("the node keeps its state")
+)
+
+// inUse reports whether err means that a running node has locked the state or the log.
+func inUse(err error) bool {
+	return err != nil && (errors.Is(err, syscall.EAGAIN) || errors.Is(err, raftlog.ErrInUse) || strings.Contains(err.Error(), "lock held"))
+}
+
+// loadDir opens an existing data directory.
+func loadDir(cfg settings.Config) (*datadir.Dir, error) {
+	dir, err := datadir.Load(cfg.Disk(), cfg.Dir, cfg.Identity())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: %s contains no node", ErrRecover, cfg.Dir)
+	}
+	return dir, err
+}
+
+// withReplica opens the replica in an existing data directory, calls f, and closes it.
+func withReplica(cfg settings.Config, f func(*replica.Replica, *datadir.Dir) error) error {
+	dir, err := loadDir(cfg)
+	if err != nil {
+		return err
+	}
+	cfg.Exit = func(code int) { panic(fmt.Sprintf("the disk failed, exit code %d", code)) } // the node's previous state is intact
+	core := replica.New(cfg)
+	if err = core.Open(dir); err == nil {
+		err = f(core, dir)
+	}
+	return errors.Join(err, core.Close(nil))
+}
+
+// readState opens the state alone and returns what f reads from it.
+func readState[T any](cfg settings.Config, f func(*store.Store) (T, error)) (v T, err error) {
+	s, err := store.Open(cfg.Store())
+	if err != nil {
+		return v, err
+	}
+	v, err = f(s)
+	return v, errors.Join(err, s.Close())
+}
+
+// CompactLog releases the free space in the Raft log. It returns the errors of raftlog.Compact, a StopError for a damaged log, or ErrRunning.
+func CompactLog(dir string) (sizes raftlog.Sizes, err error) {
+	lock, err := store.Lock(store.Disk, filepath.Join(dir, "state"))
+	if err == nil {
+		sizes, err = raftlog.Compact(replica.LogFile(dir))
+		err = errors.Join(err, lock.Close())
+	}
+	if inUse(err) {
+		return sizes, fmt.Errorf("compacting the Raft log in %s: %w", dir, ErrRunning)
+	}
+	return sizes, lifecycle.WithRemedy(err)
+}

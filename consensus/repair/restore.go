@@ -1,0 +1,233 @@
+package repair
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// RestoreOptions are the operator's statements for Restore.
+type RestoreOptions struct {
+	Force           bool // accept a backup of another cluster of the province, or one that is older than the existing state
+	NoOtherProvince bool // no other province has data of this one
+
+	// Members are the nodes of the restored cluster and must be the same on each of them. An empty address or an empty list defaults to
+	// the backup. The configuration is not used for this, because it may be older than the backup.
+	Members []settings.Member
+}
+
+// Restore creates the data directory of a stopped node from a backup. All members that are restored from the same backup get the same
+// state and form one cluster, which continues after the backup's last entry and is recovering.
+//
+// The new directory is built beside Dir and swapped in. An existing one replaces Dir.before-restore. After a crash between the two
+// renames the node does not start until Restore is run again.
+//
+// The error wraps backup.ErrInvalid for a damaged file, ErrRestore for a rejection, and datadir.ErrWrong for the directory of another node.
+func Restore(cfg settings.Config, file io.Reader, how RestoreOptions) (label backup.Label, err error) {
+	if err := cfg.Fill(); err != nil {
+		return label, err
+	}
+	if label, err = backup.ReadLabel(file); err != nil {
+		return label, err
+	}
+	if err := how.checkLabel(cfg, label); err != nil {
+		return label, err
+	}
+	files, fresh := cfg.Disk(), cfg
+	fresh.Dir += datadir.Restoring
+	err = how.build(fresh, file, label)
+	existing, listErr := files.List(cfg.Dir)
+	if err == nil && !errors.Is(listErr, fs.ErrNotExist) {
+		err = listErr
+	}
+	if err == nil && len(existing) > 0 {
+		err = how.checkExisting(cfg, fresh, existing)
+	}
+	if err != nil {
+		return label, errors.Join(err, files.RemoveAll(fresh.Dir))
+	}
+	if len(existing) > 0 {
+		if err := replaceDir(files, cfg.Dir, cfg.Dir+datadir.BeforeRestore); err != nil {
+			return label, fmt.Errorf("restoring a backup: %w", err)
+		}
+	}
+	return label, replaceDir(files, fresh.Dir, cfg.Dir)
+}
+
+// checkLabel rejects the backup of another province, federation or cluster.
+func (how RestoreOptions) checkLabel(cfg settings.Config, l backup.Label) error {
+	switch {
+	case l.Province != cfg.Own:
+		return fmt.Errorf("%w: it belongs to province %s, the configuration to %s", ErrRestore, l.Province, cfg.Own)
+	case l.Pin != cfg.Pin:
+		return fmt.Errorf("%w: its cluster started from national list %s, the configuration pins %s", ErrRestore, l.Pin.Short(), cfg.Pin.Short())
+	case l.Cluster != cfg.ClusterID() && !how.Force:
+		return fmt.Errorf("%w: it belongs to cluster %s, the configured members form cluster %s; use --force if the members are new on purpose",
+			ErrRestore, l.Cluster.Short(), cfg.ClusterID().Short())
+	}
+	return nil
+}
+
+// build creates a data directory with the backup's state and an empty Raft log in the same term. The state is that log's snapshot, so
+// no member bootstraps and no majority can start without the state.
+func (how RestoreOptions) build(cfg settings.Config, file io.Reader, label backup.Label) error {
+	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
+		return err
+	}
+	dir, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity())
+	if err != nil {
+		return err
+	}
+	s, err := backup.Unpack(file, label, cfg.Disk(), cfg.Store().Dir)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(how.mark(cfg, s, label), s.Close()); err != nil {
+		return err
+	}
+	log, err := replica.OpenLog(cfg)
+	if err == nil {
+		err = errors.Join(log.RaiseTerm(label.Term), log.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("creating the Raft log of the restored state: %w", err)
+	}
+	// Restored nodes admit each other like the founders of a new cluster.
+	return dir.Change(func(id *datadir.Identity) { id.Begun, id.Founding = true, true })
+}
+
+// mark writes the members of the restored cluster to the state and marks it as recovering.
+func (how RestoreOptions) mark(cfg settings.Config, s *store.Store, label backup.Label) error {
+	at, err := replica.Describe(s)
+	if at == nil {
+		return cmp.Or(err, fmt.Errorf("%w: it contains no entry", backup.ErrInvalid))
+	}
+	next, gone, err := replaceMembers(at.Configuration, how.Members)
+	if err := cmp.Or(err, how.checkSelf(cfg, next.Servers)); err != nil {
+		return err
+	}
+	b := s.NewBatch()
+	replica.SetMembers(b, label.Index, raft.EncodeConfiguration(next))
+	state.MarkRecovering(b, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoOtherProvince)
+	if err := cmp.Or(state.ForgetIncarnations(b), checkNotRemoved(b, settings.IDs(next.Servers)), state.MarkGone(b, gone)); err != nil {
+		b.Drop()
+		return err
+	}
+	if err := b.Commit(); err != nil {
+		return err
+	}
+	return s.Sync()
+}
+
+// checkSelf requires this node to be among servers, at its configured address.
+func (how RestoreOptions) checkSelf(cfg settings.Config, servers []raft.Server) error {
+	const remedy = "name all nodes of the restored cluster, the same on each of them: --members ID=HOST:PORT,…"
+	self, err := settings.Find(servers, cfg.NodeID)
+	want := cfg.Address(cfg.NodeID)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%w: its cluster has the nodes %s, and %s is not among them; %s", ErrRestore, strings.Join(settings.IDs(servers), ", "), cfg.NodeID, remedy)
+	case string(self.Address) == want:
+		return nil
+	case len(how.Members) > 0:
+		return fmt.Errorf("%w: --members has %s at %s, its configuration at %s; both must match (`hutong province move-node` changes configurations)", ErrRestore, self.ID, self.Address, want)
+	}
+	return fmt.Errorf("%w: it has %s at %s, the configuration at %s; if nodes have moved, %s", ErrRestore, self.ID, self.Address, want, remedy)
+}
+
+// replaceMembers returns the configuration of the given members and the ids that it drops from old. New members are voters.
+func replaceMembers(old raft.Configuration, given []settings.Member) (next raft.Configuration, gone []string, err error) {
+	if len(given) == 0 {
+		return old, nil, nil
+	}
+	for _, m := range given {
+		s := m.Server()
+		if was, err := settings.Find(old.Servers, m.ID); err == nil {
+			s.Suffrage, s.Address = was.Suffrage, cmp.Or(s.Address, was.Address)
+		}
+		if s.Address == "" {
+			return next, nil, fmt.Errorf("%w: it does not know %s; give its address: %s=HOST:PORT", ErrRestore, m.ID, m.ID)
+		}
+		for _, other := range next.Servers {
+			if other.ID == s.ID || other.Address == s.Address {
+				return next, nil, fmt.Errorf("%w: the members %s at %s and %s at %s share an id or an address", ErrRestore, other.ID, other.Address, s.ID, s.Address)
+			}
+		}
+		next.Servers = append(next.Servers, s)
+	}
+	if len(settings.Voters(next.Servers)) == 0 {
+		return next, nil, fmt.Errorf("%w: none of the members has a vote", ErrRestore)
+	}
+	return next, settings.Without(settings.IDs(old.Servers), settings.IDs(next.Servers)...), nil
+}
+
+// checkNotRemoved rejects ids that were retired before the backup.
+func checkNotRemoved(v store.Reader, ids []string) error {
+	all, err := state.Members(v)
+	for _, m := range all {
+		if m.Removed && slices.Contains(ids, m.ID) {
+			return fmt.Errorf("%w: %s had been removed from the cluster, and its id cannot be reused", ErrRestore, m.ID)
+		}
+	}
+	return err
+}
+
+// checkExisting decides whether fresh may replace the directory of cfg, which contains names.
+func (how RestoreOptions) checkExisting(cfg, fresh settings.Config, names []string) error {
+	if _, err := datadir.Claim(cfg.Disk(), cfg.Dir, cfg.Identity()); err != nil && !how.Force {
+		return err
+	}
+	if !slices.Contains(names, "state") {
+		return nil
+	}
+	view := func(s *store.Store) (*registry.View, error) { return backup.LoadView(s, cfg.Own) }
+	current, err := readState(cfg, view)
+	switch {
+	case inUse(err):
+		return fmt.Errorf("%w: the node of %s is running; stop it first", ErrRestore, cfg.Dir)
+	case err != nil && how.Force:
+		return nil
+	case err != nil:
+		return fmt.Errorf("%w: the state in %s cannot be read; --force moves it away: %w", ErrRestore, cfg.Dir, err)
+	}
+	restored, err := readState(fresh, view)
+	if err != nil {
+		return err
+	}
+	if why := rollback(current, restored); why != "" && !how.Force {
+		return fmt.Errorf("%w: %s; --force restores it anyway", ErrRestore, why)
+	}
+	return nil
+}
+
+// rollback names a number that would decrease if next replaced current, or returns "".
+func rollback(current, next *registry.View) string {
+	if current.National != nil && (next.National == nil || next.National.Sequence < current.National.Sequence) {
+		return fmt.Sprintf("it would lower the national list below %d", current.National.Sequence)
+	}
+	for _, code := range current.Codes() {
+		switch c, n := current.Provinces[code], cmp.Or(next.Provinces[code], &registry.Province{}); {
+		case c.Head != nil && (n.Head == nil || n.Head.Session < c.Head.Session || n.Head.Session == c.Head.Session && n.Head.Sequence < c.Head.Sequence):
+			return fmt.Sprintf("it would lower the head of %s below %d of session %d", code, c.Head.Sequence, c.Head.Session)
+		case c.List != nil && (n.List == nil || n.List.Session == c.List.Session && n.List.Number < c.List.Number):
+			return fmt.Sprintf("it would lower the trust list of %s below version %d", code, c.List.Number)
+		case c.Local && n.Log.Size < c.Log.Size && n.Log.Generation == c.Log.Generation:
+			return fmt.Sprintf("it would drop leaves of the log of %s from %d on", code, n.Log.Size)
+		}
+	}
+	return ""
+}

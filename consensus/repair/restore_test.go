@@ -1,0 +1,45 @@
+package repair
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/settings"
+)
+
+// TestRestoredMembers: who belongs to a restored cluster says the backup, or the operator once; a configuration never.
+func TestRestoredMembers(t *testing.T) {
+	held := raft.Configuration{Servers: []raft.Server{
+		{ID: "n1", Address: "a:1"}, {ID: "n2", Address: "b:1"}, {ID: "n3", Address: "c:1", Suffrage: raft.Nonvoter},
+	}}
+	for _, test := range []struct {
+		name  string
+		given []settings.Member
+		want  []raft.Server
+		gone  []string
+	}{
+		{"one is gone", []settings.Member{{ID: "n1"}, {ID: "n2"}}, held.Servers[:2], []string{"n3"}},
+		{"one has moved", []settings.Member{{ID: "n1", Address: "d:1"}, {ID: "n2"}, {ID: "n3"}},
+			[]raft.Server{{ID: "n1", Address: "d:1"}, held.Servers[1], held.Servers[2]}, nil},
+		{"all are new", []settings.Member{{ID: "n4", Address: "a:1"}, {ID: "n5", Address: "b:1"}},
+			[]raft.Server{{ID: "n4", Address: "a:1"}, {ID: "n5", Address: "b:1"}}, []string{"n1", "n2", "n3"}},
+		{"nobody knows where", []settings.Member{{ID: "n1"}, {ID: "n4"}}, nil, nil},
+		{"two at one address", []settings.Member{{ID: "n1"}, {ID: "n4", Address: "a:1"}}, nil, nil},
+		{"one twice", []settings.Member{{ID: "n1"}, {ID: "n1", Address: "d:1"}}, nil, nil},
+		{"nobody with a vote", []settings.Member{{ID: "n3"}}, nil, nil},
+	} {
+		next, gone, err := replaceMembers(held, test.given)
+		if test.want == nil {
+			if !errors.Is(err, ErrRestore) {
+				t.Errorf("%s: replaceMembers() = %v, want ErrRestore", test.name, err)
+			}
+			continue
+		}
+		if err != nil || !slices.Equal(next.Servers, test.want) || !slices.Equal(gone, test.gone) {
+			t.Errorf("%s: replaceMembers() = %v, gone %v, %v; want %v, gone %v", test.name, next.Servers, gone, err, test.want, test.gone)
+		}
+	}
+}

@@ -1,0 +1,219 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/agreement"
+	"github.com/hutong-project/hutong/consensus/calls"
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/peers"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust"
+)
+
+const (
+	callState  = "state"     // the next piece of the called node's state
+	statePiece = 512 << 10   // bytes per call; a shorter piece is the last
+	stateIdle  = time.Minute // how long an unfinished transfer is kept
+)
+
+type stateRequest struct {
+	_      struct{} `cbor:",toarray"`
+	Offset uint64   // 0 starts a new transfer
+}
+
+type stateResponse struct {
+	_     struct{} `cbor:",toarray"`
+	Piece []byte
+}
+
+// Resynced is the result of Resync.
+type Resynced struct {
+	Node  string `json:"node"`
+	From  string `json:"from"`  // the source of the state; empty if the node already agreed with the majority
+	Entry uint64 `json:"entry"` // the applied index
+}
+
+// Resync replaces the state of a stopped node by that of the member from or, if from is empty, of a majority of the voters. The node
+// keeps its Raft log, term and vote. The new state is swapped in when it is complete. The error wraps ErrResync for a rejection.
+func Resync(ctx context.Context, cfg settings.Config, from string) (Resynced, error) {
+	done := Resynced{Node: cfg.NodeID, From: from}
+	if err := cfg.Fill(); err != nil {
+		return done, err
+	}
+	err := withReplica(cfg, func(core *replica.Replica, dir *datadir.Dir) error {
+		core.Life().Drain(cfg.Timeout()) // the node must not serve the others
+		at, err := replica.Describe(core.Store())
+		if err != nil {
+			return err
+		}
+		servers, err := new(Inspection).read(core.Log(), at)
+		if err != nil {
+			return err
+		}
+		defer ServeState(core, cfg.Logger)() // a port sends only the kinds of calls that are registered
+		network := peers.Open(core, peers.Config{Config: cfg, Data: dir, Offline: servers})
+		if _, err := network.Listen(); err != nil {
+			return err
+		}
+		defer network.HangUp()
+		if from == "" {
+			if done.From, err = findMajority(ctx, core.Agreement(), cfg.NodeID, settings.Voters(servers)); err != nil {
+				return err
+			}
+		} else if from == cfg.NodeID || !slices.Contains(settings.IDs(network.Servers()), from) {
+			return fmt.Errorf("%w: %.100q is not another node of its cluster", ErrResync, from)
+		}
+		if done.From != "" {
+			if err := fetchState(ctx, core, done.From); err != nil {
+				return fmt.Errorf("copying the state of %s: %w", done.From, err)
+			}
+		}
+		if done.Entry, _, err = core.Store().Applied(); err != nil {
+			return err
+		}
+		return dir.Change(func(id *datadir.Identity) { id.Diverged = "" })
+	})
+	return done, err
+}
+
+// findMajority returns a member of the majority, or "" if this node agrees with it. Members that are far ahead no longer have a digest
+// of this node's last entry. The latest entry that they have in common decides then.
+func findMajority(ctx context.Context, a *agreement.Agreement, self string, voters []string) (string, error) {
+	own, err := a.DecidedAt(agreement.Latest)
+	if err != nil {
+		return "", err
+	}
+	var responses map[string]state.Decided
+	for _, common := range []uint64{own.Index, agreement.Latest} {
+		responses = a.Poll(ctx, voters, state.Decided{Index: common})
+		for _, r := range responses {
+			common = min(common, r.Index)
+		}
+		if own, err = a.DecidedAt(common); err != nil {
+			return "", err
+		}
+		sides := map[state.Decided][]string{}
+		for id, r := range a.Poll(ctx, voters, state.Decided{Index: common}) {
+			sides[r] = append(sides[r], id)
+		}
+		if slices.Contains(voters, self) {
+			sides[own] = append(sides[own], self)
+		}
+		if len(sides[own]) >= settings.Majority(voters) {
+			return "", nil
+		}
+		for _, ids := range sides {
+			if len(ids) >= settings.Majority(voters) {
+				return slices.Min(ids), nil
+			}
+		}
+	}
+	return "", fmt.Errorf("%w: %d of %d voters respond, and no majority agrees; choose the node whose state is right with --from", ErrResync, len(responses), len(voters))
+}
+
+// fetchState replaces the state by that of another member, and raises the log's term to that of the state.
+func fetchState(ctx context.Context, core *replica.Replica, from string) error {
+	in := core.Store().Receive()
+	for offset, more := uint64(0), true; more; offset += statePiece {
+		r, err := calls.Ask[stateResponse](ctx, core.Calls(), from, callState, stateRequest{Offset: offset})
+		if err == nil {
+			_, err = in.Write(r.Piece)
+		}
+		if err != nil {
+			in.Drop()
+			return err
+		}
+		more = len(r.Piece) == statePiece
+	}
+	h, err := in.Finish()
+	if err != nil {
+		return err
+	}
+	first, err := core.Log().FirstIndex()
+	if err == nil && first > h.Index+1 {
+		err = fmt.Errorf("%w: that node is at entry %d, and the local Raft log begins with %d", ErrResync, h.Index, first)
+	}
+	if err == nil {
+		err = core.Log().RaiseTerm(h.Term)
+	}
+	if err != nil {
+		in.Drop()
+		return err
+	}
+	if err := core.Store().Adopt(in); err != nil {
+		return err
+	}
+	return core.CheckLog()
+}
+
+// ServeState lets a running node send its state to one resyncing member at a time. stop releases an unfinished transfer.
+func ServeState(core *replica.Replica, log *slog.Logger) (stop func()) {
+	s := &stateSender{store: core.Store(), life: core.Life(), log: log}
+	calls.Handle(core.Calls().Table(), callState, s.serve)
+	return s.release
+}
+
+type stateSender struct {
+	store *store.Store
+	life  *lifecycle.Supervisor
+	log   *slog.Logger
+
+	mu      sync.Mutex
+	to      string
+	offset  uint64
+	archive io.ReadCloser // nil: no transfer
+	idle    *time.Timer
+}
+
+func (s *stateSender) serve(_ context.Context, from string, q stateRequest) (stateResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if q.Offset == 0 {
+		s.releaseLocked()
+		c, err := s.store.Checkpoint()
+		if err != nil {
+			return stateResponse{}, s.life.CheckDisk(err)
+		}
+		s.log.Info("sending the state to a node that diverged", "member", from, "applied", c.Header().Index, "bytes", c.Header().Size)
+		s.to, s.offset, s.archive = from, 0, c.Reader()
+		s.idle = time.AfterFunc(stateIdle, s.release)
+	}
+	if s.archive == nil || s.to != from || s.offset != q.Offset {
+		return stateResponse{}, trust.Refuse(trust.Incomplete, "no transfer to %s is at byte %d; start again", from, q.Offset)
+	}
+	s.idle.Reset(stateIdle)
+	piece := make([]byte, statePiece)
+	n, err := io.ReadFull(s.archive, piece)
+	s.offset += uint64(n)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		s.releaseLocked()
+		err = nil
+	}
+	return stateResponse{Piece: piece[:n]}, err
+}
+
+func (s *stateSender) release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.releaseLocked()
+}
+
+func (s *stateSender) releaseLocked() {
+	if s.archive != nil {
+		s.idle.Stop()
+		_ = s.archive.Close()
+		s.archive = nil
+	}
+}

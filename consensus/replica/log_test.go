@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/raftlog"
+)
+
+// TestFoundingAgainNeedsAnUntouchedLog: a node that may have voted, or that Raft has run on, founds nothing again.
+func TestFoundingAgainNeedsAnUntouchedLog(t *testing.T) {
+	for what, touch := range map[string]func(logs *raft.InmemStore) error{
+		"a later term": func(logs *raft.InmemStore) error { return logs.SetUint64(keyCurrentTerm, 2) },
+		"a vote":       func(logs *raft.InmemStore) error { return logs.SetUint64(keyVoteTerm, 1) },
+		"an entry":     func(logs *raft.InmemStore) error { return logs.StoreLog(&raft.Log{Index: 1, Term: 1}) },
+	} {
+		logs := raft.NewInmemStore()
+		for _, err := range []error{logs.SetUint64(keyCurrentTerm, 1), touch(logs)} {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if has, err := hasMembers(logs, raft.NewInmemSnapshotStore()); !has || err != nil {
+			t.Errorf("hasMembers(%s) = %v, %v, want true", what, has, err)
+		}
+	}
+}
+
+// Raft v1.7.3 writes its term from the goroutine that stands for election and from the one that hears heartbeats. What was written last may be
+// the older term; the node must not forget the newer one, in which it took entries.
+func TestTermNeverGoesBack(t *testing.T) {
+	logs, err := raftlog.Open(filepath.Join(t.TempDir(), "log.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer logs.Close()
+	g := guardedLog{LogStore: logs, failed: func(err error) { t.Error(err) }}
+	for _, write := range []struct {
+		key         []byte
+		value, want uint64
+	}{{keyCurrentTerm, 4, 4}, {keyCurrentTerm, 6, 6}, {keyCurrentTerm, 5, 6}, {[]byte("LastVoteTerm"), 6, 6}, {[]byte("LastVoteTerm"), 5, 5}} {
+		if err := g.SetUint64(write.key, write.value); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := logs.GetUint64(write.key); err != nil || got != write.want {
+			t.Errorf("%s after %d was written = %d, %v, want %d", write.key, write.value, got, err, write.want)
+		}
+	}
+}
