@@ -165,7 +165,7 @@ func TestRecoveryThatWasCutOff(t *testing.T) {
 		}
 	}
 	cut()
-	if _, err := repair.Inspect(cfg); !errors.Is(err, ErrWrongDir) || !strings.Contains(err.Error(), "cut off; run it again") {
+	if _, err := repair.Inspect(cfg); !errors.Is(err, ErrWrongDir) || !strings.Contains(err.Error(), "interrupted; run it again") {
 		t.Errorf("Inspect() after a recovery that was cut off = %v, want ErrWrongDir and a remedy", err)
 	}
 	cut() // again: the first cut is undone

@@ -30,17 +30,17 @@ const Version = 1
 
 const maxLabel = 4 << 10
 
-// ErrInvalid is returned for a file that is no backup, is damaged, or is of a format that is not known.
-var ErrInvalid = errors.New("no backup that can be used")
+// ErrInvalid is returned for a file that is not a backup, is damaged, or has an unknown format.
+var ErrInvalid = errors.New("not a usable backup")
 
-// A Label says whose state a backup holds.
+// A Label identifies the state in a backup.
 type Label struct {
 	Province trust.Province `json:"province"`
 	Pin      trust.Digest   `json:"pin"` // of the first national list
 	Cluster  trust.Digest   `json:"cluster"`
-	Node     string         `json:"node"`  // that made it
+	Node     string         `json:"node"`  // that wrote it
 	Made     trust.Time     `json:"made"`  // by that node's clock
-	Index    uint64         `json:"index"` // of the last Raft entry whose effect it holds
+	Index    uint64         `json:"index"` // the last applied Raft entry
 	Term     uint64         `json:"term"`
 }
 
@@ -92,7 +92,7 @@ func ReadLabel(r io.Reader) (l Label, err error) {
 		if magic[:12] == backupMagic[:12] {
 			return l, fmt.Errorf("%w: it has format %d, this version reads %d", ErrInvalid, binary.BigEndian.Uint32(head[12:]), Version)
 		}
-		return l, fmt.Errorf("%w: it does not begin like one", ErrInvalid)
+		return l, fmt.Errorf("%w: it does not start with the magic bytes", ErrInvalid)
 	}
 	n := binary.BigEndian.Uint32(head[len(backupMagic):])
 	if n > maxLabel {
@@ -103,7 +103,7 @@ func ReadLabel(r io.Reader) (l Label, err error) {
 		return l, fmt.Errorf("%w: reading its label: %v", ErrInvalid, err)
 	}
 	if sum := sm3.Sum(head, rest[:n]); string(sum[:]) != string(rest[n:]) {
-		return l, fmt.Errorf("%w: its label does not have the digest that it states", ErrInvalid)
+		return l, fmt.Errorf("%w: the digest of its label does not match", ErrInvalid)
 	}
 	if err := strictjson.Unmarshal(rest[:n], &l); err != nil {
 		return l, fmt.Errorf("%w: reading its label: %v", ErrInvalid, err)
@@ -127,8 +127,8 @@ func Verify(r io.Reader) (Label, error) {
 	return label, nil
 }
 
-// Inspect reads a whole backup, checks its digests and unpacks it into the folder dir of disk, which must be
-// empty, to say what it holds. The caller removes the folder. Errors wrap ErrInvalid where the file is at fault.
+// Inspect verifies a backup, unpacks it into the empty directory dir and returns its View. The caller removes dir. The error wraps
+// ErrInvalid if the file is at fault.
 func Inspect(r io.Reader, disk vfs.FS, dir string) (Label, *registry.View, error) {
 	label, err := ReadLabel(r)
 	if err != nil {
@@ -165,7 +165,7 @@ func Unpack(r io.Reader, label Label, disk vfs.FS, dir string) (*store.Store, er
 	return s, nil
 }
 
-// LoadView returns what the state in a store says.
+// LoadView returns the View of the state in a store.
 func LoadView(s *store.Store, own trust.Province) (*registry.View, error) {
 	v, err := s.View()
 	if err != nil {

@@ -12,10 +12,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/store"
 )
 
-// Save makes a backup file of what write writes and returns its label and length. It writes beside the file, syncs
-// and verifies that, and only then gives it its name, which it makes durable: what has the name is whole, and where there
-// is no error it is there after a crash. It replaces nothing: an error wraps fs.ErrExist where there is a file already.
-// After an error of the last step the file may be there, and is whole then.
+// Save stores the output of write as a backup file and returns its label and size. It syncs and verifies a temporary file before linking
+// it to path, so a file at path is always complete. On success the file is durable; if the last step fails, it may exist anyway.
+// Save never overwrites: the error wraps fs.ErrExist if path exists.
 func Save(disk vfs.FS, path string, write func(io.Writer) (int64, error)) (label Label, n int64, err error) {
 	fail := func(err error) (Label, int64, error) { return label, n, fmt.Errorf("saving a backup: %w", err) }
 	if _, err := disk.Stat(path); err == nil {

@@ -1,7 +1,7 @@
-// Package calls carries requests between the nodes of a cluster, each with one answer. A Table says who answers what, a Link
-// brings requests to other nodes, and a Port is the Link of a running cluster.
+// Package calls carries request-response calls between the nodes of a cluster. A Table maps kinds of calls to handlers, a Link delivers
+// requests, and a Port is the Link of a running cluster.
 //
-// Who calls has been proved before; whether it may ask for what it asks is for the handler to say. docs/cluster.md lists the calls.
+// Callers are already authenticated; handlers must authorize them. docs/cluster.md lists the calls.
 package calls
 
 import (
@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// maxRequest bounds the request of a call: a command of the largest size and what goes with it.
+	// maxRequest bounds a request: the largest command and its framing.
 	maxRequest = state.MaxCommandBytes + 1<<10
 	// maxAnswer bounds the response to a call. A full page of records of use must fit.
 	maxResponse = 2 << 20
@@ -27,29 +27,29 @@ const (
 // ErrNotReached is returned when a call did not reach the member: it had no effect.
 var ErrNotReached = errors.New("the member was not reached")
 
-// A Link carries calls from one node of a cluster to the others. It is used by many goroutines.
+// A Link carries calls from one node to the others. It must be safe for concurrent use.
 type Link interface {
-	// Call returns what the node to answers to a request. A refusal by that node is a *trust.Refusal, with its code. An error
-	// that wraps ErrNotReached means that the call had no effect; after any other error its effect is not known.
-	Call(ctx context.Context, to, kind string, request []byte) (answer []byte, err error)
+	// Call sends a request to a member and returns its response. A rejection by the member is a *trust.Refusal with its code. If the error
+	// wraps ErrNotReached, the call had no effect. After any other error the effect is unknown.
+	Call(ctx context.Context, to, kind string, request []byte) (response []byte, err error)
 }
 
-// A Table says who answers calls, by kind. Its zero value has no handlers.
+// A Table maps kinds of calls to handlers. The zero value is empty.
 type Table struct {
 	handlers map[string]handler
 }
 
-// A handler answers a call of the member from, whose identity has been proved.
-type handler func(ctx context.Context, from string, request []byte) (answer []byte, err error)
+// A handler serves a call of the authenticated member from.
+type handler func(ctx context.Context, from string, request []byte) (response []byte, err error)
 
-// Nothing is the request of a call that needs none.
+// Nothing is an empty request.
 type Nothing struct {
 	_ struct{} `cbor:",toarray"`
 }
 
-// Handle registers who answers calls of a kind. It is called before the node can be reached. Requests and answers travel as
-// CBOR; Q and A should be structs that are encoded as arrays. ctx ends when the caller gives up.
-func Handle[Q, A any](t *Table, kind string, answer func(ctx context.Context, from string, q Q) (A, error)) {
+// Handle registers the handler for a kind of call. It must precede Open. Requests and responses are CBOR; Q and A should be structs
+// that encode as arrays. The handler's context is canceled when the caller gives up.
+func Handle[Q, A any](t *Table, kind string, handle func(ctx context.Context, from string, q Q) (A, error)) {
 	if t.handlers == nil {
 		t.handlers = map[string]handler{}
 	}
@@ -58,7 +58,7 @@ func Handle[Q, A any](t *Table, kind string, answer func(ctx context.Context, fr
 		if err := wire.Unmarshal(request, &q); err != nil {
 			return nil, trust.Refuse(trust.Malformed, "a call %q: %v", kind, err)
 		}
-		a, err := answer(ctx, from, q)
+		a, err := handle(ctx, from, q)
 		if err != nil {
 			return nil, err
 		}
@@ -66,23 +66,23 @@ func Handle[Q, A any](t *Table, kind string, answer func(ctx context.Context, fr
 	}
 }
 
-// Ask asks a member of the cluster and returns its answer. Errors are those of Link.Call; without a link nobody is reached.
-func Ask[A any](ctx context.Context, link Link, to, kind string, question any) (a A, err error) {
-	request, err := wire.Marshal(question)
+// Ask calls a member and decodes its response. It returns the errors of Link.Call.
+func Ask[A any](ctx context.Context, link Link, to, kind string, q any) (a A, err error) {
+	request, err := wire.Marshal(q)
 	if err != nil {
 		return a, fmt.Errorf("%w: encoding a call %q: %v", ErrNotReached, kind, err)
 	}
-	answer, err := link.Call(ctx, to, kind, request)
+	response, err := link.Call(ctx, to, kind, request)
 	if err != nil {
 		return a, fmt.Errorf("calling %.100q for %s: %w", to, kind, err)
 	}
-	if err := wire.Unmarshal(answer, &a); err != nil {
-		return a, fmt.Errorf("reading the answer of %.100q to a call %q: %v", to, kind, err)
+	if err := wire.Unmarshal(response, &a); err != nil {
+		return a, fmt.Errorf("reading the response of %.100q to a call %q: %v", to, kind, err)
 	}
 	return a, nil
 }
 
-// Answer answers a call of the member from. Every Link ends here.
+// Serve dispatches a call of the member from. Every Link delivers to it.
 func (t *Table) Serve(ctx context.Context, from, kind string, request []byte) ([]byte, error) {
 	handle := t.handlers[kind]
 	if handle == nil {
@@ -91,11 +91,11 @@ func (t *Table) Serve(ctx context.Context, from, kind string, request []byte) ([
 	if len(request) > maxRequest {
 		return nil, trust.Refuse(trust.TooLarge, "a call %q of %d bytes, want at most %d", kind, len(request), maxRequest)
 	}
-	answer, err := handle(ctx, from, request)
-	if err == nil && len(answer) > maxResponse {
-		return nil, fmt.Errorf("the answer to a call %q has %d bytes, want at most %d", kind, len(answer), maxResponse)
+	response, err := handle(ctx, from, request)
+	if err == nil && len(response) > maxResponse {
+		return nil, fmt.Errorf("the response to a call %q has %d bytes, want at most %d", kind, len(response), maxResponse)
 	}
-	return answer, err
+	return response, err
 }
 
 // An Endpoint is a node's Table together with its Link, which may be set after the handlers are registered.

@@ -21,24 +21,23 @@ import (
 )
 
 const (
-	// atOnce bounds the connections to one member for one kind of call. Further calls wait for one that ends. Each kind
-	// has its own, so that writes which wait for Raft delay no question about the clock.
+	// maxConnsPerKind bounds the connections to one member for one kind of call; further calls wait. The bound is per kind so that writes
+	// that wait for Raft do not delay clock checks.
 	maxConnsPerKind = 64
-	// maxGuestConns bounds the connections for calls from one member.
+	// maxCallerConns bounds the connections from one member.
 	maxCallerConns = 256
-	// maxGuestBytes bounds the requests of one member that are read or worked on at a time.
+	// maxCallerBytes bounds the requests of one member that are in progress.
 	maxCallerBytes = 32 << 20
-	// idle is how long a connection without a call is kept. The listening side keeps it longer, so that no call meets a
-	// connection that is just being closed.
+	// idleTimeout is how long the caller keeps an idle connection. The listener keeps it longer, so that no call races with its close.
 	idleTimeout = time.Minute
-	// within bounds a call, on top of the time that its bytes take on the slowest line.
+	// callTimeout bounds a call, in addition to its transfer time at minBandwidth.
 	callTimeout = 30 * time.Second
-	// slowestLine is the line in bytes a second that a call of any size still gets over.
+	// minBandwidth is the slowest link, in bytes per second, that carries a call of any size.
 	minBandwidth = 128 << 10
 )
 
-// A Port is the Link of a running cluster: calls travel as HTTP/1.1 over connections whose two ends have proved who they
-// are. net/http keeps them open, and tells each side when the other gives up.
+// A Port is the Link of a running cluster. It sends calls as HTTP/1.1 over mutually authenticated connections. net/http keeps the
+// connections open and propagates cancellation.
 type Port struct {
 	table   *Table
 	connect func(id string, timeout time.Duration) (net.Conn, error)
@@ -46,17 +45,16 @@ type Port struct {
 
 	server   http.Server
 	listener connListener
-	ended    chan struct{} // once the server has ended
+	ended    chan struct{} // closed when the server has stopped
 
 	mu     sync.Mutex
-	quotas map[string]*quota // by member; never more than the cluster ever had
+	quotas map[string]*quota // by member; bounded by the members that the cluster ever had
 }
 
 // A quota bounds the connections and the request bytes of one calling member.
 type quota struct{ conns, bytes *semaphore.Weighted }
 
-// Open starts to answer the calls of a table on the connections that Take is given. Calls to other members go over those that
-// connect makes.
+// Open serves t on the connections given to ServeConn, and dials other members with connect. The Port sends only kinds that t has.
 func Open(t *Table, connect func(id string, timeout time.Duration) (net.Conn, error), log *slog.Logger) *Port {
 	p := &Port{
 		table: t, connect: connect, clients: map[string]*http.Transport{}, quotas: map[string]*quota{},
@@ -82,9 +80,9 @@ func Open(t *Table, connect func(id string, timeout time.Duration) (net.Conn, er
 	return p
 }
 
-// Close answers the calls that were taken, for as long as patience, and ends all connections. It is called once.
-func (p *Port) Close(patience time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+// Close waits up to timeout for pending calls and closes all connections. Call it once.
+func (p *Port) Close(timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	if p.server.Shutdown(ctx) != nil {
 		_ = p.server.Close()
@@ -95,7 +93,7 @@ func (p *Port) Close(patience time.Duration) {
 	}
 }
 
-// Call is Link's.
+// Call implements Link.
 func (p *Port) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	client := p.clients[kind]
 	if client == nil {
@@ -107,23 +105,23 @@ func (p *Port) Call(ctx context.Context, to, kind string, request []byte) ([]byt
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrNotReached, err)
 	}
-	response, err := client.RoundTrip(q)
+	resp, err := client.RoundTrip(q)
 	if err != nil {
 		return nil, err
 	}
-	defer response.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(response.Body, maxResponse+1))
+	defer resp.Body.Close()
+	response, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
 	switch {
 	case err != nil:
 		return nil, err
-	case len(answer) > maxResponse:
-		return nil, fmt.Errorf("an answer of more than %d bytes", maxResponse)
-	case response.StatusCode == http.StatusOK:
-		return answer, nil
-	case response.StatusCode == http.StatusUnprocessableEntity:
-		return nil, &trust.Refusal{Code: trust.RefusalCode(response.Header.Get(refusalHeader)), Detail: string(answer)}
+	case len(response) > maxResponse:
+		return nil, fmt.Errorf("a response of more than %d bytes", maxResponse)
+	case resp.StatusCode == http.StatusOK:
+		return response, nil
+	case resp.StatusCode == http.StatusUnprocessableEntity:
+		return nil, &trust.Refusal{Code: trust.RefusalCode(resp.Header.Get(refusalHeader)), Detail: string(response)}
 	}
-	return nil, fmt.Errorf("%s says: %.1000s", to, answer)
+	return nil, fmt.Errorf("%s says: %.1000s", to, response)
 }
 
 // refusalHeader carries the code of a refusal; the detail is the body.
@@ -143,7 +141,7 @@ func (p *Port) dial(_ context.Context, _, address string) (net.Conn, error) {
 	return conn, nil
 }
 
-// A guestConn is a connection on which a member calls this node.
+// A callerConn is a connection on which a member calls this node.
 type callerConn struct {
 	net.Conn
 	from  string
@@ -153,13 +151,13 @@ type callerConn struct {
 
 type callerKey struct{} // of the *guestConn in a request's context
 
-// Close ends the connection. It may be called again.
+// Close releases the quota and closes the connection. It is idempotent.
 func (c *callerConn) Close() error {
 	c.leave()
 	return c.Conn.Close()
 }
 
-// Take serves a connection of a member, and closes it when that is over.
+// ServeConn takes ownership of a member's connection and serves calls on it in the background.
 func (p *Port) ServeConn(conn net.Conn, from string) error {
 	p.mu.Lock()
 	g := p.quotas[from]
@@ -182,7 +180,7 @@ func (p *Port) ServeConn(conn net.Conn, from string) error {
 	}
 }
 
-// taken is the net.Listener of the server: connections come from Take.
+// connListener passes the connections from ServeConn to the server.
 type connListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -198,34 +196,34 @@ func (t connListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept. The server calls it once.
+// Close unblocks Accept. The server calls it once.
 func (t connListener) Close() error {
 	close(t.closed)
 	return nil
 }
 
-// Addr is of no address: the connections came to another port.
+// Addr returns an empty address, because another listener accepted the connections.
 func (t connListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// ServeHTTP answers one call.
+// ServeHTTP serves one call.
 func (p *Port) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	caller := q.Context().Value(callerKey{}).(*callerConn)
-	answer, err := p.serve(http.NewResponseController(w), q, caller)
+	response, err := p.serve(http.NewResponseController(w), q, caller)
 	status := http.StatusOK
 	w.Header().Set("Content-Type", "application/cbor")
 	if refusal, refused := trust.AsRefusal(err); refused {
 		w.Header().Set(refusalHeader, string(refusal.Code))
-		status, answer = http.StatusUnprocessableEntity, []byte(refusal.Detail)
+		status, response = http.StatusUnprocessableEntity, []byte(refusal.Detail)
 	} else if err != nil {
-		status, answer = http.StatusInternalServerError, []byte(err.Error())
+		status, response = http.StatusInternalServerError, []byte(err.Error())
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(callTimeout))
 	w.WriteHeader(status)
-	_, _ = w.Write(answer) // who does not read it learns nothing
+	_, _ = w.Write(response) // the caller sees the failure itself
 }
 
 func (p *Port) serve(control *http.ResponseController, q *http.Request, caller *callerConn) ([]byte, error) {
-	if err := control.SetReadDeadline(time.Now().Add(wire.StepTimeout)); err != nil { // also for what the server reads after a refusal
+	if err := control.SetReadDeadline(time.Now().Add(wire.StepTimeout)); err != nil { // also bounds draining the body after a refusal
 		return nil, err
 	}
 	if q.ContentLength < 0 || q.ContentLength > maxRequest {
@@ -246,12 +244,12 @@ func (p *Port) serve(control *http.ResponseController, q *http.Request, caller *
 		}
 		rest = rest[len(piece):]
 	}
-	// From here on the server reads ahead to notice when the caller gives up, however long the answer takes.
+	// From here on the server reads in the background to detect cancellation, however long the handler takes.
 	if err := control.SetReadDeadline(time.Time{}); err != nil {
 		return nil, err
 	}
 	if _, err := q.Body.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		return nil, trust.Refuse(trust.Malformed, "a call that is longer than it says")
+		return nil, trust.Refuse(trust.Malformed, "a call is longer than its declared length")
 	}
 	return p.table.Serve(q.Context(), caller.from, strings.TrimPrefix(q.URL.Path, "/"), request)
 }

@@ -11,39 +11,37 @@ import (
 )
 
 const (
-	// ReadingLife is how long a member's clock is known after it was read: it may be put right or wrong in the meantime.
+	// ReadingLife is how long a reading of a member's clock is valid, since the clock may be set at any time.
 	ReadingLife = 10 * time.Second
-	// steady is how far this node's clock may depart from the time that passed before what was read beside it is read again.
+	// maxJump is how far this node's wall clock may deviate from its monotonic clock before the readings are discarded.
 	maxJump = 5 * time.Second
 )
 
-// heard is what the clocks of other members showed. The zero value is ready.
+// samples stores readings of the other members' clocks. The zero value is ready to use.
 type samples struct {
 	mu       sync.Mutex
 	readings map[string]clockReading // by member id
 }
 
-// A clockReading is what the clock of another member showed at a moment of this node's monotonic clock. It no longer counts when this node's
-// own clock has been put forward or back since: the other one may have been wrong by as much when it was read, and be right by now.
+// A clockReading is a member's time at an instant of this node's monotonic clock. A jump of this node's clock invalidates it: the other
+// clock may have had the same error and been corrected too.
 type clockReading struct {
 	theirs time.Time
-	own    time.Time // what this node's clock showed
+	own    time.Time // this node's wall clock
 	at     time.Time
 }
 
-// note keeps what a member's clock showed between two moments of this node's, after which its own clock shows own. It is wrong by half of
-// the time between them at most.
-func (k *samples) record(id string, theirs, own, asked, answered time.Time) {
+// record stores a member's time that was read between sent and received. The error is at most half of that interval.
+func (k *samples) record(id string, theirs, own, sent, received time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.readings == nil {
 		k.readings = map[string]clockReading{}
 	}
-	k.readings[id] = clockReading{theirs: theirs, own: own, at: asked.Add(answered.Sub(asked) / 2)}
+	k.readings[id] = clockReading{theirs: theirs, own: own, at: sent.Add(received.Sub(sent) / 2)}
 }
 
-// offsets returns how far the clocks of these members are ahead of now, the reading of this node's clock. Those that have to be read again are
-// left out; self is always there, with 0.
+// offsets returns how far the members' clocks are ahead of now, this node's time. It omits invalid readings. The offset of self is 0.
 func (k *samples) offsets(self string, members []string, now time.Time) map[string]time.Duration {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -53,29 +51,29 @@ func (k *samples) offsets(self string, members []string, now time.Time) map[stri
 			ahead[id] = 0
 			continue
 		}
-		r, heard := k.readings[id]
+		r, ok := k.readings[id]
 		passed := time.Since(r.at)
-		if moved := now.Round(0).Sub(r.own.Round(0)) - passed; heard && passed < ReadingLife && moved.Abs() < maxJump {
+		if moved := now.Round(0).Sub(r.own.Round(0)) - passed; ok && passed < ReadingLife && moved.Abs() < maxJump {
 			ahead[id] = r.theirs.Add(passed).Round(0).Sub(now.Round(0))
 		}
 	}
 	return ahead
 }
 
-// A question asks whose clock the cluster may use.
+// A ballot has the data that decide whose clock the cluster may use.
 type ballot struct {
 	self   string
-	ahead  map[string]time.Duration // how far the clock of each voter that was heard is ahead of self's; self has 0
-	voters int                      // all, also those that were not heard
-	limit  time.Duration            // two clocks that differ by no more agree
+	ahead  map[string]time.Duration // offsets of the voters that responded; self has 0
+	voters int                      // including those that did not respond
+	limit  time.Duration            // the largest difference between agreeing clocks
 
-	// How far self's clock is behind the median of the other provinces', where that is known.
+	// How far this node's clock is behind the median of the other provinces, if known.
 	behind time.Duration
 	known  bool
 }
 
-// answer returns the voter whose clock may be used; empty: none. That is one with which a majority of all voters agrees. Where there is no
-// such majority, or only one voter, the other provinces decide. Self is preferred, so that leadership moves only when it must.
+// winner returns a voter whose clock agrees with a majority of all voters, or "". Without such a majority, or with a single voter, the
+// other provinces decide. It prefers self, to avoid needless leadership transfers.
 func (q *ballot) winner() string {
 	ids := slices.SortedFunc(maps.Keys(q.ahead), func(a, b string) int { return cmp.Or(q.agreeing(b)-q.agreeing(a), cmp.Compare(a, b)) })
 	if _, votes := q.ahead[q.self]; votes {

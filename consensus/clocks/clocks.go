@@ -1,4 +1,4 @@
-// Package clocks decides whose clock a cluster may put into its log. One clock that is wrong costs its own node and nobody else.
+// Package clocks decides which node's clock may supply the times in the Raft log. One wrong clock affects only its own node.
 package clocks
 
 import (
@@ -20,12 +20,12 @@ import (
 const (
 	callClock = "clock"
 
-	// silence is how long the registry may have stood still before a leader wants to hear the other provinces' time, too: all machines of
-	// a province may start with one wrong clock, such as one that runs in local time.
+	// maxIdle is how long the registry may have been idle before a leader also wants the time of other provinces. All machines of a
+	// province may boot with the same wrong clock, such as one in local time.
 	maxIdle = 5 * time.Minute
-	// enoughPeers is how many other provinces there have to be for that.
+	// enoughPeers is how many other provinces must exist for that check.
 	enoughPeers = 2
-	// hearPeers is how long a leader waits for that.
+	// peerWait is how long after its start a leader waits for their time.
 	peerWait = 15 * time.Second
 )
 
@@ -34,7 +34,7 @@ type clockResponse struct {
 	UnixMilli int64
 }
 
-// Clocks know what the clocks of the members and of the other provinces show. They may be used by many goroutines.
+// Clocks compares this node's clock with those of the members and of other provinces. It is safe for concurrent use.
 type Clocks struct {
 	cfg     settings.Config
 	node    *replica.Node
@@ -43,9 +43,9 @@ type Clocks struct {
 	opened  time.Time
 	samples samples
 
-	asking    sync.Mutex // held while the members are asked
-	asked     time.Time  // when that began last
-	resigning sync.Mutex // held while leadership is handed over
+	asking    sync.Mutex // held while the members are polled
+	asked     time.Time  // start of the last poll
+	resigning sync.Mutex // held during a leadership transfer
 }
 
 // New returns the Clocks of a node that has just started, and registers its call.
@@ -56,8 +56,8 @@ func New(cfg settings.Config, core *replica.Replica) *Clocks {
 	return &Clocks{cfg: cfg, node: core.Node(), source: core.Source(), link: core.Calls(), opened: time.Now()}
 }
 
-// Doubt returns why this node must not sign; empty when it may. Signed times beyond skew are refused everywhere:
-// a clock that is off by half of it is wrong, and soon costs the province its freshness.
+// Doubt returns why this node must not sign, or "". Every province rejects signed times beyond the policy's skew, so a clock that is
+// off by half of it would soon make the province's heads stale.
 func (c *Clocks) Doubt(v *registry.View) string {
 	if v.National == nil {
 		return ""
@@ -80,7 +80,7 @@ func (c *Clocks) peerClock() (behind time.Duration, known bool) {
 	return c.cfg.PeerClock()
 }
 
-// limitOf returns how far two clocks may differ that agree: half of the skew that is allowed between provinces.
+// limitOf returns how far two agreeing clocks may differ: half of the skew allowed between provinces.
 func limitOf(v *registry.View) time.Duration {
 	skew := national.DefaultPolicy().Skew
 	if v.National != nil {
@@ -89,8 +89,8 @@ func limitOf(v *registry.View) time.Duration {
 	return time.Duration(skew) * time.Second / 2
 }
 
-// Check returns nil when this node, which must be the leader, may put its time into the log. Where another member's clock is
-// the right one, that member is made the leader, and the error wraps state.ErrNoLeader. Where nobody knows whose is right, it is a refusal.
+// Check returns nil if this node, the leader, may write its time to the log. If another member has the right clock, Check makes it the
+// leader and the error wraps state.ErrNoLeader. If the right clock is unknown, the error is a refusal.
 func (c *Clocks) Check(ctx context.Context) error {
 	v := c.source.View()
 	begun := time.Now()
@@ -101,35 +101,35 @@ func (c *Clocks) Check(ctx context.Context) error {
 	}
 	switch {
 	case q.known && q.behind < -q.limit:
-		return trust.Refuse(trust.NotReady, "the clocks of this cluster are %s ahead of the median of the other provinces'; what they wrote now could not be published before that time",
+		return trust.Refuse(trust.NotReady, "the clocks of this cluster are %s ahead of the median of the other provinces'; a write made now could not be published before that time",
 			q.behind.Abs().Round(time.Second))
 	case winner == c.cfg.NodeID && !q.known && c.awaitsPeers(v):
-		return fmt.Errorf("%w yet: after a long silence this node first compares its clock with other provinces'", state.ErrNoLeader)
+		return fmt.Errorf("%w yet: after a long idle period this node first compares its clock with other provinces'", state.ErrNoLeader)
 	case winner == c.cfg.NodeID:
 		return nil
 	case winner != "":
 		c.resign(ctx, winner, q.ahead[winner])
-		return fmt.Errorf("%w: the clock of this node, which led, is %s off that of %s, with which most agree", state.ErrNoLeader, q.ahead[winner].Abs().Round(time.Second), winner)
+		return fmt.Errorf("%w: the former leader's clock is %s off that of %s, with which most agree", state.ErrNoLeader, q.ahead[winner].Abs().Round(time.Second), winner)
 	case 2*len(q.ahead) <= q.voters:
-		return fmt.Errorf("%w: %d of %d nodes have told their time", state.ErrNoLeader, len(q.ahead), q.voters)
+		return fmt.Errorf("%w: %d of %d nodes have reported their time", state.ErrNoLeader, len(q.ahead), q.voters)
 	}
 	return trust.Refuse(trust.NotReady, "the clocks of this cluster differ by more than %s, and neither a majority of them nor the other provinces say which is right: %s", q.limit, q.text())
 }
 
-// CheckStamp refuses a command that took its time from a clock which has been put forward or back since: Check has looked at the clock as
-// it is now. Such a write is made anew.
+// CheckStamp rejects a command if the clock has jumped since the command got its time, because Check covers only the current time. The
+// error makes the write start over.
 func (c *Clocks) CheckStamp(body any) error {
 	stamped := state.TimeOf(body)
 	if stamped == 0 {
 		return nil
 	}
 	if ago := time.Duration(c.cfg.Now()-stamped) * time.Second; ago.Abs() > limitOf(c.source.View()) {
-		return fmt.Errorf("%w: the clock of this node, which led, was moved by %s meanwhile", state.ErrNoLeader, ago)
+		return fmt.Errorf("%w: the leader's clock jumped by %s during the write", state.ErrNoLeader, ago)
 	}
 	return nil
 }
 
-// question returns the question whose clock may be used, and its answer.
+// vote returns the current ballot and its winner.
 func (c *Clocks) vote(v *registry.View) (q ballot, winner string) {
 	voters := c.node.Voters()
 	q = ballot{self: c.cfg.NodeID, voters: len(voters), limit: limitOf(v), ahead: c.samples.offsets(c.cfg.NodeID, voters, c.cfg.Clock())}
@@ -137,7 +137,7 @@ func (c *Clocks) vote(v *registry.View) (q ballot, winner string) {
 	return q, q.winner()
 }
 
-// afterSilence reports whether this node leads a registry that stood still for long, and the other provinces' time may still be heard.
+// awaitsPeers reports whether the registry was idle for long and the time of other provinces may still arrive.
 func (c *Clocks) awaitsPeers(v *registry.View) bool {
 	if c.cfg.PeerClock == nil || v.Newest == 0 || v.OtherProvinces() < enoughPeers || c.cfg.Now() < v.Newest+trust.Time(maxIdle/time.Second) {
 		return false
@@ -145,7 +145,7 @@ func (c *Clocks) awaitsPeers(v *registry.View) bool {
 	return time.Since(c.opened) < peerWait
 }
 
-// readClocks asks all other members for their time, unless somebody has begun to do so since.
+// readClocks polls the clocks of the other members, unless a poll has started after since.
 func (c *Clocks) readClocks(ctx context.Context, since time.Time) {
 	c.asking.Lock()
 	defer c.asking.Unlock()
@@ -163,20 +163,20 @@ func (c *Clocks) readClocks(ctx context.Context, since time.Time) {
 	})
 }
 
-// resign hands leadership to a member whose clock is right.
+// resign transfers leadership to a member whose clock is right.
 func (c *Clocks) resign(ctx context.Context, to string, ahead time.Duration) {
 	if !c.resigning.TryLock() {
 		return
 	}
 	defer c.resigning.Unlock()
-	c.cfg.Logger.Error("this node's clock is wrong: it hands leadership over", "to", to, "their clock is ahead by", ahead.Round(time.Second))
+	c.cfg.Logger.Error("this node's clock is wrong: it transfers leadership", "to", to, "their_clock_ahead", ahead.Round(time.Second))
 	if err := c.node.Transfer(ctx, to); err != nil {
-		c.cfg.Logger.Warn("leadership was not handed over", "to", to, "error", err)
+		c.cfg.Logger.Warn("leadership was not transferred", "to", to, "error", err)
 	}
 }
 
-// Overtaken reports whether the registry holds a time that the clocks of the cluster have not reached, and this node may put it right: no leader of
-// today's would put it there.
+// StateInFuture reports whether the registry's latest time is further ahead than any correct leader could have written, and this node's
+// clock is good enough to reset it.
 func (c *Clocks) StateInFuture(ctx context.Context, v *registry.View) bool {
 	return v.Newest > c.cfg.Now()+2*trust.Time(limitOf(v)/time.Second) && c.Check(ctx) == nil
 }

@@ -1,5 +1,5 @@
-// Package datadir says whose a node's data directory is, and what its node has promised as this one: a directory that is another
-// node's, or that has forgotten what it promised, is refused.
+// Package datadir stores the identity of a node's data directory. It rejects a directory that belongs to another node, has another
+// format, or is missing after an interrupted restore or recovery.
 package datadir
 
 import (
@@ -26,52 +26,52 @@ const (
 	maxIdentity    = 4 << 10
 )
 
-// What lies beside a data directory while another one takes its place, and after that.
+// Suffixes of the sibling directories that a restore or a recovery creates.
 const (
-	Restoring     = ".restoring"      // what a restore makes, until it is moved into place
-	BeforeRestore = ".before-restore" // what was there before
-	Recovering    = ".recovering"     // the copy that a recovery works on, until it is moved into place
-	BeforeRecover = ".before-recover" // the directory as it was
+	Restoring     = ".restoring"      // the new directory, until it is swapped in
+	BeforeRestore = ".before-restore" // the original
+	Recovering    = ".recovering"     // the working copy, until it is swapped in
+	BeforeRecover = ".before-recover" // the original
 )
 
 // ErrWrong is returned for a data directory that is not this node's.
 var ErrWrong = errors.New("the data directory cannot be used")
 
-// An Identity is what a data directory says of itself, so that it cannot be taken for another one's. It is written
-// before anything else, and again when the node begins, meets the other founding nodes and is admitted.
+// An Identity ties a data directory to one node. It is written first, and updated when the node starts Raft, meets the other founders
+// and is admitted.
 type Identity struct {
 	Format   int            `json:"format"`
 	Cluster  trust.Digest   `json:"cluster"`
 	Province trust.Province `json:"province"`
 	Pin      trust.Digest   `json:"pin"`
 	Node     string         `json:"node"`
-	// Begun: Raft has had a state here. From then on the directory is never bootstrapped again, even if that
-	// state should be lost: a node that forgot its votes could vote twice.
+	// Begun is set once Raft has a state here. The directory is then never bootstrapped again, even if that state is lost: a node that
+	// forgot its vote could vote twice.
 	Begun bool `json:"begun"`
-	// Incarnation tells this directory from every other that the node ever has.
+	// Incarnation distinguishes this directory from all others that the node ever has.
 	Incarnation state.Incarnation `json:"incarnation"`
-	// Founding: made for a cluster that begins, from nothing or from a backup. Until it is admitted it takes no part.
+	// Founding is set if the directory was created by a bootstrap or a restore. Package peers describes admission.
 	Founding bool `json:"founding"`
 	Admitted bool `json:"admitted"`
-	// Met are the directories of the other founding nodes, by id; see package peers. The map is replaced, never written to.
+	// Met lists the directories of the other founders by id. The map is replaced, never modified.
 	Met map[string]state.Incarnation `json:"met,omitempty"`
-	// Parted is why the node stopped when a majority had decided otherwise; it does not start before it has their state.
+	// Diverged is why the node stopped after it diverged from the majority. It cannot start before a resync.
 	Diverged string `json:"parted,omitempty"`
 }
 
-// A Dir is the data directory of this node. Its methods may be called by many goroutines.
+// A Dir is this node's data directory. It is safe for concurrent use.
 type Dir struct {
 	disk vfs.FS
 	path string
 
 	changing sync.Mutex
-	identity atomic.Pointer[Identity] // as it is on the disk
+	identity atomic.Pointer[Identity] // as stored
 }
 
-// Claim opens the directory at path, which has to be what want says. An empty one, or none, becomes it.
+// Claim opens the directory at path, which must match want. It initializes an empty or missing directory.
 func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	if err := store.MakeDir(disk, path); err != nil {
-		return nil, fmt.Errorf("making the data directory: %w", err)
+		return nil, fmt.Errorf("creating the data directory: %w", err)
 	}
 	if disk == store.Disk {
 		if err := checkPrivate(path); err != nil {
@@ -88,7 +88,7 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	}
 	names = slices.DeleteFunc(names, func(n string) bool { return n == identityFile+".new" })
 	if len(names) > 0 {
-		return nil, fmt.Errorf("%w: %s holds %s and %d more, but no %s; name an empty directory, or the one of this node",
+		return nil, fmt.Errorf("%w: %s contains %s and %d more, but no %s; name an empty directory, or this node's",
 			ErrWrong, path, names[0], len(names)-1, identityFile)
 	}
 	if err := checkNotInterrupted(path, disk); err != nil {
@@ -100,11 +100,10 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	if err := d.write(want); err != nil {
 		return nil, err
 	}
-	return d, store.SyncDir(disk, store.ParentDir(disk, path)) // a crash must not take the directory itself
+	return d, store.SyncDir(disk, store.ParentDir(disk, path)) // the directory itself must survive a crash
 }
 
-// Load opens the directory at path, which has to be there and to be what want says. Where it says nothing, the error wraps
-// fs.ErrNotExist.
+// Load opens an existing directory, which must match want. The error wraps fs.ErrNotExist if it has no identity.
 func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	d, err := open(disk, path, want)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -133,7 +132,7 @@ func open(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	return d, nil
 }
 
-// checkNotCutOff refuses to begin anew where a restore or a recovery was cut off: what was here, or was to come, lies beside.
+// checkNotInterrupted fails if a restore or a recovery was interrupted. The data is then in a sibling directory.
 func checkNotInterrupted(dir string, disk vfs.FS) error {
 	for _, cut := range []struct{ what, made, before string }{
 		{"restore into", Restoring, BeforeRestore},
@@ -142,9 +141,9 @@ func checkNotInterrupted(dir string, disk vfs.FS) error {
 		if _, err := disk.Stat(dir + cut.made); errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
-			return fmt.Errorf("looking for a %s %s that was cut off: %w", cut.what, dir, err)
+			return fmt.Errorf("checking for an interrupted %s %s: %w", cut.what, dir, err)
 		}
-		return fmt.Errorf("%w: a %s %s was cut off; run it again, or move %s back, if it is there, and remove %s",
+		return fmt.Errorf("%w: a %s %s was interrupted; run it again, or move %s back, if it exists, and remove %s",
 			ErrWrong, cut.what, dir, dir+cut.before, dir+cut.made)
 	}
 	return nil
@@ -157,21 +156,21 @@ func (have Identity) check(want Identity, dir string) error {
 		return fmt.Errorf("%w: %s has format %d, want %d; start it with the version of hutong that wrote it, or join this node to the cluster "+
 			"under a new id with an empty directory (`hutong province add-node`, `hutong cluster join`)", ErrWrong, dir, have.Format, identityFormat)
 	case have.Province != want.Province:
-		return fmt.Errorf("%w: %s is of province %s, want %s; %s", ErrWrong, dir, have.Province, want.Province, remedy)
+		return fmt.Errorf("%w: %s belongs to province %s, want %s; %s", ErrWrong, dir, have.Province, want.Province, remedy)
 	case have.Pin != want.Pin:
 		return fmt.Errorf("%w: %s started from national list %s, the configuration pins %s; %s", ErrWrong, dir, have.Pin.Short(), want.Pin.Short(), remedy)
 	case have.Node != want.Node:
-		return fmt.Errorf("%w: %s is of node %q, want %q; %s", ErrWrong, dir, have.Node, want.Node, remedy)
+		return fmt.Errorf("%w: %s belongs to node %q, want %q; %s", ErrWrong, dir, have.Node, want.Node, remedy)
 	case have.Cluster != want.Cluster:
-		return fmt.Errorf("%w: %s is of cluster %s, the configuration is of cluster %s (cluster.id or, without one, the ids of its members); %s", ErrWrong, dir, have.Cluster.Short(), want.Cluster.Short(), remedy)
+		return fmt.Errorf("%w: %s belongs to cluster %s, the configuration to cluster %s (cluster.id or, without one, the ids of its members); %s", ErrWrong, dir, have.Cluster.Short(), want.Cluster.Short(), remedy)
 	}
 	return nil
 }
 
-// Identity returns what the directory says of itself. It waits for no disk.
+// Identity returns the identity without accessing the disk.
 func (d *Dir) Identity() Identity { return *d.identity.Load() }
 
-// Change writes the identity with a change.
+// Change applies f to the identity and stores it durably.
 func (d *Dir) Change(f func(*Identity)) error {
 	d.changing.Lock()
 	defer d.changing.Unlock()
@@ -192,21 +191,21 @@ func (d *Dir) write(id Identity) error {
 	return nil
 }
 
-// Read returns the content of another file of the directory that Write has written, which has at most limit bytes.
+// Read returns the content of a file that Write wrote, up to limit bytes.
 func (d *Dir) Read(name string, limit int64) ([]byte, error) {
 	return store.ReadChecked(d.disk, d.disk.PathJoin(d.path, name), limit)
 }
 
-// Write replaces another file of the directory.
+// Write replaces a file in the directory and adds a checksum.
 func (d *Dir) Write(name string, content []byte) error {
 	return store.WriteChecked(d.disk, d.path, name, content)
 }
 
-// checkPrivate refuses a directory that others may look into: the registry names peers and authorities.
+// checkPrivate rejects a directory that other users can access, because the registry names peers and authorities.
 func checkPrivate(dir string) error {
 	info, err := os.Stat(dir)
 	if err != nil {
-		return fmt.Errorf("looking at the data directory: %w", err)
+		return fmt.Errorf("checking the data directory: %w", err)
 	}
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
 		return fmt.Errorf("%w: %s can be read by others (mode %04o); run chmod 0700 %s", ErrWrong, dir, mode, dir)

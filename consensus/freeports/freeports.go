@@ -1,4 +1,4 @@
-// Package freeports finds ports for nodes that are tried together on one machine: by tests, measurements and the demo.
+// Package freeports allocates ports for nodes that share one machine in tests, benchmarks and the demo.
 package freeports
 
 import (
@@ -8,18 +8,17 @@ import (
 	"sync"
 )
 
-// Ports are taken from below the range from which systems give ports to connections that go out (32768 and up on
-// Linux), in blocks. Who listens on the first port of a block has the others for as long as the process lives: several
-// programs choose side by side, and a node may listen long after its port was chosen.
+// Ports are allocated in blocks below the ephemeral range (32768 and up on Linux). A process owns a block while it listens on its first
+// port. This matters because several programs allocate concurrently, and a node may bind its port much later.
 const firstPort, lastPort, portsOfBlock = 20000, 32000, 20
 
 var ports struct {
 	sync.Mutex
 	held []net.Listener // on the first port of each block of this process
-	free []int          // nobody listened on them, and nobody got them
+	free []int          // unused and not yet returned
 }
 
-// Take returns n ports of the loopback address that nobody listens on and nobody else gets.
+// Take returns n unused loopback ports that no other caller gets.
 func Take(n int) ([]int, error) {
 	ports.Lock()
 	defer ports.Unlock()
@@ -34,7 +33,7 @@ func Take(n int) ([]int, error) {
 	return given, nil
 }
 
-// takeBlock adds what is free in a block, unless another process has it. ports is locked.
+// takeBlock adds the free ports of a block, unless another process owns it. The caller locks ports.
 func takeBlock(first int) {
 	l, err := listen(first)
 	if err != nil {
@@ -53,7 +52,7 @@ func listen(port int) (net.Listener, error) {
 	return net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 }
 
-// Address returns host and port of one of these. It panics where there is none left.
+// Address returns host:port for a port from Take. It panics if none is left.
 func Address() string {
 	port, err := Take(1)
 	if err != nil {

@@ -1,5 +1,5 @@
-// Package generations makes the next generation of a log after a compaction, on every node, beside all else that it does. The cluster changes over once
-// most nodes have come to the same.
+// Package generations builds the next generation of a status log after a compaction, in the background on every node. The cluster
+// switches to it once a majority has the same result.
 package generations
 
 import (
@@ -19,20 +19,20 @@ import (
 )
 
 const (
-	// makingInterval is how often a node looks at a generation that it has made and that is not in force: leaves may have come, and
-	// other nodes may have come as far.
+	// recheckInterval is how often a node revisits a finished generation that is not in force yet: leaves may have arrived, or other nodes
+	// may have finished.
 	recheckInterval = 200 * time.Millisecond
-	// refusedShare is how many times as long as a refused statement took a province waits until its next one is looked at: whoever
-	// signs what nobody may take costs the others a tenth of one core at most.
+	// backoffFactor multiplies the time spent on a rejected statement to give the province's backoff. Invalid statements therefore cost at
+	// most a tenth of one core.
 	backoffFactor = 9
 
 	callMaking = "making"
 )
 
-// Config is what a Maker needs of its node.
+// Config configures a Maker.
 type Config struct {
 	Self   string          // the id of this node
-	Voters func() []string // the ids of the nodes with a vote
+	Voters func() []string // returns the ids of the voters
 	Leads  func() bool     // reports whether this node leads
 	Source *reading.Source
 	Logger *slog.Logger
@@ -41,22 +41,22 @@ type Config struct {
 
 // Leader lists the operations that a Maker needs on the leader.
 type Leader struct {
-	// Propose proposes a command that only a leader may.
+	// Propose commits a command. It fails on a follower.
 	Propose func(ctx context.Context, command any) (state.Reply, error)
 	// Lock keeps trust lists of a province from being adopted until unlock is called.
 	Lock func(ctx context.Context, code trust.Province) (unlock func(), err error)
 }
 
-// A Maker makes what the state asks for.
+// A Maker runs the builders of the state machine. It is safe for concurrent use.
 type Maker struct {
 	cfg  Config
-	wake chan struct{} // receives when there is something new to do
+	wake chan struct{} // signals new work
 
 	mu    sync.Mutex
 	all   []*state.Builder
-	sweep []trust.Province // whose dropped batches are still to be removed
+	sweep []trust.Province // provinces with dropped batches to delete
 
-	backoff map[trust.Province]time.Time // until when nothing is made of a province's log; of the goroutine that makes
+	backoff map[trust.Province]time.Time // the end of each province's backoff; owned by Run
 }
 
 // New returns an idle Maker and registers its call.
@@ -66,7 +66,7 @@ func New(cfg Config) *Maker {
 	return m
 }
 
-// Set replaces what is to be made by what the machine has now.
+// Set replaces the pending builders and sweeps.
 func (m *Maker) Set(all []*state.Builder, sweep []trust.Province) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -85,7 +85,7 @@ func (m *Maker) get() ([]*state.Builder, []trust.Province) {
 	return m.all, m.sweep
 }
 
-// End makes sure that nothing more is written.
+// End stops all builders from writing.
 func (m *Maker) End() {
 	all, _ := m.get()
 	for _, g := range all {
@@ -93,21 +93,20 @@ func (m *Maker) End() {
 	}
 }
 
-// An Answer is what a node has made.
+// An outcome is a node's result for one compaction statement.
 type outcome struct {
 	_    struct{} `cbor:",toarray"`
 	Done bool
 	Root trust.Digest
-	Code trust.RefusalCode // why the statement is refused; empty: it is not
+	Code trust.RefusalCode // set if the statement is rejected
 }
 
-// A Question asks what a node has made of the statement that an entry took.
+// A request asks for a node's outcome.
 type request struct {
 	_     struct{} `cbor:",toarray"`
-	Since uint64   // index of the entry
+	Since uint64   // index of the entry with the statement
 }
 
-// Answer answers another node.
 func (m *Maker) serve(_ context.Context, _ string, q request) (outcome, error) {
 	all, _ := m.get()
 	for _, g := range all {
@@ -160,7 +159,7 @@ func (m *Maker) Run(ctx context.Context, disk *store.Store, leader Leader) error
 	return nil
 }
 
-// makeOne brings g as far as the log is held.
+// build advances g to the end of the stored log.
 func (m *Maker) build(ctx context.Context, disk *store.Store, g *state.Builder) error {
 	begun := time.Now()
 	if begun.Before(m.backoff[g.Province]) {
@@ -188,13 +187,13 @@ func (m *Maker) build(ctx context.Context, disk *store.Store, g *state.Builder) 
 	return g.Count(v, held)
 }
 
-// change has the cluster change over to a generation, or give it up, once this node and most others have come to the same.
+// change proposes to switch to a generation, or to abandon it, once a majority has this node's outcome.
 func (m *Maker) change(ctx context.Context, g *state.Builder, leader Leader) {
 	own := outcomeOf(g)
 	if !own.Done || !m.majorityAgrees(ctx, g.Since, own) {
 		return
 	}
-	unlock, err := leader.Lock(ctx, g.Province) // no other trust list comes in between, under which applying would have to count anew
+	unlock, err := leader.Lock(ctx, g.Province) // a new trust list would force a recount during apply
 	if err != nil {
 		return
 	}
@@ -202,20 +201,20 @@ func (m *Maker) change(ctx context.Context, g *state.Builder, leader Leader) {
 	c := &state.ChangeGeneration{Province: g.Province, Since: g.Since}
 	_, refusal, _ := g.Outcome()
 	if held := m.cfg.Source.View().Provinces[g.Province]; refusal == nil && held != nil && !g.Counted(held) {
-		return // it is counted when this comes round again
+		return // the next round counts it
 	}
 	if refusal != nil {
 		c.Code, c.Detail = refusal.Code, refusal.Detail
 	}
 	if _, err := leader.Propose(ctx, c); err != nil {
-		m.cfg.Logger.Debug("a log does not change its generation yet", "province", g.Province, "error", err)
+		m.cfg.Logger.Debug("a log has not switched its generation yet", "province", g.Province, "error", err)
 		return
 	}
 	if refusal != nil {
-		m.cfg.Logger.Warn("a compaction is refused", "province", g.Province, "generation", g.Statement.New.Generation, "why", refusal)
+		m.cfg.Logger.Warn("a compaction is rejected", "province", g.Province, "generation", g.Statement.New.Generation, "why", refusal)
 		return
 	}
-	m.cfg.Logger.Info("a log is in another generation", "province", g.Province, "generation", g.Statement.New.Generation, "dropped", g.Statement.Leaves())
+	m.cfg.Logger.Info("a log switched to a new generation", "province", g.Province, "generation", g.Statement.New.Generation, "dropped", g.Statement.Leaves())
 }
 
 // majorityAgrees reports whether a majority of the voters has the same outcome as this node.

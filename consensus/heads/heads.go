@@ -1,4 +1,4 @@
-// Package heads makes the heads of the own and hosted provinces: the cluster agrees on the next one, the leader signs it.
+// Package heads issues the heads of the own and hosted provinces. The cluster commits the payload, and then the leader signs it.
 package heads
 
 import (
@@ -16,47 +16,47 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// How far apart the heads of a province are cut while it changes. The first change is told at once; as long as
-// each head is followed by another change, the distance doubles.
+// The spacing between the heads of a province that keeps changing. The first change is published immediately. The spacing doubles as
+// long as every head is followed by another change.
 const (
 	minSpacing = 200 * time.Millisecond
-	// MaxSpacing is the greatest distance.
+	// MaxSpacing is the largest spacing.
 	MaxSpacing = time.Second
 
 	idle = time.Minute
 )
 
-// Config is what a Signer needs of its node.
+// Config configures a Signer.
 type Config struct {
-	Keys    []*sm2sig.PrivateKey // of which the national list names one for each province
+	Keys    []*sm2sig.PrivateKey // the national list selects one for each province
 	Source  *reading.Source
 	Clock   func() time.Time
 	Timeout time.Duration // for one head
 	Logger  *slog.Logger
-	// Propose proposes a command that only a leader may.
+	// Propose commits a command. It fails on a follower.
 	Propose func(ctx context.Context, command any) (state.Reply, error)
-	// Compare has the other nodes say whether they decided alike up to an entry. It does not wait for them.
+	// Compare starts a comparison of state digests at an entry and returns immediately.
 	Compare func(ctx context.Context, entry uint64)
 }
 
-// A Signer signs heads for as long as its node leads. One goroutine uses it.
+// A Signer signs heads while its node is the leader. It is not safe for concurrent use.
 type Signer struct {
 	cfg   Config
 	paces map[trust.Province]*pace
 }
 
-// New returns a signer for one time of leading.
+// New returns a Signer for one period of leadership.
 func New(cfg Config) *Signer { return &Signer{cfg: cfg, paces: map[trust.Province]*pace{}} }
 
-// pace is when a province's head may be cut again.
+// A pace limits how often a province's head is cut.
 type pace struct {
 	last     time.Time // of the last attempt
 	spacing  time.Duration
-	obstacle string // why no head can be signed, as it was logged last
-	failure  string // of the last attempt, as it was logged
+	obstacle string // as last logged
+	failure  string // as last logged
 }
 
-// report logs why an attempt failed, once for attempts that fail alike.
+// report logs a failure unless it repeats the previous one.
 func (c *pace) report(log *slog.Logger, p trust.Province, err error) {
 	if err == nil {
 		c.failure = ""
@@ -95,7 +95,7 @@ func (s *Signer) Cut(ctx context.Context, d *reading.Reading) time.Duration {
 	return wait
 }
 
-// next notes an attempt. One that follows the last as soon as it may makes the next one wait longer.
+// next records an attempt and adjusts the spacing.
 func (c *pace) next(now time.Time) {
 	if now.Sub(c.last) < 2*c.spacing {
 		c.spacing = min(2*c.spacing, MaxSpacing)
@@ -105,8 +105,7 @@ func (c *pace) next(now time.Time) {
 	c.last = now
 }
 
-// due returns the key that signs the province's next head and how long until it is due. Without a key, or before
-// a trust list, there is none.
+// due returns the key for the province's next head and the time until it is due. The key is nil if no head may be signed.
 func (s *Signer) due(d *reading.Reading, p *registry.Province, c *pace) (*sm2sig.PrivateKey, time.Duration) {
 	key := s.headKey(p.Entry)
 	why := obstacle(p, key)
@@ -143,7 +142,7 @@ func obstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
 	return ""
 }
 
-// behind reports whether the state is another one than the last head says.
+// behind reports whether the state has changed since the last head.
 func behind(v *registry.View, p *registry.Province) bool {
 	h := p.Head
 	return h == nil || h.Session != p.Entry.Session || h.TrustList.Digest != p.List.Digest ||
@@ -170,8 +169,7 @@ func (s *Signer) pending(d *reading.Reading, p trust.Province) ([]byte, error) {
 	return state.Pending(v, p)
 }
 
-// cutHead has the cluster agree on the next head, unless one is agreed already, signs it and hands the signature
-// in.
+// cutHead commits the next payload unless one is pending, signs it and commits the signature.
 func (s *Signer) cutHead(ctx context.Context, d *reading.Reading, p *registry.Province, key *sm2sig.PrivateKey) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
@@ -185,7 +183,7 @@ func (s *Signer) cutHead(ctx context.Context, d *reading.Reading, p *registry.Pr
 			return err
 		}
 	}
-	// The others answer when the entry with the signature has told them that the payload is agreed: that costs no time.
+	// The entry with the signature tells the followers that the payload is committed, so their responses add no latency.
 	s.cfg.Compare(ctx, made)
 	raw, err := head.SignPayload(payload, key)
 	if err != nil {
@@ -194,8 +192,7 @@ func (s *Signer) cutHead(ctx context.Context, d *reading.Reading, p *registry.Pr
 	return s.proposeSigned(ctx, p.Code, raw)
 }
 
-// agreeHead returns the payload that the cluster has agreed on, and the entry that made it. It has been applied on this node,
-// the leader, by the time the reply is here, though perhaps not yet published.
+// commitPayload commits the next payload and returns it with the index of its entry.
 func (s *Signer) commitPayload(ctx context.Context, p trust.Province) (payload []byte, made uint64, err error) {
 	reply, err := s.cfg.Propose(ctx, &state.CutHead{Now: trust.TimeOf(s.cfg.Clock()), Province: p})
 	if err != nil {

@@ -15,55 +15,53 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// The cluster agrees on each node's address in Raft's configuration. Where all of its nodes got new ones, no leader can be
-// elected that could change them there. So a node also heeds its operator: what its own configuration says of a member's address
-// counts from the start on at which it says something new, until the cluster agrees on another address. Who is reached has to
-// prove that it is the member, as always: a wrong address costs a connection and no more. Until the cluster agrees, a member that
-// proves to be at the address from before is looked for there: it has not moved yet, or the configuration is out of date.
+// Raft's configuration has each node's address. If all nodes move, no leader can be elected to change it. A node therefore also follows
+// its configuration file: an address that changed there since the last start applies until the cluster commits another one. Peers are
+// authenticated as usual, so a wrong address costs only a connection. Until the commit, a member that is found at its old address is
+// dialed there, because it has not moved yet or the file is out of date.
 
 const (
 	addressesFile = "addresses.json"
 	maxAddresses  = 64 << 10
 )
 
-// addressBook is which members have moved, as this node was told.
+// addressBook tracks the moves that the cluster has not committed.
 type addressBook struct {
 	mu     sync.Mutex
-	stored storedAddresses               // its maps are replaced, never written to once they are here
-	dirty  bool                          // a move is over, which the disk does not say yet
-	met    map[string]raft.ServerAddress // by id: where a member that moves was last met
+	stored storedAddresses               // its maps are replaced, never modified
+	dirty  bool                          // a finished move is still on the disk
+	met    map[string]raft.ServerAddress // by id: where a moving member was last seen
 }
 
 type storedAddresses struct {
-	Configured map[string]string `json:"configured"` // by id: what the configuration said at the last start
+	Configured map[string]string `json:"configured"` // by id, at the last start
 	Moved      map[string]move   `json:"moved"`      // by id
 }
 
-// A move counts as long as Raft's configuration has the node at From.
+// A move applies while Raft's configuration has the node at From.
 type move struct {
 	From raft.ServerAddress `json:"from"`
 	To   raft.ServerAddress `json:"to"`
 }
 
-// load reads what was kept. It is called before Raft runs. Where that is damaged, moves that the cluster has not agreed on yet are
-// forgotten, as on a first start.
+// load reads the stored addresses before Raft starts. If the file is damaged, uncommitted moves are forgotten.
 func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 	raw, err := dir.Read(addressesFile, maxAddresses)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	var kept storedAddresses
+	var stored storedAddresses
 	if err == nil {
-		err = strictjson.Unmarshal(raw, &kept)
+		err = strictjson.Unmarshal(raw, &stored)
 	}
 	if err != nil {
-		log.Warn("what members' addresses were configured at the last start cannot be read: those that the cluster agreed on count", "error", err)
+		log.Warn("the member addresses of the last start cannot be read; using those that the cluster committed", "error", err)
 		return
 	}
-	a.stored = kept
+	a.stored = stored
 }
 
-// follow compares the configuration with that of the last start, and returns who has moved since, by id.
+// follow compares the configuration with that of the last start and returns the new moves by id.
 func (a *addressBook) follow(dir *datadir.Dir, configured, agreed []raft.Server) (moved map[string]move, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -74,15 +72,15 @@ func (a *addressBook) follow(dir *datadir.Dir, configured, agreed []raft.Server)
 	}
 	for _, s := range agreed {
 		id := string(s.ID)
-		says, was := next.Configured[id], a.stored.Configured[id]
+		now, was := next.Configured[id], a.stored.Configured[id]
 		if m, ok := a.stored.Moved[id]; ok && m.From == s.Address {
 			next.Moved[id] = m
 		}
-		// On a first start nothing is new. Later on a member is that the last configuration did not have: it had joined meanwhile.
-		if says != "" && says != was && a.stored.Configured != nil {
+		// Nothing has changed on the first start. Later, a member that the last configuration lacked counts as changed.
+		if now != "" && now != was && a.stored.Configured != nil {
 			delete(next.Moved, id)
-			if says != string(s.Address) {
-				next.Moved[id] = move{s.Address, raft.ServerAddress(says)}
+			if now != string(s.Address) {
+				next.Moved[id] = move{s.Address, raft.ServerAddress(now)}
 				moved[id] = next.Moved[id]
 			}
 		}
@@ -103,13 +101,13 @@ func (k storedAddresses) write(dir *datadir.Dir) error {
 		err = dir.Write(addressesFile, raw)
 	}
 	if err != nil {
-		return fmt.Errorf("keeping the addresses of the members: %w", err)
+		return fmt.Errorf("storing the addresses of the members: %w", err)
 	}
 	return nil
 }
 
-// of returns where a node of Raft's configuration is reached. Once the cluster has agreed on another address than the one that a move
-// began with, that move is over, also when a later one leads back.
+// of returns the address to dial for a server of Raft's configuration. A move is finished once the cluster commits any other address
+// than its From, even if a later move returns there.
 func (a *addressBook) of(s raft.Server) raft.ServerAddress {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -128,7 +126,7 @@ func (a *addressBook) of(s raft.Server) raft.ServerAddress {
 	return s.Address
 }
 
-// mayBeAt reports whether a node of Raft's configuration is expected at an address: where it is reached, or where it moves from or to.
+// mayBeAt reports whether at is the server's address, or the origin or destination of its move.
 func (a *addressBook) mayBeAt(s raft.Server, at raft.ServerAddress) bool {
 	if a.of(s) == at {
 		return true
@@ -139,7 +137,7 @@ func (a *addressBook) mayBeAt(s raft.Server, at raft.ServerAddress) bool {
 	return ok && (at == m.From || at == m.To)
 }
 
-// meet notes where a member was met that has proved who it is.
+// meet records the address of an authenticated member.
 func (a *addressBook) meet(id string, at raft.ServerAddress) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -158,28 +156,28 @@ func (a *addressBook) wasMetAt(id string, at raft.ServerAddress) bool {
 	return a.met[id] == at
 }
 
-// forget makes durable that moves are over.
+// flush removes finished moves from the disk.
 func (a *addressBook) flush(dir *datadir.Dir) error {
 	a.mu.Lock()
-	over, kept := a.dirty, a.stored
+	dirty, stored := a.dirty, a.stored
 	a.dirty = false
 	a.mu.Unlock()
-	if !over {
+	if !dirty {
 		return nil
 	}
-	return kept.write(dir)
+	return stored.write(dir)
 }
 
-// FollowConfiguration takes in what the configuration says anew of the members' addresses. It needs Raft to run.
+// FollowConfiguration applies the addresses that changed in the configuration since the last start. Raft must be running.
 func (n *Node) FollowConfiguration() error {
 	moved, err := n.addresses.follow(n.cfg.Data, n.cfg.Servers(), n.agreed())
 	for id, m := range moved {
-		n.cfg.Logger.Warn("the configuration gives a member a new address, which counts until the cluster agrees on one", "member", id, "was", string(m.From), "now", string(m.To))
+		n.cfg.Logger.Warn("the configuration gives a member a new address, which applies until the cluster agrees on one", "member", id, "was", string(m.From), "now", string(m.To))
 	}
 	return err
 }
 
-// agreeOnMoves has the cluster agree on the new addresses of nodes that moved and were met there. Only a leader can.
+// commitMoves commits the new addresses of members that were seen there. It runs on the leader.
 func (n *Node) commitMoves(ctx context.Context) {
 	for _, s := range n.agreed() {
 		at := n.addresses.of(s)

@@ -6,18 +6,17 @@ import (
 	"sync"
 )
 
-// The bounds of open connections whose other end has not greeted yet, all together and of one address.
+// Bounds on connections that have not completed the handshake.
 const (
 	maxPending           = 2048
 	maxPendingPerAddress = 512
 )
 
-// ungreeted bounds the connections of those who have not said who they are: each takes a file descriptor, and a node without
-// any left stops. A node of the cluster greets in a moment, so whoever comes when there is no room takes the place of the one that
-// has said nothing for longest. An address that opens many takes its own places first.
+// pendingConns bounds unauthenticated connections, because a node stops when it has no file descriptors left. Members complete the
+// handshake quickly, so a new connection evicts the oldest one. An address at its own bound evicts only its own connections.
 type pendingConns struct {
 	mu    sync.Mutex
-	conns []waiting // the one that came first first
+	conns []waiting // oldest first
 }
 
 type waiting struct {
@@ -25,7 +24,7 @@ type waiting struct {
 	from string // IP address
 }
 
-// enter notes a connection, and closes another one where there is no room.
+// enter adds a connection and closes the one that it evicts.
 func (u *pendingConns) enter(conn net.Conn) {
 	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	if oldest := u.note(waiting{conn, from}); oldest != nil {
@@ -33,7 +32,7 @@ func (u *pendingConns) enter(conn net.Conn) {
 	}
 }
 
-// note returns the connection that has to go, or nil.
+// note adds w and returns the evicted connection, or nil.
 func (u *pendingConns) note(w waiting) (oldest net.Conn) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -59,7 +58,7 @@ func (u *pendingConns) note(w waiting) (oldest net.Conn) {
 	return oldest
 }
 
-// leave forgets a connection that has greeted, or ended.
+// leave removes a connection after its handshake or close.
 func (u *pendingConns) leave(conn net.Conn) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -8,11 +8,11 @@ import (
 // maxProcesses bounds how many runs of one node are remembered.
 const maxProcesses = 16
 
-// processes notices two processes that run under one node's id, by the runs of each node that this one has seen alive.
+// processes detects two processes that run under one node id.
 //
-// A node that restarts is seen as run 1, then as run 2, and never as run 1 again: its directory is locked by one process at
-// a time. Two copies of a directory are seen in turn. One return could be a goroutine of this node that stood still over
-// a restart; when two different runs have returned, both are alive.
+// A restarted node appears as run 1, then as run 2, and never as run 1 again, because one process at a time locks its directory. Two
+// copies of a directory alternate. One reappearance could come from a local goroutine that stalled across a restart. If two different
+// runs reappear, both are alive.
 type processes struct {
 	mu   sync.Mutex
 	runs map[string]*runs
@@ -21,10 +21,10 @@ type processes struct {
 type runs struct {
 	now      process
 	before   []process // the oldest first
-	returned []process // of those before, seen again
+	returned []process // earlier runs that reappeared
 }
 
-// sighted notes a run of node id that is alive, and reports whether it is one of two.
+// observe records a live run of node id and reports whether it is a duplicate.
 func (p *processes) observe(id string, run process) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -15,32 +15,31 @@ import (
 )
 
 const (
-	// leaderless is how long a cluster may look for its leader before the log says who does not answer, and how often it is
-	// repeated.
+	// leaderless is how long the cluster may lack a leader before unreachable members are logged, and repeatWarning is the interval after
+	// that.
 	leaderless    = 5 * time.Second
 	repeatWarning = time.Minute
 )
 
-// What helps when a node cannot be reached. RemedyAway is for nodes that do not run, as far as this one can tell.
+// Remedies for unreachable nodes. RemedyDown is for nodes that appear not to run.
 const (
-	RemedyDown = "start them, and see that no firewall is between them; where they have new addresses, write these into cluster.members of every node " +
-		"and start the nodes again"
-	remedyExpired = "a certificate of the cluster has ended, or a clock is wrong: make new ones with `hutong province renew --dir DIR` and copy each node's " +
-		"cluster.pem to it; no start is needed"
-	remedyRefused = "they run and turn this node away: see whether it is in `hutong cluster members --node URL` of one of them. One that was left out of a restore " +
-		"does not come back: add a new one with `hutong province add-node`"
+	RemedyDown = "start them, and check that no firewall blocks them; if they have new addresses, write these into cluster.members of every node " +
+		"and restart the nodes"
+	remedyExpired = "a certificate of the cluster has expired, or a clock is wrong: issue new ones with `hutong province renew --dir DIR` and copy each node's " +
+		"cluster.pem to it; no restart is needed"
+	remedyRefused = "they are running and reject this node: check whether `hutong cluster members --node URL` of one of them lists it. A node that was left out of a restore " +
+		"cannot return: add a new one with `hutong province add-node`"
 )
 
-// errRefused is noted for a node that answers, and does not count this one as a member.
-var errRefused = errors.New("it turns this node away")
+// errRefused is recorded for a node that responds but does not know this one as a member.
+var errRefused = errors.New("it rejects this node")
 
-// unreached is who could not be reached, and why.
+// unreached stores the error of the last handshake with each address.
 type unreached struct {
 	mu  sync.Mutex
 	why map[raft.ServerAddress]error
 }
 
-// reached notes how an attempt to greet the node at an address ended.
 func (s *unreached) record(at raft.ServerAddress, end result, err error) {
 	if err == nil && end.Status == statusUnknown {
 		err = fmt.Errorf("%w: %s", errRefused, end.Text)
@@ -63,28 +62,28 @@ type Absence struct {
 	Text       string // with address and reason
 }
 
-// Unreached returns the members that could not be reached when they were last greeted, in the order of their ids.
+// Unreached returns the members whose last handshake failed, sorted by id.
 func (n *Node) Unreached() []Absence {
-	ended := n.certificateExpired()
+	expired := n.certificateExpired()
 	n.unreached.mu.Lock()
 	defer n.unreached.mu.Unlock()
 	var all []Absence
 	for _, s := range n.Servers() {
 		if why := n.unreached.why[s.Address]; why != nil && string(s.ID) != n.cfg.NodeID {
-			all = append(all, Absence{string(s.ID), remedyFor(why, ended), fmt.Sprintf("%s at %s: %v", s.ID, s.Address, why)})
+			all = append(all, Absence{string(s.ID), remedyFor(why, expired), fmt.Sprintf("%s at %s: %v", s.ID, s.Address, why)})
 		}
 	}
 	slices.SortFunc(all, func(a, b Absence) int { return strings.Compare(a.ID, b.ID) })
 	return all
 }
 
-// remedyFor returns what helps against the error of a greeting. ended: this node's own certificate is no longer good.
-func remedyFor(why error, ended bool) string {
+// remedyFor returns the remedy for a handshake error. expired refers to this node's own certificate.
+func remedyFor(why error, expired bool) string {
 	var invalid x509.CertificateInvalidError
 	var network *net.OpError
-	refused := errors.Is(why, errRefused) || errors.As(why, &network) && network.Op == "remote error" // an alert of TLS
+	refused := errors.Is(why, errRefused) || errors.As(why, &network) && network.Op == "remote error" // a TLS alert
 	switch {
-	case errors.As(why, &invalid) && invalid.Reason == x509.Expired, refused && ended:
+	case errors.As(why, &invalid) && invalid.Reason == x509.Expired, refused && expired:
 		return remedyExpired
 	case refused:
 		return remedyRefused
@@ -92,14 +91,14 @@ func remedyFor(why error, ended bool) string {
 	return RemedyDown
 }
 
-// certificateEnded reports whether the certificate that this node shows to the others is no longer good.
+// certificateExpired reports whether this node's certificate has expired.
 func (n *Node) certificateExpired() bool {
 	if n.cfg.TLS == nil {
 		return false
 	}
 	own, _, err := n.cfg.TLS.Current()
 	if err != nil {
-		return false // the log says so with each connection
+		return false // each connection logs this error
 	}
 	c, err := x509.ParseCertificate(own.Certificate[0])
 	return err == nil && time.Now().After(c.NotAfter)

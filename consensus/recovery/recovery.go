@@ -1,5 +1,5 @@
-// Package recovery brings a cluster on again that may have lost what it published: after a restore from a backup, or when a peer shows a head that the
-// cluster signed and does not hold. Until it is settled the cluster signs nothing: it would contradict itself.
+// Package recovery repairs a cluster that may have lost data it published: after a restore, or when a peer presents a head that the
+// cluster signed and lacks. A recovering cluster signs nothing, because it could contradict itself.
 package recovery
 
 import (
@@ -16,49 +16,48 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Witnesses are the clusters of other provinces: what this one published, they hold.
+// Witnesses are the clusters of other provinces, which store what this one published.
 type Witnesses interface {
-	// QueryHeads asks peers of other provinces what heads they hold, and returns what those said that answered before ctx
-	// ended: at once from peers that are connected, and, unless connected is true, from a peer of each other province.
-	// Heads of which this cluster lacks something are fetched and handed to AdoptUpdate meanwhile and afterwards.
+	// QueryHeads asks peers of other provinces for their heads and returns the responses that arrive before ctx is done. It asks the
+	// connected peers and, unless connected is true, a peer of every other province. It also fetches missing data in the background and
+	// passes it to AdoptUpdate.
 	QueryHeads(ctx context.Context, connected bool) []Testimony
 }
 
-// A Testimony is what one peer of another province answered.
+// A Testimony is the response of one peer.
 type Testimony struct {
-	Province trust.Province // that the peer is of
-	Heads    [][]byte       // those that it holds and this cluster lacks, of any province; nothing is verified
+	Province trust.Province // the peer's province
+	Heads    [][]byte       // unverified heads of any province that this cluster lacks
 }
 
 const (
-	// greetWithin is how long a new leader waits for what the connected peers hold before it takes up its work.
+	// checkTimeout is how long a new leader waits for the connected peers.
 	checkTimeout = time.Second
-	// testifyWithin is how long an unsettled cluster waits for one round of answers, and settlePause the time between two.
+	// queryTimeout bounds one round of queries, and roundInterval is the pause between two.
 	queryTimeout  = 5 * time.Second
 	roundInterval = time.Second
-	// witnesses is how many other provinces must have answered before an unsettled cluster goes on: all where there
-	// are fewer.
+	// minWitnesses is how many other provinces must respond before a recovery finishes. If fewer exist, all must respond.
 	minWitnesses = 2
 )
 
-// Config is what a Settler needs of its node.
+// Config configures a Recoverer.
 type Config struct {
 	Source    *reading.Source
-	Witnesses Witnesses // nil: nobody is asked
+	Witnesses Witnesses // may be nil
 	Now       func() trust.Time
 	Timeout   time.Duration // for one command
 	Logger    *slog.Logger
-	// Propose proposes a command that only a leader may.
+	// Propose commits a command. It fails on a follower.
 	Propose func(ctx context.Context, command any) (state.Reply, error)
 }
 
-// A Settler works on the leader. It may be used by many goroutines.
+// A Recoverer starts and finishes recoveries on the leader. It is safe for concurrent use.
 type Recoverer struct{ cfg Config }
 
-// New returns a settler.
+// New returns a Recoverer.
 func New(cfg Config) *Recoverer { return &Recoverer{cfg} }
 
-// Greet is what every new leader does first: the heads that connected peers hold tell whether the state lacks any.
+// CheckPeers starts a recovery if a connected peer has a local head that the state lacks. Every new leader calls it first.
 func (s *Recoverer) CheckPeers(ctx context.Context) {
 	if s.cfg.Witnesses == nil {
 		return
@@ -69,17 +68,16 @@ func (s *Recoverer) CheckPeers(ctx context.Context) {
 		for _, raw := range t.Heads {
 			h, err := head.Read(raw)
 			if err != nil {
-				continue // of some province; the federation books who sent it
+				continue // the federation records the sender
 			}
 			if err := s.NoticeLost(context.WithoutCancel(ctx), h); err != nil {
-				s.cfg.Logger.Warn("looking at what a peer holds of this province", "peer_of", t.Province, "error", err)
+				s.cfg.Logger.Warn("checking a peer's heads of this province", "peer_of", t.Province, "error", err)
 			}
 		}
 	}
 }
 
-// NoticeLost makes the cluster unsettled when h is a head that it signed and does not hold. Any other head is none of
-// its business.
+// NoticeLost starts a recovery if the cluster signed h and lacks it. It ignores other heads.
 func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
 	d := s.cfg.Source.Reading()
 	defer d.Close()
@@ -90,14 +88,14 @@ func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
 	defer cancel()
 	_, err := s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Head: h.Raw})
 	if err != nil {
-		return fmt.Errorf("a peer holds head %d of %s, which this cluster does not hold: %w", h.Sequence, h.Province, err)
+		return fmt.Errorf("a peer has head %d of %s, which this cluster lacks: %w", h.Sequence, h.Province, err)
 	}
-	s.cfg.Logger.Error("this cluster is unsettled: a peer holds a head that it signed and does not hold", "province", h.Province,
+	s.cfg.Logger.Error("this cluster is recovering: a peer has a head that it signed and lacks", "province", h.Province,
 		"session", h.Session, "sequence", h.Sequence)
 	return nil
 }
 
-// lost reports whether h is a validly signed head of an own or hosted province that follows or contradicts the one held.
+// lost reports whether h is a validly signed head of a local province that follows or contradicts the stored one.
 func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
 	if err != nil || !p.Local || h.Session != entry.Session || h.CheckSigned(entry) != nil {
@@ -115,19 +113,19 @@ func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	return h.CheckFollows(p.Head, entry, s.cfg.Now(), v.National.Policy) == nil
 }
 
-// Step does one round of settling, on the leader, and returns how long to wait for the next.
+// Step performs one round of recovery and returns the time until the next.
 func (s *Recoverer) Step(ctx context.Context, d *reading.Reading) time.Duration {
 	u := *d.View.Recovering
 	if d.View.National == nil {
 		return roundInterval // an operator has to publish it
 	}
-	var heard []Testimony
+	var responses []Testimony
 	if s.cfg.Witnesses != nil {
 		asking, cancel := context.WithTimeout(ctx, queryTimeout)
-		heard = s.cfg.Witnesses.QueryHeads(asking, false)
+		responses = s.cfg.Witnesses.QueryHeads(asking, false)
 		cancel()
 	}
-	found := s.Evaluate(d.View, heard)
+	found := s.Evaluate(d.View, responses)
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
 	var err error
@@ -135,19 +133,19 @@ func (s *Recoverer) Step(ctx context.Context, d *reading.Reading) time.Duration 
 	case u.Stuck:
 	case found.Trouble == "" && (found.Enough || u.NoOtherProvince) && !hasUnpublishedLeaves(d.View):
 		if _, err = s.cfg.Propose(ctx, &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Floors: found.Floors}); err == nil {
-			s.cfg.Logger.Info("this cluster is settled again", "answers", len(heard), "floors", len(found.Floors))
+			s.cfg.Logger.Info("this cluster has recovered", "responses", len(responses), "floors", len(found.Floors))
 		}
 	case found.Trouble != u.Trouble || found.Stuck || hasUnpublishedLeaves(d.View):
 		_, err = s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Trouble: found.Trouble, Stuck: found.Stuck})
-		s.cfg.Logger.Warn("this cluster is unsettled", "why", u.Why, "waits_for", found.Trouble, "stuck", found.Stuck)
+		s.cfg.Logger.Warn("this cluster is recovering", "why", u.Why, "waits_for", found.Trouble, "stuck", found.Stuck)
 	}
 	if err != nil {
-		s.cfg.Logger.Warn("settling did not get on", "error", err)
+		s.cfg.Logger.Warn("a round of recovery failed", "error", err)
 	}
 	return roundInterval
 }
 
-// untidy reports whether leaves beyond the last own head, or the start of the session, are still to be set aside.
+// hasUnpublishedLeaves reports whether leaves after the last own head, or after the start of the session, must still be set aside.
 func hasUnpublishedLeaves(v *registry.View) bool {
 	p := v.Provinces[v.Own]
 	switch {
@@ -160,25 +158,25 @@ func hasUnpublishedLeaves(v *registry.View) bool {
 	return s != nil && s.Generation == p.Log.Generation && s.Size < p.Log.Size
 }
 
-// Findings are what the answers of a round amount to.
+// Findings summarize the responses of one round.
 type Findings struct {
-	Enough  bool     // provinces have answered
-	Floors  [][]byte // the highest head of each province that anybody showed
-	Trouble string   // empty: nothing stands in the way
+	Enough  bool     // enough provinces responded
+	Floors  [][]byte // the highest head presented for each province
+	Trouble string   // what blocks the recovery, or ""
 	Stuck   bool
 }
 
-// Weigh goes through what peers answered. Only what is signed counts: nobody can hold the cluster up by a claim.
-func (s *Recoverer) Evaluate(v *registry.View, heard []Testimony) (f Findings) {
-	if number := LaterNational(v, heard); number > 0 {
-		f.Trouble = fmt.Sprintf("heads name national list %d, held is %d: it is being fetched, as it may have begun a new session; where no peer has it, an operator has to publish it",
+// Evaluate examines the peers' responses. It considers only signed heads, so a mere claim cannot block the cluster.
+func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Findings) {
+	if number := LaterNational(v, responses); number > 0 {
+		f.Trouble = fmt.Sprintf("heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new session; if no peer has it, an operator must publish it",
 			number, v.National.Sequence)
 		return f
 	}
-	answered := map[trust.Province]bool{}
+	responded := map[trust.Province]bool{}
 	highest := map[trust.Province]*head.Document{}
-	for _, t := range heard {
-		answered[t.Province] = true
+	for _, t := range responses {
+		responded[t.Province] = true
 		for _, raw := range t.Heads {
 			h, err := head.Read(raw)
 			if err != nil {
@@ -190,7 +188,7 @@ func (s *Recoverer) Evaluate(v *registry.View, heard []Testimony) (f Findings) {
 			}
 			err = s.follows(v, h)
 			if refusal, _ := trust.AsRefusal(err); refusal != nil && refusal.Code == trust.FromFuture && v.Provinces[h.Province].Local {
-				f.Trouble = "an own head cannot be taken back before this node's clock is right: " + refusal.Detail
+				f.Trouble = "an own head cannot be recovered until this node's clock is right: " + refusal.Detail
 				return f
 			}
 			if err == nil && (highest[h.Province] == nil || highest[h.Province].Sequence < h.Sequence) {
@@ -205,15 +203,15 @@ func (s *Recoverer) Evaluate(v *registry.View, heard []Testimony) (f Findings) {
 		}
 		f.Floors = append(f.Floors, h.Raw)
 		if p := v.Provinces[code]; p.Local && f.Trouble == "" {
-			f.Trouble = fmt.Sprintf("head %d of %s and its %d leaves are being taken back; where no peer has them, nor a file that another site exported, only a new session of the national list helps",
+			f.Trouble = fmt.Sprintf("head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new session of the national list helps",
 				h.Sequence, code, h.Log.Size)
 		}
 	}
 	others := v.OtherProvinces()
 	want := min(minWitnesses, others)
-	f.Enough = want > 0 && len(answered) >= want
+	f.Enough = want > 0 && len(responded) >= want
 	if f.Trouble == "" && !f.Enough && !v.Recovering.NoOtherProvince {
-		f.Trouble = fmt.Sprintf("%d of %d other provinces have said what they hold, want %d", len(answered), others, want)
+		f.Trouble = fmt.Sprintf("%d of %d other provinces have reported their heads, want %d", len(responded), others, want)
 		if want == 0 {
 			f.Trouble = "the national list names no other admitted province; restore with --no-other-province to state that there is none"
 		}
@@ -221,11 +219,11 @@ func (s *Recoverer) Evaluate(v *registry.View, heard []Testimony) (f Findings) {
 	return f
 }
 
-// LaterNational returns the number of a national list that is not held and that a head of this cluster names, or heads of so
-// many provinces that it must exist; 0: there is none. Under an older list the cluster would not know its own last heads.
-func LaterNational(v *registry.View, heard []Testimony) uint64 {
+// LaterNational returns the number of a newer national list that must exist, or 0. It must exist if a head of this cluster names it, or
+// heads of enough other provinces do. Under an older list the cluster would not recognize its own latest heads.
+func LaterNational(v *registry.View, responses []Testimony) uint64 {
 	var signed []*head.Document
-	for _, t := range heard {
+	for _, t := range responses {
 		for _, raw := range t.Heads {
 			h, err := head.Read(raw)
 			if err != nil || h.NationalList.Sequence <= v.National.Sequence {
@@ -244,7 +242,7 @@ func LaterNational(v *registry.View, heard []Testimony) uint64 {
 	return v.NewerList(signed)
 }
 
-// follows returns nil for a head that is signed, of the session, and follows what is held.
+// follows returns nil if h is validly signed, belongs to the session and follows the stored head.
 func (s *Recoverer) follows(v *registry.View, h *head.Document) error {
 	entry, p, err := v.Member(h.Province)
 	if err != nil {
@@ -259,9 +257,9 @@ func (s *Recoverer) follows(v *registry.View, h *head.Document) error {
 	return h.CheckFollows(p.Head, entry, s.cfg.Now(), v.National.Policy)
 }
 
-var errHeld = errors.New("the head is held")
+var errHeld = errors.New("the head is already stored")
 
-// conflicting reports whether an own head contradicts the one held or another that somebody showed.
+// conflicting reports whether a local head contradicts the stored one or other.
 func (s *Recoverer) conflicting(v *registry.View, h, other *head.Document) (string, bool) {
 	entry, p, err := v.Member(h.Province)
 	if err != nil || !p.Local || h.Session != entry.Session || h.CheckSigned(entry) != nil {

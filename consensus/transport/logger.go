@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Logger passes what Raft warns of to l. Everything below is Raft talking to itself.
+// Logger passes Raft's warnings and errors to l and discards its other messages.
 func Logger(l *slog.Logger) hclog.Logger {
 	i := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Warn, Output: io.Discard})
 	i.RegisterSink(hclogSink{l})

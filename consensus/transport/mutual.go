@@ -17,10 +17,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Credentials prove to the other nodes of a cluster which one this is. They are used by many goroutines.
+// Credentials authenticate this node to the other members. They must be safe for concurrent use.
 type Credentials interface {
-	// Current returns the certificate to show and the authorities to ask for. It is called for every handshake, so
-	// that renewed files need no restart.
+	// Current returns the node's certificate and the trusted CAs. It is called for every handshake, so a renewal needs no restart.
 	Current() (*tls.Certificate, *x509.CertPool, error)
 }
 
@@ -31,18 +30,18 @@ func NodeURI(p trust.Province, id string) *url.URL {
 
 const nodeScheme = "hutong-node"
 
-// ErrStranger is returned when what is at the other end of a connection is not the node that it has to be.
-var ErrWrongPeer = errors.New("the other end is not the node that it has to be")
+// ErrWrongPeer is returned when the other end of a connection is not the expected member.
+var ErrWrongPeer = errors.New("the peer is not the expected node")
 
-// mutual is TCP under TLS 1.3, with a certificate from both ends. Who dials makes sure that it has reached the member
-// whose address it dialled; who listens, that a member dialled. Handshakes are not resumed: each one looks anew.
+// mutual is TCP with mutual TLS 1.3. The dialer verifies that it reached the member at that address, and the listener that the dialer
+// is a member. Sessions are not resumed, so every connection is checked.
 type mutual struct {
 	net.Listener
 	advertise   string
 	own         trust.Province
 	credentials Credentials
 	members     Members
-	removed     func(id string) bool // nil: nobody was removed
+	removed     func(id string) bool // may be nil
 	recheck     time.Duration        // how long a connection is trusted before its member is looked up again
 }
 
@@ -77,8 +76,7 @@ func (m *mutual) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	return conn, nil
 }
 
-// Accept returns the next connection. Its handshake takes place with the first read, which is not on the goroutine
-// that accepts: who says nothing keeps nobody waiting.
+// Accept returns the next connection. The handshake happens on the first Read, so a silent client does not block the listener.
 func (m *mutual) Accept() (net.Conn, error) {
 	raw, err := m.Listener.Accept()
 	if err != nil {
@@ -101,7 +99,7 @@ func (m *mutual) Accept() (net.Conn, error) {
 	return a, nil
 }
 
-// settings returns those of one handshake. check gets the id of a certificate that has been verified.
+// settings returns the TLS configuration of one handshake. check receives the id from the verified certificate.
 func (m *mutual) settings(usage x509.ExtKeyUsage, check func(id string) error) (*tls.Config, error) {
 	certificate, roots, err := m.credentials.Current()
 	if err != nil {
@@ -111,7 +109,7 @@ func (m *mutual) settings(usage x509.ExtKeyUsage, check func(id string) error) (
 		MinVersion:             tls.VersionTLS13,
 		Certificates:           []tls.Certificate{*certificate},
 		ClientAuth:             tls.RequireAnyClientCert,
-		InsecureSkipVerify:     true, // the names are no host names: VerifyConnection verifies, on both sides
+		InsecureSkipVerify:     true, // the names are not host names; VerifyConnection verifies on both sides
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			id, err := m.verify(s.PeerCertificates, roots, usage)
@@ -123,10 +121,10 @@ func (m *mutual) settings(usage x509.ExtKeyUsage, check func(id string) error) (
 	}, nil
 }
 
-// verify returns the id of the node of this cluster whose certificate it is.
+// verify verifies a certificate chain and returns its node id.
 func (m *mutual) verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) (string, error) {
 	if len(chain) == 0 {
-		return "", fmt.Errorf("%w: it shows no certificate", ErrWrongPeer)
+		return "", fmt.Errorf("%w: it presents no certificate", ErrWrongPeer)
 	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -139,7 +137,7 @@ func (m *mutual) verify(chain []*x509.Certificate, roots *x509.CertPool, usage x
 	return nodeOf(chain[0], m.own)
 }
 
-// nodeOf returns the id in a certificate. A certificate with no name, several, or another province's is nobody's.
+// nodeOf returns the id in a certificate, which must have exactly one name, in the given province.
 func nodeOf(c *x509.Certificate, own trust.Province) (string, error) {
 	if len(c.URIs) != 1 {
 		return "", fmt.Errorf("%w: its certificate has %d names, want 1", ErrWrongPeer, len(c.URIs))
@@ -152,8 +150,7 @@ func nodeOf(c *x509.Certificate, own trust.Province) (string, error) {
 	return id, nil
 }
 
-// accepted is a connection from another node. Its handshake is bounded in time, and it ends when the node is removed.
-// One goroutine reads from it.
+// accepted is an incoming connection. Its handshake has a timeout, and reads fail once its member is removed. One goroutine reads it.
 type accepted struct {
 	*tls.Conn
 	from       *mutual
@@ -162,10 +159,10 @@ type accepted struct {
 	checked    time.Time // when id was last found to be a member
 }
 
-// Proven returns the id in the other end's certificate, once something was read.
+// PeerID returns the id in the peer's certificate. It is valid after the first Read.
 func (a *accepted) PeerID() string { return a.id }
 
-// Read makes the handshake first.
+// Read performs the handshake first.
 func (a *accepted) Read(b []byte) (int, error) {
 	if !a.handshaken {
 		ctx, cancel := context.WithTimeout(context.Background(), wire.StepTimeout)
@@ -179,7 +176,7 @@ func (a *accepted) Read(b []byte) (int, error) {
 	if err != nil {
 		return n, err
 	}
-	// After the read, which may have waited for long: what came from a node that is no member any more is not used.
+	// The read may have blocked for a long time, so check afterwards that the peer is still a member.
 	if now := time.Now(); now.Sub(a.checked) >= a.from.recheck {
 		if _, err := a.from.members.ServerAddr(raft.ServerID(a.id)); err != nil {
 			return 0, err

@@ -8,10 +8,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/wire"
 )
 
-// Traffic is Raft's. It sends no more at once than a slow line carries in a moment.
+// Traffic is Raft's transport, with requests small enough for a slow link.
 type Traffic struct{ *raft.NetworkTransport }
 
-// NewTraffic returns Raft's traffic over a port.
+// NewTraffic returns Raft's transport over a port.
 func NewTraffic(port raft.StreamLayer, members raft.ServerAddressProvider, log *slog.Logger) Traffic {
 	return Traffic{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:  port,
@@ -25,11 +25,11 @@ func NewTraffic(port raft.StreamLayer, members raft.ServerAddressProvider, log *
 	})}
 }
 
-// maxExchange is how many bytes of entries go to another node at once, except that one entry always goes. Heartbeats have a
-// connection of their own, but share the line with it.
+// maxExchange bounds the bytes of the entries in one request, which always has at least one. Heartbeats use their own connection but
+// share the link.
 const maxExchange = 256 << 10
 
-// AppendEntries is raft.Transport's. Raft goes on after the last entry that the request then holds.
+// AppendEntries implements raft.Transport. It may shorten q; Raft continues after the last entry that remains.
 func (t Traffic) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
 	size := 0
 	for i, e := range q.Entries {

@@ -1,7 +1,7 @@
-// Package transport holds the connections between the nodes of a cluster, and Raft's traffic over them. Each end proves by its
-// certificate which node it is (Credentials), a slow line is none that is down, and a node that stops ends what it has under way.
+// Package transport provides the connections between the nodes of a cluster and Raft's transport over them. Both ends authenticate with
+// certificates, timeouts allow for slow links, and a stopping node aborts its connections.
 //
-// That a certificate is good says nothing of the data directory behind it: see package peers.
+// A certificate says nothing about the node's data directory; package peers checks that.
 package transport
 
 import (
@@ -16,18 +16,18 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Config says where a node is reached and how it knows the others.
+// Config configures a Port.
 type Config struct {
 	Bind        string // host:port to listen on
 	Advertise   string // host:port under which the others reach it
 	Own         trust.Province
-	Credentials Credentials // nil: the traffic is not protected, and all nodes are on one machine
+	Credentials Credentials // nil: plain TCP, for nodes on one machine
 	Members     Members
-	// Left reports whether a node was removed: it may come in to be told so.
+	// Removed reports whether a node was removed. Such a node may connect to learn of its removal.
 	Removed func(id string) bool
 }
 
-// Members returns the members of the cluster, as this node knows them now. It is called by many goroutines.
+// Members returns the members that this node currently knows. It must be safe for concurrent use.
 type Members func() []raft.Server
 
 // At returns the id of the member at an address.
@@ -40,30 +40,29 @@ func (m Members) At(address raft.ServerAddress) (string, error) {
 	return "", fmt.Errorf("%w: no member is at %s", ErrWrongPeer, address)
 }
 
-// ServerAddr returns the address of the member id. It is raft.ServerAddressProvider's.
+// ServerAddr implements raft.ServerAddressProvider.
 func (m Members) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	for _, s := range m() {
 		if s.ID == id {
 			return s.Address, nil
 		}
 	}
-	return "", fmt.Errorf("%w: %.100q is no member of the cluster", ErrWrongPeer, string(id))
+	return "", fmt.Errorf("%w: %.100q is not a member of the cluster", ErrWrongPeer, string(id))
 }
 
-// A Port is where a node is reached by the others. It knows the connections that the node made, so that they can be ended all
-// at once.
+// A Port accepts and dials connections. It tracks the dialed ones for HangUp.
 type Port struct {
 	raft.StreamLayer
 
 	mu   sync.Mutex
-	open map[*dialled]struct{} // nil once hung up
+	open map[*dialed]struct{} // nil once hung up
 }
 
 // Listen opens the port.
 func Listen(c Config) (*Port, error) {
 	l, err := net.Listen("tcp", c.Bind)
 	if err != nil {
-		return nil, fmt.Errorf("listening for the cluster on %s (cluster.listen names an address of this machine where the others reach it at another one): %w", c.Bind, err)
+		return nil, fmt.Errorf("listening for the cluster on %s (set cluster.listen if the announced address does not belong to this machine): %w", c.Bind, err)
 	}
 	if c.Credentials == nil {
 		return Over(plain{Listener: l, advertise: c.Advertise}), nil
@@ -73,8 +72,8 @@ func Listen(c Config) (*Port, error) {
 	}), nil
 }
 
-// Over returns a port over connections of another kind.
-func Over(s raft.StreamLayer) *Port { return &Port{StreamLayer: s, open: map[*dialled]struct{}{}} }
+// Over returns a Port over any stream layer.
+func Over(s raft.StreamLayer) *Port { return &Port{StreamLayer: s, open: map[*dialed]struct{}{}} }
 
 // Dial connects to another node.
 func (p *Port) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
@@ -82,7 +81,7 @@ func (p *Port) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, err
 	if err != nil {
 		return nil, err
 	}
-	c := &dialled{Conn: conn, of: p}
+	c := &dialed{Conn: conn, of: p}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open == nil {
@@ -93,7 +92,7 @@ func (p *Port) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, err
 	return c, nil
 }
 
-// HangUp ends all connections that the node made; none is made any more.
+// HangUp closes all dialed connections and prevents new ones.
 func (p *Port) HangUp() {
 	p.mu.Lock()
 	open := p.open
@@ -104,22 +103,21 @@ func (p *Port) HangUp() {
 	}
 }
 
-// A dialled is a connection that this node made. What is sent has wire.StepTimeout a piece, not for all of it: a slow line
-// is none that is down.
-type dialled struct {
+// dialed is an outgoing connection. Its timeout applies to each piece of a write, so a slow link is not mistaken for a dead one.
+type dialed struct {
 	net.Conn
 	of    *Port
-	until time.Time // by when an answer has to be there, at the earliest; zero: who waits for it sees to that
+	until time.Time // the earliest deadline for the response; zero: the reader sets its own
 }
 
-// SetDeadline is net.Conn's. Each piece that is sent later puts the deadline off to wire.StepTimeout from then.
-func (c *dialled) SetDeadline(t time.Time) error {
+// SetDeadline implements net.Conn. Each piece written later extends the deadline to wire.StepTimeout from then.
+func (c *dialed) SetDeadline(t time.Time) error {
 	c.until = t
 	return c.Conn.SetDeadline(t)
 }
 
-// Write is net.Conn's.
-func (c *dialled) Write(b []byte) (sent int, err error) {
+// Write implements net.Conn.
+func (c *dialed) Write(b []byte) (sent int, err error) {
 	for err == nil && sent < len(b) {
 		soon := time.Now().Add(wire.StepTimeout)
 		switch {
@@ -137,15 +135,15 @@ func (c *dialled) Write(b []byte) (sent int, err error) {
 	return sent, err
 }
 
-// Close ends the connection.
-func (c *dialled) Close() error {
+// Close implements net.Conn.
+func (c *dialed) Close() error {
 	c.of.mu.Lock()
 	delete(c.of.open, c)
 	c.of.mu.Unlock()
 	return c.Conn.Close()
 }
 
-// plain is TCP without protection, for nodes that all are on one machine.
+// plain is unprotected TCP, for nodes on one machine.
 type plain struct {
 	net.Listener
 	advertise string

@@ -1,4 +1,4 @@
-// Package wire says how the nodes of a cluster write to each other: as deterministic CBOR, over lines that may be slow.
+// Package wire defines the encoding between the nodes of a cluster, deterministic CBOR, and the timeouts for slow links.
 package wire
 
 import (
@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// StepTimeout bounds each step of an exchange between nodes: the greeting, a piece that is sent, the answer. Snapshots
-	// get it per 256 KiB.
+	// StepTimeout bounds each step of an exchange: the handshake, one piece of a request, the response. For snapshots it applies per 256
+	// KiB.
 	StepTimeout = 10 * time.Second
-	// PieceBytes is what a line must carry within StepTimeout.
+	// PieceBytes is how much a link must carry within StepTimeout.
 	PieceBytes = 64 << 10
 )
 
@@ -23,5 +23,5 @@ var (
 // Marshal encodes v. Structs should be encoded as arrays.
 func Marshal(v any) ([]byte, error) { return encoder.Marshal(v) }
 
-// Unmarshal reads into v what another node wrote. It refuses tags and indefinite lengths.
+// Unmarshal decodes data from another node into v. It rejects tags and indefinite lengths.
 func Unmarshal(raw []byte, v any) error { return decoder.Unmarshal(raw, v) }
