@@ -16,23 +16,22 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 )
 
-// cluster changes who is in a province's cluster.
 func clusterCommand() *cobra.Command {
-	return group("cluster", "The nodes of a cluster: who they are, who joins, who goes",
+	return group("cluster", "Show and change the members of a cluster",
 		clusterMembers(), clusterToken(), clusterJoin(), clusterRecover(), clusterResync(),
-		clusterChange("promote", "Give a node a vote, once it has caught up", true, "also when it does not answer or is behind"),
-		clusterChange("demote", "Take a node's vote; it goes on reading and judging", true, "also when no majority answers afterwards"),
-		clusterChange("remove", "Take a node out for good: its id never comes back", true, "also when no majority answers afterwards"),
+		clusterChange("promote", "Give a node a vote, once it has caught up", true, "even if the node is unreachable or behind"),
+		clusterChange("demote", "Remove a node's vote; it continues to replicate and verify", true, "even if no majority is reachable afterwards"),
+		clusterChange("remove", "Remove a node permanently; its id cannot be reused", true, "even if no majority is reachable afterwards"),
 		clusterMove(),
-		clusterChange("transfer-leader", "Make a node the leader, or whichever is furthest", false, ""))
+		clusterChange("transfer-leader", "Transfer leadership to a node (default: the most up-to-date one)", false, ""))
 }
 
 func clusterMembers() *cobra.Command {
 	var file string
-	c := command("members --node URL", cobra.NoArgs, "Show the nodes of the cluster, how far each is and how it does")
-	c.Long = `Shows the nodes of the cluster, how far each is, and whether the leader finds it healthy. With --write it also writes them
-into the configuration of a node that was away for so long that it knows nobody any more; then start that node again.`
-	c.Flags().StringVar(&file, "write", "", "a node's configuration, whose cluster.members are replaced by these")
+	c := command("members --node URL", cobra.NoArgs, "Show the nodes of the cluster with their progress and health")
+	c.Long = `Shows the nodes of the cluster, their applied index, and their health as the leader sees it. If a node has been offline
+for so long that it knows no current member, update its configuration with --write and restart it.`
+	c.Flags().StringVar(&file, "write", "", "replace cluster.members in this configuration file")
 	return withNode(c, operatorToken, func(n *client.Client, token string, _ []string) error {
 		nodes, err := n.Members(c.Context(), token)
 		if err == nil && file != "" {
@@ -58,7 +57,7 @@ func printMembers(w io.Writer, nodes []httpapi.ClusterNode) {
 		case n.ReadOnly:
 			role = "reads only"
 		}
-		applied := "no answer"
+		applied := "unreachable"
 		if n.Reachable {
 			applied = strconv.FormatUint(n.Applied, 10)
 		}
@@ -69,8 +68,8 @@ func printMembers(w io.Writer, nodes []httpapi.ClusterNode) {
 
 func clusterToken() *cobra.Command {
 	var life time.Duration
-	c := command("token --node URL", cobra.NoArgs, "Make a token with which one node may join, and print it once; only its digest is kept")
-	c.Flags().DurationVar(&life, "for", time.Hour, "how long it is good for, at most 24h")
+	c := command("token --node URL", cobra.NoArgs, "Create a join token for one node and print it once; only its digest is stored")
+	c.Flags().DurationVar(&life, "for", time.Hour, "lifetime of the token, at most 24h")
 	return withNode(c, operatorToken, func(n *client.Client, token string, _ []string) error {
 		out, err := n.NewJoinToken(c.Context(), token, life)
 		if err != nil {
@@ -83,12 +82,12 @@ func clusterToken() *cobra.Command {
 func clusterJoin() *cobra.Command {
 	var file string
 	var readOnly bool
-	c := command("join --config FILE --node URL", cobra.NoArgs, "Let the node of a configuration into the running cluster, without a vote")
-	c.Long = `Lets the node of a configuration, made by hutong province add-node, into the running cluster and writes the
-nodes that the cluster has now into the configuration. It joins without a vote. Start it; the cluster gives it a vote once it has
-caught up, unless it joined with --read-only or cluster.autopilot is off.`
+	c := command("join --config FILE --node URL", cobra.NoArgs, "Add a node to the running cluster as a non-voter")
+	c.Long = `Adds a node, created with hutong province add-node, to the running cluster and writes the current members into its
+configuration. The node joins as a non-voter. Start it afterwards. The cluster promotes it once it has caught up, unless it
+joined with --read-only or cluster.autopilot is off.`
 	c.Flags().StringVar(&file, "config", "", "the configuration of the node that joins")
-	c.Flags().BoolVar(&readOnly, "read-only", false, "it never gets a vote by itself: it only reads and judges")
+	c.Flags().BoolVar(&readOnly, "read-only", false, "never promote the node automatically; it only replicates and verifies")
 	require(c, "config")
 	return withNode(c, "a join token", func(n *client.Client, token string, _ []string) error {
 		nodes, err := join(c.Context(), n, token, file, readOnly)
@@ -97,7 +96,7 @@ caught up, unless it joined with --read-only or cluster.autopilot is off.`
 		}
 		return emit(c, httpapi.Cluster{Nodes: nodes}, func(w io.Writer) {
 			printMembers(w, nodes)
-			fmt.Fprintf(w, "start it with `hutong node --config %s`; `hutong cluster members` tells how it does\n", file)
+			fmt.Fprintf(w, "start it with `hutong node --config %s`; `hutong cluster members` shows its progress\n", file)
 		})
 	})
 }
@@ -108,7 +107,7 @@ func join(ctx context.Context, n *client.Client, token, file string, readOnly bo
 		return nil, err
 	}
 	if cfg.Cluster.Bootstrap {
-		return nil, fmt.Errorf("%s says cluster.bootstrap: true: its node founds a cluster and cannot join one; `hutong province add-node` makes one that can", file)
+		return nil, fmt.Errorf("%s has cluster.bootstrap: true, so its node starts a cluster and cannot join one; create a joining node with `hutong province add-node`", file)
 	}
 	self := cfg.Self()
 	nodes, err := n.Join(ctx, token, httpapi.Join{ID: self.ID, Address: self.Address, ReadOnly: readOnly})
@@ -125,15 +124,15 @@ func refreshMembers(file string, nodes []httpapi.ClusterNode) error {
 		return err
 	}
 	if !slices.ContainsFunc(nodes, func(n httpapi.ClusterNode) bool { return n.ID == cfg.Node }) {
-		return fmt.Errorf("%s is of %s, which is no node of the cluster; `hutong province add-node` makes one that can join", file, cfg.Node)
+		return fmt.Errorf("%s belongs to %s, which is not a node of the cluster; create a joining node with `hutong province add-node`", file, cfg.Node)
 	}
 	if cfg.Cluster.ID == "" {
-		return fmt.Errorf("%s has no cluster.id: its members stand for the cluster and must stay", file)
+		return fmt.Errorf("%s has no cluster.id, so its members identify the cluster and must not change", file)
 	}
 	return writeMembers(file, cfg, nodes)
 }
 
-// writeMembers replaces the members in a configuration and keeps its own node as it is, and all else with its comments.
+// writeMembers replaces the other members in a configuration. It preserves the rest of the file, including comments.
 func writeMembers(file string, cfg *config.Config, nodes []httpapi.ClusterNode) error {
 	known := map[string]config.Member{}
 	for _, m := range cfg.Cluster.Members {
@@ -154,7 +153,7 @@ type memberChangeOutput struct {
 	Node   string `json:"node,omitzero"`
 }
 
-// clusterChange is a command for one node of the cluster.
+// clusterChange returns promote, demote, remove or transfer-leader. If force is not empty, it is the help of --force.
 func clusterChange(change, short string, needsID bool, force string) *cobra.Command {
 	var in httpapi.MemberChange
 	args := cobra.ExactArgs(1)
@@ -176,22 +175,22 @@ func clusterChange(change, short string, needsID bool, force string) *cobra.Comm
 		return emit(c, memberChangeOutput{change, in.ID}, func(w io.Writer) {
 			fmt.Fprintf(w, "done: %s %s\n", change, in.ID)
 			if change == "remove" {
-				fmt.Fprintf(w, "The other provinces admit it until the lists no longer name it: `hutong province remove-node --dir DIR %s` comes next.\n", in.ID)
+				fmt.Fprintf(w, "Other provinces admit the node while the lists name it. Next, run `hutong province remove-node --dir DIR %s`.\n", in.ID)
 			}
 		})
 	})
 }
 
-// clusterMove gives a node another address.
 func clusterMove() *cobra.Command {
 	var in httpapi.MemberChange
 	c := command("move ID --address HOST:PORT --node URL", cobra.ExactArgs(1),
-		"Give a node another address in its cluster, before it is started there")
-	c.Long = `Gives a node another address in its cluster. Stop the node, run this through another one, write the address into cluster.members of
-its configuration, and start it. Where so many nodes have new addresses that there is no leader, this is not needed: write all of them into
-cluster.members of every node and start the nodes; the cluster then agrees on them by itself. hutong province move-node writes such
-configurations.`
-	c.Flags().StringVar(&in.Address, "address", "", "host:port of its cluster traffic, as the others reach it")
+		"Change a node's cluster address before it starts there")
+	c.Long = `Changes a node's address in its cluster. Stop the node, run this command against another node, write the address into
+cluster.members of the stopped node, and start it.
+
+If so many nodes have moved that there is no leader, skip this command. Write all addresses into cluster.members of every node
+(hutong province move-node does that) and start the nodes. The cluster then adopts the addresses automatically.`
+	c.Flags().StringVar(&in.Address, "address", "", "advertised host:port for cluster traffic")
 	require(c, "address")
 	return withNode(c, operatorToken, func(n *client.Client, token string, args []string) error {
 		in.ID = args[0]
@@ -202,6 +201,6 @@ configurations.`
 			return err
 		}
 		return emitf(c, memberChangeOutput{"move", in.ID},
-			"%s is at %s from now on; start it with a configuration that says so\n", in.ID, in.Address)
+			"%s is now at %s; start it with a matching configuration\n", in.ID, in.Address)
 	})
 }

@@ -14,24 +14,25 @@ import (
 )
 
 type recoveredOutput struct {
-	Kept string `json:"kept"` // the folder as it was before
+	Kept string `json:"kept"` // the original data directory
 	repair.Inspection
 }
 
-// clusterRecover lets the last node of a cluster go on alone.
 func clusterRecover() *cobra.Command {
 	var inspect bool
 	var how repair.RecoverOptions
 	c := command("recover --config FILE (--inspect | --lost ID,ID…)", cobra.NoArgs,
-		"After most nodes were lost for good: look into a stopped node, or let it go on alone")
-	c.Long = `For a cluster that has lost most of its nodes for good; docs/cluster.md has the procedure. The node of the configuration must
-be stopped. With --inspect it only says how far its log goes: go on with the node that has the highest term and, of those, the highest
-index. With --lost, which names every other node, it makes a cluster of this node alone, from a copy of the data folder
-that is checked first; the folder is kept. The others never come back under their ids: new nodes join instead. The cluster
-starts unsettled: it takes no events and signs nothing before it has asked other provinces what it had published.`
-	c.Flags().BoolVar(&inspect, "inspect", false, "only say how far the node's log goes, and which nodes its cluster has")
-	c.Flags().StringSliceVar(&how.Lost, "lost", nil, "ids of all other nodes, none of which comes back")
-	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "state that no other province holds anything of this one: nobody is asked")
+		"After the permanent loss of a majority: inspect a stopped node, or continue with it alone")
+	c.Long = `Recovers a cluster that has permanently lost most of its nodes; see docs/cluster.md. The node must be stopped.
+
+--inspect shows the end of the node's log. Choose the node with the highest term and, among those, the highest index.
+
+--lost names every other node and turns this node into a cluster of one. It works on a verified copy of the data directory and
+keeps the original. The lost ids cannot be reused, so add new nodes. The cluster starts in recovery: it accepts no events and
+signs nothing until it has asked the other provinces what it had published.`
+	c.Flags().BoolVar(&inspect, "inspect", false, "only show the end of the node's log and the members of its cluster")
+	c.Flags().StringSliceVar(&how.Lost, "lost", nil, "ids of all other nodes; none of them may return")
+	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
 	exactlyOne(c, "inspect", "lost")
 	return withStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
 		log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelError}))
@@ -47,8 +48,8 @@ starts unsettled: it takes no events and signs nothing before it has asked other
 			return err
 		}
 		return emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "%s goes on alone from entry %d of term %d; it is unsettled until the other provinces have been asked\n", out.Node, out.LastIndex, out.LastTerm)
-			fmt.Fprintf(w, "start it with `hutong node --config %s`, then add nodes under new ids; %s is the folder as it was\n", c.Flag("config").Value, out.Kept)
+			fmt.Fprintf(w, "%s continues alone from entry %d of term %d; it is recovering until it has asked the other provinces\n", out.Node, out.LastIndex, out.LastTerm)
+			fmt.Fprintf(w, "start it with `hutong node --config %s`, then add nodes under new ids; the original data directory is %s\n", c.Flag("config").Value, out.Kept)
 		})
 	})
 }
@@ -63,15 +64,14 @@ func printInspection(w io.Writer, f repair.Inspection) {
 	t.print(w)
 }
 
-// clusterResync gives a node that decided otherwise than the others their state.
 func clusterResync() *cobra.Command {
 	var from string
-	c := command("resync --config FILE [--from ID]", cobra.NoArgs, "Give a stopped node the state of the majority; it keeps its vote")
-	c.Long = `For a node that stopped with exit code 81 because a majority of its cluster had decided otherwise, and for a cluster whose nodes
-disagree without a majority; docs/cluster.md has the procedure. The node of the configuration must be stopped; the others run. First
-install the version of hutong that they run. The command takes the state on which a majority of all voters agrees, or, with --from,
-that of the node whose state you found right. The Raft log and the vote stay, so the node goes on under its id.`
-	c.Flags().StringVar(&from, "from", "", "id of the node whose state is right, where no majority agrees")
+	c := command("resync --config FILE [--from ID]", cobra.NoArgs, "Replace a stopped node's state with the majority's; the node keeps its vote")
+	c.Long = `Repairs a node that stopped with exit code 81 because its state diverged from the majority, or a cluster whose nodes
+disagree without a majority; see docs/cluster.md. This node must be stopped and the others must be running. First install the
+version of hutong that they run. The command copies the state on which a majority of all voters agrees, or the state of the
+node named by --from. The node keeps its Raft log, its vote and its id.`
+	c.Flags().StringVar(&from, "from", "", "id of the node with the correct state, if no majority agrees")
 	return withStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
 		done, err := node.Resync(c.Context(), cfg, from, slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelError})))
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-// group returns a command that only holds others.
+// group returns a command that only has subcommands.
 func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	var names []string
 	for _, c := range commands {

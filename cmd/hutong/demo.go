@@ -10,18 +10,17 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/demo"
 )
 
-// demo lets a whole federation live for a minute.
 func demoCommand() *cobra.Command {
 	var serve, lines bool
 	var keep string
-	c := command("demo", cobra.NoArgs, "A coordinator, three provinces of three nodes each, and the life of a few credentials")
-	c.Long = `Brings up a national coordinator (2 of 3 keys) and three provinces, 上海 310000, 浙江 330000, 广东 440000,
-each a cluster of three processes with their own data folders and TCP on loopback, and tells a story
-with a verdict, a reason and the measured delay a line. Exit code 1 when a verdict differs from the
-expected one. What it makes lies in one temporary folder and is removed at the end.`
+	c := command("demo", cobra.NoArgs, "Run three provinces of three nodes each, and issue, verify and revoke credentials")
+	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: 上海 310000, 浙江 330000 and 广东 440000.
+Each province is a cluster of three processes with separate data directories, connected by TCP on loopback.
+Each step prints a verdict, its reason and the measured delay. The exit code is 1 if a verdict is unexpected.
+All files are in one temporary directory, which is removed at the end.`
 	c.Flags().BoolVar(&serve, "serve", false, "keep the provinces up until Ctrl-C and print addresses and curl lines to try")
-	c.Flags().StringVar(&keep, "documents", "", "folder to write a sealed OFD, an altered one and a photo of a code into, to try with")
-	c.Flags().BoolVar(&lines, "json", false, "one JSON object a line instead of the table")
+	c.Flags().StringVar(&keep, "documents", "", "directory in which to save a sealed OFD, an altered one and a photo of a code")
+	c.Flags().BoolVar(&lines, "json", false, "print one JSON object per line instead of the table")
 	return does(c, func([]string) error {
 		binary, err := os.Executable()
 		if err != nil {

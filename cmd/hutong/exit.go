@@ -20,19 +20,19 @@ import (
 // The exit codes. docs/cli.md lists them.
 const (
 	exitDone          = 0 // done, or valid
-	exitRefused       = 1 // refused, or invalid
+	exitRefused       = 1 // rejected, or invalid
 	exitIndeterminate = 2 // could not be decided
 	exitCouldNotRun   = 3 // usage, files, network, a node that is not ready
 	exitNotRead       = 4 // there was no credential to judge
 	// lifecycle.ExitStorage and its neighbours: 74 and above, of a node whose disk or state is bad
 )
 
-// A resultError ends the program with a code when everything has been said already.
+// A resultError sets the exit code and prints nothing.
 type resultError int
 
 func (resultError) Error() string { return "" }
 
-// resultOf returns the error with which a command ends that printed a verdict; nil for valid.
+// resultOf returns the exit code of a verdict as an error, or nil for valid.
 func resultOf(r verdict.Result) error {
 	switch r {
 	case verdict.Valid:
@@ -45,7 +45,7 @@ func resultOf(r verdict.Result) error {
 	return resultError(exitIndeterminate)
 }
 
-// exitCode is the one table from errors to exit codes; what is not in it could not run.
+// exitCode maps errors to exit codes. The default is exitCouldNotRun.
 func exitCode(err error) int {
 	var result resultError
 	var problem *client.ProblemError
@@ -72,7 +72,7 @@ func exitCode(err error) int {
 	return exitCouldNotRun
 }
 
-// message returns the line for standard error, with the remedy where the error itself does not name one.
+// message returns the line for standard error and adds a remedy for common errors.
 func message(err error) string {
 	if err == nil {
 		return ""
@@ -91,15 +91,15 @@ func message(err error) string {
 	case errors.As(err, &network) && network.Op == "dial":
 		return text + "; is a node running there? `hutong node --config FILE` starts one"
 	case errors.As(err, &problem) && problem.Status == http.StatusUnauthorized,
-		errors.As(err, &refusal) && refusal.Code == "unauthorized": // an answer to a batch: see authority.Outcome
-		return text + "; the province's operator makes a token with `hutong province token add`"
+		errors.As(err, &refusal) && refusal.Code == "unauthorized": // the response to a batch: see authority.Outcome
+		return text + "; the province's operator creates a token with `hutong province token add`"
 	case strings.HasPrefix(text, "unknown flag"), strings.HasPrefix(text, "required flag"), strings.HasPrefix(text, "unknown shorthand"):
 		return text + "; --help lists them"
 	}
 	return text
 }
 
-// usage turns a refusal of what stands on the command line into an error of usage.
+// usage turns a refusal of a command-line value into a usage error, which has a different exit code.
 func usage(err error, code trust.RefusalCode) error {
 	if r, ok := trust.AsRefusal(err); ok && r.Code == code {
 		return fmt.Errorf("%s", r.Detail)

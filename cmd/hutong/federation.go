@@ -14,15 +14,14 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 )
 
-// federation is what operators ask and do about the other provinces.
 func federationCommand() *cobra.Command {
-	return group("federation", "How it stands with the other provinces, and what proves that one contradicted itself",
+	return group("federation", "Show the state of other provinces, export evidence, and transfer data offline",
 		federationStatus(), federationEvidence(), federationExport(), federationImport())
 }
 
 func federationStatus() *cobra.Command {
 	c := command("status --node URL", cobra.NoArgs,
-		"Show each province's standing, age, lag, errors and refused anchors; with an operator's token also the peers")
+		"Show each province's standing, age, lag, errors and rejected anchors; with an operator's token, also its peers")
 	node, tokenFile := nodeFlag(c), tokenFlag(c, operatorToken+", needed only to show peers")
 	return does(c, func([]string) error {
 		secret, err := readToken(*tokenFile)
@@ -65,7 +64,7 @@ func printFederation(w io.Writer, s *httpapi.FederationState) {
 	}
 }
 
-// headOf is session.sequence of a head.
+// headOf formats a head as session.sequence.
 func headOf(session, sequence uint64) string {
 	if sequence == 0 {
 		return "-"
@@ -80,35 +79,35 @@ func lagOf(p *httpapi.FederationProvince) string {
 	return fmt.Sprintf("%d heads, %d batches", p.HeadLag, p.LogLag)
 }
 
-// remarks are what of a province needs somebody's attention.
+// remarks returns the problems of a province that need an operator's attention.
 func remarks(p *httpapi.FederationProvince, newest uint64) (lines []string) {
 	if p.FormatVersion > 0 && p.FormatVersion < newest {
-		lines = append(lines, fmt.Sprintf("not all of its nodes read format version %d, but %d at most: they need a newer program before the national list asks for more", newest, p.FormatVersion))
+		lines = append(lines, fmt.Sprintf("not all of its nodes read format version %d, only up to %d; upgrade them before the national list requires it", newest, p.FormatVersion))
 	}
 	if p.Equivocation != "" {
 		lines = append(lines, "contradicts itself: "+p.Equivocation+"; `hutong federation evidence` exports the proof")
 	}
 	if p.Diverged {
-		lines = append(lines, "its log is not the one that the national list names; the coordinator has to name a session with a log that it has")
+		lines = append(lines, "its log differs from the one in the national list; the coordinator must start a session from a log that the province has")
 	}
 	if p.Shrunk != "" {
-		lines = append(lines, "its trust list forgot what it had: "+p.Shrunk)
+		lines = append(lines, "its trust list dropped earlier content: "+p.Shrunk)
 	}
 	if p.LogShrunk != "" {
 		lines = append(lines, "log-shrunk: "+p.LogShrunk)
 	}
 	for _, r := range p.Refused {
-		lines = append(lines, fmt.Sprintf("anchor %s is refused: %s: %s", r.ID, r.Code, r.Detail))
+		lines = append(lines, fmt.Sprintf("anchor %s is rejected: %s: %s", r.ID, r.Code, r.Detail))
 	}
 	for _, e := range p.Ending {
-		lines = append(lines, fmt.Sprintf("the certificate of anchor %s ends %s", e.ID, e.NotAfter))
+		lines = append(lines, fmt.Sprintf("the certificate of anchor %s expires %s", e.ID, e.NotAfter))
 	}
 	for _, peer := range p.Peers {
 		switch {
 		case peer.Undialable:
 			lines = append(lines, fmt.Sprintf("peer %s has no address that can be dialed", peer.ID))
 		case !peer.Connected && peer.LastError != "":
-			lines = append(lines, fmt.Sprintf("peer %s does not answer: %s", peer.ID, peer.LastError))
+			lines = append(lines, fmt.Sprintf("peer %s is unreachable: %s", peer.ID, peer.LastError))
 		}
 	}
 	if p.LastError != "" {
@@ -117,7 +116,7 @@ func remarks(p *httpapi.FederationProvince, newest uint64) (lines []string) {
 	return lines
 }
 
-// ageText is the age of a head, in seconds below an hour, else in minutes.
+// ageText formats the age of a head, with less precision for older heads.
 func ageText(sequence uint64, seconds int64) string {
 	age := time.Duration(seconds) * time.Second
 	switch {

@@ -39,7 +39,7 @@ func federationEvidence() *cobra.Command {
 			return err
 		}
 		return emitf(c, evidenceOutput{File: out, Proofs: len(f.Proofs)},
-			"wrote %d proofs to %s; `hutong federation evidence verify` checks them with a national list alone\n", len(f.Proofs), out)
+			"wrote %d proofs to %s; `hutong federation evidence verify` needs only a national list to check them\n", len(f.Proofs), out)
 	})
 }
 
@@ -53,7 +53,7 @@ type verifiedProof struct {
 	Province trust.Province    `json:"province,omitzero"`
 	Proved   bool              `json:"proved"`
 	Why      string            `json:"why,omitzero"`
-	Code     trust.RefusalCode `json:"code,omitzero"` // why it does not hold
+	Code     trust.RefusalCode `json:"code,omitzero"` // why the proof is invalid
 	Detail   string            `json:"detail,omitzero"`
 }
 
@@ -63,12 +63,11 @@ type verifiedEvidence struct {
 	Proofs       []verifiedProof `json:"proofs"`
 }
 
-// evidenceVerify is for a third party: it needs two files and nothing else.
 func federationEvidenceVerify() *cobra.Command {
 	var list, pin string
 	c := command("verify FILE --national-list LIST.json", cobra.ExactArgs(1),
-		"Check proofs of contradiction offline, under the keys that a national list names")
-	c.Flags().StringVar(&list, "national-list", "", "a national list that names the keys which signed")
+		"Verify proofs of contradiction offline with the keys in a national list")
+	c.Flags().StringVar(&list, "national-list", "", "a national list that names the signing keys")
 	c.Flags().StringVar(&pin, "pin", "", "digest that this list must have (default: the digest is printed, for you to compare)")
 	require(c, "national-list")
 	return does(c, func(args []string) error {
@@ -100,7 +99,7 @@ func federationEvidenceVerify() *cobra.Command {
 	})
 }
 
-// pinnedList reads a national list that enough of its own keys signed.
+// pinnedList reads a national list and checks its own threshold and, if pin is not empty, its digest.
 func pinnedList(file, pin string) (*national.Document, error) {
 	n, err := keydir.Parse(file, national.Read)
 	if err != nil {
@@ -129,6 +128,6 @@ func printProofs(w io.Writer, out *verifiedEvidence) {
 		}
 	}
 	if len(out.Proofs) == 0 {
-		fmt.Fprintln(w, "the file holds no proof")
+		fmt.Fprintln(w, "the file contains no proof")
 	}
 }

@@ -18,12 +18,11 @@ type exportOutput struct {
 	Bytes int64  `json:"bytes"`
 }
 
-// federationExport writes what a site without a link is to be carried.
 func federationExport() *cobra.Command {
 	var out string
 	c := command("export --node URL --out FILE", cobra.NoArgs,
-		"Write all signed data that a node holds to a file, to be carried to a site without a link")
-	c.Flags().StringVar(&out, "out", "", "file to write; it must not be there yet")
+		"Export a node's signed data to a file, for an offline site")
+	c.Flags().StringVar(&out, "out", "", "file to create; it must not exist")
 	require(c, "out")
 	return withNode(c, operatorToken, func(n *client.Client, token string, _ []string) error {
 		f, err := os.OpenFile(out, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -34,7 +33,7 @@ func federationExport() *cobra.Command {
 		if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 			return errors.Join(err, os.Remove(out))
 		}
-		return emitf(c, exportOutput{out, size}, "wrote %d bytes to %s; take it in with `hutong federation import`\n", size, out)
+		return emitf(c, exportOutput{out, size}, "wrote %d bytes to %s; import it with `hutong federation import`\n", size, out)
 	})
 }
 
@@ -44,10 +43,10 @@ type importOutput struct {
 	Refused []string `json:"refused"`
 }
 
-// federationImport hands a carried file to a node line by line: what one line is refused for holds up no other.
+// federationImport sends one line at a time, so that a rejected line does not block the others.
 func federationImport() *cobra.Command {
 	c := command("import FILE --node URL", cobra.ExactArgs(1),
-		"Take in signed data that was carried in a file, by the checks that a peer's data passes")
+		"Import signed data from a file, with the same checks as for data from a peer")
 	return withNode(c, operatorToken, func(n *client.Client, token string, args []string) error {
 		f, err := os.Open(args[0])
 		if err != nil {
@@ -83,16 +82,16 @@ func federationImport() *cobra.Command {
 			return fmt.Errorf("reading %s: %w", args[0], err)
 		}
 		err = emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "%d lines, %d of them news\n", out.Lines, out.Taken)
+			fmt.Fprintf(w, "%d lines, %d of them new\n", out.Lines, out.Taken)
 			for _, why := range out.Refused {
-				hanging(w, 2, "refused: "+why)
+				hanging(w, 2, "rejected: "+why)
 			}
 		})
 		switch {
 		case err != nil:
 			return err
 		case !whole:
-			return fmt.Errorf("%s was cut off after %d lines; those are taken in, export it again", args[0], out.Lines)
+			return fmt.Errorf("%s is truncated after %d lines; those were imported, but export it again", args[0], out.Lines)
 		case len(out.Refused) > 0:
 			return resultError(exitRefused)
 		}

@@ -13,11 +13,11 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// require marks flags without which the command cannot run.
+// require marks flags as required.
 func require(c *cobra.Command, flags ...string) {
 	for _, f := range flags {
 		if err := c.MarkFlagRequired(f); err != nil {
-			panic(err) // a flag that does not exist: a fault of this program
+			panic(err) // the flag does not exist: a bug in this program
 		}
 	}
 }
@@ -80,10 +80,10 @@ func oneOf[T ~string](words ...T) func(string) (T, error) {
 	}
 }
 
-// nodeVariable names the node that is asked where a command needs one and --node does not say which.
+// nodeVariable is the environment variable that supplies a required --node.
 const nodeVariable = "HUTONG_NODE"
 
-// usualNode sets --node from the environment where the command cannot run without: not where a node is only one of several sources.
+// defaultNode sets --node from the environment if the flag is required, or if verify has no --registry.
 func defaultNode(c *cobra.Command) error {
 	usual, node := os.Getenv(nodeVariable), c.Flags().Lookup("node")
 	if usual == "" || node == nil || node.Changed {

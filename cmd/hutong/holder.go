@@ -15,9 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// holder is what somebody does who holds an SD-JWT credential; in earnest a wallet does it for him.
+// holderCommand replaces a wallet for trials.
 func holderCommand() *cobra.Command {
-	return group("holder", "For the holder of an SD-JWT credential: a key, and presentations", holderInit(), holderPresent())
+	return group("holder", "For the holder of an SD-JWT: create a key and presentations", holderInit(), holderPresent())
 }
 
 type holderInitOutput struct {
@@ -27,8 +27,8 @@ type holderInitOutput struct {
 
 func holderInit() *cobra.Command {
 	var file string
-	c := command("init --key FILE", cobra.NoArgs, "Make a holder's key and print its public part, for `hutong issuer issue --holder`")
-	c.Flags().StringVar(&file, "key", "", "file to make; it must not be there yet")
+	c := command("init --key FILE", cobra.NoArgs, "Generate a holder's key and print the public key for `hutong issuer issue --holder`")
+	c.Flags().StringVar(&file, "key", "", "file to create; it must not exist")
 	require(c, "key")
 	return does(c, func([]string) error {
 		passphrase, err := newPassphrase(c)
@@ -36,7 +36,7 @@ func holderInit() *cobra.Command {
 			return err
 		}
 		if _, err := os.Lstat(file); err == nil {
-			return fmt.Errorf("making a holder's key: %s exists", file)
+			return fmt.Errorf("generating a holder's key: %s exists", file)
 		}
 		key, err := keydir.NewKey(file, passphrase)
 		if err != nil {
@@ -60,11 +60,11 @@ func holderPresent() *cobra.Command {
 	var key, nonce, audience string
 	var show []string
 	c := command("present FILE|TEXT|- [--show NAME]… [--key FILE --nonce N --audience WHO]", cobra.ExactArgs(1),
-		"Show of a credential what you choose, and prove to one verifier that it is yours")
-	c.Flags().StringArrayVar(&show, "show", nil, "name of a claim to show; may be repeated (default: none of those that can be withheld)")
-	c.Flags().StringVar(&key, "key", "", "file with the holder's key: the presentation is proved to be his")
-	c.Flags().StringVar(&nonce, "nonce", "", "what the verifier gave, so that the proof is good for this time only")
-	c.Flags().StringVar(&audience, "audience", "", "who the verifier is")
+		"Disclose selected claims, and prove to one verifier that the credential is yours")
+	c.Flags().StringArrayVar(&show, "show", nil, "name of a claim to disclose; may be repeated (default: no optional claim)")
+	c.Flags().StringVar(&key, "key", "", "file with the holder's key, which signs the presentation")
+	c.Flags().StringVar(&nonce, "nonce", "", "the verifier's nonce, which prevents replay")
+	c.Flags().StringVar(&audience, "audience", "", "the verifier's name")
 	c.MarkFlagsRequiredTogether("key", "nonce", "audience")
 	return does(c, func(args []string) error {
 		text, err := credentialText(c, args[0])
@@ -72,7 +72,7 @@ func holderPresent() *cobra.Command {
 			return err
 		}
 		if !strings.Contains(text, "~") {
-			return errors.New("this is no SD-JWT; only that shows parts of itself")
+			return errors.New("this is not an SD-JWT; no other format supports selective disclosure")
 		}
 		shown, err := sdjwt.Present([]byte(text), show...)
 		if err != nil {
@@ -92,7 +92,7 @@ func holderPresent() *cobra.Command {
 	})
 }
 
-// bind signs the proof that the presentation is the holder's, for one verifier.
+// bind adds the holder's proof for one verifier.
 func bind(c *cobra.Command, presentation []byte, file, audience, nonce string) ([]byte, error) {
 	passphrase, err := readPassphrase(c)
 	if err != nil {

@@ -17,13 +17,13 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 )
 
-// tokenVariable is the environment variable with the access token when no file is named.
+// tokenVariable is the environment variable that supplies the access token by default.
 const tokenVariable = "HUTONG_TOKEN"
 
 // maxCredential is the largest credential, text or file. A node has limits of its own.
 const maxCredential = formats.MaxFile
 
-// token returns the access token from a file that its owner alone can read, or from the environment.
+// readToken returns the access token from file, which only its owner may read, or from the environment.
 func readToken(file string) (string, error) {
 	text := os.Getenv(tokenVariable)
 	if file != "" {
@@ -34,13 +34,13 @@ func readToken(file string) (string, error) {
 		text = string(data)
 	}
 	if text = strings.TrimSpace(text); text == "" {
-		return "", errors.New("no access token: set " + tokenVariable + " or name a --token-file; `hutong province token add` makes one")
+		return "", errors.New("no access token: set " + tokenVariable + " or pass --token-file; `hutong province token add` creates one")
 	}
 	return text, nil
 }
 
-// credentialText returns the credential that an argument names: its text, a file that holds it, or - for standard
-// input. Spaces are part of some codes; only line ends at the end are dropped.
+// credentialText returns the credential in an argument, which is a text, a file name, or - for standard input. It trims only trailing
+// line breaks, because spaces are significant in some codes.
 func credentialText(c *cobra.Command, argument string) (string, error) {
 	if argument == "-" {
 		return readCredential(c.InOrStdin())
@@ -72,7 +72,7 @@ func readCredential(r io.Reader) (string, error) {
 	if formats.IsFile(string(data)) {
 		return string(data), nil
 	}
-	return strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r\n"), nil // as editors write text
+	return strings.TrimRight(strings.TrimPrefix(string(data), "\ufeff"), "\r\n"), nil // editors add both
 }
 
 func passphraseFile(c *cobra.Command) string { return c.Flag("passphrase-file").Value.String() }
@@ -101,17 +101,15 @@ func askPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
 	if twice {
 		again, err := ask("Once more 再次输入: ")
 		if err != nil || !bytes.Equal(typed, again) {
-			return nil, errors.Join(errors.New("the two passphrases differ; nothing was made"), err)
+			return nil, errors.Join(errors.New("the two passphrases differ; nothing was created"), err)
 		}
 	}
 	return typed, nil
 }
 
-// errUnconfirmed is returned when nobody is there to ask.
-var errUnconfirmed = errors.New("nobody confirmed this: standard input is no terminal; read what would change and repeat with --yes")
+var errUnconfirmed = errors.New("cannot ask for confirmation: standard input is not a terminal; review the changes and repeat with --yes")
 
-// confirm asks on the terminal whether to go on, unless yes says so already. What the question is about has been
-// shown before, on standard error when standard output is for a JSON object.
+// confirm asks a yes-or-no question on the terminal, unless yes is set.
 func confirm(c *cobra.Command, yes bool, question string) error {
 	if yes {
 		return nil

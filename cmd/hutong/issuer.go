@@ -11,14 +11,13 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// issuer is what an issuing authority does.
 func issuerCommand() *cobra.Command {
 	return group("issuer", "For an issuing authority: credentials and their statuses",
 		issuerInit(), issuerIssue(),
-		issuerChange("revoke", "Revoke a credential for good (吊销), or end it otherwise (--status)", statuslog.StatusRevoked,
+		issuerChange("revoke", "Revoke a credential permanently (吊销), or give it another final --status", statuslog.StatusRevoked,
 			"revoked (吊销), rescinded (撤销), cancelled (注销) or lapsed (失效)"),
 		issuerChange("suspend", "Suspend a credential (暂扣) until it is reinstated", statuslog.StatusSuspended, ""),
-		issuerChange("reinstate", "Lift a suspension; with --corrects, take back a final status", statuslog.StatusValid, ""),
+		issuerChange("reinstate", "Lift a suspension; with --corrects, reverse a final status", statuslog.StatusValid, ""),
 		issuerImportCRL(), issuerStatus(), issuerUses(), issuerNewStatusKey())
 }
 
@@ -33,12 +32,12 @@ type issuerInitOutput struct {
 func issuerInit() *cobra.Command {
 	var dir, code, name, id, province string
 	c := command("init --dir DIR --authority USCC --name NAME --province 310000 --id ID", cobra.NoArgs,
-		"Make an authority's folder: its keys and the request to be listed")
-	c.Flags().StringVar(&dir, "dir", "", "folder to make")
+		"Create an authority's key directory and its request to be listed")
+	c.Flags().StringVar(&dir, "dir", "", "key directory to create")
 	c.Flags().StringVar(&code, "authority", "", "统一社会信用代码 of the authority")
-	c.Flags().StringVar(&name, "name", "", "name of the authority, for people")
+	c.Flags().StringVar(&name, "name", "", "display name of the authority")
 	c.Flags().StringVar(&province, "province", "", "code of its province, such as 310000")
-	c.Flags().StringVar(&id, "id", "", "id that it is to have in the province's trust list: a-z, 0-9, point and hyphen")
+	c.Flags().StringVar(&id, "id", "", "requested id in the province's trust list: a-z, 0-9, dot and hyphen")
 	require(c, "dir", "authority", "name", "province", "id")
 	return does(c, func([]string) error {
 		passphrase, err := newPassphrase(c)
@@ -57,11 +56,10 @@ func issuerInit() *cobra.Command {
 	})
 }
 
-// issuerNewStatusKey is for when the status key was stolen, or has had its time.
 func issuerNewStatusKey() *cobra.Command {
 	var dir string
-	c := command("new-status-key --dir DIR", cobra.NoArgs, "Make another key for status changes, and the request that names it")
-	c.Flags().StringVar(&dir, "dir", "", "the authority's folder")
+	c := command("new-status-key --dir DIR", cobra.NoArgs, "Generate a new status key and a request that names it")
+	c.Flags().StringVar(&dir, "dir", "", "the authority's key directory")
 	require(c, "dir")
 	return does(c, func([]string) error {
 		passphrase, err := readPassphrase(c)
@@ -76,7 +74,7 @@ func issuerNewStatusKey() *cobra.Command {
 		return emit(c, out, func(w io.Writer) {
 			fmt.Fprintf(w, "status key %s, request digest\n  %s\n", made.StatusKey.ID().Short(), out.Request)
 			fmt.Fprintf(w, "Send %s/%s to the operator of province %s, who lists it with `hutong province status-key add`.\n", dir, authority.RequestFile, made.Province)
-			fmt.Fprintln(w, "Changes of status are refused until that trust list is published.")
+			fmt.Fprintln(w, "Status changes are rejected until that trust list is published.")
 		})
 	})
 }

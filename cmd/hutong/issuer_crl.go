@@ -63,8 +63,8 @@ type crlOutput struct {
 	Defects    []string   `json:"defects"`
 }
 
-// importCRL takes one CRL in. The node compares it with the log; where the authority signs, it signs what its own reading
-// of the CRL bears out, nothing else that a node may say.
+// importCRL imports one CRL. The node compares it with the log and plans the events. The authority signs only events that its own
+// reading of the CRL confirms.
 func (s *sender) importCRL(ctx context.Context, crl *certs.CRL) (*crlOutput, error) {
 	out := &crlOutput{
 		Issuer: crl.IssuerText, Number: crl.Number, ThisUpdate: crl.ThisUpdate, NextUpdate: crl.NextUpdate,
@@ -88,13 +88,13 @@ func (s *sender) importCRL(ctx context.Context, crl *certs.CRL) (*crlOutput, err
 		case plan.Complete:
 			return out, nil
 		case len(plan.Events)+len(plan.Receipts) == 0:
-			return nil, fmt.Errorf("the node says neither that the import is complete nor what is missing: %w", client.ErrResponse)
+			return nil, fmt.Errorf("the node reports an incomplete import but no missing events: %w", client.ErrResponse)
 		}
 	}
 }
 
-// signCRL signs and pushes the events of a plan, and returns how many batches they were. The node names the CA's certificate; that the list
-// is signed with its key is verified here.
+// signCRL signs and pushes the events of a plan and returns the number of batches. The node supplies the CA's certificate, so signCRL
+// first verifies the CRL with it.
 func (s *sender) signCRL(ctx context.Context, crl *certs.CRL, plan *httpapi.CRLImport) (batches int, err error) {
 	ca, err := certs.Parse(plan.CA)
 	if err == nil {
@@ -122,9 +122,9 @@ func (s *sender) signCRL(ctx context.Context, crl *certs.CRL, plan *httpapi.CRLI
 	return batches, nil
 }
 
-// readCRL reads a file of one CRL and, where ca is given, verifies it under that certificate.
+// readCRL reads one CRL. If ca is not empty, it verifies the CRL with a certificate in that file.
 func readCRL(file, ca string) (*certs.CRL, error) {
-	data, err := readBounded(file, 2*certs.MaxCRLSize) // as text it takes a third more
+	data, err := readBounded(file, 2*certs.MaxCRLSize) // base64 adds a third
 	if err != nil {
 		return nil, err
 	}

@@ -28,25 +28,25 @@ type issueOutput struct {
 	Issued       trust.Time `json:"issued"`
 	Expires      trust.Time `json:"expires,omitzero"` // none: 长期
 
-	Status *httpapi.StatusPlace `json:"status,omitzero"` // its place in a Token Status List
+	Status *httpapi.StatusPlace `json:"status,omitzero"` // its slot in a Token Status List
 }
 
 func issuerIssue() *cobra.Command {
-	var dir, handle, holder, picture, statusNode, tokenFile string
+	var dir, handle, holder, image, statusNode, tokenFile string
 	var days int
 	var presentation time.Duration
 	var face []string
 	var claims authority.Claims
-	c := command("issue --dir DIR --type CODE", cobra.NoArgs, "Sign a credential and print its text: a QR code's, or an SD-JWT")
-	c.Flags().StringVar(&dir, "dir", "", "the authority's folder")
+	c := command("issue --dir DIR --type CODE", cobra.NoArgs, "Sign a credential and print it as the text of a QR code or as an SD-JWT")
+	c.Flags().StringVar(&dir, "dir", "", "the authority's key directory")
 	c.Flags().StringVar(&claims.Type, "type", "", "证照类型代码")
-	c.Flags().StringVar(&claims.Format, "format", "qr", "qr (or HT1), the text of a QR code, or sd-jwt (or dc+sd-jwt), of which the holder shows what he chooses")
-	c.Flags().StringVar(&holder, "holder", "", "of an SD-JWT: the holder's public key, or a file with it; hutong holder init makes one")
-	c.Flags().StringVar(&statusNode, "status-node", "", "of an SD-JWT: a node of the own province, which gives it a place in a Token Status List for software that knows no status log")
-	c.Flags().StringVar(&tokenFile, "token-file", "", "with --status-node: file with the access token (else the environment's "+tokenVariable+")")
-	c.Flags().StringVar(&picture, "png", "", "of a code: file to draw it into as well; it must not be there yet")
-	c.Flags().IntVar(&days, "days", 365, "how many days it is valid; 0: for ever (长期)")
-	c.Flags().DurationVar(&presentation, "presentation", 0, "make a presentation code that lives this long, such as 5m, instead of a credential")
+	c.Flags().StringVar(&claims.Format, "format", "qr", "qr (or HT1) for the text of a QR code, or sd-jwt (or dc+sd-jwt) for selective disclosure")
+	c.Flags().StringVar(&holder, "holder", "", "SD-JWT only: the public key from hutong holder init, as text or as a file")
+	c.Flags().StringVar(&statusNode, "status-node", "", "SD-JWT only: a node of your province that assigns a Token Status List slot, for software that cannot read the status log")
+	c.Flags().StringVar(&tokenFile, "token-file", "", "with --status-node: file with the access token (default: $"+tokenVariable+")")
+	c.Flags().StringVar(&image, "png", "", "QR code only: also write the image to this new file")
+	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry (长期)")
+	c.Flags().DurationVar(&presentation, "presentation", 0, "issue a presentation code with this lifetime, such as 5m, instead of a credential")
 	c.Flags().StringVar(&handle, "handle", "", "32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)")
 	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
 	require(c, "dir", "type")
@@ -63,7 +63,7 @@ func issuerIssue() *cobra.Command {
 				return err
 			}
 		}
-		if err := format(&claims, holder, picture); err != nil {
+		if err := applyFormat(&claims, holder, image); err != nil {
 			return err
 		}
 		claims.Issued = now()
@@ -75,7 +75,7 @@ func issuerIssue() *cobra.Command {
 			return err
 		}
 		if statusNode != "" {
-			if err := place(c.Context(), f, &claims, statusNode, tokenFile); err != nil {
+			if err := reserveSlot(c.Context(), f, &claims, statusNode, tokenFile); err != nil {
 				return err
 			}
 		}
@@ -83,8 +83,8 @@ func issuerIssue() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if picture != "" {
-			if err := writePNG(picture, text); err != nil {
+		if image != "" {
+			if err := writePNG(image, text); err != nil {
 				return err
 			}
 		}
@@ -93,10 +93,10 @@ func issuerIssue() *cobra.Command {
 	})
 }
 
-// place asks a node for the credential's place in a Token Status List, which it has before it is signed.
-func place(ctx context.Context, f *authority.Authority, claims *authority.Claims, url, tokenFile string) error {
+// reserveSlot asks a node for the credential's slot in a Token Status List.
+func reserveSlot(ctx context.Context, f *authority.Authority, claims *authority.Claims, url, tokenFile string) error {
 	if claims.Format != authority.FormatSDJWT {
-		return errors.New("--status-node: only an SD-JWT names a status list; --format sd-jwt makes one")
+		return errors.New("--status-node: only an SD-JWT names a status list; add --format sd-jwt")
 	}
 	access, err := readToken(tokenFile)
 	if err != nil {
@@ -110,7 +110,7 @@ func place(ctx context.Context, f *authority.Authority, claims *authority.Claims
 	if claims.Handle == [qrcode.HandleSize]byte{} {
 		claims.Handle = authority.NewHandle()
 	}
-	// The subject says less than the handle, and is all that the node needs.
+	// The node needs only the subject, which reveals less than the handle.
 	subject := statuslog.HandleSubject(claims.Handle[:])
 	given, err := node.Places(ctx, access, httpapi.PlacesRequest{Authority: f.Authority, Credentials: []httpapi.NewlyIssued{{Subject: &subject}}})
 	if err == nil {
@@ -119,17 +119,17 @@ func place(ctx context.Context, f *authority.Authority, claims *authority.Claims
 	return err
 }
 
-// format settles the format and what only one of them has.
-func format(claims *authority.Claims, holder, picture string) (err error) {
+// applyFormat normalizes the format and checks the flags that depend on it.
+func applyFormat(claims *authority.Claims, holder, image string) (err error) {
 	switch claims.Format {
 	case "qr", authority.FormatCode:
 		claims.Format = authority.FormatCode
 		if holder != "" {
-			return errors.New("--holder: a QR code is bound to nobody; --format sd-jwt is")
+			return errors.New("--holder: a QR code cannot be bound to a holder; add --format sd-jwt")
 		}
 	case "sd-jwt", authority.FormatSDJWT:
 		claims.Format = authority.FormatSDJWT
-		if picture != "" {
+		if image != "" {
 			return errors.New("--png: an SD-JWT is too long for a QR code")
 		}
 		if holder != "" {
@@ -141,9 +141,8 @@ func format(claims *authority.Claims, holder, picture string) (err error) {
 	return err
 }
 
-// drawCode writes a code as a picture.
 func writePNG(file, text string) error {
-	picture, err := qrcode.PNG(text)
+	image, err := qrcode.PNG(text)
 	if err != nil {
 		return err
 	}
@@ -151,14 +150,14 @@ func writePNG(file, text string) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(picture)
+	_, err = f.Write(image)
 	return errors.Join(err, f.Close())
 }
 
 func lifetime(claims *authority.Claims, days int, presentation time.Duration) error {
 	switch {
 	case days < 0 || days > 100*366:
-		return fmt.Errorf("--days %d, want 0 (for ever) to %d", days, 100*366)
+		return fmt.Errorf("--days %d, want 0 (no expiry) to %d", days, 100*366)
 	case presentation < 0 || presentation > qrcode.MaxPresentation:
 		return fmt.Errorf("--presentation %v, want at most %v", presentation, qrcode.MaxPresentation)
 	case presentation > 0:

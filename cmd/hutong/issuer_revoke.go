@@ -57,8 +57,8 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 type pushedOutput struct {
 	httpapi.Receipt
 	Resent       uint64 `json:"resent,omitzero"`       // number of an earlier batch that was sent again first
-	ResentEvents bool   `json:"resentEvents,omitzero"` // events whose receipt had never come were sent again, once counted
-	Published    bool   `json:"published,omitzero"`    // another province holds it; told with --wait-replicated only
+	ResentEvents bool   `json:"resentEvents,omitzero"` // earlier events without a receipt were resent
+	Published    bool   `json:"published,omitzero"`    // another province has the batch; set only with --wait-replicated
 }
 
 // prepare sets the event's subject. It fails if the credential has a final status that the event would not change.

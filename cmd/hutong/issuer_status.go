@@ -20,14 +20,13 @@ import (
 
 type bulkOutput struct {
 	Events   int    `json:"events"`            // of the file
-	Repeated int    `json:"repeated,omitzero"` // lines left out, as an earlier one says the same
-	Resumed  int    `json:"resumed"`           // of them with a receipt before this run
-	Batches  int    `json:"batches"`           // that they stand in
-	Position uint64 `json:"position"`          // of the last one in the status log
-	Receipt  string `json:"receipt"`           // file with the receipts of all
+	Repeated int    `json:"repeated,omitzero"` // duplicate lines that were skipped
+	Resumed  int    `json:"resumed"`           // events that had a receipt before this run
+	Batches  int    `json:"batches"`
+	Position uint64 `json:"position"` // of the last batch in the status log
+	Receipt  string `json:"receipt"`  // file with all receipts
 }
 
-// issuerBulk sends a whole file of changes.
 func issuerStatus() *cobra.Command {
 	c := command("status --dir DIR --node URL --file EVENTS.csv|.ndjson", cobra.NoArgs, "Push the status changes in a file; the same command resumes an interrupted run")
 	file := requiredFlag(c, "file", "events as CSV with a header line, or as one JSON object per line (docs/formats/events.md)")
@@ -65,13 +64,13 @@ func issuerStatus() *cobra.Command {
 func sendFile(c *cobra.Command, file *bulk.File, receipt *bulk.Receipt, receiptFile string, to pusher) error {
 	out := bulkOutput{Events: receipt.Header.Events, Repeated: file.Repeated, Resumed: receipt.Done, Receipt: receiptFile}
 	if out.Resumed > 0 {
-		fmt.Fprintf(c.ErrOrStderr(), "%d of %d events have their receipt already\n", out.Resumed, out.Events)
+		fmt.Fprintf(c.ErrOrStderr(), "%d of %d events already have a receipt\n", out.Resumed, out.Events)
 	}
 	err := bulk.Send(c.Context(), file, receipt, to, func(r *bulk.Receipt) {
 		fmt.Fprintf(c.ErrOrStderr(), "%d of %d events, batch %d at position %d\n", r.Done, r.Header.Events, r.Batches, r.Last.Receipt.Position)
 	})
 	if err != nil {
-		fmt.Fprintf(c.ErrOrStderr(), "%d of %d events have their receipt; the same command goes on from there\n", receipt.Done, out.Events)
+		fmt.Fprintf(c.ErrOrStderr(), "%d of %d events have a receipt; run the same command to resume\n", receipt.Done, out.Events)
 		return err
 	}
 	out.Batches = receipt.Batches
@@ -80,7 +79,7 @@ func sendFile(c *cobra.Command, file *bulk.File, receipt *bulk.Receipt, receiptF
 	}
 	return emit(c, out, func(w io.Writer) {
 		if out.Repeated > 0 {
-			fmt.Fprintf(w, "%d lines say what an earlier line says; it was sent once\n", out.Repeated)
+			fmt.Fprintf(w, "%d duplicate lines were skipped\n", out.Repeated)
 		}
 		fmt.Fprintf(w, "%d events in %d batches, the last at position %d; receipts in %s\n", out.Events, out.Batches, out.Position, out.Receipt)
 	})
@@ -93,7 +92,7 @@ type pusher struct {
 	begun trust.Time
 }
 
-// Last is bulk.Sender.Last.
+// Last implements bulk.Sender.
 func (p pusher) Last() (uint64, error) {
 	if p.operator {
 		return 0, nil
@@ -101,13 +100,13 @@ func (p pusher) Last() (uint64, error) {
 	return p.authority.Last()
 }
 
-// Find is bulk.Sender.Find. What the cluster signs need not be looked for: sent again under its key, it counts once.
+// Find implements bulk.Sender. Batches that the cluster signs need no lookup, because their idempotency key makes a resend safe.
 func (p pusher) Find(ctx context.Context, s bulk.Sending, rows []bulk.Row) (*httpapi.Receipt, error) {
 	if p.operator {
 		return nil, nil
 	}
 	var got httpapi.Receipt
-	done, err := p.authority.Repeat(s.After, stated(rows), now(), p.post(ctx, &got)) // the same bytes get the same receipt
+	done, err := p.authority.Repeat(s.After, eventsOf(rows), now(), p.post(ctx, &got)) // the same bytes get the same receipt
 	p.reportRestored(done)
 	if err != nil || done.Number == 0 {
 		return nil, err
@@ -115,7 +114,7 @@ func (p pusher) Find(ctx context.Context, s bulk.Sending, rows []bulk.Row) (*htt
 	return &got, nil
 }
 
-// Send is bulk.Sender.Send.
+// Send implements bulk.Sender.
 func (p pusher) Send(ctx context.Context, s bulk.Sending, rows []bulk.Row) (got httpapi.Receipt, err error) {
 	if p.operator {
 		in := httpapi.Events{Authority: p.authority.Authority}
@@ -124,17 +123,17 @@ func (p pusher) Send(ctx context.Context, s bulk.Sending, rows []bulk.Row) (got 
 		}
 		return p.node.PushEventsOnce(ctx, p.token, p.key(s), in)
 	}
-	_, err = p.push(stated(rows), p.post(ctx, &got))
+	_, err = p.push(eventsOf(rows), p.post(ctx, &got))
 	return got, err
 }
 
-// key is the idempotency key of a batch for the cluster to sign: the same in each run over the file with this receipt.
+// key returns a batch's idempotency key. It is the same in every run with this file and receipt.
 func (p pusher) key(s bulk.Sending) string {
 	sum := sm3.Sum([]byte(fmt.Sprintf("%s %s %s %d %d", p.file, p.authority.Authority, p.begun, s.From, s.Count)))
 	return hex.EncodeToString(sum[:])
 }
 
-func stated(rows []bulk.Row) []statuslog.Event {
+func eventsOf(rows []bulk.Row) []statuslog.Event {
 	events := make([]statuslog.Event, len(rows))
 	for i := range rows {
 		events[i] = rows[i].Event

@@ -47,7 +47,7 @@ func printUses(w io.Writer, uses httpapi.Uses) {
 		fmt.Fprintf(w, "no uses since %s\n", uses.Since)
 	}
 	if len(uses.Missing) > 0 {
-		fmt.Fprintf(w, "incomplete: %s did not answer; ask again later\n", strings.Join(uses.Missing, ", "))
+		fmt.Fprintf(w, "incomplete: %s did not respond; try again later\n", strings.Join(uses.Missing, ", "))
 	}
 	if uses.Next != "" {
 		fmt.Fprintf(w, "there may be more: --before %s\n", uses.Next)

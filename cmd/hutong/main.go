@@ -1,5 +1,9 @@
-// Command hutong (互通) judges electronic credentials anywhere in the country: this is the program that provinces run. `hutong help` lists
-// the commands, docs/cli.md the folders and exit codes, docs/quickstart.md the way from an empty folder to a verdict.
+// Command hutong (互通) verifies electronic credentials across provinces and runs a province's nodes. See `hutong help`,
+// docs/quickstart.md and docs/cli.md.
+//
+// A command's function and file are named after its path: `hutong province anchor add` is provinceAnchorAdd in province_anchor.go. The
+// file of each group, such as province.go, lists its commands. All commands build on command.go, flags.go, input.go, output.go and
+// exit.go. signing.go has the sign, publish and discard steps that the lists share.
 package main
 
 import "os"

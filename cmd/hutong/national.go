@@ -12,13 +12,12 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// national is what the national coordinator does.
 func nationalCommand() *cobra.Command {
-	return group("national", "For the national coordinator: who belongs, under which keys",
+	return group("national", "For the national coordinator: the member provinces and their keys",
 		nationalInit(), nationalAdmit(),
-		nationalChange("suspend", "Suspend a province: what it issues from now on cannot be decided", national.Suspended),
+		nationalChange("suspend", "Suspend a province; credentials that it issues from now on are indeterminate", national.Suspended),
 		nationalChange("readmit", "End the suspension of a province", national.Admitted),
-		nationalChange("withdraw", "Withdraw a suspended province for ever; what it issued before keeps its answer", national.Withdrawn),
+		nationalChange("withdraw", "Permanently withdraw a suspended province; earlier credentials keep their verdicts", national.Withdrawn),
 		nationalNewSession(), nationalRotate(), nationalFormat(),
 		nationalSign(), nationalPublish(), nationalDiscard(), nationalFederationKey())
 }
@@ -38,11 +37,11 @@ type nationalInitOutput struct {
 func nationalInit() *cobra.Command {
 	var dir string
 	var o coordinator.Options
-	c := command("init --dir DIR --operator NAME", cobra.NoArgs, "Make the coordinator's folder: its keys and the national root")
-	c.Flags().StringVar(&dir, "dir", "", "folder to make")
-	c.Flags().StringVar(&o.Operator, "operator", "", "name of the coordinator, for people")
-	c.Flags().IntVar(&o.Keys, "keys", 3, "how many keys")
-	c.Flags().IntVar(&o.Threshold, "threshold", 2, "how many of them must sign a list")
+	c := command("init --dir DIR --operator NAME", cobra.NoArgs, "Create the coordinator's key directory and the national root")
+	c.Flags().StringVar(&dir, "dir", "", "key directory to create")
+	c.Flags().StringVar(&o.Operator, "operator", "", "display name of the coordinator")
+	c.Flags().IntVar(&o.Keys, "keys", 3, "number of keys")
+	c.Flags().IntVar(&o.Threshold, "threshold", 2, "number of keys that must sign a list")
 	require(c, "dir", "operator")
 	return does(c, func([]string) error {
 		passphrase, err := newPassphrase(c)
@@ -64,19 +63,18 @@ func nationalInit() *cobra.Command {
 				t.row("  "+k.File, k.ID.Short())
 			}
 			t.print(w)
-			fmt.Fprintln(w, "Give each key file to another person; they sign one after the other.")
+			fmt.Fprintln(w, "Give each key file to a different person; they sign in turn.")
 		})
 	})
 }
 
-// nationalRotate changes the coordinator's own keys.
 func nationalRotate() *cobra.Command {
 	var r coordinator.Rotation
 	c := command("rotate --dir DIR [--add N] [--drop KEYID] [--threshold K]", cobra.NoArgs,
-		"Change the coordinator's own keys; the keys before and the new ones must both sign")
-	c.Flags().IntVar(&r.Add, "add", 0, "how many new keys to make")
-	c.Flags().StringArrayVar(&r.Drop, "drop", nil, "id of a key that goes, or its first 8 digits or more; may be repeated")
-	c.Flags().IntVar(&r.Threshold, "threshold", 0, "how many keys must sign from then on (default: as it is)")
+		"Change the coordinator's keys; both the old and the new keys must sign")
+	c.Flags().IntVar(&r.Add, "add", 0, "number of keys to generate")
+	c.Flags().StringArrayVar(&r.Drop, "drop", nil, "id of a key to drop, or a prefix of at least 8 digits; may be repeated")
+	c.Flags().IntVar(&r.Threshold, "threshold", 0, "number of keys that must sign from then on (default: unchanged)")
 	return coordinatorDir.withKeys(c, func(f *coordinator.Coordinator, passphrase []byte, _ []string) error {
 		out, err := f.Rotate(r, passphrase, now())
 		if err != nil {
@@ -89,10 +87,10 @@ func nationalRotate() *cobra.Command {
 				t.row("  new", file)
 			}
 			for _, id := range out.Dropped {
-				t.row("  gone", id.String())
+				t.row("  dropped", id.String())
 			}
 			t.print(w)
-			fmt.Fprintln(w, "Enough keys of the list before and enough of the new ones must sign it; nobody needs to be told but the signers.")
+			fmt.Fprintln(w, "The next list must meet both the old and the new threshold. Only the signers need to know.")
 		})
 	})
 }
@@ -101,20 +99,19 @@ type federationKeyOutput struct {
 	File string `json:"file"`
 }
 
-// nationalFederationKey makes the key that all nodes of the federation share.
 func nationalFederationKey() *cobra.Command {
 	var out federationKeyOutput
 	c := command("federation-key --out FILE", cobra.NoArgs,
-		"Make the key that all nodes of the federation may share: who lacks it cannot begin a handshake")
-	c.Flags().StringVar(&out.File, "out", "", "file to make")
+		"Generate the optional network key that every node then needs for a handshake")
+	c.Flags().StringVar(&out.File, "out", "", "file to create")
 	require(c, "out")
 	return does(c, func([]string) error {
 		if err := keyfile.NewFederationKey(out.File); err != nil {
 			return err
 		}
 		return emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "wrote %s; give it to every province by a way that others cannot read\n", out.File)
-			fmt.Fprintln(w, "and name it as federation.networkKey in the configuration of every node.")
+			fmt.Fprintf(w, "wrote %s; send it to every province over a confidential channel\n", out.File)
+			fmt.Fprintln(w, "and set it as federation.networkKey in the configuration of every node.")
 		})
 	})
 }

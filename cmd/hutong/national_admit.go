@@ -27,12 +27,12 @@ func nationalAdmit() *cobra.Command {
 	var terms coordinator.Terms
 	var host trust.Province
 	c := command("admit --dir DIR REQUEST.json", cobra.ExactArgs(1),
-		"Put a province into the draft, or replace its keys, and issue its CA certificate")
-	c.Flags().StringArrayVar(&terms.Types, "type", nil, "credential type that the province may grant, or a beginning with * (default: all); may be repeated")
-	c.Flags().StringArrayVar(&terms.Authorities, "authority", nil, "code of an issuer of another province or of a ministry that the province may list, or at least its first 8 characters with * (default: none); may be repeated")
-	c.Flags().StringArrayVar(&terms.Partner, "partner", nil, "it is a partner jurisdiction, whose anchors stand for themselves, with keys of this algorithm: SM2, ES256 or PS256; may be repeated")
-	parsedFlag(c, &host, trust.ParseProvince, "host", "", "province whose cluster signs its heads and serves its list: it has no nodes of its own; \"\" once it has")
-	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "none of its list keys or head keys stays: they were stolen or lost")
+		"Add a province to the draft or replace its keys, and issue its CA certificate")
+	c.Flags().StringArrayVar(&terms.Types, "type", nil, "credential type that the province may grant, or a prefix followed by * (default: all); may be repeated")
+	c.Flags().StringArrayVar(&terms.Authorities, "authority", nil, "code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated")
+	c.Flags().StringArrayVar(&terms.Partner, "partner", nil, "admit a partner jurisdiction, whose anchors are pinned, with this key algorithm: SM2, ES256 or PS256; may be repeated")
+	parsedFlag(c, &host, trust.ParseProvince, "host", "", "for a member without nodes: the province that signs its heads and serves its list; \"\" ends the hosting")
+	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "allow replacing all list keys or all head keys, after theft or loss")
 	return coordinatorDir.withKeys(c, func(f *coordinator.Coordinator, passphrase []byte, args []string) error {
 		request, err := keydir.Read(args[0])
 		if err != nil {

@@ -23,14 +23,14 @@ func nationalFormat() *cobra.Command {
 	var node string
 	var leave []string
 	c := command("format --dir DIR --node URL VERSION", cobra.ExactArgs(1),
-		"Have the next list put a format version in force for all provinces, once all of them read it")
-	c.Flags().StringVar(&node, "node", "", "address of a node, which tells what the nodes of all provinces read")
-	c.Flags().StringArrayVar(&leave, "leave-behind", nil, "province that does not read it yet: nothing of it can be decided until it does; may be repeated")
+		"Require a format version from the next list on, once all provinces can read it")
+	c.Flags().StringVar(&node, "node", "", "address of a node, which reports the versions that all provinces can read")
+	c.Flags().StringArrayVar(&leave, "leave-behind", nil, "province that cannot read the version yet and is indeterminate until it can; may be repeated")
 	require(c, "node")
 	return coordinatorDir.with(c, func(f *coordinator.Coordinator, args []string) error {
 		version, err := strconv.Atoi(args[0])
 		if err != nil {
-			return fmt.Errorf("format: %.20q is no version", args[0])
+			return fmt.Errorf("format: %.20q is not a version", args[0])
 		}
 		state, err := callNode(node, func(n *client.Client) (httpapi.FederationState, error) { return n.Federation(c.Context(), "") })
 		if err != nil {
@@ -48,7 +48,7 @@ func nationalFormat() *cobra.Command {
 	})
 }
 
-// behindFormat returns the provinces that do not all read a version, or have not said so. Each must be among those to be left behind.
+// behindFormat returns the provinces that are not known to read a version. It fails unless all of them are in leave.
 func behindFormat(state *httpapi.FederationState, version uint64, leave []string) (behind []trust.Province, err error) {
 	var unnamed []string
 	for i := range state.Provinces {
@@ -60,13 +60,13 @@ func behindFormat(state *httpapi.FederationState, version uint64, leave []string
 		if !slices.Contains(leave, string(p.Province)) {
 			said := fmt.Sprintf("reads %d", p.FormatVersion)
 			if p.FormatVersion == 0 {
-				said = "has not told the node"
+				said = "has reported no version"
 			}
 			unnamed = append(unnamed, fmt.Sprintf("%s %s", p.Province, said))
 		}
 	}
 	if len(unnamed) > 0 {
-		return nil, trust.Refuse(trust.NotReady, "not all nodes read format version %d: %v; have them get a newer program first, or name them with --leave-behind", version, unnamed)
+		return nil, trust.Refuse(trust.NotReady, "not all nodes read format version %d: %v; upgrade them first, or name them with --leave-behind", version, unnamed)
 	}
 	return behind, nil
 }

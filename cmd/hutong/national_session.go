@@ -19,17 +19,16 @@ type sessionOutput struct {
 	Log      national.LogState `json:"log"`
 }
 
-// nationalNewSession is the way out of equivocation, and of a stolen head key that jumped ahead.
 func nationalNewSession() *cobra.Command {
 	var root string
 	var nodes []string
-	var stands national.LogState
+	var agreed national.LogState
 	c := command("new-session --dir DIR CODE (--node URL | --size N --root DIGEST)", cobra.ExactArgs(1),
-		"Begin all numbers of a province anew, from the status log that stands; after two tongues, or a stolen head key")
-	c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node that holds the last head of the province that stands; all that are named must agree; may be repeated")
-	c.Flags().Uint64Var(&stands.Generation, "generation", 0, "of the log that stands")
-	c.Flags().Uint64Var(&stands.Size, "size", 0, "how many leaves of it stand")
-	c.Flags().StringVar(&root, "root", "", "the root of so many leaves")
+		"Restart a province's numbering from an agreed status log, after equivocation or a stolen head key")
+	c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node that has the province's last good head; may be repeated, and all must agree")
+	c.Flags().Uint64Var(&agreed.Generation, "generation", 0, "generation of the agreed log")
+	c.Flags().Uint64Var(&agreed.Size, "size", 0, "number of leaves in the agreed log")
+	c.Flags().StringVar(&root, "root", "", "root hash of the agreed log")
 	return coordinatorDir.with(c, func(f *coordinator.Coordinator, args []string) error {
 		code, err := trust.ParseProvince(args[0])
 		if err != nil {
@@ -37,19 +36,19 @@ func nationalNewSession() *cobra.Command {
 		}
 		named := c.Flags().Changed("size") || c.Flags().Changed("root") || c.Flags().Changed("generation")
 		if named == (len(nodes) > 0) {
-			return errors.New("new-session: name nodes whose head of the province tells the log that stands, or --size and --root")
+			return errors.New("new-session: specify the agreed log either with --node or with --size and --root")
 		}
 		if named {
-			if stands.Root, err = trust.ParseDigest(root); err != nil {
+			if agreed.Root, err = trust.ParseDigest(root); err != nil {
 				return fmt.Errorf("--root: %w", err)
 			}
 		}
 		if !named {
-			if stands, err = agreedLog(c.Context(), f, nodes, code); err != nil {
+			if agreed, err = agreedLog(c.Context(), f, nodes, code); err != nil {
 				return err
 			}
 		}
-		e, err := f.NewSession(code, stands, now())
+		e, err := f.NewSession(code, agreed, now())
 		if err != nil {
 			return err
 		}
@@ -62,7 +61,7 @@ func nationalNewSession() *cobra.Command {
 	})
 }
 
-// logThatStands returns the log that the province's head pins at every one of the nodes.
+// agreedLog returns the log state in the province's head. All nodes must report the same state.
 func agreedLog(ctx context.Context, f *coordinator.Coordinator, nodes []string, code trust.Province) (state national.LogState, err error) {
 	for i, node := range nodes {
 		d, err := headAt(ctx, f.CheckHead, node, code)
@@ -70,7 +69,7 @@ func agreedLog(ctx context.Context, f *coordinator.Coordinator, nodes []string, 
 			return state, err
 		}
 		if i > 0 && d.Log != state {
-			return state, trust.Refuse(trust.Contradiction, "the log of %s has %d leaves with root %s at %s, and %d with root %s at %s; decide which stands and name it with --size and --root",
+			return state, trust.Refuse(trust.Contradiction, "the log of %s has %d leaves with root %s at %s, and %d with root %s at %s; choose one with --size and --root",
 				code, state.Size, state.Root, nodes[0], d.Log.Size, d.Log.Root, node)
 		}
 		state = d.Log

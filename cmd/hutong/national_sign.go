@@ -90,7 +90,7 @@ func signCopy(c *cobra.Command, file, before string, flags *signFlags) error {
 
 func nationalPublish() *cobra.Command {
 	var nodes []string
-	c := command("publish --dir DIR --node URL", cobra.NoArgs, "Hand the newest complete list, and those before that it lacks, to nodes")
+	c := command("publish --dir DIR --node URL", cobra.NoArgs, "Send the newest complete list to nodes, after any earlier lists that they lack")
 	c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node, such as http://127.0.0.1:8101; may be repeated")
 	require(c, "node")
 	return coordinatorDir.with(c, func(f *coordinator.Coordinator, _ []string) error {
@@ -100,8 +100,7 @@ func nationalPublish() *cobra.Command {
 	})
 }
 
-// giveNational brings a node to the newest list: it follows one by one from the list that the node has, or from the
-// one that it is pinned to.
+// sendNational sends each list after the node's current one, or from its pinned one, up to newest.
 func sendNational(ctx context.Context, n *client.Client, f *coordinator.Coordinator, newest *national.Document) (before bool, err error) {
 	state, err := n.Node(ctx)
 	if err != nil {
@@ -115,7 +114,7 @@ func sendNational(ctx context.Context, n *client.Client, f *coordinator.Coordina
 		from = held.Sequence + 1
 	}
 	if from > newest.Sequence {
-		return false, trust.Refuse(trust.Rollback, "%s has national list %d already; this folder's newest is %d", n.Base(), from-1, newest.Sequence)
+		return false, trust.Refuse(trust.Rollback, "%s already has national list %d; the newest in the key directory is %d", n.Base(), from-1, newest.Sequence)
 	}
 	chain, err := f.Chain(from)
 	if err != nil {

@@ -27,10 +27,10 @@ func nationalChange(verb, short string, status national.Status) *cobra.Command {
 	var nodes []string
 	change := coordinator.Change{Status: status}
 	c := command(verb+" --dir DIR CODE", cobra.ExactArgs(1), short)
-	c.Flags().StringVar(&change.Reason, "reason", "", "why, for people")
+	c.Flags().StringVar(&change.Reason, "reason", "", "the reason, as free text")
 	require(c, "reason")
 	if status == national.Withdrawn {
-		c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node of another province, which tells the last head; all that are named must agree; may be repeated")
+		c.Flags().StringArrayVar(&nodes, "node", nil, "address of another province's node, which reports the last head; may be repeated, and all must agree")
 		require(c, "node")
 	}
 	return coordinatorDir.with(c, func(f *coordinator.Coordinator, args []string) error {
@@ -52,7 +52,7 @@ func nationalChange(verb, short string, status national.Status) *cobra.Command {
 	})
 }
 
-// lastHead names the head of a suspended province at which every one of the nodes stands.
+// lastHead returns the last head of a suspended province. All nodes must report the same head.
 func lastHead(ctx context.Context, f *coordinator.Coordinator, nodes []string, code trust.Province) (last *national.HeadRef, err error) {
 	for _, node := range nodes {
 		if err := checkSuspended(ctx, node, code); err != nil {
@@ -64,7 +64,7 @@ func lastHead(ctx context.Context, f *coordinator.Coordinator, nodes []string, c
 		}
 		ref := national.HeadRef{Session: d.Session, Sequence: d.Sequence, Digest: d.Digest}
 		if last != nil && ref != *last {
-			return nil, trust.Refuse(trust.Contradiction, "%s ended with head %d of session %d at %s, and with head %d of session %d at %s; ask again when the nodes have told each other",
+			return nil, trust.Refuse(trust.Contradiction, "%s ended with head %d of session %d at %s, and with head %d of session %d at %s; try again when the nodes have synchronized",
 				code, last.Sequence, last.Session, nodes[0], ref.Sequence, ref.Session, node)
 		}
 		last = &ref
@@ -72,7 +72,7 @@ func lastHead(ctx context.Context, f *coordinator.Coordinator, nodes []string, c
 	return last, nil
 }
 
-// standsStill refuses a node that may still take in heads of the province: who withdraws it names a head that all will hold
+// checkSuspended rejects a node that may still adopt heads of the province. The withdrawal must name a head that is still the last one
 // when the list is signed, days later.
 func checkSuspended(ctx context.Context, node string, code trust.Province) error {
 	state, err := nodeState(ctx, node)
@@ -80,24 +80,24 @@ func checkSuspended(ctx context.Context, node string, code trust.Province) error
 		return err
 	}
 	if state.Province == code {
-		return trust.Refuse(trust.NotReady, "%s is a node of %s itself, which goes on signing heads that nobody hears; ask one of another province", node, code)
+		return trust.Refuse(trust.NotReady, "%s is a node of %s itself, which keeps signing heads that no other province adopts; ask a node of another province", node, code)
 	}
 	for _, p := range state.Provinces {
 		if p.Province == code && p.Status != string(national.Suspended) {
-			return trust.Refuse(trust.NotReady, "%s has %s as %s and takes in its heads; publish the list that suspends it there first", node, code, p.Status)
+			return trust.Refuse(trust.NotReady, "%s has %s as %s and still adopts its heads; first publish the list that suspends it to that node", node, code, p.Status)
 		}
 	}
 	return nil
 }
 
-// headAt asks a node for the head of a province, which signed must accept.
+// headAt fetches a province's head from a node and verifies it with signed.
 func headAt(ctx context.Context, signed func(trust.Province, *head.Document) error, node string, code trust.Province) (*head.Document, error) {
-	answer, err := callNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, "/v1/heads") })
+	response, err := callNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, "/v1/heads") })
 	if err != nil {
 		return nil, err
 	}
 	var heads []httpapi.HeadState
-	if err := strictjson.Unmarshal(answer, &heads); err != nil {
+	if err := strictjson.Unmarshal(response, &heads); err != nil {
 		return nil, fmt.Errorf("reading the heads of %s: %w", node, err)
 	}
 	for _, h := range heads {
@@ -110,5 +110,5 @@ func headAt(ctx context.Context, signed func(trust.Province, *head.Document) err
 		}
 		return d, signed(code, d)
 	}
-	return nil, trust.Refuse(trust.UnknownProvince, "%s holds no head of %s; ask a node that does", node, code)
+	return nil, trust.Refuse(trust.UnknownProvince, "%s has no head of %s; ask a node that does", node, code)
 }

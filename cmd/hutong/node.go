@@ -27,23 +27,23 @@ type nodeCheckOutput struct {
 	Keys     bool           `json:"keysOpened"` // false: no passphrase was given
 }
 
-// node runs one node of a province's cluster.
 func nodeCommand() *cobra.Command {
 	var file string
 	var check, free bool
 	c := command("node --config FILE", cobra.NoArgs, "Run one node of a province's cluster")
-	c.Long = `Runs one node until it gets SIGINT or SIGTERM. Its log goes to standard error, one JSON object a line.
-At SIGHUP it reads the configuration again and takes over verify.tablesMiB and log.level; all else needs a restart.
-With --check it only says whether the configuration and the files that it names can be used. With --free-reserve it only removes the file that holds room
-on the disk, for a node that stopped because the disk was full; a node makes it again once there is room.`
+	c.Long = `Runs one node until SIGINT or SIGTERM. It logs to standard error, one JSON object per line.
+On SIGHUP it rereads the configuration and applies verify.tablesMiB and log.level. Other changes need a restart.
+
+--check only validates the configuration and the files that it names. --free-reserve only removes the reserve file of a node that
+stopped on a full disk. The node recreates the file once there is space.`
 	c.Flags().StringVar(&file, "config", "", "the node's configuration (YAML)")
-	c.Flags().BoolVar(&check, "check", false, "check the configuration and the files that it names, and end")
-	c.Flags().BoolVar(&free, "free-reserve", false, "remove the reserve file, to make room on a full disk, and end")
+	c.Flags().BoolVar(&check, "check", false, "check the configuration and the files that it names, then exit")
+	c.Flags().BoolVar(&free, "free-reserve", false, "remove the reserve file to free space on a full disk, then exit")
 	c.AddCommand(nodeCompactLog())
 	require(c, "config")
 	return does(c, func([]string) error {
 		hangup := make(chan os.Signal, 1)
-		signal.Notify(hangup, syscall.SIGHUP) // first of all: one that comes while the node opens must not end it
+		signal.Notify(hangup, syscall.SIGHUP) // first, so that a SIGHUP during startup does not kill the process
 		defer signal.Stop(hangup)
 		cfg, err := config.Load(file)
 		if err != nil {
@@ -60,7 +60,7 @@ on the disk, for a node that stopped because the disk was full; a node makes it 
 			return emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened}, func(w io.Writer) {
 				fmt.Fprintf(w, "%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
 				if !opened {
-					fmt.Fprintf(w, "not checked, since neither keys.passphraseFile nor %s gives a passphrase: what the key files hold\n", keyfile.PassphraseVariable)
+					fmt.Fprintf(w, "the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n", keyfile.PassphraseVariable)
 				}
 			})
 		}
@@ -78,7 +78,7 @@ on the disk, for a node that stopped because the disk was full; a node makes it 
 	})
 }
 
-// reload reads the configuration again at each signal, until ctx ends. One that cannot be used changes nothing.
+// reload rereads the configuration on each signal until ctx is done. It logs and ignores an invalid configuration.
 func reload(ctx context.Context, file string, hangup <-chan os.Signal, level *slog.LevelVar, log *slog.Logger) <-chan *config.Config {
 	changes := make(chan *config.Config)
 	go func() {
@@ -93,7 +93,7 @@ func reload(ctx context.Context, file string, hangup <-chan os.Signal, level *sl
 				err = level.UnmarshalText([]byte(cfg.Log.Level))
 			}
 			if err != nil {
-				log.Error("reading the configuration again: the node goes on with what it has", "error", err)
+				log.Error("reloading the configuration: keeping the current one", "error", err)
 				continue
 			}
 			select {
@@ -114,12 +114,11 @@ type compactLogOutput struct {
 	Digest  string `json:"digest"` // SM3 of all records
 }
 
-// nodeCompactLog gives back the free room in a stopped node's Raft log.
 func nodeCompactLog() *cobra.Command {
-	c := command("compact-log --config FILE", cobra.NoArgs, "Give back the free room in the Raft log of a stopped node")
-	c.Long = `Writes the Raft log of a stopped node (raft/log.db, which never shrinks by itself) into a file without free pages, compares
-the two entry by entry, and puts the new one in the place of the old one. It needs as much room as the entries take. When it is
-cut off, the old log or the new one is there, whole.`
+	c := command("compact-log --config FILE", cobra.NoArgs, "Reclaim free space in the Raft log of a stopped node")
+	c.Long = `Copies the Raft log of a stopped node (raft/log.db, which never shrinks by itself) to a file without free pages, compares
+both entry by entry, and replaces the old file. It needs disk space for a second copy of the entries. An interruption leaves
+either the old or the new log intact.`
 	return withStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
 		s, err := repair.CompactLog(cfg.DataDir)
 		if err != nil {
@@ -143,7 +142,7 @@ func freeReserve(c *cobra.Command, cfg *config.Config) error {
 	}
 	return emit(c, freeReserveOutput{cfg.DataDir, freed}, func(w io.Writer) {
 		if freed == 0 {
-			fmt.Fprintf(w, "%s holds no reserve; make room on its disk in another way\n", cfg.DataDir)
+			fmt.Fprintf(w, "%s has no reserve; free disk space in another way\n", cfg.DataDir)
 			return
 		}
 		fmt.Fprintf(w, "freed %d MiB in %s\n", freed>>20, cfg.DataDir)

@@ -12,10 +12,10 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// screen is the width that tables keep within, in columns.
+// screen is the maximum width of a table, in columns.
 const screen = 80
 
-// emit prints v as one JSON object, or calls table, as -o says.
+// emit prints v as one JSON object with -o json. Otherwise it calls table.
 func emit(c *cobra.Command, v any, table func(w io.Writer)) error {
 	if !wantsJSON(c) {
 		table(localTimes{c.OutOrStdout()})
@@ -63,14 +63,14 @@ func (t *table) print(w io.Writer) {
 	}
 }
 
-// indented prints text within the screen, every line after so many spaces.
+// indented wraps text to the screen and indents every line.
 func indented(w io.Writer, spaces int, text string) {
 	for _, line := range wrap(text, screen-spaces) {
 		fmt.Fprintln(w, strings.Repeat(" ", spaces)+line)
 	}
 }
 
-// hanging is indented with the lines after the first one further in.
+// hanging is like indented, with a hanging indent.
 func hanging(w io.Writer, spaces int, text string) {
 	for i, line := range wrap(text, screen-spaces-4) {
 		if i > 0 {
@@ -80,7 +80,7 @@ func hanging(w io.Writer, spaces int, text string) {
 	}
 }
 
-// shown returns where to print what a question is about.
+// previewWriter returns the stream for previews: standard output, or standard error with -o json.
 func previewWriter(c *cobra.Command) io.Writer {
 	if wantsJSON(c) {
 		return localTimes{c.ErrOrStderr()}
@@ -88,12 +88,12 @@ func previewWriter(c *cobra.Command) io.Writer {
 	return localTimes{c.OutOrStdout()}
 }
 
-// localTimes writes text for people: times in UTC become those of the machine's time zone, with their offset. Each stands in one Write.
+// localTimes rewrites UTC times to the local zone, with their offset. A time must not span two writes.
 type localTimes struct{ w io.Writer }
 
 var utcTime = regexp.MustCompile(`\b[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z`)
 
-// Write is io.Writer's.
+// Write implements io.Writer.
 func (l localTimes) Write(text []byte) (int, error) {
 	_, err := l.w.Write(utcTime.ReplaceAllFunc(text, func(utc []byte) []byte {
 		t, err := time.Parse(time.RFC3339, string(utc))

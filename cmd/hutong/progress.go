@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// A progress is a line on a terminal that is written over while a batch goes on. On what is no terminal it writes nothing.
+// A progress is a status line that updates in place. It prints only to a terminal.
 type progress struct {
 	out  io.Writer // nil: no terminal
-	size int64     // bytes in all; 0: not known
+	size int64     // total bytes; 0: unknown
 	last time.Time
 }
 
@@ -30,7 +30,7 @@ func newProgress(out io.Writer, size int64) *progress {
 	return p
 }
 
-// show tells how far it is, a few times a second.
+// show redraws the line, at most once per progressEvery.
 func (p *progress) show(read int64, sum *batchSummary) {
 	if p.out == nil || time.Since(p.last) < progressEvery {
 		return
@@ -40,7 +40,7 @@ func (p *progress) show(read int64, sum *batchSummary) {
 }
 
 func (p *progress) line(read int64, sum *batchSummary) string {
-	text := fmt.Sprintf("%d answers, %d not valid", sum.Lines, sum.Lines-sum.Valid)
+	text := fmt.Sprintf("%d results, %d not valid", sum.Lines, sum.Lines-sum.Valid)
 	if p.size <= 0 {
 		return text
 	}
@@ -49,7 +49,7 @@ func (p *progress) line(read int64, sum *batchSummary) string {
 	return fmt.Sprintf("[%s%s] %3.0f %%  %s", strings.Repeat("=", done), strings.Repeat(" ", progressBar-done), 100*share, text)
 }
 
-// end takes the line away.
+// end clears the line.
 func (p *progress) end() {
 	if p.out != nil && !p.last.IsZero() {
 		fmt.Fprint(p.out, "\r\x1b[K")

@@ -13,22 +13,21 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 )
 
-// province is what the operator of a province's cluster does.
 func provinceCommand() *cobra.Command {
 	return group("province", "For a province's operator: its nodes, its trust list, its access tokens",
 		provinceInit(), provinceNodes(), provinceAddNode(), provinceRemoveNode(), provinceMoveNode(), provinceRenew(), provinceRotatePeer(),
 		group("key", "The keys that the national list names for the province",
-			provinceKeyChange("add --dir DIR --role list|head", "Make one more list key or head key, and the request that names it beside the others", true),
-			provinceKeyChange("drop --dir DIR --role list|head --id KEYID", "Make the request without a key, once a newer one has signed; its file stays", false)),
-		group("subject-key", "The key that makes subjects of identifiers", provinceSubjectKeyAdd()),
-		group("status-key", "The keys that sign changes of status: authorities' and the operator's", provinceStatusKeyList(), provinceStatusKeyAdd(), provinceStatusKeyClose()),
-		group("anchor", "Who may issue what", provinceAnchorAdd(), provinceAnchorImport(), provinceAnchorChange(),
-			provinceAnchorStatus("withdraw", "Withdraw an anchor; what was issued before keeps its answer", list.Withdrawn),
-			provinceAnchorStatus("suspend", "Suspend an anchor: what it issues from then on cannot be decided", list.Suspended),
+			provinceKeyChange("add --dir DIR --role list|head", "Generate a list key or head key and add it to the request", true),
+			provinceKeyChange("drop --dir DIR --role list|head --id KEYID", "Drop a key from the request once a newer key has signed; its file is kept", false)),
+		group("subject-key", "The key that derives subjects from identifiers", provinceSubjectKeyAdd()),
+		group("status-key", "The keys with which authorities and the operator sign status changes", provinceStatusKeyList(), provinceStatusKeyAdd(), provinceStatusKeyClose()),
+		group("anchor", "The listed authorities and their grants", provinceAnchorAdd(), provinceAnchorImport(), provinceAnchorChange(),
+			provinceAnchorStatus("withdraw", "Withdraw an anchor; earlier credentials keep their verdicts", list.Withdrawn),
+			provinceAnchorStatus("suspend", "Suspend an anchor; credentials that it issues from then on are indeterminate", list.Suspended),
 			provinceAnchorStatus("grant", "End the suspension or withdrawal of an anchor", list.Granted)),
 		group("list", "The trust list", provinceListSign(), provinceListPublish(), provinceListDiscard()),
-		group("compact", "Make the status log shorter", provinceCompactPlan(), provinceCompactSign(), provinceCompactApply()),
-		group("token", "Who may push status changes", provinceTokenAdd()))
+		group("compact", "Shorten the status log", provinceCompactPlan(), provinceCompactSign(), provinceCompactApply()),
+		group("token", "Access tokens for the HTTP interface", provinceTokenAdd()))
 }
 
 type provinceInitOutput struct {
@@ -44,18 +43,18 @@ func provinceInit() *cobra.Command {
 	var hosts, listen []string
 	var n, base int
 	var o province.Options
-	c := command("init --dir DIR --code 310000", cobra.NoArgs, "Make a province's folder: its keys, its nodes and the request to be admitted")
-	c.Flags().StringVar(&dir, "dir", "", "folder to make")
+	c := command("init --dir DIR --code 310000", cobra.NoArgs, "Create a province's key directory, its nodes and its request to be admitted")
+	c.Flags().StringVar(&dir, "dir", "", "key directory to create")
 	c.Flags().StringVar(&code, "code", "", "GB/T 2260 code, such as 310000, or a partner's ISO 3166 code, such as AT")
-	c.Flags().StringVar(&o.NameZH, "name-zh", "", "of a partner: its name in Chinese")
-	c.Flags().StringVar(&o.NameEN, "name-en", "", "of a partner: its name in English")
-	c.Flags().IntVar(&n, "nodes", 3, "how many nodes: 3 or 5 survive a loss; 0 for a partner that another cluster hosts")
-	c.Flags().StringSliceVar(&hosts, "host", []string{"127.0.0.1"}, "IP address or name at which others reach the nodes' machine, or one for each node with commas between")
-	c.Flags().StringSliceVar(&listen, "listen", nil, "the machine's own IP address, or one for each node, where a gateway or a container gives it another one than --host")
+	c.Flags().StringVar(&o.NameZH, "name-zh", "", "partners only: the name in Chinese")
+	c.Flags().StringVar(&o.NameEN, "name-en", "", "partners only: the name in English")
+	c.Flags().IntVar(&n, "nodes", 3, "number of nodes: 3 or 5 survive a failure; 0 for a hosted partner")
+	c.Flags().StringSliceVar(&hosts, "host", []string{"127.0.0.1"}, "advertised IP address or name, one for all nodes or a comma-separated list")
+	c.Flags().StringSliceVar(&listen, "listen", nil, "IP address to listen on if it differs from --host, as behind a gateway; one for all nodes or a comma-separated list")
 	c.Flags().IntVar(&base, "base-port", 7100, "node i listens on this + i (cluster), + 100 + i (federation) and + 1000 + i (HTTP)")
-	c.Flags().IntVar(&o.ListKeys, "list-keys", 1, "how many keys for trust lists")
-	c.Flags().IntVar(&o.ListThreshold, "list-threshold", 1, "how many of them must sign a trust list")
-	c.Flags().StringVar(&o.Authority, "authority", "", "the operator's 统一社会信用代码, under which its CA stands in the trust list (default: the province's code)")
+	c.Flags().IntVar(&o.ListKeys, "list-keys", 1, "number of keys for trust lists")
+	c.Flags().IntVar(&o.ListThreshold, "list-threshold", 1, "number of keys that must sign a trust list")
+	c.Flags().StringVar(&o.Authority, "authority", "", "the operator's 统一社会信用代码, under which its CA is listed (default: the province's code)")
 	require(c, "dir", "code")
 	return does(c, func([]string) error {
 		passphrase, err := newPassphrase(c)
@@ -88,7 +87,7 @@ func printProvince(w io.Writer, out provinceInitOutput) {
 
 type tokenOutput struct {
 	Name      string `json:"name"`
-	Authority string `json:"authority,omitzero"` // none: an operator's, or the platform's
+	Authority string `json:"authority,omitzero"` // empty for an operator or the holders' platform
 	Token     string `json:"token"`
 }
 
@@ -96,11 +95,11 @@ func provinceTokenAdd() *cobra.Command {
 	var out tokenOutput
 	var operator, holders bool
 	c := command("add --dir DIR (--authority USCC | --operator | --holders) --name NAME", cobra.NoArgs,
-		"Make an access token for an authority, an operator or the platform for holders, and print it once; only its digest is kept")
+		"Create an access token and print it once; only its digest is stored")
 	c.Flags().StringVar(&out.Authority, "authority", "", "统一社会信用代码 of the authority")
-	c.Flags().BoolVar(&operator, "operator", false, "for an operator of the cluster, who takes snapshots and pushes no status changes")
+	c.Flags().BoolVar(&operator, "operator", false, "for a cluster operator, who may take snapshots but not push status changes")
 	c.Flags().StringVar(&out.Name, "name", "", "name of the token, for logs")
-	c.Flags().BoolVar(&holders, "holders", false, "for the platform that shows holders the uses of their credentials, and may do nothing else")
+	c.Flags().BoolVar(&holders, "holders", false, "for the holders' platform, which may only look up the uses of credentials")
 	exactlyOne(c, "authority", "operator", "holders")
 	require(c, "name")
 	return provinceDir.with(c, func(p *province.Province, _ []string) error {

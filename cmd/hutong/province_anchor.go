@@ -24,7 +24,7 @@ type anchorOutput struct {
 	Status    list.Status `json:"status"`
 	Since     trust.Time  `json:"since"`
 	Reason    string      `json:"reason,omitzero"`
-	// StatusKeys are those of a withdrawn anchor that stay good.
+	// StatusKeys are the keys of a withdrawn anchor that stay valid.
 	StatusKeys []trust.KeyID `json:"statusKeys,omitzero"`
 }
 
@@ -41,7 +41,7 @@ func emitAnchor(c *cobra.Command, x *list.Anchor) error {
 			fmt.Fprintf(w, "  may issue %s\n", t)
 		}
 		for _, id := range out.StatusKeys {
-			fmt.Fprintf(w, "  its status key %s stays good, to revoke what was issued; if it was stolen, too, end it with `hutong province status-key close`\n", id.Short())
+			fmt.Fprintf(w, "  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province status-key close`\n", id.Short())
 		}
 		fmt.Fprintln(w, "Sign the list and publish it to put this into force.")
 	})
@@ -54,10 +54,10 @@ func provinceAnchorAdd() *cobra.Command {
 	c.Flags().StringArrayVar(&g.Types, "type", nil, "credential type that the authority may issue; may be repeated")
 	c.Flags().StringArrayVar(&g.Formats, "format", []string{"HT1"}, "format that it may issue in: HT1, HC1, OFD or sd-jwt; may be repeated")
 	roleFlag(c, &g.Roles)
-	parsedFlag(c, &g.Signer, signerKind, "signer", "self", "who signs its status batches: self, or operator when it cannot")
+	parsedFlag(c, &g.Signer, signerKind, "signer", "self", "signer of its status batches: self, or operator if it cannot sign")
 	parsedFlag(c, &g.Coverage, coverageKind, "coverage", "log", "log: all its status changes reach the status log; none: they do not")
-	timeFlag(c, &g.Since, "since", "from when on, such as 2026-11-22T08:00:00Z (default: now)")
-	c.Flags().BoolVar(&g.Force, "force", false, "list it although the national list does not grant the types; nodes will refuse it")
+	timeFlag(c, &g.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
+	c.Flags().BoolVar(&g.Force, "force", false, "list it even if the national list does not grant the types; nodes will reject it")
 	c.MarkFlagsOneRequired("type", "role")
 	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, args []string) error {
 		request, err := keydir.Read(args[0])
@@ -72,20 +72,19 @@ func provinceAnchorAdd() *cobra.Command {
 	})
 }
 
-// anchorTerms changes what an authority was granted.
 func provinceAnchorChange() *cobra.Command {
 	var lists, listKeys []string
 	var t province.AnchorTerms
 	c := command("change --dir DIR ID", cobra.ExactArgs(1),
 		"Change an anchor's types, formats, name, status signer, coverage or status lists in the draft")
-	c.Flags().StringArrayVar(&t.AddTypes, "add-type", nil, "credential type that it may issue from now on, too; may be repeated")
+	c.Flags().StringArrayVar(&t.AddTypes, "add-type", nil, "credential type to grant; may be repeated")
 	c.Flags().StringArrayVar(&t.DropTypes, "drop-type", nil, "credential type that was listed by mistake; may be repeated")
-	c.Flags().StringArrayVar(&t.AddFormats, "add-format", nil, "format that it may issue in, too: HT1, HC1, OFD or sd-jwt; may be repeated")
+	c.Flags().StringArrayVar(&t.AddFormats, "add-format", nil, "format to grant: HT1, HC1, OFD or sd-jwt; may be repeated")
 	c.Flags().StringArrayVar(&t.DropFormats, "drop-format", nil, "format that was listed by mistake; may be repeated")
-	c.Flags().StringVar(&t.Name, "name", "", "its name, for people")
+	c.Flags().StringVar(&t.Name, "name", "", "display name")
 	parsedFlag(c, &t.Signer, signerKind, "signer", "", "operator: the cluster may sign its status changes, too")
 	parsedFlag(c, &t.Coverage, coverageKind, "coverage", "", "log: from now on all its status changes reach the status log; none: they do not")
-	c.Flags().BoolVar(&t.Force, "force", false, "add types that nodes will refuse, or that look misspelt")
+	c.Flags().BoolVar(&t.Force, "force", false, "add types that nodes will reject or that look misspelt")
 	c.Flags().StringArrayVar(&lists, "add-status-list", nil, "https address of a Token Status List that its credentials name; may be repeated")
 	c.Flags().StringArrayVar(&listKeys, "status-list-key", nil, "file with a public key or certificate that signs the added lists (default: the anchor's own); may be repeated")
 	c.Flags().StringArrayVar(&t.DropLists, "drop-status-list", nil, "address of a status list that the credentials no longer name; may be repeated")
@@ -107,7 +106,7 @@ func provinceAnchorChange() *cobra.Command {
 // readStatusLists returns the lists at these addresses, each signed by one of the keys in files.
 func readStatusLists(addresses, files []string) (lists []list.StatusList, err error) {
 	if len(files) > 0 && len(addresses) == 0 {
-		return nil, errors.New("--status-list-key goes with the address of a status list")
+		return nil, errors.New("--status-list-key requires the address of a status list")
 	}
 	var keys [][]byte
 	for _, file := range files {
@@ -127,7 +126,7 @@ func readStatusLists(addresses, files []string) (lists []list.StatusList, err er
 func publicKey(data []byte) ([]byte, error) {
 	if block, _ := pem.Decode(data); block != nil && block.Type == "PUBLIC KEY" {
 		if !certs.UsableKey(block.Bytes) {
-			return nil, errors.New("the public key is neither one for SM2, nor on P-256, nor of RSA with 2,048 to 8,192 bits")
+			return nil, errors.New("unsupported public key, want SM2, P-256, or RSA with 2,048 to 8,192 bits")
 		}
 		return block.Bytes, nil
 	}
@@ -141,18 +140,18 @@ func publicKey(data []byte) ([]byte, error) {
 func provinceAnchorStatus(verb, short string, status list.Status) *cobra.Command {
 	change := province.AnchorChange{Status: status}
 	c := command(verb+" --dir DIR ID", cobra.ExactArgs(1), short)
-	c.Flags().StringVar(&change.Reason, "reason", "", "why, for people")
-	timeFlag(c, &change.Since, "since", "from when on, such as 2026-11-22T08:00:00Z (default: now)")
+	c.Flags().StringVar(&change.Reason, "reason", "", "the reason, as free text")
+	timeFlag(c, &change.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	if status != list.Granted {
 		require(c, "reason")
 	}
 	if status == list.Withdrawn {
-		timeFlag(c, &change.CompromisedSince, "compromised-since", "the key was stolen at this time")
-		c.Flags().Uint64Var(&change.LastTrustedIndex, "last-trusted", 0, "with it: the last position of the status log from before")
+		timeFlag(c, &change.CompromisedSince, "compromised-since", "time at which the key was stolen")
+		c.Flags().Uint64Var(&change.LastTrustedIndex, "last-trusted", 0, "with --compromised-since: the last status log position before the theft")
 	}
 	return provinceDir.with(c, func(p *province.Province, args []string) error {
 		if c.Flags().Changed("compromised-since") != c.Flags().Changed("last-trusted") {
-			return errors.New("--compromised-since and --last-trusted go together: a stolen key writes its own dates, so the log's position decides")
+			return errors.New("--compromised-since and --last-trusted must be used together: a thief can forge dates, so the log position decides")
 		}
 		x, err := p.List.ChangeAnchor(args[0], change, now())
 		if err != nil {
@@ -175,26 +174,25 @@ func roleFlag(c *cobra.Command, roles *[]list.Role) {
 	})
 }
 
-// anchorImport lists a certificate that somebody else has issued.
 func provinceAnchorImport() *cobra.Command {
 	var lists, listKeys []string
 	var i province.ImportedAnchor
 	c := command("import --dir DIR CERT.pem (--request ISSUER.json | --id ID --name NAME --authority CODE) [--type TYPE | --role ROLE] --format FORMAT", cobra.ExactArgs(1),
-		"Grant credential types to a certificate that is there already, of a licensed CA or a partner, in the draft")
-	parsedFlag(c, &i.Request, keydir.Read, "request", "", "the authority's issuer.json: its id, name and code, and the key with which it signs changes of status")
-	parsedFlag(c, &i.Signer, signerKind, "signer", "self", "who signs its status batches: self, with the key of --request, or operator")
+		"Add an existing certificate from a licensed CA or a partner to the draft")
+	parsedFlag(c, &i.Request, keydir.Read, "request", "", "the authority's issuer.json, with its id, name, code and status key")
+	parsedFlag(c, &i.Signer, signerKind, "signer", "self", "signer of its status batches: self (the key in --request) or operator")
 	parsedFlag(c, &i.Coverage, coverageKind, "coverage", "none", "log: all its status changes reach the status log; none: they do not")
-	c.Flags().StringVar(&i.ID, "id", "", "of the anchor: a-z, 0-9, point and hyphen; unique for ever")
-	c.Flags().StringVar(&i.Name, "name", "", "of the issuer, for people")
+	c.Flags().StringVar(&i.ID, "id", "", "id of the anchor, which is never reused: a-z, 0-9, dot and hyphen")
+	c.Flags().StringVar(&i.Name, "name", "", "display name of the issuer")
 	c.Flags().StringVar(&i.Authority, "authority", "", "the issuer's code: 统一社会信用代码, or a partner's own")
 	c.Flags().StringArrayVar(&i.Types, "type", nil, "credential type that it may issue; may be repeated (default: those that the certificate itself names)")
 	roleFlag(c, &i.Roles)
 	c.Flags().StringArrayVar(&i.Formats, "format", nil, "format that it may issue in, such as HC1; may be repeated")
-	c.Flags().StringArrayVar(&i.Subjects, "subject", nil, "of a CA: organisation code, or SM3 of the subject name, of an end entity that it speaks for; may be repeated")
+	c.Flags().StringArrayVar(&i.Subjects, "subject", nil, "CA only: organisation code, or SM3 of the subject name, of an end entity that it vouches for; may be repeated")
 	c.Flags().StringArrayVar(&lists, "status-list", nil, "https address of a Token Status List that its credentials name; may be repeated")
 	c.Flags().StringArrayVar(&listKeys, "status-list-key", nil, "file with a public key or certificate that signs these lists (default: the certificate itself); may be repeated")
-	timeFlag(c, &i.Since, "since", "from when on, such as 2026-11-22T08:00:00Z (default: now)")
-	c.Flags().BoolVar(&i.Force, "force", false, "list it although every node will refuse it")
+	timeFlag(c, &i.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
+	c.Flags().BoolVar(&i.Force, "force", false, "list it even if every node will reject it")
 	require(c, "format")
 	return provinceDir.with(c, func(p *province.Province, args []string) error {
 		certificate, err := keydir.Read(args[0])

@@ -15,8 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/compaction"
 )
 
-// defaultRetention is how long batches that have had their day are kept unless said otherwise: longer than anybody is
-// away or asks about the past.
+// defaultRetention is how long obsolete batches are kept. It exceeds any expected outage or query about the past.
 const defaultRetention = 400 * 24 * time.Hour
 
 type compactOutput struct {
@@ -38,16 +37,16 @@ func compactOutputOf(d *compaction.Document, s *signing.Progress) compactOutput 
 }
 
 func printCompaction(w io.Writer, out compactOutput) {
-	fmt.Fprintf(w, "generation %d drops %d of %d batches; a day before %s is unknown from then on\n", out.Generation, out.Dropped, out.Of, out.HistoryFrom)
+	fmt.Fprintf(w, "generation %d drops %d of %d batches; statuses before %s become unknown\n", out.Generation, out.Dropped, out.Of, out.HistoryFrom)
 	fmt.Fprintf(w, "digest\n  %s\n%d of %d signatures\n", out.Digest, out.Signatures, out.Threshold)
 }
 
 func provinceCompactPlan() *cobra.Command {
 	var retention time.Duration
 	c := command("plan --dir DIR --node URL", cobra.NoArgs,
-		"Have a node of the own cluster plan what the status log may drop, and keep that to be signed")
+		"Ask a node of the province which batches can be dropped, and save the plan for signing")
 	node, tokenFile := nodeFlag(c), tokenFlag(c, operatorToken)
-	c.Flags().DurationVar(&retention, "retention", defaultRetention, "how long a batch that has had its day is kept, at least 24h")
+	c.Flags().DurationVar(&retention, "retention", defaultRetention, "how long obsolete batches are kept, at least 24h")
 	return provinceDir.with(c, func(p *province.Province, _ []string) error {
 		secret, err := readToken(*tokenFile)
 		if err != nil {
@@ -95,7 +94,7 @@ func provinceCompactSign() *cobra.Command {
 
 func provinceCompactApply() *cobra.Command {
 	c := command("apply --dir DIR --node URL", cobra.NoArgs,
-		"Hand the signed statement to a node of the own cluster, which starts the log's next generation")
+		"Send the signed statement to a node of the province, which starts the log's next generation")
 	node := nodeFlag(c)
 	return provinceDir.with(c, func(p *province.Province, _ []string) error {
 		d, s, err := p.Compaction.Pending()

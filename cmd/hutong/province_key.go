@@ -23,11 +23,11 @@ func provinceKeyChange(use, short string, add bool) *cobra.Command {
 	change := province.KeyChange{Add: add}
 	c := command(use, cobra.NoArgs, short)
 	c.Flags().StringVar(&role, "role", "", "list or head")
-	c.Flags().IntVar(&change.ListThreshold, "list-threshold", 0, "how many list keys must sign from then on (default: as it is)")
+	c.Flags().IntVar(&change.ListThreshold, "list-threshold", 0, "number of list keys that must sign from then on (default: unchanged)")
 	require(c, "role")
 	if !add {
-		c.Flags().StringVar(&change.Drop, "id", "", "id of the key, or its first 8 digits or more")
-		c.Flags().BoolVar(&change.Stolen, "stolen", false, "the published trust list is to count no longer, once the coordinator has the request")
+		c.Flags().StringVar(&change.Drop, "id", "", "id of the key, or a prefix of at least 8 digits")
+		c.Flags().BoolVar(&change.Stolen, "stolen", false, "drop the key even though that invalidates the published trust list")
 		require(c, "id")
 	}
 	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
@@ -44,22 +44,21 @@ func provinceKeyChange(use, short string, add bool) *cobra.Command {
 			if add {
 				fmt.Fprintf(w, "%s key %s in %s\n", out.Role, out.ID.Short(), out.File)
 			} else {
-				fmt.Fprintf(w, "%s key %s is gone from the request\n", out.Role, out.ID.Short())
+				fmt.Fprintf(w, "%s key %s is dropped from the request\n", out.Role, out.ID.Short())
 			}
 			fmt.Fprintf(w, "request digest\n  %s\n", out.Request)
-			fmt.Fprintf(w, "Send %s to the national coordinator; the change holds once a national list has it.\n", done.Request)
-			fmt.Fprintln(w, "When that list is published, take it in with `hutong province nodes`.")
+			fmt.Fprintf(w, "Send %s to the national coordinator; the change takes effect with a new national list.\n", done.Request)
+			fmt.Fprintln(w, "When that list is published, import it with `hutong province nodes`.")
 			if add && change.Role == national.RoleHead {
-				fmt.Fprintf(w, "Name %s under keys.head of every node before that, and restart them one by one.\n", out.File)
+				fmt.Fprintf(w, "Before that, add %s to keys.head of every node and restart the nodes one by one.\n", out.File)
 			}
 		})
 	})
 }
 
-// subjectKeyAdd makes the key under which credentials that have an identifier only get their subjects.
 func provinceSubjectKeyAdd() *cobra.Command {
 	c := command("add --dir DIR", cobra.NoArgs,
-		"Make the subject key, or the next one; the draft of the trust list names it, and the ones before as earlier")
+		"Generate the first or next subject key and make it current in the draft")
 	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
 		out, err := p.AddSubjectKey(passphrase, now())
 		if err != nil {
@@ -67,7 +66,7 @@ func provinceSubjectKeyAdd() *cobra.Command {
 		}
 		return emit(c, out, func(w io.Writer) {
 			fmt.Fprintf(w, "subject key %s in %s\n", out.Digest.Short(), out.File)
-			fmt.Fprintf(w, "Name it under keys.subject of every node, beside those that stand there, and restart them one by one;\n")
+			fmt.Fprintf(w, "Add it to keys.subject of every node, keep the earlier keys there, and restart the nodes one by one;\n")
 			fmt.Fprintf(w, "then sign and publish the trust list. Configurations written by `hutong province nodes` from now on name it.\n")
 		})
 	})

@@ -18,7 +18,7 @@ type nodesOutput struct {
 	Pin      trust.Digest `json:"pin"`    // of the list that the cluster starts from
 	Written  []string     `json:"written"`
 	Repinned []string     `json:"repinned,omitzero"`    // configurations that pinned a list that was dropped
-	Lists    []string     `json:"statusLists,omitzero"` // configurations that were told about status lists
+	Lists    []string     `json:"statusLists,omitzero"` // configurations with new status list settings
 }
 
 func provinceNodes() *cobra.Command {
@@ -27,12 +27,12 @@ func provinceNodes() *cobra.Command {
 	var listsFrom []string
 	var repin bool
 	c := command("nodes --dir DIR --national LIST.json --ca CERT.pem", cobra.NoArgs,
-		"Take in the national list and the CA certificate, and write the nodes' configurations")
+		"Import the national list and the CA certificate, and write the nodes' configurations")
 	c.Flags().StringVar(&nationalFile, "national", "", "the signed national list")
 	parsedFlag(c, &ca, keydir.Read, "ca", "", "the province's CA certificate, from the coordinator; a partner has none")
-	c.Flags().BoolVar(&repin, "repin", false, "the coordinator dropped the list that the configurations pin, and no node ever had it: pin this one")
-	c.Flags().StringVar(&lists, "status-lists", "", "https address at which everybody reaches GET /v1/status-lists of the nodes: publish the status log as status lists, too")
-	c.Flags().StringSliceVar(&listsFrom, "status-lists-from", nil, "address range, such as 10.0.0.0/8, in which servers of issuers are called for status lists, beside the public addresses")
+	c.Flags().BoolVar(&repin, "repin", false, "pin this list, because the coordinator dropped the pinned one before any node had it")
+	c.Flags().StringVar(&lists, "status-lists", "", "also publish the status log as status lists, at this public https address of GET /v1/status-lists")
+	c.Flags().StringSliceVar(&listsFrom, "status-lists-from", nil, "non-public address range, such as 10.0.0.0/8, from which nodes may fetch issuers' status lists")
 	require(c, "national")
 	return provinceDir.with(c, func(p *province.Province, _ []string) error {
 		list, err := keydir.Read(nationalFile)
@@ -63,10 +63,10 @@ func provinceNodes() *cobra.Command {
 				fmt.Fprintf(w, "%s pins this list now; nothing else in it changed\n", file)
 			}
 			for _, file := range told {
-				fmt.Fprintf(w, "%s says where status lists are; a node that runs takes it up when it is started again\n", file)
+				fmt.Fprintf(w, "%s has the status list settings; restart the node to apply them\n", file)
 			}
 			if len(written)+len(repinned)+len(told) == 0 {
-				fmt.Fprintln(w, "the nodes' configurations stay as they are; delete one to have it written anew")
+				fmt.Fprintln(w, "the nodes' configurations are unchanged; delete one to regenerate it")
 			}
 		})
 	})
@@ -76,9 +76,8 @@ type renewOutput struct {
 	Written []string `json:"written"`
 }
 
-// provinceRenew gives the nodes new certificates.
 func provinceRenew() *cobra.Command {
-	c := command("renew --dir DIR", cobra.NoArgs, "Make new certificates, good for two years, with which the nodes know each other")
+	c := command("renew --dir DIR", cobra.NoArgs, "Renew the nodes' cluster certificates for two years")
 	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
 		written, err := p.Cluster.Renew(passphrase, time.Now())
 		if err != nil {
@@ -86,7 +85,7 @@ func provinceRenew() *cobra.Command {
 		}
 		return emit(c, renewOutput{written}, func(w io.Writer) {
 			for _, file := range written {
-				fmt.Fprintf(w, "wrote %s; copy it to its node, which takes it up by itself\n", file)
+				fmt.Fprintf(w, "wrote %s; copy it to its node, which reloads it automatically\n", file)
 			}
 		})
 	})
@@ -99,35 +98,33 @@ type addNodeOutput struct {
 
 type removeNodeOutput struct {
 	Node    string       `json:"node"`
-	Request trust.Digest `json:"request,omitzero"` // of the new request; absent: its keys are not in the folder
+	Request trust.Digest `json:"request,omitzero"` // digest of the new request; absent if its keys are offline
 }
 
-// provinceRemoveNode takes a node out of what the federation is told.
 func provinceRemoveNode() *cobra.Command {
 	c := command("remove-node --dir DIR NODE", cobra.ExactArgs(1),
-		"Note that a node left the cluster for good, so that the lists no longer admit it to the federation")
+		"Remove a node that has left the cluster from the configurations and the next lists")
 	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, args []string) error {
 		request, err := p.Cluster.RemoveNode(args[0], passphrase)
 		if err != nil {
 			return err
 		}
 		return emit(c, removeNodeOutput{args[0], request}, func(w io.Writer) {
-			fmt.Fprintf(w, "node %s is gone; sign and publish a trust list, which no longer names its peer\n", args[0])
+			fmt.Fprintf(w, "node %s is removed; sign and publish a trust list, which no longer names its peer\n", args[0])
 			printRequest(w, request)
 		})
 	})
 }
 
-// provinceAddNode makes what a node needs that is to join the running cluster.
 func provinceAddNode() *cobra.Command {
 	var host string
 	var listen []string
 	var base int
 	c := command("add-node --dir DIR", cobra.NoArgs,
-		"Make the keys, the certificate and the configuration of a node that is to join the running cluster")
-	c.Flags().StringVar(&host, "host", "", "IP address or name at which others reach the node's machine (default: that of the first node)")
-	c.Flags().StringSliceVar(&listen, "listen", nil, "the machine's own IP address, where it is another one")
-	c.Flags().IntVar(&base, "base-port", 0, "as of hutong province init (default: that of the first node)")
+		"Create the keys, certificate and configuration of a node that will join the running cluster")
+	c.Flags().StringVar(&host, "host", "", "advertised IP address or name of the node (default: that of the first node)")
+	c.Flags().StringSliceVar(&listen, "listen", nil, "IP address to listen on if it differs from --host")
+	c.Flags().IntVar(&base, "base-port", 0, "as for hutong province init (default: that of the first node)")
 	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
 		addresses, err := p.Cluster.NextAddresses(host, base)
 		if err != nil {
@@ -144,8 +141,8 @@ func provinceAddNode() *cobra.Command {
 		out := addNodeOutput{p.State.Nodes[len(p.State.Nodes)-1], file}
 		return emit(c, out, func(w io.Writer) {
 			fmt.Fprintf(w, "node %s at %s, peer\n  %s\n", out.Node.ID, out.Node.URL(), out.Node.Peer)
-			fmt.Fprintf(w, "wrote %s; let it in with `hutong cluster join --config %s`\n", file, file)
-			fmt.Fprintln(w, "Other provinces let it in once a trust list that names it is published.")
+			fmt.Fprintf(w, "wrote %s; add the node with `hutong cluster join --config %s`\n", file, file)
+			fmt.Fprintln(w, "Other provinces admit it once a published trust list names it.")
 		})
 	})
 }
@@ -153,19 +150,18 @@ func provinceAddNode() *cobra.Command {
 type moveNodeOutput struct {
 	Node    string       `json:"node"`
 	Written []string     `json:"written"`
-	Request trust.Digest `json:"request,omitzero"` // of the new request; absent: its keys are not in the folder
+	Request trust.Digest `json:"request,omitzero"` // digest of the new request; absent if its keys are offline
 }
 
-// provinceMoveNode writes a node's new address into all configurations.
 func provinceMoveNode() *cobra.Command {
 	var host, listen string
 	c := command("move-node --dir DIR --host HOST NODE", cobra.ExactArgs(1),
 		"Write the new address of a node into the configurations of all nodes, and into the next lists")
-	c.Long = `Writes the new address of a node into the configurations of all nodes, and into the next lists. Copy the configurations to the
-nodes. Where one node moves, hutong cluster move tells the others while they run. Where so many have moved that there is no leader, start
-all nodes with the new configurations: the cluster agrees on the addresses by itself.`
-	c.Flags().StringVar(&host, "host", "", "IP address or name at which others reach the node's machine")
-	c.Flags().StringVar(&listen, "listen", "", "the machine's own IP address, where it is another one")
+	c.Long = `Writes a node's new address into all configurations and the next lists. Copy the configurations to the nodes.
+If one node moves, tell the running cluster with hutong cluster move. If so many have moved that there is no leader, start
+all nodes with the new configurations; the cluster then adopts the addresses automatically.`
+	c.Flags().StringVar(&host, "host", "", "advertised IP address or name of the node")
+	c.Flags().StringVar(&listen, "listen", "", "IP address to listen on if it differs from --host")
 	require(c, "host")
 	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, args []string) error {
 		written, request, err := p.Cluster.MoveNode(args[0], host, listen, passphrase)
@@ -176,7 +172,7 @@ all nodes with the new configurations: the cluster agrees on the addresses by it
 			for _, file := range written {
 				fmt.Fprintf(w, "%s says that %s is at %s\n", file, args[0], host)
 			}
-			fmt.Fprintln(w, "Sign and publish a trust list: it tells the other provinces.")
+			fmt.Fprintln(w, "Sign and publish a trust list to inform the other provinces.")
 			printRequest(w, request)
 		})
 	})
@@ -185,15 +181,14 @@ all nodes with the new configurations: the cluster agrees on the addresses by it
 type rotatePeerOutput struct {
 	Node    province.Node `json:"node"`
 	Key     string        `json:"key"`
-	Request trust.Digest  `json:"request,omitzero"` // of the new request; absent: its keys are not in the folder
+	Request trust.Digest  `json:"request,omitzero"` // digest of the new request; absent if its keys are offline
 }
 
-// provinceRotatePeer replaces the key under which the federation knows a node.
 func provinceRotatePeer() *cobra.Command {
 	var finish bool
 	c := command("rotate-peer --dir DIR NODE", cobra.ExactArgs(1),
 		"Replace a node's peer key: the lists name the old and the new one until --finish")
-	c.Flags().BoolVar(&finish, "finish", false, "the node runs with the new key: the next lists name it alone")
+	c.Flags().BoolVar(&finish, "finish", false, "drop the old key from the next lists, once the node runs with the new key")
 	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, args []string) error {
 		rotate := p.Cluster.RotatePeer
 		if finish {
@@ -211,20 +206,20 @@ func provinceRotatePeer() *cobra.Command {
 func printRotated(w io.Writer, out rotatePeerOutput, finish bool) {
 	if finish {
 		fmt.Fprintf(w, "node %s is peer\n  %s\n", out.Node.ID, out.Node.Peer)
-		fmt.Fprintln(w, "Sign and publish a trust list: the old peer is turned away from then on.")
+		fmt.Fprintln(w, "Sign and publish a trust list; the old peer is then rejected.")
 	} else {
 		fmt.Fprintf(w, "node %s gets a second peer\n  %s\nwrote %s\n", out.Node.ID, out.Node.NextPeer, out.Key)
-		fmt.Fprintln(w, "Sign and publish a trust list, which names both. When the other provinces hold it, put the key on the node,")
-		fmt.Fprintln(w, "name it as federation.identity, start the node again, and run this command with --finish.")
+		fmt.Fprintln(w, "Sign and publish a trust list, which names both. When the other provinces have it, copy the key to the node,")
+		fmt.Fprintln(w, "set it as federation.identity, restart the node, and run this command with --finish.")
 	}
 	printRequest(w, out.Request)
 }
 
-// printRequest says what is to be done with a request that was made since the peers are others.
+// printRequest prints the next step after a change of peers.
 func printRequest(w io.Writer, request trust.Digest) {
 	if request.IsZero() {
 		fmt.Fprintln(w, "The national list names the old peer until a new request is admitted; the keys to sign one are not here.")
 		return
 	}
-	fmt.Fprintf(w, "A new request, digest\n  %s\nnames the peers as they are now; have the coordinator admit it with the next national list.\n", request)
+	fmt.Fprintf(w, "A new request, digest\n  %s\nnames the current peers; ask the coordinator to admit it with the next national list.\n", request)
 }

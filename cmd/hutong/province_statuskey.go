@@ -21,7 +21,7 @@ type statusKeyOutput struct {
 	Until  *uint64     `json:"until,omitzero"`
 }
 
-func (o *statusKeyOutput) whose() string {
+func (o *statusKeyOutput) owner() string {
 	if o.Anchor == "" {
 		return "the operator"
 	}
@@ -37,7 +37,7 @@ type statusKeysOutput struct {
 }
 
 func provinceStatusKeyList() *cobra.Command {
-	c := command("list --dir DIR", cobra.NoArgs, "Show the status keys of the draft and which positions of the status log each counts at")
+	c := command("list --dir DIR", cobra.NoArgs, "Show the draft's status keys and the log positions for which each is valid")
 	return provinceDir.with(c, func(p *province.Province, _ []string) error {
 		var out statusKeysOutput
 		for _, k := range p.List.Draft.StatusKeys() {
@@ -49,21 +49,20 @@ func provinceStatusKeyList() *cobra.Command {
 				if k.Until != nil {
 					until = fmt.Sprintf("until %d", *k.Until)
 				}
-				fmt.Fprintf(w, "%s  from %d, %s  %s\n", k.ID.Short(), k.From, until, k.whose())
+				fmt.Fprintf(w, "%s  from %d, %s  %s\n", k.ID.Short(), k.From, until, k.owner())
 			}
 		})
 	})
 }
 
-// statusKeyClose stops a stolen status key, or ends one that was replaced.
 func provinceStatusKeyClose() *cobra.Command {
 	var id, node string
 	var until uint64
 	c := command("close --dir DIR --id KEYID (--until POSITION | --node URL)", cobra.NoArgs,
-		"End a status key of an authority or of the operator in the draft, from a position of the status log on")
-	c.Flags().StringVar(&id, "id", "", "id of the key, or its first 8 digits or more")
-	c.Flags().Uint64Var(&until, "until", 0, "the first position at which it counts no longer, such as that of the thief's first batch")
-	c.Flags().StringVar(&node, "node", "", "address of a node of the own cluster: what stands in its log now stays, and nothing after it counts")
+		"Close a stolen or replaced status key in the draft, from a log position on")
+	c.Flags().StringVar(&id, "id", "", "id of the key, or a prefix of at least 8 digits")
+	c.Flags().Uint64Var(&until, "until", 0, "the first position at which the key is invalid, such as that of the thief's first batch")
+	c.Flags().StringVar(&node, "node", "", "address of a node of the province; close the key at the current end of its log")
 	exactlyOne(c, "until", "node")
 	require(c, "id")
 	return provinceDir.with(c, func(p *province.Province, _ []string) error {
@@ -79,14 +78,14 @@ func provinceStatusKeyClose() *cobra.Command {
 		}
 		out := statusKeyOutputOf(k)
 		return emit(c, out, func(w io.Writer) {
-			fmt.Fprintf(w, "status key %s of %s counts below position %d of the status log alone, in the draft\n", out.ID.Short(), out.whose(), *out.Until)
-			fmt.Fprintln(w, "Sign the list and publish it to put this into force. What the key signed from there on is undone then: genuine changes")
-			fmt.Fprintln(w, "among it have to be stated again, under another key.")
+			fmt.Fprintf(w, "status key %s of %s counts only below position %d of the status log, in the draft\n", out.ID.Short(), out.owner(), *out.Until)
+			fmt.Fprintln(w, "Sign the list and publish it to put this into force. That reverts all changes that the key signed from that position on.")
+			fmt.Fprintln(w, "Submit the genuine ones again with another key.")
 		})
 	})
 }
 
-// nextPosition returns the position that the next batch gets in a province's status log, by a node of its cluster.
+// nextPosition asks a node of the province for the next position in its status log.
 func nextPosition(ctx context.Context, node string, code trust.Province) (uint64, error) {
 	state, err := nodeState(ctx, node)
 	if err != nil {
@@ -100,15 +99,14 @@ func nextPosition(ctx context.Context, node string, code trust.Province) (uint64
 	return 0, fmt.Errorf("asking %s for the log's next position: it is a node of %s and does not keep the log of %s", node, state.Province, code)
 }
 
-// statusKeyAdd lists one more status key, which stands beside the old ones until these are closed.
 func provinceStatusKeyAdd() *cobra.Command {
 	var operator bool
 	c := command("add --dir DIR (ISSUER.json | --operator)", cobra.MaximumNArgs(1),
-		"List an authority's next status key in the draft, or make the operator's")
-	c.Flags().BoolVar(&operator, "operator", false, "make a key with which the cluster signs for authorities that cannot")
+		"Add an authority's next status key to the draft, or generate the operator's")
+	c.Flags().BoolVar(&operator, "operator", false, "generate a key with which the cluster signs for authorities that cannot")
 	return provinceDir.with(c, func(p *province.Province, args []string) error {
 		if operator == (len(args) == 1) {
-			return errors.New("status-key add: name an authority's request, or say --operator")
+			return errors.New("status-key add: pass either an authority's request or --operator")
 		}
 		k, err := addStatusKey(c, p, args)
 		if err != nil {
@@ -119,7 +117,7 @@ func provinceStatusKeyAdd() *cobra.Command {
 	})
 }
 
-// addStatusKey adds that of the request that is named, else the operator's.
+// addStatusKey adds the key in the request file or, without one, a new operator key.
 func addStatusKey(c *cobra.Command, p *province.Province, requests []string) (*province.StatusKey, error) {
 	if len(requests) == 1 {
 		request, err := keydir.Read(requests[0])
@@ -136,10 +134,10 @@ func addStatusKey(c *cobra.Command, p *province.Province, requests []string) (*p
 }
 
 func printStatusKeyAdded(w io.Writer, out statusKeyOutput) {
-	fmt.Fprintf(w, "status key %s of %s is in the draft beside those before\n", out.ID.Short(), out.whose())
+	fmt.Fprintf(w, "status key %s of %s is added to the draft\n", out.ID.Short(), out.owner())
 	fmt.Fprintln(w, "Sign the list and publish it to put this into force.")
 	if out.File != "" {
-		fmt.Fprintf(w, "Then name %s as keys.operator of every node, in the place of the one before, and restart them one by one.\n", out.File)
+		fmt.Fprintf(w, "Then set %s as keys.operator of every node and restart the nodes one by one.\n", out.File)
 	}
-	fmt.Fprintln(w, "When nobody signs with the key before any more, end it with `hutong province status-key close`; after a theft at once.")
+	fmt.Fprintln(w, "Close the old key with `hutong province status-key close` once it is unused, or immediately after a theft.")
 }

@@ -19,7 +19,7 @@ import (
 
 // run runs one command line and returns the exit code.
 func run(args []string, in io.Reader, out, errs io.Writer) int {
-	// First of all, and never given back: a signal that comes while the program ends must not end it in another way.
+	// The handler is installed first and never removed, so that a signal during shutdown cannot change the exit code.
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	root := rootCommand()
 	root.SetArgs(args)
@@ -33,15 +33,14 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 	return exitCode(err)
 }
 
-// root returns the command tree.
 func rootCommand() *cobra.Command {
-	root := group("hutong", "Judge electronic credentials of every province, and run a province's node",
+	root := group("hutong", "Verify electronic credentials of every province, and run a province's node",
 		nationalCommand(), provinceCommand(), issuerCommand(), holderCommand(), verifyCommand(), statusCommand(),
 		federationCommand(), clusterCommand(), snapshotCommand(), nodeCommand(), demoCommand(), versionCommand())
 	root.SilenceErrors, root.SilenceUsage = true, true
 	flags := root.PersistentFlags()
 	output := flags.StringP("output", "o", "table", "table or json (one object on standard output)")
-	flags.String("passphrase-file", "", "file with the passphrase of the keys (else the environment's "+keyfile.PassphraseVariable+", else it is asked for)")
+	flags.String("passphrase-file", "", "file with the passphrase of the keys (default: $"+keyfile.PassphraseVariable+", or a prompt)")
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if *output != "table" && *output != "json" {
 			return fmt.Errorf("-o %.20q, want table or json", *output)
@@ -60,7 +59,7 @@ type versionOutput struct {
 }
 
 func versionCommand() *cobra.Command {
-	c := command("version", cobra.NoArgs, "Print which version this is")
+	c := command("version", cobra.NoArgs, "Print the version")
 	return does(c, func([]string) error {
 		v := versionOutput{Version: "(devel)", Go: runtime.Version()}
 		if info, ok := debug.ReadBuildInfo(); ok {

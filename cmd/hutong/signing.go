@@ -92,7 +92,7 @@ func printProgress(w io.Writer, p *signing.Progress, nextStep string) {
 func printChanges(w io.Writer, heading string, changes []string) {
 	fmt.Fprintln(w, heading)
 	if len(changes) == 0 {
-		fmt.Fprintln(w, "  nothing but its dates changes")
+		fmt.Fprintln(w, "  only the dates change")
 	}
 	for _, line := range changes {
 		hanging(w, 2, line)

@@ -64,7 +64,7 @@ type inspectedProvince struct {
 
 func snapshotInspect() *cobra.Command {
 	c := command("inspect FILE", cobra.ExactArgs(1),
-		"Check a snapshot's digests and say what it holds; needs no node, and its size in the folder for temporary files")
+		"Verify and summarize a snapshot offline; needs its size in temporary disk space")
 	return does(c, func(args []string) error {
 		out, err := inspectSnapshot(args[0])
 		if err != nil {
@@ -133,14 +133,14 @@ func snapshotRestore() *cobra.Command {
 	var how repair.RestoreOptions
 	var members []string
 	c := command("restore --config FILE SNAPSHOT", cobra.ExactArgs(1),
-		"Make the data folder of a stopped node from a snapshot; do it for every member of the lost cluster")
-	c.Long = `Makes the data folder of a stopped node from a snapshot. After the loss of a whole cluster: restore every node that it had
-when the snapshot was taken from the same file, then start them; docs/backup.md has the procedure. Where some of them are gone, or
-have new addresses, name all nodes that make up the restored cluster with --members, the same on each of them. The cluster starts
-unsettled: it takes no events and signs nothing before it has taken back from the other provinces what it had published.`
-	c.Flags().StringSliceVar(&members, "members", nil, "the nodes of the restored cluster, ID=HOST:PORT of the cluster's traffic with commas between; ID alone: where the snapshot has it")
-	c.Flags().BoolVar(&how.Force, "force", false, "take a backup of another cluster of the same province, or lower numbers of the state that is there")
-	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "state that no other province holds anything of this one: nobody is asked")
+		"Restore a stopped node's data directory from a snapshot; repeat for every node of the lost cluster")
+	c.Long = `Restores a stopped node's data directory from a snapshot; see docs/backup.md. After the loss of a whole cluster, restore
+every node in the snapshot from the same file, then start the nodes. If some nodes are gone or have new addresses, list all
+nodes of the restored cluster with --members, identically on each node. The cluster starts in recovery: it accepts no events
+and signs nothing until it has fetched its published data from the other provinces.`
+	c.Flags().StringSliceVar(&members, "members", nil, "comma-separated nodes of the restored cluster, each ID=HOST:PORT, or ID to keep the address in the snapshot")
+	c.Flags().BoolVar(&how.Force, "force", false, "accept a backup of another cluster of the same province, or one that is older than the existing state")
+	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
 	return withStoppedNode(c, func(cfg *config.Config, args []string) (err error) {
 		if how.Members, err = readMembers(members); err != nil {
 			return err
@@ -155,12 +155,12 @@ unsettled: it takes no events and signs nothing before it has taken back from th
 		if out.Label, err = node.Restore(cfg, snapshot, how, log); err != nil {
 			return err
 		}
-		return emitf(c, out, "%s holds the state of %s of %s, at entry %d; it is unsettled until the other provinces have been asked\n",
+		return emitf(c, out, "%s has the state of %s as of %s, at entry %d; it is recovering until it has asked the other provinces\n",
 			out.DataDir, out.Province, out.Made, out.Index)
 	})
 }
 
-// readMembers reads what --members names.
+// readMembers parses --members.
 func readMembers(texts []string) (members []consensus.Member, err error) {
 	for _, text := range texts {
 		id, address, named := strings.Cut(text, "=")

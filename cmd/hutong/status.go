@@ -22,7 +22,7 @@ type statusOutput struct {
 
 type nodeStatus struct {
 	Address string             `json:"address"`
-	Error   string             `json:"error,omitzero"` // the node did not answer
+	Error   string             `json:"error,omitzero"` // the node did not respond
 	State   *httpapi.NodeState `json:"state,omitzero"`
 }
 
@@ -30,10 +30,10 @@ func statusCommand() *cobra.Command {
 	var nodes []string
 	var wait time.Duration
 	var ready bool
-	c := command("status --node URL", cobra.NoArgs, "Show what nodes believe of each province and how current that is")
+	c := command("status --node URL", cobra.NoArgs, "Show each node's view of the provinces and how fresh it is")
 	c.Flags().StringArrayVar(&nodes, "node", nil, "address of a node, such as http://127.0.0.1:8101; may be repeated")
-	c.Flags().DurationVar(&wait, "wait", 0, "wait at most this long until each node answers and knows its leader, with --ready until it is ready")
-	c.Flags().BoolVar(&ready, "ready", false, "show only each node's own checks, and end with 3 unless verdicts of all of them can be relied on")
+	c.Flags().DurationVar(&wait, "wait", 0, "maximum time to wait until each node knows its leader or, with --ready, is ready")
+	c.Flags().BoolVar(&ready, "ready", false, "show only the readiness checks; exit with 3 unless all nodes are ready")
 	require(c, "node")
 	return does(c, func([]string) error {
 		if ready {
@@ -72,14 +72,14 @@ func printNode(w io.Writer, n nodeStatus) {
 		hanging(w, 2, "MISSING: "+m.String())
 	}
 	if s.Recovering != "" {
-		hanging(w, 2, "UNSETTLED, it takes no events and signs nothing: "+s.Recovering)
+		hanging(w, 2, "RECOVERING, it accepts no events and signs nothing: "+s.Recovering)
 	}
 	if s.Split != "" {
-		hanging(w, 2, "SPLIT, it takes no writes, signs nothing and judges nothing: "+s.Split)
+		hanging(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: "+s.Split)
 	}
 	for _, d := range s.Deadlines {
 		if d.Due {
-			hanging(w, 2, "RUNS OUT: "+d.Detail)
+			hanging(w, 2, "EXPIRES: "+d.Detail)
 		}
 	}
 	if s.National == nil {
@@ -96,19 +96,19 @@ func printNode(w io.Writer, n nodeStatus) {
 	t.print(w)
 	for _, p := range s.Provinces {
 		for _, r := range p.Refused {
-			hanging(w, 2, fmt.Sprintf("%s: anchor %s is refused: %s: %s", p.Province, r.ID, r.Code, r.Detail))
+			hanging(w, 2, fmt.Sprintf("%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, r.Detail))
 		}
 		if p.Evidence != "" {
 			hanging(w, 2, fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Evidence))
 		}
 		if c := p.CatchUp; c != nil {
-			hanging(w, 2, fmt.Sprintf("%s: catching up, %d of %d leaves, %d a second from %d peers", p.Province, c.Have, c.Of, c.LeavesPerSecond, len(c.Sources)))
+			hanging(w, 2, fmt.Sprintf("%s: catching up, %d of %d leaves, %d per second from %d peers", p.Province, c.Have, c.Of, c.LeavesPerSecond, len(c.Sources)))
 		}
 		if p.Diverged {
-			hanging(w, 2, fmt.Sprintf("%s: its log is not the one that the national list names for session %d; the coordinator has to name a session with a log that it has", p.Province, p.Session))
+			hanging(w, 2, fmt.Sprintf("%s: its log differs from the one in the national list for session %d; the coordinator must start a session from a log that the province has", p.Province, p.Session))
 		}
 		if p.Shrunk != "" {
-			hanging(w, 2, fmt.Sprintf("%s: its trust list forgot what it had: %s", p.Province, p.Shrunk))
+			hanging(w, 2, fmt.Sprintf("%s: its trust list dropped earlier content: %s", p.Province, p.Shrunk))
 		}
 		if p.LastError != "" {
 			hanging(w, 2, fmt.Sprintf("%s: last error: %s", p.Province, p.LastError))
@@ -116,7 +116,7 @@ func printNode(w io.Writer, n nodeStatus) {
 	}
 }
 
-// stateOf is how current the data of a member is; of one that is suspended or withdrawn, that.
+// stateOf returns the freshness of an admitted province, or else its status.
 func stateOf(p *httpapi.ProvinceState) string {
 	if p.Status != string(national.Admitted) {
 		return p.Status
@@ -124,7 +124,7 @@ func stateOf(p *httpapi.ProvinceState) string {
 	return p.Freshness
 }
 
-// sourceOf is the end of the peer id that the newest data came from.
+// sourceOf abbreviates the id of the peer that supplied the newest data.
 func sourceOf(local bool, source string) string {
 	switch {
 	case local:
@@ -170,12 +170,11 @@ type readyOutput struct {
 type nodeReady struct {
 	Address string   `json:"address"`
 	Ready   bool     `json:"ready"`
-	Checks  []string `json:"checks,omitzero"` // a line each, as the node gives them
-	Error   string   `json:"error,omitzero"`  // the node did not answer
+	Checks  []string `json:"checks,omitzero"` // one line per check
+	Error   string   `json:"error,omitzero"`  // the node did not respond
 }
 
-// showReady prints what each node says of its readiness. It is what a health check runs: the exit code is 0 only when
-// all are ready.
+// showReady prints each node's readiness checks. It succeeds only if all nodes are ready, so it can serve as a health check.
 func showReady(c *cobra.Command, nodes []string, wait time.Duration) error {
 	all, failed := pollNodes(c.Context(), nodes, wait, askReady)
 	err := emit(c, readyOutput{all}, func(w io.Writer) {

@@ -20,11 +20,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// verifyFlags are what is asked about each credential, and who is asked.
+// verifyFlags are the options for each credential and the source of verdicts.
 type verifyFlags struct {
-	question           verdict.Request
+	request            verdict.Request
 	node               string
-	registry, national string // a copy of the registry, and the digest that it is pinned by
+	registry, national string // an exported registry and its pin
 	subjectKeys        []string
 }
 
@@ -38,18 +38,18 @@ func verifyCommand() *cobra.Command {
 		return cobra.MinimumNArgs(1)(c, args)
 	}
 	c := command("verify FILE|TEXT|-…|--batch FILE (--node URL | --registry FILE --national DIGEST)", arity,
-		"Say whether credentials are good: OFD, SD-JWT, a code's text, or its picture; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
+		"Verify an OFD, an SD-JWT, or a code's text or image; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
 	f := c.Flags()
 	f.StringVar(&flags.node, "node", "", "address of a node, such as http://127.0.0.1:8101")
-	f.StringVar(&flags.registry, "registry", "", "judge without a node, by a file that hutong federation export wrote")
-	f.StringVar(&flags.national, "national", "", "with --registry: the digest of a national list that you know by another way, 64 hexadecimal digits")
-	f.StringArrayVar(&flags.subjectKeys, "subject-key", nil, "with --registry: file of a province's subject key, for the status of what has only an identifier; may be repeated")
-	f.StringVar(&batch, "batch", "", "a file with one credential a line, its text or {\"credential\", \"id\", …}; - for standard input")
-	timeFlag(c, &flags.question.ValidAt, "at", "ask for this moment, such as 2026-11-22T08:00:00Z (default: now)")
-	f.BoolVar(&flags.question.AcceptStale, "accept-stale", false, "let data pass that is out of date, but within grace")
-	f.StringVar(&flags.question.Nonce, "nonce", "", "demand a holder's proof that names this nonce")
-	f.StringVar(&flags.question.Audience, "audience", "", "demand a holder's proof that was made for this verifier")
-	f.BoolVar(&flags.question.Disclose, "disclose", false, "show the face claims too: personal data")
+	f.StringVar(&flags.registry, "registry", "", "verify offline against a file from hutong federation export")
+	f.StringVar(&flags.national, "national", "", "with --registry: a national list's digest from a separate, trusted source (64 hexadecimal digits)")
+	f.StringArrayVar(&flags.subjectKeys, "subject-key", nil, "with --registry: a province's subject key file, for credentials that have only an identifier; may be repeated")
+	f.StringVar(&batch, "batch", "", "file with one credential per line, as text or {\"credential\", \"id\", …}; - for standard input")
+	timeFlag(c, &flags.request.ValidAt, "at", "verify as of this time, such as 2026-11-22T08:00:00Z (default: now)")
+	f.BoolVar(&flags.request.AcceptStale, "accept-stale", false, "accept stale data within the grace period")
+	f.StringVar(&flags.request.Nonce, "nonce", "", "require a holder's proof with this nonce")
+	f.StringVar(&flags.request.Audience, "audience", "", "require a holder's proof for this verifier")
+	f.BoolVar(&flags.request.Disclose, "disclose", false, "also show the face claims, which are personal data")
 	exactlyOne(c, "node", "registry")
 	c.MarkFlagsRequiredTogether("registry", "national")
 	c.MarkFlagsMutuallyExclusive("node", "subject-key")
@@ -65,7 +65,7 @@ func verifyCommand() *cobra.Command {
 		about := func(ctx context.Context, argument string) (*verdict.Verdict, error) {
 			text, err := credentialText(c, argument)
 			if _, refused := trust.AsRefusal(err); refused {
-				return verdict.Unreadable(nil, err, verdict.Input{Now: now(), Request: verdict.Request{ValidAt: flags.question.ValidAt}}), nil
+				return verdict.Unreadable(nil, err, verdict.Input{Now: now(), Request: verdict.Request{ValidAt: flags.request.ValidAt}}), nil
 			}
 			if err != nil {
 				return nil, err
@@ -79,11 +79,11 @@ func verifyCommand() *cobra.Command {
 	})
 }
 
-// An asker gets a verdict on one credential: its text, or the bytes of a file; of verifyOne and verifyAll an argument that names it.
-type asker func(ctx context.Context, credential string) (*verdict.Verdict, error)
+// A judgeFunc returns the verdict on one credential. verifyOne and verifyAll pass it a command-line argument; others pass the content.
+type judgeFunc func(ctx context.Context, credential string) (*verdict.Verdict, error)
 
-// judge returns who is to be asked. done is to be called in the end.
-func (flags *verifyFlags) judge(c *cobra.Command) (ask asker, done func(), err error) {
+// judge returns the source of verdicts. The caller must call done.
+func (flags *verifyFlags) judge(c *cobra.Command) (ask judgeFunc, done func(), err error) {
 	if flags.registry != "" {
 		ask, err = flags.offlineJudge(c)
 		return ask, func() {}, err
@@ -93,20 +93,19 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask asker, done func(), err e
 		return nil, nil, err
 	}
 	ask = func(ctx context.Context, text string) (*verdict.Verdict, error) {
-		if formats.MediaType(text) == formats.UnknownType { // a file without a credential is nobody else's business
+		if formats.MediaType(text) == formats.UnknownType { // never upload a file that contains no credential
 			if _, err := formats.Read(text, budget.New(verdict.MaxWork, ctx.Done())); err != nil {
-				return verdict.Unreadable(nil, err, verdict.Input{Now: now(), Request: verdict.Request{ValidAt: flags.question.ValidAt}}), nil
+				return verdict.Unreadable(nil, err, verdict.Input{Now: now(), Request: verdict.Request{ValidAt: flags.request.ValidAt}}), nil
 			}
 		}
-		q := flags.question
+		q := flags.request
 		q.Credential = text
 		return n.Verify(ctx, q)
 	}
 	return ask, n.Close, nil
 }
 
-// openCopy reads a copy of the registry. A copy that cannot be used is a reason not to run, whatever it was refused for:
-// it says nothing about the credential.
+// openCopy reads an exported registry. Its errors are never refusals, because a bad export must not look like an invalid credential.
 func (flags *verifyFlags) openCopy(c *cobra.Command) (*offline.Copy, error) {
 	pin, err := trust.ParseDigest(flags.national)
 	if err != nil {
@@ -122,29 +121,28 @@ func (flags *verifyFlags) openCopy(c *cobra.Command) (*offline.Copy, error) {
 		return nil, fmt.Errorf("reading the registry from %s: %v", flags.registry, err) // not %w: see above
 	}
 	for _, why := range held.Refused {
-		fmt.Fprintf(c.ErrOrStderr(), "hutong: left out of %s: %s\n", flags.registry, why)
+		fmt.Fprintf(c.ErrOrStderr(), "hutong: skipped in %s: %s\n", flags.registry, why)
 	}
 	if !held.Whole {
-		fmt.Fprintf(c.ErrOrStderr(), "hutong: %s was cut off: provinces may lack in it; export it again\n", flags.registry)
+		fmt.Fprintf(c.ErrOrStderr(), "hutong: %s is truncated and may lack provinces; export it again\n", flags.registry)
 	}
 	held.SubjectKeys, err = loadSubjectKeys(c, flags.subjectKeys)
 	return held, err
 }
 
-// offlineJudge judges by a copy of the registry.
-func (flags *verifyFlags) offlineJudge(c *cobra.Command) (asker, error) {
+func (flags *verifyFlags) offlineJudge(c *cobra.Command) (judgeFunc, error) {
 	held, err := flags.openCopy(c)
 	if err != nil {
 		return nil, err
 	}
-	in := flags.question
+	in := flags.request
 	return func(ctx context.Context, credential string) (*verdict.Verdict, error) {
 		v := held.Judge(credential, verdict.Input{
 			Budget: budget.New(verdict.MaxWork, ctx.Done()),
 			Now:    now(), Request: in,
 		})
 		if v.Has(verdict.SubjectKeyMissing) {
-			fmt.Fprintln(c.ErrOrStderr(), "hutong: a copy of the registry has no subject keys: name that of the province with --subject-key, or ask a node")
+			fmt.Fprintln(c.ErrOrStderr(), "hutong: an exported registry has no subject keys; pass the province's key with --subject-key, or ask a node")
 		}
 		return v, nil
 	}, nil
@@ -175,7 +173,7 @@ func loadSubjectKeys(c *cobra.Command, files []string) (keyring, error) {
 	return keys, nil
 }
 
-func verifyOne(c *cobra.Command, argument string, ask asker) error {
+func verifyOne(c *cobra.Command, argument string, ask judgeFunc) error {
 	v, err := ask(c.Context(), argument)
 	if err != nil {
 		return notVerified(err)
@@ -186,7 +184,7 @@ func verifyOne(c *cobra.Command, argument string, ask asker) error {
 	return resultOf(v.Result)
 }
 
-// notAsked keeps what went wrong on the way to a verdict from looking like one: a refusal by the node has the exit code of a command that could not run.
+// notVerified gives a rejected request exitCouldNotRun, so that it cannot be mistaken for an invalid credential.
 func notVerified(err error) error {
 	if err != nil && exitCode(err) == exitRefused {
 		return errors.New(message(err))
@@ -194,55 +192,55 @@ func notVerified(err error) error {
 	return err
 }
 
-// A judged is what came of one of several arguments: a verdict, or why there is none.
-type judged struct {
+// A fileResult is the verdict or the error for one of several arguments.
+type fileResult struct {
 	File    string           `json:"file"`
 	Verdict *verdict.Verdict `json:"verdict,omitzero"`
 	Error   string           `json:"error,omitzero"`
 }
 
 type verifyOutput struct {
-	Worst   string   `json:"worst"` // valid, indeterminate, not-read, invalid, or could-not-run
-	Answers []judged `json:"answers"`
+	Worst   string       `json:"worst"` // valid, indeterminate, not-read, invalid, or could-not-run
+	Answers []fileResult `json:"answers"`
 }
 
-// verifyAll judges several credentials; what is wrong with one file holds up no other. The exit code is the worst one's.
-func verifyAll(c *cobra.Command, arguments []string, ask asker) error {
-	out := verifyOutput{Worst: string(verdict.Valid), Answers: make([]judged, 0, len(arguments))}
+// verifyAll verifies several credentials and continues after errors. It returns the worst exit code.
+func verifyAll(c *cobra.Command, arguments []string, ask judgeFunc) error {
+	out := verifyOutput{Worst: string(verdict.Valid), Answers: make([]fileResult, 0, len(arguments))}
 	worst := exitDone
 	for i, argument := range arguments {
-		answer := judged{File: shownName(argument, i)}
+		result := fileResult{File: shownName(argument, i)}
 		var err error
-		answer.Verdict, err = ask(c.Context(), argument)
+		result.Verdict, err = ask(c.Context(), argument)
 		if c.Context().Err() != nil {
 			return c.Context().Err()
 		}
 		code := exitCouldNotRun
 		if err == nil {
-			code = exitCode(resultOf(answer.Verdict.Result))
+			code = exitCode(resultOf(result.Verdict.Result))
 		} else {
-			answer.Verdict, answer.Error = nil, message(err)
+			result.Verdict, result.Error = nil, message(err)
 		}
 		if worse(code, worst) {
 			worst, out.Worst = code, "could-not-run"
 			if err == nil {
-				out.Worst = string(answer.Verdict.Result)
+				out.Worst = string(result.Verdict.Result)
 			}
 		}
-		out.Answers = append(out.Answers, answer)
+		out.Answers = append(out.Answers, result)
 	}
 	err := emit(c, out, func(w io.Writer) {
-		for i, answer := range out.Answers {
+		for i, result := range out.Answers {
 			if i > 0 {
 				fmt.Fprintln(w)
 			}
-			fmt.Fprintf(w, "== %s\n", answer.File)
-			if answer.Verdict == nil {
-				fmt.Fprintln(w, "NOT ASKED 未能核验")
-				indented(w, 2, answer.Error)
+			fmt.Fprintf(w, "== %s\n", result.File)
+			if result.Verdict == nil {
+				fmt.Fprintln(w, "NOT VERIFIED 未能核验")
+				indented(w, 2, result.Error)
 				continue
 			}
-			printVerdict(w, answer.Verdict)
+			printVerdict(w, result.Verdict)
 		}
 	})
 	if err != nil || worst == exitDone {
@@ -251,13 +249,12 @@ func verifyAll(c *cobra.Command, arguments []string, ask asker) error {
 	return resultError(worst)
 }
 
-// severity orders exit codes from the best to the worst: a question that could not be asked is worse than an invalid credential, that
-// is worse than what is none, and that than a credential on which nothing could be decided.
+// severity orders the exit codes from best to worst.
 var severity = []int{exitDone, exitIndeterminate, exitNotRead, exitRefused, exitCouldNotRun}
 
 func worse(a, b int) bool { return slices.Index(severity, a) > slices.Index(severity, b) }
 
-// shownName is how an argument is named: a credential's text is not repeated.
+// shownName returns a label for an argument. It never repeats a credential's text.
 func shownName(argument string, i int) string {
 	if argument == "-" {
 		return "standard input"

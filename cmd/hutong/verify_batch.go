@@ -17,23 +17,23 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// maxAnswerLine bounds one line of the answer: a verdict that shows all claims of the largest credential.
-const maxAnswerLine = 4 << 20
+// maxResponseLine bounds one response line. It fits a verdict with all claims of the largest credential.
+const maxResponseLine = 4 << 20
 
-// A batchSummary is what `hutong verify --batch` says in the end.
+// A batchSummary counts the results of `hutong verify --batch`.
 type batchSummary struct {
 	Lines         uint64 `json:"lines"`
 	Valid         uint64 `json:"valid"`
 	Invalid       uint64 `json:"invalid"`
 	Indeterminate uint64 `json:"indeterminate"`
 	NotRead       uint64 `json:"notRead"` // no credentials
-	Errors        uint64 `json:"errors"`  // lines on which there is no verdict
+	Errors        uint64 `json:"errors"`  // lines without a verdict
 	worst         int    // exit code
 }
 
-// verifyBatch judges one credential a line, in their order, and prints what is not valid, or with -o json every answer as it is.
+// verifyBatch verifies one credential per line, in order. It prints the lines that need attention or, with -o json, every response.
 func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) {
-	questions, size := c.InOrStdin(), int64(0)
+	lines, size := c.InOrStdin(), int64(0)
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
@@ -44,29 +44,29 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 		if err != nil {
 			return err
 		}
-		questions, size = f, info.Size()
+		lines, size = f, info.Size()
 	}
-	counted := &countingReader{in: questions}
-	answers, err := judgeLines(c, flags, counted)
+	counted := &countingReader{in: lines}
+	responses, err := judgeLines(c, flags, counted)
 	if err != nil {
 		return notVerified(err)
 	}
-	defer answers.Close()
+	defer responses.Close()
 	var sum batchSummary
 	progress := newProgress(c.ErrOrStderr(), size)
 	out := bufio.NewWriter(c.OutOrStdout())
-	scan := bufio.NewScanner(answers)
-	scan.Buffer(make([]byte, 64<<10), maxAnswerLine)
+	scan := bufio.NewScanner(responses)
+	scan.Buffer(make([]byte, 64<<10), maxResponseLine)
 	for scan.Scan() {
-		var answer httpapi.LineResponse
-		if err := strictjson.Unmarshal(scan.Bytes(), &answer); err != nil {
-			return fmt.Errorf("reading answer %d: %w: %v", sum.Lines+1, client.ErrResponse, err)
+		var response httpapi.LineResponse
+		if err := strictjson.Unmarshal(scan.Bytes(), &response); err != nil {
+			return fmt.Errorf("reading response %d: %w: %v", sum.Lines+1, client.ErrResponse, err)
 		}
-		sum.add(&answer)
+		sum.add(&response)
 		if wantsJSON(c) {
 			_, err = fmt.Fprintf(out, "%s\n", scan.Bytes())
 		} else {
-			err = printLine(out, &answer)
+			err = printLine(out, &response)
 		}
 		if err != nil {
 			return err
@@ -77,9 +77,9 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	if err := errors.Join(out.Flush(), c.Context().Err()); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not asked\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
+	fmt.Fprintf(c.ErrOrStderr(), "%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
 	if err := scan.Err(); err != nil {
-		return fmt.Errorf("the answers broke off after line %d: %v", sum.Lines, err)
+		return fmt.Errorf("the response was interrupted after line %d: %v", sum.Lines, err)
 	}
 	if sum.worst == exitDone {
 		return nil
@@ -87,65 +87,65 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	return resultError(sum.worst)
 }
 
-// askLines has a node judge the lines, or a copy of the registry.
-func judgeLines(c *cobra.Command, flags *verifyFlags, questions io.Reader) (io.ReadCloser, error) {
+// judgeLines streams the lines to a node or to an exported registry.
+func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadCloser, error) {
 	if flags.registry == "" {
 		n, err := client.New(flags.node)
 		if err != nil {
 			return nil, err
 		}
-		return n.VerifyBatch(c.Context(), flags.question, questions)
+		return n.VerifyBatch(c.Context(), flags.request, lines)
 	}
 	held, err := flags.openCopy(c)
 	if err != nil {
 		return nil, err
 	}
-	answers, out := io.Pipe()
-	go func() { _ = out.CloseWithError(held.JudgeLines(c.Context(), flags.question, questions, out, now)) }()
-	return answers, nil
+	responses, out := io.Pipe()
+	go func() { _ = out.CloseWithError(held.JudgeLines(c.Context(), flags.request, lines, out, now)) }()
+	return responses, nil
 }
 
-func (s *batchSummary) add(answer *httpapi.LineResponse) {
+func (s *batchSummary) add(response *httpapi.LineResponse) {
 	s.Lines++
 	code := exitCouldNotRun
 	switch {
-	case answer.Verdict == nil:
+	case response.Verdict == nil:
 		s.Errors++
-	case answer.Verdict.Result == verdict.Valid:
+	case response.Verdict.Result == verdict.Valid:
 		s.Valid++
-	case answer.Verdict.Result == verdict.Invalid:
+	case response.Verdict.Result == verdict.Invalid:
 		s.Invalid++
-	case answer.Verdict.Result == verdict.NotRead:
+	case response.Verdict.Result == verdict.NotRead:
 		s.NotRead++
 	default:
 		s.Indeterminate++
 	}
-	if answer.Verdict != nil {
-		code = exitCode(resultOf(answer.Verdict.Result))
+	if response.Verdict != nil {
+		code = exitCode(resultOf(response.Verdict.Result))
 	}
 	if worse(code, s.worst) {
 		s.worst = code
 	}
 }
 
-// printLine prints one line about a credential that is not valid, or is so with something to know.
-func printLine(w io.Writer, answer *httpapi.LineResponse) error {
-	name := fmt.Sprint(answer.Line)
-	if answer.ID != "" {
-		name += " " + string(answer.ID)
+// printLine prints a result unless it is valid and has no reasons.
+func printLine(w io.Writer, response *httpapi.LineResponse) error {
+	name := fmt.Sprint(response.Line)
+	if response.ID != "" {
+		name += " " + string(response.ID)
 	}
-	if answer.Verdict == nil {
-		text := "no answer"
-		if p := answer.Error; p != nil {
+	if response.Verdict == nil {
+		text := "no response"
+		if p := response.Error; p != nil {
 			text = p.Code + ": " + p.Title
 			if p.Detail != "" {
 				text = p.Code + ": " + p.Detail
 			}
 		}
-		_, err := fmt.Fprintf(w, "%s: NOT ASKED 未能核验 %s\n", name, text)
+		_, err := fmt.Fprintf(w, "%s: NOT VERIFIED 未能核验 %s\n", name, text)
 		return err
 	}
-	v := answer.Verdict
+	v := response.Verdict
 	if v.Result == verdict.Valid && len(v.Reasons) == 0 {
 		return nil
 	}
@@ -157,7 +157,7 @@ func printLine(w io.Writer, answer *httpapi.LineResponse) error {
 	return err
 }
 
-// A countingReader counts what was read, for the progress.
+// A countingReader counts bytes for the progress line.
 type countingReader struct {
 	in   io.Reader
 	read atomic.Int64

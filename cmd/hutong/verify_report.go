@@ -60,15 +60,15 @@ func printVerdict(w io.Writer, v *verdict.Verdict) {
 	steps.print(w)
 }
 
-// issuerName says who issued. The province stands first, as the issuer's own name may sound like another province's.
+// issuerName puts the province first, because the issuer's own name may suggest another province.
 func issuerName(i *verdict.Issuer) string {
-	if i.ProvinceZH == "" { // a node of an earlier version does not say it
+	if i.ProvinceZH == "" { // older nodes omit it
 		return string(i.Province) + ": " + i.Name
 	}
 	return i.ProvinceZH + " " + i.ProvinceEN + ": " + i.Name
 }
 
-// stepWords and outcomeWords say in Chinese what stands beside them in English.
+// stepWords and outcomeWords are the Chinese labels of the report.
 var stepWords = map[verdict.Step]string{
 	verdict.StepStructure: "结构", verdict.StepSignature: "签名", verdict.StepChain: "证书链", verdict.StepStanding: "机构状态",
 	verdict.StepGrant: "签发权限", verdict.StepFormat: "格式规则", verdict.StepDates: "有效期", verdict.StepStatus: "证照状态",
@@ -96,7 +96,7 @@ func validity(c *verdict.Credential) string {
 func evidence(v *verdict.Verdict) string {
 	e := v.Evidence
 	if e.NationalList == 0 {
-		return "none was needed or at hand"
+		return "none was needed or available"
 	}
 	text := fmt.Sprintf("national list %d", e.NationalList)
 	if e.TrustList != nil {

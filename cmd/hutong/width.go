@@ -17,7 +17,7 @@ func runeWidth(r rune) int {
 	return 1
 }
 
-// columns returns how many columns s takes on a terminal.
+// columns returns the width of s on a terminal.
 func columns(s string) int {
 	n := 0
 	for _, r := range s {
@@ -31,8 +31,7 @@ func pad(s string, width int) string {
 	return s + strings.Repeat(" ", max(0, width-columns(s)))
 }
 
-// wrap breaks s into lines of at most width columns: at a space, beside a wide character, or, where there is neither,
-// anywhere.
+// wrap breaks s into lines of at most width columns. It prefers to break at a space or next to a wide character.
 func wrap(s string, width int) []string {
 	var lines []string
 	for columns(s) > width {
@@ -66,7 +65,7 @@ func breakAt(s string, width int) int {
 	return len(s)
 }
 
-// cut returns s, or its beginning with … at the end, in at most width columns.
+// cut shortens s to width columns and marks the cut with ….
 func cut(s string, width int) string {
 	if columns(s) <= width {
 		return s

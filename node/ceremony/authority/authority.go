@@ -1,15 +1,14 @@
-// Package authority is the folder of an issuing authority: its two keys, the request by which its province lists it,
-// and the numbers of the status batches that it has sent.
+// Package authority manages the key directory of an issuing authority.
 //
 //	keys/credential.pem   signs credentials
-//	keys/status.pem       signs status batches; later ones are keys/status-KEYID.pem
-//	issuer.json           the request: public keys, signed with both
-//	number.json           the number of the last batch that the cluster took
-//	outbox/               a batch, or events for the cluster to sign, whose receipt has not come yet
-//	batches/              the batches that were taken, as sent: a cluster that lost some gets them from here
+//	keys/status.pem       signs status batches; later keys are keys/status-KEYID.pem
+//	issuer.json           the request to be listed: both public keys, signed by both
+//	number.json           the number of the last accepted batch
+//	outbox/               a batch, or events for the cluster to sign, without a receipt yet
+//	batches/              the accepted batches, to send again if the cluster loses them
 //
-// It promises that no number is given to two batches, and that a batch whose outcome is unknown is sent again byte for
-// byte before the next one. It prints nothing and knows no network: Push hands the bytes to its caller.
+// No two batches get the same number. A batch with an unknown outcome is sent again, byte for byte, before the next one. The package
+// prints nothing and does not use the network: Push passes the bytes to its caller.
 package authority
 
 import (
@@ -28,17 +27,17 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// The files that other roles are given or asked for.
+// Files in the key directory.
 const (
 	RequestFile   = "issuer.json"
 	credentialKey = "keys/credential.pem"
 	statusKey     = "keys/status.pem"
 )
 
-// An Authority is a loaded folder. Its methods may be called concurrently.
+// An Authority is a loaded key directory. It is safe for concurrent use.
 type Authority struct {
 	Request
-	Digest trust.Digest // of the request, to compare by another way than the file's
+	Digest trust.Digest // of the request; compare it over a separate channel
 
 	dir        string
 	credential func() (*sm2sig.PrivateKey, error)
@@ -46,8 +45,7 @@ type Authority struct {
 	pushing    sync.Mutex
 }
 
-// Create makes the folder dir with new keys, encrypted under passphrase. id is the anchor that the authority asks for
-// in its province's trust list.
+// Create creates dir with new keys, encrypted with passphrase. id is the anchor id that the authority requests.
 func Create(dir string, passphrase []byte, province trust.Province, authority, name, id string) (*Authority, error) {
 	r := Request{Version: 1, Province: province, Authority: authority, Name: name, ID: id}
 	if err := r.check(); err != nil {
@@ -67,7 +65,7 @@ func Create(dir string, passphrase []byte, province trust.Province, authority, n
 	return r.save(dir, passphrase, credential, status)
 }
 
-// Load reads the folder dir. A key is opened with passphrase when it is first needed.
+// Load reads the key directory dir. Each key is decrypted with passphrase on first use.
 func Load(dir string, passphrase []byte) (*Authority, error) {
 	raw, err := keydir.Read(filepath.Join(dir, RequestFile))
 	if err != nil {
@@ -91,34 +89,34 @@ func opener(path string, passphrase []byte, want *sm2sig.PublicKey) func() (*sm2
 			return nil, err
 		}
 		if !key.Public().Equal(want) {
-			return nil, fmt.Errorf("opening %s: it holds key %s, want %s, which %s names", path,
+			return nil, fmt.Errorf("opening %s: it contains key %s, want %s, which %s names", path,
 				key.Public().ID().Short(), want.ID().Short(), RequestFile)
 		}
 		return key, nil
 	})
 }
 
-// SigningKey opens the key that signs credentials, for formats that Issue does not make.
+// SigningKey returns the credential key, for formats that Issue does not support.
 func (a *Authority) SigningKey() (*sm2sig.PrivateKey, error) { return a.credential() }
 
-// The formats that Issue makes.
+// The formats that Issue supports.
 const (
 	FormatCode  = qrcode.FormatHT1 // the text of a QR code
 	FormatSDJWT = sdjwt.Format     // a selectively disclosable credential; no presentation codes
 )
 
-// Claims is what a credential is to say. Province, anchor and authority are the folder's own.
+// Claims is the content of a credential. Issue adds the province, anchor and authority.
 type Claims struct {
-	Format       string // FormatCode ("": too) or FormatSDJWT
+	Format       string // FormatCode (the default) or FormatSDJWT
 	Type         string // 证照类型代码
 	Issued       trust.Time
 	NotBefore    trust.Time              // zero: from Issued on
 	Expires      trust.Time              // zero: 长期
 	Presentation bool                    // a short-lived presentation code
-	Handle       [qrcode.HandleSize]byte // zero: a new random one; a presentation code has its credential's
-	Face         []credential.Claim      // what it shows; of an SD-JWT each may be withheld
-	Holder       *sdjwt.HolderKey        // of an SD-JWT: whose it is; nil: nobody's
-	Place        *httpapi.StatusPlace    // of an SD-JWT: in a Token Status List; nil: it has none
+	Handle       [qrcode.HandleSize]byte // zero: random; a presentation code uses its credential's handle
+	Face         []credential.Claim      // the visible claims; the holder of an SD-JWT may withhold each
+	Holder       *sdjwt.HolderKey        // SD-JWT only: the key to bind it to, or nil
+	Place        *httpapi.StatusPlace    // SD-JWT only: its slot in a Token Status List, or nil
 }
 
 // NewHandle returns a new random status handle.
@@ -127,8 +125,7 @@ func NewHandle() (handle [qrcode.HandleSize]byte) {
 	return handle
 }
 
-// Issue signs a credential and returns its text and its status handle. Whether the trust list grants the type is not
-// asked: every verifier does.
+// Issue signs a credential and returns its text and status handle. It leaves it to verifiers to check that the type is granted.
 func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte, err error) {
 	key, err := a.credential()
 	if err != nil {

@@ -11,19 +11,19 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const askedFile = "outbox/events.json"
+const eventsFile = "outbox/events.json"
 
-// asked is what the cluster was asked to sign and whose receipt has not come.
-type asked struct {
+// unsignedRequest is a request to sign events that has no receipt yet.
+type unsignedRequest struct {
 	Key    string         `json:"key"` // idempotency key
 	Events httpapi.Events `json:"events"`
 }
 
-// Ask has the cluster sign events, for an authority that cannot: it gives them to send with an idempotency key. send
-// returns nil once the receipt is there, a *trust.Refusal when the cluster does not want them at all, and any other
-// error when they may or may not have been taken. In the last case they stay in the outbox with their key, and the next
-// Ask sends them first: the cluster counts them once. resent reports that it did; when they are the very events that are
-// asked for now, nothing else is sent.
+// PushEvents asks the cluster to sign events for an authority that cannot sign. It calls send with an idempotency key. send returns nil
+// for a receipt, a *trust.Refusal for a rejection, and any other error if the outcome is unknown.
+//
+// If the outcome is unknown, the request stays in the outbox. The next call sends it first and reports resent; the cluster counts it
+// once. If that call has the same events, it sends nothing else.
 func (a *Authority) PushEvents(events []httpapi.Event, send func(key string, in httpapi.Events) error) (resent bool, err error) {
 	unlock, err := a.lock()
 	if err != nil {
@@ -31,18 +31,18 @@ func (a *Authority) PushEvents(events []httpapi.Event, send func(key string, in 
 	}
 	defer unlock()
 
-	path := filepath.Join(a.dir, askedFile)
-	now := asked{Key: client.NewKey(), Events: httpapi.Events{Authority: a.Authority, Events: events}}
+	path := filepath.Join(a.dir, eventsFile)
+	now := unsignedRequest{Key: client.NewKey(), Events: httpapi.Events{Authority: a.Authority, Events: events}}
 	if keydir.Exists(path) {
-		var before asked
+		var before unsignedRequest
 		if err := keydir.ReadJSON(path, &before); err != nil {
 			return false, err
 		}
 		outcome := send(before.Key, before.Events)
-		if ofSender(outcome) { // they may have been taken the first time
+		if isSenderError(outcome) { // the first attempt may have succeeded
 			return true, outcome
 		}
-		err := settleAsked(path, outcome)
+		err := finishRequest(path, outcome)
 		if err != nil || reflect.DeepEqual(before.Events, now.Events) {
 			return true, err
 		}
@@ -51,11 +51,11 @@ func (a *Authority) PushEvents(events []httpapi.Event, send func(key string, in 
 	if err := keydir.WriteJSON(path, now); err != nil {
 		return resent, err
 	}
-	return resent, settleAsked(path, send(now.Key, now.Events))
+	return resent, finishRequest(path, send(now.Key, now.Events))
 }
 
-// settleAsked keeps what was asked in the outbox exactly when its outcome is unknown.
-func settleAsked(path string, outcome error) error {
+// finishRequest removes the request from the outbox unless its outcome is unknown.
+func finishRequest(path string, outcome error) error {
 	if _, refused := trust.AsRefusal(outcome); outcome != nil && !refused {
 		return outcome
 	}

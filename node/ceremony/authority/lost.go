@@ -12,11 +12,10 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// restoring returns a send that gives the cluster what it lost, when it expects a number that it had given before, and then
-// sends again. It adds the numbers of what was lost to restored.
+// restoring wraps send. If the cluster expects a number that it has already accepted, the wrapper resends the lost batches, appends
+// their numbers to restored, and retries.
 //
-// A cluster that came back from a backup lacks the batches that it had taken since and not published. Nothing else holds
-// them but the folder.
+// A cluster restored from a backup lacks the batches that it accepted later and never published. Only the key directory has them.
 func (a *Authority) restoring(now trust.Time, send func([]byte) error, restored *[]uint64) func([]byte) error {
 	return func(signed []byte) error {
 		outcome := send(signed)
@@ -31,13 +30,13 @@ func (a *Authority) restoring(now trust.Time, send func([]byte) error, restored 
 		if expected.Number > last {
 			return outcome
 		}
-		held, err := a.holds(last, send)
+		held, err := a.hasReceipt(last, send)
 		if err != nil {
 			return err
 		}
 		if held {
-			// Either the last one alone was missing, and is there now, or the log holds them all and they no longer
-			// count, since the key that signed them was closed: then their numbers are given anew.
+			// Either only the last batch was missing and has just been restored, or the log has all batches but their key was closed. In the second
+			// case they no longer count, and their numbers are reused.
 			outcome = send(signed)
 			if expected.Number == last && !errors.As(outcome, &expected) {
 				*restored = append(*restored, last)
@@ -51,8 +50,8 @@ func (a *Authority) restoring(now trust.Time, send func([]byte) error, restored 
 	}
 }
 
-// holds reports whether the cluster has a receipt for the batch of this number, as it was sent.
-func (a *Authority) holds(number uint64, send func([]byte) error) (bool, error) {
+// hasReceipt resends a stored batch and reports whether the cluster returns a receipt.
+func (a *Authority) hasReceipt(number uint64, send func([]byte) error) (bool, error) {
 	if !keydir.Exists(batchFile(a.dir, number)) {
 		return false, nil
 	}
@@ -61,14 +60,13 @@ func (a *Authority) holds(number uint64, send func([]byte) error) (bool, error) 
 		return false, err
 	}
 	err = send(signed)
-	if definite(err) {
+	if rejected(err) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// restore sends the batches from one number to another again, as they were. None is sent unless the folder has all: the
-// cluster takes them in their order alone.
+// restore resends the batches from..to. The cluster accepts them only in order, so restore sends nothing if one is missing.
 func (a *Authority) restore(from, to uint64, now trust.Time, send func([]byte) error, restored *[]uint64) error {
 	var missing []string
 	for number := from; number <= to; number++ {
@@ -77,23 +75,23 @@ func (a *Authority) restore(from, to uint64, now trust.Time, send func([]byte) e
 		}
 	}
 	if missing != nil {
-		return fmt.Errorf("the cluster lost batches %d to %d, which it had taken, and %s has no copy of %s; docs/backup.md, \"Lost batches\", says how to go on",
+		return fmt.Errorf("the cluster lost batches %d to %d after accepting them, and %s has no copy of %s; see \"Lost batches\" in docs/backup.md",
 			from, to, filepath.Dir(batchFile(a.dir, from)), strings.Join(missing, ", "))
 	}
 	for number := from; number <= to; number++ {
 		err := a.sendLost(number, now, send)
-		if definite(err) { // of this batch, not of the one that was to be sent
-			return fmt.Errorf("sending batch %d again, which the cluster had taken and lost: %v; docs/backup.md, \"Lost batches\", says how to go on", number, err)
+		if rejected(err) { // not wrapped: the refusal concerns this batch, not the caller's
+			return fmt.Errorf("resending batch %d, which the cluster accepted and lost: %v; see \"Lost batches\" in docs/backup.md", number, err)
 		}
 		if err != nil {
-			return fmt.Errorf("sending batch %d again, which the cluster had taken and lost: %w", number, err)
+			return fmt.Errorf("resending batch %d, which the cluster accepted and lost: %w", number, err)
 		}
 		*restored = append(*restored, number)
 	}
 	return nil
 }
 
-// sendLost sends a batch of the folder again, signed with the present key where the one that signed it has ended.
+// sendLost resends a stored batch. If its key has been closed, sendLost signs it again with the current key.
 func (a *Authority) sendLost(number uint64, now trust.Time, send func([]byte) error) error {
 	signed, batch, err := readBatch(batchFile(a.dir, number))
 	if err != nil {
@@ -106,14 +104,14 @@ func (a *Authority) sendLost(number uint64, now trust.Time, send func([]byte) er
 	if signed, err = a.Batch(batch.Events, number, now); err != nil {
 		return err
 	}
-	if err := a.keep(number, signed); err != nil {
+	if err := a.archive(number, signed); err != nil {
 		return err
 	}
 	return send(signed)
 }
 
-// keep stores a batch under its number. One that had the number before stays beside it, under its digest.
-func (a *Authority) keep(number uint64, signed []byte) error {
+// archive stores a batch under its number. An earlier batch with that number is kept under its digest.
+func (a *Authority) archive(number uint64, signed []byte) error {
 	path := batchFile(a.dir, number)
 	if keydir.Exists(path) {
 		before, err := keydir.Read(path)

@@ -9,14 +9,13 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// An ExpectedError is what send returns when the cluster expects another number.
+// An ExpectedError reports that the cluster expects a different batch number.
 type ExpectedError struct{ Number uint64 }
 
 // Error names the number.
 func (e *ExpectedError) Error() string { return fmt.Sprintf("the cluster expects number %d", e.Number) }
 
-// Answer turns what a node answered to a batch into what Push goes by: nil, an *ExpectedError, a *trust.Refusal, or an
-// error after which the batch may or may not have been taken.
+// Outcome converts a client error into the form that Push expects from its send function.
 func Outcome(err error) error {
 	var problem *client.ProblemError
 	if !errors.As(err, &problem) {
@@ -31,10 +30,9 @@ func Outcome(err error) error {
 	return err
 }
 
-// ofSender reports whether a refusal is of who sends, and how: the token, the address or the key is the wrong one, or the cluster does
-// not know the authority yet. It says
-// nothing of what was sent, which the cluster may have taken before and may yet take.
-func ofSender(outcome error) bool {
+// isSenderError reports whether a refusal concerns the sender: a wrong token, address or key, or an authority that is not listed yet.
+// The cluster may have accepted the same content earlier, or may accept it later.
+func isSenderError(outcome error) bool {
 	refusal, refused := trust.AsRefusal(outcome)
 	if !refused {
 		return false
@@ -46,8 +44,8 @@ func ofSender(outcome error) bool {
 	return false
 }
 
-// definite reports whether an outcome says that the cluster did not take a batch.
-func definite(outcome error) bool {
+// rejected reports whether the cluster certainly did not accept the batch.
+func rejected(outcome error) bool {
 	var expected *ExpectedError
 	_, refused := trust.AsRefusal(outcome)
 	return refused || errors.As(outcome, &expected)

@@ -16,27 +16,28 @@ const (
 	outboxFile = "outbox/batch.cose"
 )
 
-// A Pushed tells what became of a Push.
+// Pushed is the result of Push.
 type Pushed struct {
 	Number   uint64   // of the batch
-	Resent   uint64   // number of an earlier batch whose outcome had been unknown and that was sent again first; 0: none
-	Restored []uint64 // numbers of batches that the cluster had taken, had lost and was given again, also when the rest failed
+	Resent   uint64   // an earlier batch with an unknown outcome that was resent first, or 0
+	Restored []uint64 // batches that the cluster had lost and has received again; set even on error
 }
 
 type numberState struct {
 	Last uint64 `json:"last"`
 }
 
-// Push signs events as the next batch and gives it to send, which returns nil once the cluster's receipt is there, an
-// *ExpectedError for another number (which is followed once), a *trust.Refusal when the cluster does not want the
-// batch at all, and any other error when it may or may not have been taken. In the last case the batch stays in the
-// outbox, and the next Push sends the same bytes first: the cluster answers a repetition with the same receipt. They stay
-// there, too, when that Push has a wrong token or address.
+// Push signs events as the next batch and passes it to send. send returns:
+//   - nil, if the cluster returned a receipt;
+//   - an *ExpectedError, after which Push retries once with that number;
+//   - a *trust.Refusal, if the cluster rejected the batch;
+//   - any other error, if the outcome is unknown.
 //
-// A cluster that lost batches which it had taken is given them again before anything else; an error says which of them
-// the folder lacks.
+// If the outcome is unknown, the batch stays in the outbox and the next Push resends it first. The cluster returns the same receipt for
+// the same bytes. The batch also stays if that Push uses a wrong token or address. If the cluster has lost accepted batches, Push
+// resends them before anything else.
 //
-// The number is kept in the folder, so only one copy of a folder may be in use. Calls in several processes take turns.
+// The key directory stores the batch number, so only one copy of it may be in use. Calls from several processes are serialized.
 func (a *Authority) Push(events []statuslog.Event, now trust.Time, send func(signed []byte) error) (done Pushed, err error) {
 	unlock, err := a.lock()
 	if err != nil {
@@ -51,14 +52,14 @@ func (a *Authority) Push(events []statuslog.Event, now trust.Time, send func(sig
 	if err != nil {
 		return done, err
 	}
-	if done.Number, err = a.follow(events, last+1, now, send); definite(err) {
+	if done.Number, err = a.follow(events, last+1, now, send); rejected(err) {
 		err = a.drop(err)
 	}
 	return done, err
 }
 
-// Repeat sends what lies in the outbox, if anything does, and then the first batch above a number that the cluster took and
-// that says exactly these events, by the rules of Push. Number is 0 where there is none.
+// Repeat flushes the outbox like Push. It then resends the first accepted batch after number above that has exactly these events.
+// Number is 0 if there is no such batch.
 func (a *Authority) Repeat(above uint64, events []statuslog.Event, now trust.Time, send func(signed []byte) error) (done Pushed, err error) {
 	unlock, err := a.lock()
 	if err != nil {
@@ -69,7 +70,7 @@ func (a *Authority) Repeat(above uint64, events []statuslog.Event, now trust.Tim
 	if done.Resent, err = a.resend(now, send); err != nil {
 		return done, err
 	}
-	number, signed, err := a.taken(above, events)
+	number, signed, err := a.findAccepted(above, events)
 	if err != nil || signed == nil {
 		return done, err
 	}
@@ -78,7 +79,7 @@ func (a *Authority) Repeat(above uint64, events []statuslog.Event, now trust.Tim
 	return done, err
 }
 
-// lock keeps other calls, and other processes, from sending batches of the folder.
+// lock excludes other goroutines and other processes.
 func (a *Authority) lock() (unlock func(), err error) {
 	a.pushing.Lock()
 	release, err := keydir.Lock(a.dir)
@@ -89,9 +90,8 @@ func (a *Authority) lock() (unlock func(), err error) {
 	return func() { release(); a.pushing.Unlock() }, nil
 }
 
-// taken returns the first batch above a number that the cluster took and that says exactly these events; nil where there
-// is none.
-func (a *Authority) taken(above uint64, events []statuslog.Event) (number uint64, signed []byte, err error) {
+// findAccepted returns the first accepted batch after number above that has exactly these events, or nil.
+func (a *Authority) findAccepted(above uint64, events []statuslog.Event) (number uint64, signed []byte, err error) {
 	last, err := a.Last()
 	if err != nil {
 		return 0, nil, err
@@ -125,7 +125,7 @@ func batchFile(dir string, number uint64) string {
 	return filepath.Join(dir, "batches", fmt.Sprintf("%06d.cose", number))
 }
 
-// Last returns the number of the last batch that the cluster took; 0: none.
+// Last returns the number of the last accepted batch, or 0.
 func (a *Authority) Last() (uint64, error) {
 	path := filepath.Join(a.dir, numberFile)
 	if !keydir.Exists(path) {
@@ -136,7 +136,7 @@ func (a *Authority) Last() (uint64, error) {
 	return state.Last, err
 }
 
-// Batch returns events signed as the batch of this number. It stores nothing; Push is how batches are sent.
+// Batch signs events as the batch with the given number. It stores nothing; use Push to send batches.
 func (a *Authority) Batch(events []statuslog.Event, number uint64, now trust.Time) ([]byte, error) {
 	key, err := a.status()
 	if err != nil {
@@ -146,7 +146,7 @@ func (a *Authority) Batch(events []statuslog.Event, number uint64, now trust.Tim
 	return batch.Sign(key)
 }
 
-// follow delivers events under a number, or under the one that the cluster expects instead, which it returns.
+// follow delivers events under number or, failing that, under the number that the cluster expects. It returns the number used.
 func (a *Authority) follow(events []statuslog.Event, number uint64, now trust.Time, send func([]byte) error) (uint64, error) {
 	err := a.deliver(events, number, now, send)
 	var expected *ExpectedError
@@ -157,7 +157,7 @@ func (a *Authority) follow(events []statuslog.Event, number uint64, now trust.Ti
 	return number, err
 }
 
-// deliver signs, stores, sends and settles one batch.
+// deliver signs one batch, puts it in the outbox, sends it and records the outcome.
 func (a *Authority) deliver(events []statuslog.Event, number uint64, now trust.Time, send func([]byte) error) error {
 	signed, err := a.Batch(events, number, now)
 	if err != nil {
@@ -166,12 +166,11 @@ func (a *Authority) deliver(events []statuslog.Event, number uint64, now trust.T
 	if err := keydir.Write(filepath.Join(a.dir, outboxFile), signed); err != nil {
 		return err
 	}
-	return a.settle(number, signed, send(signed))
+	return a.record(number, signed, send(signed))
 }
 
-// resend sends what lies in the outbox and returns its number, 0 when there is nothing. When its number has meanwhile
-// gone to another batch, the same events go out under the number expected, and under the present key when the one that
-// signed them has ended: no statement is dropped unless the cluster refuses what it says.
+// resend sends the batch in the outbox and returns its number, or 0 if the outbox is empty. It signs the events again if another batch
+// has used the number or the key has been closed. Events are dropped only if the cluster rejects their content.
 func (a *Authority) resend(now trust.Time, send func([]byte) error) (number uint64, err error) {
 	path := filepath.Join(a.dir, outboxFile)
 	if !keydir.Exists(path) {
@@ -182,7 +181,7 @@ func (a *Authority) resend(now trust.Time, send func([]byte) error) (number uint
 		return 0, err
 	}
 	number = batch.Number
-	err = a.settle(number, signed, send(signed))
+	err = a.record(number, signed, send(signed))
 	var expected *ExpectedError
 	switch {
 	case errors.As(err, &expected):
@@ -194,18 +193,18 @@ func (a *Authority) resend(now trust.Time, send func([]byte) error) (number uint
 	if err == nil {
 		return number, nil
 	}
-	if _, refused := trust.AsRefusal(err); refused && !ofSender(err) {
+	if _, refused := trust.AsRefusal(err); refused && !isSenderError(err) {
 		err = a.setAside(number, err)
 	}
-	return number, fmt.Errorf("sending batch %d again, whose receipt never came: %w", number, err)
+	return number, fmt.Errorf("resending batch %d, which has no receipt: %w", number, err)
 }
 
-// settle notes that the cluster took a batch. After any other outcome the batch stays in the outbox.
-func (a *Authority) settle(number uint64, signed []byte, outcome error) error {
+// record archives an accepted batch. After any other outcome the batch stays in the outbox.
+func (a *Authority) record(number uint64, signed []byte, outcome error) error {
 	if outcome != nil {
 		return outcome
 	}
-	if err := a.keep(number, signed); err != nil {
+	if err := a.archive(number, signed); err != nil {
 		return err
 	}
 	if err := keydir.WriteJSON(filepath.Join(a.dir, numberFile), numberState{Last: number}); err != nil {
@@ -214,7 +213,7 @@ func (a *Authority) settle(number uint64, signed []byte, outcome error) error {
 	return keydir.Remove(filepath.Join(a.dir, outboxFile))
 }
 
-// setAside empties the outbox after a refusal of what it holds, which stays in a file of its own: a clock may have been wrong.
+// setAside moves a rejected batch from the outbox to its own file, because the cause may have been a wrong clock.
 func (a *Authority) setAside(number uint64, outcome error) error {
 	signed, err := keydir.Read(filepath.Join(a.dir, outboxFile))
 	if err != nil {
@@ -224,10 +223,10 @@ func (a *Authority) setAside(number uint64, outcome error) error {
 	if err := keydir.Write(kept, signed); err != nil {
 		return errors.Join(outcome, err)
 	}
-	return a.drop(fmt.Errorf("%w (what it says is kept in %s and has to be stated again)", outcome, kept))
+	return a.drop(fmt.Errorf("%w (the batch is saved in %s; submit its changes again)", outcome, kept))
 }
 
-// drop empties the outbox after an outcome by which the cluster did not take what lies there.
+// drop empties the outbox after a rejection.
 func (a *Authority) drop(outcome error) error {
 	if err := keydir.Remove(filepath.Join(a.dir, outboxFile)); err != nil {
 		return errors.Join(outcome, err)

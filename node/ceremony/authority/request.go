@@ -14,19 +14,19 @@ import (
 // RequestType is the payload type of an authority's request.
 const RequestType = "application/vnd.hutong.issuer-request+json"
 
-// A Request is what an authority hands to its province to be listed: public data only.
+// A Request asks a province to list an authority. It contains only public data.
 type Request struct {
 	Version       int               `json:"formatVersion"` // 1
 	Province      trust.Province    `json:"province"`
 	Authority     string            `json:"authority"` // 统一社会信用代码
-	Name          string            `json:"name"`      // for people
-	ID            string            `json:"id"`        // of the anchor that is asked for
+	Name          string            `json:"name"`      // display name
+	ID            string            `json:"id"`        // of the requested anchor
 	CredentialKey *sm2sig.PublicKey `json:"credentialKey"`
 	StatusKey     *sm2sig.PublicKey `json:"statusKey"`
 }
 
-// ReadRequest reads a request and checks that both its keys signed it. Compare the digest with the one that the
-// authority sees before you believe that the request is its own.
+// ReadRequest parses a request and verifies that both its keys signed it. To authenticate the sender, compare the digest with the
+// authority over a separate channel.
 func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 	r := new(Request)
 	digest, err := keydir.ReadRequest(raw, RequestType, r, func() []*sm2sig.PublicKey {
@@ -46,7 +46,7 @@ func (r *Request) check() error {
 		return trust.Refuse(trust.Malformed, "request: province %.20q, want six digits such as 310000", r.Province)
 	}
 	if _, err := identifier.ParseUSCC(r.Authority); err != nil && !r.Province.Partner() {
-		return trust.Refuse(trust.Malformed, "request: authority %.40q is no 统一社会信用代码: %v", r.Authority, err)
+		return trust.Refuse(trust.Malformed, "request: authority %.40q is not a 统一社会信用代码: %v", r.Authority, err)
 	}
 	if err := national.CheckText("request: name", r.Name); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (r *Request) check() error {
 		return err
 	}
 	if !validID(r.ID) {
-		return trust.Refuse(trust.Malformed, "request: id %.70q, want 1 to 64 of a-z, 0-9, point and hyphen", r.ID)
+		return trust.Refuse(trust.Malformed, "request: id %.70q, want 1 to 64 of a-z, 0-9, dot and hyphen", r.ID)
 	}
 	return nil
 }

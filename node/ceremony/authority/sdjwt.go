@@ -12,10 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// issueSDJWT signs a credential whose holder chooses what to show of it.
 func (a *Authority) issueSDJWT(c Claims, handle [qrcode.HandleSize]byte, key *sm2sig.PrivateKey) (string, error) {
 	if c.Presentation {
-		return "", errors.New("issuing an SD-JWT: a presentation is made by the holder, with a proof of his key")
+		return "", errors.New("issuing an SD-JWT: only the holder can create a presentation, with a proof of the holder key")
 	}
 	contents := sdjwt.Contents{
 		Province: a.Province, Anchor: a.ID, Type: c.Type, Authority: a.Authority, Handle: handle,
@@ -32,7 +31,7 @@ func (a *Authority) issueSDJWT(c Claims, handle [qrcode.HandleSize]byte, key *sm
 	return string(token), err
 }
 
-// statusClaim names a place in a Token Status List (section 6.2 of draft-ietf-oauth-status-list).
+// statusClaim refers to a slot in a Token Status List (section 6.2 of draft-ietf-oauth-status-list).
 func statusClaim(p *httpapi.StatusPlace) strictjson.Member {
 	object := func(members ...strictjson.Member) strictjson.Value {
 		return strictjson.Value{Kind: strictjson.Object, Members: members}

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// NewStatusKey gives the folder another key for status batches and makes the request that names it. The cluster refuses what
-// it signs until the province's trust list has it. The file of the key before stays.
+// NewStatusKey generates a new status key and writes a request that names it. The cluster rejects batches signed with it until the
+// trust list names it. The old key file is kept.
 func NewStatusKey(dir string, passphrase []byte) (*Authority, error) {
 	unlock, err := keydir.Lock(dir)
 	if err != nil {

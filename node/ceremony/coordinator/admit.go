@@ -19,36 +19,36 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// Terms are what a province is admitted to.
+// Terms are the conditions of an admission. For a province that is already listed, a zero field keeps the current value.
 type Terms struct {
-	Types       []string   // patterns of the types that it may grant; empty: every type, or what it has when it is replaced
-	Authorities []string   // patterns of issuers outside the province that it may list; nil: none, or what it has when it is replaced
-	Since       trust.Time // from when on it belongs; zero: now. Not used when it is replaced
+	Types       []string   // patterns of the credential types that it may grant; default: all
+	Authorities []string   // patterns of issuers outside the province that it may list; default: none
+	Since       trust.Time // start of the membership, for a new province only; default: now
 
-	// Partner says that the request may be of a partner jurisdiction, whose anchors stand for themselves, and which
-	// algorithms their keys may have; empty: a province of GB/T 2260, or what a partner has when it is replaced.
+	// Partner admits a partner jurisdiction, whose anchors are pinned rather than chained. It lists their allowed key algorithms.
 	Partner []string
-	Host    *trust.Province // whose cluster signs its heads and serves its list; none: its own; nil: its own, or what it has
+	Host    *trust.Province // the cluster that signs its heads and serves its list; a pointer to "" means its own
 
-	// Replacing: no list key or head key that the province has needs to stay. Usually one must, so that what was signed
-	// with it is good until the new key has signed; after a theft that is what must not be.
+	// Replacing allows the request to replace all list keys or all head keys, as after a theft. Normally one of each must remain, so that
+	// existing signatures stay valid until a new key has signed.
 	Replacing bool
 }
 
-// An Admission is what Admit did.
+// An Admission is the result of Admit.
 type Admission struct {
 	Entry           national.Province
-	Digest          trust.Digest // of the request: what the province reads out when it is asked by another way
+	Digest          trust.Digest // of the request; compare it with the province over a separate channel
 	Certificate     []byte       // DER of the province's CA certificate
 	CertificateFile string
-	Replaced        bool // the province stood in the draft before
+	Replaced        bool // the province was already in the draft
 }
 
-// Admit puts the province of a request into the draft, or replaces its keys, peers and names there; its status,
-// session and past stay. It issues the province's CA certificate under the national root; one that is there for the
-// same key stays; a partner has none. Refused are: a code that GB/T 2260 does not have, unless it is a partner's
-// (UnknownProvince), peers that nobody could dial (Malformed), a partner without types (Contradiction), and keys that
-// share none with the present ones (WrongSuccession) unless they are being replaced.
+// Admit adds the requesting province to the draft. For a listed province it replaces the keys, peers and names, and keeps the status,
+// session and history. It issues the CA certificate under the national root, unless the province is a partner or already has a
+// certificate for that key.
+//
+// Refusals: UnknownProvince (neither in GB/T 2260 nor a partner), Malformed (undialable peers), Contradiction (a partner without
+// types), WrongSuccession (no key remains and Replacing is not set).
 func (c *Coordinator) Admit(request []byte, t Terms, passphrase []byte, now trust.Time) (*Admission, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
@@ -79,16 +79,16 @@ func (c *Coordinator) Admit(request []byte, t Terms, passphrase []byte, now trus
 	return a, c.saveDraft(draft, now)
 }
 
-// admissible asks of a request what no rule of the list asks.
+// admissible applies the checks that go beyond the rules of the list. old is the current entry, or nil.
 func admissible(r *province.Request, old *national.Province, t Terms) error {
 	_, _, known := identifier.ProvinceName(r.Code)
 	switch partner := len(t.Partner) > 0 || old != nil && old.Anchoring == national.Pinned; {
 	case !known && !r.Code.Partner():
-		return trust.Refuse(trust.UnknownProvince, "%s is no province of GB/T 2260", r.Code)
+		return trust.Refuse(trust.UnknownProvince, "%s is not a province of GB/T 2260", r.Code)
 	case !known && !partner:
-		return trust.Refuse(trust.UnknownProvince, "%s is no province of GB/T 2260; a partner jurisdiction is admitted with the algorithms of its keys", r.Code)
+		return trust.Refuse(trust.UnknownProvince, "%s is not a province of GB/T 2260; admit a partner jurisdiction with the algorithms of its keys", r.Code)
 	case known && len(t.Partner) > 0:
-		return trust.Refuse(trust.Contradiction, "%s is a province of GB/T 2260 and no partner", r.Code)
+		return trust.Refuse(trust.Contradiction, "%s is a province of GB/T 2260, not a partner", r.Code)
 	case known && r.CAKey == nil:
 		return trust.Refuse(trust.Contradiction, "the request of %s names no CA key", r.Code)
 	case partner && len(t.Types) == 0 && old == nil:
@@ -102,7 +102,7 @@ func admissible(r *province.Request, old *national.Province, t Terms) error {
 	}
 	for what, keys := range map[string][2][]national.Key{"list": {old.ListKeys, r.ListKeys}, "head": {old.HeadKeys, r.HeadKeys}} {
 		if !province.SharesKey(keys[0], keys[1]) {
-			return trust.Refuse(trust.WrongSuccession, "the request of %s keeps none of its %s keys: what they signed would count no longer at once; keep one until the new one has signed, or say that they are replaced", r.Code, what)
+			return trust.Refuse(trust.WrongSuccession, "the request of %s keeps none of its %s keys, so their signatures would stop counting immediately; keep one until the new key has signed, or add --replace-keys", r.Code, what)
 		}
 	}
 	return nil
@@ -133,7 +133,7 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 	return e
 }
 
-// caCertificate returns the certificate of the province's CA key, which it issues unless there is one.
+// caCertificate returns the certificate of the province's CA key and issues it if necessary.
 func (c *Coordinator) caCertificate(r *province.Request, passphrase []byte, from trust.Time) ([]byte, error) {
 	path := c.CertificateFile(r.Code)
 	if keydir.Exists(path) {
@@ -144,7 +144,7 @@ func (c *Coordinator) caCertificate(r *province.Request, passphrase []byte, from
 		if bytes.Equal(held[0].RawSPKI, r.CAKey.Bytes()) {
 			return held[0].Raw, nil
 		}
-		// Another key: the old certificate stays beside, lists of the past need it.
+		// The key has changed. Keep the old certificate, because past lists need it.
 		aside := filepath.Join(c.dir, "certificates", fmt.Sprintf("%s-ca.%s.pem", r.Code, held[0].SerialText))
 		if err := os.Rename(path, aside); err != nil {
 			return nil, err

@@ -9,27 +9,27 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// A Change says where a province is to stand.
+// A Change is a new status for a province.
 type Change struct {
 	Status   national.Status
 	Reason   string
-	LastHead *national.HeadRef // of a withdrawn province: the last head that still counts
+	LastHead *national.HeadRef // for a withdrawal: the last head that counts
 }
 
-// Change gives a province of the draft another status; the one before goes into its history. A withdrawal is for
-// ever, and refused as NotReady unless the last published list has the province suspended: until then its heads go on, and
-// by the time the list is signed nobody would hold the one that it names. It returns the entry as it stands now.
+// Change sets a province's status in the draft, appends the old status to its history and returns the entry.
+// A withdrawal is permanent. It fails with NotReady unless the last published list suspends the province. An admitted province keeps
+// signing heads, so the named last head would be outdated before the list is signed.
 func (c *Coordinator) Change(code trust.Province, change Change, now trust.Time) (*national.Province, error) {
 	old, err := c.changeable(code)
 	switch {
 	case err != nil:
 		return nil, err
 	case old.Status == change.Status:
-		return nil, fmt.Errorf("changing %s: it is %s already, since %s", code, old.Status, old.Since)
+		return nil, fmt.Errorf("changing %s: it is already %s, since %s", code, old.Status, old.Since)
 	case change.Status == national.Withdrawn && change.LastHead == nil:
-		return nil, errors.New("withdrawing a province: the last head that still counts is needed")
+		return nil, errors.New("withdrawing a province: its last head is required")
 	case change.Status == national.Withdrawn && (c.published(code) == nil || c.published(code).Status != national.Suspended):
-		return nil, trust.Refuse(trust.NotReady, "%s goes on signing heads: suspend it and publish that list, then withdraw it", code)
+		return nil, trust.Refuse(trust.NotReady, "%s is still signing heads: suspend it and publish that list, then withdraw it", code)
 	}
 	e := *old
 	e.History = append(slices.Clone(old.History), national.Period{Status: old.Status, Since: old.Since, Reason: old.Reason})
@@ -38,13 +38,12 @@ func (c *Coordinator) Change(code trust.Province, change Change, now trust.Time)
 	return &e, c.saveDraft(c.Draft.with(e), now)
 }
 
-// NewSession gives a province of the draft the session after its present one, with the log state that stands: the way
-// out of equivocation, and of a stolen head key that jumped ahead. All numbers of the province begin anew, nothing of an
-// old session is taken again, and its cluster goes on from that state once it has published a trust list. A second call
-// before the list is published changes the state, not the session: readers would skip a session without need.
+// NewSession starts the province's next session from the given log state. It resolves equivocation, or a stolen head key that skipped
+// ahead. The province's numbering restarts, and nodes reject all data of older sessions. Its cluster continues once it has published a
+// trust list. A second call before publication changes the state but not the session number.
 //
-// A state that no log can have is refused with Contradiction or Malformed, a smaller generation than the session before
-// began with as Rollback, a withdrawn province with WrongSuccession.
+// Refusals: Contradiction or Malformed (an impossible state), Rollback (a generation below the start of the previous session),
+// WrongSuccession (a withdrawn province).
 func (c *Coordinator) NewSession(code trust.Province, state national.LogState, now trust.Time) (*national.Province, error) {
 	old, err := c.changeable(code)
 	switch {
@@ -62,9 +61,9 @@ func (c *Coordinator) NewSession(code trust.Province, state national.LogState, n
 	return &e, c.saveDraft(c.Draft.with(e), now)
 }
 
-// RaiseFormat has the next list put a format version in force, which holds for all provinces at once. behind are those whose nodes do not
-// all read it: from then on they judge nothing and publish nothing until they have a newer program. A version that is not above the published
-// one is refused with Rollback.
+// RaiseFormat puts a format version in force for all provinces with the next list. behind lists the provinces with nodes that cannot
+// read it. They cannot verify or publish until they upgrade. A version that does not exceed the published one is rejected with
+// Rollback.
 func (c *Coordinator) RaiseFormat(version int, behind []trust.Province, now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err

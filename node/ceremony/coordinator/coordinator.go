@@ -1,17 +1,15 @@
-// Package coordinator is the folder of the national coordinator: the keys of the national list, the national root, and
-// the list that is being made.
+// Package coordinator manages the key directory of the national coordinator.
 //
-//	keys/national-1.pem …       sign national lists; each belongs to another person, who can keep it elsewhere
-//	keys/root.pem, root.pem     the national root: key and certificate
-//	draft.json                  the national list as it will be signed next
-//	pending.json                the list that is being signed; its content is fixed
-//	national.json               the newest list with all its signatures, to be given to provinces
-//	published/                  the lists that were published, as carried
-//	certificates/310000-ca.pem  the CA certificate of each province that was admitted
+//	keys/national-1.pem …       sign national lists; each belongs to a different person, who may keep it elsewhere
+//	keys/root.pem, root.pem     the key and certificate of the national root
+//	draft.json                  the content of the next national list
+//	pending.json                the list that is being signed
+//	national.json               the newest fully signed list, for the provinces
+//	published/                  the published lists
+//	certificates/310000-ca.pem  the CA certificate of each admitted province
 //
-// It promises that a key is never overwritten, that what was fixed by a first signature stays until it is published
-// or discarded, and that every list which it lets be signed follows the last published one. It prints nothing and
-// knows no network.
+// Keys are never overwritten, and every completed list follows the last published one. Changes to the draft fail with
+// signing.ErrPending while a list is being signed. The package prints nothing and does not use the network.
 package coordinator
 
 import (
@@ -39,19 +37,19 @@ const (
 	year       = 365 * 24 * time.Hour
 	rootYears  = 30
 	caYears    = 20
-	backdating = time.Hour // lets a certificate begin before now, for machines whose clock is behind
+	backdating = time.Hour // of certificates, for machines whose clock is behind
 )
 
-// Options say what a new folder is for. Zero Keys and Threshold mean 2 of 3, a zero Policy the default one.
+// Options configure a new coordinator. Zero Keys and Threshold mean 2 of 3. A zero Policy means the default policy.
 type Options struct {
-	Operator  string // for people
+	Operator  string // display name
 	Keys      int
 	Threshold int
 	Policy    national.Policy
-	Since     trust.Time // from when on the root is in force; zero: now
+	Since     trust.Time // start of the root's validity; default: now
 }
 
-// A Draft is what of the national list its coordinator decides.
+// A Draft holds the parts of the national list that the coordinator chooses.
 type Draft struct {
 	Operator  string              `json:"operator"`
 	Keys      []national.Key      `json:"keys"`
@@ -59,7 +57,7 @@ type Draft struct {
 	Roots     [][]byte            `json:"roots"`
 	Provinces []national.Province `json:"provinces"` // in ascending order of Code
 	Policy    national.Policy     `json:"policy"`
-	// Behind are the provinces that did not read Policy.FormatVersion when it was raised: signers are told.
+	// Behind lists the provinces that could not read Policy.FormatVersion when it was raised. The preview shows them.
 	Behind []trust.Province `json:"behind,omitzero"`
 }
 
@@ -72,7 +70,7 @@ type Coordinator struct {
 	root *certs.Certificate
 }
 
-// Create makes the folder dir with new keys, encrypted under passphrase, and a national root.
+// Create creates dir with a national root and new keys, encrypted with passphrase.
 func Create(dir string, passphrase []byte, o Options, now trust.Time) (*Coordinator, error) {
 	if o.Keys == 0 && o.Threshold == 0 {
 		o.Keys, o.Threshold = 3, 2
@@ -115,7 +113,7 @@ func populate(dir string, passphrase []byte, o Options) error {
 	draft.Roots = [][]byte{der}
 	return errors.Join(
 		keydir.WriteCertificate(filepath.Join(dir, rootCertificate), der),
-		keydir.WriteJSON(filepath.Join(dir, draftFile), draft), // last: without it the folder is not loaded
+		keydir.WriteJSON(filepath.Join(dir, draftFile), draft), // last, because it marks the directory as complete
 	)
 }
 
@@ -127,11 +125,11 @@ func (c *Coordinator) CertificateFile(code trust.Province) string {
 	return filepath.Join(c.dir, "certificates", string(code)+"-ca.pem")
 }
 
-// Load reads the folder dir. It opens no key.
+// Load reads the key directory dir. It decrypts no key.
 func Load(dir string) (*Coordinator, error) {
 	c := &Coordinator{dir: dir}
 	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &c.Draft); err != nil {
-		return nil, fmt.Errorf("loading a coordinator's folder: %w", keydir.Remedy(err, "hutong national init"))
+		return nil, fmt.Errorf("loading a coordinator's key directory: %w", keydir.Remedy(err, "hutong national init"))
 	}
 	if err := c.load(); err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))

@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// DiscardDraft takes the draft back to the last published list. Where none was published, the provinces leave it and the
-// coordinator's own keys stay. Key files and certificates that were made for the draft stay, too.
+// DiscardDraft resets the draft to the last published list. If there is none, it removes all provinces and keeps the coordinator's
+// keys. It deletes no key files or certificates.
 func (c *Coordinator) DiscardDraft(now trust.Time) error {
 	if err := c.CheckEditable(); err != nil {
 		return err
@@ -26,8 +26,8 @@ func (c *Coordinator) DiscardDraft(now trust.Time) error {
 	return c.saveDraft(draft, now)
 }
 
-// DiscardChanges takes one province of the draft back to how the last published list has it; one that was never published
-// leaves the draft, and the entry returned is nil.
+// DiscardChanges resets one province to its entry in the last published list and returns that entry. If the province was never
+// published, DiscardChanges removes it and returns nil.
 func (c *Coordinator) DiscardChanges(code trust.Province, now trust.Time) (*national.Province, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func (c *Coordinator) DiscardChanges(code trust.Province, now trust.Time) (*nati
 	return nil, c.saveDraft(c.Draft.without(code), now)
 }
 
-// published returns the province's entry in the last published list, nil when it has none.
+// published returns the province's entry in the last published list, or nil.
 func (c *Coordinator) published(code trust.Province) *national.Province {
 	if c.Last() == nil {
 		return nil
@@ -50,8 +50,8 @@ func (c *Coordinator) published(code trust.Province) *national.Province {
 	return entry
 }
 
-// CheckLastHead says whether the province signed h by the keys of the draft: by these who joins later checks the head that a list
-// names as the last. Refusals are those of head.Document.CheckSigned, and UnknownProvince.
+// CheckLastHead verifies h with the province's keys in the draft. A node that joins later verifies a last head with the same keys.
+// Refusals: UnknownProvince and those of head.Document.CheckSigned.
 func (c *Coordinator) CheckLastHead(code trust.Province, h *head.Document) error {
 	entry := c.entry(code)
 	if entry == nil {
@@ -60,8 +60,8 @@ func (c *Coordinator) CheckLastHead(code trust.Province, h *head.Document) error
 	return h.CheckSigned(entry)
 }
 
-// CheckHead says whether the province signed h, by the keys of the draft, or else by those of the last published list:
-// while a head key is being replaced, nodes hold what the old one signed. Refusals are those of CheckLastHead.
+// CheckHead is like CheckLastHead but also accepts the keys in the last published list. While a head key is being replaced, nodes still
+// have heads that the old key signed.
 func (c *Coordinator) CheckHead(code trust.Province, h *head.Document) error {
 	err := c.CheckLastHead(code, h)
 	if published := c.published(code); err != nil && published != nil && h.CheckSigned(published) == nil {
@@ -70,7 +70,7 @@ func (c *Coordinator) CheckHead(code trust.Province, h *head.Document) error {
 	return err
 }
 
-// entry returns the province's entry in the draft, nil when it has none.
+// entry returns the province's entry in the draft, or nil.
 func (c *Coordinator) entry(code trust.Province) *national.Province {
 	for i := range c.Draft.Provinces {
 		if c.Draft.Provinces[i].Code == code {

@@ -8,15 +8,14 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Rotation says how the coordinator's own keys change. The list that brings it needs the signatures of both: the
-// threshold of the keys before it and the threshold of its own.
+// A Rotation changes the coordinator's keys. The next list must meet both the old and the new threshold.
 type Rotation struct {
-	Add       int      // new keys to make
-	Drop      []string // ids of keys that go, or at least 8 digits of their beginning
-	Threshold int      // zero: as it is
+	Add       int      // number of keys to generate
+	Drop      []string // ids of the keys to drop, or prefixes of at least 8 digits
+	Threshold int      // zero: unchanged
 }
 
-// A Rotated tells what Rotate did.
+// Rotated is the result of Rotate.
 type Rotated struct {
 	Added     []string      `json:"added"` // key files
 	Dropped   []trust.KeyID `json:"dropped"`
@@ -24,9 +23,8 @@ type Rotated struct {
 	Threshold int           `json:"threshold"`
 }
 
-// Rotate changes the coordinator's keys in the draft. A threshold that the keys could not reach is refused with
-// Contradiction, an id that no key of the draft has with UnknownKey; nothing is changed then. Files of dropped keys stay:
-// the old threshold still needs them.
+// Rotate changes the coordinator's keys in the draft. It keeps the files of dropped keys, because the old threshold still needs them.
+// It changes nothing if the threshold is unreachable (Contradiction) or an id is unknown (UnknownKey).
 func (c *Coordinator) Rotate(r Rotation, passphrase []byte, now trust.Time) (*Rotated, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err

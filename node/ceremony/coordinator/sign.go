@@ -22,7 +22,7 @@ func (c *Coordinator) next(d Draft, now trust.Time, days int) (*national.Documen
 		l.Issued = max(now, last.Issued)
 	}
 	for i := range l.Provinces {
-		// A withdrawal holds when the list is issued; its second may have been moved on by one (see Change).
+		// A withdrawal must not postdate the list. Change may have moved it one second ahead.
 		if p := &l.Provinces[i]; p.Status == national.Withdrawn && p.Since == l.Issued+1 {
 			l.Issued = p.Since
 		}
@@ -35,10 +35,10 @@ func (c *Coordinator) next(d Draft, now trust.Time, days int) (*national.Documen
 	return national.Read(raw)
 }
 
-// NewestFile returns the path of the newest list with all its signatures: what provinces are given.
+// NewestFile returns the path of the newest fully signed list, which the provinces import.
 func (c *Coordinator) NewestFile() string { return filepath.Join(c.dir, newestFile) }
 
-// Chain returns the lists from number from on up to the one that ToPublish returns, for a node that was away.
+// Chain returns the lists from number from up to the result of ToPublish, for a node that is behind.
 func (c *Coordinator) Chain(from uint64) ([][]byte, error) {
 	newest, err := c.ToPublish()
 	if err != nil {

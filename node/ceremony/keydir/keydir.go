@@ -1,8 +1,8 @@
-// Package keydir keeps the files of a role (coordinator, province, authority) in one folder that its owner alone can
-// read: JSON that people can read, envelopes as carried, certificates.
+// Package keydir manages the key directory of a role (coordinator, province or authority). Only the owner can read it. It contains
+// keys, readable JSON, signed envelopes and certificates.
 //
-// It promises that a file is replaced whole or not at all, that what is new has mode 0600 (folders 0700), that
-// what is replaced keeps its owner and mode, and that everything is read with a size limit and strictly. Private keys and their files are package keyfile's.
+// Files are replaced atomically and keep their owner and mode. New files have mode 0600 and new directories 0700. Every read is strict
+// and bounded. Package keyfile defines the format of private keys.
 package keydir
 
 import (
@@ -23,25 +23,24 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// MaxBytes bounds every file of a folder: an enveloped trust list is the largest of them.
+// MaxBytes bounds every file in a key directory. The largest is a trust list in its envelope.
 const MaxBytes = 32 << 20
 
-// ErrNotEmpty is returned when a folder to be created has files already.
-var ErrNotEmpty = errors.New("it has files already; name a new folder")
+// ErrNotEmpty is returned when the directory to create already has files.
+var ErrNotEmpty = errors.New("it already has files; choose a new directory")
 
-// Create makes dir and its subfolders, all of mode 0700. A folder that has files already is refused: nothing is ever
-// made over what is there.
-func Create(dir string, subfolders ...string) error {
+// Create creates dir and its subdirectories with mode 0700. It returns ErrNotEmpty if dir has files.
+func Create(dir string, subdirs ...string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("creating folder %s: %w", dir, err)
+		return fmt.Errorf("creating directory %s: %w", dir, err)
 	}
 	if len(entries) > 0 {
-		return fmt.Errorf("creating folder %s: %w", dir, ErrNotEmpty)
+		return fmt.Errorf("creating directory %s: %w", dir, ErrNotEmpty)
 	}
-	for _, sub := range append([]string{"."}, subfolders...) {
+	for _, sub := range append([]string{"."}, subdirs...) {
 		if err := os.MkdirAll(filepath.Join(dir, sub), 0o700); err != nil {
-			return fmt.Errorf("creating a folder: %w", err)
+			return fmt.Errorf("creating a directory: %w", err)
 		}
 	}
 	return nil
@@ -70,8 +69,7 @@ func Read(path string) ([]byte, error) {
 	return data, nil
 }
 
-// Write replaces the file at path, or makes it: a reader sees the old content or the new one, also after a crash. Owner and
-// mode stay as they are. More than MaxBytes is refused, which Read would refuse.
+// Write atomically creates or replaces the file at path, keeping its owner and mode. It rejects more than MaxBytes.
 func Write(path string, data []byte) error {
 	return atomicfile.Replace(path, data, func(path string) error {
 		_, err := Read(path)
@@ -85,7 +83,7 @@ func ReadJSON(path string, v any) error {
 	return err
 }
 
-// WriteJSON writes v, which points to a struct, to the file at path, one member a line. What ReadJSON would refuse is refused.
+// WriteJSON writes the struct v to path, one field per line. It rejects anything that ReadJSON would reject.
 func WriteJSON(path string, v any) error {
 	compact, err := strictjson.Marshal(v)
 	if err != nil {
@@ -101,19 +99,19 @@ func WriteJSON(path string, v any) error {
 	})
 }
 
-// Remedy adds to the error about a file of a folder what its owner can do. create is the command that makes such a folder, where the lack of
-// that file means that there is none yet; else empty. What it returns is no refusal: nobody but the owner wrote the file.
+// Remedy adds advice to an error about a file in a key directory. If a missing file means that the directory does not exist yet, create
+// is the command that creates it; otherwise it is empty. The result is never a trust.Refusal, because the owner wrote the file.
 func Remedy(err error, create string) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return err
 	case errors.Is(err, fs.ErrNotExist) && create != "":
-		return fmt.Errorf("%w; make the folder with `%s`", err, create)
+		return fmt.Errorf("%w; create the key directory with `%s`", err, create)
 	}
-	return fmt.Errorf("%v; put that file back from a copy of the folder", err)
+	return fmt.Errorf("%v; restore that file from a copy of the key directory", err)
 }
 
-// Remove removes the file at path, which need not be there.
+// Remove durably removes the file at path. A missing file is not an error.
 func Remove(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

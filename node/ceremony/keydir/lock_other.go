@@ -2,5 +2,5 @@
 
 package keydir
 
-// Lock does nothing here: on this system, run one command at a time in a folder.
+// Lock does nothing on this system. Run only one command at a time in a key directory.
 func Lock(string) (unlock func(), err error) { return func() {}, nil }

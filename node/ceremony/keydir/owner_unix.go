@@ -13,8 +13,8 @@ import (
 	"syscall"
 )
 
-// CheckUser refuses root where dir is another user's, who could not read what root makes there. Where dir is missing, the
-// folder counts that it would be made in. Everybody else is kept out by the system.
+// CheckUser fails if the process runs as root and dir belongs to another user, who could not read the files that root creates. If dir
+// does not exist, it checks the nearest parent. File permissions keep out all other users.
 func CheckUser(dir string) error {
 	if os.Geteuid() != 0 {
 		return nil
@@ -35,5 +35,5 @@ func CheckUser(dir string) error {
 	if u, err := user.LookupId(name); err == nil {
 		name = u.Username
 	}
-	return fmt.Errorf("%s belongs to %s, who could not read what root makes there; put `runuser -u %s --` before the command", dir, name, name)
+	return fmt.Errorf("%s belongs to %s, who could not read files that root creates there; put `runuser -u %s --` before the command", dir, name, name)
 }

@@ -10,11 +10,10 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// MaxRequestBytes bounds a request as carried.
+// MaxRequestBytes bounds a request in its envelope.
 const MaxRequestBytes = 1 << 20
 
-// SignRequest returns request as a signed envelope: every key that it names signs it whole, which proves that who
-// made it holds them and that nobody changed a word since.
+// SignRequest returns request in an envelope signed by every key that it names. The signatures prove possession of the keys.
 func SignRequest(payloadType string, request any, keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	payload, err := strictjson.Marshal(request)
 	if err != nil {
@@ -33,8 +32,8 @@ func SignRequest(payloadType string, request any, keys ...*sm2sig.PrivateKey) ([
 	return raw, err
 }
 
-// ReadRequest reads into request what SignRequest made, and returns its digest. keys names the keys of the request
-// that was read: a signature of each of them is required. Refusals: TooLarge, Malformed, BadSignature.
+// ReadRequest parses the output of SignRequest into request and returns its digest. It then calls keys and requires a signature by each
+// key. Refusals: TooLarge, Malformed, Contradiction, BadSignature.
 func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2sig.PublicKey) (trust.Digest, error) {
 	if len(raw) > MaxRequestBytes {
 		return trust.Digest{}, trust.Refuse(trust.TooLarge, "request: %d bytes, want at most %d", len(raw), MaxRequestBytes)
@@ -53,7 +52,7 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 	distinct := map[trust.KeyID]bool{}
 	for _, key := range named {
 		if distinct[key.ID()] {
-			return trust.Digest{}, trust.Refuse(trust.Contradiction, "request: key %s stands in it twice; each role needs a key of its own", key.ID().Short())
+			return trust.Digest{}, trust.Refuse(trust.Contradiction, "request: key %s appears twice; each role needs its own key", key.ID().Short())
 		}
 		distinct[key.ID()] = true
 	}
@@ -61,7 +60,7 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 	var missed *dsse.ThresholdError
 	if errors.As(err, &missed) {
 		return trust.Digest{}, trust.Refuse(trust.BadSignature,
-			"request: %d of its %d keys signed what it says; it was changed since, ask for it again", missed.Got, missed.Want)
+			"request: only %d of its %d keys signed this content; it was changed after signing, so ask for it again", missed.Got, missed.Want)
 	}
 	if err != nil {
 		return trust.Digest{}, fmt.Errorf("reading a request: %w", err)

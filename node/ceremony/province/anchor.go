@@ -20,16 +20,15 @@ const (
 	defaultHeartbeat = time.Second
 	defaultExchange  = 10 * time.Second
 
-	// certificateYears is how long an authority's certificate lasts. What it signed stays good after that: the time
-	// of issue decides.
+	// certificateYears is the lifetime of an authority's certificate. Credentials outlive it, because their time of issue decides.
 	certificateYears = 5
 	year             = 365 * 24 * time.Hour
 
-	// backdating lets a certificate begin before now, for signers whose clock is behind this one's.
+	// backdating starts a certificate's validity early, for signers whose clock is behind.
 	backdating = time.Hour
 )
 
-// An AnchorGrant says what an authority is granted.
+// An AnchorGrant lists the permissions of an authority.
 type AnchorGrant struct {
 	Types    []string          // credential types, at least one for an issuer
 	Roles    []list.Role       // empty: issuer
@@ -37,20 +36,19 @@ type AnchorGrant struct {
 	Signer   list.SignerKind   // empty: self
 	Coverage list.CoverageKind // empty: log
 	Since    trust.Time        // zero: now
-	Force    bool              // list it even when the national list does not grant the types: nodes will refuse the anchor
+	Force    bool              // list the anchor even if nodes will reject it
 }
 
-// rolesOr returns the roles, without any that of an issuer.
-func rolesOr(roles []list.Role) []list.Role {
+// rolesOrIssuer returns the sorted roles, or RoleIssuer if there are none.
+func rolesOrIssuer(roles []list.Role) []list.Role {
 	if len(roles) == 0 {
 		return []list.Role{list.RoleIssuer}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(roles)))
 }
 
-// AnchorAdd issues a certificate for the credential key of an authority's request and puts an anchor with it into the
-// draft, and the province's CA where it is missing (with empty subjects: it speaks for nobody, but chains lead over
-// it). A type that the national list does not grant the province is refused with OverClaim, unless Force is set.
+// AddAnchor certifies the credential key in an authority's request and adds an anchor for it to the draft. It also adds the province's
+// CA if that is missing. Unless Force is set, a type that the national list does not grant is rejected with OverClaim.
 func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, passphrase []byte, now trust.Time) (*list.Anchor, error) {
 	r, _, err := authority.ReadRequest(request)
 	if err != nil {
@@ -68,7 +66,7 @@ func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, passphrase []byte, 
 		return nil, err
 	}
 	a := list.Anchor{
-		ID: r.ID, Name: r.Name, Authority: r.Authority, Roles: rolesOr(g.Roles), Certificate: der,
+		ID: r.ID, Name: r.Name, Authority: r.Authority, Roles: rolesOrIssuer(g.Roles), Certificate: der,
 		CredentialTypes: slices.Clone(g.Types), Formats: g.Formats, Status: list.Granted, Since: since,
 		StatusSigner: list.SignerSelf, StatusCoverage: list.Coverage{Kind: list.CoverageLog, Since: since},
 	}
@@ -97,10 +95,10 @@ func (l *TrustList) mayAdd(r *authority.Request, g AnchorGrant) error {
 	case err != nil:
 		return err
 	case r.Province != l.enrollment.Request.Code:
-		return trust.Refuse(trust.ForeignProvince, "the request is for province %s, this folder is of %s", r.Province, l.enrollment.Request.Code)
+		return trust.Refuse(trust.ForeignProvince, "the request is for province %s, but the key directory belongs to %s", r.Province, l.enrollment.Request.Code)
 	case l.Draft.find(r.ID) != nil:
-		return fmt.Errorf("adding an anchor: there is one with id %s; a renewed certificate is a new anchor, so ask for another id", r.ID)
-	case len(g.Types) == 0 && slices.Contains(rolesOr(g.Roles), list.RoleIssuer):
+		return fmt.Errorf("adding an anchor: id %s is in use; a renewed certificate is a new anchor, so request another id", r.ID)
+	case len(g.Types) == 0 && slices.Contains(rolesOrIssuer(g.Roles), list.RoleIssuer):
 		return errors.New("adding an anchor: no credential type; name at least one")
 	case g.Signer != "" && g.Signer != list.SignerSelf && g.Signer != list.SignerOperator:
 		return fmt.Errorf("adding an anchor: signer %.20q, want %s or %s", g.Signer, list.SignerSelf, list.SignerOperator)
@@ -110,7 +108,7 @@ func (l *TrustList) mayAdd(r *authority.Request, g AnchorGrant) error {
 	return l.enrollment.checkTypes(g.Types, g.Force)
 }
 
-// addCA puts the province's CA certificate into the draft, once.
+// addCA adds the province's CA certificate to the draft, once. It has no subjects, so it serves only to build chains.
 func (l *TrustList) addCA(d *Draft, since trust.Time) {
 	if slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool { return bytes.Equal(a.Certificate, l.enrollment.ca.Raw) }) {
 		return
@@ -125,17 +123,17 @@ func (l *TrustList) addCA(d *Draft, since trust.Time) {
 	})
 }
 
-// An AnchorChange says where an anchor is to stand.
+// An AnchorChange is a new status for an anchor.
 type AnchorChange struct {
 	Status           list.Status
 	Reason           string
 	Since            trust.Time // zero: now
 	CompromisedSince trust.Time // zero: unchanged
-	LastTrustedIndex uint64     // with CompromisedSince: the last log position that is still believed
+	LastTrustedIndex uint64     // with CompromisedSince: the last trusted log position
 }
 
-// AnchorChange gives the anchor id of the draft another status; the one before goes into its history. Nothing is
-// ever taken out of the list: what was issued before keeps its answer.
+// ChangeAnchor sets an anchor's status in the draft and appends the old status to its history. Anchors are never removed, so
+// credentials issued earlier keep their verdicts.
 func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*list.Anchor, error) {
 	if err := l.CheckEditable(); err != nil {
 		return nil, err
@@ -144,14 +142,14 @@ func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*li
 	a := draft.find(id)
 	switch {
 	case a == nil:
-		return nil, fmt.Errorf("changing an anchor: there is none with id %.70q; there are %s", id, strings.Join(draft.ids(), " "))
+		return nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s", id, strings.Join(draft.ids(), " "))
 	case a.Status == c.Status && c.CompromisedSince.IsZero():
-		return nil, fmt.Errorf("changing anchor %s: it is %s already, since %s", id, a.Status, a.Since)
+		return nil, fmt.Errorf("changing anchor %s: it is already %s, since %s", id, a.Status, a.Since)
 	}
 	if a.Status != c.Status {
 		since := cmp.Or(c.Since, max(now, a.Since+1)) // two changes within one second
 		if since <= a.Since {
-			return nil, fmt.Errorf("changing anchor %s: since %s is not after %s, since when it is %s", id, since, a.Since, a.Status)
+			return nil, fmt.Errorf("changing anchor %s: %s is not after %s, when it became %s", id, since, a.Since, a.Status)
 		}
 		a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
 		a.Status, a.Since, a.Reason = c.Status, since, c.Reason

@@ -22,7 +22,7 @@ func certificateFile(i int) string { return nodeName(i) + "/cluster.pem" }
 
 func certificateKeyFile(i int) string { return nodeName(i) + "/cluster-key.pem" }
 
-// makeCertificates makes the CA of the cluster and a certificate for each node.
+// makeCertificates creates the cluster's CA and a certificate for each node.
 func makeCertificates(dir string, passphrase []byte, s *State, now time.Time) error {
 	ca, err := clustertls.NewAuthority(s.Code, now)
 	if err != nil {
@@ -41,7 +41,7 @@ func makeCertificates(dir string, passphrase []byte, s *State, now time.Time) er
 	return err
 }
 
-// makeCertificate makes the key and the certificate of the i-th node.
+// makeCertificate creates the key and certificate of the i-th node.
 func makeCertificate(dir string, passphrase []byte, s *State, ca *clustertls.Authority, i int, now time.Time) error {
 	key, err := clustertls.NewKey()
 	if err != nil {
@@ -61,8 +61,7 @@ func certify(dir string, s *State, ca *clustertls.Authority, i int, public *ecds
 	return keydir.Write(filepath.Join(dir, certificateFile(i)), text)
 }
 
-// openAuthority opens the CA of the cluster.
-func (c *Cluster) openAuthority(passphrase []byte) (*clustertls.Authority, error) {
+func (c *Cluster) openCA(passphrase []byte) (*clustertls.Authority, error) {
 	certificates, err := keydir.Parse(filepath.Join(c.dir, clusterCA), clustertls.Parse)
 	if err != nil {
 		return nil, fmt.Errorf("opening the CA of the cluster: %w", err)
@@ -79,10 +78,10 @@ func (c *Cluster) openAuthority(passphrase []byte) (*clustertls.Authority, error
 	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s", clusterCA, clusterKey)
 }
 
-// Renew gives each node a new certificate for the key that it has, and returns the files that it replaced. Running
-// nodes take them up with their next connection.
+// Renew issues a new certificate for each node's existing key and returns the replaced files. Running nodes use them from their next
+// connection on.
 func (c *Cluster) Renew(passphrase []byte, now time.Time) (written []string, err error) {
-	ca, err := c.openAuthority(passphrase)
+	ca, err := c.openCA(passphrase)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +101,7 @@ func (c *Cluster) Renew(passphrase []byte, now time.Time) (written []string, err
 	return written, nil
 }
 
-// tls returns the section of the i-th node's configuration; nil for a folder that was made without certificates.
+// tls returns the TLS section of the i-th node's configuration, or nil if the node has no certificate.
 func (c *Cluster) tls(i int) *config.TLS {
 	if !keydir.Exists(filepath.Join(c.dir, certificateFile(i))) {
 		return nil

@@ -10,8 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// Changes returns what changes from one trust list to the next, one line a change, for people to read before they
-// sign. A nil old stands for no list.
+// diff describes the changes between two trust lists for a signer, one per line.
 func diff(old, new *list.List) []string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
@@ -46,7 +45,7 @@ func diff(old, new *list.List) []string {
 	return append(lines, setChanges("peer", peers(old), peers(new))...)
 }
 
-// grants says what a new anchor may do.
+// grants describes the permissions of a new anchor.
 func grants(a *list.Anchor) string {
 	if len(a.CredentialTypes) == 0 {
 		return "issues nothing itself"
@@ -86,7 +85,7 @@ func anchorChanges(old, new *list.Anchor) []string {
 	} {
 		for _, line := range set {
 			if strings.HasPrefix(line, "− type ") || strings.HasPrefix(line, "− format ") {
-				line += ": what it has issued of this is invalid from now on, everywhere; an authority that is to issue no more is suspended or withdrawn instead"
+				line += ": such credentials that it has already issued become invalid everywhere; to stop only new credentials, suspend or withdraw the anchor instead"
 			}
 			add("%s", line)
 		}
@@ -118,7 +117,7 @@ func setChanges(name string, old, new []string) []string {
 	return lines
 }
 
-// keyIDs names keys with their spans, so that a span that is closed shows.
+// keyIDs describes keys with their spans, so that closing a span appears as a change.
 func keyIDs(keys []list.StatusKey) []string {
 	ids := make([]string, len(keys))
 	for i, k := range keys {
@@ -139,12 +138,12 @@ func subjectKeyChanges(old, new *list.List) []string {
 	}
 	lines := setChanges("subject key", short(old), short(new))
 	if len(lines) > 0 && len(new.SubjectKeys()) > 1 {
-		lines = append(lines, "subject key "+old.SubjectKeyDigest.Short()+" is an earlier one from now on")
+		lines = append(lines, "subject key "+old.SubjectKeyDigest.Short()+" becomes an earlier key")
 	}
 	return lines
 }
 
-// listNames names status lists with who signs them, so that another key shows.
+// listNames describes status lists with their signers, so that a new key appears as a change.
 func listNames(lists []list.StatusList) []string {
 	names := make([]string, len(lists))
 	for i, l := range lists {

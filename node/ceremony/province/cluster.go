@@ -24,10 +24,10 @@ type Cluster struct {
 }
 
 // errNoNodes is returned for a partner that has no cluster of its own.
-var errNoNodes = errors.New("this folder has no nodes; another cluster hosts the jurisdiction")
+var errNoNodes = errors.New("the key directory has no nodes; another cluster hosts the jurisdiction")
 
-// NextAddresses returns where the next node would listen: on the ports that follow those of the others, and on host,
-// which when it is empty is that of the first node. base 0 stands for the base port of the first node.
+// NextAddresses returns the addresses of the next node, on the ports after those of the existing nodes. An empty host and a zero base
+// port default to those of the first node.
 func (c *Cluster) NextAddresses(host string, base int) (Addresses, error) {
 	if len(c.state.Nodes) == 0 {
 		return Addresses{}, errNoNodes
@@ -45,24 +45,24 @@ func (c *Cluster) NextAddresses(host string, base int) (Addresses, error) {
 	return all[len(all)-1], nil
 }
 
-// AddNode makes a node that is to join the running cluster: its keys, its certificate and its configuration, which
-// never starts a cluster. Its id is one that was never used. It returns the file of the configuration.
+// AddNode creates the keys, certificate and configuration of a node that will join the running cluster. The node gets an unused id and
+// never bootstraps a cluster. AddNode returns the configuration file.
 func (c *Cluster) AddNode(a Addresses, passphrase []byte, now time.Time) (file string, err error) {
 	if c.enrollment.National == nil {
-		return "", errors.New("adding a node: the cluster has not been founded; run `hutong province nodes` first")
+		return "", errors.New("adding a node: the cluster has no configurations yet; run `hutong province nodes` first")
 	}
 	if c.state.ClusterID.IsZero() {
-		return "", errors.New("adding a node: the folder is of a first version, whose clusters are named by the nodes that they were started with; nobody can join")
+		return "", errors.New("adding a node: the key directory has no cluster id; such a cluster is identified by its first nodes, so no node can join")
 	}
 	for _, n := range c.state.Nodes {
 		if !n.Gone && n.Host == a.Host && (n.Raft == a.Raft || n.P2P == a.P2P || n.API == a.API) {
-			return "", fmt.Errorf("adding a node: node %s has ports of %s:%d, %d, %d; choose another --base-port", n.ID, a.Host, a.Raft, a.P2P, a.API)
+			return "", fmt.Errorf("adding a node: node %s already uses one of the ports %s:%d, %d, %d; choose another --base-port", n.ID, a.Host, a.Raft, a.P2P, a.API)
 		}
 	}
-	if err := c.settlePin(c.enrollment.National.Digest); err != nil {
+	if err := c.initPin(c.enrollment.National.Digest); err != nil {
 		return "", err
 	}
-	ca, err := c.openAuthority(passphrase)
+	ca, err := c.openCA(passphrase)
 	if err != nil {
 		return "", err
 	}
@@ -91,11 +91,10 @@ func (c *Cluster) AddNode(a Addresses, passphrase []byte, now time.Time) (file s
 	return file, err
 }
 
-// RemoveNode notes that a node left the cluster for good: from then on the lists and the configurations that are made name it no
-// more. Its id is never given again. It returns the digest of the new request for the coordinator, zero where the keys that
-// sign it are not in the folder; it may be called again once they are.
+// RemoveNode permanently removes a node from the configurations and from future lists. Its id is never reused. RemoveNode returns the
+// digest of the new request. If the request's keys are offline, the digest is zero; call it again when they are back.
 func (c *Cluster) RemoveNode(id string, passphrase []byte) (request trust.Digest, err error) {
-	i, err := c.node(id)
+	i, err := c.editableNode(id)
 	if err != nil {
 		return request, err
 	}
@@ -116,11 +115,10 @@ func (c *Cluster) RemoveNode(id string, passphrase []byte) (request trust.Digest
 	return r.Request, err
 }
 
-// MoveNode notes that a node has another host, and writes that into the configurations of all nodes. listen is the machine's own address
-// where it is not host. The ports stay. It returns the files that it changed and the digest of the new request for the coordinator, zero
-// where the keys that sign it are not in the folder.
+// MoveNode changes a node's host in all configurations and keeps its ports. listen is the machine's own address if it differs from
+// host. MoveNode returns the changed files and the digest of the new request, which is zero if the request's keys are offline.
 func (c *Cluster) MoveNode(id, host, listen string, passphrase []byte) (written []string, request trust.Digest, err error) {
-	i, err := c.node(id)
+	i, err := c.editableNode(id)
 	if err != nil {
 		return nil, request, err
 	}
@@ -154,8 +152,8 @@ func (c *Cluster) MoveNode(id, host, listen string, passphrase []byte) (written 
 	return written, r.Request, err
 }
 
-// node returns the place of a node in the folder's list.
-func (c *Cluster) node(id string) (int, error) {
+// editableNode returns the index of a node. It fails while a trust list, which names the peers, is being signed.
+func (c *Cluster) editableNode(id string) (int, error) {
 	if err := c.lists.CheckEditable(); err != nil {
 		return 0, err
 	}
@@ -164,7 +162,7 @@ func (c *Cluster) node(id string) (int, error) {
 	}
 	i := slices.IndexFunc(c.state.Nodes, func(n Node) bool { return n.ID == id })
 	if i < 0 {
-		return 0, fmt.Errorf("the folder has no node %.80q; its nodes are named like %s", id, c.state.Nodes[0].ID)
+		return 0, fmt.Errorf("the key directory has no node %.80q; its nodes are named like %s", id, c.state.Nodes[0].ID)
 	}
 	return i, nil
 }

@@ -15,8 +15,8 @@ import (
 
 const compactionFile = "compaction.json"
 
-// ErrNoCompaction is returned when there is no statement to be signed or handed over.
-var ErrNoCompaction = errors.New("no compaction is waiting; plan one with `hutong province compact plan`")
+// ErrNoCompaction is returned when there is no statement to sign or publish.
+var ErrNoCompaction = errors.New("no compaction is pending; plan one with `hutong province compact plan`")
 
 // A Compaction holds the statement that shortens the status log. The statement stays after publication, because a province that
 // joins later needs it signed by the current list keys.

@@ -14,11 +14,10 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-// writeConfig writes the configuration of the i-th node.
 func (c *Cluster) writeConfig(i int) error {
 	path := filepath.Join(c.dir, yamlFile(i))
 	cfg := c.NodeConfig(i)
-	if err := c.makeAlike(&cfg); err != nil {
+	if err := c.inheritSettings(&cfg); err != nil {
 		return err
 	}
 	text, err := yaml.Marshal(cfg)
@@ -28,8 +27,8 @@ func (c *Cluster) writeConfig(i int) error {
 	return config.Write(path, text)
 }
 
-// NodeConfig returns the configuration of the i-th node, counted from 0; its paths are relative to the folder. The
-// national list must have been taken in.
+// NodeConfig returns the configuration of the i-th node, counted from 0, with paths relative to the key directory. Call it after
+// ImportNational.
 func (c *Cluster) NodeConfig(i int) config.Config {
 	cfg := config.Config{
 		Province: string(c.state.Code), NationalPin: c.state.Pin.String(), Node: c.state.Nodes[i].ID,
@@ -53,7 +52,7 @@ func (c *Cluster) NodeConfig(i int) config.Config {
 	return cfg
 }
 
-// members returns the nodes that are in the cluster, or are to join it: the same for the configuration of each.
+// members returns the current and joining nodes. All configurations list the same members.
 func (c *Cluster) members() (members []config.Member) {
 	for i, n := range c.state.Nodes {
 		if !n.Gone {
@@ -63,10 +62,9 @@ func (c *Cluster) members() (members []config.Member) {
 	return members
 }
 
-// writeMembers writes the members, and that they may ask each other, into all configurations that say otherwise, and returns their files. A
-// node that left keeps what it has.
+// writeMembers updates the members and api.allow in the configurations of the current nodes, and returns the changed files.
 func (c *Cluster) writeMembers() (written []string, err error) {
-	for _, path := range c.inUse() {
+	for _, path := range c.activeConfigFiles() {
 		cfg, err := config.Load(path)
 		if err != nil {
 			return written, err
@@ -75,7 +73,7 @@ func (c *Cluster) writeMembers() (written []string, err error) {
 		if slices.Equal(cfg.Cluster.Members, c.members()) && slices.Equal(cfg.API.Allow, allowed) {
 			continue
 		}
-		if err := config.SetAllowed(path, allowed); err != nil { // first: it goes by the members from before
+		if err := config.SetAllowed(path, allowed); err != nil { // first, because a retry derives it from the old members
 			return written, err
 		}
 		if err := config.SetMembers(path, c.members()); err != nil {
@@ -86,10 +84,9 @@ func (c *Cluster) writeMembers() (written []string, err error) {
 	return written, nil
 }
 
-// makeAlike gives the configuration of a new node what those of all others say and what the nodes of a cluster need alike: who may ask, where status
-// lists are, whether records of use are kept, and the key without which no peer answers.
-func (c *Cluster) makeAlike(cfg *config.Config) error {
-	others, err := c.written()
+// inheritSettings copies to a new node the cluster-wide settings on which all existing configurations agree.
+func (c *Cluster) inheritSettings(cfg *config.Config) error {
+	others, err := c.readConfigs()
 	if err != nil || len(others) == 0 {
 		return err
 	}
@@ -99,16 +96,16 @@ func (c *Cluster) makeAlike(cfg *config.Config) error {
 			cfg.API.Allow = append(cfg.API.Allow, own)
 		}
 	}
-	adopt(cfg, others, func(cfg *config.Config) *string { return &cfg.API.StatusLists })
-	adopt(cfg, others, func(cfg *config.Config) *string { return &cfg.Keys.StatusLists })
-	adopt(cfg, others, func(cfg *config.Config) *config.StatusLists { return &cfg.StatusLists })
-	adopt(cfg, others, func(cfg *config.Config) *string { return &cfg.Federation.NetworkKey })
-	adopt(cfg, others, func(cfg *config.Config) *bool { return &cfg.Records.Off })
+	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.API.StatusLists })
+	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Keys.StatusLists })
+	inherit(cfg, others, func(cfg *config.Config) *config.StatusLists { return &cfg.StatusLists })
+	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Federation.NetworkKey })
+	inherit(cfg, others, func(cfg *config.Config) *bool { return &cfg.Records.Off })
 	return nil
 }
 
-// adopt gives c the setting that all others have; where they differ, c keeps its own.
-func adopt[T any](cfg *config.Config, others []*config.Config, setting func(*config.Config) *T) {
+// inherit copies a setting to cfg if all others have the same value.
+func inherit[T any](cfg *config.Config, others []*config.Config, setting func(*config.Config) *T) {
 	first := setting(others[0])
 	for _, o := range others[1:] {
 		if !reflect.DeepEqual(setting(o), first) {
@@ -118,9 +115,9 @@ func adopt[T any](cfg *config.Config, others []*config.Config, setting func(*con
 	*setting(cfg) = *first
 }
 
-// written returns the configurations that are there of nodes of the cluster, with paths as they stand in them.
-func (c *Cluster) written() (all []*config.Config, err error) {
-	for _, path := range c.inUse() {
+// readConfigs parses the configurations of the current nodes without resolving their paths.
+func (c *Cluster) readConfigs() (all []*config.Config, err error) {
+	for _, path := range c.activeConfigFiles() {
 		cfg, err := keydir.Parse(path, config.Parse)
 		if err != nil {
 			return nil, err
@@ -130,8 +127,8 @@ func (c *Cluster) written() (all []*config.Config, err error) {
 	return all, nil
 }
 
-// inUse returns the files of the configurations that are there of nodes of the cluster.
-func (c *Cluster) inUse() (files []string) {
+// activeConfigFiles returns the existing configuration files of the current nodes.
+func (c *Cluster) activeConfigFiles() (files []string) {
 	for i, n := range c.state.Nodes {
 		if path := filepath.Join(c.dir, yamlFile(i)); !n.Gone && keydir.Exists(path) {
 			files = append(files, path)
@@ -140,13 +137,13 @@ func (c *Cluster) inUse() (files []string) {
 	return files
 }
 
-// SetStatusLists writes into the configurations of all nodes where everybody reaches the status lists that the province publishes, and from which
-// ranges beside the public addresses it fetches those of its issuers. What is empty stays. It returns the files.
+// SetStatusLists updates every node's configuration and returns the files. published is the public address of the province's status
+// lists. from lists the non-public ranges from which nodes may fetch issuers' lists. An empty argument keeps the setting.
 func (c *Cluster) SetStatusLists(published string, from []string) (changed []string, err error) {
 	if published == "" && len(from) == 0 {
 		return nil, nil
 	}
-	for _, path := range c.inUse() {
+	for _, path := range c.activeConfigFiles() {
 		if err := config.SetStatusLists(path, published, from); err != nil {
 			return changed, err
 		}
@@ -155,20 +152,20 @@ func (c *Cluster) SetStatusLists(published string, from []string) (changed []str
 	return changed, nil
 }
 
-// allowed returns the address ranges that may ask the nodes over HTTP: loopback and the nodes' own machines, as far as they are
-// named by address. A request to a node's address comes from that address when it is made on the same machine.
+// allowed returns the default api.allow: loopback, and each node's host if it is an IP address. A local request to a node's address has
+// that address as its source.
 func (s *State) allowed() []string {
 	ranges := []string{"127.0.0.0/8", "::1/128"}
 	for _, n := range s.Nodes {
-		if own := machine(n.Host); own != "" && !n.Gone && !slices.Contains(ranges, own) {
+		if own := hostRange(n.Host); own != "" && !n.Gone && !slices.Contains(ranges, own) {
 			ranges = append(ranges, own)
 		}
 	}
 	return ranges
 }
 
-// machine returns the range that is a host alone; nothing for a name, and for loopback, which is always allowed.
-func machine(host string) string {
+// hostRange returns the single-address range of host. It returns "" for a DNS name, and for loopback, which is always allowed.
+func hostRange(host string) string {
 	ip, err := netip.ParseAddr(host)
 	if err != nil || ip.IsLoopback() {
 		return ""
@@ -176,14 +173,13 @@ func machine(host string) string {
 	return netip.PrefixFrom(ip, ip.BitLen()).String()
 }
 
-// allowedNow returns who may ask a node whose configuration is c: as it says, without the machines that its nodes have left, and with
-// those that they have now.
+// allowedNow returns the api.allow of cfg with the hosts of former nodes removed and those of current nodes added.
 func (s *State) allowedNow(cfg *config.Config) []string {
 	now := s.allowed()
 	ranges := slices.DeleteFunc(slices.Clone(cfg.API.Allow), func(own string) bool {
 		return !slices.Contains(now, own) && slices.ContainsFunc(cfg.Cluster.Members, func(m config.Member) bool {
 			host, _, err := net.SplitHostPort(m.Address)
-			return err == nil && machine(host) == own
+			return err == nil && hostRange(host) == own
 		})
 	})
 	for _, own := range now {

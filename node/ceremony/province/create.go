@@ -16,19 +16,18 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// Options say what province a new folder is for. Zero ListKeys and ListThreshold mean 1.
+// Options configure a new province. ListKeys and ListThreshold default to 1.
 type Options struct {
 	Code          trust.Province // of GB/T 2260, or of a partner jurisdiction
-	NameZH        string         // of a partner; a province's names are known
+	NameZH        string         // partners only; GB/T 2260 names the provinces
 	NameEN        string
 	Nodes         []Addresses // 1 to 9: see Layout; none for a partner that is hosted
 	ListKeys      int
 	ListThreshold int
-	Authority     string // 统一社会信用代码 of the operator, under which its CA stands in the list; empty: the code
+	Authority     string // the operator's 统一社会信用代码, under which its CA is listed; default: Code
 }
 
-// Create makes the folder dir with new keys, encrypted under passphrase. A code that GB/T 2260 does not have is
-// refused with trust.UnknownProvince.
+// Create creates dir with new keys, encrypted with passphrase. It rejects an unknown code with trust.UnknownProvince.
 func Create(dir string, passphrase []byte, o Options) (*Province, error) {
 	s, err := o.state()
 	if err != nil {
@@ -38,11 +37,11 @@ func Create(dir string, passphrase []byte, o Options) (*Province, error) {
 	if o.ListThreshold > o.ListKeys || o.ListKeys > 9 {
 		return nil, fmt.Errorf("creating a province: list threshold %d of %d keys, want at most 9 keys and a threshold they can reach", o.ListThreshold, o.ListKeys)
 	}
-	subfolders := []string{"keys", "published", "certificates"}
+	subdirs := []string{"keys", "published", "certificates"}
 	for i := range s.Nodes {
-		subfolders = append(subfolders, nodeName(i))
+		subdirs = append(subdirs, nodeName(i))
 	}
-	if err := keydir.Create(dir, subfolders...); err != nil {
+	if err := keydir.Create(dir, subdirs...); err != nil {
 		return nil, err
 	}
 	if err := populate(dir, passphrase, s, o); err != nil {
@@ -59,14 +58,14 @@ func (o Options) state() (*State, error) {
 		}
 	}
 	if !ok {
-		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is no province of GB/T 2260; codes look like 310000", o.Code)
+		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is not a province of GB/T 2260; codes look like 310000", o.Code)
 	}
 	s := &State{Version: 1, Code: o.Code, NameZH: zh, NameEN: en, Authority: o.Authority, ListKeys: max(o.ListKeys, 1),
 		ClusterID: newClusterID(), Founding: len(o.Nodes)}
 	if s.Authority == "" {
 		s.Authority = string(o.Code)
 	} else if _, err := identifier.ParseUSCC(s.Authority); err != nil {
-		return nil, fmt.Errorf("creating a province: authority %.40q is no 统一社会信用代码: %w", s.Authority, err)
+		return nil, fmt.Errorf("creating a province: authority %.40q is not a 统一社会信用代码: %w", s.Authority, err)
 	}
 	if n := len(o.Nodes); n > 9 || n < 1 && !o.Code.Partner() {
 		return nil, fmt.Errorf("creating a province: %d nodes, want 1 to 9 (3 or 5 survive a loss)", n)
@@ -77,13 +76,12 @@ func (o Options) state() (*State, error) {
 	return s, nil
 }
 
-// newClusterID returns the random value that tells a cluster from every other one.
 func newClusterID() (d trust.Digest) {
 	_, _ = rand.Read(d[:]) // never fails: crypto/rand stops the program instead
 	return d
 }
 
-// populate makes the keys and writes what names them.
+// populate generates the keys and writes the files that name them.
 func populate(dir string, passphrase []byte, s *State, o Options) error {
 	newKey := func(file string) (*sm2sig.PrivateKey, error) {
 		return keydir.NewKey(filepath.Join(dir, file), passphrase)
@@ -143,6 +141,6 @@ func populate(dir string, passphrase []byte, s *State, o Options) error {
 		keydir.Write(filepath.Join(dir, RequestFile), raw),
 		access.Create(filepath.Join(dir, TokensFile)),
 		keydir.WriteJSON(filepath.Join(dir, draftFile), s.firstDraft()),
-		s.save(dir), // last: without it the folder is not loaded
+		s.save(dir), // last, because it marks the directory as complete
 	)
 }

@@ -31,8 +31,8 @@ type Enrollment struct {
 	ca  *certs.Certificate // nil before ImportNational, and for a partner
 }
 
-// ErrNoNational is returned when something needs the national list, which has not been taken in.
-var ErrNoNational = errors.New("the folder has no national list yet; take it in with `hutong province nodes`")
+// ErrNoNational is returned when an operation needs the national list before ImportNational.
+var ErrNoNational = errors.New("the key directory has no national list yet; import it with `hutong province nodes`")
 
 func (e *Enrollment) loadRequest(code trust.Province) error {
 	raw, err := keydir.Read(filepath.Join(e.dir, RequestFile))
@@ -44,13 +44,13 @@ func (e *Enrollment) loadRequest(code trust.Province) error {
 		return fmt.Errorf("reading %s: %w", RequestFile, err)
 	}
 	if r.Code != code {
-		return fmt.Errorf("%s is of %s, %s of %s", RequestFile, r.Code, stateFile, code)
+		return fmt.Errorf("%s belongs to %s, but %s to %s", RequestFile, r.Code, stateFile, code)
 	}
 	e.Request, e.Digest = *r, digest
 	return nil
 }
 
-// loadNational reads what came back from the coordinator, once it has.
+// loadNational reads the national list and the CA certificate, if they have been imported.
 func (e *Enrollment) loadNational() (err error) {
 	path := filepath.Join(e.dir, NationalFile)
 	if !keydir.Exists(path) {
@@ -59,7 +59,7 @@ func (e *Enrollment) loadNational() (err error) {
 	if e.National, err = keydir.Parse(path, e.readNational); err != nil {
 		return err
 	}
-	if e.Request.CAKey != nil { // else a partner, whose anchors stand for themselves
+	if e.Request.CAKey != nil { // a partner has no CA
 		e.ca, err = keydir.Parse(filepath.Join(e.dir, caCertificate), e.readCA)
 	}
 	return err
@@ -71,7 +71,7 @@ func (e *Enrollment) readNational(raw []byte) (*national.Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.CheckPinned(d.Digest); err != nil { // the pin is made from it: what is asked is its own threshold
+	if err := d.CheckPinned(d.Digest); err != nil { // checks only the list's own threshold
 		return nil, err
 	}
 	if _, ok := d.Province(e.Request.Code); !ok {
@@ -80,8 +80,8 @@ func (e *Enrollment) readNational(raw []byte) (*national.Document, error) {
 	return d, nil
 }
 
-// following reads a national list that can be taken in after the one that the folder has.
-func (e *Enrollment) following(raw []byte) (*national.Document, error) {
+// readNewer parses a national list and checks that it may replace the imported one.
+func (e *Enrollment) readNewer(raw []byte) (*national.Document, error) {
 	d, err := e.readNational(raw)
 	if err != nil {
 		return nil, err
@@ -90,14 +90,13 @@ func (e *Enrollment) following(raw []byte) (*national.Document, error) {
 		return nil, err
 	}
 	if e.National != nil && d.Sequence < e.National.Sequence {
-		return nil, trust.Refuse(trust.Rollback, "national list %d, below %d, which the folder has", d.Sequence, e.National.Sequence)
+		return nil, trust.Refuse(trust.Rollback, "national list %d is older than list %d in the key directory", d.Sequence, e.National.Sequence)
 	}
 	return d, nil
 }
 
-// checkKeys refuses a national list in which the province has none of its list keys or none of its head keys. Its keys are those
-// of the request and those of the national list that the folder has: the request is ahead of the lists while keys change, by
-// all keys after a theft.
+// checkKeys rejects a national list that has none of the province's list keys or none of its head keys. Keys from both the request and
+// the imported list count, because the request is ahead of the lists during a key change.
 func (e *Enrollment) checkKeys(d *national.Document) error {
 	entry, _ := d.Province(e.Request.Code)
 	listKeys, headKeys := e.Request.ListKeys, e.Request.HeadKeys
@@ -110,7 +109,7 @@ func (e *Enrollment) checkKeys(d *national.Document) error {
 	return nil
 }
 
-// Entry returns the province's entry in the national list; nil while there is none.
+// Entry returns the province's entry in the national list, or nil before ImportNational.
 func (e *Enrollment) Entry() *national.Province {
 	if e.National == nil {
 		return nil
@@ -119,8 +118,8 @@ func (e *Enrollment) Entry() *national.Province {
 	return entry
 }
 
-// checkTypes refuses credential types that the national list does not grant the province, and those that look misspelt: of 21 characters,
-// the first 18 of which are the code of the authority that defines the type.
+// checkTypes rejects credential types that the national list does not grant, and types that look misspelt. A type of 21 characters
+// starts with the 18-character code of the authority that defines it, and that code has a check digit.
 func (e *Enrollment) checkTypes(types []string, force bool) error {
 	const authority, whole = 18, 21
 	if force {
@@ -128,7 +127,7 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 	}
 	for _, t := range types {
 		if entry := e.Entry(); !entry.MayGrant(t) {
-			return trust.Refuse(trust.OverClaim, "national list %d grants %s the types %q, not %q: every node would refuse the anchor; the coordinator widens the grant with `hutong national admit --type`",
+			return trust.Refuse(trust.OverClaim, "national list %d grants %s the types %q, not %q: every node would reject the anchor; the coordinator widens the grant with `hutong national admit --type`",
 				e.National.Sequence, e.Request.Code, strings.Join(entry.Types, " "), t)
 		}
 		if len(t) == whole && !e.Request.Code.Partner() {
@@ -140,11 +139,11 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 	return nil
 }
 
-// errKeyAway is returned when a key that a request names is not in the folder.
-var errKeyAway = errors.New("bring it back for this")
+// errKeyOffline is returned when a key of the request is not in the key directory.
+var errKeyOffline = errors.New("bring it back for this command")
 
-// signRequest signs a request with every key that it names, writes it and returns the files of its head keys. It returns
-// errKeyAway, and has changed nothing, when one of them lies elsewhere.
+// signRequest signs r with all its keys, writes it and returns the files of its head keys. If a key is missing, it changes nothing and
+// returns errKeyOffline.
 func (e *Enrollment) signRequest(r Request, passphrase []byte) (headFiles []string, err error) {
 	held, files := map[trust.KeyID]*sm2sig.PrivateKey{}, map[trust.KeyID]string{}
 	for _, pattern := range []string{"list-*.pem", "head*.pem", "ca.pem"} {
@@ -165,7 +164,7 @@ func (e *Enrollment) signRequest(r Request, passphrase []byte) (headFiles []stri
 	var signers []*sm2sig.PrivateKey
 	for _, public := range r.keys() {
 		if held[public.ID()] == nil {
-			return nil, fmt.Errorf("signing the request: the file of key %s is not in %s; %w", public.ID().Short(), filepath.Join(e.dir, "keys"), errKeyAway)
+			return nil, fmt.Errorf("signing the request: the file of key %s is not in %s; %w", public.ID().Short(), filepath.Join(e.dir, "keys"), errKeyOffline)
 		}
 		signers = append(signers, held[public.ID()])
 	}
@@ -232,7 +231,7 @@ func (e *Enrollment) quorum() (signing.Quorum, error) {
 	}, nil
 }
 
-// issueCertificate makes the end-entity certificate of an authority under the province's CA.
+// issueCertificate issues an authority's end-entity certificate under the province's CA.
 func (e *Enrollment) issueCertificate(r *authority.Request, roles []list.Role, passphrase []byte, from trust.Time) ([]byte, error) {
 	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), passphrase)
 	if err != nil {

@@ -13,16 +13,16 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 )
 
-// An ImportedAnchor is an anchor whose certificate somebody else has issued: a licensed CA, or a partner.
+// An ImportedAnchor is an anchor whose certificate was issued by a licensed CA or a partner.
 type ImportedAnchor struct {
-	ID, Name, Authority string            // each may be empty with a request, which has them
-	Request             []byte            // of the authority, for its status key; nil: it signs no statuses itself
-	Subjects            []string          // of a CA: whom it speaks for
-	Lists               []list.StatusList // that its credentials name
-	AnchorGrant                           // Coverage is none where it is empty
+	ID, Name, Authority string            // default: the values in Request
+	Request             []byte            // the authority's request, with its status key; nil if it signs no batches
+	Subjects            []string          // for a CA: the end entities that it vouches for
+	Lists               []list.StatusList // the status lists that its credentials refer to
+	AnchorGrant                           // Coverage defaults to none
 }
 
-// statusKeys reads the request, and takes from it what was not said otherwise.
+// statusKeys returns the request's status key and fills empty fields of i from the request.
 func (i *ImportedAnchor) statusKeys(province trust.Province) ([]list.StatusKey, error) {
 	if i.Request == nil {
 		return nil, nil
@@ -34,14 +34,14 @@ func (i *ImportedAnchor) statusKeys(province trust.Province) ([]list.StatusKey, 
 	i.ID, i.Name, i.Authority = cmp.Or(i.ID, r.ID), cmp.Or(i.Name, r.Name), cmp.Or(i.Authority, r.Authority)
 	switch {
 	case r.Province != province:
-		return nil, trust.Refuse(trust.ForeignProvince, "the request is for province %s, this folder is of %s", r.Province, province)
+		return nil, trust.Refuse(trust.ForeignProvince, "the request is for province %s, but the key directory belongs to %s", r.Province, province)
 	case r.Authority != i.Authority:
-		return nil, trust.Refuse(trust.UnknownAuthority, "the request is of authority %s, not of %s", r.Authority, i.Authority)
+		return nil, trust.Refuse(trust.UnknownAuthority, "the request is from authority %s, want %s", r.Authority, i.Authority)
 	}
 	return []list.StatusKey{{Key: r.StatusKey}}, nil
 }
 
-// typesOf returns the credential types to list: those that were named, else those that the certificate limits its key to.
+// typesOf returns the requested credential types or, by default, those to which the certificate is restricted.
 func (i *ImportedAnchor) typesOf(c *certs.Certificate) ([]string, error) {
 	if len(i.Types) > 0 {
 		for _, t := range i.Types {
@@ -52,14 +52,14 @@ func (i *ImportedAnchor) typesOf(c *certs.Certificate) ([]string, error) {
 		return i.Types, nil
 	}
 	types := c.CredentialTypes()
-	if len(types) == 0 && slices.Contains(rolesOr(i.Roles), list.RoleIssuer) {
+	if len(types) == 0 && slices.Contains(rolesOrIssuer(i.Roles), list.RoleIssuer) {
 		return nil, errors.New("importing an anchor: name a credential type; the certificate names none")
 	}
 	return types, nil
 }
 
-// AnchorImport puts an anchor with a certificate that is there already (PEM) into the draft. It refuses what every node would refuse, with the
-// same code, unless Force is set.
+// ImportAnchor adds an anchor with an existing certificate to the draft. Unless Force is set, it rejects an anchor that nodes would
+// reject, with the same code.
 func (l *TrustList) ImportAnchor(certificate []byte, i ImportedAnchor, now trust.Time) (*list.Anchor, error) {
 	keys, err := i.statusKeys(l.enrollment.Request.Code)
 	switch err := cmp.Or(err, l.checkGrantable()); {
@@ -68,9 +68,9 @@ func (l *TrustList) ImportAnchor(certificate []byte, i ImportedAnchor, now trust
 	case i.ID == "" || i.Name == "" || i.Authority == "":
 		return nil, errors.New("importing an anchor: name its id, name and authority, or the request that has them")
 	case i.Coverage == list.CoverageLog && keys == nil && i.Signer != list.SignerOperator:
-		return nil, errors.New("importing an anchor: coverage log wants a status key, in the authority's request, or operator as its signer")
+		return nil, errors.New("importing an anchor: coverage log requires a status key in the authority's request, or the operator as signer")
 	case l.Draft.find(i.ID) != nil:
-		return nil, fmt.Errorf("importing an anchor: there is one with id %s; a renewed certificate is a new anchor", i.ID)
+		return nil, fmt.Errorf("importing an anchor: id %s is in use; a renewed certificate is a new anchor", i.ID)
 	case len(i.Formats) == 0:
 		return nil, errors.New("importing an anchor: name at least one format")
 	}
@@ -86,7 +86,7 @@ func (l *TrustList) ImportAnchor(certificate []byte, i ImportedAnchor, now trust
 	}
 	since := cmp.Or(i.Since, now)
 	a := list.Anchor{
-		ID: i.ID, Name: i.Name, Authority: i.Authority, Roles: rolesOr(i.Roles), Certificate: chain[0].Raw,
+		ID: i.ID, Name: i.Name, Authority: i.Authority, Roles: rolesOrIssuer(i.Roles), Certificate: chain[0].Raw,
 		Subjects: i.Subjects, CredentialTypes: slices.Clone(i.Types), Formats: i.Formats,
 		Status: list.Granted, Since: since, StatusKeys: keys, StatusSigner: cmp.Or(i.Signer, list.SignerSelf),
 		StatusCoverage: list.Coverage{Kind: cmp.Or(i.Coverage, list.CoverageNone)}, StatusLists: i.Lists,

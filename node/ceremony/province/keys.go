@@ -13,30 +13,29 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// minKeyPrefix is how much of a key's id, in hexadecimal digits, must be given to name it.
+// minKeyPrefix is the minimum number of hexadecimal digits that identify a key.
 const minKeyPrefix = 8
 
-// A KeyChange says how the keys that the coordinator lists for the province change. A key is rotated with overlap: add
-// one, have the new request admitted and the list published, let the new key sign, and only then drop the old one.
+// A KeyChange changes the province's keys in the national list. Rotate with overlap: add a key, have the request admitted and
+// published, sign with the new key, and then drop the old one.
 type KeyChange struct {
 	Role          national.Role // RoleList or RoleHead
-	Add           bool          // make one more
-	Drop          string        // id of one that goes, or at least 8 digits of its beginning; empty: none
-	ListThreshold int           // how many list keys must sign from then on; zero: as it is
-	Stolen        bool          // the published trust list is to count no longer, at once and everywhere
+	Add           bool          // generate a key
+	Drop          string        // id of the key to drop, or a prefix of at least 8 digits
+	ListThreshold int           // zero: unchanged
+	Stolen        bool          // allow the change to invalidate the published trust list
 }
 
-// A KeyChanged tells what ChangeKeys did.
+// KeyChanged is the result of ChangeKeys.
 type KeyChanged struct {
-	File    string       // of the new key; empty: none was made
-	ID      trust.KeyID  // of the key that came or went
-	Digest  trust.Digest // of the new request, to compare by another way than the file's
+	File    string       // of the added key, if any
+	ID      trust.KeyID  // of the added or dropped key
+	Digest  trust.Digest // of the new request; compare it over a separate channel
 	Request string       // its file
 }
 
-// ChangeKeys makes a request with other list keys or head keys, to be sent to the coordinator; every key that it names
-// signs it. The province's present peers stand in it, too. No key file is ever removed. Without a change of keys it makes
-// the request anew, for peers that are others.
+// ChangeKeys writes a new request for the coordinator with the changed keys and the current peers. Every key in the request signs it.
+// An empty change updates only the peers. Key files are never removed.
 func (p *Province) ChangeKeys(c KeyChange, passphrase []byte) (*KeyChanged, error) {
 	done := &KeyChanged{Request: filepath.Join(p.dir, RequestFile)}
 	r := p.Request
@@ -64,7 +63,7 @@ func (p *Province) ChangeKeys(c KeyChange, passphrase []byte) (*KeyChanged, erro
 	if len(r.HeadKeys) == 0 && !c.Add || r.ListThreshold < 1 || r.ListThreshold > count || count > 9 || len(r.HeadKeys) > 9 {
 		return nil, trust.Refuse(trust.Contradiction, "threshold %d of %d list keys and %d head keys, want a threshold that they can reach, at least one of each and at most 9", r.ListThreshold, count, len(r.HeadKeys))
 	}
-	if err := p.keepsList(c, &r); err != nil {
+	if err := p.checkListStaysValid(c, &r); err != nil {
 		return nil, err
 	}
 	if c.Add {
@@ -95,14 +94,14 @@ func (p *Province) ChangeKeys(c KeyChange, passphrase []byte) (*KeyChanged, erro
 	return done, nil
 }
 
-// keepsList refuses keys under which the published trust list would count no longer once the coordinator lists them: until the
-// next one had reached every node, nothing of the province could be verified.
-func (p *Province) keepsList(c KeyChange, r *Request) error {
+// checkListStaysValid rejects keys that would invalidate the published trust list. None of the province's credentials could be verified
+// until the next list had reached every node.
+func (p *Province) checkListStaysValid(c KeyChange, r *Request) error {
 	if p.List.Last() == nil || c.Stolen || c.Role != national.RoleList && c.ListThreshold == 0 {
 		return nil
 	}
 	if err := p.List.Last().CheckKeys(&national.Province{Code: p.Code, ListKeys: r.ListKeys, ListThreshold: r.ListThreshold}); err != nil {
-		return trust.Refuse(trust.WrongSuccession, "trust list %d would count no longer: publish one that keys which stay have signed before this (%v)", p.List.Last().Number, err)
+		return trust.Refuse(trust.WrongSuccession, "trust list %d would become invalid: first publish a list signed by the remaining keys (%v)", p.List.Last().Number, err)
 	}
 	return nil
 }
@@ -114,7 +113,7 @@ func SharesKey(a, b []national.Key) bool {
 	})
 }
 
-// headFiles returns the files of the head keys, relative to the folder.
+// headFiles returns the files of the head keys, relative to the key directory.
 func (s *State) headFiles() []string {
 	if len(s.HeadFiles) == 0 {
 		return []string{headKey}
@@ -122,7 +121,7 @@ func (s *State) headFiles() []string {
 	return s.HeadFiles
 }
 
-// KeyAt finds the one key whose id begins so; of says of what they are the keys, for messages.
+// KeyAt returns the index of the only key whose id starts with prefix. of names the keys' source in errors.
 func KeyAt(keys []national.Key, prefix, of string) (int, error) {
 	ids := make([]trust.KeyID, len(keys))
 	for i, k := range keys {
@@ -133,7 +132,7 @@ func KeyAt(keys []national.Key, prefix, of string) (int, error) {
 
 func keyWith(ids []trust.KeyID, prefix, of string) (int, error) {
 	if len(prefix) < minKeyPrefix {
-		return 0, fmt.Errorf("naming a key: %q, want at least %d digits of its id", prefix, minKeyPrefix)
+		return 0, fmt.Errorf("selecting a key: %q, want at least %d digits of its id", prefix, minKeyPrefix)
 	}
 	found := -1
 	for i, id := range ids {
@@ -141,7 +140,7 @@ func keyWith(ids []trust.KeyID, prefix, of string) (int, error) {
 			continue
 		}
 		if found >= 0 {
-			return 0, fmt.Errorf("naming a key: two keys begin with %s", prefix)
+			return 0, fmt.Errorf("selecting a key: two keys begin with %s", prefix)
 		}
 		found = i
 	}
@@ -151,8 +150,7 @@ func keyWith(ids []trust.KeyID, prefix, of string) (int, error) {
 	return found, nil
 }
 
-// AddOperatorKey makes one more key with which the cluster signs for authorities that cannot, and lists it beside the others.
-// Nodes sign with the one that their configuration names.
+// AddOperatorKey generates an operator status key and adds it to the draft. A node signs with the key in its configuration.
 func (p *Province) AddOperatorKey(passphrase []byte, now trust.Time) (*StatusKey, error) {
 	if err := p.List.CheckEditable(); err != nil {
 		return nil, err
@@ -172,23 +170,22 @@ func (p *Province) AddOperatorKey(passphrase []byte, now trust.Time) (*StatusKey
 	return &StatusKey{StatusKey: &key, File: filepath.Join(p.dir, file)}, p.State.save(p.dir)
 }
 
-// A SubjectKeyMade tells what AddSubjectKey did.
-type SubjectKeyMade struct {
+// AddedSubjectKey is the result of AddSubjectKey.
+type AddedSubjectKey struct {
 	File    string       `json:"file"`
 	Digest  trust.Digest `json:"digest"`  // SM3 of the key, which the next trust list names
 	Earlier int          `json:"earlier"` // number of earlier keys in that list
 }
 
-// AddSubjectKey makes the province's subject key, or the next one: the draft names it as the present one and the one
-// before as an earlier one, under which what was said stays to be found. Its file must stand under keys.subject of a node
-// before a list that names it is published. A key is never taken out.
-func (p *Province) AddSubjectKey(passphrase []byte, now trust.Time) (*SubjectKeyMade, error) {
+// AddSubjectKey generates a subject key and makes it current in the draft. Earlier keys are never removed, so that their events can
+// still be found. Add the file to keys.subject of the nodes before publishing the list.
+func (p *Province) AddSubjectKey(passphrase []byte, now trust.Time) (*AddedSubjectKey, error) {
 	if err := p.List.CheckEditable(); err != nil {
 		return nil, err
 	}
 	d := p.List.Draft.clone()
 	if len(d.EarlierSubjectKeys) == list.MaxEarlierSubjectKeys {
-		return nil, trust.Refuse(trust.TooLarge, "the trust list names %d earlier subject keys already, which is all it can", list.MaxEarlierSubjectKeys)
+		return nil, trust.Refuse(trust.TooLarge, "the trust list already has the maximum of %d earlier subject keys", list.MaxEarlierSubjectKeys)
 	}
 	file := keydir.UnusedName(p.dir, "keys/subject-%d.pem", 1)
 	path := filepath.Join(p.dir, file)
@@ -207,5 +204,5 @@ func (p *Province) AddSubjectKey(passphrase []byte, now trust.Time) (*SubjectKey
 	if err := p.List.saveDraft(d, now); err != nil {
 		return nil, err
 	}
-	return &SubjectKeyMade{File: path, Digest: d.SubjectKeyDigest, Earlier: len(d.EarlierSubjectKeys)}, nil
+	return &AddedSubjectKey{File: path, Digest: d.SubjectKeyDigest, Earlier: len(d.EarlierSubjectKeys)}, nil
 }

@@ -43,7 +43,7 @@ func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer, sign
 	return l, err
 }
 
-// A Draft is what of the trust list its operator decides.
+// A Draft holds the parts of the trust list that the operator chooses.
 type Draft struct {
 	Anchors            []list.Anchor    `json:"anchors"` // in ascending order of ID
 	OperatorStatusKeys []list.StatusKey `json:"operatorStatusKeys"`
@@ -92,7 +92,7 @@ func (d *Draft) ids() []string {
 	return ids
 }
 
-// saveDraft keeps the draft if a list could be made of it.
+// saveDraft stores d if it yields a well-formed list.
 func (l *TrustList) saveDraft(d Draft, now trust.Time) error {
 	if _, err := l.build(d, now, signing.DefaultDays); err != nil {
 		return err

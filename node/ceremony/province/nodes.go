@@ -11,24 +11,24 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// Addresses say where one node listens, and where the others find it.
+// Addresses are the listening and advertised addresses of one node.
 type Addresses struct {
-	Host string `json:"host"` // IP address or DNS name, as the others reach the node
-	// Listen is the machine's own IP address where Host is none: behind a gateway, or in a container. 0.0.0.0 and :: stand for all of them.
+	Host string `json:"host"` // advertised IP address or DNS name
+	// Listen is the machine's own IP address if it differs from Host, as behind a gateway. 0.0.0.0 and :: mean all addresses.
 	Listen string `json:"listen,omitzero"`
 	API    int    `json:"api"`  // port of the HTTP interface
 	Raft   int    `json:"raft"` // port of the cluster's traffic
 	P2P    int    `json:"p2p"`  // port of the federation
 }
 
-// A Node is one node of the cluster. Its number is its place in the list, from 1.
+// A Node is one node of the cluster. Its number is its index in State.Nodes plus 1.
 type Node struct {
 	ID   string `json:"id"`   // in the cluster
 	Peer string `json:"peer"` // libp2p peer id
-	// NextPeer is the one that is to replace Peer; until then lists name both.
+	// NextPeer will replace Peer. During the rotation the lists name both.
 	NextPeer string `json:"nextPeer,omitzero"`
-	PeerKeys int    `json:"peerKeys,omitzero"` // how often Peer was replaced
-	Gone     bool   `json:"gone,omitzero"`     // left the cluster for good; it keeps its place, so that no other gets its id
+	PeerKeys int    `json:"peerKeys,omitzero"` // number of completed rotations
+	Gone     bool   `json:"gone,omitzero"`     // removed; the entry stays so that its id is never reused
 	Addresses
 }
 
@@ -55,7 +55,7 @@ func Layout(hosts []string, base, n int) ([]Addresses, error) {
 	return nodes, nil
 }
 
-// ListenOn has nodes listen on the machines' own addresses, one for all or one for each. None: on those that others reach.
+// ListenOn sets the nodes' Listen addresses. own is empty, or has one entry for all nodes, or one for each.
 func ListenOn(nodes []Addresses, own []string) error {
 	if len(own) > 1 && len(own) != len(nodes) {
 		return fmt.Errorf("laying out nodes: %d addresses to listen on for %d nodes, want one for all or one for each", len(own), len(nodes))
@@ -75,13 +75,13 @@ func ListenOn(nodes []Addresses, own []string) error {
 	return nil
 }
 
-// checkHosts refuses a host that nobody can dial, and an address to listen on that is none.
+// checkHosts rejects an undialable host and a malformed listen address.
 func checkHosts(host, listen string) error {
 	if why := config.CheckHost(host); why != "" {
 		return fmt.Errorf("laying out nodes: host %.100q: %s", host, why)
 	}
 	if _, err := netip.ParseAddr(listen); listen != "" && err != nil {
-		return fmt.Errorf("laying out nodes: to listen on %.100q: want an IP address of the machine, without a port", listen)
+		return fmt.Errorf("laying out nodes: listen address %.100q: want an IP address of the machine, without a port", listen)
 	}
 	return nil
 }
@@ -103,7 +103,6 @@ func (a Addresses) URL() string { return "http://" + a.hostPort(a.API) }
 
 func (a Addresses) hostPort(port int) string { return net.JoinHostPort(a.Host, strconv.Itoa(port)) }
 
-// listenOn returns what the node listens on for a port that the others reach at Host.
 func (a Addresses) listenOn(port int) string {
 	return net.JoinHostPort(cmp.Or(a.Listen, a.Host), strconv.Itoa(port))
 }
@@ -112,7 +111,7 @@ func nodeName(i int) string { return fmt.Sprintf("node-%d", i+1) }
 
 func peerFile(i int) string { return nodeName(i) + "/peer.pem" }
 
-// peerFileOf returns the file of the i-th node's peer key after so many replacements.
+// peerFileOf returns the file of the i-th node's peer key after the given number of rotations.
 func peerFileOf(i, replaced int) string {
 	if replaced == 0 {
 		return peerFile(i)

@@ -14,18 +14,18 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// A Rotation tells how far the replacement of a node's peer key has come.
+// A Rotation is the state of a node's peer key rotation.
 type Rotation struct {
 	Node    Node
 	KeyFile string // of the new key
-	// Request is the digest of the new request for the coordinator; zero: the keys that sign it are not in the folder.
+	// Request is the digest of the new request for the coordinator. It is zero if the request's keys are offline.
 	Request trust.Digest
 }
 
-// RotatePeer makes a new peer key for a node. From then on the lists that are made name the old and the new one, at the
-// same address; the node is switched over once the others hold such a list, and FinishPeer ends it.
+// RotatePeer generates a new peer key for a node. New lists then name both keys at the same address. Once the other provinces have such
+// a list, restart the node with the new key and call FinishPeer.
 func (c *Cluster) RotatePeer(node string, passphrase []byte) (*Rotation, error) {
-	i, err := c.node(node)
+	i, err := c.editableNode(node)
 	if err != nil {
 		return nil, err
 	}
@@ -35,13 +35,13 @@ func (c *Cluster) RotatePeer(node string, passphrase []byte) (*Rotation, error) 
 	}
 	file := peerFileOf(i, n.PeerKeys+1)
 	if n.NextPeer != "" {
-		return nil, fmt.Errorf("rotating the peer key of %s: %s is to replace %s already; when the node runs with it: --finish", node, file, n.Peer)
+		return nil, fmt.Errorf("rotating the peer key of %s: %s is already replacing %s; once the node runs with it, use --finish", node, file, n.Peer)
 	}
 	if err := c.tryPassphrase(peerFileOf(i, n.PeerKeys), passphrase); err != nil {
 		return nil, err
 	}
 	open := keyfile.NewIdentity
-	if keydir.Exists(filepath.Join(c.dir, file)) { // a rotation made it that was broken off before it began
+	if keydir.Exists(filepath.Join(c.dir, file)) { // left by an interrupted call
 		open = keyfile.PeerID
 	}
 	id, err := open(filepath.Join(c.dir, file), passphrase)
@@ -52,16 +52,16 @@ func (c *Cluster) RotatePeer(node string, passphrase []byte) (*Rotation, error) 
 	return c.savePeer(i, n, file, passphrase)
 }
 
-// FinishPeer lets the new peer key of a node take the place of the old one, in the folder's configurations too: a copy of them must not bring
-// the old one back. Refused unless the last published list names the new one: who does not know it would lose the node.
+// FinishPeer replaces a node's old peer key with the new one. It also updates the configuration, so that copying that file cannot
+// restore the old key. It fails unless the last published list names the new key, because other provinces would lose the node.
 func (c *Cluster) FinishPeer(node string, passphrase []byte) (*Rotation, error) {
-	i, err := c.node(node)
+	i, err := c.editableNode(node)
 	if err != nil {
 		return nil, err
 	}
 	n := c.state.Nodes[i]
 	if n.NextPeer == "" {
-		return nil, fmt.Errorf("finishing the rotation of %s: none was begun", node)
+		return nil, fmt.Errorf("finishing the rotation of %s: none was started", node)
 	}
 	if c.lists.Last() == nil || !slices.ContainsFunc(c.lists.Last().Peers, func(l national.Peer) bool { return l.ID == n.NextPeer }) {
 		return nil, fmt.Errorf("finishing the rotation of %s: no published trust list names its new peer; sign and publish one first", node)
@@ -83,7 +83,7 @@ func (c *Cluster) FinishPeer(node string, passphrase []byte) (*Rotation, error) 
 	return r, nil
 }
 
-// tryPassphrase opens a peer key of the folder, if it is there: a wrong passphrase must show before anything is changed.
+// tryPassphrase decrypts a peer key, if it exists, to detect a wrong passphrase before anything changes.
 func (c *Cluster) tryPassphrase(file string, passphrase []byte) error {
 	_, err := keyfile.LoadIdentity(filepath.Join(c.dir, file), passphrase)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -92,8 +92,7 @@ func (c *Cluster) tryPassphrase(file string, passphrase []byte) error {
 	return err
 }
 
-// savePeer signs the request for the peers as they are with n, then makes n the folder's i-th node: where a key cannot be
-// opened nothing has changed.
+// savePeer signs a request with n as the i-th node and then stores n. If a key cannot be decrypted, nothing changes.
 func (c *Cluster) savePeer(i int, n Node, file string, passphrase []byte) (*Rotation, error) {
 	s := *c.state
 	s.Nodes = slices.Clone(s.Nodes)
@@ -104,7 +103,7 @@ func (c *Cluster) savePeer(i int, n Node, file string, passphrase []byte) (*Rota
 	switch _, err := c.enrollment.signRequest(request, passphrase); {
 	case err == nil:
 		r.Request = c.enrollment.Digest
-	case !errors.Is(err, errKeyAway): // offline, as they may be
+	case !errors.Is(err, errKeyOffline):
 		return nil, err
 	}
 	if err := s.save(c.dir); err != nil {

@@ -14,13 +14,12 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// settlePin notes which national list the cluster starts from, where the folder does not know it: the one that its nodes'
-// configurations pin, for a folder of an earlier version, else first.
-func (c *Cluster) settlePin(first trust.Digest) error {
+// initPin sets the pin if it is zero: to the pin of an existing configuration, or else to first.
+func (c *Cluster) initPin(first trust.Digest) error {
 	if !c.state.Pin.IsZero() {
 		return nil
 	}
-	if files := c.configurations(); len(files) > 0 {
+	if files := c.allConfigFiles(); len(files) > 0 {
 		cfg, err := config.Load(files[0])
 		if err != nil {
 			return fmt.Errorf("looking up which national list the cluster started from: %w", err)
@@ -31,13 +30,13 @@ func (c *Cluster) settlePin(first trust.Digest) error {
 	return nil
 }
 
-// dropped reports whether d was signed in place of the list that is pinned, which then no node can ever have been given.
-func (c *Cluster) dropped(d *national.Document) bool {
+// replacesPinned reports whether d was signed instead of the pinned list, which means that no node received the pinned list.
+func (c *Cluster) replacesPinned(d *national.Document) bool {
 	switch held := c.enrollment.National; {
 	case d.Digest == c.state.Pin:
 		return false
 	case d.Sequence == 1:
-		return true // there is no earlier list that could be pinned, and the folder has no later one
+		return true // no earlier list exists, and no later one has been imported
 	case held == nil || held.Digest != c.state.Pin:
 		return false
 	default:
@@ -45,25 +44,25 @@ func (c *Cluster) dropped(d *national.Document) bool {
 	}
 }
 
-// checkPin settles which list the cluster starts from before d is taken in. Where d stands in place of the pinned one, that
-// is d; it is refused as NotPinned while configurations name the other.
+// checkPin sets the pin before d is imported. If d replaces the pinned list, checkPin pins d, or returns NotPinned if configurations
+// exist.
 func (c *Cluster) checkPin(d *national.Document) error {
-	if err := c.settlePin(d.Digest); err != nil {
+	if err := c.initPin(d.Digest); err != nil {
 		return err
 	}
-	if !c.dropped(d) {
+	if !c.replacesPinned(d) {
 		return nil
 	}
-	if files := c.configurations(); len(files) > 0 {
-		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, and %s pins %s, another list in its place; if the coordinator dropped that one before a node had it, repeat with --repin",
+	if files := c.allConfigFiles(); len(files) > 0 {
+		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, but %s pins %s, a conflicting list; if the coordinator dropped that list before any node had it, repeat with --repin",
 			d.Sequence, d.Digest.Short(), files[0], c.state.Pin.Short())
 	}
 	c.state.Pin = d.Digest
 	return nil
 }
 
-// configurations returns the files of the nodes' configurations that are there.
-func (c *Cluster) configurations() (files []string) {
+// allConfigFiles returns the existing configuration files, including those of removed nodes.
+func (c *Cluster) allConfigFiles() (files []string) {
 	for i := range c.state.Nodes {
 		if path := filepath.Join(c.dir, yamlFile(i)); keydir.Exists(path) {
 			files = append(files, path)
@@ -72,23 +71,22 @@ func (c *Cluster) configurations() (files []string) {
 	return files
 }
 
-// Repin has the nodes' configurations pin a national list in place of one that the coordinator dropped before any node had
-// it; all else in them stays. It returns the files that it changed: none when the pinned list was not dropped. Nodes takes the
-// list in afterwards.
+// Repin pins nationalList instead of a list that the coordinator dropped before any node had it. It changes only the pin and returns
+// the changed configurations, which are none if the pinned list was not dropped. Call ImportNational afterwards.
 //
-// It is refused as NotReady when a node has data: they belong to a cluster that starts from the list that was dropped.
+// Repin fails with NotReady if a node has data, because that data belongs to a cluster with the old pin.
 func (c *Cluster) Repin(nationalList []byte) (changed []string, err error) {
-	d, err := c.enrollment.following(nationalList)
+	d, err := c.enrollment.readNewer(nationalList)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.settlePin(d.Digest); err != nil {
+	if err := c.initPin(d.Digest); err != nil {
 		return nil, err
 	}
-	if !c.dropped(d) {
+	if !c.replacesPinned(d) {
 		return nil, nil
 	}
-	files := c.configurations()
+	files := c.allConfigFiles()
 	pinned := make([]string, len(files))
 	for i, path := range files {
 		cfg, err := config.Load(path)
@@ -100,7 +98,7 @@ func (c *Cluster) Repin(nationalList []byte) (changed []string, err error) {
 			return nil, fmt.Errorf("looking for data of %s: %w", cfg.Node, err)
 		}
 		if len(entries) > 0 {
-			return nil, trust.Refuse(trust.NotReady, "%s has data of a node that was started from national list %s; if no node ever took that list, stop all nodes of the cluster and empty their data folders first", cfg.DataDir, c.state.Pin.Short())
+			return nil, trust.Refuse(trust.NotReady, "%s has data of a node that was started from national list %s; if no node ever accepted that list, stop all nodes and empty their data directories first", cfg.DataDir, c.state.Pin.Short())
 		}
 		pinned[i] = cfg.NationalPin
 	}
@@ -114,6 +112,6 @@ func (c *Cluster) Repin(nationalList []byte) (changed []string, err error) {
 		}
 		changed = append(changed, path)
 	}
-	c.state.Pin = d.Digest // after the files: cut off before, a second call finds the same ones
+	c.state.Pin = d.Digest // after the files, so that an interrupted call can be repeated
 	return changed, c.state.save(c.dir)
 }

@@ -1,26 +1,26 @@
-// Package province is the folder of a province's operator: the keys of its trust lists, heads, operator batches and
-// certificates, the nodes of its cluster, and the trust list that is being made.
+// Package province manages the key directory of a province's operator.
 //
 //	keys/list-1.pem …      sign trust lists; can be kept offline
 //	keys/head.pem          signs heads; every node has it
-//	keys/subject-1.pem …   make subjects of identifiers; every node has them
+//	keys/subject-1.pem …   derive subjects from identifiers; every node has them
 //	keys/operator.pem      signs status batches for authorities that cannot; every node has it
 //	keys/ca.pem            signs the certificates of the issuing authorities
-//	node-1/peer.pem …      each node's name in the federation
-//	keys/cluster-ca.pem    signs the certificates with which the nodes know each other; can be kept offline
-//	cluster-ca.pem         its certificate; node-1/cluster.pem and cluster-key.pem … are the nodes'
-//	access.yaml            who may push status changes (digests of tokens)
-//	province.json          what the folder is: code, nodes, addresses
-//	request.json           what the national coordinator is asked for, signed with all keys that it names
-//	national.json, ca.pem  what the coordinator gave in return
+//	node-1/peer.pem …      each node's identity in the federation
+//	keys/cluster-ca.pem    signs the nodes' TLS certificates; can be kept offline
+//	cluster-ca.pem         its certificate; the nodes have node-1/cluster.pem and cluster-key.pem …
+//	access.yaml            digests of the access tokens
+//	province.json          the State: code, nodes, addresses
+//	request.json           the request to the coordinator, signed by all its keys
+//	national.json, ca.pem  the coordinator's response
 //	node-1.yaml …          the configuration of each node
-//	draft.json             the trust list as it will be signed next
-//	pending.json           the list that is being signed; its content is fixed
-//	published/             the lists that were published, as carried
+//	draft.json             the content of the next trust list
+//	pending.json           the list that is being signed
+//	compaction.json        the newest compaction statement
+//	published/             the published lists and statements
 //	certificates/          the authorities' certificates
 //
-// It promises that a key is never overwritten, that what was fixed by a first signature stays until it is published
-// or discarded, and that nothing which stood in a published list is forgotten. It prints nothing and knows no network.
+// Keys are never overwritten, and every list keeps the history of the last published one. Changes to the draft fail with
+// signing.ErrPending while a list is being signed. The package prints nothing and does not use the network.
 package province
 
 import (
@@ -32,7 +32,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// The files of the folder.
+// Files in the key directory.
 const (
 	RequestFile   = "request.json"
 	NationalFile  = "national.json"
@@ -46,24 +46,24 @@ const (
 	caKey       = "keys/ca.pem"
 )
 
-// A State is what a folder is; all of it may be shown.
+// State is the content of province.json. It contains no secrets.
 type State struct {
 	Version   int                 `json:"formatVersion"` // 1
 	Code      trust.Province      `json:"code"`
 	NameZH    string              `json:"nameZh"`
 	NameEN    string              `json:"nameEn"`
 	Authority string              `json:"authority"`
-	ListKeys  int                 `json:"listKeys"` // how many it was made with
+	ListKeys  int                 `json:"listKeys"` // at creation
 	Operator  []*sm2sig.PublicKey `json:"operatorKeys"`
 	Nodes     []Node              `json:"nodes"`
-	ClusterID trust.Digest        `json:"clusterId,omitzero"`    // random; folders of the first versions have none
-	HeadFiles []string            `json:"headKeyFiles,omitzero"` // of the head keys in the request; none: keys/head.pem
-	// OperatorFile is that of the newest operator key; none: keys/operator.pem.
+	ClusterID trust.Digest        `json:"clusterId,omitzero"`    // random; zero in directories of early versions
+	HeadFiles []string            `json:"headKeyFiles,omitzero"` // of the head keys in the request; default: keys/head.pem
+	// OperatorFile is the file of the newest operator key; default: keys/operator.pem.
 	OperatorFile string `json:"operatorKeyFile,omitzero"`
-	// SubjectFiles are the files of the subject keys, oldest first; none: no key was made.
+	// SubjectFiles are the files of the subject keys, oldest first.
 	SubjectFiles []string `json:"subjectKeyFiles,omitzero"`
-	Founding     int      `json:"founding,omitzero"` // how many of Nodes the cluster is started with; 0: all
-	// Pin is the digest of the national list that the cluster starts from, which is part of what the cluster is: it never changes.
+	Founding     int      `json:"founding,omitzero"` // number of Nodes that bootstrap the cluster; 0: all
+	// Pin is the digest of the national list that the cluster starts from. It is part of the cluster's identity.
 	Pin trust.Digest `json:"pin,omitzero"`
 }
 
@@ -85,7 +85,7 @@ func (p *Province) ListKeyFile(i int) string { return filepath.Join(p.dir, listK
 // TokensFile returns the path of the file of access tokens.
 func (p *Province) TokensFile() string { return filepath.Join(p.dir, TokensFile) }
 
-// Load reads the folder dir. It opens no key.
+// Load reads the key directory dir. It decrypts no key.
 func Load(dir string) (*Province, error) {
 	p := &Province{Enrollment: &Enrollment{dir: dir}}
 	if err := keydir.ReadJSON(filepath.Join(dir, stateFile), &p.State); err != nil {
@@ -111,14 +111,13 @@ func (p *Province) Dir() string { return p.dir }
 
 func (s *State) save(dir string) error { return keydir.WriteJSON(filepath.Join(dir, stateFile), s) }
 
-// Nodes takes in the national list and the CA certificate (PEM) that the coordinator gave, and writes the nodes'
-// configurations, all of which pin the first list that was taken in. A partner has no certificate, and none is asked for.
-// A configuration that is there stays as it is. It may be called again with a newer list. It returns the files that it wrote.
+// ImportNational stores the national list and the CA certificate (PEM) from the coordinator. A partner needs no certificate. It writes
+// the missing node configurations, pinned to the first imported list, and returns their files. Call it again for each newer list.
 //
-// Refused are: a list that its own keys did not sign, that lacks this province or has none of its keys, one in whose place
-// another stands in the configurations (NotPinned, see Repin), and a certificate of another key or under another root.
+// It rejects a list that misses its own threshold, lacks this province, has none of its keys, or replaces the pinned list (NotPinned;
+// see Cluster.Repin). It also rejects a certificate for another key or under another root.
 func (p *Province) ImportNational(nationalList, caPEM []byte) (written []string, err error) {
-	d, err := p.following(nationalList)
+	d, err := p.readNewer(nationalList)
 	if err != nil {
 		return nil, err
 	}

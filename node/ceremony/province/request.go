@@ -12,7 +12,7 @@ import (
 // RequestType is the payload type of a province's request.
 const RequestType = "application/vnd.hutong.province-request+json"
 
-// A Request is what a province hands to the national coordinator to be admitted: public data only.
+// A Request asks the national coordinator to admit a province. It contains only public data.
 type Request struct {
 	Version       int               `json:"formatVersion"` // 1
 	Code          trust.Province    `json:"code"`
@@ -22,12 +22,12 @@ type Request struct {
 	ListKeys      []national.Key    `json:"listKeys"`
 	ListThreshold int               `json:"listThreshold"`
 	HeadKeys      []national.Key    `json:"headKeys"`
-	CAKey         *sm2sig.PublicKey `json:"caKey,omitzero"` // a partner, whose anchors stand for themselves, has none
+	CAKey         *sm2sig.PublicKey `json:"caKey,omitzero"` // nil for a partner, whose anchors are pinned
 	Peers         []national.Peer   `json:"peers"`
 }
 
-// ReadRequest reads a request and checks that every key that it names signed it, and is meant for its role. Compare
-// the digest with the one that the province sees before you believe that the request is its own.
+// ReadRequest parses a request and verifies each key's signature and role proof. To authenticate the sender, compare the digest with
+// the province over a separate channel.
 func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 	r := new(Request)
 	digest, err := keydir.ReadRequest(raw, RequestType, r, r.keys)
@@ -53,7 +53,7 @@ func (r *Request) check() error {
 	for role, keys := range map[national.Role][]national.Key{national.RoleList: r.ListKeys, national.RoleHead: r.HeadKeys} {
 		for _, k := range keys {
 			if !k.Proves(role, r.Code) {
-				return trust.Refuse(trust.BadSignature, "request: key %s is not proved for role %s of %s", k.Key.ID().Short(), role, r.Code)
+				return trust.Refuse(trust.BadSignature, "request: key %s has no valid proof for role %s of %s", k.Key.ID().Short(), role, r.Code)
 			}
 		}
 	}

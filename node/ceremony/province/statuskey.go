@@ -12,8 +12,8 @@ import (
 // A StatusKey is a key of the draft that signs status batches.
 type StatusKey struct {
 	*list.StatusKey
-	Anchor string // that has it; empty: it is the operator's
-	File   string // of an operator's key that was just made; empty: none was
+	Anchor string // the owner; empty for the operator
+	File   string // set only by AddOperatorKey
 }
 
 // StatusKeys returns the keys of the draft that sign status batches, the operator's first.
@@ -30,9 +30,8 @@ func (d *Draft) StatusKeys() (keys []StatusKey) {
 	return keys
 }
 
-// CloseStatusKey ends the span of a status key in the draft, an authority's or the operator's: what it signed counts no longer
-// from the log position until on, also where it stands in the log already. A key that was closed at a wrong position is
-// closed again.
+// CloseStatusKey ends the span of an authority's or the operator's status key in the draft. The key's batches stop counting from log
+// position until on, including batches that are already logged. Call it again to correct the position.
 func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*StatusKey, error) {
 	if err := l.CheckEditable(); err != nil {
 		return nil, err
@@ -51,8 +50,8 @@ func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*St
 	return &keys[at], l.saveDraft(draft, now)
 }
 
-// AddStatusKey lists the status key of an authority's request beside those that its anchor has. The request must be signed
-// with the credential key that the anchor is for; an authority that has lost that one, too, asks for another anchor.
+// AddStatusKey adds the status key in an authority's request to its anchor. The anchor's credential key must have signed the request.
+// An authority that has also lost that key needs a new anchor.
 func (l *TrustList) AddStatusKey(request []byte, now trust.Time) (*StatusKey, error) {
 	r, _, err := authority.ReadRequest(request)
 	if err != nil {
@@ -71,7 +70,7 @@ func (l *TrustList) AddStatusKey(request []byte, now trust.Time) (*StatusKey, er
 		return nil, err
 	}
 	if a.Authority != r.Authority || !bytes.Equal(c.RawSPKI, r.CredentialKey.Bytes()) {
-		return nil, trust.Refuse(trust.UnknownKey, "the request is not signed with the credential key of anchor %s; an authority with another one asks for another anchor", r.ID)
+		return nil, trust.Refuse(trust.UnknownKey, "the request is not signed with the credential key of anchor %s; a new credential key needs a new anchor", r.ID)
 	}
 	key := list.StatusKey{Key: r.StatusKey}
 	a.StatusKeys = append(a.StatusKeys, key)

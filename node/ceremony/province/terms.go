@@ -12,20 +12,20 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 )
 
-// AnchorTerms is what changes in the grant of an anchor; what is empty stays.
+// AnchorTerms are changes to an anchor's grant. Empty fields change nothing.
 type AnchorTerms struct {
 	AddTypes, DropTypes     []string
 	AddFormats, DropFormats []string
 	Name                    string
 	Signer                  list.SignerKind
 	Coverage                list.CoverageKind
-	AddLists                []list.StatusList // one with the address of another takes its place
+	AddLists                []list.StatusList // each replaces a list with the same address
 	DropLists               []string          // addresses
 	Force                   bool              // add types that the national list does not grant, or that look misspelt
 }
 
-// AnchorTerms changes the grant of the anchor id of the draft, and returns what that changes, a line each, with what becomes of credentials
-// that were issued before. What every node would refuse, or would forget a status, is an error.
+// ChangeTerms changes an anchor's grant in the draft. It returns one line per change, with the effect on existing credentials. It fails
+// if nodes would reject the result or if a status would be lost.
 func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list.Anchor, []string, error) {
 	if err := l.checkGrantable(); err != nil {
 		return nil, nil, err
@@ -33,7 +33,7 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	draft := l.Draft.clone()
 	a := draft.find(id)
 	if a == nil {
-		return nil, nil, fmt.Errorf("changing an anchor: there is none with id %.70q; there are %s", id, strings.Join(draft.ids(), " "))
+		return nil, nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s", id, strings.Join(draft.ids(), " "))
 	}
 	before := *a
 	if err := l.enrollment.checkTypes(t.AddTypes, t.Force); err != nil {
@@ -109,8 +109,7 @@ func formatNames(names []string) ([]string, error) {
 	return all, nil
 }
 
-// DiscardAnchors takes the anchor id of the draft, or all of them where id is empty, back to the last published list: what was added since is
-// gone, and what was changed is as it was.
+// DiscardAnchors resets the anchor id, or all anchors if id is empty, to the last published list.
 func (l *TrustList) DiscardAnchors(id string, now trust.Time) error {
 	if err := l.CheckEditable(); err != nil {
 		return err
