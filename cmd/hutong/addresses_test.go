@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-// expire DIR gives the nodes of a province certificates that ended a minute ago.
+// expire DIR gives a province's nodes certificates that expired a minute ago.
 func expire(ts *testscript.TestScript, _ bool, args []string) {
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 )
 
-// Only the members of a configuration are written anew: what its operator wrote around them stays.
+// Only the members of a configuration are rewritten. The operator's comments stay.
 func TestRefreshMembersKeepsComments(t *testing.T) {
 	before, err := os.ReadFile("../../configs/node.yaml")
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// What works on the data folder of a stopped node is refused to root when the folder is another user's.
+// Commands for a stopped node refuse to run as root if another user owns the data directory.
 func TestStoppedNodeWantsItsUser(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give files away")
@@ -38,6 +38,6 @@ func TestStoppedNodeWantsItsUser(t *testing.T) {
 		}
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
-		t.Errorf("%d files in the folder, %v, want the configuration alone", len(left), err)
+		t.Errorf("%d files in the directory, %v, want the configuration alone", len(left), err)
 	}
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/hutong-project/hutong/trust/bundle"
 )
 
-// nodeTomorrow CONFIG is `hutong node` with a clock that is 25 hours ahead as soon as a file "tomorrow" lies in the working
-// folder: what may be dropped from a log is at least a day old.
+// nodeTomorrow CONFIG is `hutong node` with a clock that jumps 25 hours ahead once the working directory has a file "tomorrow".
+// Compaction drops only batches that are at least a day old.
 func nodeTomorrow() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -46,7 +46,7 @@ func tomorrow() time.Time {
 	return time.Now().Add(25 * time.Hour)
 }
 
-// leaves FILE PROVINCE OUT writes the leaves that an export has of a province's log, one a line.
+// leaves FILE PROVINCE OUT writes the leaves of a province's log in an export, one per line.
 func leaves(ts *testscript.TestScript, _ bool, args []string) {
 	var out strings.Builder
 	for line := range strings.Lines(ts.ReadFile(args[0])) {
@@ -70,7 +70,7 @@ func without(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// follows NODE HOME waits until a node holds the log of HOME's province as it stands there.
+// follows NODE HOME waits until NODE has the same log of HOME's province as HOME.
 func follows(ts *testscript.TestScript, _ bool, args []string) {
 	var states [2]httpapi.NodeState
 	met := within(time.Minute, func() bool {

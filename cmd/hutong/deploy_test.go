@@ -44,8 +44,7 @@ func readUnit(t *testing.T, path string) map[string][]string {
 	return settings
 }
 
-// TestUnit: what keeps a node apart from the rest of its machine, and what makes the service manager wait for it and
-// watch it, stands in the unit.
+// The unit sandboxes the node and enables readiness notification and the watchdog.
 func TestUnit(t *testing.T) {
 	unit := readUnit(t, unitFile)
 	for key, want := range map[string]string{
@@ -78,7 +77,7 @@ func TestUnit(t *testing.T) {
 		}
 		return d
 	}
-	// The first request for more time comes when the node starts to open; the watchdog needs room for a check of a third.
+	// The node first asks for more time when it starts to open. A watchdog check must fit into a third of the interval.
 	for key, least := range map[string]time.Duration{"TimeoutStartSec": 30 * time.Second, "TimeoutStopSec": 40 * time.Second, "WatchdogSec": 30 * time.Second, "RestartSec": time.Second} {
 		if got := seconds(key); got < least {
 			t.Errorf("%s of the unit = %s, want at least %s", key, got, least)
@@ -90,7 +89,7 @@ func TestUnit(t *testing.T) {
 	}
 }
 
-// TestUnitStarts: the command line of the unit is one that the program takes.
+// The program accepts the unit's command line.
 func TestUnitStarts(t *testing.T) {
 	unit := readUnit(t, unitFile)
 	start := unit["Service.ExecStart"]
@@ -101,11 +100,11 @@ func TestUnitStarts(t *testing.T) {
 	if args[0] != "/usr/local/bin/hutong" || !slices.Contains(args, "/etc/hutong/node.yaml") {
 		t.Fatalf("ExecStart = %q, want /usr/local/bin/hutong with /etc/hutong/node.yaml", start[0])
 	}
-	takes(t, append(args[1:], "--help"))
+	mustRun(t, append(args[1:], "--help"))
 }
 
-// takes fails the test unless the program does what args say.
-func takes(t *testing.T, args []string) {
+// mustRun fails the test unless the program succeeds with args.
+func mustRun(t *testing.T, args []string) {
 	t.Helper()
 	var out, errs strings.Builder
 	if code := run(args, strings.NewReader(""), &out, &errs); code != 0 {
@@ -183,7 +182,7 @@ func TestCompose(t *testing.T) {
 		if len(check) < 3 || check[0] != "CMD" || check[1] != "/hutong" || check[len(check)-1] != "http://127.0.0.1:810"+number {
 			t.Fatalf("%s: health check %q, want the image's own program without a shell", name, check)
 		}
-		takes(t, append(check[2:], "--help"))
+		mustRun(t, append(check[2:], "--help"))
 	}
 	if want := map[string]int{"shanghai": 3, "zhejiang": 3, "guangdong": 3}; len(nodes) != 3 || nodes["shanghai"] != 3 || nodes["zhejiang"] != 3 || nodes["guangdong"] != 3 {
 		t.Errorf("nodes of the provinces: %v, want %v", nodes, want)
@@ -214,14 +213,13 @@ func TestImage(t *testing.T) {
 	}
 }
 
-// TestDeployScripts: without an engine the federation test says loudly that it did nothing, and is no failure; and help
-// is printed without one.
+// Without a container engine, the test script reports that it was skipped and succeeds, and help still works.
 func TestDeployScripts(t *testing.T) {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("no bash")
 	}
 	dir := t.TempDir()
-	// A docker that answers nothing, as where no engine runs.
+	// This docker always fails, as it does without an engine.
 	if err := os.WriteFile(filepath.Join(dir, "docker"), []byte("#!/bin/sh\nexit 1\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -243,6 +241,6 @@ func TestDeployScripts(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(filepath.Join(dir, "made")); err == nil {
-		t.Error("without an engine up.sh made a folder")
+		t.Error("without an engine up.sh made a directory")
 	}
 }

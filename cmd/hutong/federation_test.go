@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/head"
 )
 
-// A third party checks a file of proofs with a national list and nothing else; one that proves nothing is said to.
+// A third party needs only a national list to verify proofs. An invalid proof is reported.
 func TestEvidenceIsVerifiedOffline(t *testing.T) {
 	w := consensustest.New()
 	p := w.Provinces[consensustest.Foreign]

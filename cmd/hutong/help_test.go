@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// TestHelp: no help text of a flag has a back quote, which would make what it quotes the name of the flag's value.
+// No flag's help has a back quote, because pflag would use the quoted text as the name of the value.
 func TestHelp(t *testing.T) {
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {

@@ -15,10 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 )
 
-// makeCRL is the script command crl OUT DIR NUMBER ARG…: it makes a CRL of the CA of the province whose folder is DIR. An
-// ARG is made=DURATION or next=DURATION (from now; default 0s and 24h), REASON=CERTIFICATE.pem with one of the standard's
-// reasons, or how the CRL is to be spoilt: delta, indirect, cut (broken off), bad (its signature) or huge (ten million
-// entries announced).
+// makeCRL is the script command crl OUT DIR NUMBER ARG…. It creates a CRL of the CA in the key directory DIR. An ARG is made=DURATION
+// or next=DURATION (from now; default 0s and 24h), REASON=CERTIFICATE.pem with a standard reason, or a defect: delta, indirect, cut
+// (truncated), bad (signature) or huge (announces ten million entries).
 func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 	out, dir := ts.MkAbs(args[0]), ts.MkAbs(args[1])
 	text, err := os.ReadFile(dir + "/ca.pem")

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"hutong": main, "node-tomorrow": nodeTomorrow})
 }
 
-// TestScripts runs testdata/script: one file a behaviour.
+// TestScripts runs testdata/script, which has one file per behaviour.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script", RequireExplicitExec: true, RequireUniqueNames: true, Cmds: scriptCommands(), Setup: setup, Condition: condition,
@@ -52,7 +52,7 @@ func setup(env *testscript.Env) error {
 // bouncyCastle is where Debian's libbcprov-java puts the library that docs/examples/java uses.
 const bouncyCastle = "/usr/share/java/bcprov.jar"
 
-// condition knows the one condition that scripts have beside testscript's own: whether bouncyCastle is there.
+// condition implements the script condition [bouncycastle].
 func condition(name string) (bool, error) {
 	if name != "bouncycastle" {
 		return false, fmt.Errorf("unknown condition %q", name)
@@ -83,7 +83,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 				ts.Fatalf("%v: exit code %d, want %d\n%s%s", args[1:], got, want, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
 			}
 		},
-		// eventually N PROGRAM ARG…: runs it again and again until the exit code is N.
+		// eventually N PROGRAM ARG…: retries until the exit code is N.
 		"eventually": func(ts *testscript.TestScript, _ bool, args []string) {
 			want, got := number(ts, args[0]), -1
 			met := within(3*time.Minute, func() bool {
@@ -94,7 +94,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 				ts.Fatalf("%v: exit code still %d after three minutes, want %d\n%s%s", args[1:], got, want, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
 			}
 		},
-		// shows REGEXP PROGRAM ARG…: runs it again and again until it succeeds and prints what matches.
+		// shows REGEXP PROGRAM ARG…: retries until the program succeeds and its output matches.
 		"shows": func(ts *testscript.TestScript, _ bool, args []string) {
 			wanted := regexp.MustCompile("(?m)" + args[0])
 			met := within(time.Minute, func() bool {
@@ -104,29 +104,29 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 				ts.Fatalf("%v: does not print %q within a minute\n%s%s", args[1:], args[0], ts.ReadFile("stdout"), ts.ReadFile("stderr"))
 			}
 		},
-		// expire DIR, renumber DIR FROM TO NODE…: see there.
+		// expire DIR, renumber DIR FROM TO NODE…
 		"expire":   expire,
 		"renumber": renumber,
-		// hc1 NAME ES256|PS256: see there.
+		// hc1 NAME ES256|PS256
 		"hc1": hc1,
-		// stops CONFIG DATADIR: see there.
+		// stops CONFIG DATADIR
 		"stops": stops,
-		// seal OUT PROVINCE SIGNER MAKER IDENTIFIER: see there.
+		// seal OUT PROVINCE SIGNER MAKER IDENTIFIER
 		"seal": sealDocument,
-		// leaves FILE PROVINCE OUT, without BEFORE AFTER N, follows NODE HOME: see there.
+		// leaves FILE PROVINCE OUT, without BEFORE AFTER N, follows NODE HOME
 		"follows": follows,
 		"leaves":  leaves,
 		"without": without,
-		// listed NODE URI IDX STATUS: see there.
+		// listed NODE URI IDX STATUS
 		"listed": listed,
-		// crl OUT DIR NUMBER ARG…: see there.
+		// crl OUT DIR NUMBER ARG…
 		"crl": makeCRL,
 		// setenv NAME: sets $NAME to what the last command printed.
 		"setenv": func(ts *testscript.TestScript, _ bool, args []string) {
 			text := ts.ReadFile("stdout")
 			ts.Setenv(args[0], text[:max(0, len(text)-1)])
 		},
-		// capture NAME REGEXP: sets $NAME to what the group in it matched in what the last command printed.
+		// capture NAME REGEXP: sets $NAME to the first group of a match in the last command's output.
 		"capture": func(ts *testscript.TestScript, _ bool, args []string) {
 			found := regexp.MustCompile(args[1]).FindStringSubmatch(ts.ReadFile("stdout"))
 			if len(found) != 2 {
@@ -134,7 +134,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 			}
 			ts.Setenv(args[0], found[1])
 		},
-		// picture FILE TEXTFILE…: draws the codes that the files hold side by side; without any, nothing.
+		// picture FILE TEXTFILE…: draws the codes side by side, or a blank image.
 		"picture": picture,
 		// digest LIST: sets $DIGEST to that of a national list.
 		"digest": func(ts *testscript.TestScript, _ bool, args []string) {
@@ -154,7 +154,7 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 			}
 			ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(all.String()), 0o600))
 		},
-		// hangup: sends SIGHUP to what runs in the background.
+		// hangup: sends SIGHUP to the background commands.
 		"hangup": func(ts *testscript.TestScript, _ bool, _ []string) {
 			for _, c := range ts.BackgroundCmds() {
 				ts.Check(c.Process.Signal(syscall.SIGHUP))
@@ -230,7 +230,7 @@ func exitOf(err error) int {
 	return -1
 }
 
-// within polls until met returns true, at most for so long.
+// within polls until met returns true or limit has elapsed.
 func within(limit time.Duration, met func() bool) bool {
 	poll := time.NewTicker(100 * time.Millisecond)
 	defer poll.Stop()
@@ -250,8 +250,7 @@ var given = struct {
 	ports map[int]bool
 }{ports: map[int]bool{}}
 
-// freeBase returns a base port under which the ports of n nodes are free, below the range from which the system gives
-// ports to clients.
+// freeBase returns a base port, below the ephemeral range, with free ports for n nodes.
 func freeBase(fatal func(string, ...any), n int) int {
 	given.Lock()
 	defer given.Unlock()
@@ -277,7 +276,7 @@ func portsOf(base, n int) (ports []int) {
 	return ports
 }
 
-// allFree reports whether nobody listens on the ports. given is locked.
+// allFree reports whether the ports are unused. The caller locks given.
 func allFree(ports []int) bool {
 	for _, port := range ports {
 		if given.ports[port] {

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// TestBehindFormat: a format version is not raised over the head of a province that nobody named.
+// Raising the format version requires naming every province that is behind.
 func TestBehindFormat(t *testing.T) {
 	state := &httpapi.FederationState{Provinces: []httpapi.FederationProvince{
 		{Province: "310000", Status: "admitted", FormatVersion: 2}, {Province: "330000", Status: "admitted", FormatVersion: 1},

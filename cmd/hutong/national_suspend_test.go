@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// The nodes that are asked for the last head of a suspended province must hold the same one.
+// All nodes must report the same last head of a suspended province.
 func TestLastHeadIsAgreed(t *testing.T) {
 	w := consensustest.New()
 	p := w.Provinces[consensustest.Foreign]

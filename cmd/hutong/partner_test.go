@@ -22,8 +22,8 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/qrcode/qrcodetest"
 )
 
-// hc1 NAME ES256|PS256 [PURPOSE…]: what a partner's issuer has and gives out: NAME.pem, the certificate of a new key of that algorithm,
-// and NAME.txt, the text of a vaccination certificate of AT under it. Purposes are object identifiers of its extended key usage.
+// hc1 NAME ES256|PS256 [PURPOSE…] acts as a partner's issuer. It writes NAME.pem, the certificate of a new key, and NAME.txt, a
+// vaccination certificate of AT signed with it. Each PURPOSE is an OID for the extended key usage.
 func hc1(ts *testscript.TestScript, _ bool, args []string) {
 	key := partnerKey(ts, args[1])
 	now := time.Now()

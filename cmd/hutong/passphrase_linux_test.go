@@ -47,7 +47,7 @@ func terminal(t *testing.T) (keyboard, program *os.File) {
 	return keyboard, open(fmt.Sprintf("/dev/pts/%d", n))
 }
 
-// TestPassphraseIsAsked: who gave no passphrase types it on the terminal, and that of new keys twice.
+// A missing passphrase is read from the terminal, twice for new keys.
 func TestPassphraseIsAsked(t *testing.T) {
 	t.Setenv("HUTONG_PASSPHRASE", "")
 	for _, c := range []struct {

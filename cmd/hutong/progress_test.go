@@ -8,10 +8,10 @@ func TestProgressLine(t *testing.T) {
 		size, read int64
 		want       string
 	}{
-		{0, 500, "1200 answers, 2 not valid"},
-		{1000, 0, "[                        ]   0 %  1200 answers, 2 not valid"},
-		{1000, 500, "[============            ]  50 %  1200 answers, 2 not valid"},
-		{1000, 2000, "[========================] 100 %  1200 answers, 2 not valid"}, // the file grew
+		{0, 500, "1200 results, 2 not valid"},
+		{1000, 0, "[                        ]   0 %  1200 results, 2 not valid"},
+		{1000, 500, "[============            ]  50 %  1200 results, 2 not valid"},
+		{1000, 2000, "[========================] 100 %  1200 results, 2 not valid"}, // the file grew
 	} {
 		if got := (&progress{size: c.size}).line(c.read, sum); got != c.want {
 			t.Errorf("line(%d of %d) = %q, want %q", c.read, c.size, got, c.want)

@@ -12,8 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// listed NODE URI IDX STATUS: waits until the status list that a credential names says so at its place, as everybody reads it. The node stands for
-// the gateway to which URI leads.
+// listed NODE URI IDX STATUS waits until the public status list has STATUS at IDX. NODE replaces the gateway in URI.
 func listed(ts *testscript.TestScript, _ bool, args []string) {
 	index, err := strconv.ParseUint(args[2], 10, 32)
 	ts.Check(err)

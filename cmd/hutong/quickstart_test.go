@@ -38,7 +38,7 @@ func TestQuickstart(t *testing.T) {
 		t.Fatal(err)
 	}
 	commands := scriptCommands()
-	var again []string // the last command where it only asks
+	var again []string // the last command, if it is read-only
 	eventually, code := commands["eventually"], commands["code"]
 	commands["eventually"] = func(ts *testscript.TestScript, neg bool, args []string) {
 		again = args
@@ -125,7 +125,7 @@ func scriptLine(b *strings.Builder, line string, nodes *int) error {
 		return fmt.Errorf("the page has the command %q, which this test cannot run", line)
 	}
 	if strings.HasPrefix(line, "hutong verify ") || strings.HasPrefix(line, "hutong status ") {
-		// What another province did needs a moment to arrive; a reader asks again, too.
+		// Changes from another province take a moment to arrive.
 		fmt.Fprintf(b, "eventually %s %s\n", code, line)
 		return nil
 	}

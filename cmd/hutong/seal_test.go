@@ -19,8 +19,8 @@ func (fatal) Helper() {}
 
 func (f fatal) Fatal(args ...any) { f.ts.Fatalf("%v", args) }
 
-// sealDocument is the script command seal OUT PROVINCE SIGNER MAKER IDENTIFIER: an OFD with that 证照标识, sealed by one authority
-// with a seal that another one made. PROVINCE is the folder that has their certificates, by their ids, which are their folders.
+// sealDocument is the script command seal OUT PROVINCE SIGNER MAKER IDENTIFIER. It writes an OFD with that 证照标识, which SIGNER seals
+// with a seal from MAKER. Both are anchor ids and key directories. The key directory PROVINCE has their certificates.
 func sealDocument(ts *testscript.TestScript, _ bool, args []string) {
 	holder := func(id string) ofdtest.Holder {
 		a, err := authority.Load(ts.MkAbs(id), []byte(ts.Getenv("HUTONG_PASSPHRASE")))

@@ -53,8 +53,7 @@ wait node
 a passphrase of the tests
 `
 
-// TestServicePage sets a node up as the systemd section of docs/operations.md says, in a folder of the test in place of the
-// machine's, and starts it with the unit's command.
+// TestServicePage follows the systemd section of docs/operations.md in a temporary directory and runs the unit's command.
 func TestServicePage(t *testing.T) {
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("no bash")
@@ -77,7 +76,7 @@ func TestServicePage(t *testing.T) {
 		t.Fatal(err)
 	}
 	testscript.Run(t, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
-		// What needs a machine of its own does nothing here.
+		// Stub out the commands that would change the machine.
 		bin := filepath.Join(env.WorkDir, "bin")
 		if err := os.Mkdir(bin, 0o700); err != nil {
 			return err

@@ -10,16 +10,15 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// stopMoments are how many moments after its start a node is stopped at, each firstMoments apart at first, and then ever
-// further: to where it serves and beyond. On a busy machine there are more, until it came that far often enough.
+// A node is stopped after stopMoments different delays. They start firstMoments apart and grow until the node is serving. A busy
+// machine adds more, until the node has reached that point often enough.
 const (
 	stopMoments  = 14
 	firstMoments = 3 * time.Millisecond
 )
 
-// stops starts the node of a configuration again and again, always with an empty data directory, and sends it SIGTERM
-// after another while: every second time once, else until it ends. It must end with exit code 0. The system may end it
-// only while it has neither written anything nor said a word.
+// stops repeatedly starts a node with an empty data directory and sends SIGTERM after a growing delay, alternately once and repeatedly.
+// The node must exit with 0. The signal may kill it only before it has written or logged anything.
 func stops(ts *testscript.TestScript, _ bool, args []string) {
 	config, data := ts.MkAbs(args[0]), ts.MkAbs(args[1])
 	inOrder := 0
@@ -52,7 +51,7 @@ func stopAfter(ts *testscript.TestScript, config string, after time.Duration, of
 	ts.Check(c.Start())
 	ended := make(chan struct{})
 	go func() {
-		_ = c.Wait() // the exit status stands in c.ProcessState
+		_ = c.Wait() // the exit status is in c.ProcessState
 		close(ended)
 	}()
 	late := time.AfterFunc(time.Minute, func() { _ = c.Process.Kill() })

@@ -98,7 +98,7 @@ func TestCreateRefuses(t *testing.T) {
 		province                 trust.Province
 		want                     string
 	}{
-		{"a folder that is there", dir, police, "a", shanghai, "has files already"},
+		{"a directory that is there", dir, police, "a", shanghai, "has files already"},
 		{"a wrong check character", fresh, "113100000024200840", "a", shanghai, "统一社会信用代码"},
 		{"an id in capitals", fresh, police, "A", shanghai, "a-z"},
 		{"a city", fresh, police, "a", "310115", "six digits"},
@@ -109,7 +109,7 @@ func TestCreateRefuses(t *testing.T) {
 		}
 	}
 	if keydir.Exists(fresh) {
-		t.Error("a refused Create left a folder")
+		t.Error("a refused Create left a directory")
 	}
 }
 
@@ -159,13 +159,13 @@ func revocation(handle byte, at trust.Time) []statuslog.Event {
 	}}
 }
 
-// cluster takes batches as a real one does: in order of their numbers, a repetition again.
+// cluster is a fake that accepts batches in order and accepts repetitions.
 type cluster struct {
 	t     *testing.T
 	a     *authority.Authority
 	taken [][]byte
-	fault error // returned instead of the next answer
-	lost  bool  // with fault: the batch was taken all the same
+	fault error // replaces the next response
+	lost  bool  // with fault: the batch is accepted anyway
 }
 
 func (c *cluster) send(signed []byte) error {
@@ -219,7 +219,7 @@ func TestPush(t *testing.T) {
 
 func TestPushFollowsTheExpectedNumber(t *testing.T) {
 	a, _ := create(t)
-	c := &cluster{t: t, a: a, taken: make([][]byte, 4)} // another copy of the folder sent four
+	c := &cluster{t: t, a: a, taken: make([][]byte, 4)} // a copy of the key directory sent four
 	done, err := a.Push(revocation(1, now), now, c.send)
 	if err != nil || done.Number != 5 {
 		t.Errorf("Push = %+v, %v, want number 5", done, err)
@@ -262,7 +262,7 @@ func TestPushRefused(t *testing.T) {
 	}
 }
 
-func TestPushKeepsWhatLostItsNumber(t *testing.T) {
+func TestPushRenumbersOutbox(t *testing.T) {
 	a, _ := create(t)
 	c := &cluster{t: t, a: a, fault: errors.New("timeout")}
 	if _, err := a.Push(revocation(7, now), now, c.send); err == nil {

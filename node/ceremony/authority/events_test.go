@@ -10,9 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// TestAsk: a request whose outcome is unknown is kept with its key over a restart and sent again first; a refused one
-// is not.
-func TestAsk(t *testing.T) {
+// A request with an unknown outcome survives a restart with its key and is resent first. A rejected request is not resent.
+func TestPushEvents(t *testing.T) {
 	a, dir := create(t)
 	lost := errors.New("the line broke")
 	refused := trust.Refuse(trust.FromFuture, "no")

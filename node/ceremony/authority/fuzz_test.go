@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 )
 
-// FuzzReadRequest: nothing panics, and what is read is a request whose names can be shown.
+// ReadRequest never panics, and the names in an accepted request are printable.
 func FuzzReadRequest(f *testing.F) {
 	dir := filepath.Join(f.TempDir(), "police")
 	if _, err := authority.Create(dir, passphrase, shanghai, police, "上海市公安局", "police"); err != nil {

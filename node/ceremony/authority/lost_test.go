@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// pushed returns a folder and a cluster that took batches 1 to 3 of it.
+// pushed returns an authority and a cluster that has accepted its batches 1 to 3.
 func pushed(t *testing.T) (*authority.Authority, string, *cluster) {
 	t.Helper()
 	a, dir := create(t)
@@ -44,7 +44,7 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 	}
 }
 
-func TestRestoringGoesOnAfterACut(t *testing.T) {
+func TestRestoringResumes(t *testing.T) {
 	a, _, c := pushed(t)
 	c.taken = c.taken[:1:1]
 	broken := errors.New("connection reset")
@@ -63,7 +63,7 @@ func TestRestoringGoesOnAfterACut(t *testing.T) {
 	}
 }
 
-func TestPushNamesLostBatchesThatTheFolderLacks(t *testing.T) {
+func TestPushNamesMissingCopies(t *testing.T) {
 	a, dir, c := pushed(t)
 	c.taken = c.taken[:1:1]
 	second, away := filepath.Join(dir, "batches/000002.cose"), filepath.Join(dir, "away")
@@ -84,8 +84,8 @@ func TestPushNamesLostBatchesThatTheFolderLacks(t *testing.T) {
 	}
 }
 
-// TestLostBatchesOfAnEndedKey: what the old key signed is stated again under the present one.
-func TestLostBatchesOfAnEndedKey(t *testing.T) {
+// Lost batches of a closed key are signed again with the current key.
+func TestLostBatchesOfAClosedKey(t *testing.T) {
 	_, dir, c := pushed(t)
 	c.taken = c.taken[:1:1]
 	a, err := authority.NewStatusKey(dir, passphrase)
@@ -102,9 +102,8 @@ func TestLostBatchesOfAnEndedKey(t *testing.T) {
 	}
 }
 
-// TestNumbersGivenAnew: where a stolen key was closed, the log holds what it signed and gives the numbers again. Nothing was
-// lost, so nothing is restored, and the copies of the old batches stay.
-func TestNumbersGivenAnew(t *testing.T) {
+// After a stolen key is closed, the log keeps its batches but reuses their numbers. Nothing is restored, and the old copies stay.
+func TestNumbersAreReused(t *testing.T) {
 	a, dir, c := pushed(t)
 	held := c.taken
 	c.taken = c.taken[:1:1]
@@ -128,8 +127,8 @@ func TestNumbersGivenAnew(t *testing.T) {
 	}
 }
 
-// TestGoingOnWithoutLostBatches: the way out that docs/backup.md names where nobody has a copy.
-func TestGoingOnWithoutLostBatches(t *testing.T) {
+// The procedure in docs/backup.md works when no copy of the lost batches exists.
+func TestContinueWithoutLostBatches(t *testing.T) {
 	a, dir, c := pushed(t)
 	third := c.taken[2]
 	c.taken = c.taken[:1:1]

@@ -13,8 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 )
 
-// TestWrongSender: a batch whose outcome is unknown outlives a wrong token and a wrong address; one that was first sent with
-// those was certainly not taken, and is not sent again.
+// A batch with an unknown outcome survives a wrong token or address. A batch whose first attempt had them is not resent.
 func TestWrongSender(t *testing.T) {
 	for _, test := range []struct {
 		status int
@@ -39,7 +38,7 @@ func TestWrongSender(t *testing.T) {
 	}
 }
 
-// What the cluster refuses for what it says is no longer sent, and stays in a file.
+// A batch that is rejected for its content is saved to a file and not resent.
 func TestRefusedStatementIsKept(t *testing.T) {
 	a, dir := create(t)
 	c := &cluster{t: t, a: a, fault: errors.New("connection reset")}

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// sendPresent is send of a cluster for which every key but the present one has ended.
+// sendPresent is send for a cluster in which all but the current key are closed.
 func (c *cluster) sendPresent(signed []byte) error {
 	if batch, err := statuslog.ReadBatch(signed); err != nil || batch.KeyID != c.a.StatusKey.ID() {
 		return trust.Refuse(trust.UnknownKey, "the key has ended (%v)", err)
@@ -18,9 +18,8 @@ func (c *cluster) sendPresent(signed []byte) error {
 	return c.send(signed)
 }
 
-// TestNewStatusKeySignsWhatWaits: what lay in the outbox under the key before goes out under the new one, and waits until that
-// can be opened.
-func TestNewStatusKeySignsWhatWaits(t *testing.T) {
+// A batch in the outbox is signed again with the new key. It waits until that key can be decrypted.
+func TestNewStatusKeySignsOutbox(t *testing.T) {
 	old, dir := create(t)
 	c := &cluster{t: t, a: old, fault: errors.New("timeout")}
 	if _, err := old.Push(revocation(1, now), now, c.send); err == nil {

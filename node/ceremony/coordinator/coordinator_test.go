@@ -34,7 +34,7 @@ func create(t *testing.T) (*coordinator.Coordinator, string) {
 	return c, dir
 }
 
-// request makes a province's folder and returns its request.
+// request creates a province and returns its request.
 func request(t *testing.T, code trust.Province) []byte {
 	t.Helper()
 	_, raw := provinceFolder(t, code)
@@ -87,7 +87,7 @@ func codeOf(err error) trust.RefusalCode {
 	return ""
 }
 
-func TestFromAnEmptyFolderToAList(t *testing.T) {
+func TestFirstList(t *testing.T) {
 	c, dir := create(t)
 	a := admit(t, c, request(t, "330000"))
 	admit(t, c, request(t, "310000"), "11100000000013338W*")
@@ -301,7 +301,7 @@ func TestSignRefuses(t *testing.T) {
 		t.Errorf("Pending() after refusals = %+v, %v, want none", s, err)
 	}
 	if _, err := coordinator.Create(dir, passphrase, coordinator.Options{Operator: "x"}, now); !errors.Is(err, keydir.ErrNotEmpty) {
-		t.Errorf("Create over a folder = %v, want ErrNotEmpty", err)
+		t.Errorf("Create over a directory = %v, want ErrNotEmpty", err)
 	}
 	if _, err := coordinator.Create(dir+"2", passphrase, coordinator.Options{Operator: "x", Keys: 2, Threshold: 3}, now); err == nil {
 		t.Error("Create(3 of 2) = nil, want an error")

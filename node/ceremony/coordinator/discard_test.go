@@ -16,8 +16,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// TestPublishedCutOff: a list that is published and still lies there as the one being signed is not being signed.
-func TestPublishedCutOff(t *testing.T) {
+// A pending.json that was already published is not pending.
+func TestPublishedInterrupted(t *testing.T) {
 	c, dir := create(t)
 	sign(t, c, 2, now)
 	pending := filepath.Join(dir, "pending.json")
@@ -45,8 +45,8 @@ func TestPublishedCutOff(t *testing.T) {
 	}
 }
 
-// TestDiscardTakesBackTheNewestFile: provinces are given what is published, or nothing.
-func TestDiscardTakesBackTheNewestFile(t *testing.T) {
+// After Discard, national.json is the published list or does not exist.
+func TestDiscardResetsNewestFile(t *testing.T) {
 	c, _ := create(t)
 	sign(t, c, 2, now)
 	if err := c.Discard(true); err != nil {
@@ -72,7 +72,7 @@ func TestDiscardTakesBackTheNewestFile(t *testing.T) {
 	}
 }
 
-// TestDiscardDraft: a mistake in the draft is taken back without a trace in the next list.
+// A reverted change leaves no trace in the next list.
 func TestDiscardDraft(t *testing.T) {
 	c, dir := create(t)
 	admit(t, c, request(t, "310000"))

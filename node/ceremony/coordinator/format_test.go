@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// TestRaiseFormat: who signs a list that raises the format version is told whom it leaves behind, and the version never falls.
+// The preview names the provinces that are behind, and the version never decreases.
 func TestRaiseFormat(t *testing.T) {
 	c, _ := create(t)
 	sign(t, c, 2, now)

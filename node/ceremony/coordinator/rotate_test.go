@@ -13,8 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A list with other keys is complete only when enough of the keys before it and enough of its own have signed, and then
-// every reader follows it.
+// A list that changes the keys must meet both thresholds. Nodes then accept it.
 func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 	c, dir := create(t)
 	sign(t, c, 2, now)
@@ -62,7 +61,7 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 	}
 }
 
-// A province gets a session once, however often its log state is named before the list is published.
+// Repeated calls before publication start only one session.
 func TestNewSession(t *testing.T) {
 	c, _ := create(t)
 	admit(t, c, request(t, "310000"))
@@ -123,11 +122,11 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 	if _, err := c.Admit(second, coordinator.Terms{Replacing: true}, passphrase, now); err != nil {
 		t.Fatal(err)
 	}
-	stranger, _ := provinceFolder(t, "310000")
+	outsider, _ := provinceFolder(t, "310000")
 	for _, test := range []struct {
 		name, dir string
 		want      trust.RefusalCode
-	}{{"the published key", stolen, ""}, {"the draft's key", replacement, ""}, {"another key", stranger, trust.UnknownKey}} {
+	}{{"the published key", stolen, ""}, {"the draft's key", replacement, ""}, {"another key", outsider, trust.UnknownKey}} {
 		if err := c.CheckHead("310000", signedBy(test.dir)); codeOf(err) != test.want || (err == nil) != (test.want == "") {
 			t.Errorf("CheckHead(signed by %s) = %v, want %q", test.name, err, test.want)
 		}

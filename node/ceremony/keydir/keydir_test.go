@@ -26,10 +26,10 @@ func TestCreate(t *testing.T) {
 		}
 	}
 	if err := keydir.Create(dir); !errors.Is(err, keydir.ErrNotEmpty) {
-		t.Errorf("Create(a folder with files) = %v, want ErrNotEmpty", err)
+		t.Errorf("Create(a directory with files) = %v, want ErrNotEmpty", err)
 	}
 	if err := keydir.Create(t.TempDir(), "keys"); err != nil {
-		t.Errorf("Create(an empty folder) = %v, want nil", err)
+		t.Errorf("Create(an empty directory) = %v, want nil", err)
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 )
 
-// stranger is a user and group that owns nothing and has no name.
-const stranger = 54321
+// outsider is a user and group that owns nothing and has no name.
+const outsider = 54321
 
 func asRoot(t *testing.T) {
 	t.Helper()
@@ -44,7 +44,7 @@ func TestWriteKeepsTheOwner(t *testing.T) {
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chown(path, stranger, stranger); err != nil {
+	if err := os.Chown(path, outsider, outsider); err != nil {
 		t.Fatal(err)
 	}
 	if err := keydir.Write(path, []byte("new")); err != nil {
@@ -54,15 +54,15 @@ func TestWriteKeepsTheOwner(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if is := info.Sys().(*syscall.Stat_t); is.Uid != stranger || is.Gid != stranger || info.Mode().Perm() != 0o600 {
-		t.Errorf("Write over a file of %d:%[1]d made one of %d:%d, mode %v", stranger, is.Uid, is.Gid, info.Mode())
+	if is := info.Sys().(*syscall.Stat_t); is.Uid != outsider || is.Gid != outsider || info.Mode().Perm() != 0o600 {
+		t.Errorf("Write over a file of %d:%[1]d made one of %d:%d, mode %v", outsider, is.Uid, is.Gid, info.Mode())
 	}
 }
 
 func TestCheckUser(t *testing.T) {
 	asRoot(t)
 	own, others := t.TempDir(), t.TempDir()
-	if err := os.Chown(others, stranger, stranger); err != nil {
+	if err := os.Chown(others, outsider, outsider); err != nil {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-func TestCompactionOnItsWay(t *testing.T) {
+func TestCompactionLifecycle(t *testing.T) {
 	w := newWorld(t, province.Options{ListKeys: 2, ListThreshold: 2}, licence+"*")
 	w.join()
 	p := w.province
@@ -52,7 +52,7 @@ func TestCompactionOnItsWay(t *testing.T) {
 		t.Errorf("Compaction.Renewed() = %v, %v, want none: nothing was signed since", again, err)
 	}
 
-	// Whoever signs the next trust list signs the compaction as well: the keys may be others by then.
+	// Signing the next trust list also signs the compaction, because the keys may have changed.
 	if _, err := p.Compaction.Save(unsigned(t, s.Sign)); err != nil {
 		t.Fatal(err)
 	}

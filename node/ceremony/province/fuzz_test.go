@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/province"
 )
 
-// FuzzReadRequest: nothing panics, and what is read names keys and a province.
+// ReadRequest never panics, and an accepted request names keys and a province.
 func FuzzReadRequest(f *testing.F) {
 	nodes, err := province.Layout([]string{"127.0.0.1"}, 7100, 1)
 	if err != nil {

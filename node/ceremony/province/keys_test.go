@@ -10,9 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// TestFolderGoesOnWhileKeysChange: a request without any key of the lists so far closes the folder neither to its operator
-// nor to those lists.
-func TestFolderGoesOnWhileKeysChange(t *testing.T) {
+// After a request replaces all keys, the key directory still loads and still imports lists with the old keys.
+func TestImportWhileKeysChange(t *testing.T) {
 	for _, role := range []national.Role{national.RoleList, national.RoleHead} {
 		t.Run(string(role), func(t *testing.T) {
 			w := newWorld(t, province.Options{})
@@ -65,7 +64,7 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 		t.Errorf("RotatePeer = request %s that names the new peer: %t, want %s and true", r.Request, named, w.province.Digest)
 	}
 
-	// A key that lies elsewhere: the request stays as it is.
+	// With an offline key, the request stays unchanged.
 	if err := os.Rename(key, filepath.Join(t.TempDir(), "list-2.pem")); err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// TestOnePin: whichever national list is the newest when a configuration is made, it is of the same cluster.
+// All configurations have the same pin, whichever national list is the newest.
 func TestOnePin(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	first := w.join()
@@ -48,9 +48,9 @@ func TestOnePin(t *testing.T) {
 	}
 	wantPin("a configuration that is written anew", first[0])
 
-	// A folder of an earlier version has the pin in the configurations alone.
+	// Earlier versions stored the pin only in the configurations.
 	w.edit(func(state map[string]any) { delete(state, "pin") })
-	wantPin("a node that is added to an earlier version's folder", w.addNode())
+	wantPin("a node that is added to an earlier version's directory", w.addNode())
 	for _, file := range first {
 		if err := os.Remove(file); err != nil {
 			t.Fatal(err)
@@ -58,10 +58,10 @@ func TestOnePin(t *testing.T) {
 	}
 	w.admit("c*")
 	w.join()
-	wantPin("a configuration that is written anew in an earlier version's folder", first[2])
+	wantPin("a configuration that is written anew in an earlier version's directory", first[2])
 }
 
-// TestPinOfAListThatWasDropped: what the coordinator dropped before a node had it is pinned by nobody whose configuration is written anew.
+// Regenerated configurations do not pin a list that the coordinator dropped.
 func TestPinOfAListThatWasDropped(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	for _, file := range w.take() {
@@ -86,7 +86,7 @@ func TestPinOfAListThatWasDropped(t *testing.T) {
 	}
 }
 
-// TestRepin: configurations that pin a list which was dropped are not left so without a word.
+// Configurations that pin a dropped list cause an error until they are repinned.
 func TestRepin(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	configs := w.take()
@@ -161,7 +161,7 @@ func (w *world) addNode() string {
 	return file
 }
 
-// edit changes province.json and loads the folder again.
+// edit changes province.json and reloads the province.
 func (w *world) edit(change func(state map[string]any)) {
 	w.t.Helper()
 	path := filepath.Join(w.province.Dir(), "province.json")
@@ -185,7 +185,7 @@ func (w *world) edit(change func(state map[string]any)) {
 	}
 }
 
-// TestRemoveNode: nothing that is made afterwards names the node, neither for the other provinces nor for the cluster.
+// No later list, request or configuration names a removed node.
 func TestRemoveNode(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	configs := w.join()
@@ -242,8 +242,7 @@ func TestRemoveNode(t *testing.T) {
 	}
 }
 
-// TestAllConfigurationsNameTheSameMembers: whoever joins, leaves or moves, the configurations of the nodes that are there agree on who belongs to the cluster
-// and where.
+// After every join, removal and move, all current configurations have the same members.
 func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	files := w.join()
@@ -305,8 +304,8 @@ func TestRemoveNodeWhileAListIsSigned(t *testing.T) {
 	}
 }
 
-// TestNodesMayAskEachOther: a request to a node's address comes from that address when it is made on its machine.
-func TestNodesMayAskEachOther(t *testing.T) {
+// TestAllowListHasNodes: a request to a node's address comes from that address when it is made on its machine.
+func TestAllowListHasNodes(t *testing.T) {
 	for _, test := range []struct {
 		hosts []string
 		want  []string
@@ -328,9 +327,8 @@ func TestNodesMayAskEachOther(t *testing.T) {
 	}
 }
 
-// TestWhoMayAskFollowsTheNodes: a node that joins or moves may ask the others and itself, one that left may not, and what the operator
-// allowed stays, also for a new node.
-func TestWhoMayAskFollowsTheNodes(t *testing.T) {
+// api.allow follows joins, moves and removals. The operator's own ranges stay, and a new node inherits them.
+func TestAllowListFollowsNodes(t *testing.T) {
 	nodes, err := province.Layout([]string{"10.44.0.1", "10.44.0.2", "10.44.0.3"}, 7100, 3)
 	if err != nil {
 		t.Fatal(err)
@@ -379,8 +377,8 @@ func TestWhoMayAskFollowsTheNodes(t *testing.T) {
 	}
 }
 
-// TestNewNodesAreLikeTheOthers: what the nodes of a cluster need alike stands in the configuration of a node that is added, and in one that is written anew.
-func TestNewNodesAreLikeTheOthers(t *testing.T) {
+// New and regenerated configurations inherit the cluster-wide settings.
+func TestNewNodesInheritSettings(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	files := w.join()
 	const public = "https://status.example/v1/status-lists"

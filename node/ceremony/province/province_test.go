@@ -58,7 +58,7 @@ func TestNodesCanBeLoaded(t *testing.T) {
 		t.Errorf("third member = %+v, want an IPv6 address in brackets", got)
 	}
 
-	// What an operator changed in a configuration stays.
+	// The operator's edits to a configuration stay.
 	if err := os.WriteFile(written[0], []byte("changed"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -239,7 +239,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	}
 }
 
-func TestListOnItsWay(t *testing.T) {
+func TestListLifecycle(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), passphrase, now, 7); !errors.Is(err, province.ErrNoNational) {
 		t.Errorf("ListSign without a national list = %v, want ErrNoNational", err)
@@ -311,7 +311,7 @@ func TestCreateRefuses(t *testing.T) {
 			t.Errorf("Create(%s) = nil, want an error", name)
 		}
 		if _, err := os.Stat(dir); err == nil {
-			t.Errorf("Create(%s) left a folder", name)
+			t.Errorf("Create(%s) left a directory", name)
 		}
 	}
 	if _, err := province.Layout([]string{"a", "b"}, 7100, 3); err == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/province"
 )
 
-// TestRequestPage: docs/formats/requests.md names both payload types and every member.
+// docs/formats/requests.md names both payload types and every field.
 func TestRequestPage(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/formats/requests.md")
 	if err != nil {

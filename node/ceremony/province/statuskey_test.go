@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 )
 
-// TestAddStatusKeyRefuses: a status key is listed for who holds the anchor's credential key, and once.
+// A status key is listed only once, and only with the anchor's credential key.
 func TestAddStatusKeyRefuses(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
@@ -20,11 +20,11 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	unlisted, _ := w.issuer("police-2")
-	stranger := filepath.Join(w.dir, "stranger")
-	if _, err := authority.Create(stranger, passphrase, shanghai, police, "上海市公安局", "police"); err != nil {
+	outsider := filepath.Join(w.dir, "outsider")
+	if _, err := authority.Create(outsider, passphrase, shanghai, police, "上海市公安局", "police"); err != nil {
 		t.Fatal(err)
 	}
-	other, err := os.ReadFile(filepath.Join(stranger, authority.RequestFile))
+	other, err := os.ReadFile(filepath.Join(outsider, authority.RequestFile))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 	}
 }
 
-// TestOperatorKeyIsReplaced: the list goes on with the old key closed, and nodes that come later sign with the new one.
+// The next list has the old key closed, and new nodes sign with the new key.
 func TestOperatorKeyIsReplaced(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()

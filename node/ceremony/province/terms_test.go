@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// TestAnchorTerms: the grant of a published anchor is changed and taken back; what the cluster signed for an authority is never forgotten.
+// A published anchor's grant can be changed and reverted, but never so that operator-signed statuses are lost.
 func TestAnchorTerms(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence, "other")
 	w.join()
@@ -52,7 +52,7 @@ func TestAnchorTerms(t *testing.T) {
 	}
 }
 
-// TestBorrowedNames: who signs is shown each authority whose name begins with that of another province.
+// The preview warns of each authority whose name starts with another province's name.
 func TestBorrowedNames(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	w.join()

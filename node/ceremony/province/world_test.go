@@ -68,7 +68,7 @@ func (w *world) admit(types ...string) *coordinator.Admission {
 	return a
 }
 
-// join signs and publishes the national list and takes it into the province's folder.
+// join signs, publishes and imports the national list.
 func (w *world) join() []string {
 	w.t.Helper()
 	written := w.take()
@@ -78,7 +78,7 @@ func (w *world) join() []string {
 	return written
 }
 
-// take signs the national list and takes it into the province's folder.
+// take signs and imports the national list.
 func (w *world) take() []string {
 	w.t.Helper()
 	written, err := w.province.ImportNational(w.signed())
