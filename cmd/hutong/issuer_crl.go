@@ -29,6 +29,9 @@ or must have certified one. If the import is interrupted, run the same command a
 				return fmt.Errorf("%s: %w", file, err)
 			}
 		}
+		if err := s.connect(); err != nil {
+			return err
+		}
 		out := make([]*crlOutput, len(files))
 		for i, file := range files {
 			if out[i], err = s.importCRL(c.Context(), crls[i]); err != nil {

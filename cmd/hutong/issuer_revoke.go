@@ -15,7 +15,6 @@ import (
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -61,14 +60,17 @@ type pushedOutput struct {
 	Published    bool   `json:"published,omitzero"`    // another province has the batch; set only with --wait-replicated
 }
 
-// prepare sets the event's subject. It fails if the credential has a final status that the event would not change.
+// prepare connects and sets the event's subject. It fails if the credential has a final status that the event would not change.
 func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statuslog.Event) (err error) {
-	if which.identifier != "" {
-		e.Subject, err = s.Subject(ctx, which.identifier)
-	} else {
-		var handle [qrcode.HandleSize]byte
-		handle, err = parseHandle(which.handle)
+	if which.identifier == "" {
+		handle, err := parseHandle(which.handle)
+		if err != nil {
+			return err
+		}
 		e.Subject = statuslog.HandleSubject(handle[:])
+	}
+	if err = s.connect(); err == nil && which.identifier != "" {
+		e.Subject, err = s.Subject(ctx, which.identifier)
 	}
 	if err != nil || e.Status.Final() || e.Corrects != nil {
 		return err

@@ -19,18 +19,21 @@ import (
 
 // A sender submits an authority's status changes to a node of its province.
 type sender struct {
-	authority *authority.Authority
-	node      *client.Client
-	token     string
-	operator  bool // the cluster signs, and the authority's keys stay closed
-	notices   io.Writer
+	authority          *authority.Authority
+	operator           bool // the cluster signs, and the authority's keys stay closed
+	notices            io.Writer
+	address, tokenFile string
+
+	node  *client.Client // set by connect
+	token string
 }
 
-// withSender adds --dir, --operator and the flags of withNode.
+// withSender adds --dir, --operator and the flags of withNode. The action checks its input first and then calls connect.
 func withSender(c *cobra.Command, action func(s *sender, args []string) error) *cobra.Command {
 	dir := requiredFlag(c, "dir", "the authority's key directory")
 	operator := c.Flags().Bool("operator", false, "let the cluster sign with its operator key, for an authority that cannot sign")
-	return withNode(c, "the authority's access token for its province's nodes", func(n *client.Client, token string, args []string) (err error) {
+	address, tokenFile := nodeFlag(c), tokenFlag(c, "the authority's access token for its province's nodes")
+	return does(c, func(args []string) (err error) {
 		var passphrase []byte
 		if !*operator {
 			if passphrase, err = readPassphrase(c); err != nil {
@@ -41,8 +44,21 @@ func withSender(c *cobra.Command, action func(s *sender, args []string) error) *
 		if err != nil {
 			return err
 		}
-		return action(&sender{authority: a, node: n, token: token, operator: *operator, notices: c.ErrOrStderr()}, args)
+		s := &sender{authority: a, operator: *operator, notices: c.ErrOrStderr(), address: *address, tokenFile: *tokenFile}
+		err = action(s, args)
+		if s.node != nil {
+			s.node.Close()
+		}
+		return err
 	})
+}
+
+func (s *sender) connect() (err error) {
+	if s.token, err = readToken(s.tokenFile); err != nil {
+		return err
+	}
+	s.node, err = client.New(s.address)
+	return err
 }
 
 // push signs events as the authority's next batch and sends it.

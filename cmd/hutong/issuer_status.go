@@ -50,6 +50,9 @@ func issuerStatus() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("reading %s: %w", *file, err)
 		}
+		if err := s.connect(); err != nil {
+			return err
+		}
 		receipt, err := bulk.OpenReceipt(receiptFile, bulk.Header{
 			File: read.Digest, Events: read.Events, Province: s.authority.Province, Authority: s.authority.Authority, Operator: s.operator, Begun: begun,
 		})

@@ -106,7 +106,7 @@ func TestStatusFitsTheScreen(t *testing.T) {
 		},
 	}})
 	checkWidth(t, b.String())
-	for _, want := range []string{"led by 150000-2", "99h59m", "withdrawn", "refused: over-claim", "contradicts itself", "last error"} {
+	for _, want := range []string{"led by 150000-2", "99h59m", "withdrawn", "rejected: over-claim", "contradicts itself", "last error"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, b.String())
 		}
