@@ -66,6 +66,9 @@ func timeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 		if err != nil || t.Nanosecond() != 0 {
 			return 0, errors.New("want a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00")
 		}
+		if trust.TimeOf(t).IsZero() { // indistinguishable from an absent flag
+			return 0, errors.New("this is a null date; give the real time or omit the flag")
+		}
 		return trust.TimeOf(t), nil
 	}, name, "", usage)
 }

@@ -115,7 +115,10 @@ func (s *sender) pushSigned(c *cobra.Command, e statuslog.Event, waitReplicated 
 
 // pushUnsigned asks the cluster to sign e. The cluster fills in a zero effective time, so a repeated command makes the same request.
 func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event) (err error) {
-	in := httpapi.Event{Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective}
+	in := httpapi.Event{Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode}
+	if !e.Effective.IsZero() {
+		in.Effective = &e.Effective
+	}
 	if ref := e.Corrects; ref != nil {
 		in.Corrects = &httpapi.Position{Position: ref.Position, Index: ref.Index}
 	}

@@ -26,7 +26,7 @@ type Event struct {
 	Status      string         `json:"status"`              // English word, Chinese word or certState code
 	Reason      string         `json:"reason,omitzero"`
 	SourceCode  string         `json:"sourceCode,omitzero"`
-	Effective   trust.Time     `json:"effective,omitzero"` // default: when the cluster signs it
+	Effective   *trust.Time    `json:"effective,omitzero"` // default: when the cluster signs it
 	Expires     trust.Time     `json:"expires,omitzero"`
 	Predecessor *Link          `json:"predecessor,omitzero"`
 	Successor   *Link          `json:"successor,omitzero"`
@@ -88,7 +88,10 @@ func (in *Events) read(subjectOf func(string) (trust.Subject, error)) ([]statusl
 func eventOf(e *statuslog.Event) Event {
 	out := Event{
 		Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode,
-		Effective: e.Effective, Expires: e.Expires,
+		Expires: e.Expires,
+	}
+	if !e.Effective.IsZero() {
+		out.Effective = &e.Effective
 	}
 	if e.Corrects != nil {
 		out.Corrects = &Position{Position: e.Corrects.Position, Index: e.Corrects.Index}
@@ -110,7 +113,13 @@ func (in *Event) read(subjectOf func(string) (trust.Subject, error)) (e statuslo
 		return e, err
 	}
 	e.Reason, e.SourceCode = in.Reason, in.SourceCode
-	e.Effective, e.Expires = in.Effective, in.Expires
+	e.Expires = in.Expires
+	if in.Effective != nil {
+		// Databases export a null date as the epoch. From here on zero means "now", which would reorder the event.
+		if e.Effective = *in.Effective; e.Effective.IsZero() {
+			return e, errors.New("effective is before 1970-01-02; leave it out where there is no such date")
+		}
+	}
 	e.Predecessor, e.Successor = in.Predecessor.link(), in.Successor.link()
 	if in.Corrects != nil {
 		e.Corrects = &statuslog.EventRef{Position: in.Corrects.Position, Index: in.Corrects.Index}

@@ -116,8 +116,8 @@ func (f *form) row(text []byte) (row Row, err error) {
 	if err != nil {
 		return Row{}, err
 	}
-	if row.In.Effective.IsZero() {
-		row.In.Effective = f.at
+	if row.In.Effective == nil {
+		row.In.Effective = new(f.at)
 	}
 	if row.Event, err = row.In.ReadWith(standIn); err != nil {
 		return Row{}, err
@@ -180,7 +180,8 @@ func readCSV(text []byte, header []string) (in httpapi.Event, err error) {
 		case "sourceCode":
 			in.SourceCode = value
 		case "effective":
-			in.Effective, err = parseTime(value)
+			in.Effective = new(trust.Time)
+			*in.Effective, err = parseTime(value)
 		case "expires":
 			in.Expires, err = parseTime(value)
 		}

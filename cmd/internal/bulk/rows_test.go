@@ -228,3 +228,16 @@ func FuzzRows(f *testing.F) {
 		}
 	})
 }
+
+// The epoch must not be read as "now": the event would override later ones.
+func TestNullDateIsRejected(t *testing.T) {
+	for text, format := range map[string]Format{
+		"handle,status,effective\n" + handle + ",valid,1970-01-01T00:00:00Z":              CSV,
+		"handle,status,effective\n" + handle + ",valid,1970-01-01T08:00:00.5+08:00":       CSV,
+		`{"handle":"` + handle + `","status":"valid","effective":"1970-01-01T00:00:00Z"}`: NDJSON,
+	} {
+		if _, err := readAll(text, format); err == nil || !strings.Contains(err.Error(), "effective is before") {
+			t.Errorf("Open(%q) = %v, want an error about effective", text, err)
+		}
+	}
+}
