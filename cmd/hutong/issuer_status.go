@@ -19,12 +19,13 @@ import (
 )
 
 type bulkOutput struct {
-	Events   int    `json:"events"`            // of the file
-	Repeated int    `json:"repeated,omitzero"` // duplicate lines that were skipped
-	Resumed  int    `json:"resumed"`           // events that had a receipt before this run
-	Batches  int    `json:"batches"`
-	Position uint64 `json:"position"` // of the last batch in the status log
-	Receipt  string `json:"receipt"`  // file with all receipts
+	Events    int    `json:"events"`            // of the file
+	Repeated  int    `json:"repeated,omitzero"` // duplicate lines that were skipped
+	Resumed   int    `json:"resumed"`           // events that had a receipt before this run
+	Batches   int    `json:"batches"`
+	Position  uint64 `json:"position"`                // of the last batch in the status log
+	Receipt   string `json:"receipt"`                 // file with all receipts
+	Overruled []int  `json:"overruledLines,omitzero"` // lines without effect, because the status was already final
 }
 
 func issuerStatus() *cobra.Command {
@@ -80,12 +81,16 @@ func sendFile(c *cobra.Command, file *bulk.File, receipt *bulk.Receipt, receiptF
 	if receipt.Last != nil {
 		out.Position = receipt.Last.Receipt.Position
 	}
-	return emit(c, out, func(w io.Writer) {
+	if out.Overruled = file.Overruled(receipt); len(out.Overruled) > 0 {
+		err = fmt.Errorf("%d lines had no effect because the credential's status is final, starting with lines %v; the whole file was sent. "+
+			"To reverse a final status: hutong issuer reinstate --corrects", len(out.Overruled), out.Overruled[:min(len(out.Overruled), 20)])
+	}
+	return errors.Join(err, emit(c, out, func(w io.Writer) {
 		if out.Repeated > 0 {
 			fmt.Fprintf(w, "%d duplicate lines were skipped\n", out.Repeated)
 		}
 		fmt.Fprintf(w, "%d events in %d batches, the last at position %d; receipts in %s\n", out.Events, out.Batches, out.Position, out.Receipt)
-	})
+	}))
 }
 
 // A pusher is the bulk.Sender for one file.

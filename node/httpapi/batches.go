@@ -1,10 +1,13 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -28,6 +31,8 @@ type Receipt struct {
 	Digest    trust.Digest   `json:"digest"` // SM3 of the signed batch
 	First     uint32         `json:"first"`  // index in the batch of the request's first event
 	Count     uint32         `json:"count"`  // number of events in the request
+	// Overruled lists the request's events, by index, that do not change the status because it was already final.
+	Overruled []int `json:"overruled,omitzero"`
 }
 
 // StatusLog appends status batches. A receipt means that the batch is durable in the cluster.
@@ -61,17 +66,50 @@ func (h *eventHandler) push(c *call) error {
 	if wait && c.r.URL.Query().Encode() != "wait=published" {
 		return trust.Refuse(trust.Malformed, "the only allowed query is wait=published")
 	}
-	receipt, err := h.appendBatch(c)
+	receipt, events, err := h.appendBatch(c)
 	if err != nil {
 		return err
+	}
+	resp := receiptOf(receipt)
+	if resp.Overruled, err = h.overruled(c.r.Context(), receipt, events); err != nil {
+		// Not wrapped: the client must see an unknown outcome, never a rejection.
+		return fmt.Errorf("looking up the effect of the batch at position %d: %v", receipt.Position, err)
 	}
 	if wait {
 		if err := h.awaitPublished(c.r.Context(), receipt); err != nil {
 			c.log.Info("a batch is durable but no other province has confirmed it", "position", receipt.Position, "error", err)
-			return notPublished(receiptOf(receipt))
+			return notPublished(resp)
 		}
 	}
-	return c.writeJSON(receiptOf(receipt))
+	return c.writeJSON(resp)
+}
+
+// overruled returns the indexes of the appended events that tried to replace a final status with one that is not final. It ignores later
+// batches, so a repeated request gets the same result.
+func (h *eventHandler) overruled(ctx context.Context, receipt consensus.Receipt, events []statuslog.Event) (indexes []int, err error) {
+	reversible := func(e statuslog.Event) bool { return e.Kind == statuslog.KindCredential && !e.Status.Final() }
+	if !slices.ContainsFunc(events, reversible) {
+		return nil, nil
+	}
+	reading, err := h.source.readingAt(ctx, "", receipt.Index)
+	if err != nil {
+		return nil, err
+	}
+	defer reading.Close()
+	for i, e := range events {
+		if !reversible(e) {
+			continue
+		}
+		entries, err := reading.Events(h.province, receipt.Authority, e.Kind, e.Subject)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		end := sort.Search(len(entries), func(n int) bool { return entries[n].Ref.Position > receipt.Position })
+		if statuslog.Fold(entries[:end], cmp.Or(e.Effective, receipt.Recorded)).Final {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes, nil
 }
 
 // awaitPublished gives up after publishTimeout or at shutdown, so that the client gets a response instead of a broken connection.
@@ -101,34 +139,35 @@ func receiptOf(r consensus.Receipt) Receipt {
 	}
 }
 
-func (h *eventHandler) appendBatch(c *call) (none consensus.Receipt, err error) {
+func (h *eventHandler) appendBatch(c *call) (none consensus.Receipt, _ []statuslog.Event, err error) {
 	body, err := c.readBody(h.bodies, statuslog.MaxBatchBytes)
 	if err != nil {
-		return none, err
+		return none, nil, err
 	}
 	ctx, cancel := c.proposing()
 	defer cancel()
 	key, err := idempotencyKey(c.r)
 	if err != nil {
-		return none, err
+		return none, nil, err
 	}
 	switch c.mediaType() {
 	case BatchType:
 		batch, err := statuslog.ReadBatch(body)
 		if err != nil {
-			return none, err
+			return none, nil, err
 		}
 		if batch.Authority != c.principal.Authority {
-			return none, errOtherAuthority
+			return none, nil, errOtherAuthority
 		}
-		return h.statusLog.AppendSigned(ctx, batch)
+		receipt, err := h.statusLog.AppendSigned(ctx, batch)
+		return receipt, batch.Events, err
 	case jsonType:
 		var in Events
 		if err := strictjson.Unmarshal(body, &in); err != nil {
-			return none, malformed("", err)
+			return none, nil, malformed("", err)
 		}
 		if in.Authority != c.principal.Authority {
-			return none, errOtherAuthority
+			return none, nil, errOtherAuthority
 		}
 		reading := h.source.Reading()
 		defer reading.Close()
@@ -140,11 +179,12 @@ func (h *eventHandler) appendBatch(c *call) (none consensus.Receipt, err error) 
 			return subjectInUse(reading, h.province, in.Authority, subjects)
 		})
 		if err != nil {
-			return none, err
+			return none, nil, err
 		}
-		return h.statusLog.AppendOnce(ctx, in.Authority, key, events)
+		receipt, err := h.statusLog.AppendOnce(ctx, in.Authority, key, events)
+		return receipt, events, err
 	}
-	return none, errMediaType
+	return none, nil, errMediaType
 }
 
 // IdempotencyKey is the header that makes it safe to repeat operator-signed events: 1 to 64 visible ASCII characters, per authority.

@@ -21,7 +21,7 @@ const (
 	// maxReceiptBytes bounds a receipt: some 600 bytes a batch.
 	maxReceiptBytes = 64 << 20
 	// roomForBatch is more than the two lines of a batch take.
-	roomForBatch = 4 << 10
+	roomForBatch = 32 << 10
 )
 
 // A Header says what a receipt is about.
@@ -64,7 +64,8 @@ type Receipt struct {
 	Open    *Sending // a batch of which nothing is known; nil: none
 	Last    *Sent    // nil: none
 
-	file *os.File
+	overruled []int // events that a final status overruled, as indexes into File.order
+	file      *os.File
 }
 
 // Begun returns when the first run over the file began whose receipt is at path; now, where there is none. Events that name no
@@ -187,6 +188,11 @@ func (r *Receipt) read(data []byte) error {
 func (r *Receipt) settle(s *Sent) {
 	r.Open, r.Last = nil, s
 	r.Done, r.Batches = s.From+s.Count, r.Batches+1
+	for _, i := range s.Receipt.Overruled {
+		if i >= 0 && i < s.Count {
+			r.overruled = append(r.overruled, s.From+i)
+		}
+	}
 }
 
 // add adds a line and makes it durable.

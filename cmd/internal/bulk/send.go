@@ -3,6 +3,7 @@ package bulk
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
@@ -86,4 +87,13 @@ func sendOne(ctx context.Context, receipt *Receipt, to Sender, rows []Row) error
 		return err
 	}
 	return receipt.Sent(Sent{From: s.From, Count: s.Count, Receipt: got})
+}
+
+// Overruled returns the sorted numbers of the lines that were sent, in any run, for a credential whose status was already final.
+func (f *File) Overruled(receipt *Receipt) (lines []int) {
+	for _, i := range receipt.overruled {
+		lines = append(lines, int(f.order[i].line))
+	}
+	slices.Sort(lines)
+	return lines
 }
