@@ -4,9 +4,12 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"log/slog"
+	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,8 +94,8 @@ func (n nodes) StatusList(context.Context, trust.Province, string, trust.Digest)
 	return []byte("list"), nil
 }
 
-// naming returns a view in which the trust list of there names the status list.
-func naming(t *testing.T) *registry.View {
+// naming returns a province whose trust list names the addresses.
+func naming(t *testing.T, code trust.Province, addresses ...string) *registry.Province {
 	t.Helper()
 	key, err := sm2sig.Generate(rand.Reader)
 	if err != nil {
@@ -102,20 +105,72 @@ func naming(t *testing.T) *registry.View {
 	if err != nil {
 		t.Fatal(err)
 	}
-	entry := &national.Province{Code: there, Status: national.Admitted, Since: 1, Anchoring: national.Pinned, Algorithms: []string{"SM2"}}
-	l := list.List{Province: there, Issued: now(), NextUpdate: now() + 1e8, Anchors: []list.Anchor{{ID: "a", Certificate: der, StatusLists: []list.StatusList{{URI: address}}}}}
-	return registry.New(registry.View{
-		National: &national.Document{List: national.List{Policy: national.DefaultPolicy(), Provinces: []national.Province{*entry}}},
-		Provinces: map[trust.Province]*registry.Province{there: {
-			Code: there, Entry: entry, List: list.Evaluate(&list.Document{List: l}, entry, nil).Held(), Head: &head.Document{Head: head.Head{Province: there}},
-		}},
+	entry := &national.Province{Code: code, Status: national.Admitted, Since: 1, Anchoring: national.Pinned, Algorithms: []string{"SM2"}}
+	anchor := list.Anchor{ID: "a", Certificate: der}
+	for _, uri := range addresses {
+		anchor.StatusLists = append(anchor.StatusLists, list.StatusList{URI: uri})
+	}
+	l := list.List{Province: code, Issued: now(), NextUpdate: now() + 1e8, Anchors: []list.Anchor{anchor}}
+	return &registry.Province{
+		Code: code, Entry: entry, List: list.Evaluate(&list.Document{List: l}, entry, nil).Held(), Head: &head.Document{Head: head.Head{Province: code}},
+	}
+}
+
+func viewOf(provinces ...*registry.Province) *registry.View {
+	v := registry.View{National: &national.Document{List: national.List{Policy: national.DefaultPolicy()}}, Provinces: map[trust.Province]*registry.Province{}}
+	for _, p := range provinces {
+		v.National.Provinces, v.Provinces[p.Code] = append(v.National.Provinces, *p.Entry), p
+	}
+	return registry.New(v)
+}
+
+// stalling is a Source and an HTTP transport. It counts the requests for address and stalls all others.
+type stalling struct{ requests atomic.Int32 }
+
+func (s *stalling) StatusList(ctx context.Context, _ trust.Province, at string, _ trust.Digest) ([]byte, error) {
+	if at == address {
+		s.requests.Add(1)
+		return nil, errors.New("not found")
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func (s *stalling) RoundTrip(r *http.Request) (*http.Response, error) {
+	_, err := s.StatusList(r.Context(), "", r.URL.String(), trust.Digest{})
+	return nil, err
+}
+
+func TestStallingOriginDelaysNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var slow []string
+		for i := range list.MaxStatusLists - 1 {
+			slow = append(slow, fmt.Sprintf("https://slow.example/%d", i))
+		}
+		own := naming(t, "310000", append(slow, address)...)
+		own.Local = true
+		for name, view := range map[string]*registry.View{
+			"province": viewOf(naming(t, "110000", slow...), naming(t, there, address)),
+			"server":   viewOf(own),
+		} {
+			k, source := New(Config{Registry: &cluster{view: view, leading: true}, Logger: slog.New(slog.DiscardHandler)}), new(stalling)
+			k.client.Transport = source
+			ctx, cancel := context.WithTimeout(t.Context(), 59*time.Second)
+			err := k.Run(ctx, source)
+			cancel()
+			if n := source.requests.Load(); n != 4 || err != nil {
+				t.Errorf("beside a stalling %s: %d requests in a minute, %v; want 4", name, n, err)
+			}
+		}
 	})
 }
 
 // TestKeeper: only the leader asks, often while there is no copy and each minute afterwards, and what is missing or old is told.
 func TestKeeper(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{view: naming(t)}
+		c := &cluster{view: viewOf(naming(t, there, address))}
 		k := New(Config{Registry: c, Logger: slog.New(slog.DiscardHandler)})
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)

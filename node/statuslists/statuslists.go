@@ -13,8 +13,12 @@ import (
 	"maps"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/trust"
@@ -59,13 +63,16 @@ type Config struct {
 
 // A Keeper fetches status lists while its node leads, and says on every node which are missing or run out.
 type Keeper struct {
-	cfg    Config
-	client *http.Client
+	cfg      Config
+	client   *http.Client
+	adopting chan struct{} // limits concurrent adoptions, which decompress and verify
+	fetched  atomic.Bool   // a fetch has finished since the deadlines were updated
 
 	list map[trust.Province]trust.Digest // under which what no list names was dropped last; owned by Run
 
 	mu    sync.Mutex
 	worst []expiry.Deadline
+	busy  map[origin]bool
 	next  map[place]time.Time // when a list is due
 	fault map[place]string    // why the last fetch gave nothing
 }
@@ -77,28 +84,34 @@ type place struct {
 
 // New returns a keeper.
 func New(cfg Config) *Keeper {
-	return &Keeper{cfg: cfg, client: newClient(cfg.Allow, cfg.Roots), next: map[place]time.Time{}, fault: map[place]string{}}
+	return &Keeper{
+		cfg: cfg, client: newClient(cfg.Allow, cfg.Roots), adopting: make(chan struct{}, atOnce),
+		busy: map[origin]bool{}, next: map[place]time.Time{}, fault: map[place]string{},
+	}
 }
 
 // Run fetches what is due until ctx ends.
 func (k *Keeper) Run(ctx context.Context, from Source) error {
 	tick := time.NewTicker(pace)
 	defer tick.Stop()
-	var looked time.Time
+	var fetchers sync.WaitGroup
+	defer fetchers.Wait()
+	var updated time.Time
 	for {
-		view, fetched := k.cfg.Registry.View(), false
-		if k.cfg.Registry.Leading() {
+		if view := k.cfg.Registry.View(); k.cfg.Registry.Leading() {
 			k.drop(ctx, view)
-			fetched = k.fetch(ctx, view, from)
+			for o, lists := range k.claimDue(view) {
+				fetchers.Go(func() { k.fetchAll(ctx, from, o, lists) })
+			}
 		} else {
 			k.mu.Lock()
-			clear(k.next) // another one fetches meanwhile
+			clear(k.next) // the leader keeps the schedule
 			k.mu.Unlock()
 			k.list = nil
 		}
-		if fetched || time.Since(looked) >= soonest {
+		if k.fetched.Swap(false) || time.Since(updated) >= soonest {
 			k.look(k.cfg.Registry.View())
-			looked = time.Now()
+			updated = time.Now()
 		}
 		select {
 		case <-ctx.Done():
@@ -139,27 +152,47 @@ func named(view *registry.View, f func(p *registry.Province, at place)) {
 	}
 }
 
-// fetch fetches all lists that are due, and reports whether there were any.
-func (k *Keeper) fetch(ctx context.Context, view *registry.View, from Source) (any bool) {
-	now := time.Now()
-	slots := make(chan struct{}, atOnce)
-	var group sync.WaitGroup
+// An origin is a party that can stall a fetch: an issuer's server, or the nodes of another province. Origins never wait for each other.
+type origin struct {
+	province trust.Province
+	local    bool
+	host     string // empty unless local
+}
+
+// claimDue returns the due lists of all idle origins and marks those origins busy.
+func (k *Keeper) claimDue(view *registry.View) map[origin][]place {
+	due := map[origin][]place{}
 	named(view, func(p *registry.Province, at place) {
-		k.mu.Lock()
-		due := !now.Before(k.next[at])
-		k.mu.Unlock()
-		if !due || ctx.Err() != nil {
-			return
+		o := origin{province: at.province, local: p.Local}
+		if u, err := url.Parse(at.address); err == nil && p.Local {
+			o.host = u.Host
 		}
-		any = true
-		slots <- struct{}{}
-		group.Go(func() {
-			defer func() { <-slots }()
-			k.note(at, now, p.Local, k.fetchOne(ctx, from, p.Local, at))
-		})
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if (!k.busy[o] || due[o] != nil) && !time.Now().Before(k.next[at]) {
+			due[o], k.busy[o] = append(due[o], at), true
+		}
 	})
-	group.Wait()
-	return any
+	return due
+}
+
+// fetchAll fetches lists from one origin while this node leads, and then marks the origin idle.
+func (k *Keeper) fetchAll(ctx context.Context, from Source, o origin, lists []place) {
+	var group errgroup.Group
+	group.SetLimit(atOnce)
+	for _, at := range lists {
+		group.Go(func() error {
+			if started := time.Now(); ctx.Err() == nil && k.cfg.Registry.Leading() {
+				k.note(at, started, o.local, k.fetchOne(ctx, from, o.local, at))
+				k.fetched.Store(true)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // always nil
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.busy, o)
 }
 
 func (k *Keeper) fetchOne(ctx context.Context, from Source, local bool, at place) error {
@@ -176,6 +209,8 @@ func (k *Keeper) fetchOne(ctx context.Context, from Source, local bool, at place
 	if err != nil || len(raw) == 0 {
 		return err
 	}
+	k.adopting <- struct{}{}
+	defer func() { <-k.adopting }()
 	return k.cfg.Registry.AdoptStatusList(ctx, at.province, at.address, raw)
 }
 
@@ -189,7 +224,7 @@ func (k *Keeper) note(at place, now time.Time, local bool, err error) {
 	case failure != nil:
 	case held == nil:
 		after = missing
-	case held != nil && local && err == nil:
+	case local && err == nil:
 		after = min(max(soonest, held.TTL), latest)
 	}
 	k.mu.Lock()
