@@ -1,7 +1,6 @@
 # A node of a province that is host to jurisdictions without a node: besides the own head key it holds theirs. The national
 # list names the host; their trust lists are published here, their status logs stay empty.
 province: "440000"
-nationalPin: "0000000000000000000000000000000000000000000000000000000000000000"
 node: guangdong-1
 dataDir: data/guangdong-1
 
@@ -24,3 +23,6 @@ api:
 keys:
   head: [keys/head.pem, keys/hosted/at-head.pem, keys/hosted/mo-head.pem]
   passphraseFile: keys/passphrase
+
+# Keep this required setting last: a truncated file is then rejected.
+nationalPin: "0000000000000000000000000000000000000000000000000000000000000000"

@@ -1,8 +1,6 @@
 # One node of a province's three-node cluster. Paths are relative to this file's folder.
 # `hutong node --config FILE --check` says whether a file, and those that it names, can be used. `hutong province nodes` writes such files.
 province: "310000"
-# SM3 of the payload of the national list to start from: `hutong national sign` prints it.
-nationalPin: "0000000000000000000000000000000000000000000000000000000000000000"
 node: shanghai-1                     # one of cluster.members[].id
 dataDir: data/shanghai-1             # for this node alone; made when absent, mode 0700
 
@@ -65,3 +63,7 @@ keys:
 
 log:
   level: info
+
+# Keep this required setting last: a truncated file is then rejected.
+# SM3 of the payload of the national list to start from: `hutong national sign` prints it.
+nationalPin: "0000000000000000000000000000000000000000000000000000000000000000"

@@ -1,6 +1,5 @@
 # A cluster of one node, to try things out. It survives no loss: use three nodes for a province.
 province: "330000"
-nationalPin: "0000000000000000000000000000000000000000000000000000000000000000"
 node: zhejiang-1
 dataDir: data/zhejiang-1
 
@@ -22,3 +21,6 @@ api:
 keys:
   head: [keys/head.pem]
   operator: keys/operator.pem
+
+# Keep this required setting last: a truncated file is then rejected.
+nationalPin: "0000000000000000000000000000000000000000000000000000000000000000"

@@ -48,8 +48,8 @@ func (c *Config) check() error {
 	within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
 	p.ranges("statusLists.allow", c.StatusLists.Allow)
 	c.checkAPI(p)
-	if len(c.Keys.Head) == 0 { // keys is the last required section, so this detects a truncated file
-		p.add("keys.head", "missing: name the key that signs the province's heads; if the file has no keys at all, it was cut off")
+	if len(c.Keys.Head) == 0 {
+		p.add("keys.head", "missing: name the key that signs the province's heads")
 	}
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.Log.Level) {
 		p.add("log.level", "%.20q, want debug, info, warn or error", c.Log.Level)

@@ -27,10 +27,9 @@ const MaxBytes = 1 << 20
 
 // A Config is the configuration of one node. Paths are relative to the directory of the file.
 type Config struct {
-	Province    string      `yaml:"province"`    // GB/T 2260 code of the cluster, such as "310000"
-	NationalPin string      `yaml:"nationalPin"` // SM3 of the payload of the national list to start from
-	Node        string      `yaml:"node"`        // this node's id in the cluster
-	DataDir     string      `yaml:"dataDir"`     // created when absent, mode 0700
+	Province    string      `yaml:"province"` // GB/T 2260 code of the cluster, such as "310000"
+	Node        string      `yaml:"node"`     // this node's id in the cluster
+	DataDir     string      `yaml:"dataDir"`  // created when absent, mode 0700
 	Cluster     Cluster     `yaml:"cluster"`
 	Disk        Disk        `yaml:"disk,omitempty"`
 	Federation  Federation  `yaml:"federation"`
@@ -40,6 +39,10 @@ type Config struct {
 	StatusLists StatusLists `yaml:"statusLists,omitempty"`
 	Keys        Keys        `yaml:"keys"`
 	Log         Log         `yaml:"log"`
+
+	// NationalPin is the SM3 of the payload of the national list to start from. It is required, has a fixed length and is written last, so
+	// a truncated file is always rejected.
+	NationalPin string `yaml:"nationalPin"`
 
 	// Reads sets consensus.Config.Reads in tests. It is not read from the file.
 	Reads int `yaml:"-"`

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/goccy/go-yaml"
 )
 
 func TestExamplesLoad(t *testing.T) {
@@ -148,15 +150,27 @@ func TestChangesKeepTheRest(t *testing.T) {
 	}
 }
 
-// TestCutOffFile: what is left of a configuration that was cut off on its way is none, also where a part of it ends.
+// The example and a generated configuration are rejected wherever they are truncated.
 func TestCutOffFile(t *testing.T) {
-	text := good(t)
-	for end, c := range text {
-		if c != '\n' || strings.Contains(text[:end], "head:") {
-			continue
+	cfg, err := Parse([]byte(good(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	generated, err := yaml.Marshal(cfg)
+	if err == nil {
+		_, err = Parse(generated)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range []string{good(t), string(generated)} {
+		for end := range strings.LastIndex(text, cfg.NationalPin) + len(cfg.NationalPin) {
+			if _, err := Parse([]byte(text[:end])); err == nil {
+				t.Fatalf("Parse(the first %d of %d bytes) = nil, want an error", end, len(text))
+			}
 		}
-		if _, err := Parse([]byte(text[:end+1])); err == nil {
-			t.Errorf("Parse(the first %d lines) = nil, want an error", strings.Count(text[:end+1], "\n"))
+		if _, rest, _ := strings.Cut(text, "\nnationalPin:"); strings.Count(rest, "\n") > 1 {
+			t.Errorf("nationalPin is followed by %q, want it last", rest)
 		}
 	}
 }
