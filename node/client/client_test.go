@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -72,7 +73,7 @@ func TestClient(t *testing.T) {
 		t.Fatalf("PushEventsOnce = %+v, %v, want batch %d", once, err, receipt.Number+1)
 	}
 	again, err := c.PushEventsOnce(ctx, tokens[1], key, events)
-	if again.Index = once.Index; err != nil || again != once {
+	if again.Index = once.Index; err != nil || !reflect.DeepEqual(again, once) {
 		t.Errorf("PushEventsOnce(repeated) = %+v, %v, want %+v", again, err, once)
 	}
 	status, err := c.Status(ctx, sample.Code, fmt.Sprintf("%x", handle))

@@ -22,7 +22,7 @@ func (c *Config) check() error {
 		p.add("province", "%.20q, want the cluster's code in quotes, such as \"310000\"", c.Province)
 	}
 	if _, err := trust.ParseDigest(c.NationalPin); err != nil {
-		p.add("nationalPin", "%v; `hutong national sign` prints it", err)
+		p.add("nationalPin", "%v; `hutong national sign` prints it. This is the last setting: if it is missing, the file may be truncated", err)
 	}
 	if c.DataDir == "" {
 		p.add("dataDir", "missing: name a directory that only this node uses")

@@ -102,7 +102,7 @@ func TestRedundantEvents(t *testing.T) {
 			if is.Operated {
 				in.kind, in.token = asJSON, w.operatedToken
 				in.body = string(must[[]byte](t)(strictjson.Marshal(Events{Authority: is.Code, Events: []Event{
-					{Subject: &e.Subject, Status: status.String(), Effective: effective},
+					{Subject: &e.Subject, Status: status.String(), Effective: &effective},
 				}})))
 			} else {
 				probe := request{method: http.MethodPost, path: batches, kind: BatchType, token: w.ownToken}

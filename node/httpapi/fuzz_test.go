@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"reflect"
 	"strings"
 	"testing"
@@ -80,7 +81,7 @@ func FuzzEvents(f *testing.F) {
 			t.Fatalf("read %d events of %d", len(events), len(in.Events))
 		}
 		for i, e := range events {
-			if !e.Kind.Known() || !e.Status.Known() || e.Effective != in.Events[i].Effective {
+			if !e.Kind.Known() || !e.Status.Known() || e.Effective != *cmp.Or(in.Events[i].Effective, new(trust.Time)) {
 				t.Errorf("event %d is %+v, want a known kind and status and the time that was given", i, e)
 			}
 			if in.Events[i].Handle != "" && e.Subject.IsZero() {

@@ -3,9 +3,11 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -35,7 +37,7 @@ func TestIdempotencyKey(t *testing.T) {
 	if again.Index < first.Index {
 		t.Errorf("index of the repetition %d, want at least %d", again.Index, first.Index)
 	}
-	if again.Index = first.Index; again != first {
+	if again.Index = first.Index; !reflect.DeepEqual(again, first) {
 		t.Errorf("receipt of the repetition %+v, want %+v", again, first)
 	}
 	for _, c := range []struct {
@@ -52,7 +54,7 @@ func TestIdempotencyKey(t *testing.T) {
 		{"65 bytes", []string{strings.Repeat("k", 65)}, in, 400, "malformed"},
 		{"a blank", []string{"a " + secret}, in, 400, "malformed"},
 		{"not ASCII", []string{"钥"}, in, 400, "malformed"},
-		{"refused under a new key", []string{"new"}, body(Event{Handle: fmt.Sprintf("%x", one), Status: "valid", Effective: 32503680000}), 422, "from-future"},
+		{"refused under a new key", []string{"new"}, body(Event{Handle: fmt.Sprintf("%x", one), Status: "valid", Effective: new(trust.Time(32503680000))}), 422, "from-future"},
 	} {
 		answer := f.send(push(c.keys, c.body))
 		if strings.Contains(answer.Body.String(), secret) {

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -87,7 +88,7 @@ func TestBatches(t *testing.T) {
 	if again.Index < receipt.Index {
 		t.Errorf("index of the same bytes %d, want at least %d", again.Index, receipt.Index)
 	}
-	if again.Index = receipt.Index; again != receipt {
+	if again.Index = receipt.Index; !reflect.DeepEqual(again, receipt) {
 		t.Errorf("receipt of the same bytes %+v, want %+v", again, receipt)
 	}
 	for _, number := range []uint64{n, n + 2} { // n with another signature, and one that leaves n + 1 out
