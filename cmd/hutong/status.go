@@ -68,6 +68,12 @@ func printNode(w io.Writer, n nodeStatus) {
 	if s.Excluded != "" {
 		hanging(w, 2, "EXCLUDED by other nodes of its cluster: "+s.Excluded)
 	}
+	if s.Clock != "" {
+		hanging(w, 2, "CLOCK: "+s.Clock)
+	}
+	for _, warning := range s.Warnings {
+		hanging(w, 2, "WARNING: "+warning)
+	}
 	for _, m := range s.Missing {
 		hanging(w, 2, "MISSING: "+m.String())
 	}

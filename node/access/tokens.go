@@ -131,9 +131,7 @@ func (t *Tokens) Principal(token string) (Principal, error) {
 	digest := sm3.Sum([]byte(token)).String()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.path != "" && time.Since(t.checked) > time.Second {
-		t.refresh()
-	}
+	t.refresh()
 	// The key is the digest of a 256-bit secret, so the lookup time reveals nothing about the secret.
 	if p, ok := t.principals[digest]; ok {
 		return p, nil
@@ -141,8 +139,20 @@ func (t *Tokens) Principal(token string) (Principal, error) {
 	return Principal{}, ErrUnknownToken
 }
 
-// refresh reloads the file and logs each failure (package loglimit suppresses repeats) and the recovery. The caller holds mu.
+// Stale reports whether the file is unusable, so that earlier tokens are still in force.
+func (t *Tokens) Stale() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.refresh()
+	return t.failing
+}
+
+// refresh reloads the file at most once a second.
+// It logs each failure (package loglimit suppresses repeats) and the recovery. The caller holds mu.
 func (t *Tokens) refresh() {
+	if t.path == "" || time.Since(t.checked) <= time.Second {
+		return
+	}
 	err := t.reload()
 	switch {
 	case err == nil && t.failing:

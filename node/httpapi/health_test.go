@@ -3,11 +3,15 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -44,4 +48,42 @@ func TestReadyAsksTheNode(t *testing.T) {
 			t.Errorf("GET /readyz?verbose with %+v = %d %q, want %d and %q", test.health, got.Code, got.Body, test.status, test.line)
 		}
 	}
+}
+
+// A truncated token file and an own head from the future are reported, and the node stays ready.
+func TestWarnings(t *testing.T) {
+	const now = trust.Time(1_800_000_000)
+	w := open(t)
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "access.yaml")
+		must[string](t)(access.AddOperatorToken(file, "a"))
+		tokens, intact := must[*access.Tokens](t)(access.OpenTokens(file)), must[[]byte](t)(os.ReadFile(file))
+		for _, test := range []struct {
+			tokens []byte
+			head   trust.Time
+			want   string
+		}{
+			{intact[:20], now, "token file"},
+			{intact, now + 60, ""},
+			{intact, now + 8*3600, "hutong national new-session"},
+		} {
+			if err := os.WriteFile(file, test.tokens, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Second)
+			v := healthyView(now)
+			issued(test.head, "310000")(&v)
+			f := w.frontWith(t, func(cfg *Config) {
+				cfg.Reader, cfg.Clock, cfg.Tokens = fixedView{view: registry.New(v), leader: "a"}, now.Std, tokens
+			})
+			for _, path := range []string{"/readyz?verbose", "/v1/node"} {
+				got := f.send(request{path: path})
+				for _, text := range []string{"token file", "hutong national new-session"} {
+					if got.Code != http.StatusOK || strings.Contains(got.Body.String(), text) != (text == test.want) {
+						t.Errorf("GET %s = %d %s, want 200 with only the warning %q", path, got.Code, got.Body, test.want)
+					}
+				}
+			}
+		}
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
@@ -41,6 +42,7 @@ type nodeHandler struct {
 	health      Health
 	certificate Certificate
 	statusLists StatusLists
+	tokens      *access.Tokens
 	prepared    func() bool
 	shrinkLimit float64 // see Config.LogShrunk
 	now         func() trust.Time
@@ -52,6 +54,7 @@ func (h *nodeHandler) state(c *call) error {
 	state := NodeState{
 		Node: h.id, Province: h.province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: recoveryReason(v), Split: v.Split,
 		National: nationalState(v, h.now()), Installing: h.installing(), Provinces: h.provinceStates(v), Deadlines: h.deadlines(v),
+		Clock: h.clockDoubt(v), Warnings: h.warnings(v),
 	}
 	if h.health != nil {
 		state.Excluded, state.Missing = h.health.Health().Against, h.missing(c.r.Context())

@@ -17,6 +17,9 @@ type NodeState struct {
 	Recovering string         `json:"recovering,omitzero"` // why the cluster may lack data that it published; it rejects events meanwhile
 	Split      string         `json:"split,omitzero"`      // how the nodes disagree without a majority; writes and verdicts are suspended meanwhile
 	Excluded   string         `json:"excluded,omitzero"`   // which members want this node excluded, and why
+	Clock      string         `json:"clock,omitzero"`      // why this node's clock is in doubt
+	// Warnings describe problems that need an operator but leave the node ready.
+	Warnings []string `json:"warnings,omitzero"`
 	// Missing are the other nodes of the cluster that are down or far behind.
 	Missing []MissingNode `json:"missing,omitzero"`
 	// Installing is present while this node installs a snapshot.

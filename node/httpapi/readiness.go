@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -60,6 +59,9 @@ func (h *nodeHandler) writeDetails(ctx context.Context, w io.Writer, v *registry
 		}
 		fmt.Fprintf(w, "[%s] %s\n", sign, d.Detail)
 	}
+	for _, warning := range h.warnings(v) {
+		fmt.Fprintf(w, "[!] %s\n", warning)
+	}
 	for _, m := range h.missing(ctx) {
 		fmt.Fprintf(w, "[!] %s\n", m)
 	}
@@ -86,10 +88,7 @@ func (h *nodeHandler) checks(v *registry.View) []check {
 	if !h.source.CaughtUp() {
 		caughtUp.failure = "this node has not caught up with the cluster since it started"
 	}
-	clock := check{name: "clock"}
-	if clockBehind(v, now) {
-		clock.failure = fmt.Sprintf("this node's clock is behind the newest committed time %s", v.Newest)
-	}
+	clock := check{name: "clock", failure: h.clockDoubt(v)}
 	lists := check{name: "trust-lists"} // fails while the first requests would wait for trust lists to load
 	if h.prepared != nil && !h.prepared() {
 		lists.failure = "this node is still loading its trust lists"
@@ -100,11 +99,40 @@ func (h *nodeHandler) checks(v *registry.View) []check {
 	}
 	if h.health != nil {
 		health := h.health.Health()
-		all[3].failure = cmp.Or(clock.failure, health.Clock)
 		if i := health.Installing; i != nil && all[1].failure == "" {
 			all[1].failure = fmt.Sprintf("this node is far behind and is installing a snapshot: %s, %d of %d bytes", i.Phase, i.Received, i.Expected)
 		}
 		all = append(all, check{name: "disk", failure: health.Disk}, check{name: "membership", failure: health.Apart})
+	}
+	return all
+}
+
+// clockDoubt returns why this node's clock is in doubt, or "".
+func (h *nodeHandler) clockDoubt(v *registry.View) string {
+	if clockBehind(v, h.now()) {
+		return fmt.Sprintf("this node's clock is behind the newest committed time %s", v.Newest)
+	}
+	if h.health == nil {
+		return ""
+	}
+	return h.health.Health().Clock
+}
+
+// warnings returns the problems that need an operator although this node's verdicts are reliable.
+func (h *nodeHandler) warnings(v *registry.View) (all []string) {
+	if h.tokens != nil && h.tokens.Stale() { // the error may quote the file, so only the log has it
+		all = append(all, "the token file (api.tokens) is unusable: removed tokens still work and new ones do not; the node's log has the reason")
+	}
+	if v.National == nil || h.clockDoubt(v) != "" {
+		return all
+	}
+	for _, code := range v.Codes() {
+		p := v.Provinces[code]
+		if p.Local && p.Head != nil && p.Head.Issued > h.now()+trust.Time(v.National.Policy.Skew) {
+			all = append(all, fmt.Sprintf("the head of %[1]s is dated %[2]s because the cluster's clocks were ahead. Until then other provinces "+
+				"reject its heads and miss its revocations. Ask the coordinator to run `hutong national new-session --dir DIR %[1]s --node URL` "+
+				"with a node of another province, then publish a new trust list (docs/cluster.md)", code, p.Head.Issued))
+		}
 	}
 	return all
 }

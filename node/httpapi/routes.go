@@ -112,7 +112,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		cluster:     &clusterHandler{members: cfg.Members, now: now},
 		node: &nodeHandler{
 			id: cfg.Node, province: cfg.Province, source: src, peers: cfg.Peers, health: cfg.Health, certificate: cfg.Certificate,
-			statusLists: cfg.StatusLists, prepared: cfg.Prepared, shrinkLimit: cfg.LogShrunk, now: now,
+			statusLists: cfg.StatusLists, tokens: cfg.Tokens, prepared: cfg.Prepared, shrinkLimit: cfg.LogShrunk, now: now,
 		},
 		metrics: cfg.Metrics,
 	}
