@@ -40,7 +40,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	}
 	certificate, err := openCertificate(cfg, passphrase, slog.New(slog.DiscardHandler))
 	if err == nil && certificate != nil {
-		err = certificate.Ended()
+		err = certificate.CheckValidity()
 	}
 	return err == nil, err
 }

@@ -140,7 +140,7 @@ func (s *startup) openCaches() (err error) {
 	s.known = knownkeys.New(registry, s.cfg.Verify.Tables(), s.log.With("part", "knownkeys"))
 	s.subjects, err = subjectkeys.Open(subjectkeys.Config{
 		Dir: filepath.Join(s.cfg.DataDir, "subject-keys"), Passphrase: s.passphrase, Own: s.keys.subject,
-		Beliefs: registry, Logger: s.log.With("part", "subjectkeys"),
+		Registry: registry, Logger: s.log.With("part", "subjectkeys"),
 	})
 	if err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestReplace: what its reader takes comes into place with the rights of what was there; what it refuses changes nothing.
+// Accepted content replaces the file and keeps its permissions. Rejected content changes nothing.
 func TestReplace(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	short := func(path string) error {

@@ -4,5 +4,5 @@ package atomicfile
 
 import "os"
 
-// keepOwner does nothing here: a file that is replaced gets the rights that its folder gives.
+// keepOwner does nothing on this platform: the new file inherits the permissions of its directory.
 func keepOwner(*os.File, string) error { return nil }

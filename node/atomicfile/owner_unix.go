@@ -9,8 +9,7 @@ import (
 	"syscall"
 )
 
-// keepOwner gives f the owner, the group and the mode of the file at path, if there is one: when root replaces a file, the
-// service that reads it still can.
+// keepOwner copies owner, group and mode to f from the file at path, if it exists. A service can then read a file that root replaced.
 func keepOwner(f *os.File, path string) error {
 	was, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -10,7 +10,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net/url"
 	"time"
 
@@ -19,11 +18,11 @@ import (
 )
 
 const (
-	// authorityYears is how long the CA lasts. It is replaced by adding a second one to the file of CA certificates.
+	// authorityYears is the lifetime of the CA. To replace the CA, add a second one to the CA file.
 	authorityYears = 20
-	// DefaultDays is how long a node's certificate is good for.
+	// DefaultDays is the default lifetime of a node's certificate.
 	DefaultDays = 730
-	// slack is how far before its making a certificate begins, for clocks that are behind.
+	// slack backdates certificates for clocks that are behind.
 	slack = time.Hour
 
 	certificateType = "CERTIFICATE"
@@ -35,27 +34,27 @@ type Authority struct {
 	Certificate *x509.Certificate
 }
 
-// NewKey makes a key for an authority or a node.
+// NewKey generates a key for a CA or a node.
 func NewKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 
-// NewAuthority makes the CA of a province's cluster, with a new key.
+// NewAuthority creates the CA of a province's cluster, with a new key.
 func NewAuthority(p trust.Province, now time.Time) (*Authority, error) {
 	key, err := NewKey()
 	if err != nil {
-		return nil, fmt.Errorf("making the CA of a cluster: %w", err)
+		return nil, fmt.Errorf("creating the cluster CA: %w", err)
 	}
 	t := template("Hutong cluster "+string(p), now, now.AddDate(authorityYears, 0, 0))
 	t.IsCA, t.BasicConstraintsValid, t.MaxPathLenZero = true, true, true
 	t.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("making the CA of a cluster: %w", err)
+		return nil, fmt.Errorf("creating the cluster CA: %w", err)
 	}
 	c, err := x509.ParseCertificate(der)
 	return &Authority{Key: key, Certificate: c}, err
 }
 
-// Issue makes the certificate of the node id, for its public key. It returns PEM.
+// Issue returns a PEM certificate for the public key of node id.
 func (a *Authority) Issue(p trust.Province, id string, public *ecdsa.PublicKey, now, until time.Time) ([]byte, error) {
 	t := template(id, now, until)
 	t.URIs = []*url.URL{transport.NodeURI(p, id)}
@@ -63,7 +62,7 @@ func (a *Authority) Issue(p trust.Province, id string, public *ecdsa.PublicKey, 
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	der, err := x509.CreateCertificate(rand.Reader, t, a.Certificate, public, a.Key)
 	if err != nil {
-		return nil, fmt.Errorf("making the certificate of node %s: %w", id, err)
+		return nil, fmt.Errorf("issuing the certificate of node %s: %w", id, err)
 	}
 	return encode(der), nil
 }
@@ -71,19 +70,16 @@ func (a *Authority) Issue(p trust.Province, id string, public *ecdsa.PublicKey, 
 // PEM returns the CA's certificate.
 func (a *Authority) PEM() []byte { return encode(a.Certificate.Raw) }
 
+// template leaves the serial number unset, so that package x509 generates a random one.
 func template(name string, from, until time.Time) *x509.Certificate {
-	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // the reader never fails
-	return &x509.Certificate{
-		SerialNumber: serial.Add(serial, big.NewInt(1)), Subject: pkix.Name{CommonName: name},
-		NotBefore: from.Add(-slack), NotAfter: until,
-	}
+	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotBefore: from.Add(-slack), NotAfter: until}
 }
 
 func encode(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: certificateType, Bytes: der})
 }
 
-var errNoCertificates = errors.New("want one or more PEM blocks CERTIFICATE and nothing else; put the file back from a copy, or make a node's own anew with `hutong province renew`")
+var errNoCertificates = errors.New("want one or more PEM blocks CERTIFICATE and nothing else; restore the file from a backup, or reissue a node's certificate with `hutong province renew`")
 
 // Parse reads certificates in PEM.
 func Parse(data []byte) ([]*x509.Certificate, error) {

@@ -20,30 +20,30 @@ import (
 
 const maxBytes = 64 << 10
 
-// Config says whose certificate it is and where it lies. All fields are needed.
+// Config identifies a node and its files. All fields are required.
 type Config struct {
 	Province    trust.Province
 	Node        string // id in the cluster
-	Certificate string // PEM file: the node's certificate, and what stands between it and the CA
+	Certificate string // PEM file: the node's certificate and any intermediates
 	Key         string // encrypted PEM file, mode 0600
 	CA          string // PEM file: one certificate, or several while the CA is being replaced
 	Passphrase  []byte
 	Logger      *slog.Logger
 }
 
-// Files are the credentials of a node in files, which are read again when they have changed. While the new ones do not
-// fit together, because they are being replaced or by mistake, the old ones stay in use and the log says why.
+// Files provides a node's credentials and reloads them when the files change. While the new files are inconsistent, the old credentials
+// stay in use and the error is logged. It is safe for concurrent use.
 type Files struct {
 	cfg Config
 
 	mu          sync.Mutex
-	seen        []stamp // of the files as they were last looked at
+	seen        []stamp // versions of the files at the last check
 	certificate *tls.Certificate
 	authorities []*x509.Certificate
 	roots       *x509.CertPool
 }
 
-// A stamp tells one state of a file from the next.
+// A stamp identifies a version of a file.
 type stamp struct {
 	modified time.Time
 	size     int64
@@ -51,13 +51,10 @@ type stamp struct {
 
 var _ transport.Credentials = (*Files)(nil)
 
-// Open reads the files. An error says which file is not what it has to be. A certificate that has ended is none: the other nodes
-// refuse it, the log says so, and the one that takes its place is used without a restart.
+// Open loads the files. An expired certificate is only logged: other nodes reject it, but its replacement is used without a restart.
 func Open(cfg Config) (*Files, error) {
 	f := &Files{cfg: cfg}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	seen, err := f.look()
+	seen, err := f.stamps()
 	if err == nil {
 		err = f.read()
 	}
@@ -65,30 +62,30 @@ func Open(cfg Config) (*Files, error) {
 		return nil, fmt.Errorf("opening the certificate of node %s: %w", cfg.Node, err)
 	}
 	f.seen = seen
-	if ended := f.ended(); ended != nil {
-		cfg.Logger.Error("the other nodes refuse this one; a new certificate is taken up without a restart", "error", ended)
+	if ended := f.checkValidity(); ended != nil {
+		cfg.Logger.Error("the other nodes reject this node's certificate; a new one is loaded without a restart", "error", ended)
 	}
 	return f, nil
 }
 
-// Ended returns an error where the certificate in use has ended, or has not begun.
-func (f *Files) Ended() error {
+// CheckValidity returns an error if the certificate in use has expired or is not yet valid.
+func (f *Files) CheckValidity() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.ended()
+	return f.checkValidity()
 }
 
-func (f *Files) ended() error {
+func (f *Files) checkValidity() error {
 	leaf, now := f.certificate.Leaf, time.Now()
-	if inForce(leaf, now).Equal(now) {
+	if nearestValidTime(leaf, now).Equal(now) {
 		return nil
 	}
-	return fmt.Errorf("the certificate in %s is good from %s to %s, and now it is %s; `hutong province renew` makes a new one",
+	return fmt.Errorf("the certificate in %s is valid from %s to %s, and now it is %s; `hutong province renew` issues a new one",
 		f.cfg.Certificate, leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 }
 
-// inForce returns the moment nearest to now at which a certificate is good.
-func inForce(c *x509.Certificate, now time.Time) time.Time {
+// nearestValidTime clamps now to the validity period of c.
+func nearestValidTime(c *x509.Certificate, now time.Time) time.Time {
 	if now.Before(c.NotBefore) {
 		return c.NotBefore
 	}
@@ -98,7 +95,7 @@ func inForce(c *x509.Certificate, now time.Time) time.Time {
 	return now
 }
 
-// Current is transport.Credentials.Current.
+// Current implements transport.Credentials.
 func (f *Files) Current() (*tls.Certificate, *x509.CertPool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -106,7 +103,7 @@ func (f *Files) Current() (*tls.Certificate, *x509.CertPool, error) {
 	return f.certificate, f.roots, nil
 }
 
-// Expires returns when the certificate in use stops being good.
+// Expires returns when the certificate in use expires.
 func (f *Files) Expires() time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -114,25 +111,25 @@ func (f *Files) Expires() time.Time {
 	return f.certificate.Leaf.NotAfter
 }
 
-// Deadlines returns until when the certificate in use and the authorities are good.
+// Deadlines returns the expiry of the certificate in use and of the CA.
 func (f *Files) Deadlines() []expiry.Deadline {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.refresh()
 	all := []expiry.Deadline{f.deadline(expiry.ClusterCertificate, f.certificate.Leaf, "certificate of "+f.cfg.Node+" in its cluster",
-		"`hutong province renew` makes new ones, which nodes take up without a restart")}
-	// Of several authorities the last one counts: the others are being replaced.
+		"`hutong province renew` issues new ones, which nodes load without a restart")}
+	// Only the CA that expires last matters: the others are being replaced.
 	last := slices.MaxFunc(f.authorities, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-	return append(all, f.deadline(expiry.ClusterCA, last, "CA of the cluster", "docs/cluster.md says how it is replaced"))
+	return append(all, f.deadline(expiry.ClusterCA, last, "CA of the cluster", "docs/cluster.md describes how to replace it"))
 }
 
 func (f *Files) deadline(kind expiry.Kind, c *x509.Certificate, name, remedy string) expiry.Deadline {
 	return expiry.Deadline{Kind: kind, Province: f.cfg.Province, Name: name, From: trust.TimeOf(c.NotBefore), Until: trust.TimeOf(c.NotAfter), Remedy: remedy}
 }
 
-// refresh reads files that have changed, once for each change. The caller holds mu.
+// refresh reloads the files once per change. The caller holds mu.
 func (f *Files) refresh() {
-	seen, err := f.look()
+	seen, err := f.stamps()
 	if err == nil && slices.Equal(seen, f.seen) {
 		return
 	}
@@ -149,8 +146,8 @@ func (f *Files) refresh() {
 	f.seen = seen
 }
 
-// look returns the stamps of the files; none where one is missing.
-func (f *Files) look() ([]stamp, error) {
+// stamps returns the versions of the files, or nil and an error if one is missing.
+func (f *Files) stamps() ([]stamp, error) {
 	var seen []stamp
 	for _, path := range []string{f.cfg.Certificate, f.cfg.Key, f.cfg.CA} {
 		info, err := os.Stat(path)
@@ -162,7 +159,7 @@ func (f *Files) look() ([]stamp, error) {
 	return seen, nil
 }
 
-// read takes in the files when they fit together. The caller holds mu.
+// read loads the files if they are consistent. The caller holds mu or has exclusive access.
 func (f *Files) read() error {
 	chain, err := readCertificates(f.cfg.Certificate)
 	if err != nil {
@@ -189,11 +186,11 @@ func (f *Files) read() error {
 		roots.AddCert(c)
 	}
 	now := time.Now()
-	if err := checkChain(chain, roots, inForce(leaf, now)); err != nil {
-		return fmt.Errorf("the certificate in %s does not stand under the CA in %s: %w", f.cfg.Certificate, f.cfg.CA, err)
+	if err := checkChain(chain, roots, nearestValidTime(leaf, now)); err != nil {
+		return fmt.Errorf("the certificate in %s does not chain to the CA in %s: %w", f.cfg.Certificate, f.cfg.CA, err)
 	}
-	if f.certificate != nil && f.ended() == nil && !inForce(leaf, now).Equal(now) {
-		return fmt.Errorf("the certificate in %s is good from %s to %s only", f.cfg.Certificate, leaf.NotBefore, leaf.NotAfter)
+	if f.certificate != nil && f.checkValidity() == nil && !nearestValidTime(leaf, now).Equal(now) {
+		return fmt.Errorf("the certificate in %s is valid from %s to %s only", f.cfg.Certificate, leaf.NotBefore, leaf.NotAfter)
 	}
 	served := &tls.Certificate{PrivateKey: key, Leaf: leaf}
 	for _, c := range chain {

@@ -21,7 +21,7 @@ const (
 
 var passphrase = []byte("a passphrase of the tests")
 
-// files is a node's credentials in a folder.
+// files is a node's credentials in a directory.
 type files struct {
 	t   *testing.T
 	cfg Config
@@ -69,7 +69,7 @@ func (f *files) write(path string, text []byte) {
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		f.t.Fatal(err)
 	}
-	// Two writes within one tick of the file system's clock are told apart all the same.
+	// Distinguish two writes within one tick of the file system's clock.
 	stamp := time.Now().Add(time.Duration(len(text)) * time.Second)
 	if err := os.Chtimes(path, stamp, stamp); err != nil {
 		f.t.Fatal(err)
@@ -115,7 +115,7 @@ func TestOpenRefuses(t *testing.T) {
 				f.t.Fatal(err)
 			}
 			f.write(f.cfg.CA, ca.PEM())
-		}, "does not stand under the CA"},
+		}, "does not chain to the CA"},
 		{"no certificate in the file", func(f *files) { f.write(f.cfg.CA, []byte("-----BEGIN NONSENSE-----")) }, "cluster-ca.pem"},
 	} {
 		f := newFiles(t)
@@ -127,7 +127,7 @@ func TestOpenRefuses(t *testing.T) {
 }
 
 // A certificate that was renewed is used without a restart; files that do not fit together change nothing.
-func TestRenewedFilesAreTakenUp(t *testing.T) {
+func TestRenewedFilesAreLoaded(t *testing.T) {
 	f := newFiles(t)
 	opened := f.open()
 	first := serialOf(t, opened)
@@ -169,13 +169,12 @@ func TestRenewedFilesAreTakenUp(t *testing.T) {
 	}
 }
 
-// TestEndedCertificate: a node whose certificate ended while it was off starts, says so, and takes up the new one by itself. One that has
-// ended never takes the place of one that has not.
+// A node with an expired certificate starts, logs it and loads the renewed one. An expired certificate never replaces a valid one.
 func TestEndedCertificate(t *testing.T) {
 	f := newFiles(t)
 	f.certify(id, time.Now().Add(-time.Minute))
 	opened := f.open()
-	if err := opened.Ended(); err == nil || !strings.Contains(err.Error(), "hutong province renew") {
+	if err := opened.CheckValidity(); err == nil || !strings.Contains(err.Error(), "hutong province renew") {
 		t.Errorf("Ended() = %v, want an error with what to do", err)
 	}
 	if n := strings.Count(f.log.String(), "refuse this one"); n != 1 {
@@ -186,7 +185,7 @@ func TestEndedCertificate(t *testing.T) {
 	}
 	f.certify(id, time.Now().Add(time.Hour))
 	good := serialOf(t, opened)
-	if err := opened.Ended(); err != nil {
+	if err := opened.CheckValidity(); err != nil {
 		t.Errorf("Ended() with the new certificate = %v, want nil", err)
 	}
 	f.certify(id, time.Now().Add(-time.Minute))
@@ -195,7 +194,7 @@ func TestEndedCertificate(t *testing.T) {
 	}
 }
 
-// The file of the CA may hold two while the one takes the other's place.
+// The CA file may contain two certificates during a replacement.
 func TestTwoAuthorities(t *testing.T) {
 	f := newFiles(t)
 	opened := f.open()

@@ -1,8 +1,6 @@
-// Package expiry says what a node rests on that runs out by itself: lists, heads and certificates, until when each is good,
-// and what renews it.
+// Package expiry reports when the lists, heads and certificates that a node depends on expire, and how to renew them.
 //
-// It promises that nothing runs out without a word: from the last third of its life on a thing is due, and Watch logs that each
-// day. It renews nothing.
+// An item is due in the last third of its lifetime, and Watch then logs it daily. The package renews nothing.
 package expiry
 
 import (
@@ -17,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A Kind is what runs out. It is the label `what` of a metric.
+// A Kind is a type of expiring item. It is the metric label `what`.
 type Kind string
 
 // The kinds.
@@ -31,28 +29,28 @@ const (
 	StatusList         Kind = "status-list"
 )
 
-// A Deadline is one thing that runs out.
+// A Deadline is the expiry of one item.
 type Deadline struct {
 	Kind     Kind
-	Province trust.Province // whose it is; of the national list none
+	Province trust.Province // the owner; empty for the national list
 	Name     string         // for people, such as "trust list 12 of 310000"
-	From     trust.Time     // when its life began; zero: it is missing
+	From     trust.Time     // start of its lifetime; zero if the item is missing
 	Until    trust.Time
-	Remedy   string // what renews it
+	Remedy   string // how to renew it
 }
 
-// Due reports whether less than a third of the life is left, or none.
+// Due reports whether at most a third of the lifetime remains.
 func (d *Deadline) Due(now trust.Time) bool { return now >= d.Until-(d.Until-d.From)/3 }
 
-// Text says until when the thing is good, and once it is due what to do.
+// Text describes the deadline. It includes the remedy once the item is due.
 func (d *Deadline) Text(now trust.Time) string {
 	switch {
 	case d.From == 0:
 		return fmt.Sprintf("%s is missing; %s", d.Name, d.Remedy)
 	case now >= d.Until:
-		return fmt.Sprintf("%s ran out at %s; %s", d.Name, d.Until, d.Remedy)
+		return fmt.Sprintf("%s expired at %s; %s", d.Name, d.Until, d.Remedy)
 	case d.Due(now):
-		return fmt.Sprintf("%s runs out at %s, in %s; %s", d.Name, d.Until, left(d.Until-now), d.Remedy)
+		return fmt.Sprintf("%s expires at %s, in %s; %s", d.Name, d.Until, left(d.Until-now), d.Remedy)
 	}
 	return fmt.Sprintf("%s until %s", d.Name, d.Until)
 }
@@ -65,8 +63,8 @@ func left(seconds trust.Time) string {
 	return (time.Duration(seconds) * time.Second).String()
 }
 
-// Of returns what runs out of the lists and heads that this cluster answers for: the national list, and of the own and hosted
-// provinces the trust list, the head and the first certificate of an authority. Other provinces watch their own.
+// Of returns the deadline of the national list and, for the own and hosted provinces, those of the head, the trust list and the first
+// authority to expire. Other provinces monitor their own.
 func Of(v *registry.View, now trust.Time) []Deadline {
 	if v.National == nil {
 		return nil
@@ -101,10 +99,10 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 	return all
 }
 
-// meant is how long after the end of an authority's last certificate that is taken for an oversight.
-const meant = 30 * 24 * 60 * 60
+// reportExpiredFor is how long an expired authority is reported, in seconds. After that the expiry is assumed to be intended.
+const reportExpiredFor = 30 * 24 * 60 * 60
 
-// firstAnchor returns the authority that first cannot issue any more because its newest certificate has ended; nil: none.
+// firstAnchor returns the deadline of the authority whose newest certificate expires first, or nil.
 func firstAnchor(l *list.Evaluated, now trust.Time) *Deadline {
 	newest := map[string]*Deadline{}
 	for _, a := range l.Anchors {
@@ -126,7 +124,7 @@ func firstAnchor(l *list.Evaluated, now trust.Time) *Deadline {
 	}
 	var first *Deadline
 	for _, d := range newest {
-		if d.Until+meant < now {
+		if d.Until+reportExpiredFor < now {
 			continue
 		}
 		if first == nil || cmp.Or(cmp.Compare(d.Until, first.Until), cmp.Compare(d.Name, first.Name)) < 0 {

@@ -24,7 +24,7 @@ func TestDue(t *testing.T) {
 	}
 }
 
-// TestWatch: what is due is logged once a day, until it was renewed.
+// A due item is logged once a day until it is renewed.
 func TestWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer

@@ -10,12 +10,11 @@ import (
 // FederationKeySize is the size in bytes of the key that all nodes of a federation may share.
 const FederationKeySize = 32
 
-// federationHeader begins a file with the federation's key: the form of libp2p's private networks, so that other
-// programs read it, too.
+// federationHeader starts a key file in the standard format of libp2p private networks.
 const federationHeader = "/key/swarm/psk/1.0.0/\n/base16/\n"
 
-// NewFederationKey makes the key that all nodes of a federation share and stores it in a new file. The file is not
-// encrypted: it protects nothing that is signed, and losing it opens no more than the first handshake.
+// NewFederationKey generates the shared key of a federation and stores it in a new file. The file is not encrypted, because the key
+// guards only the first handshake.
 func NewFederationKey(path string) error {
 	var key [FederationKeySize]byte
 	_, _ = rand.Read(key[:]) // never fails: crypto/rand stops the program instead

@@ -1,18 +1,19 @@
-// Package keyfile keeps private keys in files: encrypted PEM (PKCS#8, PBES2 with PBKDF2-HMAC-SHA256 of 100,000
-// rounds and SM4-CBC, which OpenSSL reads too), readable by their owner alone.
+// Package keyfile stores private keys as encrypted PEM that OpenSSL can read: PKCS#8 with PBES2, 100,000 rounds of PBKDF2-HMAC-SHA256
+// and SM4-CBC.
 //
-// It promises that a key file which others can read is refused before it is opened, that a new file never replaces an
-// old one, and that neither a key nor a passphrase stands in an error.
+// A file that other users can read is rejected. Existing files are never overwritten. Errors contain no keys or passphrases.
 package keyfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 
+	"github.com/hutong-project/hutong/node/atomicfile"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
@@ -21,7 +22,7 @@ const PassphraseVariable = "HUTONG_PASSPHRASE"
 
 const maxBytes = 64 << 10
 
-// ErrExposed is returned when a key or passphrase file can be read by others than its owner.
+// ErrExposed is returned when group or others have access to a key or passphrase file.
 var ErrExposed = errors.New("others can read it")
 
 // ErrNoPassphrase is returned when neither a passphrase file nor the environment variable is given.
@@ -46,7 +47,7 @@ func Passphrase(file string) ([]byte, error) {
 	return line, nil
 }
 
-// Read returns the content of a file that nobody but its owner may read, of 64 KiB at most.
+// Read returns the content of a file of at most 64 KiB. Only the owner may have access to the file.
 func Read(path string) ([]byte, error) { return ReadUpTo(path, maxBytes) }
 
 // ReadUpTo is Read for a file of at most limit bytes.
@@ -76,13 +77,19 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 	return data, nil
 }
 
-// readPEM is Read for a key in PEM.
-func readPEM(path string) ([]byte, error) {
+// load reads a PEM key file and decrypts it.
+func load[K any](path string, passphrase []byte, decrypt func(data, passphrase []byte) (K, error)) (key K, err error) {
 	data, err := Read(path)
-	if err == nil && !bytes.Contains(data, []byte("-----END ")) {
-		return nil, fmt.Errorf("opening key file %s: it was cut off, or is no key; put it back from a copy", path)
+	if err != nil {
+		return key, err
 	}
-	return data, err
+	if !bytes.Contains(data, []byte("-----END ")) {
+		return key, fmt.Errorf("opening key file %s: it is truncated or not a key; restore it from a backup", path)
+	}
+	if key, err = decrypt(data, passphrase); err != nil {
+		return key, fmt.Errorf("opening key file %s: %w", path, err)
+	}
+	return key, nil
 }
 
 // Write stores data in a new file of mode 0600 and syncs it. It refuses to replace a file.
@@ -92,16 +99,7 @@ func Write(path string, data []byte) error {
 		return fmt.Errorf("creating a key file: %w", err)
 	}
 	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = syncFolder(filepath.Dir(path))
-	}
-	if err != nil {
+	if err := cmp.Or(err, f.Sync(), f.Close(), atomicfile.SyncDir(filepath.Dir(path))); err != nil {
 		return fmt.Errorf("writing key file %s: %w", path, err)
 	}
 	return nil
@@ -109,15 +107,7 @@ func Write(path string, data []byte) error {
 
 // LoadSM2 opens an SM2 key.
 func LoadSM2(path string, passphrase []byte) (*sm2sig.PrivateKey, error) {
-	data, err := readPEM(path)
-	if err != nil {
-		return nil, err
-	}
-	key, err := sm2sig.DecryptPEM(data, passphrase)
-	if err != nil {
-		return nil, fmt.Errorf("opening key file %s: %w", path, err)
-	}
-	return key, nil
+	return load(path, passphrase, sm2sig.DecryptPEM)
 }
 
 // SaveSM2 stores an SM2 key in a new file.
@@ -127,13 +117,4 @@ func SaveSM2(path string, key *sm2sig.PrivateKey, passphrase []byte) error {
 		return fmt.Errorf("encrypting the key for %s: %w", path, err)
 	}
 	return Write(path, data)
-}
-
-func syncFolder(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
 }

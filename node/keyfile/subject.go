@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// subjectType is the PEM type of a subject key's file: no private key of a pair, so no program takes it for one.
+// subjectType is the PEM type of a subject key. It keeps other programs from reading the file as a private key.
 const subjectType = "ENCRYPTED HUTONG SUBJECT KEY"
 
 // encryptedSubject is an EncryptedPrivateKeyInfo (RFC 5958).
@@ -24,7 +24,7 @@ type encryptedSubject struct {
 
 var errSubject = errors.New("wrong passphrase, damaged file, or not a subject key")
 
-// NewSubjectKey makes a province's subject key and stores it in a new file, encrypted like the private keys.
+// NewSubjectKey generates a province's subject key and stores it encrypted in a new file.
 func NewSubjectKey(path string, passphrase []byte) (*statuslog.SubjectKey, error) {
 	key, err := statuslog.NewSubjectKey(rand.Reader)
 	if err != nil {
@@ -42,8 +42,7 @@ func SaveSubjectKey(path string, key *statuslog.SubjectKey, passphrase []byte) e
 	return Write(path, data)
 }
 
-// encryptSubjectKey returns a subject key as it stands in a file: the 32 bytes under PBES2 with SM4-GCM, which tells a
-// wrong passphrase from a right one.
+// encryptSubjectKey returns the file content for a key: its 32 bytes under PBES2 with SM4-GCM, which detects a wrong passphrase.
 func encryptSubjectKey(key *statuslog.SubjectKey, passphrase []byte) ([]byte, error) {
 	if len(passphrase) == 0 {
 		return nil, ErrNoPassphrase
@@ -62,15 +61,7 @@ func encryptSubjectKey(key *statuslog.SubjectKey, passphrase []byte) ([]byte, er
 
 // LoadSubjectKey opens a province's subject key.
 func LoadSubjectKey(path string, passphrase []byte) (*statuslog.SubjectKey, error) {
-	data, err := readPEM(path)
-	if err != nil {
-		return nil, err
-	}
-	key, err := decryptSubjectKey(data, passphrase)
-	if err != nil {
-		return nil, fmt.Errorf("opening key file %s: %w", path, err)
-	}
-	return key, nil
+	return load(path, passphrase, decryptSubjectKey)
 }
 
 func decryptSubjectKey(data, passphrase []byte) (*statuslog.SubjectKey, error) {
@@ -87,7 +78,7 @@ func decryptSubjectKey(data, passphrase []byte) (*statuslog.SubjectKey, error) {
 		return nil, errSubject
 	}
 	secret, _, err := scheme.Decrypt(passphrase, info.Data)
-	if err != nil { // its text tells what went wrong inside, which is nobody's business
+	if err != nil { // the cause would reveal details of the decryption
 		return nil, errSubject
 	}
 	key, err := statuslog.ReadSubjectKey(secret)

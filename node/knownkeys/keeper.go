@@ -1,9 +1,7 @@
-// Package knownkeys has signatures under the keys of the trust lists verified with tables (sm2sig.Tables).
+// Package knownkeys speeds up signature checks with precomputed tables (sm2sig.Tables) for anchors, status signers and head keys.
 //
-// A Keeper watches which anchors the registry holds, which keys sign their changes of status, and which the provinces' heads. It
-// makes these keys known as soon as a list is adopted, builds their tables one after the other in the background, and drops
-// those of keys that went. Until a key has its table the
-// library verifies: verdicts wait for nothing.
+// When a trust list is adopted, a Keeper builds tables for its keys in the background, one at a time, and drops those of removed keys.
+// Verdicts never wait: the library verifies for a key without a table.
 package knownkeys
 
 import (
@@ -22,35 +20,33 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// DefaultBudget is what tables take at most where nothing else is configured, in bytes: enough for 256 keys.
+// DefaultBudget is the default memory limit of all tables, in bytes: enough for 256 keys.
 const DefaultBudget = 256 * sm2sig.TableSize
 
-// Registry is what a Keeper watches; package consensus has one.
+// Registry provides the state that a Keeper watches.
 type Registry interface {
 	// View returns the newest applied view.
 	View() *registry.View
-	// Changed returns a channel that is closed at the next change of View. Who takes the channel first and the View
-	// afterwards misses nothing.
+	// Changed returns a channel that is closed at the next change of View. Call it before View, so that no change is missed.
 	Changed() <-chan struct{}
 }
 
-// A Keeper keeps the tables of one registry's anchors. Make it with New, then let it Run.
+// A Keeper maintains the tables for one registry while Run is running.
 type Keeper struct {
 	registry Registry
 	log      *slog.Logger
 	open     func(budget int64) (*sm2sig.Tables, error)
-	lists    map[trust.Province]*list.Held // those whose keys are known; owned by Run
-	changed  chan struct{}                 // holds a token while Run has not seen a new budget
+	lists    map[trust.Province]*list.Held // the lists whose keys are registered; owned by Run
+	changed  chan struct{}                 // notifies Run of a new budget
 
 	mu     sync.Mutex
 	budget int64
-	tables *sm2sig.Tables // nil: switched off since the start, or failed its test
+	tables *sm2sig.Tables // nil if never enabled or if the self-test failed
 	failed bool
 }
 
-// New returns a Keeper for tables of at most budget bytes; 0 switches it off. It first tests that tables give the right
-// answers, which takes some 50 ms. Where they do not, that is logged as an error and the Keeper is off: the library, which
-// needs none of them, serves all.
+// New returns a Keeper whose tables use at most budget bytes; 0 disables them. It runs a self-test of about 50 ms. If the test fails,
+// New logs an error and disables the tables.
 func New(r Registry, budget int64, log *slog.Logger) *Keeper {
 	return newKeeper(r, budget, log, sm2sig.NewTables)
 }
@@ -61,8 +57,8 @@ func newKeeper(r Registry, budget int64, log *slog.Logger, open func(int64) (*sm
 	return k
 }
 
-// SetBudget changes the bytes that all tables may take, while others verify: tables beyond it are dropped at once, all of
-// them for less than one table takes. More are built by Run. Verdicts stay the same.
+// SetBudget changes the memory limit. Excess tables are dropped immediately, and Run builds additional ones. It is safe during
+// verification and changes no verdict.
 func (k *Keeper) SetBudget(budget int64) {
 	if budget < sm2sig.TableSize {
 		budget = 0
@@ -77,18 +73,18 @@ func (k *Keeper) SetBudget(budget int64) {
 		tables, err := k.open(budget)
 		if err != nil {
 			k.failed = true
-			k.log.Error("known keys are verified without tables, several times slower: they gave a wrong answer, so have the machine's memory and processor tested", "error", err)
+			k.log.Error("known keys are verified without tables, several times slower: the self-test failed, so test the machine's memory and processor", "error", err)
 			return
 		}
 		k.tables = tables
 	}
 	select {
 	case k.changed <- struct{}{}:
-	default: // there is a token already
+	default: // already notified
 	}
 }
 
-func (k *Keeper) held() *sm2sig.Tables {
+func (k *Keeper) currentTables() *sm2sig.Tables {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.tables
@@ -97,8 +93,8 @@ func (k *Keeper) held() *sm2sig.Tables {
 // Run follows the registry until ctx ends, and returns nil.
 func (k *Keeper) Run(ctx context.Context) error {
 	for {
-		changed, tables := k.registry.Changed(), k.held()
-		var wake <-chan struct{} // none without tables
+		changed, tables := k.registry.Changed(), k.currentTables()
+		var wake <-chan struct{} // nil without tables
 		if tables != nil {
 			k.follow(k.registry.View())
 			for ctx.Err() == nil && tables.BuildNext() {
@@ -115,8 +111,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	}
 }
 
-// follow makes the keys of v's lists known, unless these are those seen last. Credentials come first where there is no room for
-// all: they are what people wait for.
+// follow registers the keys of v's lists if the lists have changed. Anchors have priority, because people wait for verdicts.
 func (k *Keeper) follow(v *registry.View) {
 	lists := make(map[trust.Province]*list.Held, len(v.Provinces))
 	for code, p := range v.Provinces {
@@ -138,7 +133,7 @@ func (k *Keeper) follow(v *registry.View) {
 			}
 		}
 	}
-	take(v.Own) // most of what is checked was issued at home: its keys come first where there is no room for all
+	take(v.Own) // first, because most checked credentials are local
 	for _, code := range v.Codes() {
 		if code != v.Own {
 			take(code)
@@ -153,13 +148,13 @@ func (k *Keeper) follow(v *registry.View) {
 			keys = append(keys, l.Evaluated().StatusSigners()...)
 		}
 	}
-	k.held().Adopt(keys)
+	k.currentTables().Adopt(keys)
 	k.log.Debug("known keys", "anchors", anchors, "all", len(keys))
 }
 
-// Stats returns what the Keeper's tables hold; all is zero where it is off.
+// Stats returns the statistics of the tables, or zero if they are disabled.
 func (k *Keeper) Stats() sm2sig.TablesStats {
-	tables := k.held()
+	tables := k.currentTables()
 	if tables == nil {
 		return sm2sig.TablesStats{}
 	}
@@ -172,12 +167,12 @@ func (k *Keeper) Register(r prometheus.Registerer) error {
 		return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(k.Stats()) }))
 	}
 	return errors.Join(
-		gauge("hutong_known_keys", "Keys of anchors, heads and changes of status, which may have a table.", func(s sm2sig.TablesStats) float64 { return float64(s.Known) }),
+		gauge("hutong_known_keys", "Keys of anchors, heads and status signers that are eligible for a table.", func(s sm2sig.TablesStats) float64 { return float64(s.Known) }),
 		gauge("hutong_known_key_tables", "Keys that have a table.", func(s sm2sig.TablesStats) float64 { return float64(s.Tables) }),
 		gauge("hutong_known_key_table_bytes", "Bytes of the tables.", func(s sm2sig.TablesStats) float64 { return float64(s.Bytes) }),
-		gauge("hutong_known_key_table_budget_bytes", "Bytes that the tables may take.", func(s sm2sig.TablesStats) float64 { return float64(s.Budget) }),
+		gauge("hutong_known_key_table_budget_bytes", "Memory limit of the tables in bytes.", func(s sm2sig.TablesStats) float64 { return float64(s.Budget) }),
 		r.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "hutong_known_key_misses_total", Help: "Verifications under such keys that had no table.",
+			Name: "hutong_known_key_misses_total", Help: "Verifications under known keys without a table.",
 		}, func() float64 { return float64(k.Stats().Missed) })),
 	)
 }

@@ -118,7 +118,7 @@ func TestKeeperFollowsTheLists(t *testing.T) {
 		f.set(view(map[trust.Province]*list.Held{here: home, they: other}))
 		check("another list, for one of which there is room", 5, 3)
 
-		// A key without a table that is used takes the place of one that is not.
+		// A key in use gets the table of an unused key.
 		rs, message := must(all[4].SignRaw([]byte("m"))), []byte("m")
 		for range 100 {
 			if !other.Evaluated().Anchors[2].Certificate.Verify(certs.SM2, message, rs) {
@@ -131,7 +131,7 @@ func TestKeeperFollowsTheLists(t *testing.T) {
 			t.Error("the key that is used has no table, want one in place of another's")
 		}
 
-		// Those of heads and of changes of status come after the anchors.
+		// Head keys and status signers rank below anchors.
 		signing := evaluated(here, all[0])
 		signing.Evaluated().List.Anchors[0].StatusKeys = []list.StatusKey{{Key: all[1].Public()}, {Key: all[2].Public(), From: 5}}
 		signing.Evaluated().List.OperatorStatusKeys = []list.StatusKey{{Key: all[1].Public()}}

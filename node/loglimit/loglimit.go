@@ -1,8 +1,7 @@
-// Package loglimit keeps a condition that lasts from filling the log: a warning that is given again and again stands there once, and then ever
-// more rarely, with how often it was left out.
+// Package loglimit suppresses repeated warnings and errors with exponential backoff, and reports how many it omitted.
 //
-// It promises that the first warning about each thing comes at once, that two nodes or provinces are never taken for one, and that nothing
-// below a warning is left out. It keeps a bounded number of warnings in mind.
+// The first occurrence is logged immediately. Warnings about different nodes or provinces are distinct. Lower levels are never
+// suppressed.
 package loglimit
 
 import (
@@ -15,16 +14,16 @@ import (
 )
 
 const (
-	first = time.Minute      // for which a repeated warning is left out at first
-	last  = 16 * time.Minute // and at most; each time it is twice as long
+	minPause = time.Minute      // initial suppression period
+	maxPause = 16 * time.Minute // the period doubles up to this limit
 
-	maxKept = 4096 // warnings in mind; beyond them all are forgotten, and given once more
+	maxKept = 4096 // limit of tracked warnings; reaching it resets all of them
 )
 
-// Handler is a slog.Handler that leaves out repeated warnings and errors.
+// Handler is a slog.Handler that suppresses repeated warnings and errors.
 type Handler struct {
 	next  slog.Handler
-	about string // attributes that all records have
+	about string // key of the attributes from WithAttrs
 	seen  *seen
 }
 
@@ -34,36 +33,36 @@ type seen struct {
 }
 
 type warning struct {
-	from    time.Time // when it was last given
+	from    time.Time // when it was last logged
 	pause   time.Duration
 	omitted int
 }
 
-// New returns a handler that gives to next what it does not leave out.
+// New returns a Handler that forwards to next.
 func New(next slog.Handler) *Handler {
 	return &Handler{next: next, seen: &seen{warnings: map[string]*warning{}}}
 }
 
-// Enabled is slog.Handler's.
+// Enabled implements slog.Handler.
 func (h *Handler) Enabled(ctx context.Context, level slog.Level) bool {
 	return h.next.Enabled(ctx, level)
 }
 
-// WithAttrs is slog.Handler's.
+// WithAttrs implements slog.Handler.
 func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	about := h.about
 	for _, a := range attrs {
-		about += names(a)
+		about += keyOf(a)
 	}
 	return &Handler{next: h.next.WithAttrs(attrs), about: about, seen: h.seen}
 }
 
-// WithGroup is slog.Handler's.
+// WithGroup implements slog.Handler.
 func (h *Handler) WithGroup(name string) slog.Handler {
 	return &Handler{next: h.next.WithGroup(name), about: h.about, seen: h.seen}
 }
 
-// Handle is slog.Handler's.
+// Handle implements slog.Handler.
 func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level < slog.LevelWarn {
 		return h.next.Handle(ctx, r)
@@ -71,11 +70,11 @@ func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 	var about strings.Builder
 	about.WriteString(h.about + r.Message)
 	r.Attrs(func(a slog.Attr) bool {
-		about.WriteString(names(a))
+		about.WriteString(keyOf(a))
 		return true
 	})
-	give, omitted := h.seen.again(about.String(), r.Time)
-	if !give {
+	emit, omitted := h.seen.allow(about.String(), r.Time)
+	if !emit {
 		return nil
 	}
 	if omitted > 0 {
@@ -85,8 +84,8 @@ func (h *Handler) Handle(ctx context.Context, r slog.Record) error {
 	return h.next.Handle(ctx, r)
 }
 
-// names returns what an attribute says about whom a warning is: errors, numbers and times differ from one time to the next.
-func names(a slog.Attr) string {
+// keyOf returns an attribute's part of a warning's key. It ignores errors, numbers and times, which vary between repeats.
+func keyOf(a slog.Attr) string {
 	v := a.Value.Resolve()
 	switch v.Kind() {
 	case slog.KindString:
@@ -104,8 +103,8 @@ func names(a slog.Attr) string {
 	return ""
 }
 
-// again says whether a warning is given at now, and how many were left out before it.
-func (s *seen) again(about string, now time.Time) (give bool, omitted int) {
+// allow reports whether to log a warning at now, and how many repeats were omitted before it.
+func (s *seen) allow(about string, now time.Time) (emit bool, omitted int) {
 	s.Lock()
 	defer s.Unlock()
 	w := s.warnings[about]
@@ -114,16 +113,16 @@ func (s *seen) again(about string, now time.Time) (give bool, omitted int) {
 		if len(s.warnings) >= maxKept {
 			clear(s.warnings)
 		}
-		s.warnings[about] = &warning{from: now, pause: first}
+		s.warnings[about] = &warning{from: now, pause: minPause}
 		return true, 0
 	case now.Sub(w.from) < w.pause && !now.Before(w.from):
 		w.omitted++
 		return false, 0
 	}
 	omitted = w.omitted
-	w.pause = min(2*w.pause, last)
-	if omitted == 0 { // it had stopped
-		w.pause = first
+	w.pause = min(2*w.pause, maxPause)
+	if omitted == 0 { // the condition had cleared
+		w.pause = minPause
 	}
 	w.from, w.omitted = now, 0
 	return true, omitted

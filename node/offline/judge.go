@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Judge answers q about a credential: its text, or the bytes of a file. What cannot be read is a verdict, too.
+// Judge returns the verdict on a credential, given as text or file content. Unreadable input also gets a verdict.
 func (c *Copy) Judge(credential string, q verdict.Input) *verdict.Verdict {
 	q.SubjectKeys = c.SubjectKeys
 	read, err := formats.Read(credential, q.Budget)
@@ -20,7 +20,7 @@ func (c *Copy) Judge(credential string, q verdict.Input) *verdict.Verdict {
 	return verdict.Judge(c.View, c, read, q)
 }
 
-// JudgeLines verifies one credential per line, as a node does for POST /v1/verify/batch. The error is that of writing to out.
+// JudgeLines verifies one credential per line, like POST /v1/verify/batch. It fails only if writing to out fails.
 func (c *Copy) JudgeLines(ctx context.Context, defaults verdict.Request, in io.Reader, out io.Writer, now func() trust.Time) error {
 	return httpapi.Verifier{View: c.View, Status: c, SubjectKeys: c.SubjectKeys, Now: now}.VerifyLines(ctx, defaults, in, out)
 }

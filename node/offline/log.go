@@ -9,22 +9,21 @@ import (
 
 var _ registry.StatusReader = (*Copy)(nil)
 
-// A log is the leaves of a province that count, and where each subject is spoken of. Batches are kept as bytes and read
-// again when they are asked for: most are never.
+// A log has a province's leaves and an index by subject. Batches are parsed again on demand, because most are never needed.
 type log struct {
 	leaves      [][]byte
-	about       map[trust.Subject][]uint32 // indexes of leaves, ascending
+	bySubject   map[trust.Subject][]uint32 // indexes of leaves, ascending
 	notCounting registry.Uncounted
 	end         uint64
 }
 
-// chunk is how many leaves are held as parsed batches at a time.
+// chunk limits the parsed batches in memory.
 const chunk = 4096
 
-// readLog reads the leaves of a log and decides under the list which of them count. The rules for positions and times
-// are those by which a node takes leaves: positions rise, times do not fall and do not pass the head.
+// readLog indexes the leaves that count under the list. As on a node, positions must increase, and times must neither decrease nor
+// exceed the head's time, until.
 func readLog(leaves [][]byte, under *list.List, until trust.Time) (*log, error) {
-	l := &log{leaves: leaves, about: map[trust.Subject][]uint32{}}
+	l := &log{leaves: leaves, bySubject: map[trust.Subject][]uint32{}}
 	counter := statuslog.NewCounter(under)
 	var last trust.Time
 	for from := 0; from < len(leaves); from += chunk {
@@ -37,7 +36,7 @@ func readLog(leaves [][]byte, under *list.List, until trust.Time) (*log, error) 
 			}
 			switch {
 			case leaf.Position < l.end:
-				return nil, trust.Refuse(trust.Malformed, "leaf %d says position %d, want at least %d", from+i, leaf.Position, l.end)
+				return nil, trust.Refuse(trust.Malformed, "leaf %d has position %d, want at least %d", from+i, leaf.Position, l.end)
 			case leaf.Recorded < last:
 				return nil, trust.Refuse(trust.Rollback, "leaf %d recorded %s, want not before %s", from+i, leaf.Recorded, last)
 			case leaf.Recorded > until:
@@ -56,7 +55,7 @@ func readLog(leaves [][]byte, under *list.List, until trust.Time) (*log, error) 
 	return l, nil
 }
 
-// count gives the counter the next leaf and notes whom it speaks of.
+// count passes the next leaf to the counter and indexes its subjects if it counts.
 func (l *log) count(counter *statuslog.Counter, s *statuslog.SignedBatch, index uint32, position uint64, verified bool) {
 	why := statuslog.Why("not-verified")
 	meta := s.Meta(position)
@@ -71,20 +70,20 @@ func (l *log) count(counter *statuslog.Counter, s *statuslog.SignedBatch, index 
 	}
 	for i := range s.Events {
 		subject := s.Events[i].Subject
-		if at := l.about[subject]; len(at) == 0 || at[len(at)-1] != index {
-			l.about[subject] = append(at, index)
+		if at := l.bySubject[subject]; len(at) == 0 || at[len(at)-1] != index {
+			l.bySubject[subject] = append(at, index)
 		}
 	}
 }
 
-// Events is registry.StatusReader.Events.
+// Events implements registry.StatusReader.
 func (c *Copy) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
 	l := c.logs[p]
 	if l == nil {
 		return nil, nil
 	}
 	var found []statuslog.Entry
-	for _, index := range l.about[s] {
+	for _, index := range l.bySubject[s] {
 		leaf, err := statuslog.ReadLeaf(l.leaves[index])
 		if err != nil {
 			return nil, err

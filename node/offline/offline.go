@@ -1,15 +1,11 @@
-// Package offline is the registry for who has no node to ask: a copy in memory, read from the file in which one site's
-// signed data is carried to another (docs/formats/export.md), and good for verdicts like a node's.
+// Package offline verifies credentials without a node, from an in-memory copy of an exported bundle (docs/formats/export.md).
 //
-// It promises that nothing in the copy is believed that a node would not have adopted from a peer: the chain of national
-// lists begins with the one that the caller pins, heads and trust lists carry the signatures that the national list asks
-// for, the leaves of each log give the root that the head pins, and status lists are signed by who may. What does not pass is left out and named; nothing
-// that rests on it counts. How old the copy is follows from what is in it, as in a node: who reads it next week gets
-// verdicts that say so.
+// It accepts only data that a node would adopt from a peer. The chain of national lists must start at the pinned list. Heads, trust
+// lists and status lists must have the required signatures. Each log must match the root in its head. Rejected data is reported and
+// ignored, along with everything that depends on it. Freshness follows from the signed times, as on a node.
 //
-// What a copy cannot have: floors of what was seen before, so an older copy than the last one is not noticed other than
-// by its age; a province's subject key, without which the status of a credential that has only an identifier is not known;
-// proofs of equivocation. It writes nothing and asks nobody.
+// A copy has no rollback floors, so only its age reveals an older bundle. It has no proofs of equivocation. It has no subject keys,
+// which are needed for the status of a credential with only an identifier. The package writes nothing and uses no network.
 package offline
 
 import (
@@ -25,46 +21,46 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// MaxLogBytes is how much the leaves of all logs and the status lists in a file may have together: they stay in memory.
+// MaxLogBytes limits the total size of a bundle's leaves and status lists, which stay in memory.
 const MaxLogBytes = 1 << 30
 
-// A Copy is what a file holds of the registry. It is read only and may be used concurrently.
+// A Copy is the registry data of a bundle. It is read-only and safe for concurrent use.
 type Copy struct {
 	View     *registry.View
-	Exported trust.Time     // as the file says: for people, nothing rests on it
-	Province trust.Province // whose cluster wrote it, as the file says
-	Refused  []string       // what did not pass the checks, line by line
-	Whole    bool           // the file's last line is there; without it, provinces may lack
+	Exported trust.Time     // unverified; for display only
+	Province trust.Province // the exporting province; unverified
+	Refused  []string       // one message per rejected line
+	Whole    bool           // the end marker is present; otherwise provinces may be missing
 
-	SubjectKeys registry.SubjectKeys // set by whoever has some, before anything is judged: carried data hold none
+	SubjectKeys registry.SubjectKeys // optional; the caller sets it before the first verdict
 
 	logs        map[trust.Province]*log
-	statusLists map[place]*tokenstatus.List
+	statusLists map[listKey]*tokenstatus.List
 }
 
-// A reader takes in a file line by line.
+// A reader builds a Copy line by line.
 type reader struct {
 	copy *Copy
 	pin  trust.Digest
 	now  trust.Time
 
 	national  *national.Document
-	seen      int                          // national lists that stood before the pinned one
-	provinces map[trust.Province]*incoming // those begun; the adopted ones, too
+	seen      int                          // number of national lists before the pinned one
+	provinces map[trust.Province]*incoming // all provinces seen, including adopted ones
 	adopted   map[trust.Province]*registry.Province
 	newest    trust.Time
 	bytes     int // of leaves and status lists
 	waiting   []waiting
 }
 
-// Read reads a file. pin is the digest of a national list that the caller knows by another way: that list or one after
-// it must be in the file, the lists before it are passed over. now is compared with times that lie ahead.
+// Read reads a bundle. pin is the digest of a national list in the bundle, obtained out of band; earlier lists are skipped. now is used
+// to reject times in the future.
 //
-// The error is one of reading r, or a trust.Refusal: NotPinned when the pinned list is not there, Malformed or TooLarge
-// for what is no such file. What stands in the file but does not pass is no error: Copy.Refused.
+// Read returns an error of r or a trust.Refusal: NotPinned if the pinned list is missing, Malformed or TooLarge if r is not a bundle.
+// Rejected content is reported in Copy.Refused instead.
 func Read(r io.Reader, pin trust.Digest, now trust.Time) (*Copy, error) {
 	in := &reader{
-		copy: &Copy{logs: map[trust.Province]*log{}, statusLists: map[place]*tokenstatus.List{}}, pin: pin, now: now,
+		copy: &Copy{logs: map[trust.Province]*log{}, statusLists: map[listKey]*tokenstatus.List{}}, pin: pin, now: now,
 		provinces: map[trust.Province]*incoming{}, adopted: map[trust.Province]*registry.Province{},
 	}
 	scan := bufio.NewScanner(r)
@@ -73,7 +69,7 @@ func Read(r io.Reader, pin trust.Digest, now trust.Time) (*Copy, error) {
 	for scan.Scan() && !in.copy.Whole {
 		l, err := bundle.Read(scan.Bytes())
 		if err == nil && (l.Header != nil) != (lines == 0) {
-			err = trust.Refuse(trust.Malformed, "carried data: the header is the first line, and only that")
+			err = trust.Refuse(trust.Malformed, "bundle: the header must be the first line and appear once")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("reading line %d: %w", lines+1, err)
@@ -83,7 +79,7 @@ func Read(r io.Reader, pin trust.Digest, now trust.Time) (*Copy, error) {
 			break
 		}
 		lines++
-		err = in.take(l, lines)
+		err = in.add(l, lines)
 		if _, refused := trust.AsRefusal(err); refused {
 			in.copy.Refused = append(in.copy.Refused, fmt.Sprintf("line %d: %v", lines, err))
 		} else if err != nil {
@@ -98,11 +94,11 @@ func Read(r io.Reader, pin trust.Digest, now trust.Time) (*Copy, error) {
 	return in.finish(lines)
 }
 
-// finish makes the view of what was taken in.
+// finish builds the view from the accepted data.
 func (in *reader) finish(lines int) (*Copy, error) {
 	switch {
 	case lines == 0:
-		return nil, trust.Refuse(trust.Malformed, "carried data: the file is empty")
+		return nil, trust.Refuse(trust.Malformed, "bundle: the file is empty")
 	case in.national == nil:
 		return nil, trust.Refuse(trust.NotPinned, "none of the %d national lists in the file has digest %s", in.seen, in.pin)
 	}
@@ -118,32 +114,32 @@ func (in *reader) finish(lines int) (*Copy, error) {
 	return in.copy, nil
 }
 
-func (in *reader) take(l *bundle.Line, line int) error {
+func (in *reader) add(l *bundle.Line, line int) error {
 	switch {
 	case l.Header != nil:
 		in.copy.Exported, in.copy.Province = l.Header.Exported, l.Header.Province
 		return nil
 	case l.NationalList != nil:
-		return in.takeNational(l.NationalList)
+		return in.addNational(l.NationalList)
 	case l.StatusList != nil:
-		return in.takeStatusList(l.StatusList, line)
+		return in.addStatusList(l.StatusList, line)
 	case l.Update == nil:
 		return nil
 	case in.national == nil:
 		return trust.Refuse(trust.NotPinned, "%s before the pinned national list", l.Update.Province)
 	}
-	return in.takeUpdate(l.Update)
+	return in.addUpdate(l.Update)
 }
 
-// takeNational continues the chain, which begins with the pinned list.
-func (in *reader) takeNational(raw []byte) error {
+// addNational extends the chain that starts at the pinned list.
+func (in *reader) addNational(raw []byte) error {
 	d, err := national.Read(raw)
 	if err != nil {
 		return err
 	}
 	switch {
 	case len(in.provinces) > 0:
-		return trust.Refuse(trust.WrongSuccession, "national list %d after provinces, which are judged by it", d.Sequence)
+		return trust.Refuse(trust.WrongSuccession, "national list %d must precede the provinces", d.Sequence)
 	case in.national == nil && d.Digest != in.pin:
 		in.seen++
 		return nil

@@ -24,12 +24,12 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// world is a real registry whose data is carried: two national lists, a good credential, one revoked, one suspended.
+// world is a real registry to export: two national lists, and a valid, a revoked and a suspended credential.
 type world struct {
 	lines                    []bundle.Line
 	pin, second              trust.Digest
 	good, revoked, suspended string
-	placed                   [2]string // their status stands in a status list: valid, revoked
+	placed                   [2]string // credentials in a status list: valid, revoked
 	issuer, stranger         *trusttest.Authority
 	listed                   trust.Time // when the status list was issued
 }
@@ -116,7 +116,7 @@ func newWorld(dir string) (*world, error) {
 	return w, w.carry(p)
 }
 
-// carry writes down what the registry holds, as a node's export does.
+// carry exports the registry as a node does.
 func (w *world) carry(p *sample.Province) error {
 	reading := p.Registry.Reading()
 	defer reading.Close()
@@ -220,7 +220,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// TestPinned: the chain may begin with a later list than the file's first; what stands before is not believed.
+// The pin may name a later list than the file's first. Earlier lists are ignored.
 func TestPinned(t *testing.T) {
 	c, err := Read(bytes.NewReader(shared.file(t, nil)), shared.second, now())
 	if err != nil || c.View.National.Sequence != 2 || len(c.Refused) > 0 {
@@ -231,7 +231,7 @@ func TestPinned(t *testing.T) {
 	}
 }
 
-// TestHostile: what does not pass is named and left out, and no verdict is valid without it.
+// Rejected data is reported and ignored. No verdict that depends on it is valid.
 func TestHostile(t *testing.T) {
 	const list1, list2, first = 1, 2, 3 // indexes of lines
 	flip := func(b []byte) []byte {
@@ -296,7 +296,7 @@ func TestHostile(t *testing.T) {
 	}
 }
 
-// TestStatusLists: what a node would not have taken is left out and named, and of two lists the one counts that a node would keep.
+// Status lists are accepted, rejected and replaced as on a node.
 func TestStatusLists(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -374,18 +374,18 @@ func TestReadRefuses(t *testing.T) {
 			t.Errorf("%s: Read = %v, want %s", c.name, err, c.code)
 		}
 	}
-	// Cut between two lines: no error, and it says so.
+	// Truncation between two lines is reported but is not an error.
 	cut := whole[:strings.LastIndex(strings.TrimSpace(whole), "\n")+1]
 	if c, err := Read(strings.NewReader(cut), shared.pin, now()); err != nil || c.Whole {
 		t.Errorf("Read of a file without its end = %+v, %v, want one that is not whole", c, err)
 	}
-	// Read long before it was written: nothing of it can be of the future.
+	// Data from the future is rejected.
 	if _, err := Read(strings.NewReader(whole), shared.pin, now()-24*60*60); err == nil {
 		t.Error("Read a day before the file was written gave no error")
 	}
 }
 
-// FuzzRead: whatever the file, reading it ends, and a copy that came of it can be asked.
+// FuzzRead checks that every accepted copy can give verdicts.
 func FuzzRead(f *testing.F) {
 	whole := shared.file(f, nil)
 	f.Add(whole)

@@ -15,20 +15,20 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// incoming is a province of which some lines have come. Its head and list have passed their checks.
+// incoming is a partly read province. Its head and list are verified unless refused is set.
 type incoming struct {
 	entry   *national.Province
 	head    *head.Document
 	list    *list.Document
 	rawList []byte
 	leaves  [][]byte
-	refused bool // nothing further of it is taken
+	refused bool // further lines are rejected
 	done    bool
 }
 
-// takeUpdate takes in one line of a province, in the order of trust: head, list, leaves. The first line decides which
-// head is meant; a province counts once all leaves that it pins are there.
-func (in *reader) takeUpdate(u *bundle.Update) error {
+// addUpdate verifies one line of a province: head, then list, then leaves. The first line selects the head. The province is adopted
+// once all leaves of that head are present.
+func (in *reader) addUpdate(u *bundle.Update) error {
 	p := in.provinces[u.Province]
 	if p == nil {
 		var err error
@@ -84,7 +84,7 @@ func (in *reader) begin(u *bundle.Update) (*incoming, error) {
 	return p, nil
 }
 
-// extend adds the leaves of a line to those before.
+// extend appends the leaves of a line.
 func (in *reader) extend(p *incoming, u *bundle.Update) error {
 	have := uint64(len(p.leaves))
 	switch {
@@ -108,7 +108,7 @@ func (in *reader) extend(p *incoming, u *bundle.Update) error {
 	return nil
 }
 
-// adopt puts a province into the copy when its leaves are those that the head pins.
+// adopt adds a province to the copy if its leaves match the head.
 func (in *reader) adopt(p *incoming) error {
 	h := p.head
 	tree, err := statuslog.NewTree().Extend(p.leaves, h.Log.Size, h.Log.Root)
@@ -128,14 +128,14 @@ func (in *reader) adopt(p *incoming) error {
 		Log: registry.LogInfo{Generation: h.Log.Generation, Size: h.Log.Size, Root: tree.Root(), End: l.end},
 	}
 	if h.Log.Generation > 0 {
-		// What was dropped when the generation began is not told by the leaves: of the time before nothing is known.
+		// The leaves do not show what compaction dropped, so earlier history is unknown.
 		q.Log.HistoryFrom = h.Issued
 	}
 	in.adopted[code] = q
 	return nil
 }
 
-// verifySignatures returns of each batch whether its signature verifies under the key that the list gives it.
+// verifySignatures reports for each batch whether its signature verifies under the listed key.
 func verifySignatures(batches []*statuslog.SignedBatch, positions []uint64, counter *statuslog.Counter) []bool {
 	good := make([]bool, len(batches))
 	var group errgroup.Group

@@ -8,21 +8,21 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// A place is where a status list belongs: the province whose trust list names its address.
-type place struct {
+// A listKey identifies a status list by its address and the province that lists it.
+type listKey struct {
 	province trust.Province
 	address  string
 }
 
-// A waiting status list is judged once all trust lists are there.
+// A waiting status list is verified after all trust lists have been read.
 type waiting struct {
 	line     int
 	province trust.Province
 	token    *tokenstatus.Token
 }
 
-// takeStatusList reads a status list and keeps it until the file ends.
-func (in *reader) takeStatusList(l *bundle.StatusList, line int) error {
+// addStatusList parses a status list and queues it until the end of the file.
+func (in *reader) addStatusList(l *bundle.StatusList, line int) error {
 	token, err := tokenstatus.Parse(l.Token)
 	if err != nil {
 		return err
@@ -34,14 +34,13 @@ func (in *reader) takeStatusList(l *bundle.StatusList, line int) error {
 	return nil
 }
 
-// adoptStatusLists puts those into the copy that a node would take.
+// adoptStatusLists adds the queued lists that a node would accept.
 func (in *reader) adoptStatusLists() {
 	for _, w := range in.waiting {
 		if err := in.adoptStatusList(w.province, w.token); err != nil {
 			in.copy.Refused = append(in.copy.Refused, fmt.Sprintf("line %d: %v", w.line, err))
 		}
 	}
-	in.waiting = nil
 }
 
 func (in *reader) adoptStatusList(code trust.Province, token *tokenstatus.Token) error {
@@ -53,21 +52,21 @@ func (in *reader) adoptStatusList(code trust.Province, token *tokenstatus.Token)
 		return err
 	}
 	err := token.CheckTime(in.now, in.national.Policy.Skew)
-	if refusal, refused := trust.AsRefusal(err); refused && refusal.Code != trust.Expired { // one that ended still tells what was revoked
+	if refusal, refused := trust.AsRefusal(err); refused && refusal.Code != trust.Expired { // an expired list still proves revocations
 		return err
 	}
-	at := place{code, token.Address}
+	at := listKey{code, token.Address}
 	if before := in.copy.statusLists[at]; before != nil {
 		if news, err := token.Replaces(before); !news {
 			return err
 		}
 	}
-	l := token.List // without what was signed
+	l := token.List // drops the signed bytes
 	in.copy.statusLists[at] = &l
 	return nil
 }
 
-// StatusList is registry.StatusReader.StatusList.
+// StatusList implements registry.StatusReader.
 func (c *Copy) StatusList(p trust.Province, address string) (*tokenstatus.List, error) {
-	return c.statusLists[place{p, address}], nil
+	return c.statusLists[listKey{p, address}], nil
 }

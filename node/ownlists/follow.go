@@ -11,21 +11,21 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// followed is how far the pages have the log.
-type followed struct {
+// A logCursor marks the part of the log that the pages reflect.
+type logCursor struct {
 	generation uint64
 	uncounted  registry.Uncounted
 	size       uint64
-	last       trust.Digest // of the leaf before size: with another one there it is another log
+	last       trust.Digest // digest of leaf size-1; detects a replaced log
 }
 
 // followBytes is how much of the log is read at a time.
 const followBytes = 1 << 20
 
-// follow brings all pages up to what d has of the log: it reads the leaves that came since and looks at those of whom they speak. When leaves may
-// have left the log, or begun or ceased to count, the pages are forgotten: each is made anew when somebody asks for it.
+// follow applies new leaves of d to all pages. If leaves may have been removed, or have started or stopped counting, it drops the pages
+// instead. They are rebuilt on demand.
 func (l *Lists) follow(d *consensus.Reading, own *registry.Province) error {
-	next := followed{generation: own.Log.Generation, uncounted: own.NotCounting, size: own.Log.Size}
+	next := logCursor{generation: own.Log.Generation, uncounted: own.NotCounting, size: own.Log.Size}
 	same := slices.Equal(next.uncounted, l.log.uncounted) && next.generation == l.log.generation && next.size >= l.log.size && len(l.pages) > 0
 	if same {
 		last, err := l.leafBefore(own, l.log.size)
@@ -51,18 +51,18 @@ func (l *Lists) follow(d *consensus.Reading, own *registry.Province) error {
 			return err
 		}
 		for _, raw := range leaves {
-			if err := l.take(d, raw); err != nil {
+			if err := l.applyLeaf(d, raw); err != nil {
 				return err
 			}
 			l.log.size, l.log.last = l.log.size+1, sm3.Sum(raw)
 		}
 	}
-	return l.ripen(d)
+	return l.refreshPending(d)
 }
 
 var errCompacted = fmt.Errorf("%w: the log was compacted meanwhile", consensus.ErrBusy)
 
-// leafBefore returns the digest of the last of the first size leaves; zero: there is none.
+// leafBefore returns the digest of leaf size-1, or zero if size is 0.
 func (l *Lists) leafBefore(own *registry.Province, size uint64) (trust.Digest, error) {
 	if size == 0 {
 		return trust.Digest{}, nil
@@ -84,8 +84,8 @@ func (l *Lists) forget() {
 	clear(l.later)
 }
 
-// take looks at those of whom a leaf speaks, whether it counts or not.
-func (l *Lists) take(d *consensus.Reading, raw []byte) error {
+// applyLeaf refreshes the credentials in a leaf, whether or not the leaf counts.
+func (l *Lists) applyLeaf(d *consensus.Reading, raw []byte) error {
 	leaf, err := statuslog.ReadLeaf(raw)
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (l *Lists) take(d *consensus.Reading, raw []byte) error {
 		of := consensus.Placed{Authority: s.Authority, Subject: s.Events[i].Subject}
 		p, err := d.PlaceOf(of.Authority, of.Subject)
 		if err == nil && p != nil {
-			err = l.look(d, place{p.List, p.Index}, of)
+			err = l.refresh(d, slot{p.List, p.Index}, of)
 		}
 		if err != nil {
 			return err
@@ -110,25 +110,21 @@ func (l *Lists) take(d *consensus.Reading, raw []byte) error {
 	return nil
 }
 
-// ripen looks again at statuses that were to change by themselves.
-func (l *Lists) ripen(d *consensus.Reading) error {
+// refreshPending refreshes the statuses that had events with a future effective time.
+func (l *Lists) refreshPending(d *consensus.Reading) error {
 	for at, of := range l.later {
-		if err := l.look(d, at, of); err != nil {
+		if err := l.refresh(d, at, of); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// look brings one place up to date, where somebody has asked for its list.
-func (l *Lists) look(d *consensus.Reading, at place, of consensus.Placed) error {
+// refresh updates one slot if its list is cached.
+func (l *Lists) refresh(d *consensus.Reading, at slot, of consensus.Placed) error {
 	p := l.pages[at.list]
 	if p == nil {
 		return nil
 	}
-	s, err := l.statusOf(d, at, of)
-	if err == nil {
-		p.set(at.index, s)
-	}
-	return err
+	return l.setStatus(d, p, at, of)
 }

@@ -14,64 +14,64 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// A list is served for madeEvery, and a second longer for each perSecond places in it, before the log is looked at again: a question more costs
-// nothing meanwhile, and a full list, which takes some 50 ms to pack and sign, not more than a few thousandths of a core.
+// A list is cached for minCacheTime plus one second per slotsPerSecond assigned slots. A full list takes about 50 ms to compress and
+// sign, so it uses a few thousandths of a core at most.
 const (
-	madeEvery = 5 * time.Second
-	perSecond = 20_000
+	minCacheTime   = 5 * time.Second
+	slotsPerSecond = 20_000
 )
 
-// A Source is the registry as this package reads it.
+// A Source reads the registry.
 type Source interface {
 	Reading() *consensus.Reading
 	Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error)
 }
 
-// Config is what Lists are made of.
+// Config configures Lists.
 type Config struct {
 	Own    trust.Province
 	Source Source
-	Signer *tokenstatus.Signer // nil: this node has no key for lists
+	Signer *tokenstatus.Signer // nil if this node has no key for lists
 	Clock  func() time.Time
 }
 
-// Lists makes the lists of a province. It is used by many goroutines.
+// Lists builds the status lists of a province. It is safe for concurrent use.
 type Lists struct {
 	cfg  Config
-	turn chan struct{} // holds one while somebody reads the log: log, later and what is in pages are theirs
+	turn chan struct{} // a cancellable lock for log, later and the content of pages
 
-	log   followed
-	later map[place]consensus.Placed // statuses that change by themselves, as time goes on
+	log   logCursor
+	later map[slot]consensus.Placed // statuses with events that take effect in the future
 
 	mu    sync.Mutex
-	pages map[uint64]*page // by number; those that somebody has asked for. Who changes it holds turn as well
+	pages map[uint64]*page // requested lists by number; writers also hold turn
 }
 
 func (l *Lists) now() trust.Time { return trust.TimeOf(l.cfg.Clock()) }
 
-// A place is one status in one list.
-type place struct {
+// A slot is the location of one status.
+type slot struct {
 	list  uint64
 	index uint32
 }
 
-// An Issued is a list as it is handed out. It is read only.
+// An Issued is a list that is ready to serve. It is read-only.
 type Issued struct {
 	JWT, CWT func() ([]byte, error) // signed by the first call
-	Digest   trust.Digest           // of what both say, and when
-	MaxAge   time.Duration          // how long caches may hand it on
+	Digest   trust.Digest           // covers the content and the issue time of both forms
+	MaxAge   time.Duration          // how long caches may serve it
 
 	issued trust.Time
-	until  time.Time // then the log is looked at again
+	until  time.Time // when to check the log again
 }
 
-// New returns Lists that have read nothing yet.
+// New returns Lists with an empty cache.
 func New(cfg Config) *Lists {
-	return &Lists{cfg: cfg, turn: make(chan struct{}, 1), later: map[place]consensus.Placed{}, pages: map[uint64]*page{}}
+	return &Lists{cfg: cfg, turn: make(chan struct{}, 1), later: map[slot]consensus.Placed{}, pages: map[uint64]*page{}}
 }
 
-// List returns the list with a number, or nil where the province has none. A change of status that this node has applied is in it after
-// half a minute at most. Refused as NotReady is what this node cannot vouch for.
+// List returns the list with the given number, or nil if there is none. It reflects an applied status change within 30 seconds. It
+// returns a NotReady refusal if this node cannot sign or its log may be incomplete.
 func (l *Lists) List(ctx context.Context, number uint64) (*Issued, error) {
 	if i := l.fresh(number); i != nil {
 		return i, nil
@@ -80,9 +80,9 @@ func (l *Lists) List(ctx context.Context, number uint64) (*Issued, error) {
 	case l.turn <- struct{}{}:
 		defer func() { <-l.turn }()
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: other lists are being made: %v", consensus.ErrBusy, ctx.Err())
+		return nil, fmt.Errorf("%w: other lists are being built: %v", consensus.ErrBusy, ctx.Err())
 	}
-	if i := l.fresh(number); i != nil { // made while this one waited
+	if i := l.fresh(number); i != nil { // built during the wait
 		return i, nil
 	}
 	d := l.cfg.Source.Reading()
@@ -100,12 +100,12 @@ func (l *Lists) List(ctx context.Context, number uint64) (*Issued, error) {
 	}
 	p, err := l.page(d, number, held)
 	if err != nil {
-		return nil, fmt.Errorf("making status list %016x: %w", number, err)
+		return nil, fmt.Errorf("building status list %016x: %w", number, err)
 	}
 	return l.issue(d.View, own, p), nil
 }
 
-// fresh returns a list that was looked at a moment ago.
+// fresh returns the cached list, or nil if it is missing or due for a check.
 func (l *Lists) fresh(number uint64) *Issued {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,7 +115,7 @@ func (l *Lists) fresh(number uint64) *Issued {
 	return nil
 }
 
-// usable refuses to speak for a province whose log may lack revocations.
+// usable returns the own province. It fails if there is no signer or the log may lack revocations.
 func (l *Lists) usable(v *registry.View) (*registry.Province, error) {
 	own := v.Provinces[l.cfg.Own]
 	switch {
@@ -124,21 +124,21 @@ func (l *Lists) usable(v *registry.View) (*registry.Province, error) {
 	case v.National == nil || own == nil || own.Entry == nil || own.List == nil:
 		return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", l.cfg.Own)
 	case v.Recovering != nil:
-		return nil, trust.Refuse(trust.NotReady, "the cluster is unsettled: %s", v.Recovering.Why)
+		return nil, trust.Refuse(trust.NotReady, "the cluster is recovering: %s", v.Recovering.Why)
 	case v.Split != "":
 		return nil, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", v.Split)
 	case own.Diverged:
-		return nil, trust.Refuse(trust.NotReady, "the national list names another status log than the one held")
+		return nil, trust.Refuse(trust.NotReady, "the status log differs from the one that the national list names")
 	}
 	return own, nil
 }
 
-// issue signs a page, unless the last list says the same and is young. It is dated by what the cluster agreed on last, so a node that is cut off does
-// not make old statuses look new.
+// issue returns a list for a page, reusing the last one if it is unchanged and recent. The issue time is the newest committed time, so
+// a partitioned node cannot make old statuses look new.
 func (l *Lists) issue(v *registry.View, own *registry.Province, p *page) *Issued {
 	clocks := own.Entry.ClocksOf(v.National.Policy)
 	ttl := time.Duration(clocks.MaxHeadAge) * time.Second
-	until := l.cfg.Clock().Add(madeEvery + time.Duration(p.given)*time.Second/perSecond)
+	until := l.cfg.Clock().Add(minCacheTime + time.Duration(p.given)*time.Second/slotsPerSecond)
 	if last := p.issued; last != nil && !p.changed && v.Newest < last.issued.Add(ttl/2) {
 		again := *last
 		again.until = until
@@ -146,7 +146,7 @@ func (l *Lists) issue(v *registry.View, own *registry.Province, p *page) *Issued
 	}
 	p.list.Issued, p.list.TTL = v.Newest, ttl
 	p.list.Expires = v.Newest.Add(ttl + time.Duration(clocks.Grace)*time.Second)
-	now := p.list // the page goes on changing
+	now := p.list // a copy, because the page keeps changing
 	now.Packed = bytes.Clone(p.list.Packed)
 	p.changed = false
 	return l.put(p, &Issued{

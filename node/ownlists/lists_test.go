@@ -28,13 +28,13 @@ type world struct {
 	reads atomic.Int64 // how often the log was looked at
 }
 
-// Reading is Source's.
+// Reading implements Source.
 func (w *world) Reading() *consensus.Reading {
 	w.reads.Add(1)
 	return w.Registry.Reading()
 }
 
-// Leaves is Source's.
+// Leaves implements Source.
 func (w *world) Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
 	return w.Registry.Leaves(p, generation, from, to, maxBytes)
 }
@@ -81,10 +81,10 @@ func (w *world) state(is *trusttest.Authority, s statuslog.Status, h trusttest.H
 	}
 }
 
-// read returns what a list says after the time for which it is served.
+// read returns a list after its cache time has passed.
 func (w *world) read(number uint64) *tokenstatus.Token {
 	w.t.Helper()
-	w.pass(madeEvery + time.Second)
+	w.pass(minCacheTime + time.Second)
 	issued, err := w.lists.List(w.t.Context(), number)
 	if err != nil || issued == nil {
 		w.t.Fatalf("List(%016x) = %v, %v, want a list", number, issued, err)
@@ -134,7 +134,7 @@ func (w *world) want(what string, at map[consensus.Place]tokenstatus.Status) {
 	}
 }
 
-// TestLists: what the log says of a credential stands at its place, whatever came first, and however the log has grown since.
+// A slot shows the credential's status, regardless of the order of assignment and events.
 func TestLists(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.Issuers[0], w.Issuers[1]
@@ -145,7 +145,7 @@ func TestLists(t *testing.T) {
 
 	w.state(a, statuslog.StatusRevoked, handles[0])
 	w.state(b, statuslog.StatusSuspended, handles[1])
-	w.state(b, statuslog.StatusRevoked, handles[0]) // of another authority's credential: none of its business
+	w.state(b, statuslog.StatusRevoked, handles[0]) // another authority's credential: no effect
 	of[one], of[two] = tokenstatus.Invalid, tokenstatus.Suspended
 	w.want("revoked and suspended", of)
 
@@ -177,8 +177,8 @@ func TestLists(t *testing.T) {
 	w.want("suspended under it", of)
 }
 
-// TestQuestionsCostNothing: the log is looked at once in five seconds, however many ask, and an unchanged list is not signed again.
-func TestQuestionsCostNothing(t *testing.T) {
+// The log is read once in five seconds at any request rate, and an unchanged list is not signed again.
+func TestRequestsAreCached(t *testing.T) {
 	w := newWorld(t)
 	number := w.place(w.Issuers[0], trusttest.Handle{1}).List
 	w.read(number)
@@ -191,12 +191,12 @@ func TestQuestionsCostNothing(t *testing.T) {
 		}
 	}
 	if reads := w.reads.Load() - before; reads > 0 {
-		t.Errorf("1000 questions within %s looked at the log %d times, want none", madeEvery, reads)
+		t.Errorf("1000 questions within %s looked at the log %d times, want none", minCacheTime, reads)
 	}
-	w.pass(madeEvery + time.Second)
+	w.pass(minCacheTime + time.Second)
 	again, err := w.lists.List(t.Context(), number)
 	if err != nil || again == issued || again.Digest != issued.Digest {
-		t.Errorf("List(unchanged, %s later) = %v, %v, want the log looked at and the same signature", madeEvery, again, err)
+		t.Errorf("List(unchanged, %s later) = %v, %v, want the log looked at and the same signature", minCacheTime, again, err)
 	}
 	if none, err := w.lists.List(t.Context(), number+1); none != nil || err != nil {
 		t.Errorf("List(of another number) = %v, %v, want none", none, err)
@@ -230,7 +230,7 @@ func TestNotReady(t *testing.T) {
 	}
 }
 
-// TestCutList: where the cluster may have forgotten whose a place is, nobody reads it as valid.
+// A slot whose assignment may be lost is never valid.
 func TestCutList(t *testing.T) {
 	p := newPage(&consensus.PublicList{Address: sample.PublicLists, Cut: true})
 	p.set(5, tokenstatus.Valid)

@@ -1,11 +1,7 @@
-// Package sdnotify tells the service manager that started a node how the node is: the protocol of sd_notify(3), which
-// systemd speaks and others too.
+// Package sdnotify reports a node's state to its service manager with the sd_notify(3) protocol.
 //
-// It promises that READY=1 is sent only after the node's own check of life passed, and that each WATCHDOG=1 stands for
-// one such check: a node that hangs is not kept alive by a timer that still runs. Where no service manager listens, all
-// of it does nothing.
-//
-// It does not pass file descriptors and does not reload.
+// READY=1 and each periodic WATCHDOG=1 follow a successful liveness check, so a timer cannot keep a hung node alive. Without a service
+// manager the package does nothing. It does not support file descriptor passing or reloading.
 package sdnotify
 
 import (
@@ -20,22 +16,22 @@ import (
 )
 
 const (
-	writeWithin = time.Second      // a manager that does not read must not hold up the node
-	askAgain    = time.Second      // pause between checks until the first one passes
-	startStep   = 10 * time.Second // how often more time to start is asked for
-	startExtra  = 30 * time.Second // how much is asked for each time; more than a step, so that one may be late
-	startMost   = 30 * time.Minute // then opening counts as hung, and the manager's own limit applies
+	writeTimeout  = time.Second      // a manager that does not read must not block the node
+	retryInterval = time.Second      // pause between checks until the first one passes
+	startStep     = 10 * time.Second // how often the start timeout is extended
+	startExtra    = 30 * time.Second // length of each extension; exceeds startStep, so one may be late
+	startLimit    = 30 * time.Minute // after this the manager's own timeout applies
 )
 
-// A Service is the connection to the service manager. A nil Service tells nobody. It may be used concurrently.
+// A Service is the connection to the service manager. A nil Service does nothing. It is safe for concurrent use.
 type Service struct {
 	conn     *net.UnixConn
-	watchdog time.Duration // the manager acts when it heard no WATCHDOG=1 for so long; 0: it does not watch
+	watchdog time.Duration // the manager's watchdog timeout; 0 if disabled
 	log      *slog.Logger
 }
 
-// Connect reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID from getenv. It returns nil and no error where no service
-// manager waits for word. pid is this process: a watchdog that was meant for another one is not answered.
+// Connect reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID from getenv. It returns nil, nil if there is no service manager. It
+// ignores a watchdog for a process other than pid.
 func Connect(getenv func(string) string, pid int, log *slog.Logger) (*Service, error) {
 	socket := getenv("NOTIFY_SOCKET")
 	if socket == "" {
@@ -71,13 +67,12 @@ func watchdogOf(getenv func(string) string, pid int) (time.Duration, error) {
 	return time.Duration(usec) * time.Microsecond, nil
 }
 
-// Starting asks for more time again and again until opened is called: a large registry takes long to open. It stops
-// asking after half an hour.
+// Starting extends the start timeout until opened is called, for at most 30 minutes. A large registry opens slowly.
 func (s *Service) Starting() (opened func()) {
 	if s == nil {
 		return func() {}
 	}
-	return s.starting(startStep, startExtra, startMost)
+	return s.starting(startStep, startExtra, startLimit)
 }
 
 func (s *Service) starting(step, extra, most time.Duration) (opened func()) {
@@ -94,18 +89,17 @@ func (s *Service) starting(step, extra, most time.Duration) (opened func()) {
 	return func() { cancel(); done.Wait() }
 }
 
-// Serving checks alive until it passes, sends READY=1, and from then on sends WATCHDOG=1 after each check that passes,
-// three checks in the time that the manager allows. It returns when ctx ends, or after READY=1 where the manager does
-// not watch. A check gets a context that ends before the next one is due; one that ignores it holds up the next.
+// Serving calls alive until it succeeds and sends READY=1. Without a watchdog it then returns. Otherwise it checks three times per
+// watchdog timeout until ctx ends, and sends WATCHDOG=1 after each success. A check that ignores its context delays the next one.
 func (s *Service) Serving(ctx context.Context, alive func(context.Context) error) {
 	if s == nil {
 		return
 	}
-	every := askAgain
+	every := retryInterval
 	if s.watchdog > 0 {
 		every = min(every, s.watchdog/3)
 	}
-	for !s.check(ctx, max(every, askAgain), alive) {
+	for !s.check(ctx, max(every, retryInterval), alive) {
 		if !pause(ctx, every) {
 			return
 		}
@@ -127,19 +121,19 @@ func (s *Service) check(ctx context.Context, within time.Duration, alive func(co
 	defer cancel()
 	err := alive(bounded)
 	if err != nil && ctx.Err() == nil {
-		s.log.Warn("the node's check of life did not pass: the service manager hears nothing", "error", err)
+		s.log.Warn("the liveness check failed; the service manager is not notified", "error", err)
 	}
 	return err == nil && ctx.Err() == nil
 }
 
-// Stopping says that the node is on its way down and needs at most so long.
+// Stopping reports that the node is shutting down and will finish within the given time.
 func (s *Service) Stopping(within time.Duration) {
 	if s != nil {
 		s.send("STOPPING=1", "STATUS=stopping", extend(within), "WATCHDOG=1")
 	}
 }
 
-// Close ends the connection.
+// Close closes the connection.
 func (s *Service) Close() error {
 	if s == nil {
 		return nil
@@ -151,25 +145,23 @@ func extend(by time.Duration) string {
 	return fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", by.Microseconds())
 }
 
-// send sends one datagram. A node goes on serving when its manager does not hear it.
+// send sends one datagram. A failure is only logged.
 func (s *Service) send(lines ...string) {
-	err := s.conn.SetWriteDeadline(time.Now().Add(writeWithin))
+	err := s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 	if err == nil {
 		_, err = s.conn.Write([]byte(strings.Join(lines, "\n")))
 	}
 	if err != nil {
-		s.log.Warn("the service manager was not told", "what", lines[0], "error", err)
+		s.log.Warn("the service manager could not be notified", "what", lines[0], "error", err)
 	}
 }
 
-// pause waits and reports whether ctx still runs.
+// pause waits for d. It returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 		return false
-	case <-timer.C:
+	case <-time.After(d):
 		return true
 	}
 }

@@ -56,7 +56,7 @@ func (m *manager) connect() *Service {
 	return s
 }
 
-// next returns the next datagram, or "" when none comes within so long.
+// next returns the next datagram, or "" after the timeout.
 func (m *manager) next(within time.Duration) string {
 	m.t.Helper()
 	if err := m.conn.SetReadDeadline(time.Now().Add(within)); err != nil {
@@ -149,7 +149,7 @@ func TestReadyAfterCheck(t *testing.T) {
 	answer := func(err error) { t.Helper(); <-asked; answers <- err }
 	silent := func(when string) {
 		t.Helper()
-		<-asked // so what the answer before led to has been sent
+		<-asked // the previous check's datagram has been sent
 		if got := m.next(time.Millisecond); got != "" {
 			t.Errorf("%s the manager heard %q, want nothing", when, got)
 		}
@@ -167,7 +167,7 @@ func TestReadyAfterCheck(t *testing.T) {
 	m.want("WATCHDOG=1")
 }
 
-// TestHungCheck: a check that does not come back keeps the manager waiting, however often it is due.
+// No watchdog message is sent while a check hangs.
 func TestHungCheck(t *testing.T) {
 	m := inFolder(t)
 	m.env["WATCHDOG_USEC"] = "30000"

@@ -31,7 +31,7 @@ const (
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
-// cluster is a Registry that takes every list, and the nodes of the other province.
+// cluster is a Registry that accepts every list. It also has the state of the other province's nodes.
 type cluster struct {
 	view *registry.View
 
@@ -74,7 +74,7 @@ func (c *cluster) set(change func()) {
 	change()
 }
 
-// StatusList is Registry's.
+// StatusList implements Registry.
 func (c *cluster) StatusList(trust.Province, string) (*tokenstatus.List, trust.Digest, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,7 +132,7 @@ func (s *stalling) StatusList(ctx context.Context, _ trust.Province, at string, 
 		s.requests.Add(1)
 		return nil, errors.New("not found")
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	<-ctx.Done()
 	return nil, ctx.Err()
@@ -167,7 +167,7 @@ func TestStallingOriginDelaysNoOther(t *testing.T) {
 	})
 }
 
-// TestKeeper: only the leader asks, often while there is no copy and each minute afterwards, and what is missing or old is told.
+// Only the leader fetches: often without a copy, then once a minute. Missing and expired lists are reported.
 func TestKeeper(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{view: viewOf(naming(t, there, address))}
@@ -209,7 +209,7 @@ func TestKeeper(t *testing.T) {
 			t.Errorf("a leader with a copy asked %d times in ten minutes, want 10", n)
 		}
 		pass(26 * time.Hour) // the same list again and again: past its ttl and a day of grace
-		says("ran out at")
+		says("expired at")
 		if c.drops != 1 {
 			t.Errorf("what no trust list names was dropped %d times under one trust list, want once", c.drops)
 		}

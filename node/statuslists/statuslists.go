@@ -1,8 +1,8 @@
-// Package statuslists fetches the status lists that trust lists name, ahead of any question, so that a verdict looks up what its cluster holds.
+// Package statuslists prefetches the status lists that trust lists name, so that verdicts need only local data.
 //
-// Lists of the own province, and of those that it hosts, come from the address that the trust list names; lists of other provinces from their
-// nodes. Only the leader fetches, and only what a trust list names: on a schedule that no question changes, so nobody learns which
-// credentials are checked. The registry checks each copy and keeps the newest. docs/decisions/0020-status-lists.md has the reasons.
+// Lists of the own and hosted provinces are fetched from the listed addresses; other lists from their provinces' nodes. Only the leader
+// fetches. The schedule is independent of requests, so it does not reveal which credentials are checked. The registry verifies each
+// copy and keeps the newest. See docs/decisions/0020-status-lists.md.
 package statuslists
 
 import (
@@ -28,71 +28,67 @@ import (
 )
 
 const (
-	// pace is how often the keeper looks for what is due.
-	pace = 5 * time.Second
-	// missing is how soon a list is asked for again of which there is no copy.
-	missing = 15 * time.Second
-	// soonest and latest bound how long after a list was fetched it is fetched again, whatever its ttl.
-	soonest, latest = time.Minute, time.Hour
-	// atOnce bounds how many lists are fetched at a time.
-	atOnce = 4
+	checkInterval          = 5 * time.Second        // between checks for due lists
+	retryInterval          = 15 * time.Second       // between fetches of a list without a copy
+	minRefresh, maxRefresh = time.Minute, time.Hour // bounds on the ttl of a fetched list
+	maxConcurrent          = 4                      // fetches per origin, and adoptions in total
 )
 
-// Registry is what the cluster holds, and takes.
+// Registry reads and stores the cluster's status lists.
 type Registry interface {
 	View() *registry.View
 	Leading() bool
-	// StatusList returns the copy that counts, or nil, and the SM3 of the copy that is held.
+	// StatusList returns the copy in force, or nil, and the SM3 of the stored copy.
 	StatusList(p trust.Province, address string) (*tokenstatus.List, trust.Digest, error)
 	AdoptStatusList(ctx context.Context, p trust.Province, address string, raw []byte) error
 	DropStatusLists(ctx context.Context) error
 }
 
-// A Source fetches a status list of another province from its nodes; nil: they have nothing but the copy with that SM3.
+// A Source fetches another province's status list from its nodes. It returns nil if their copy has the SM3 held.
 type Source interface {
 	StatusList(ctx context.Context, p trust.Province, address string, held trust.Digest) ([]byte, error)
 }
 
-// Config is what a Keeper is made of.
+// Config configures a Keeper.
 type Config struct {
 	Registry Registry
-	Allow    []netip.Prefix // where lists may be fetched although it is no public address
-	Roots    *x509.CertPool // that vouch for the servers; nil: those of the system
+	Allow    []netip.Prefix // non-public ranges from which lists may be fetched
+	Roots    *x509.CertPool // TLS roots; nil selects the system's
 	Logger   *slog.Logger
 }
 
-// A Keeper fetches status lists while its node leads, and says on every node which are missing or run out.
+// A Keeper fetches status lists while its node leads. On every node it reports missing and expiring lists.
 type Keeper struct {
 	cfg      Config
 	client   *http.Client
 	adopting chan struct{} // limits concurrent adoptions, which decompress and verify
 	fetched  atomic.Bool   // a fetch has finished since the deadlines were updated
 
-	list map[trust.Province]trust.Digest // under which what no list names was dropped last; owned by Run
+	list map[trust.Province]trust.Digest // trust lists at the last successful drop; owned by Run
 
-	mu    sync.Mutex
-	worst []expiry.Deadline
-	busy  map[origin]bool
-	next  map[place]time.Time // when a list is due
-	fault map[place]string    // why the last fetch gave nothing
+	mu        sync.Mutex
+	deadlines []expiry.Deadline
+	busy      map[origin]bool
+	next      map[listKey]time.Time // when a list is due
+	fault     map[listKey]string    // why the last fetch failed
 }
 
-type place struct {
+type listKey struct {
 	province trust.Province
 	address  string
 }
 
-// New returns a keeper.
+// New returns a Keeper. It fetches nothing until Run is called.
 func New(cfg Config) *Keeper {
 	return &Keeper{
-		cfg: cfg, client: newClient(cfg.Allow, cfg.Roots), adopting: make(chan struct{}, atOnce),
-		busy: map[origin]bool{}, next: map[place]time.Time{}, fault: map[place]string{},
+		cfg: cfg, client: newClient(cfg.Allow, cfg.Roots), adopting: make(chan struct{}, maxConcurrent),
+		busy: map[origin]bool{}, next: map[listKey]time.Time{}, fault: map[listKey]string{},
 	}
 }
 
-// Run fetches what is due until ctx ends.
+// Run fetches due lists until ctx ends.
 func (k *Keeper) Run(ctx context.Context, from Source) error {
-	tick := time.NewTicker(pace)
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	var fetchers sync.WaitGroup
 	defer fetchers.Wait()
@@ -109,8 +105,8 @@ func (k *Keeper) Run(ctx context.Context, from Source) error {
 			k.mu.Unlock()
 			k.list = nil
 		}
-		if k.fetched.Swap(false) || time.Since(updated) >= soonest {
-			k.look(k.cfg.Registry.View())
+		if k.fetched.Swap(false) || time.Since(updated) >= minRefresh {
+			k.updateDeadlines(k.cfg.Registry.View())
 			updated = time.Now()
 		}
 		select {
@@ -121,7 +117,7 @@ func (k *Keeper) Run(ctx context.Context, from Source) error {
 	}
 }
 
-// drop has the registry forget what a new trust list no longer names.
+// drop removes unlisted status lists from the registry after a trust list has changed.
 func (k *Keeper) drop(ctx context.Context, view *registry.View) {
 	lists := map[trust.Province]trust.Digest{}
 	for _, code := range view.Codes() {
@@ -133,21 +129,21 @@ func (k *Keeper) drop(ctx context.Context, view *registry.View) {
 		return
 	}
 	if err := k.cfg.Registry.DropStatusLists(ctx); err != nil {
-		k.cfg.Logger.Debug("status lists that no trust list names any more are not dropped yet", "error", err)
+		k.cfg.Logger.Debug("unlisted status lists could not be dropped yet", "error", err)
 		return
 	}
 	k.list = lists
 }
 
-// named calls f for each status list that the lists of admitted provinces name.
-func named(view *registry.View, f func(p *registry.Province, at place)) {
+// forEachListed calls f for each status list in the trust lists of admitted provinces.
+func forEachListed(view *registry.View, f func(p *registry.Province, at listKey)) {
 	for _, code := range view.Codes() {
 		p := view.Provinces[code]
 		if !p.Counts() || p.Entry.Status != national.Admitted {
 			continue
 		}
 		for _, address := range p.StatusLists() {
-			f(p, place{code, address})
+			f(p, listKey{code, address})
 		}
 	}
 }
@@ -160,9 +156,9 @@ type origin struct {
 }
 
 // claimDue returns the due lists of all idle origins and marks those origins busy.
-func (k *Keeper) claimDue(view *registry.View) map[origin][]place {
-	due := map[origin][]place{}
-	named(view, func(p *registry.Province, at place) {
+func (k *Keeper) claimDue(view *registry.View) map[origin][]listKey {
+	due := map[origin][]listKey{}
+	forEachListed(view, func(p *registry.Province, at listKey) {
 		o := origin{province: at.province, local: p.Local}
 		if u, err := url.Parse(at.address); err == nil && p.Local {
 			o.host = u.Host
@@ -177,13 +173,13 @@ func (k *Keeper) claimDue(view *registry.View) map[origin][]place {
 }
 
 // fetchAll fetches lists from one origin while this node leads, and then marks the origin idle.
-func (k *Keeper) fetchAll(ctx context.Context, from Source, o origin, lists []place) {
+func (k *Keeper) fetchAll(ctx context.Context, from Source, o origin, lists []listKey) {
 	var group errgroup.Group
-	group.SetLimit(atOnce)
+	group.SetLimit(maxConcurrent)
 	for _, at := range lists {
 		group.Go(func() error {
 			if started := time.Now(); ctx.Err() == nil && k.cfg.Registry.Leading() {
-				k.note(at, started, o.local, k.fetchOne(ctx, from, o.local, at))
+				k.reschedule(at, started, o.local, k.fetchOne(ctx, from, o.local, at))
 				k.fetched.Store(true)
 			}
 			return nil
@@ -195,7 +191,7 @@ func (k *Keeper) fetchAll(ctx context.Context, from Source, o origin, lists []pl
 	delete(k.busy, o)
 }
 
-func (k *Keeper) fetchOne(ctx context.Context, from Source, local bool, at place) error {
+func (k *Keeper) fetchOne(ctx context.Context, from Source, local bool, at listKey) error {
 	_, held, err := k.cfg.Registry.StatusList(at.province, at.address)
 	if err != nil {
 		return err
@@ -214,32 +210,32 @@ func (k *Keeper) fetchOne(ctx context.Context, from Source, local bool, at place
 	return k.cfg.Registry.AdoptStatusList(ctx, at.province, at.address, raw)
 }
 
-// note remembers when a list is due again, and why it could not be had, which it logs once.
-func (k *Keeper) note(at place, now time.Time, local bool, err error) {
-	text, after := "", soonest
+// reschedule records the result of a fetch and the next due time. It logs only the first of consecutive failures.
+func (k *Keeper) reschedule(at listKey, now time.Time, local bool, err error) {
+	text, after := "", minRefresh
 	if err != nil {
 		text = fmt.Sprintf("%.300s", err)
 	}
 	switch held, _, failure := k.cfg.Registry.StatusList(at.province, at.address); {
 	case failure != nil:
 	case held == nil:
-		after = missing
+		after = retryInterval
 	case local && err == nil:
-		after = min(max(soonest, held.TTL), latest)
+		after = min(max(minRefresh, held.TTL), maxRefresh)
 	}
 	k.mu.Lock()
 	was := k.fault[at]
 	k.fault[at], k.next[at] = text, now.Add(after)
 	k.mu.Unlock()
 	if text != "" && was == "" {
-		k.cfg.Logger.Warn("a status list cannot be had", "province", at.province, "list", at.address, "error", text)
+		k.cfg.Logger.Warn("a status list cannot be fetched", "province", at.province, "list", at.address, "error", text)
 	}
 }
 
-// look finds out, for each province, which of its status lists is missing or runs out first.
-func (k *Keeper) look(view *registry.View) {
+// updateDeadlines recomputes the result of Deadlines.
+func (k *Keeper) updateDeadlines(view *registry.View) {
 	var worst []expiry.Deadline
-	named(view, func(p *registry.Province, at place) {
+	forEachListed(view, func(p *registry.Province, at listKey) {
 		held, _, err := k.cfg.Registry.StatusList(at.province, at.address)
 		if err != nil {
 			return
@@ -248,7 +244,7 @@ func (k *Keeper) look(view *registry.View) {
 		fault := k.fault[at]
 		k.mu.Unlock()
 		d := expiry.Deadline{Kind: expiry.StatusList, Province: at.province, Name: fmt.Sprintf("status list %s of %s", at.address, at.province), Until: p.List.Issued}
-		d.Remedy = "credentials that name it are indeterminate until its issuer's server answers with a new one"
+		d.Remedy = "credentials that refer to it are indeterminate until its issuer's server provides a new one"
 		if fault != "" {
 			d.Remedy += " (" + fault + ")"
 		}
@@ -262,13 +258,13 @@ func (k *Keeper) look(view *registry.View) {
 		}
 	})
 	k.mu.Lock()
-	k.worst = worst
+	k.deadlines = worst
 	k.mu.Unlock()
 }
 
-// Deadlines returns, for each province whose trust list names status lists, the one that is missing or runs out first.
+// Deadlines returns one status list per province that has any: a missing one, or else the first to expire.
 func (k *Keeper) Deadlines() []expiry.Deadline {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.worst
+	return k.deadlines
 }

@@ -74,12 +74,12 @@ func TestFetch(t *testing.T) {
 			t.Errorf("fetch(%s) = %d bytes, want an error", path, len(got))
 		}
 	}
-	// The own network is not called, neither by number nor by a name that stands for it, unless the node's settings allow it.
+	// Private addresses are rejected, whether literal or resolved, unless the configuration allows them.
 	guarded := newClient(nil, roots)
 	port := address[strings.LastIndex(address, ":"):]
 	for _, inside := range []string{address, "https://localhost" + port, "https://[::1]" + port, "https://169.254.169.254"} {
-		if got, err := fetch(t.Context(), guarded, inside+"/list"); !errors.Is(err, errInside) {
-			t.Errorf("fetch(%s) without leave = %q, %v, want %v", inside, got, err, errInside)
+		if got, err := fetch(t.Context(), guarded, inside+"/list"); !errors.Is(err, errNotPublic) {
+			t.Errorf("fetch(%s) without leave = %q, %v, want %v", inside, got, err, errNotPublic)
 		}
 	}
 	if got, err := fetch(t.Context(), newClient(loopback, x509.NewCertPool()), address+"/list"); err == nil {

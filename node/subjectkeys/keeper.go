@@ -1,10 +1,8 @@
-// Package subjectkeys keeps the subject keys of provinces on a node: those of its own province, which the configuration
-// names, and those of the others, which it fetches from admitted peers as the trust lists name them.
+// Package subjectkeys manages a node's subject keys. The own province's keys are configured. Other keys that trust lists name are
+// fetched from admitted peers.
 //
-// It promises that a key is only held under its own SM3, that what it fetched is stored encrypted and for its owner alone,
-// and that no key stands in a log line, a metric or an error. The registry holds no key: so none is in its log, its
-// snapshots and its backups, and a node that lost its keys fetches them again. docs/decisions/0005-subject-keys.md has the
-// reasons.
+// Each key is checked against its SM3 and stored encrypted, readable only by its owner. Keys never appear in logs, metrics, errors or
+// the registry, so snapshots and backups contain none. A node fetches lost keys again. See docs/decisions/0005-subject-keys.md.
 package subjectkeys
 
 import (
@@ -27,31 +25,28 @@ import (
 )
 
 const (
-	// again is how long a key that could not be had is not asked for.
-	again = 30 * time.Second
-	// atOnce bounds how many keys are fetched at a time.
-	atOnce = 4
-	// ending is how the names of stored keys end; what stands before is the SM3 of the key.
-	ending = ".pem"
+	backoff       = 30 * time.Second // after a failed fetch
+	maxConcurrent = 4                // fetches
+	extension     = ".pem"           // follows the key's SM3 in a file name
 )
 
-// Beliefs is what the cluster believes, as the federation reads it.
-type Beliefs interface {
-	View() *registry.View     // the newest applied one; never nil
-	Changed() <-chan struct{} // closed at the next change of it
+// Registry provides the cluster's state.
+type Registry interface {
+	View() *registry.View     // the newest applied view; never nil
+	Changed() <-chan struct{} // closed at the next change of View
 }
 
-// A Source fetches the subject key of a province with that SM3 from another node.
+// A Source fetches a province's subject key from another node by its SM3.
 type Source interface {
 	SubjectKey(ctx context.Context, code trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error)
 }
 
-// Config is what a Keeper is made of.
+// Config configures a Keeper.
 type Config struct {
-	Dir        string                  // for fetched keys; made when absent, mode 0700
-	Passphrase []byte                  // under which they are stored
-	Own        []*statuslog.SubjectKey // those that the configuration names
-	Beliefs    Beliefs
+	Dir        string                  // for fetched keys; created if absent, mode 0700
+	Passphrase []byte                  // encrypts the stored keys
+	Own        []*statuslog.SubjectKey // the configured keys
+	Registry   Registry
 	Logger     *slog.Logger
 }
 
@@ -66,7 +61,7 @@ type Keeper struct {
 	tried map[trust.Digest]time.Time // owned by Run
 }
 
-// Open reads the keys that were fetched before. One that cannot be read is removed: it is fetched again.
+// Open loads previously fetched keys. It removes unreadable ones, which Run fetches again.
 func Open(cfg Config) (*Keeper, error) {
 	k := &Keeper{cfg: cfg, own: map[trust.Digest]bool{}, held: map[trust.Digest]*statuslog.SubjectKey{}, tried: map[trust.Digest]time.Time{}}
 	for _, key := range cfg.Own {
@@ -80,14 +75,14 @@ func Open(cfg Config) (*Keeper, error) {
 		return nil, fmt.Errorf("opening the subject keys: %w", err)
 	}
 	for _, e := range entries {
-		name, isKey := strings.CutSuffix(e.Name(), ending)
+		name, isKey := strings.CutSuffix(e.Name(), extension)
 		digest, err := trust.ParseDigest(name)
 		if !isKey || err != nil {
 			continue
 		}
 		key, err := keyfile.LoadSubjectKey(filepath.Join(cfg.Dir, e.Name()), cfg.Passphrase)
 		if err == nil && key.Digest() != digest {
-			err = errors.New("it holds another key than its name says")
+			err = errors.New("the key does not match the file name")
 		}
 		if err != nil {
 			cfg.Logger.Warn("a stored subject key cannot be read and is fetched again", "file", e.Name(), "error", err)
@@ -101,17 +96,17 @@ func Open(cfg Config) (*Keeper, error) {
 	return k, nil
 }
 
-// SubjectKey returns the key with that SM3; nil: it is not held.
+// SubjectKey returns the key with the given SM3, or nil.
 func (k *Keeper) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return k.held[digest]
 }
 
-// Missing returns how many keys the lists name that are not held.
+// Missing returns the number of listed keys that this node lacks.
 func (k *Keeper) Missing() int {
 	missing := 0
-	for digest := range wanted(k.cfg.Beliefs.View()) {
+	for digest := range wanted(k.cfg.Registry.View()) {
 		if k.SubjectKey(digest) == nil {
 			missing++
 		}
@@ -119,13 +114,13 @@ func (k *Keeper) Missing() int {
 	return missing
 }
 
-// Run fetches what the lists name and is not held, and forgets what they no longer name, until ctx ends.
+// Run fetches missing keys and drops unlisted ones until ctx ends.
 func (k *Keeper) Run(ctx context.Context, from Source) error {
-	pace := time.NewTicker(again / 2)
+	pace := time.NewTicker(backoff / 2)
 	defer pace.Stop()
 	for {
-		changed := k.cfg.Beliefs.Changed() // before the view is read, so that no change is missed
-		view := k.cfg.Beliefs.View()
+		changed := k.cfg.Registry.Changed() // before the view is read, so that no change is missed
+		view := k.cfg.Registry.View()
 		k.forget(view)
 		k.fetch(ctx, view, from)
 		select {
@@ -135,7 +130,7 @@ func (k *Keeper) Run(ctx context.Context, from Source) error {
 		case <-pace.C:
 			continue
 		}
-		// Views change with every head of every province; keys hardly ever.
+		// Limit the rate: views change with every head, but keys rarely do.
 		select {
 		case <-ctx.Done():
 			return nil
@@ -144,7 +139,7 @@ func (k *Keeper) Run(ctx context.Context, from Source) error {
 	}
 }
 
-// wanted returns the keys that the lists of a view name, with the first province that does.
+// wanted maps each listed key to the first province that lists it.
 func wanted(view *registry.View) map[trust.Digest]trust.Province {
 	named := map[trust.Digest]trust.Province{}
 	for _, code := range view.Codes() {
@@ -161,14 +156,14 @@ func wanted(view *registry.View) map[trust.Digest]trust.Province {
 	return named
 }
 
-// fetch asks once for each key that is not held and was not asked for lately.
+// fetch requests each missing key that is not in backoff.
 func (k *Keeper) fetch(ctx context.Context, view *registry.View, from Source) {
 	now := time.Now()
-	slots := make(chan struct{}, atOnce)
+	slots := make(chan struct{}, maxConcurrent)
 	var group sync.WaitGroup
 	defer group.Wait()
 	for digest, code := range wanted(view) {
-		if k.SubjectKey(digest) != nil || now.Sub(k.tried[digest]) < again && !k.tried[digest].IsZero() {
+		if k.SubjectKey(digest) != nil || now.Sub(k.tried[digest]) < backoff {
 			continue
 		}
 		k.tried[digest] = now
@@ -184,16 +179,16 @@ func (k *Keeper) fetch(ctx context.Context, view *registry.View, from Source) {
 				err = k.keep(digest, key)
 			}
 			if err != nil && ctx.Err() == nil {
-				k.cfg.Logger.Debug("a subject key cannot be had yet", "province", code, "digest", digest.Short(), "error", err)
+				k.cfg.Logger.Debug("a subject key cannot be fetched yet", "province", code, "digest", digest.Short(), "error", err)
 			}
 		})
 	}
 }
 
-// keep stores a key that was fetched. One that cannot be stored is held until the node stops.
+// keep stores a fetched key. If the write fails, the key stays in memory until the node stops.
 func (k *Keeper) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	if key.Digest() != digest {
-		return trust.Refuse(trust.Contradiction, "a subject key does not have the SM3 that it was asked for by")
+		return trust.Refuse(trust.Contradiction, "a subject key does not have the requested SM3")
 	}
 	k.mu.Lock()
 	k.held[digest] = key
@@ -205,8 +200,7 @@ func (k *Keeper) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	return err
 }
 
-// forget drops fetched keys that no list names: what must not be kept for ever is not. Before the lists are known
-// nothing is dropped.
+// forget deletes fetched keys that are no longer listed. It does nothing until a national list is adopted.
 func (k *Keeper) forget(view *registry.View) {
 	if view.National == nil {
 		return
@@ -224,13 +218,13 @@ func (k *Keeper) forget(view *registry.View) {
 	k.mu.Unlock()
 	for _, digest := range gone {
 		if err := k.remove(digest); err != nil {
-			k.cfg.Logger.Warn("a subject key that no list names any more cannot be removed", "digest", digest.Short(), "error", err)
+			k.cfg.Logger.Warn("an unlisted subject key cannot be removed", "digest", digest.Short(), "error", err)
 		}
 	}
 }
 
 func (k *Keeper) path(digest trust.Digest) string {
-	return filepath.Join(k.cfg.Dir, digest.String()+ending)
+	return filepath.Join(k.cfg.Dir, digest.String()+extension)
 }
 
 func (k *Keeper) remove(digest trust.Digest) error {

@@ -35,7 +35,7 @@ func key(b byte) *statuslog.SubjectKey {
 	return k
 }
 
-// beliefs name subject keys.
+// beliefs is a Registry that lists subject keys.
 type beliefs struct {
 	mu      sync.Mutex
 	view    *registry.View
@@ -129,25 +129,25 @@ func TestKeeper(t *testing.T) {
 		b, s := &beliefs{}, &source{gives: map[trust.Digest]*statuslog.SubjectKey{}}
 		b.name(one)
 		dir := filepath.Join(t.TempDir(), "subject-keys")
-		cfg := Config{Dir: dir, Passphrase: []byte("p"), Own: []*statuslog.SubjectKey{own}, Beliefs: b,
+		cfg := Config{Dir: dir, Passphrase: []byte("p"), Own: []*statuslog.SubjectKey{own}, Registry: b,
 			Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 		k, stop := running(t, cfg, s)
-		later(again - time.Second)
+		later(backoff - time.Second)
 		if k.SubjectKey(own.Digest()) != own || k.SubjectKey(one.Digest()) != nil || k.Missing() != 1 || s.asked != 1 {
 			t.Errorf("without a source: %d missing after %d questions, want 1 after 1", k.Missing(), s.asked)
 		}
 		s.give(one.Digest(), two) // a lie
-		later(again)
+		later(backoff)
 		if k.SubjectKey(one.Digest()) != nil || k.SubjectKey(two.Digest()) != nil {
 			t.Error("a key with another SM3 is held")
 		}
 		s.give(one.Digest(), one)
-		later(2 * again)
+		later(2 * backoff)
 		if k.SubjectKey(one.Digest()) == nil || k.Missing() != 0 {
 			t.Error("a key that can be had is not held")
 		}
 		asked := s.asked
-		later(10 * again)
+		later(10 * backoff)
 		if s.asked != asked {
 			t.Errorf("a key that is held was asked for %d times more", s.asked-asked)
 		}
@@ -180,8 +180,8 @@ func TestKeeper(t *testing.T) {
 	})
 }
 
-// TestStoredKeysThatAreNone: what lies in the folder and is not the key of its name is not held.
-func TestStoredKeysThatAreNone(t *testing.T) {
+// A stored file that does not contain the key of its name is ignored.
+func TestInvalidStoredKeys(t *testing.T) {
 	one, two := key(2), key(3)
 	passphrase := []byte("p")
 	dir := t.TempDir()
@@ -193,10 +193,10 @@ func TestStoredKeysThatAreNone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	save(one.Digest().String()+ending, two, "p")
-	save(two.Digest().String()+ending, two, "another")
-	save("notes"+ending, one, "p")
-	k, err := Open(Config{Dir: dir, Passphrase: passphrase, Beliefs: b, Logger: slog.New(slog.DiscardHandler)})
+	save(one.Digest().String()+extension, two, "p")
+	save(two.Digest().String()+extension, two, "another")
+	save("notes"+extension, one, "p")
+	k, err := Open(Config{Dir: dir, Passphrase: passphrase, Registry: b, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

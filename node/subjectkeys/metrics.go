@@ -2,8 +2,7 @@ package subjectkeys
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Collector returns the keeper's one figure: how many keys the lists name that this node does not hold. Credentials that
-// have an identifier only cannot be judged there.
+// Collector returns the metric for Missing. Without its key, a credential that has only an identifier cannot be judged.
 func (k *Keeper) Collector() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Namespace: "hutong", Name: "subject_keys_missing",

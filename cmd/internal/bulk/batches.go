@@ -5,27 +5,26 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// maxBatchBytes is what the events of a batch may take together, signed or as JSON: both have a limit of 1 MiB, of which the
-// rest is for what stands around them.
+// maxBatchBytes limits the events of a batch, signed or as JSON. Both forms allow 1 MiB; the rest is for the envelope.
 const maxBatchBytes = 1000 << 10
 
-// Bytes that an event takes at most beside its texts.
+// Maximum sizes of an event without its texts.
 const (
 	signedBytes = 110
-	linkBytes   = 130 // more, signed, with links or a correction
-	jsonBytes   = 560 // as JSON, with all members
+	linkBytes   = 130 // added to signedBytes for links or a correction
+	jsonBytes   = 560 // with all fields
 )
 
-// A gatherer divides rows into batches, always in the same way.
-type gatherer struct {
-	operator bool // the batch travels as JSON, for the cluster to sign
+// A batcher splits rows into batches deterministically.
+type batcher struct {
+	operator bool // the batch is sent as JSON, for the cluster to sign
 	rows     []Row
 	size     int
-	seen     map[moment]bool
+	seen     map[eventKey]bool
 }
 
-// bytesOf is how many bytes a row takes at most.
-func (g *gatherer) bytesOf(row *Row) int {
+// bytesOf returns the maximum encoded size of a row.
+func (g *batcher) bytesOf(row *Row) int {
 	texts := len(row.Reason) + len(row.SourceCode)
 	switch {
 	case g.operator:
@@ -36,30 +35,30 @@ func (g *gatherer) bytesOf(row *Row) int {
 	return signedBytes + texts
 }
 
-// A moment is what may stand once in a batch: nothing would say which of two events the authority means to stand.
-type moment struct {
+// An eventKey must be unique in a batch, because two events with the same key have no defined order.
+type eventKey struct {
 	kind      statuslog.Kind
 	subject   trust.Subject
 	effective trust.Time
 }
 
-// add adds a row. Where it does not fit, the batch before it comes back first.
-func (g *gatherer) add(row Row) (full []Row) {
-	m := moment{row.Kind, row.Subject, row.Effective}
+// add appends a row. If the row does not fit, add starts a new batch with it and returns the previous batch.
+func (g *batcher) add(row Row) (full []Row) {
+	m := eventKey{row.Kind, row.Subject, row.Effective}
 	size := g.bytesOf(&row)
 	if len(g.rows) == statuslog.MaxEvents || g.size+size > maxBatchBytes || g.seen[m] {
-		full = g.take()
+		full = g.flush()
 	}
 	if g.seen == nil {
-		g.seen = map[moment]bool{}
+		g.seen = map[eventKey]bool{}
 	}
 	g.rows, g.size, g.seen[m] = append(g.rows, row), g.size+size, true
 	return full
 }
 
-// take returns what was gathered and begins anew.
-func (g *gatherer) take() []Row {
+// flush returns the current batch and starts a new one.
+func (g *batcher) flush() []Row {
 	rows := g.rows
-	*g = gatherer{operator: g.operator}
+	*g = batcher{operator: g.operator}
 	return rows
 }

@@ -19,28 +19,28 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A File is a file of events that was read to its end, and the order in which they are sent. It keeps some 80 bytes a line and
-// reads the lines again when they are sent. It is used by one goroutine.
+// A File is a validated file of events. It keeps about 80 bytes per line and rereads the lines to send them. It is not safe for
+// concurrent use.
 type File struct {
 	Digest   trust.Digest // SM3 of the file
-	Events   int          // to send
-	Repeated int          // lines left out because an earlier one says the same
+	Events   int          // number of events to send
+	Repeated int          // number of duplicate lines, which are skipped
 
 	source io.ReaderAt
-	form   form
-	order  []place
+	parser rowParser
+	order  []indexEntry
 }
 
-// A form is how a file is written, and from when on an event counts that names no time.
-type form struct {
+// A rowParser parses the lines of one file. at is the default effective time.
+type rowParser struct {
 	format Format
 	gb     bool     // GB 18030, else UTF-8
-	header []string // of CSV
+	header []string // CSV column names
 	at     trust.Time
 }
 
-// A place is where an event stands, and what decides about its turn.
-type place struct {
+// An indexEntry has the location of an event in the file and its sort keys.
+type indexEntry struct {
 	offset    int64
 	effective trust.Time
 	subject   trust.Subject
@@ -51,15 +51,15 @@ type place struct {
 	corrects  bool
 }
 
-// A LinesError names the lines of a file that are wrong.
+// A LinesError lists the invalid lines of a file.
 type LinesError struct {
 	Count int
-	First []string // the first few, each with its line's number
+	First []string // the first maxReported errors, with line numbers
 }
 
-// Error names the lines, one a line.
+// Error returns a summary and one line per error.
 func (e *LinesError) Error() string {
-	text := fmt.Sprintf("%d wrong lines; nothing was sent\n%s", e.Count, strings.Join(e.First, "\n"))
+	text := fmt.Sprintf("%d invalid lines; nothing was sent\n%s", e.Count, strings.Join(e.First, "\n"))
 	if e.Count > len(e.First) {
 		text += fmt.Sprintf("\nand %d more", e.Count-len(e.First))
 	}
@@ -67,15 +67,16 @@ func (e *LinesError) Error() string {
 }
 
 func (e *LinesError) add(line int32, format string, args ...any) {
-	if e.Count++; e.Count <= maxNamed {
+	if e.Count++; e.Count <= maxReported {
 		e.First = append(e.First, fmt.Sprintf("line %d: ", line)+fmt.Sprintf(format, args...))
 	}
 }
 
-// Open reads a file to its end. Lines that are wrong, or contradict each other, come back as a *LinesError, which repeats nothing of them.
+// Open validates a whole file. at is the default effective time. Invalid or contradictory lines yield a *LinesError, which does not
+// quote them.
 func Open(source io.ReaderAt, format Format, at trust.Time) (*File, error) {
-	f := &File{source: source, form: form{format: format, at: at}}
-	if err := f.survey(); err != nil {
+	f := &File{source: source, parser: rowParser{format: format, at: at}}
+	if err := f.detectEncoding(); err != nil {
 		return nil, err
 	}
 	var wrong LinesError
@@ -97,7 +98,7 @@ func Open(source io.ReaderAt, format Format, at trust.Time) (*File, error) {
 	return f, nil
 }
 
-// lines calls each with every line, its number from 1 and its offset, without its end.
+// lines calls each with every line's number (from 1), offset and text, without the line ending.
 func (f *File) lines(r io.Reader, each func(line int32, offset int64, text []byte) error) error {
 	var offset, next int64
 	scan := bufio.NewScanner(r)
@@ -123,14 +124,13 @@ func (f *File) lines(r io.Reader, each func(line int32, offset int64, text []byt
 	return scan.Err()
 }
 
-// whole is the file from its beginning.
 func (f *File) whole() io.Reader { return io.NewSectionReader(f.source, 0, math.MaxInt64) }
 
-// survey takes the digest and tells the encoding: one for the whole file, for single lines of GB 18030 can pass for UTF-8.
-func (f *File) survey() error {
+// detectEncoding also computes the digest. It picks one encoding for the whole file, because a line of GB 18030 can be valid UTF-8.
+func (f *File) detectEncoding() error {
 	sum := sm3.New()
 	err := f.lines(io.TeeReader(f.whole(), sum), func(_ int32, _ int64, text []byte) error {
-		f.form.gb = f.form.gb || f.form.format == CSV && !utf8.Valid(text)
+		f.parser.gb = f.parser.gb || f.parser.format == CSV && !utf8.Valid(text)
 		return nil
 	})
 	sum.Sum(f.Digest[:0])
@@ -143,16 +143,16 @@ func (f *File) read(wrong *LinesError) error {
 	var long, zeros int
 	var suspects []int32
 	err := f.lines(f.whole(), func(line int32, offset int64, text []byte) error {
-		if line == 1 && bytes.HasPrefix(text, byteOrderMark) { // as spreadsheets write it
+		if line == 1 && bytes.HasPrefix(text, byteOrderMark) { // spreadsheets write one
 			text, offset = text[len(byteOrderMark):], int64(len(byteOrderMark))
 		}
-		if f.form.format == CSV && f.form.header == nil {
-			if err := f.form.readHeader(text); err != nil {
+		if f.parser.format == CSV && f.parser.header == nil {
+			if err := f.parser.readHeader(text); err != nil {
 				return fmt.Errorf("line %d: %w", line, err)
 			}
 			return nil
 		}
-		row, err := f.form.row(text)
+		row, err := f.parser.row(text)
 		switch {
 		case errors.Is(err, errBlank):
 			return nil
@@ -160,20 +160,20 @@ func (f *File) read(wrong *LinesError) error {
 			wrong.add(line, "%v", err)
 			return nil
 		}
-		if isLong, isZeros := rounded(row.In.Identifier); isLong && f.form.format == CSV {
+		if isLong, isZeros := rounded(row.In.Identifier); isLong && f.parser.format == CSV {
 			if long++; isZeros {
-				if zeros++; len(suspects) < maxNamed {
+				if zeros++; len(suspects) < maxReported {
 					suspects = append(suspects, line)
 				}
 			}
 		}
-		f.order = append(f.order, place{
+		f.order = append(f.order, indexEntry{
 			offset: offset, size: uint16(len(text)), line: line,
 			kind: row.Kind, subject: row.Subject, effective: row.Effective, status: row.Status, corrects: row.Corrects != nil,
 		})
 		return nil
 	})
-	if err == nil && zeros*100 > long { // by chance it is one in a thousand
+	if err == nil && zeros*100 > long { // one in a thousand is expected by chance
 		for _, line := range suspects {
 			wrong.add(line, "identifier: %s", lostDigits)
 		}
@@ -182,9 +182,9 @@ func (f *File) read(wrong *LinesError) error {
 	return err
 }
 
-// arrange leaves out what is said twice, refuses what contradicts itself, and puts events into the order in which they take effect.
+// arrange drops duplicates, reports contradictions and sorts the events by effective time.
 func (f *File) arrange(wrong *LinesError) error {
-	slices.SortFunc(f.order, func(a, b place) int {
+	slices.SortFunc(f.order, func(a, b indexEntry) int {
 		return cmp.Or(cmp.Compare(a.kind, b.kind), bytes.Compare(a.subject[:], b.subject[:]), cmp.Compare(a.effective, b.effective), cmp.Compare(a.line, b.line))
 	})
 	type fault struct {
@@ -193,7 +193,7 @@ func (f *File) arrange(wrong *LinesError) error {
 	}
 	var faults []fault
 	kept := f.order[:0]
-	var ended *place // the last event's subject has ended for good by this one
+	var ended *indexEntry // the first final event of the current subject
 	for _, p := range f.order {
 		last := len(kept) - 1
 		same := last >= 0 && kept[last].kind == p.kind && kept[last].subject == p.subject
@@ -221,19 +221,19 @@ func (f *File) arrange(wrong *LinesError) error {
 	slices.SortFunc(faults, func(a, b fault) int { return cmp.Compare(a.line, b.line) })
 	for _, x := range faults {
 		if x.final {
-			wrong.add(x.line, "line %d has ended this credential for good, and nothing lifts that but a correction", x.other)
+			wrong.add(x.line, "line %d gives this credential a final status, which only a correction can lift", x.other)
 		} else {
-			wrong.add(x.line, "it contradicts line %d: the same credential from the same time on", x.other)
+			wrong.add(x.line, "it contradicts line %d: same credential and effective time", x.other)
 		}
 	}
 	f.order = kept
-	slices.SortFunc(f.order, func(a, b place) int {
+	slices.SortFunc(f.order, func(a, b indexEntry) int {
 		return cmp.Or(cmp.Compare(a.effective, b.effective), cmp.Compare(a.line, b.line))
 	})
 	return nil
 }
 
-func (f *File) repeats(a, b place) (bool, error) {
+func (f *File) repeats(a, b indexEntry) (bool, error) {
 	if a.status != b.status {
 		return false, nil
 	}
@@ -245,15 +245,15 @@ func (f *File) repeats(a, b place) (bool, error) {
 	return reflect.DeepEqual(first.Event, second.Event), err
 }
 
-// at reads an event again.
-func (f *File) at(p place) (Row, error) {
+// at rereads an event.
+func (f *File) at(p indexEntry) (Row, error) {
 	text := make([]byte, p.size)
 	if _, err := f.source.ReadAt(text, p.offset); err != nil && !errors.Is(err, io.EOF) {
 		return Row{}, err
 	}
-	row, err := f.form.row(text)
+	row, err := f.parser.row(text)
 	if err == nil && (row.Subject != p.subject || row.Effective != p.effective || row.Status != p.status) {
-		err = errors.New("the line is another one now")
+		err = errors.New("the line has changed")
 	}
 	if err != nil {
 		return Row{}, fmt.Errorf("reading line %d again: %w", p.line, err)
@@ -263,7 +263,7 @@ func (f *File) at(p place) (Row, error) {
 }
 
 // decoded returns a line as UTF-8.
-func (f *form) decoded(text []byte) ([]byte, error) {
+func (f *rowParser) decoded(text []byte) ([]byte, error) {
 	if f.gb {
 		r, _ := charset.Reader("GB18030", bytes.NewReader(text))
 		utf, err := io.ReadAll(r)

@@ -14,17 +14,16 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// receiptVersion is the one version of a receipt that is read and written.
 const receiptVersion = 1
 
 const (
-	// maxReceiptBytes bounds a receipt: some 600 bytes a batch.
+	// maxReceiptBytes limits a receipt file. A batch usually takes 600 bytes.
 	maxReceiptBytes = 64 << 20
-	// roomForBatch is more than the two lines of a batch take.
+	// roomForBatch exceeds the size of a batch's two lines, even if all its events are overruled.
 	roomForBatch = 32 << 10
 )
 
-// A Header says what a receipt is about.
+// A Header identifies the file and the authority of a receipt.
 type Header struct {
 	Version   int            `json:"formatVersion"`
 	File      trust.Digest   `json:"file"` // SM3 of the file
@@ -32,44 +31,43 @@ type Header struct {
 	Province  trust.Province `json:"province"`
 	Authority string         `json:"authority"`
 	Operator  bool           `json:"operator"` // the cluster signs
-	Begun     trust.Time     `json:"begun"`    // from when on events count that name no time
+	Begun     trust.Time     `json:"begun"`    // start of the first run: the default effective time
 }
 
-// A Sending is a batch before it is sent, so that it is found again when nobody knows what became of it.
+// A Sending records a batch before it is sent, so that a later run can find it if the outcome is unknown.
 type Sending struct {
-	From  int    `json:"from"` // events before it
+	From  int    `json:"from"` // number of events before the batch
 	Count int    `json:"count"`
-	After uint64 `json:"after"` // number of the last batch that the cluster had taken
+	After uint64 `json:"after"` // number of the last batch that the cluster had accepted
 }
 
-// A Sent is a batch whose receipt is there.
+// A Sent records an accepted batch.
 type Sent struct {
 	From    int             `json:"from"`
 	Count   int             `json:"count"`
 	Receipt httpapi.Receipt `json:"receipt"`
 }
 
-// line is one line of a receipt; exactly one member is there.
+// line is one line of a receipt. Exactly one field is set.
 type line struct {
 	Header  *Header  `json:"header,omitzero"`
 	Sending *Sending `json:"sending,omitzero"`
 	Sent    *Sent    `json:"sent,omitzero"`
 }
 
-// A Receipt is a file to which a line is added before and after each batch, and made durable. It is used by one goroutine.
+// A Receipt is a progress file. A line is appended and synced before and after each batch. It is not safe for concurrent use.
 type Receipt struct {
 	Header  Header
-	Done    int      // events whose receipt is there
-	Batches int      // and their batches
-	Open    *Sending // a batch of which nothing is known; nil: none
-	Last    *Sent    // nil: none
+	Done    int      // number of accepted events
+	Batches int      // number of accepted batches
+	Open    *Sending // the batch with an unknown outcome, or nil
+	Last    *Sent    // the last accepted batch, or nil
 
 	overruled []int // events that a final status overruled, as indexes into File.order
 	file      *os.File
 }
 
-// Begun returns when the first run over the file began whose receipt is at path; now, where there is none. Events that name no
-// time count from then on.
+// Begun returns Header.Begun of the receipt at path, or now if there is no receipt.
 func Begun(path string, now trust.Time) (trust.Time, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -80,7 +78,7 @@ func Begun(path string, now trust.Time) (trust.Time, error) {
 	}
 	defer f.Close()
 	first, err := bufio.NewReaderSize(io.LimitReader(f, roomForBatch), roomForBatch).ReadBytes('\n')
-	if errors.Is(err, io.EOF) { // cut off at the very first line: nothing has been sent
+	if errors.Is(err, io.EOF) { // no complete header, so nothing has been sent
 		return now, nil
 	}
 	r := &Receipt{}
@@ -93,31 +91,16 @@ func Begun(path string, now trust.Time) (trust.Time, error) {
 	return r.Header.Begun, nil
 }
 
-// OpenReceipt opens the receipt at path for the file and the authority that h names, or makes it. A line that was cut off while it was written is dropped.
+// OpenReceipt opens or creates the receipt at path. An existing header must equal h. A truncated last line is dropped.
 func OpenReceipt(path string, h Header) (*Receipt, error) {
 	h.Version = receiptVersion
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return createReceipt(path, h)
-	}
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	r := &Receipt{file: f}
 	if err := r.load(h); err != nil {
 		return nil, errors.Join(fmt.Errorf("reading the receipt %s: %w", path, err), f.Close())
-	}
-	return r, nil
-}
-
-func createReceipt(path string, h Header) (*Receipt, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	r := &Receipt{Header: h, file: f}
-	if err := r.add(line{Header: &h}); err != nil {
-		return nil, errors.Join(err, f.Close())
 	}
 	return r, nil
 }
@@ -134,30 +117,24 @@ func (r *Receipt) load(want Header) error {
 	if err := r.read(whole); err != nil {
 		return err
 	}
-	if len(whole) == 0 { // cut off at the very first line: nothing has been sent
-		r.Header = want
-		if err := r.file.Truncate(0); err != nil {
-			return err
-		}
-		if _, err := r.file.Seek(0, io.SeekStart); err != nil {
-			return err
-		}
-		return r.add(line{Header: &want})
-	}
 	switch {
+	case len(whole) == 0: // no complete header, so nothing has been sent
+		r.Header = want
 	case r.Header.File != want.File || r.Header.Events != want.Events:
-		return errors.New("it is of another file, or the file has changed since; name another receipt to send this file from its beginning")
+		return errors.New("it belongs to another file, or the file has changed; use another receipt to send this file from the start")
 	case r.Header != want:
-		return errors.New("it is of another authority, or of another way of signing")
+		return errors.New("it belongs to another authority or signing mode")
 	}
 	if err := r.file.Truncate(int64(len(whole))); err != nil {
 		return err
 	}
-	_, err = r.file.Seek(int64(len(whole)), io.SeekStart)
-	return err
+	if _, err := r.file.Seek(0, io.SeekEnd); err != nil || len(whole) > 0 {
+		return err
+	}
+	return r.add(line{Header: &want})
 }
 
-// read reads whole lines.
+// read replays complete lines.
 func (r *Receipt) read(data []byte) error {
 	for n := 1; len(data) > 0; n++ {
 		text, rest, _ := bytes.Cut(data, []byte{'\n'})
@@ -176,7 +153,7 @@ func (r *Receipt) read(data []byte) error {
 			r.Open, ok = s, s.From == r.Done && s.Count > 0 && s.Count <= r.Header.Events-s.From
 		case l.Sent != nil:
 			ok = r.Open != nil && l.Sent.From == r.Open.From && l.Sent.Count == r.Open.Count
-			r.settle(l.Sent)
+			r.markSent(l.Sent)
 		}
 		if !ok {
 			return fmt.Errorf("line %d does not follow those before it", n)
@@ -185,7 +162,7 @@ func (r *Receipt) read(data []byte) error {
 	return nil
 }
 
-func (r *Receipt) settle(s *Sent) {
+func (r *Receipt) markSent(s *Sent) {
 	r.Open, r.Last = nil, s
 	r.Done, r.Batches = s.From+s.Count, r.Batches+1
 	for _, i := range s.Receipt.Overruled {
@@ -195,7 +172,7 @@ func (r *Receipt) settle(s *Sent) {
 	}
 }
 
-// add adds a line and makes it durable.
+// add appends a line and syncs the file.
 func (r *Receipt) add(l line) error {
 	text, err := strictjson.Marshal(l)
 	if err != nil {
@@ -207,25 +184,24 @@ func (r *Receipt) add(l line) error {
 	return r.file.Sync()
 }
 
-// Sending notes that a batch is about to be sent. Where there is no room for its receipt, too, it is an error: a longer file
-// could not be read again.
+// Sending records that a batch is about to be sent. It fails if the batch's two lines could exceed the size limit of the file.
 func (r *Receipt) Sending(s Sending) error {
 	info, err := r.file.Stat()
 	if err != nil {
 		return err
 	}
 	if info.Size()+roomForBatch > maxReceiptBytes {
-		return fmt.Errorf("the receipt %s is full, with %d events sent; put those after them into a file of their own", r.file.Name(), s.From)
+		return fmt.Errorf("the receipt %s is full, with %d events sent; move the remaining events to a new file", r.file.Name(), s.From)
 	}
 	r.Open = &s
 	return r.add(line{Sending: &s})
 }
 
-// Sent notes a batch's receipt.
+// Sent records an accepted batch.
 func (r *Receipt) Sent(s Sent) error {
-	r.settle(&s)
+	r.markSent(&s)
 	return r.add(line{Sent: &s})
 }
 
-// Close closes the file, which stays.
+// Close closes the file.
 func (r *Receipt) Close() error { return r.file.Close() }

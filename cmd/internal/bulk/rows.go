@@ -1,9 +1,7 @@
-// Package bulk sends changes of status that stand in a file, however many, and keeps a receipt by which a run that was cut
-// off goes on where it was.
+// Package bulk sends a file of status changes of any size and keeps a receipt from which an interrupted run resumes.
 //
-// It promises that a file is read to its end, and refused with the lines that are wrong or contradict each other, before anything of it is
-// sent; that events are sent in the order in which they take effect, whatever the order of the lines; that no event is sent twice, wherever a
-// run is cut; and that a receipt is never used for another file or another authority. It knows no network: its caller sends.
+// The whole file is validated before anything is sent. Events are sent in order of their effective time, and never twice. A receipt is
+// bound to one file and one authority. The caller provides the network access.
 package bulk
 
 import (
@@ -23,23 +21,22 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// MaxLineBytes is the longest line of a file.
+// MaxLineBytes is the size limit of a line.
 const MaxLineBytes = 8 << 10
 
-// maxNamed is how many wrong lines an error names.
-const maxNamed = 20
+// maxReported limits the lines that a LinesError lists.
+const maxReported = 20
 
-// A Format is how rows are written.
+// A Format is the syntax of a file.
 type Format string
 
-// The formats: comma-separated values (RFC 4180, no line breaks within a field) under a line of column names, or one JSON
-// object a line, as the HTTP interface takes events.
+// CSV is RFC 4180 with a header line and no line breaks in fields. NDJSON is one httpapi.Event per line.
 const (
 	CSV    Format = "csv"
 	NDJSON Format = "ndjson"
 )
 
-// FormatOf tells the format by a file's name.
+// FormatOf returns the format for a file name's extension.
 func FormatOf(file string) (Format, error) {
 	switch strings.ToLower(filepath.Ext(file)) {
 	case ".csv":
@@ -50,18 +47,17 @@ func FormatOf(file string) (Format, error) {
 	return "", fmt.Errorf("%s: want a name that ends in .csv, .ndjson or .jsonl", file)
 }
 
-// columns are what a CSV file may have; each is a member of httpapi.Event.
+// columns are the allowed CSV columns. Each is a JSON field of httpapi.Event.
 var columns = []string{"kind", "handle", "identifier", "subject", "status", "reason", "sourceCode", "effective", "expires"}
 
-// A Row is one event of a file. Where In has an identifier, Subject only stands for it within the file, until a Sender has told
-// the right one.
+// A Row is one event of a file. If In has an identifier, Subject is a placeholder until a Sender resolves it.
 type Row struct {
 	Line int
 	In   httpapi.Event
 	statuslog.Event
 }
 
-func (f *form) readHeader(text []byte) error {
+func (f *rowParser) readHeader(text []byte) error {
 	text, err := f.decoded(text)
 	if err != nil {
 		return err
@@ -72,10 +68,10 @@ func (f *form) readHeader(text []byte) error {
 	}
 	for i, name := range header {
 		if !slices.Contains(columns, name) {
-			return fmt.Errorf("column %d has an unknown name; the first line names the columns, out of %s", i+1, strings.Join(columns, ", "))
+			return fmt.Errorf("column %d has an unknown name; the header line may contain %s", i+1, strings.Join(columns, ", "))
 		}
 		if slices.Contains(header[:i], name) {
-			return fmt.Errorf("column %s stands twice", name)
+			return fmt.Errorf("column %s appears twice", name)
 		}
 	}
 	named := slices.ContainsFunc(header, func(name string) bool { return name == "handle" || name == "identifier" || name == "subject" })
@@ -86,7 +82,6 @@ func (f *form) readHeader(text []byte) error {
 	return nil
 }
 
-// fields reads one line of comma-separated values.
 func fields(text []byte) ([]string, error) {
 	r := csv.NewReader(bytes.NewReader(text))
 	record, err := r.Read()
@@ -100,11 +95,10 @@ func fields(text []byte) ([]string, error) {
 	return record, err
 }
 
-// errBlank is returned for a row of CSV without a value, as spreadsheets write below their last one.
+// errBlank is returned for a CSV row without values. Spreadsheets append such rows.
 var errBlank = errors.New("the line is empty")
 
-// row reads the event of one line.
-func (f *form) row(text []byte) (row Row, err error) {
+func (f *rowParser) row(text []byte) (row Row, err error) {
 	if text, err = f.decoded(text); err != nil {
 		return Row{}, err
 	}
@@ -119,7 +113,7 @@ func (f *form) row(text []byte) (row Row, err error) {
 	if row.In.Effective == nil {
 		row.In.Effective = new(f.at)
 	}
-	if row.Event, err = row.In.ReadWith(standIn); err != nil {
+	if row.Event, err = row.In.ReadWith(placeholderSubject); err != nil {
 		return Row{}, err
 	}
 	if row.Subject.IsZero() {
@@ -134,8 +128,8 @@ func (f *form) row(text []byte) (row Row, err error) {
 	return row, nil
 }
 
-// standIn returns what stands for a credential that has an identifier only while a file is read.
-func standIn(identifier string) (trust.Subject, error) {
+// placeholderSubject returns a subject that identifies a credential only within the file.
+func placeholderSubject(identifier string) (trust.Subject, error) {
 	if err := statuslog.CheckIdentifier(identifier); err != nil {
 		return trust.Subject{}, err
 	}
@@ -192,11 +186,8 @@ func readCSV(text []byte, header []string) (in httpapi.Event, err error) {
 	return in, nil
 }
 
-// parseTime reads a moment in RFC 3339 with any offset from UTC; a fraction of a second is dropped.
+// parseTime parses RFC 3339 with any UTC offset and drops fractions of a second.
 func parseTime(value string) (trust.Time, error) {
-	if t, err := trust.ParseTime(value); err == nil {
-		return t, nil
-	}
 	t, err := time.Parse(time.RFC3339, value)
 	if err != nil {
 		return 0, err
@@ -204,12 +195,12 @@ func parseTime(value string) (trust.Time, error) {
 	return trust.ParseTime(trust.TimeOf(t).String())
 }
 
-// exponent matches a long number as spreadsheets show it.
+// exponent matches a number in a spreadsheet's scientific notation.
 var exponent = regexp.MustCompile(`^[0-9]+([.,][0-9]+)?[eE]\+[0-9]+$`)
 
-const lostDigits = "a spreadsheet took this for a number and lost its digits; set the column to text before the identifiers are put in, and write the file anew"
+const lostDigits = "a spreadsheet converted this to a number and lost its digits; format the column as text, enter the identifiers again and save the file"
 
-// rounded reports whether an identifier looks like a number of which a spreadsheet kept 15 digits. One in a thousand does by chance.
+// rounded reports whether an identifier is a number of 18 or more digits, and whether it looks rounded to a spreadsheet's 15 digits.
 func rounded(identifier string) (long, zeros bool) {
 	const kept = 15
 	if len(identifier) < kept+3 || strings.Trim(identifier, "0123456789") != "" {

@@ -78,7 +78,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// TestPage: the example of docs/formats/events.md is one.
+// The example in docs/formats/events.md is valid.
 func TestPage(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/formats/events.md")
 	if err != nil {
@@ -99,15 +99,15 @@ func TestReadRefuses(t *testing.T) {
 		{"nothing", "", "the file has no events"},
 		{"only a header", head, "the file has no events"},
 		{"an unknown column", "handle,status,colour\n" + handle + ",revoked,red\n", "line 1: column 3 has an unknown name"},
-		{"a column twice", "handle,status,handle\n", "line 1: column handle stands twice"},
+		{"a column twice", "handle,status,handle\n", "line 1: column handle appears twice"},
 		{"no status", "handle,reason\n", "line 1: a column is missing"},
 		{"nobody is meant", "status\nrevoked\n", "line 1: a column is missing"},
 		{"no header", good, "line 1: column 1 has an unknown name"},
-		{"another word from the same time on", head + good + handle + ",suspended,,\n", "line 3: it contradicts line 2: the same credential from the same time on"},
+		{"another word from the same time on", head + good + handle + ",suspended,,\n", "line 3: it contradicts line 2: same credential and effective time"},
 		{"another reason from the same time on", head + good + handle + ",revoked,a,\n", "line 3: it contradicts line 2"},
-		{"reinstated after it was revoked", head + handle + ",valid,,2027-01-16T08:00:00Z\n" + handle + ",revoked,,2027-01-15T08:00:00Z\n", "line 2: line 3 has ended this credential for good"},
+		{"reinstated after it was revoked", head + handle + ",valid,,2027-01-16T08:00:00Z\n" + handle + ",revoked,,2027-01-15T08:00:00Z\n", "line 2: line 3 gives this credential a final status"},
 		{"an identifier as a spreadsheet shows it", "identifier,status\n4.403E+17,revoked\n", "line 2: identifier: a spreadsheet"},
-		{"identifiers of which 15 digits are left", "identifier,status\n" + numbers(30, "000"), "30 wrong lines; nothing was sent\nline 2: identifier: a spreadsheet"},
+		{"identifiers of which 15 digits are left", "identifier,status\n" + numbers(30, "000"), "30 invalid lines; nothing was sent\nline 2: identifier: a spreadsheet"},
 		{"a time of no zone", head + handle + ",revoked,,2026-01-31 08:00:00\n", "line 2: effective: want a time with its zone"},
 		{"too few fields", head + good + handle + ",revoked\n", "line 3: 2 fields, want 4"},
 		{"too many fields", head + handle + ",revoked,,,\n", "line 2: 5 fields, want 4"},
@@ -124,7 +124,7 @@ func TestReadRefuses(t *testing.T) {
 		{"a suspension of 1970 in Beijing", head + handle + ",suspended,,1970-01-01T00:00:00+08:00\n", "line 2: malformed: effective is before 1970-01-02"},
 		{"a long reason", head + handle + ",revoked," + strings.Repeat("r", 257) + ",\n", "line 2: reason and sourceCode"},
 		{"a long line", head + strings.Repeat("r", MaxLineBytes+3) + "\n", "line 2 has more than"},
-		{"two wrong lines", head + good + ",revoked,,\n" + handle + ",gone,,\n", "2 wrong lines; nothing was sent\nline 3: "},
+		{"two invalid lines", head + good + ",revoked,,\n" + handle + ",gone,,\n", "2 wrong lines; nothing was sent\nline 3: "},
 	} {
 		_, err := readAll(c.text, CSV)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -147,7 +147,7 @@ func TestReadRefuses(t *testing.T) {
 	}
 	_, err := readAll(head+strings.Repeat(",revoked,,\n", 100), CSV)
 	if err == nil || !strings.HasSuffix(err.Error(), "\nand 80 more") {
-		t.Errorf("a hundred wrong lines: %v, want twenty of them named", err)
+		t.Errorf("a hundred invalid lines: %v, want twenty of them named", err)
 	}
 }
 
@@ -175,14 +175,14 @@ func TestGatherer(t *testing.T) {
 		{"one subject and one time twice", false, func(i int) Row { return row(i%10, "") }, 30, 10},
 		{"all fit", false, func(i int) Row { return row(i, "") }, 7, 7},
 	} {
-		g := gatherer{operator: c.operator}
+		g := batcher{operator: c.operator}
 		var batches [][]Row
 		for i := range c.n {
 			if full := g.add(c.rows(i)); len(full) > 0 {
 				batches = append(batches, full)
 			}
 		}
-		batches = append(batches, g.take())
+		batches = append(batches, g.flush())
 		total := 0
 		for _, b := range batches {
 			total += len(b)
@@ -190,7 +190,7 @@ func TestGatherer(t *testing.T) {
 				t.Errorf("%s: a batch of %d", c.name, len(b))
 			}
 		}
-		if !c.operator { // what is counted is at least what it takes
+		if !c.operator { // the estimate must cover the encoded size
 			b := statuslog.Batch{Province: "310000", Authority: "11310000002420084Y", Number: 1 << 40, Time: at, Events: events(batches[0])}
 			signed, err := b.Sign(key)
 			if err != nil || len(signed) > statuslog.MaxBatchBytes {
@@ -203,8 +203,7 @@ func TestGatherer(t *testing.T) {
 	}
 }
 
-// FuzzRows: whatever a file holds, reading it ends; rows that come are such as a batch may hold, as far as a row alone can
-// tell, and errors repeat no handle.
+// FuzzRows checks that accepted rows are valid events and that errors quote no handle.
 func FuzzRows(f *testing.F) {
 	f.Add([]byte("handle,status\n"+handle+",revoked\n"), true)
 	f.Add([]byte("kind,subject,status,reason,sourceCode,effective,expires\n,"+subject+",暂扣,\"a,b\",c,2026-01-31T08:00:00Z,\n"), true)

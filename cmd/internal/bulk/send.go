@@ -9,21 +9,21 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Sender gets batches to the cluster.
+// A Sender sends batches to the cluster.
 type Sender interface {
-	// Last returns the number of the last batch that the cluster took.
+	// Last returns the number of the last batch that the cluster accepted.
 	Last() (uint64, error)
-	// Subject returns the subject of a credential that has an identifier only. It is not asked where the cluster signs.
+	// Subject returns the subject for an identifier. It is not called if the cluster signs.
 	Subject(ctx context.Context, identifier string) (trust.Subject, error)
-	// Find returns the receipt of a batch that may have been sent before, above a number; nil when it was not taken.
+	// Find looks for the batch among those numbered above s.After. It returns nil if the batch was not accepted.
 	Find(ctx context.Context, s Sending, rows []Row) (*httpapi.Receipt, error)
-	// Send sends a batch and returns its receipt. After an error the batch may have been taken or not.
+	// Send sends a batch and returns its receipt. After an error the outcome is unknown.
 	Send(ctx context.Context, s Sending, rows []Row) (httpapi.Receipt, error)
 }
 
-// Send sends the events of a file that the receipt does not have yet, batch by batch, and calls progress after each.
+// Send sends the events that the receipt does not cover yet. It calls progress after each batch.
 func Send(ctx context.Context, file *File, receipt *Receipt, to Sender, progress func(*Receipt)) error {
-	g := gatherer{operator: receipt.Header.Operator}
+	g := batcher{operator: receipt.Header.Operator}
 	send := func(rows []Row) error {
 		if len(rows) == 0 {
 			return nil
@@ -44,25 +44,25 @@ func Send(ctx context.Context, file *File, receipt *Receipt, to Sender, progress
 		}
 		if row.In.Identifier != "" && !receipt.Header.Operator {
 			if row.Subject, err = to.Subject(ctx, row.In.Identifier); err != nil {
-				return fmt.Errorf("asking for the subject of line %d: %w", row.Line, err)
+				return fmt.Errorf("looking up the subject of line %d: %w", row.Line, err)
 			}
 		}
 		if err := send(g.add(row)); err != nil {
 			return err
 		}
-		if open := receipt.Open; open != nil && len(g.rows) == open.Count { // as it was divided then
-			if err := send(g.take()); err != nil {
+		if open := receipt.Open; open != nil && len(g.rows) == open.Count { // keep the interrupted run's batch boundary
+			if err := send(g.flush()); err != nil {
 				return err
 			}
 		}
 	}
-	return send(g.take())
+	return send(g.flush())
 }
 
 func sendOne(ctx context.Context, receipt *Receipt, to Sender, rows []Row) error {
 	s := receipt.Open
 	if s != nil && s.Count != len(rows) {
-		return fmt.Errorf("the receipt tells of a batch of %d events, these are %d", s.Count, len(rows))
+		return fmt.Errorf("the receipt records a batch of %d events, but this batch has %d", s.Count, len(rows))
 	}
 	if s != nil {
 		got, err := to.Find(ctx, *s, rows)

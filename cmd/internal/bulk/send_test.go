@@ -17,13 +17,13 @@ import (
 
 var errCut = errors.New("the connection was cut")
 
-// cluster is a Sender that keeps what it took. Its n-th call of Send fails: before the batch is taken, or after.
+// cluster is a Sender that records accepted batches. One call of Send can fail, before or after acceptance.
 type cluster struct {
 	taken       [][]statuslog.Event
 	calls       int
 	failAt      int // 0: never
 	takesBefore bool
-	mute        bool // tells no subject
+	mute        bool // Subject fails
 }
 
 func events(rows []Row) []statuslog.Event {
@@ -69,7 +69,7 @@ func (c *cluster) Send(_ context.Context, _ Sending, rows []Row) (httpapi.Receip
 	return c.receipt(len(c.taken)), nil
 }
 
-// file is a list of events that needs a batch for ten of them: corrections about one credential, which are from one time on.
+// file returns n events that form batches of ten, because corrections with the same key cannot share a batch.
 func file(n int) string {
 	var b strings.Builder
 	for i := range n {
@@ -96,7 +96,7 @@ func sendAll(t *testing.T, text, receiptFile string, to Sender) (*Receipt, error
 	return r, Send(context.Background(), f, r, to, func(*Receipt) {})
 }
 
-// TestSendCut: wherever a run is cut, the next one goes on, and each event is taken once.
+// An interrupted run resumes, and each event is accepted once.
 func TestSendCut(t *testing.T) {
 	text := file(45) // five batches
 	for failAt := range 7 {
@@ -119,8 +119,7 @@ func TestSendCut(t *testing.T) {
 	}
 }
 
-// TestSendIdentifiers: the subject of a credential that has an identifier only is asked for, and one that cannot be had is
-// passed over no more than any other.
+// Identifiers are resolved to subjects. A failed lookup does not skip the event.
 func TestSendIdentifiers(t *testing.T) {
 	const text = "identifier,handle,status\n1.2.156.3005.2.A.B.C.001.D,,revoked\n,000102030405060708090a0b0c0d0e0f,revoked\n"
 	c := &cluster{mute: true}
@@ -138,7 +137,7 @@ func TestSendIdentifiers(t *testing.T) {
 	}
 }
 
-// TestReceiptCut: the receipt itself may be cut off at any byte, as a crash leaves it.
+// A crash may truncate the receipt at any byte.
 func TestReceiptCut(t *testing.T) {
 	text := file(25)
 	dir := t.TempDir()
@@ -155,7 +154,7 @@ func TestReceiptCut(t *testing.T) {
 		if cut > 0 && data[cut-1] != '\n' && cut%17 != 0 {
 			continue // at each line's end, and at some bytes between
 		}
-		// What the cluster had taken when the receipt was as long: a batch whose line "sending" is there may be one of them.
+		// Reset the cluster to that moment. It may have accepted a batch that has only a "sending" line.
 		lines := strings.Count(string(data[:cut]), "\n")
 		c := &cluster{taken: append([][]statuslog.Event(nil), first.taken[:lines/2]...)}
 		path := filepath.Join(dir, fmt.Sprintf("cut-%d", cut))
@@ -208,7 +207,7 @@ func TestOpenReceiptRefuses(t *testing.T) {
 	}
 }
 
-// FuzzReceipt: whatever a receipt holds, reading it ends, and what was read is never beyond the file's events.
+// FuzzReceipt checks that a receipt never covers more events than the file has.
 func FuzzReceipt(f *testing.F) {
 	f.Add([]byte(`{"header":{"formatVersion":1,"file":"` + trust.Digest{1}.String() + `","events":3,"province":"310000","authority":"A","operator":false,"begun":"2027-01-15T08:00:00Z"}}` + "\n" + `{"sending":{"from":0,"count":2,"after":7}}` + "\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {

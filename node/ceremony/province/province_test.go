@@ -365,7 +365,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 		if _, err := w.province.Cluster.Renew(passphrase, time.Now().Add(24*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
-		if early, err := open(); err != nil || early.Ended() == nil {
+		if early, err := open(); err != nil || early.CheckValidity() == nil {
 			t.Errorf("Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so", err)
 		}
 		if _, err := w.province.Cluster.Renew(passphrase, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
