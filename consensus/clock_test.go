@@ -201,3 +201,25 @@ func TestTimeOfAClockThatWasMoved(t *testing.T) {
 		}
 	})
 }
+
+// After all clocks were ahead, a new session keeps every batch and dates leaves and heads in the present again.
+func TestNewSessionDropsFutureTimes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := new(jumpingClock)
+		c := startCluster(t, 3, clock.set)
+		c.begin()
+		accepted := logOf(c.leader(), own)
+		clock.jump(8 * time.Hour)
+		c.push(1, "while ahead")
+		time.Sleep(5 * time.Second)
+		clock.jump(-8 * time.Hour)
+		time.Sleep(2 * time.Minute)
+		c.newSession(own, accepted)
+		c.publishIn(2)
+		c.push(2, "afterwards")
+		time.Sleep(5 * time.Second)
+		if h := c.leader().View().Provinces[own].Head; h.Session != 2 || h.Log.Size != 2 || h.Issued > now() {
+			t.Errorf("head = %+v, want session 2 with 2 leaves, issued by %s", h.Head, now())
+		}
+	})
+}

@@ -56,8 +56,8 @@ func (l *statusLog) skipUnknown(until trust.Time) {
 }
 
 // appendAside appends the leaves that were set aside, in their old order, unless the log contains their batches. They keep position and
-// time if the log is unchanged. Otherwise they get new ones, and earlier receipts are outdated.
-func (l *statusLog) appendAside(b *store.Batch, notBefore trust.Time) error {
+// time if the log is unchanged. Otherwise they get new ones, and earlier receipts are outdated. Times are capped at notAfter.
+func (l *statusLog) appendAside(b *store.Batch, notBefore, notAfter trust.Time) error {
 	lower, upper := store.AsideKeys(l.code)
 	aside, err := loadAll[asideLeaf](b, lower, upper)
 	if err != nil {
@@ -71,7 +71,7 @@ func (l *statusLog) appendAside(b *store.Batch, notBefore trust.Time) error {
 		b.Delete(store.AsideKey(l.code, old.Position))
 		_, found, err := l.db().receipt(b, s.Digest)
 		if err == nil && !found {
-			_, err = l.append(b, s, max(old.Recorded, notBefore), a.Verified)
+			_, err = l.append(b, s, max(min(old.Recorded, notAfter), notBefore), a.Verified)
 		}
 		if err != nil {
 			return err

@@ -23,16 +23,13 @@ func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
 		Province:     c.Province,
 		Session:      p.entry.Session,
 		Sequence:     1,
-		Issued:       max(c.Now, p.log.end.Recorded),
+		Issued:       max(c.Now, p.log.end.Recorded, p.publishedUntil()),
 		TrustList:    head.ListRef{Number: p.list.Number, Digest: p.list.Digest},
 		Log:          p.log.state(),
 		NationalList: head.NationalRef{Sequence: m.national.list.Sequence, Digest: m.national.list.Digest},
 	}
-	if p.head != nil {
-		h.Issued = max(h.Issued, p.head.Issued)
-		if p.head.Session == p.entry.Session {
-			h.Sequence = p.head.Sequence + 1
-		}
+	if p.head != nil && p.head.Session == p.entry.Session {
+		h.Sequence = p.head.Sequence + 1
 	}
 	payload, err := h.Payload()
 	if err != nil {
@@ -118,7 +115,7 @@ func (p *province) sizeOf(h *head.Document) uint64 {
 }
 
 // publishedUntil returns the time of the session's last signed head. It ignores a pending head and heads of earlier sessions, because
-// those already pin the leaves that are appended again.
+// those already pin the leaves that are appended again. A head of an earlier session may also be dated in the future.
 func (p *province) publishedUntil() (issued trust.Time) {
 	if p.head != nil && p.head.Session == p.session {
 		issued = p.head.Issued
@@ -142,12 +139,9 @@ func (p *province) dropPending(b *store.Batch, h *head.Document) error {
 	return nil
 }
 
-// lastIssued returns the time of the last signed or pending head. A new leaf must not predate it.
+// lastIssued returns the time of the session's last signed or pending head. A new leaf must not predate it.
 func (p *province) lastIssued() trust.Time {
-	var t trust.Time
-	if p.head != nil {
-		t = p.head.Issued
-	}
+	t := p.publishedUntil()
 	if p.pending != nil {
 		if h, err := head.ReadPayload(p.pending); err == nil {
 			t = max(t, h.Issued)

@@ -205,7 +205,8 @@ func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Prov
 			return err
 		}
 		if entry.Code == m.own && !m.recovery.active() { // otherwise finishRecovery appends them
-			if err := p.log.appendAside(b, p.publishedUntil()); err != nil {
+			// A leaf that kept a future time from a wrong clock would date the new session's heads in the future too.
+			if err := p.log.appendAside(b, p.publishedUntil(), m.newest); err != nil {
 				return err
 			}
 		}

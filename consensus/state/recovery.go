@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
@@ -166,7 +167,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 		if !p.local {
 			continue
 		}
-		if err := p.log.appendAside(b, p.publishedUntil()); err != nil {
+		if err := p.log.appendAside(b, p.publishedUntil(), math.MaxInt64); err != nil {
 			return err
 		}
 	}
