@@ -223,3 +223,32 @@ func TestNewSessionDropsFutureTimes(t *testing.T) {
 		}
 	})
 }
+
+// A follower doubts its wrong clock within a second, also after a restart and during a partition. The other nodes never doubt theirs.
+func TestFollowerWithAWrongClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := ownClocks{}
+		c := startCluster(t, 3, all.set)
+		c.begin()
+		m := c.follower()
+		check := func(when string, after time.Duration, wrong *node) {
+			t.Helper()
+			time.Sleep(after)
+			for _, n := range c.nodes {
+				if want := n == wrong; n.ClockInDoubt() != want || (n.Health().Clock != "") != want {
+					t.Errorf("%s: %s has ClockInDoubt() = %v (%q), want %v", when, n.id, n.ClockInDoubt(), n.Health().Clock, want)
+				}
+			}
+		}
+		all[m.id].jump(8 * time.Hour)
+		check("after the jump", time.Second, m)
+		c.stop(m)
+		c.start(m)
+		check("after a restart", time.Second, m)
+		c.cut(m)
+		check("in a partition", time.Minute, m)
+		c.join(m)
+		all[m.id].jump(-8 * time.Hour)
+		check("after the correction", 5*time.Second, nil)
+	})
+}

@@ -115,6 +115,7 @@ func start(r *Registry) error {
 	r.watcher = health.Start(r.cfg, r.core, r.peers, r.leader.Clocks)
 	life, ctx := r.core.Life(), r.core.Life().Context()
 	life.Go(func() error { return r.peers.Run(ctx) })
+	life.Go(func() error { return r.leader.Clocks.Run(ctx) })
 	life.Go(func() error { return r.core.Agreement().Run(ctx) })
 	life.Go(func() error {
 		return life.CheckDisk(r.core.Maker().Run(ctx, r.core.Store(), generations.Leader{Propose: r.leader.Proposer.Commit, Lock: r.adopter.Lock}))

@@ -170,6 +170,9 @@ func (r *Registry) Missing(ctx context.Context) []NodeHealth { return r.cluster.
 // Health returns the node's condition without accessing the disk.
 func (r *Registry) Health() Health { return r.watcher.Status() }
 
+// ClockInDoubt reports whether the voters contradict this node's clock. Verdicts must then not depend on it.
+func (r *Registry) ClockInDoubt() bool { return r.leader.Clocks.Contradiction() != "" }
+
 // Collector returns the registry's Prometheus metrics, which docs/metrics.md lists.
 func (r *Registry) Collector() prometheus.Collector {
 	return r.watcher.Collector(r.cluster.AutopilotState)

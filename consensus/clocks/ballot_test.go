@@ -61,3 +61,26 @@ func TestOffsets(t *testing.T) {
 		}
 	})
 }
+
+func TestOnSelf(t *testing.T) {
+	type offsets = map[string]time.Duration
+	const h = time.Hour
+	for name, c := range map[string]struct {
+		q                       ballot
+		confirmed, contradicted bool
+	}{
+		"one liar":                    {ballot{ahead: offsets{"a": 0, "b": h, "c": 0}}, true, false},
+		"one liar, one down":          {ballot{ahead: offsets{"a": 0, "b": h}}, false, false},
+		"one voter and the provinces": {ballot{ahead: offsets{"a": 0, "b": h}, behind: h, known: true}, false, true},
+		"a majority":                  {ballot{ahead: offsets{"a": 0, "b": -h, "c": -h}}, false, true},
+		"within skew":                 {ballot{ahead: offsets{"a": 0, "b": time.Minute, "c": time.Minute}}, true, false},
+		"the provinces break a tie":   {ballot{ahead: offsets{"a": 0, "b": h, "c": -h}, known: true}, true, false},
+		"no samples after a jump":     {ballot{ahead: offsets{"a": 0}, known: true}, false, false},
+		"a non-voter":                 {ballot{ahead: offsets{"b": h, "c": h}}, false, true},
+	} {
+		c.q.self, c.q.voters, c.q.limit = "a", 3, 30*time.Second
+		if confirmed, contradicted := c.q.onSelf(); confirmed != c.confirmed || contradicted != c.contradicted {
+			t.Errorf("%s: onSelf() = %v, %v, want %v, %v", name, confirmed, contradicted, c.confirmed, c.contradicted)
+		}
+	}
+}

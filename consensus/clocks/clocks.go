@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/calls"
@@ -42,6 +43,9 @@ type Clocks struct {
 	link    calls.Link
 	opened  time.Time
 	samples samples
+
+	judging       sync.Mutex             // serializes updates of contradiction
+	contradiction atomic.Pointer[string] // why the voters contradict this clock, or nil
 
 	asking    sync.Mutex // held while the members are polled
 	asked     time.Time  // start of the last poll
@@ -153,11 +157,17 @@ func (c *Clocks) readClocks(ctx context.Context, since time.Time) {
 		return
 	}
 	c.asked = time.Now()
+	c.poll(ctx)
+}
+
+// poll samples the clocks of all other members. It evaluates each response at once, so a dead member delays no result.
+func (c *Clocks) poll(ctx context.Context) {
 	calls.Poll(ctx, settings.Without(settings.IDs(c.node.Servers()), c.cfg.NodeID), func(ctx context.Context, id string) (clockResponse, error) {
 		sent := time.Now()
 		r, err := calls.Ask[clockResponse](ctx, c.link, id, callClock, calls.Nothing{})
 		if err == nil {
 			c.samples.record(id, time.UnixMilli(r.UnixMilli), c.cfg.Clock(), sent, time.Now())
+			c.judge()
 		}
 		return r, err
 	})

@@ -2,6 +2,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -99,7 +100,8 @@ func (w *Watcher) Auditor() *audit.Auditor { return w.auditor }
 // Status returns the node's condition without accessing the disk.
 func (w *Watcher) Status() Status {
 	s := Status{
-		Disk: w.canary.Doubt(), Clock: w.clocks.Doubt(w.core.Source().View()), Against: w.peers.Objections(), Canary: w.canary.Latency(),
+		Disk: w.canary.Doubt(), Against: w.peers.Objections(), Canary: w.canary.Latency(),
+		Clock:   cmp.Or(w.clocks.Contradiction(), w.clocks.Doubt(w.core.Source().View())),
 		Reserve: w.reserved.Load(), Trouble: w.core.Store().Trouble(), Installing: w.core.Snapshots().Installing(),
 	}
 	switch {

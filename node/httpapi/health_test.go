@@ -21,6 +21,9 @@ type healthy consensus.Health
 // Health implements Health.
 func (h healthy) Health() consensus.Health { return consensus.Health(h) }
 
+// ClockInDoubt implements Health.
+func (h healthy) ClockInDoubt() bool { return h.Clock != "" }
+
 // Missing implements Health.
 func (h healthy) Missing(context.Context) []consensus.NodeHealth {
 	return []consensus.NodeHealth{{ID: "310000-2", Since: time.Unix(1_799_999_000, 0)}, {ID: "310000-3"}}
@@ -86,4 +89,17 @@ func TestWarnings(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A node whose clock is far ahead and in doubt does not call a genuine credential expired.
+func TestVerdictWithClockInDoubt(t *testing.T) {
+	w := open(t)
+	code, _ := issue(t, w.operated)
+	f := w.frontWith(t, func(cfg *Config) {
+		cfg.Clock, cfg.Health = func() time.Time { return time.Now().AddDate(30, 0, 0) }, healthy{Clock: "ahead"}
+	})
+	got := f.send(request{method: http.MethodPost, path: "/v1/verify", kind: "text/plain", body: code}).Body.String()
+	if !strings.Contains(got, `"result":"indeterminate"`) || !strings.Contains(got, "clock-in-doubt") {
+		t.Errorf("POST /v1/verify = %s, want indeterminate with clock-in-doubt", got)
+	}
 }

@@ -15,6 +15,7 @@ import (
 // Health reports the health of this node and its cluster.
 type Health interface {
 	Health() consensus.Health
+	ClockInDoubt() bool                                 // called for every verdict
 	Missing(ctx context.Context) []consensus.NodeHealth // nodes of the cluster that are down or far behind
 }
 

@@ -94,7 +94,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 	return &handlers{
 		verify: &verifyHandler{
 			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies,
-			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, records: cfg.Records, verdicts: cfg.Verdicts},
+			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, health: cfg.Health, records: cfg.Records, verdicts: cfg.Verdicts},
 			files: newFairQueue(maxFiles), batches: newSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		},
 		events: &eventHandler{

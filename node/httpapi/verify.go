@@ -33,6 +33,7 @@ type Verifier struct {
 	SubjectKeys registry.SubjectKeys // may be nil
 	Now         func() trust.Time
 
+	health    Health  // may be nil
 	records   Records // may be nil
 	requester string  // the authority to name in records of use, if any
 	verdicts  Verdicts
@@ -41,6 +42,7 @@ type Verifier struct {
 // conclude returns the verdict on c, or on the error from parsing it. Every verdict of the API is made, recorded and counted here.
 func (v *Verifier) conclude(in verdict.Input, c *credential.Credential, parseErr error) (out *verdict.Verdict) {
 	in.Now, in.SubjectKeys = v.Now(), v.SubjectKeys
+	in.ClockInDoubt = v.health != nil && v.health.ClockInDoubt()
 	if parseErr != nil {
 		out = verdict.Unreadable(v.View, parseErr, in)
 	} else {
