@@ -177,7 +177,7 @@ func TestEndedCertificate(t *testing.T) {
 	if err := opened.CheckValidity(); err == nil || !strings.Contains(err.Error(), "hutong province renew") {
 		t.Errorf("Ended() = %v, want an error with what to do", err)
 	}
-	if n := strings.Count(f.log.String(), "refuse this one"); n != 1 {
+	if n := strings.Count(f.log.String(), "reject this node"); n != 1 {
 		t.Errorf("the log says %d times that the others refuse the node, want once: %s", n, f.log.String())
 	}
 	if all := opened.Deadlines(); len(all) != 2 || !all[0].Due(trust.TimeOf(time.Now())) || all[1].Due(trust.TimeOf(time.Now())) {

@@ -42,7 +42,7 @@ func TestWatch(t *testing.T) {
 		}{{23, 0}, {4, 3}, {12, 12}} { // 24 days are two thirds
 			time.Sleep(time.Duration(step.days)*24*time.Hour + time.Second) // fake time
 			synctest.Wait()
-			if got := strings.Count(log.String(), "runs out"); got < step.want || got > 2*(step.want+1) {
+			if got := strings.Count(log.String(), "needs renewal"); got < step.want || got > 2*(step.want+1) {
 				t.Errorf("after %d more days the log has %d lines, want about %d:\n%s", step.days, got, step.want, log.String())
 			}
 			log.Reset()

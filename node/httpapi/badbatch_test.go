@@ -40,6 +40,8 @@ func TestBadBatches(t *testing.T) {
 		return request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: string(body)}
 	}
 	handle := fmt.Sprintf("%x", one)
+	nullDate := events(func(e []Event) { e[1].Effective = new(trust.Time(1)) }) // Marshal would omit zero
+	nullDate.body = strings.Replace(nullDate.body, "00:00:01Z", "00:00:00Z", 1)
 	for _, c := range []struct {
 		name   string
 		in     request
@@ -50,7 +52,7 @@ func TestBadBatches(t *testing.T) {
 		{"the second event has no status", events(func(e []Event) { e[1].Status = "" }), 400, "malformed", "events[1]"},
 		{"the second event has a bad handle", events(func(e []Event) { e[1].Handle = "ab" }), 400, "malformed", "events[1]"},
 		{"the second event is of the future", events(func(e []Event) { e[1].Effective = new(now.Add(time.Hour)) }), 422, "from-future", "event 1"},
-		{"the second event has a null date", events(func(e []Event) { e[1].Effective = new(trust.Time) }), 400, "malformed", "effective is before"},
+		{"the second event has a null date", nullDate, 400, "malformed", "effective is before"},
 		{"the second event says the same of the same", events(func(e []Event) { e[1].Handle = handle }), 422, "contradiction", "events 0 and 1"},
 		{"the second event links to nowhere", events(func(e []Event) { e[1].Predecessor = &Link{Province: "330000", Subject: trust.Subject{1}} }), 400, "malformed", "event 1"},
 		{"the second event corrects what is to come", events(func(e []Event) { e[1].Corrects = &Position{Position: 1 << 40} }), 400, "malformed", ""},

@@ -124,7 +124,7 @@ func TestReadRefuses(t *testing.T) {
 		{"a suspension of 1970 in Beijing", head + handle + ",suspended,,1970-01-01T00:00:00+08:00\n", "line 2: malformed: effective is before 1970-01-02"},
 		{"a long reason", head + handle + ",revoked," + strings.Repeat("r", 257) + ",\n", "line 2: reason and sourceCode"},
 		{"a long line", head + strings.Repeat("r", MaxLineBytes+3) + "\n", "line 2 has more than"},
-		{"two invalid lines", head + good + ",revoked,,\n" + handle + ",gone,,\n", "2 wrong lines; nothing was sent\nline 3: "},
+		{"two invalid lines", head + good + ",revoked,,\n" + handle + ",gone,,\n", "2 invalid lines; nothing was sent\nline 3: "},
 	} {
 		_, err := readAll(c.text, CSV)
 		if err == nil || !strings.Contains(err.Error(), c.want) {

@@ -186,7 +186,7 @@ func TestOpenReceiptRefuses(t *testing.T) {
 		want string
 	}{
 		{"another authority", other, "", "another authority"},
-		{"a file that changed", changed, "", "the file has changed since"},
+		{"a file that changed", changed, "", "the file has changed; use"},
 		{"garbage", h, "x\n", "line 2"},
 		{"a second header", h, `{"header":{"formatVersion":1,"file":"` + h.File.String() + `","events":3,"province":"310000","authority":"A","operator":false,"begun":"2027-01-15T08:00:00Z"}}` + "\n", "line 2 does not follow"},
 		{"a receipt for nothing", h, `{"sent":{"from":0,"count":1,"receipt":{}}}` + "\n", "line 2"},
