@@ -21,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// wired is a cluster on real disks and ports, whose nodes greet each other.
+// wired is a cluster with real disks, ports and handshakes.
 type wired struct {
 	t       *testing.T
 	ctx     context.Context
@@ -65,7 +65,7 @@ func (w *wired) start(ids ...string) {
 	for _, id := range ids {
 		var r *Registry
 		var err error
-		// Another node of this process may still be reading from the one that was there before: its files are closed after that.
+		// The previous instance closes its files only after other nodes have stopped reading from it.
 		w.until("the files are closed", func() bool {
 			r, err = Open(w.configs[id])
 			return err == nil || !strings.Contains(err.Error(), "lock held by current process")
@@ -121,7 +121,7 @@ func (w *wired) begin() {
 	w.until("the trust list is published", func() bool { return w.leader().PublishList(w.ctx, list) == nil })
 }
 
-// append has the cluster take a batch.
+// append appends a batch.
 func (w *wired) append(number uint64, event statuslog.Event) {
 	w.t.Helper()
 	batch := w.world.Provinces[own].Batch(number, event)
@@ -145,7 +145,7 @@ func (w *wired) wantStop(id string, code int) {
 	w.stop(id)
 }
 
-// wantApart waits until a node runs on without taking part, and says why.
+// wantApart waits until a node stays apart for the given reason.
 func (w *wired) wantApart(id, why string) {
 	w.t.Helper()
 	w.until(id+" stays apart", func() bool {
@@ -163,8 +163,7 @@ func (w *wired) wipe(id string) {
 	w.until("the directory is gone", func() bool { return os.RemoveAll(w.configs[id].Dir) == nil }) // a last test write may come in between
 }
 
-// Nobody takes part before all founding nodes have met: one that is not there yet could not tell the others' directories
-// from later ones.
+// No node participates before all founders have met. An absent founder could not distinguish the original directories from later ones.
 func TestFoundingNodesMeetFirst(t *testing.T) {
 	w := newWired(t, "n1", "n2", "n3")
 	w.start("n1", "n2")
@@ -189,8 +188,7 @@ func TestFoundingNodesMeetFirst(t *testing.T) {
 	})
 }
 
-// A founding node whose data was lost is noticed, by the one node that is left as well as by the cluster, and also where
-// no leader has registered its directory yet.
+// A wiped founder is detected by the cluster and by a single survivor, even before a leader has registered its directory.
 func TestWipedFoundingNodeIsRefused(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -215,7 +213,7 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 			w.wantStop("n3", lifecycle.ExitWiped)
 
 			w.stop("n2")
-			w.wipe("n3") // nor does it help when one node is all that is left, whose word alone stops nobody
+			w.wipe("n3") // a single survivor cannot stop it, but does not accept it either
 			w.start("n3")
 			w.wantApart("n3", "n1 says")
 			w.start("n2")
@@ -225,8 +223,8 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 	}
 }
 
-// While nobody who knows it answers, a wiped node has no vote and no leader.
-func TestWipedNodeAloneTakesNoPart(t *testing.T) {
+// A wiped node has no vote and no leader while the nodes that know it are unreachable.
+func TestWipedNodeAloneDoesNotParticipate(t *testing.T) {
 	w := newWired(t, "n1", "n2")
 	w.start("n1", "n2")
 	w.begin()
@@ -242,8 +240,7 @@ func TestWipedNodeAloneTakesNoPart(t *testing.T) {
 	w.wantApart("n2", "n1 says") // one of two is no majority
 }
 
-// A node that joins is registered before it takes part; once wiped, it is refused. A node that was removed stops itself,
-// whether it runs or comes back later.
+// A joining node is registered before it participates, and is rejected after a wipe. A removed node stops, also after a restart.
 func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	w := newWired(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
@@ -253,7 +250,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	cfg := w.configs["n4"]
 	cfg.Bootstrap = false
 	w.configs["n4"] = cfg
-	w.start("n4") // waits: it has not been let in
+	w.start("n4") // it waits, because it has not joined
 	ctx := w.ctx
 	w.until("a token is made", func() bool {
 		return w.leader().Cluster().AddJoinToken(ctx, trust.Digest{1}, w.leader().cfg.Now().Add(time.Hour)) == nil
@@ -275,12 +272,12 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	if err := os.Rename(kept, w.configs["n4"].Dir); err != nil {
 		t.Fatal(err)
 	}
-	w.start("n4") // with its own data it goes on
+	w.start("n4") // it continues with its own data
 	w.until("n4 has a leader", func() bool { id, _, _ := w.nodes["n4"].Leader(); return id != "" })
 
 	w.until("n4 is removed", func() bool {
 		err := w.leader().Cluster().Remove(ctx, "n4", true)
-		return err == nil || strings.HasPrefix(err.Error(), "unknown-member") // the answer before this one was lost
+		return err == nil || strings.HasPrefix(err.Error(), "unknown-member") // the previous response was lost
 	})
 	w.wantStop("n4", lifecycle.ExitRemoved)
 	w.start("n4")
@@ -288,7 +285,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	w.append(1, consensustest.Revoked("a"))
 }
 
-// A copy of a data directory that is run at another address stops; the node itself goes on.
+// A copy of a data directory at another address stops, and the original continues.
 func TestCopiedDirectoryStops(t *testing.T) {
 	w := newWired(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
@@ -318,7 +315,7 @@ func TestCopiedDirectoryStops(t *testing.T) {
 	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
 }
 
-// A copy that says that it is at the node's own address, as behind a name that leads to two machines: both stop.
+// If a copy claims the original's address, as with one name for two machines, both stop.
 func TestTwinsAtOneAddressStop(t *testing.T) {
 	w := newWired(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
@@ -347,11 +344,11 @@ func TestTwinsAtOneAddressStop(t *testing.T) {
 	}
 	w.wantStop("n3", lifecycle.ExitTwin)
 	w.append(1, consensustest.Revoked("a"))
-	w.start("n3") // one alone goes on, as a new run
+	w.start("n3") // a single new process is accepted
 	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
 }
 
-// TestNoCallsBeforeRaftRuns: the port is open before Raft runs. A write that another node hands over then must wait for it: it once ended the node.
+// The port opens before Raft starts. Calls must be rejected until then, because their handlers use Raft.
 func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	w := newWired(t, "n1", "n2")
 	w.start("n1", "n2")

@@ -49,7 +49,7 @@ func audited(t *testing.T, n int) *cluster {
 	return c
 }
 
-// A sound state is audited whole, on every node, again and again.
+// Every node audits an intact state completely and repeatedly.
 func TestAuditOfASoundState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := audited(t, 3)
@@ -67,7 +67,7 @@ func TestAuditOfASoundState(t *testing.T) {
 	})
 }
 
-// What was signed before a new session, and before keys were replaced, stays verified.
+// Signatures from before a new session or a key rotation still verify.
 func TestAuditAcrossSessions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := audited(t, 1)
@@ -86,7 +86,7 @@ func TestAuditAcrossSessions(t *testing.T) {
 	})
 }
 
-// One changed byte of whatever a verdict rests on stops the node that holds it, and names the entry.
+// One changed byte in the basis of a verdict stops the node, which names the entry.
 func TestAuditNoticesAChangedByte(t *testing.T) {
 	subject := consensustest.Revoked("1").Subject
 	for name, test := range map[string]struct {
@@ -154,7 +154,7 @@ func flip(t *testing.T, m *node, key []byte, at int) {
 	}
 }
 
-// A stored root that is gone is a fault as well: nobody could be given a path through it.
+// A missing subtree root is a fault too, because proofs need it.
 func TestAuditNoticesAMissingRoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := audited(t, 1)
@@ -172,8 +172,8 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 	})
 }
 
-// After a restart the audit goes on where it was, and finds at once what it had found.
-func TestAuditGoesOnAfterARestart(t *testing.T) {
+// The audit resumes after a restart and immediately finds an earlier fault again.
+func TestAuditResumesAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rate := 10 // signatures a second: a pass takes a while
 		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditEvery, cfg.AuditRate = time.Minute, rate })

@@ -10,8 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// What one authority says of a subject, however often, is neither what another said of it nor in its way; more than there can be in
-// earnest is an error, not an answer.
+// The events of one authority neither mix with nor crowd out those of another. An implausible number of events is an error.
 func TestEventsOfOneAuthority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -51,7 +50,7 @@ func TestEventsOfOneAuthority(t *testing.T) {
 		}
 		check(consensustest.Police, []uint64{0, 2}, 2*statuslog.MaxEvents)
 		check(consensustest.Labour, []uint64{1}, 1)
-		check("", []uint64{1}, 1) // without who says so much
+		check("", []uint64{1}, 1) // without the flooding authority
 		for number := range uint64(15) {
 			push(3 + number)
 		}

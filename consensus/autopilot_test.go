@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// joinNode lets a newcomer in and starts it.
+// joinNode adds a node and starts it.
 func (c *cluster) joinNode(id string, token byte, readOnly bool) *node {
 	c.t.Helper()
 	m, joins := c.newcomer(id)
@@ -23,8 +23,7 @@ func (c *cluster) votes(id string) bool {
 	return s.Voter
 }
 
-// A node that joined gets its vote by itself once it is stable; one that is meant to read never does, nor one whose vote
-// was taken, until an operator says so.
+// A stable new node is promoted automatically. Read-only and demoted nodes need an operator.
 func TestAutopilotPromotes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, founded)
@@ -57,8 +56,7 @@ func TestAutopilotPromotes(t *testing.T) {
 	})
 }
 
-// A node that is away is unhealthy, gets no vote and is not removed, however long it stays away; a new leader takes the
-// watch over, and the old one stops it.
+// A node that is down is unhealthy and is never promoted or removed. Autopilot moves with the leadership.
 func TestAutopilotWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, founded)
@@ -99,8 +97,8 @@ func TestAutopilotWatches(t *testing.T) {
 	})
 }
 
-// A node that is too far behind is unhealthy and gets no vote; switched off, nobody gets one.
-func TestAutopilotOffAndBehind(t *testing.T) {
+// No node is promoted while autopilot is off.
+func TestAutopilotOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { founded(cfg); cfg.Autopilot.Off = true })
 		c.begin()

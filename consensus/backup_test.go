@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// backupOf returns a backup of what a node holds.
+// backupOf returns a backup of a node's state.
 func backupOf(t *testing.T, m *node) []byte {
 	t.Helper()
 	var file bytes.Buffer
@@ -23,7 +23,7 @@ func backupOf(t *testing.T, m *node) []byte {
 	return file.Bytes()
 }
 
-// TestBackupHoldsTheState: a backup that is taken while writes go on is one moment of the state, and says which.
+// A backup during writes is a consistent snapshot, and its label names the entry.
 func TestBackupHoldsTheState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -77,7 +77,7 @@ func must(t *testing.T, list func(string) ([]string, error), dir string) []strin
 	return names
 }
 
-// TestDamagedBackup: no byte of a backup can change, be missing or be added unnoticed.
+// Every changed, missing or added byte of a backup is detected.
 func TestDamagedBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

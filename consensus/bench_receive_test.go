@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// BenchmarkReceive compares, on a cluster of one node with a real disk, taking in batches of 1,000 events of the own
-// authorities, eight at a time, with taking in a foreign log of the same batches as the federation brings it.
+// BenchmarkReceive compares appending local batches of 1,000 events, eight at a time, with adopting the same batches as a foreign log.
+// It uses one node with a real disk.
 func BenchmarkReceive(b *testing.B) {
 	const batches, events = 200, 1000
 	alone := func(b *testing.B) (*consensustest.World, *Registry, context.Context) {
@@ -88,7 +88,7 @@ func BenchmarkReceive(b *testing.B) {
 			p.NextHead(consensustest.Start, nil)
 			u := update(p, l, 0)
 			b.StartTimer()
-			const run = 100 // leaves, as much as the federation hands over at a time
+			const run = 100 // leaves, as many as the federation delivers at a time
 			for from := 0; from < len(p.Leaves); from += run {
 				piece := registry.Update{Province: foreign, Head: u.Head, List: u.List, From: uint64(from), Leaves: p.Leaves[from:min(from+run, len(p.Leaves))]}
 				if err := r.StageLeaves(ctx, piece); err != nil {
@@ -107,7 +107,7 @@ func BenchmarkReceive(b *testing.B) {
 	})
 }
 
-// oneOnDisk opens the one node of a cluster in a folder of the test.
+// oneOnDisk opens a single-node cluster in a temporary directory.
 func oneOnDisk(b *testing.B, w *consensustest.World) *Registry {
 	b.Helper()
 	cfg := onDisk(b, w, filepath.Join(b.TempDir(), "node"))

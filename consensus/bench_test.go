@@ -52,7 +52,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkAbsentSubject asks for a subject that no event speaks of, as nearly every check of a credential does.
+// BenchmarkAbsentSubject looks up a subject without events, as nearly every check of a credential does.
 func BenchmarkAbsentSubject(b *testing.B) {
 	w := consensustest.New()
 	_, board := threeOverTCP(b, w)
@@ -87,8 +87,8 @@ func BenchmarkAbsentSubject(b *testing.B) {
 	}
 }
 
-// BenchmarkPublish revokes something on three idle nodes over TCP and reports after how long a head with it is signed, and after
-// how long that head may leave the cluster, because a majority has computed its payload, too.
+// BenchmarkPublish revokes a credential on three idle nodes over TCP. It reports the time until the head is signed, and until a
+// majority has confirmed it for publication.
 func BenchmarkPublish(b *testing.B) {
 	w := consensustest.New()
 	_, board := threeOverTCP(b, w)

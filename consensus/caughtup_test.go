@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// A node that was stopped says that it has caught up only once it holds what the cluster agreed on without it.
+// A restarted node reports CaughtUp only after it has applied the entries that it missed.
 func TestCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A leader whose clock is off the other provinces' by more than half of skew (60 s) signs nothing, says so, and goes on
-// once it is right. What authorities sign themselves is taken all the while.
+// A leader signs nothing while its clock differs from the other provinces' by more than half of skew (60 s), and reports it. It still
+// accepts batches that authorities signed.
 func TestClockInDoubtSignsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var behind atomic.Int64
@@ -77,8 +77,8 @@ func (c ownClocks) set(cfg *Config) {
 	cfg.Clock = c[cfg.NodeID].now
 }
 
-// A leader whose clock is wrong hands leadership over before it writes a time into the log, whether it was elected so or its clock
-// jumped while it led. So no other node comes to doubt its own clock.
+// A leader with a wrong clock steps down before it logs a time, whether the clock was wrong at the election or jumped later. No other
+// node doubts its own clock.
 func TestLeaderWithAWrongClock(t *testing.T) {
 	for _, off := range []time.Duration{10 * time.Minute, 8 * time.Hour, -time.Hour} {
 		t.Run(off.String(), func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				c.push(1, "before")
 				led := c.leader()
 				all[led.cfg.NodeID].jump(off)
-				follower := c.follower() // whose clock is right: a node refuses what its own clock has not reached
+				follower := c.follower() // its clock must be right, because a node rejects future times
 				if _, err := follower.AppendBatch(t.Context(), c.world.Provinces[own].Batch(2, consensustest.Revoked("after the jump"))); err != nil {
 					t.Fatal(err)
 				}
@@ -107,7 +107,7 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 	}
 }
 
-// Where the clocks of a cluster are all different, nothing is written until they agree again or the other provinces know better.
+// If all clocks differ, nothing is written until they agree or the other provinces decide.
 func TestNobodyKnowsTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var known atomic.Bool
@@ -139,8 +139,8 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 	})
 }
 
-// A time that is still to come goes out of the state once the clocks are right, and no node doubts its own any more.
-func TestTimeToComeIsPutRight(t *testing.T) {
+// A future time in the state is reset once the clocks are right.
+func TestFutureTimeIsReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock) // all nodes have the same: nobody contradicts it
 		c := startCluster(t, 3, clock.set)
@@ -182,7 +182,7 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 	})
 }
 
-// A command that took its time from a clock which was put right before it was proposed is made anew: nodes would hide what it brings until then.
+// A command is rebuilt if the clock was corrected after it was stamped. Nodes would otherwise hide its events until that time.
 func TestTimeOfAClockThatWasMoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

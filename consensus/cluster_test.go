@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// member is one node of a cluster under test; what lies in it outlives a restart.
+// node is a member of a test cluster. Its files and log survive a restart.
 type node struct {
 	*Registry
 	id        string
@@ -38,7 +38,7 @@ type cluster struct {
 	world *consensustest.World
 	nodes []*node
 	edit  func(*Config)
-	ways  sync.Map // id → *Registry of each node that the others can reach: nodes ask while the test changes the rest
+	ways  sync.Map // id → *Registry of each reachable node; nodes read it concurrently
 
 	mu    sync.Mutex
 	heads map[string]*head.Document // every signed head that any node ever showed
@@ -91,7 +91,7 @@ func (c *cluster) start(m *node) {
 	c.t.Helper()
 	_, m.transport = raft.NewInmemTransport(m.address())
 	r, err := Open(c.config(m))
-	for range 60 { // another node may still be reading from the one that was there before: its files are closed after that
+	for range 60 { // the previous instance closes its files only after other nodes have stopped reading from it
 		if err == nil || !strings.Contains(err.Error(), "is another process using the directory") {
 			break
 		}
@@ -113,7 +113,8 @@ func (c *cluster) start(m *node) {
 func (m *node) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	m.stop, m.ran = cancel, make(chan error, 1)
-	go func() { m.ran <- m.Run(ctx) }()
+	r := m.Registry
+	go func() { m.ran <- r.Run(ctx) }()
 }
 
 // address returns where the others find the node.
@@ -166,13 +167,13 @@ func (c *cluster) cut(m *node) {
 	}
 }
 
-// A link is the way of one node to the others in place of connections.
+// A link delivers one node's calls in memory.
 type link struct {
 	c    *cluster
 	from string
 }
 
-// Call is Link's.
+// Call implements calls.Link.
 func (l link) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	_, out := l.c.ways.Load(l.from)
 	if r, ok := l.c.ways.Load(to); ok && out {

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// crash cuts a node off in the middle of what it does, and starts it again from what a crash kept.
+// crash simulates a power loss and restarts the node.
 func (c *cluster) crash(m *node, percent int) {
 	c.t.Helper()
 	left := m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(1, 1))})
@@ -24,7 +24,7 @@ func (c *cluster) crash(m *node, percent int) {
 	c.start(m)
 }
 
-// insist does something through whoever leads until it is done.
+// insist retries do on the current leader until it succeeds.
 func (c *cluster) insist(what string, do func(*node) error) {
 	c.t.Helper()
 	var err error
@@ -37,9 +37,8 @@ func (c *cluster) insist(what string, do func(*node) error) {
 	c.t.Fatalf("%s: %v", what, err)
 }
 
-// TestCompactionGoesOnOverCrashes: whichever node crashes whenever, while batches come and heads are signed, the generation comes in
-// force, alike on all nodes, and nothing is lost.
-func TestCompactionGoesOnOverCrashes(t *testing.T) {
+// A compaction completes identically on all nodes and loses nothing, whichever node crashes during concurrent writes.
+func TestCompactionSurvivesCrashes(t *testing.T) {
 	for moment := range 6 {
 		for _, leader := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%d ms, leader %v", moment*75, leader), func(t *testing.T) {

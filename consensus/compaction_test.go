@@ -18,7 +18,7 @@ import (
 
 const dayLong = 24 * 3600
 
-// suspended and lifted are what a province says in two batches and may forget; a revocation stays.
+// suspended and lifted are events that a compaction may drop, unlike a revocation.
 func suspended(handle string) statuslog.Event {
 	e := consensustest.Revoked(handle)
 	e.Status, e.Effective = statuslog.StatusSuspended, e.Effective-3*dayLong
@@ -31,7 +31,7 @@ func lifted(handle string) statuslog.Event {
 	return e
 }
 
-// A jumpingClock is that of all nodes of a test: a day passes without a hundred thousand heartbeats.
+// A jumpingClock lets a day pass without a hundred thousand heartbeats.
 type jumpingClock struct{ ahead atomic.Int64 }
 
 func (j *jumpingClock) set(cfg *Config) { cfg.Clock = j.now }
@@ -58,7 +58,7 @@ func compactOwn(t *testing.T, c *cluster, clock *jumpingClock, before func(*node
 	if err != nil || s == nil || fmt.Sprint(s.Dropped) != "[{0 2}]" {
 		t.Fatalf("PlanCompaction() = %+v, %v, want positions 0 and 1 dropped", s, err)
 	}
-	c.push(5, "d") // signing takes its time, and the log goes on
+	c.push(5, "d") // the log grows while the statement is being signed
 	c.published()
 	raw := consensustest.Must(s.Sign(p.ListKey()))
 	for range 2 {
@@ -157,7 +157,7 @@ func TestCompactRefuses(t *testing.T) {
 	})
 }
 
-// A cluster that was restored from before its compaction takes the new generation back before it signs again.
+// A cluster that was restored from before its compaction fetches the new generation before it signs again.
 func TestRestoredFromBeforeACompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock)
@@ -176,7 +176,7 @@ func TestRestoredFromBeforeACompaction(t *testing.T) {
 			e := c.twin(3, copy, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
 			world.serve(e)
 			e.watch(e.nodes[0])
-			e.settled()
+			e.awaitRecovery()
 			m := e.published()
 			v := m.View().Provinces[own]
 			if v.Log.Generation != 1 || v.Log.Size != 4 || v.Log.HistoryFrom != d.HistoryFrom || len(v.NotCounting) > 0 {

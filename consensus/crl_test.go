@@ -10,8 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// The lists of a CA that an authority says it took in never go back, in its own log and for itself alone; and the
-// certificates that were spoken of can be gone through.
+// The numbers of imported CRLs never decrease for one authority, and the affected certificates can be listed.
 func TestCRLFloor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

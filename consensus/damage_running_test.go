@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 )
 
-// A table that is damaged under a running node: what a reader asks for is answered with an error or with the truth,
-// never with nothing said about it, and the process ends with the exit code for damaged files and their remedy.
+// If a table is damaged under a running node, a read returns the truth or an error, never a false absence. The process exits with the
+// code and remedy for damaged files.
 func TestDamageUnderARunningNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const batches = 60
@@ -29,7 +29,7 @@ func TestDamageUnderARunningNode(t *testing.T) {
 			c.push(number+1, fmt.Sprint(number))
 		}
 		c.published()
-		c.stop(m) // what is in memory becomes a table when the state is opened again
+		c.stop(m) // reopening flushes the memtable to a table
 		c.start(m)
 		c.leader()
 		tables := 0
@@ -66,7 +66,7 @@ func TestDamageUnderARunningNode(t *testing.T) {
 	})
 }
 
-// scratch spoils bytes all over a file in place, under those who have it open.
+// scratch corrupts an open file in place.
 func scratch(t *testing.T, fs vfs.FS, path string) {
 	t.Helper()
 	content := readAll(t, fs, path)

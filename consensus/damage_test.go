@@ -21,7 +21,7 @@ import (
 
 var longDamage = flag.Bool("damage.long", false, "damage many more bytes of each file")
 
-// stoppedNode is what a node left behind: its files, its Raft log, and what its state was.
+// stoppedNode has the files, Raft log and state digest of a stopped node.
 type stoppedNode struct {
 	fs      *vfs.MemFS
 	logs    *raft.InmemStore
@@ -29,8 +29,8 @@ type stoppedNode struct {
 	applied uint64
 }
 
-// leaveBehind runs a node twice, so that it has tables as well as a log of Pebble's, and has its Raft log cut. crashed: it
-// is not stopped but cut off with all that it wrote.
+// leaveBehind runs a node twice, so that it has tables, a Pebble log and a truncated Raft log. If crashed is set, the node is not
+// closed.
 func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	m := c.leader()
 	const first = 2
@@ -64,7 +64,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	return left
 }
 
-// filesIn lists the files below a folder.
+// filesIn lists the files below a directory.
 func filesIn(t *testing.T, fs vfs.FS, dir string) []string {
 	var files []string
 	for _, name := range must(t, fs.List, dir) {
@@ -96,7 +96,7 @@ func readAll(t *testing.T, fs vfs.FS, path string) []byte {
 	return b
 }
 
-// damages returns what is done to a file of the given content: removed, cut, one bit flipped.
+// damages returns damaged variants of a file: removed, truncated, one bit flipped.
 func damages(content []byte) map[string][]byte {
 	all := map[string][]byte{"missing": nil}
 	cuts, flips := 4, 8
@@ -120,8 +120,7 @@ func damages(content []byte) map[string][]byte {
 	return all
 }
 
-// Whatever file of a node is damaged: it does not start, and says which file it is and what to do; or it stops with the same
-// words and exit code as soon as it reads what is damaged; or its state is what it was.
+// For every damaged file, the node either keeps its state or names the file and a remedy, at the start or at the first read.
 func TestDamagedFiles(t *testing.T) {
 	for _, crashed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("crashed=%v", crashed), func(t *testing.T) {
@@ -133,7 +132,7 @@ func TestDamagedFiles(t *testing.T) {
 				for _, path := range filesIn(t, left.fs, "data") {
 					switch name := left.fs.PathBase(path); {
 					case name == "LOCK", name == "canary", name == "reserve":
-						continue // they hold nothing
+						continue // they are empty
 					}
 					for what, content := range damages(readAll(t, left.fs, path)) {
 						outcome := c.damaged(left, path, what, content)
@@ -152,7 +151,7 @@ func TestDamagedFiles(t *testing.T) {
 	}
 }
 
-// damaged starts a node over what was left behind with one file damaged.
+// damaged starts a node with one damaged file.
 func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) string {
 	t := c.t
 	fs := left.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
@@ -200,7 +199,7 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 		if exit.Load() != lifecycle.ExitState || !strings.Contains(r.core.Life().Failure().Error(), "state") {
 			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.core.Life().Failure(), lifecycle.ExitState)
 		}
-		return "stopped" // where a block is read after the start alone: see store's TestDamagedBlock
+		return "stopped" // the block is only read after the start; see TestDamagedBlock in package store
 	case err != nil:
 		t.Errorf("with %s %s reading gave %v, and the process did not end", path, what, err)
 	case digest.String() != left.digest:

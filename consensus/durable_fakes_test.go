@@ -12,11 +12,11 @@ import (
 	"github.com/hutong-project/hutong/consensus/settings"
 )
 
-// An injector makes one of a node's durable steps fail: on its file system, its Raft log or its snapshots. Once the
-// process has ended, what its goroutines still do is no step any more: its remains were copied by then.
+// An injector fails one durable step of a node's file system, Raft log or snapshots. It ignores steps after the simulated exit, when
+// the files have been copied.
 type injector struct {
 	mu    sync.Mutex
-	steps map[string]int // so far, by what they are
+	steps map[string]int // count by kind
 	kind  string         // of the step that fails; empty: none
 	at    int            // which of its kind, from 1
 	fault consensustest.Fault
@@ -25,7 +25,7 @@ type injector struct {
 	watch func() // called before each step; may be nil
 }
 
-// next says what becomes of a step. It is called with mu held.
+// next returns the fault for a step. The caller holds mu.
 func (i *injector) next(kind string) consensustest.Fault {
 	if i.ended {
 		return consensustest.None
@@ -44,7 +44,7 @@ func (i *injector) next(kind string) consensustest.Fault {
 	return i.fault
 }
 
-// do takes a step on the Raft log, one at a time.
+// do performs a step on the Raft log, one at a time.
 func (i *injector) do(kind string, step func() error) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()

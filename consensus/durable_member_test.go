@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/replica"
 )
 
-// A frail is a node of a cluster whose process ends when a step of its Raft log fails.
+// A frail is a node that exits when a step of its Raft log fails.
 type frail struct {
 	w    *network
 	i    injector
@@ -28,8 +28,8 @@ type frail struct {
 	logs *raft.InmemStore
 }
 
-// exit is Config.Exit: the node is off the network at once, and what is left of it is kept. What its goroutines still do
-// then is of no account. Raft would panic where its term cannot be written.
+// exit is Config.Exit. It disconnects the node and copies its files, so later work of its goroutines has no effect. Raft would panic if
+// it could not write its term.
 func (f *frail) exit(code int) {
 	f.i.mu.Lock()
 	defer f.i.mu.Unlock()
@@ -56,14 +56,14 @@ func (f *frail) fail(kind string, fault consensustest.Fault) {
 	f.i.kind, f.i.at, f.i.fault = kind, f.i.steps[kind]+1, fault
 }
 
-// TestRaftLogOfAMemberFails: a write to the Raft log or the vote of one of three nodes fails, with or without effect, while
-// all write and read. Its process ends, the others go on, and started from what is left it holds what they hold.
+// A write to one member's Raft log or vote fails under load, with or without effect. The member exits, the others continue, and after a
+// restart all have the same state.
 func TestRaftLogOfAMemberFails(t *testing.T) {
 	for _, kind := range []string{"store logs", "cut log", "set CurrentTerm", "set LastVoteTerm", "set LastVoteCand"} {
 		for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
 			for _, leading := range []bool{true, false} {
 				if leading && strings.HasPrefix(kind, "set ") {
-					continue // a leader's term and vote are those that it has
+					continue // a leader does not rewrite its term or vote
 				}
 				t.Run(fmt.Sprintf("%s %s, leading=%v", kind, fault, leading), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { failMember(t, kind, fault, leading) })

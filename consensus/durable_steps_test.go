@@ -15,18 +15,18 @@ import (
 	"github.com/hutong-project/hutong/consensus/disk"
 )
 
-// What a node does when a durable step fails.
+// A node's reactions to a failed durable step.
 const (
 	refuses = "Open returns an error"
 	ends    = "the process ends with exit code 74"
 	goesOn  = "all is done in spite of it"
 )
 
-// follows returns what follows when the n-th step of a kind fails.
+// follows returns the expected reaction when the n-th step of a kind fails.
 func follows(kind string, n int) string {
 	switch {
 	case strings.HasPrefix(kind, "set "), kind == "store logs", kind == "cut log":
-		return ends // what is on the disk is unknown, and Raft would go on
+		return ends // the content of the disk is unknown, and Raft would continue
 	case strings.Contains(kind, "canary"), strings.Contains(kind, "audit.json"):
 		return goesOn
 	case kind == "sync data/" && n > 3: // the first three are Open's
@@ -45,8 +45,8 @@ func lifeWith(t *testing.T, i *injector) (l *diskLife) {
 	return l
 }
 
-// TestEachStepOfANodeFails: each kind of durable step of a node fails, in the beginning and near the end, with and without
-// having taken effect. A node started from what is left leads its cluster and holds everything that was acknowledged.
+// Each kind of durable step fails, early and late, with and without effect. After a restart the node leads and has every acknowledged
+// write.
 func TestEachStepOfANodeFails(t *testing.T) {
 	whole := &injector{}
 	lifeWith(t, whole)
@@ -61,7 +61,7 @@ func TestEachStepOfANodeFails(t *testing.T) {
 	for kind, times := range whole.steps {
 		for n := 1; n <= times; n++ {
 			if !*everyStep && (n == 3 || n == 2 && follows(kind, n) != ends) {
-				n = times // or near the end: not all lives are as long
+				n = times // or near the end, since runs differ in length
 			}
 			for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
 				failOneStep(t, kind, n, fault, n < times)
@@ -95,8 +95,7 @@ func failOneStep(t *testing.T, kind string, n int, fault consensustest.Fault, mu
 	l.left.check(t, what, l.world)
 }
 
-// TestReserveThatCannotBeHeld: a reserve that cannot be made, because something is in its place, stops no node, and one
-// that was left half made is made anew.
+// A reserve that cannot be created does not stop the node, and a partial one is recreated.
 func TestReserveThatCannotBeHeld(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "node")
 	cfg := onDisk(t, consensustest.New(), dir)
@@ -111,7 +110,7 @@ func TestReserveThatCannotBeHeld(t *testing.T) {
 		if err := errors.Join(os.RemoveAll(reserve), os.MkdirAll(dir, 0o700)); err != nil {
 			t.Fatal(err)
 		}
-		r, err := Open(cfg) // makes the directory, where it is the first
+		r, err := Open(cfg) // creates the directory the first time
 		if err == nil {
 			err = r.Close()
 		}

@@ -24,15 +24,15 @@ import (
 
 var everyStep = flag.Bool("durable.every", false, "crash at each moment of a life, and fail every step of one")
 
-// remains are what a node that is gone has left on its disk, and what it had said by then.
+// remains are the files of an exited node and the writes that it had acknowledged.
 type remains struct {
-	fs    []*vfs.MemFS // what a crash may have kept: only the synced, and all
+	fs    []*vfs.MemFS // crash variants: only synced data, and all data
 	logs  *raft.InmemStore
 	acked uint64
 	heads []*head.Document
 }
 
-// A diskLife is one node that founds its cluster, takes batches, signs heads and cuts its log, while one step fails.
+// A diskLife is one run of a node that bootstraps, appends batches, signs heads and truncates its log while one step fails.
 type diskLife struct {
 	world *consensustest.World
 	i     *injector
@@ -42,8 +42,8 @@ type diskLife struct {
 	mu     sync.Mutex
 	acked  uint64
 	heads  []*head.Document
-	left   *remains // when the process ended itself
-	code   int      // that it ended itself with
+	left   *remains // set when the process exits
+	code   int      // the exit code
 	opened atomic.Bool
 }
 
@@ -73,7 +73,7 @@ func (l *diskLife) config() Config {
 	return cfg
 }
 
-// remains are what there is now. The injector's lock is held: no step is under way.
+// remains copies the current files. The caller holds the injector's lock.
 func (l *diskLife) remains(percents ...int) *remains {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,7 +91,7 @@ func (l *diskLife) end() {
 	}
 }
 
-// live returns what is left when the process ended itself, or when it was killed at the end.
+// live runs the node until it exits or is killed at the end, and returns its remains.
 func (l *diskLife) live(ctx context.Context, batches uint64) *remains {
 	r, err := Open(l.config())
 	if err == nil {
@@ -114,7 +114,7 @@ func (l *diskLife) live(ctx context.Context, batches uint64) *remains {
 	return l.left
 }
 
-// work writes until all is written or the node has stopped. Whatever was not acknowledged is written again.
+// work writes until it is finished or the node stops. It retries unacknowledged writes.
 func (l *diskLife) work(ctx context.Context, r *Registry, batches uint64) {
 	p := l.world.Provinces[own]
 	list := p.NextList(nil).Raw
@@ -174,8 +174,7 @@ func (l *diskLife) see(r *Registry) {
 	}
 }
 
-// check starts a node from what is left, as an operator would, and looks for everything that had been said. The node
-// goes on.
+// check restarts the node from its remains, and checks that it has all acknowledged writes and makes progress.
 func (rem *remains) check(t *testing.T, what string, world *consensustest.World) {
 	for i, fs := range rem.fs {
 		synctest.Test(t, func(t *testing.T) {
@@ -262,7 +261,7 @@ func checkEventsOf(t *testing.T, what string, r *Registry, p trust.Province, bat
 // lifeBatches are enough for two snapshots.
 const lifeBatches = 10
 
-// TestCrashAtManyMoments: the power goes at moments all over a node's life, also in the midst of Pebble's own steps.
+// The power fails at many points of a run, including inside Pebble's own steps.
 func TestCrashAtManyMoments(t *testing.T) {
 	every := 4
 	if *everyStep {

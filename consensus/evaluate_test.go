@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// TestLeaderEvaluatesLists: a list that another node hands over is in force on every node without the anchors that claim too much.
+// A forwarded list is in force on every node, without the anchors that claim too much.
 func TestLeaderEvaluatesLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -38,8 +38,8 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 	})
 }
 
-// TestNationalListBringsFindings: a national list that changes what a trust list may claim changes with one command which of its
-// anchors count, on every node alike; one that does not leaves them alone.
+// A national list that changes a province's permissions changes its accepted anchors in the same command on every node. Other national
+// lists leave them alone.
 func TestNationalListBringsFindings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

@@ -16,14 +16,14 @@ import (
 	"github.com/hutong-project/hutong/consensus/wire"
 )
 
-// A liar is a member that greets like one and answers what it likes.
+// A liar completes the handshake and sends an arbitrary result.
 type liar struct {
 	id     string
-	answer atomic.Pointer[greetingEnd]
+	answer atomic.Pointer[handshakeResult]
 }
 
-// greetingEnd is the answer to a greeting; docs/cluster.md lists them.
-type greetingEnd struct {
+// handshakeResult is the last frame of a handshake; see package peers.
+type handshakeResult struct {
 	_      struct{} `cbor:",toarray"`
 	Answer uint8
 	Text   string
@@ -37,10 +37,10 @@ const (
 	answerNoted     = 7
 )
 
-// nonceOf is where the greeting of the node that dials has its random value.
+// nonceOf is the position of the nonce in the dialer's hello.
 const nonceOf = 9
 
-// serve answers greetings on the liar's port until the test ends.
+// serve accepts handshakes until the test ends.
 func (l *liar) serve(t *testing.T, address string) {
 	t.Helper()
 	port, err := net.Listen("tcp", address)
@@ -58,29 +58,29 @@ func (l *liar) serve(t *testing.T, address string) {
 				defer conn.Close()
 				conn.SetDeadline(time.Now().Add(time.Minute))
 				var theirs, confirmation []any
-				if hear(conn, &theirs) != nil {
+				if readFrame(conn, &theirs) != nil {
 					return
 				}
 				nonce := [16]byte{9}
 				ours := []any{l.id, state.Incarnation{9}, nonce, theirs[nonceOf], nonce}
-				if say(conn, ours) != nil || hear(conn, &confirmation) != nil {
+				if sendFrame(conn, ours) != nil || readFrame(conn, &confirmation) != nil {
 					return
 				}
-				_ = say(conn, l.answer.Load())
+				_ = sendFrame(conn, l.answer.Load())
 			}()
 		}
 	}()
 }
 
-// say sends a part of a greeting.
-func say(w io.Writer, v any) error {
+// sendFrame sends a handshake frame.
+func sendFrame(w io.Writer, v any) error {
 	body := consensustest.Must(wire.Marshal(v))
 	_, err := w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(body))), body...))
 	return err
 }
 
-// hear reads a part of a greeting.
-func hear(r io.Reader, v any) error {
+// readFrame reads a handshake frame.
+func readFrame(r io.Reader, v any) error {
 	var length uint16
 	if err := binary.Read(r, binary.BigEndian, &length); err != nil {
 		return err
@@ -92,15 +92,15 @@ func hear(r io.Reader, v any) error {
 	return wire.Unmarshal(body, v)
 }
 
-// One member that says "you were removed", or anything else of the kind, stops no other node, and the cluster goes on. Where it
-// is the only one that can be asked, a node stays apart until another one vouches for it, and says who told it what.
+// One member cannot stop another by excluding it. If that member is the only reachable one, the node stays apart and reports the
+// objection until another accepts it.
 func TestOneMemberStopsNoNode(t *testing.T) {
 	for _, says := range []uint8{answerRemoved, answerTwin, answerElsewhere, answerWiped} {
 		w := newWired(t, "n1", "n2", "n3")
 		l := &liar{id: "n3"}
-		l.answer.Store(&greetingEnd{Answer: answerNoted})
+		l.answer.Store(&handshakeResult{Answer: answerNoted})
 		l.serve(t, w.configs["n3"].Bind)
-		// n1 and n2 note the third founding node, which meets them like any other.
+		// n1 and n2 have already noted the third founder.
 		noted := state.Incarnation{9}
 		for _, id := range []string{"n1", "n2"} {
 			err := consensustest.Must(replica.Claim(w.configs[id])).Change(func(own *datadir.Identity) {
@@ -112,7 +112,7 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 		}
 		w.start("n1", "n2")
 		w.begin()
-		l.answer.Store(&greetingEnd{Answer: says, Text: "you must go"})
+		l.answer.Store(&handshakeResult{Answer: says, Text: "you must go"})
 		for _, id := range []string{"n1", "n2"} {
 			w.until(id+" was told to go", func() bool { return strings.Contains(w.nodes[id].Health().Against, "n3 says: you must go") })
 		}

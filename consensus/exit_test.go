@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// What fails after a node was closed, for instance a greeting that came late, ends no process.
+// A disk failure after Close, for example in a late handshake, does not exit the process.
 func TestClosedNodeEndsNoProcess(t *testing.T) {
 	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
 	cfg.Exit = func(code int) { t.Errorf("the process was ended with code %d, want no end", code) }

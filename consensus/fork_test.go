@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog/statuslogtest"
 )
 
-// Two logs that do not continue each other are kept as proof on every node, through a restart; a third party that has
-// the national list alone can check what is exported; and the proof outlives the new session that ends the dispute.
+// The proof of a fork is stored on every node and survives a restart and a new session. A third party can verify the export with the
+// national list alone.
 func TestForkIsKeptAndExported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -81,9 +81,9 @@ func TestForkIsKeptAndExported(t *testing.T) {
 	})
 }
 
-// A proof that another cluster found is taken, whatever head of the session is held here, and ends the adopting of heads; one
-// about the own province, about another session, or without a head to judge by is not.
-func TestProofIsTakenFromAnotherCluster(t *testing.T) {
+// A proof from another cluster is accepted whichever head of the session is stored, and stops further heads. It is rejected if it
+// concerns the own province or another session, or if no head is stored.
+func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()

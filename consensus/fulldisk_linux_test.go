@@ -23,7 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-const fullDiskDir = "HUTONG_TEST_FULL_DISK" // tells the test's own binary that it is the node to be filled
+const fullDiskDir = "HUTONG_TEST_FULL_DISK" // makes the test binary run the node
 
 // A process on a disk of 80 MiB appends until the disk is full. It ends with its own code and the remedy; once the
 // reserve is freed it opens again and has each batch that was acknowledged.

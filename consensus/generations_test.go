@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// shorten compacts the foreign province's log as its own cluster would: leaves at the given indexes go.
+// shorten compacts the foreign log as its cluster would, dropping the leaves at the given indexes.
 func shorten(p *consensustest.Province, size uint64, drop ...uint64) *compaction.Statement {
 	s := &compaction.Statement{
 		Version: 1, Province: p.Code, Session: 1, Issued: now(), Retention: dayLong, HistoryFrom: now() - dayLong,
@@ -41,7 +41,7 @@ func shorten(p *consensustest.Province, size uint64, drop ...uint64) *compaction
 	return s
 }
 
-// A twoGenerations is a foreign province's log of six leaves, of which the first three, alternately, may go.
+// twoGenerations is a foreign log of six leaves, of which 0 and 2 may be dropped.
 type twoGenerations struct {
 	p         *consensustest.Province
 	list      []byte
@@ -188,7 +188,7 @@ func TestFollowACompaction(t *testing.T) {
 	}
 }
 
-// TestHostileCompactions: what is refused changes nothing, and the honest statement is followed afterwards.
+// A rejected statement changes nothing, and the honest one is accepted afterwards.
 func TestHostileCompactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -247,7 +247,7 @@ func TestHostileCompactions(t *testing.T) {
 			}
 		}
 		again := dropping(1)()
-		var applied [2]uint64 // it comes with every head, and is looked at once
+		var applied [2]uint64 // it accompanies every head and is checked once
 		for i := range applied {
 			if err := m.AdoptCompaction(t.Context(), again); codeOf(err) != trust.WrongDrop {
 				t.Errorf("AdoptCompaction(again) = %v, want %s", err, trust.WrongDrop)
@@ -293,7 +293,7 @@ func TestHostileCompactions(t *testing.T) {
 	})
 }
 
-// A statement of a log that begins otherwise is noticed by who takes it without holding the old generation.
+// A cluster without the old generation still detects a statement that misdescribes the start of the log.
 func TestJoinerChecksTheBeginning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -361,7 +361,7 @@ func TestCompactALargeLog(t *testing.T) {
 		if v := m.View().Provinces[foreign]; v.Log.Size != 9 || v.Log.Root != tree.Root() {
 			t.Errorf("log = %+v, want 9 leaves with root %s", v.Log, tree.Root())
 		}
-		for index := range uint64(9) { // every path is made of what was copied
+		for index := range uint64(9) { // every proof uses the copied data
 			subtree, err := m.Subtree(foreign, 1, 9, 0, index, 1<<22)
 			if err != nil || subtree == nil {
 				t.Fatalf("Subtree(%d) = %v, %v, want one", index, subtree, err)
@@ -376,8 +376,7 @@ func TestCompactALargeLog(t *testing.T) {
 	})
 }
 
-// Who missed several generations and was away for longer than the retention time begins with the newest one; who was not has
-// to follow one after the other.
+// A cluster that missed several generations skips to the latest only if it was offline for longer than the retention time.
 func TestGenerationsWereMissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock)

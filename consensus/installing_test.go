@@ -18,8 +18,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// A snapshot that comes shows how far it is, changes nothing before it is whole and adopted, and nothing when it is cut off
-// or spoilt, whichever byte it is.
+// An incoming snapshot reports its progress and changes nothing until it is adopted. A truncated or corrupt one changes nothing at all.
 func TestInstalling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -90,11 +89,10 @@ func TestInstalling(t *testing.T) {
 	})
 }
 
-// Wherever the power goes while a snapshot comes and is switched to, the node has the old state or the new one, catches up, and
-// equals the others.
+// After a power loss at any point of an installation, the node has the old or the new state and catches up.
 func TestCrashWhileInstalling(t *testing.T) {
 	outcomes := map[string]int{}
-	// So few changes are passed over that some of those after the switch come up.
+	// The stride is small enough to reach writes after the switch.
 	for stop, whole := 1, false; !whole; stop += 1 + min(stop, 20)/10 {
 		synctest.Test(t, func(t *testing.T) {
 			crash := &crashing{t: t, at: stop}
@@ -136,7 +134,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 // crashing copies the files and the log of a node before its at-th change of a file.
 type crashing struct {
 	t    *testing.T
-	node atomic.Pointer[node] // whose; nil: none now
+	node atomic.Pointer[node] // nil: none
 	at   int
 
 	mu   sync.Mutex
@@ -150,7 +148,7 @@ func (c *crashing) inject(op errorfs.Op) error {
 	if m == nil || op.Kind.ReadOrWrite() != errorfs.OpIsWrite || strings.HasSuffix(op.Path, "canary") {
 		return nil
 	}
-	if m.core.Snapshots().Installing() == nil { // the other nodes write as well, but take in nothing
+	if m.core.Snapshots().Installing() == nil { // the other nodes write too, but receive no snapshot
 		return nil
 	}
 	c.mu.Lock()

@@ -71,7 +71,7 @@ func decided(t *rapid.T, log []*raft.Log) (entries []consensustest.KeptEntry) {
 	return entries
 }
 
-// edgeLog publishes a trust list that somebody signed without asking whether it may be read.
+// edgeLog publishes a trust list that was signed without validation.
 func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.KeptLog {
 	w := consensustest.New()
 	l := w.Provinces[own].NextList(nil).List

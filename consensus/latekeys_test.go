@@ -65,7 +65,7 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 	})
 }
 
-// Another province decides how many leaves a new key makes count. No command marks more of them than the others may wait for.
+// A foreign key can validate any number of leaves. Each command marks a bounded number, so other writes are not delayed.
 func TestLeavesAreMarkedInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const leaves = state.MaxMarks + 100

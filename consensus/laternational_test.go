@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A province that names a national list which nobody ever signed holds up nobody's settling.
-func TestSettlingPastAnInventedNationalList(t *testing.T) {
+// A province that names a nonexistent national list cannot block a recovery.
+func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -32,8 +32,8 @@ func TestSettlingPastAnInventedNationalList(t *testing.T) {
 	})
 }
 
-// An unsettled cluster waits for the provinces that it can ask. One that is suspended is cut off, and would never answer.
-func TestSettlingBesideASuspendedProvince(t *testing.T) {
+// A recovering cluster does not wait for a suspended province, which is disconnected.
+func TestRecoveryBesideASuspendedProvince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()

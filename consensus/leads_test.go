@@ -23,10 +23,10 @@ type messages struct {
 
 func newMessages() *messages { return &messages{Handler: slog.DiscardHandler} }
 
-// Enabled is slog.Handler's.
+// Enabled implements slog.Handler.
 func (m *messages) Enabled(context.Context, slog.Level) bool { return true }
 
-// Handle is slog.Handler's.
+// Handle implements slog.Handler.
 func (m *messages) Handle(_ context.Context, r slog.Record) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -46,7 +46,7 @@ func (m *messages) count(text string) int {
 	return n
 }
 
-// A leader that could not begin to lead, as Raft took no barrier, tries again each second: no election would tell it to.
+// A leader whose barrier fails retries every second, because no election would prompt it.
 func TestLeaderTriesAgain(t *testing.T) {
 	for _, tries := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d failures", tries), func(t *testing.T) {
@@ -84,7 +84,7 @@ func TestLeaderTriesAgain(t *testing.T) {
 	}
 }
 
-// A node that lost its place, was closed or stopped while it waited to try again does not.
+// LeadsAfter returns false on a follower, after cancellation and after Close.
 func TestLeadsAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// After Linearize every node, whichever it is, shows what any node had acknowledged before.
+// After Linearize every node shows all writes that any node acknowledged before.
 func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -37,7 +37,7 @@ func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 	})
 }
 
-// A leader that was cut off, and does not know it, gives no linearizable reading: others have gone on without it.
+// A partitioned leader gives no linearizable reading, even before it notices that it was deposed.
 func TestLinearizeOnADeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -46,7 +46,7 @@ func TestLinearizeOnADeposedLeader(t *testing.T) {
 		if err := old.Linearize(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(10 * time.Second) // nothing is on its way any more that could still be an answer
+		time.Sleep(10 * time.Second) // no response is in transit any more
 		c.cut(old)
 		for _, wait := range []time.Duration{0, 5 * time.Second} {
 			time.Sleep(wait)

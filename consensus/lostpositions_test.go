@@ -15,12 +15,12 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A cluster that lost leaves it had published, which nobody has any more, signs nothing and says what helps. The new
-// session that does gives no position again that the lost leaves had, however little the cluster knows of them.
+// A cluster whose published leaves are lost everywhere signs nothing and asks for a new session. That session never reuses their
+// positions.
 func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 	for _, test := range []struct {
 		name      string
-		sessions  uint64 // that began in the life that was lost: each skips positions
+		sessions  uint64 // started after the backup; each skips positions
 		statement bool   // peers still have the one that started the lost generation
 	}{
 		{name: "nothing is left of the lost generation", sessions: 1},
@@ -33,7 +33,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				c := startCluster(t, 1, clock.set)
 				c.begin()
 				var saved []byte
-				var stands national.LogState // what the coordinator will name: the cluster must have it
+				var stands national.LogState // the coordinator will name it, so the cluster must have it
 				compactOwn(t, c, clock, func(m *node) { saved, stands = backupOf(t, m), logOf(m, own) })
 				c.push(6, "lost")
 				if test.sessions > 1 {
@@ -71,7 +71,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				}
 
 				d.newSession(own, stands)
-				d.settled()
+				d.awaitRecovery()
 				d.publishIn(test.sessions + 1)
 				if receipt := d.push(5, "afterwards"); receipt.Position <= given {
 					t.Errorf("AppendBatch() after leaves up to position %d were lost = position %d, want one above", given, receipt.Position)
@@ -102,8 +102,8 @@ func (c *cluster) publishIn(session uint64) {
 	}
 }
 
-// A cluster that was restored from before the last session began takes the log of that session back, although its own is
-// shorter than the one that the session started with, or of another generation.
+// A cluster that was restored from before the last session fetches that session's log, even if its own is shorter or of another
+// generation.
 func TestRestoredFromBeforeASession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock)
@@ -127,7 +127,7 @@ func TestRestoredFromBeforeASession(t *testing.T) {
 			if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
 				t.Fatal(err)
 			}
-			d.settled()
+			d.awaitRecovery()
 			d.published()
 			if v := m.View().Provinces[own]; v.Diverged || v.Log.Size != 5 || len(v.NotCounting) > 0 {
 				t.Errorf("restored from %s: log %+v, diverged %v, not counting %v; want 5 leaves", name, v.Log, v.Diverged, v.NotCounting)

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// token makes a join token that is good for d and returns its digest.
+// token creates a join token that is valid for d and returns its digest.
 func (c *cluster) token(m *node, b byte, d time.Duration) trust.Digest {
 	c.t.Helper()
 	digest := trust.Digest{b}
@@ -69,13 +69,13 @@ func (m *node) member(t *testing.T, id string) (members.Info, bool) {
 	return all[i], true
 }
 
-// A node joins with a token, catches up without a vote, gets one, and carries the cluster when another one goes.
+// A node joins with a token, catches up, is promoted, and keeps the majority when another leaves.
 func TestJoinPromoteRemove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, founded)
 		c.begin()
 		follower := c.follower()
-		token := c.token(follower, 1, time.Hour) // through a follower: handed to the leader
+		token := c.token(follower, 1, time.Hour) // forwarded to the leader
 		m, joins := c.newcomer("n4")
 		if err := follower.Cluster().Join(t.Context(), token, joins); err != nil {
 			t.Fatalf("Join() = %v", err)
@@ -96,7 +96,7 @@ func TestJoinPromoteRemove(t *testing.T) {
 			t.Fatalf("Promote() = %v", err)
 		}
 		old := c.leader()
-		if err := old.Cluster().Remove(t.Context(), old.id, false); err != nil { // the leader hands over first
+		if err := old.Cluster().Remove(t.Context(), old.id, false); err != nil { // the leader steps down first
 			t.Fatalf("Remove(the leader) = %v", err)
 		}
 		c.stop(old)
@@ -143,7 +143,7 @@ func (c *cluster) sameDigests() {
 	}
 }
 
-// A token is good once, for a while, and for nobody who is there already.
+// A token works once, expires, and does not work for an existing member.
 func TestJoinRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, founded)
@@ -202,7 +202,7 @@ func TestJoinRefuses(t *testing.T) {
 	})
 }
 
-// What would leave no majority that answers is refused, unless forced; the last vote always.
+// A change that leaves no reachable majority needs force. The last voter is never removed.
 func TestChangesKeepAMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, founded)
@@ -239,7 +239,7 @@ func TestChangesKeepAMajority(t *testing.T) {
 	})
 }
 
-// A node that was told to join and is cut off makes no cluster, however often it is started.
+// An isolated joining node never bootstraps, however often it restarts.
 func TestJoiningNodeMakesNoCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, founded)

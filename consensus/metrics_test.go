@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// A node on a real disk tells each figure that the code names, and the page lists just those.
+// A node on a real disk exports every metric, and the page lists exactly those.
 func TestMetrics(t *testing.T) {
 	w := consensustest.New()
 	cfg := onDisk(t, w, t.TempDir()+"/node")
@@ -73,7 +73,7 @@ func TestMetrics(t *testing.T) {
 	checkMetricsPage(t)
 }
 
-// checkMetricsPage holds docs/metrics.md to the names in metrics.go.
+// checkMetricsPage compares docs/metrics.md with health/metrics.go.
 func checkMetricsPage(t *testing.T) {
 	code, err := os.ReadFile("health/metrics.go")
 	if err != nil {

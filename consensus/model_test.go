@@ -21,10 +21,9 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// The model of acceptance: a small set of documents, honest and hostile, is delivered in every order, each any number of
-// times, by the code that verifies and the code that applies. Each state is read back from its database before anything
-// is delivered to it, so every step is a restart, too. States are told apart by what the database holds, which makes all orders
-// together a few hundred states.
+// The acceptance model delivers a small set of honest and hostile documents in every order, with repetition, through the real
+// verification and apply code. Each state is reloaded from its database first, so every step is also a restart. States with equal
+// content are merged, which leaves a few hundred.
 
 // A delivery is one document, or one update, that may arrive at any time.
 type delivery struct {
@@ -38,13 +37,13 @@ type delivery struct {
 
 type model struct {
 	t          *testing.T
-	adopter    *adopt.Adopter // for its verification and its configuration; nothing runs
+	adopter    *adopt.Adopter // only verifies
 	deliveries []delivery
 	lists      map[trust.Digest]bool // that list keys signed and an honest cluster published
 	roots      map[trust.Digest]bool // of the logs that it published
 }
 
-// A modelState is what a database holds, and where each delivery leads from it.
+// A modelState is the content of a database and its successor for each delivery.
 type modelState struct {
 	held map[string][]byte
 	view *registry.View
@@ -89,7 +88,7 @@ func newModel(t *testing.T) *model {
 	}
 	update("head 4", sign(second.Head, func(h *head.Head) { h.Sequence, h.Issued = 4, h.Issued+2 }), two, 2, true)
 
-	// What a thief of the head key can do, and what any peer can.
+	// Attacks by a thief of the head key and by any peer.
 	update("another head 2", sign(second.Head, func(h *head.Head) { h.Issued++ }), two, 2, false)
 	update("head 3 with the list before", sign(second.Head, func(h *head.Head) { h.Sequence, h.TrustList = 3, first.TrustList; h.Issued++ }), one, 2, false)
 	update("head 3 with the log before", sign(second.Head, func(h *head.Head) { h.Sequence, h.Log = 3, first.Log; h.Issued++ }), two, 1, false)
@@ -130,7 +129,7 @@ func newModel(t *testing.T) *model {
 	lists("a rival of national 2", false, rival)
 	lists("national 2 under one key", false, poor)
 
-	// Session 2 goes on from the first leaf: the second one stands at a position that was never given.
+	// Session 2 continues after the first leaf. The second leaf gets an unused position.
 	again := p.Batch(2, consensustest.Revoked("b"))
 	p.Leaves = append(p.Leaves[:1:1], statuslog.Leaf{Position: 2, Recorded: consensustest.Start + 20, Signed: again}.Marshal())
 	p.Tree = statuslog.NewTree()
@@ -144,12 +143,12 @@ func newModel(t *testing.T) *model {
 	return m
 }
 
-// forged names a list that nobody published under a number that somebody did.
+// forged names an unpublished list under the number of a published one.
 func forged(_ *consensustest.Province, l *list.Document) head.ListRef {
 	return head.ListRef{Number: l.Number + 1, Digest: trust.Digest{0xf0}}
 }
 
-// open makes a database in memory that holds so much, and reads the state back from it.
+// open creates an in-memory database with the given content and loads the state.
 func (m *model) open(held map[string][]byte) (*store.Store, *state.Machine) {
 	m.t.Helper()
 	s, err := store.Open(store.Config{Dir: "model", FS: vfs.NewMem(), Logger: slog.New(slog.DiscardHandler)})
@@ -175,7 +174,7 @@ func (m *model) open(held map[string][]byte) (*store.Store, *state.Machine) {
 	return s, machine
 }
 
-// step brings every delivery to a state, notes where each leads, and returns the states that were not known.
+// step applies every delivery to a state and returns the new successors.
 func (m *model) step(from *modelState, states map[string]*modelState, refused map[trust.RefusalCode]int) (found []*modelState) {
 	m.t.Helper()
 	s, machine := m.open(from.held)
@@ -212,7 +211,7 @@ func (m *model) step(from *modelState, states map[string]*modelState, refused ma
 	return found
 }
 
-// apply applies a command to a state and returns the state after it, and what the sender is told.
+// apply applies a command and returns the next state and the sender's error.
 func (m *model) apply(from *modelState, body any) (*modelState, error) {
 	m.t.Helper()
 	s, machine := m.open(from.held)
@@ -246,7 +245,7 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 	return to, reply.Err()
 }
 
-// verify is what a proposer does, with the code of the proposer.
+// verify runs the leader's verification.
 func (m *model) verify(d *Reading, what delivery) (any, error) {
 	if what.national != nil {
 		return m.adopter.VerifyNational(m.t.Context(), d, what.national)
@@ -254,7 +253,7 @@ func (m *model) verify(d *Reading, what delivery) (any, error) {
 	return m.adopter.VerifyUpdate(m.t.Context(), d, what.update, what.head, what.list)
 }
 
-// summary tells two states apart by all that decides what comes after.
+// summary returns everything about a state that affects later steps.
 func summary(v *registry.View) string {
 	if v.National == nil {
 		return "nothing"
@@ -274,7 +273,7 @@ func summary(v *registry.View) string {
 	return text
 }
 
-// check holds every step to what acceptance promises.
+// check checks the guarantees of acceptance for one step.
 func (m *model) check(from, to *modelState, d delivery, err error) {
 	m.t.Helper()
 	fail := func(format string, args ...any) {
@@ -324,8 +323,8 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 	}
 }
 
-// In no order of deliveries does a floor fall or an entry count that no head pins; and wherever an order has led, the
-// honest documents lead to the one end, unless the coordinator itself contradicted itself first.
+// In every order, floors never decrease and only pinned entries take effect. From every state the honest documents lead to the same
+// result, unless the coordinator equivocated.
 func TestModelOfAcceptance(t *testing.T) {
 	m := newModel(t)
 	start := &modelState{key: "nothing"}
@@ -352,7 +351,7 @@ func TestModelOfAcceptance(t *testing.T) {
 	ends := map[string]bool{}
 	for _, from := range states {
 		at := from
-		for range 2 { // what was refused for lack of something comes again, as it does by exchange
+		for range 2 { // documents with missing prerequisites are delivered again, as in an exchange
 			for i, d := range m.deliveries {
 				if d.honest {
 					at = states[at.next[i]]
@@ -360,7 +359,7 @@ func TestModelOfAcceptance(t *testing.T) {
 			}
 		}
 		if n := at.view.National; n.Sequence == 2 && n.Operator == "rival" {
-			continue // whoever adopted the rival first has to be pinned anew
+			continue // a cluster that adopted the rival first needs a new pin
 		}
 		ends[at.key] = true
 	}

@@ -33,14 +33,14 @@ func TestOldNodeIsRejected(t *testing.T) {
 	nonce := [16]byte{7}
 	hello := []any{1, 2, cfg.ClusterID(), "n2", cfg.Address("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce}
 	var reply [5]any
-	if err := cmp.Or(say(conn, hello), hear(conn, &reply)); err != nil || !bytes.Equal(reply[3].([]byte), nonce[:]) {
+	if err := cmp.Or(sendFrame(conn, hello), readFrame(conn, &reply)); err != nil || !bytes.Equal(reply[3].([]byte), nonce[:]) {
 		t.Fatalf("reply to the old hello = %v, %v, want the nonce echoed", reply, err)
 	}
-	var got greetingEnd
-	if err := cmp.Or(say(conn, reply[4:]), hear(conn, &got)); err != nil {
+	var got handshakeResult
+	if err := cmp.Or(sendFrame(conn, reply[4:]), readFrame(conn, &got)); err != nil {
 		t.Fatal(err)
 	}
-	if want := (greetingEnd{Answer: 2, Text: `"n2" uses cluster protocol 1, n1 uses 2: install the same version of hutong on all nodes`}); got != want {
+	if want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 1, n1 uses 2: install the same version of hutong on all nodes`}); got != want {
 		t.Errorf("result = %+v, want %+v", got, want)
 	}
 	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {

@@ -27,7 +27,7 @@ func (m *node) once(t *testing.T, key, name string) (Receipt, error) {
 	return m.AppendOnce(t.Context(), consensustest.Labour, key, revokedNow(name))
 }
 
-// revokedNow is a revocation that speaks from when it is signed.
+// revokedNow is a revocation that takes effect when it is signed.
 func revokedNow(name string) []statuslog.Event {
 	e := consensustest.Revoked(name)
 	e.Effective = 0
@@ -48,7 +48,7 @@ func checkOnce(t *testing.T, what string, got Receipt, err error, want Receipt) 
 	}
 }
 
-// told returns what a node says about a subject.
+// told returns a node's entries for a subject.
 func (m *node) told(t *testing.T, name string) []statuslog.Entry {
 	t.Helper()
 	d := m.Reading()
@@ -60,8 +60,8 @@ func (m *node) told(t *testing.T, name string) []statuslog.Entry {
 	return entries
 }
 
-// The same request under one key counts once and has one receipt, through any node, while time goes on; another request
-// under it is refused, and what was refused has used no key.
+// A repeated request takes effect once and has one receipt, through any node. Other events under its key are rejected. A rejected
+// request does not consume its key.
 func TestAppendOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -114,9 +114,8 @@ func TestAppendOnce(t *testing.T) {
 	})
 }
 
-// Requests that are gathered into one batch have receipts that name their own events; one that stands twice among
-// them counts once, and one with a used key and other events is refused.
-func TestOnceGathered(t *testing.T) {
+// Merged requests get receipts for their own events. A duplicate takes effect once, and a reused key with other events is rejected.
+func TestOnceMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
@@ -177,7 +176,7 @@ func TestOnceGathered(t *testing.T) {
 	})
 }
 
-// A lossy way to the leader carries the request and loses the answer.
+// A lossy link delivers the request and loses the response.
 type lossy struct {
 	calls.Link
 	lose *int
@@ -192,8 +191,8 @@ func (l *lossy) Call(ctx context.Context, to, kind string, request []byte) ([]by
 	return answer, err
 }
 
-// When an answer is lost the node asks again by itself, and the events count once; without a key it does not ask.
-func TestOnceAfterALostAnswer(t *testing.T) {
+// After a lost response the node retries only if there is a key, and the events take effect once.
+func TestOnceAfterALostResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lose := 0
 		c := startCluster(t, 3, func(cfg *Config) { cfg.Link = &lossy{cfg.Link, &lose} })
@@ -215,8 +214,7 @@ func TestOnceAfterALostAnswer(t *testing.T) {
 	})
 }
 
-// A request whose leader is lost with the outcome unknown is sent again to its successor and counts once, whether the
-// entry was lost with the leader or not.
+// A request with an unknown outcome is retried on the next leader and takes effect once, whether or not the first entry survived.
 func TestOnceAcrossLeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -257,7 +255,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 	})
 }
 
-// Keys outlive restarts, a node that is brought up by a snapshot, and a restore from a backup.
+// Keys survive restarts, snapshots and a restore.
 func TestOnceSurvives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 2 })
@@ -307,7 +305,7 @@ func TestOnceSurvives(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.start(m)
-		c.settled()
+		c.awaitRecovery()
 		again, err := m.once(t, "kept", "a")
 		first.Index = 0 // the Raft log began anew
 		checkOnce(t, "after a restore", again, err, first)
@@ -332,8 +330,7 @@ func (m *node) rows(t *testing.T, table byte) int {
 	return n
 }
 
-// A key is kept for a day by the cluster's clock and forgotten when its authority writes after that; then it may be
-// used anew.
+// A key expires after a day, at its authority's next write, and can then be reused.
 func TestKeysAreForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -368,7 +365,7 @@ func TestKeysAreForgotten(t *testing.T) {
 	})
 }
 
-// A batch that is genuinely signed by the operator is not taken from outside.
+// A batch with a valid operator signature is rejected if a client submits it.
 func TestOperatorBatchFromOutside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

@@ -51,7 +51,7 @@ func alone(w *consensustest.World, dir string) (Config, error) {
 	}, nil
 }
 
-// A node on a real disk keeps what it acknowledged across a restart, and keeps it from others.
+// A node on a real disk keeps acknowledged writes across a restart, and its files are private.
 func TestRealDiskAndPort(t *testing.T) {
 	w := consensustest.New()
 	dir := filepath.Join(t.TempDir(), "node")
@@ -100,7 +100,7 @@ func TestRealDiskAndPort(t *testing.T) {
 	checkPrivateFiles(t, dir)
 }
 
-// checkPrivateFiles: the directory is the owner's alone, and so is each file and folder in it.
+// checkPrivateFiles checks that only the owner can access the directory and its content.
 func checkPrivateFiles(t *testing.T, dir string) {
 	t.Helper()
 	files := 0
@@ -212,7 +212,7 @@ func TestNoBootstrapNoLeader(t *testing.T) {
 	})
 }
 
-// A command of a newer version stops the node: it would no longer be what the others are.
+// A command of a newer version stops the node, which would otherwise diverge.
 func TestUnknownCommandStopsTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -237,8 +237,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 	})
 }
 
-// A state that was put back, or lost what it had synced, does not go on where its Raft log begins: entries between the
-// two would be missing in it for ever.
+// A state that is older than the start of its Raft log is rejected, because it would permanently lack entries.
 func TestStateBehindTheLogIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.TrailingLogs = 1 })
@@ -271,7 +270,7 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 	})
 }
 
-// Commands and requests are read strictly: no other bytes are one.
+// Commands have exactly one encoding.
 func FuzzCommand(f *testing.F) {
 	for _, body := range []any{
 		&state.CutHead{Now: 1, Province: own}, &state.AppendBatches{Now: 2, Batches: [][]byte{{1}}},

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// TestOutdatedNodeWaits: of a cluster in which one node has an older program, that one applies the national list which puts newer rules in
-// force and nothing after it, whoever leads. With a newer program it takes up what it has missed.
+// An outdated node applies the national list that raises the format version and nothing after it, whichever node leads. It catches up
+// after an upgrade.
 func TestOutdatedNodeWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reads := map[string]int{"n1": 2, "n2": 2, "n3": 1}

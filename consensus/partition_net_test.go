@@ -13,8 +13,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// A network carries the traffic between the nodes of a cluster, of Raft and of forwarded writes, link by link and each way
-// by itself.
+// A network carries Raft traffic and calls. Each direction of each link can be blocked.
 type network struct {
 	c *cluster
 
@@ -47,13 +46,13 @@ func (w *network) add(m *node) {
 	w.c.watch(m)
 }
 
-// line is the way of one node to the others.
+// line carries one node's calls.
 type line struct {
 	w    *network
 	from string
 }
 
-// Call is Link's. A request that arrives is executed, even if its answer finds no way back.
+// Call implements calls.Link. A delivered request is executed even if its response is lost.
 func (l line) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	r, there := l.w.way(l.from, to)
 	if !there {
@@ -73,7 +72,7 @@ func (w *network) way(from, to string) (*Registry, bool) {
 	return r, r != nil && !w.cut[[2]string{from, to}]
 }
 
-// block lets nothing that from begins reach to. Answers of from to what to begins still do.
+// block drops the requests of from to to. Its responses still arrive.
 func (w *network) block(from, to *node) {
 	w.mu.Lock()
 	w.cut[[2]string{from.id, to.id}] = true
@@ -91,7 +90,7 @@ func (w *network) isolate(m *node) {
 	}
 }
 
-// heal takes all blocks away.
+// heal removes all blocks.
 func (w *network) heal() {
 	w.mu.Lock()
 	clear(w.cut)
@@ -103,8 +102,8 @@ func (w *network) heal() {
 	}
 }
 
-// A workload writes batches through one node after the other, each until it is acknowledged, and reads on nodes at the
-// same time. What is acknowledged, every linearizable reading that begins later must show.
+// A workload writes batches through the nodes in turn and reads concurrently. Every linearizable reading must show all batches that
+// were acknowledged before it began.
 type workload struct {
 	w     *network
 	ctx   context.Context
@@ -145,7 +144,7 @@ func (l *workload) end() {
 	}
 }
 
-// write goes on with the same batch through another node as long as its outcome is not known.
+// write retries a batch through another node while its outcome is unknown.
 func (l *workload) write() {
 	p := l.w.c.world.Provinces[own]
 	turn := uint64(0)
@@ -203,7 +202,7 @@ func sizeOf(r *Registry) uint64 {
 	return 0
 }
 
-// drop stops a node for good.
+// drop stops a node permanently.
 func (w *network) drop(m *node) {
 	w.mu.Lock()
 	delete(w.nodes, m.id)

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// healed heals the network, ends the workload, and checks what must hold then: all nodes have the same bytes, everything
-// that was acknowledged is there, no two heads contradict each other, and the members are the same for all.
+// healed heals the network and ends the workload. It checks that all nodes have the same bytes and members, that no acknowledged write
+// is lost, and that no heads conflict.
 func (l *workload) healed() {
 	c := l.w.c
 	c.t.Helper()
@@ -78,9 +78,8 @@ func TestOneWayPartitions(t *testing.T) {
 	}
 }
 
-// TestMinorityLeaderGivesNoStaleReading: a leader that is cut off, wholly or one way, goes on leading for seconds while
-// the others elect another one and write: its lease outlasts their patience, as that of a process that was stopped for a
-// while does. All read at every moment.
+// A partitioned leader with a long lease keeps leading for seconds while the others elect a successor and write, like a paused process.
+// No node may return a stale reading.
 func TestMinorityLeaderGivesNoStaleReading(t *testing.T) {
 	for _, way := range []string{"both ways", "it is not heard", "it does not hear"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -126,8 +125,7 @@ func TestMinorityLeaderGivesNoStaleReading(t *testing.T) {
 	}
 }
 
-// TestMembersChangeInPartitions: nodes join, get a vote and leave while links are down; a leader that is cut off has a
-// change of its own that nobody agreed to.
+// Nodes join, are promoted and leave while links are down. A partitioned leader has an uncommitted change.
 func TestMembersChangeInPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := startNetwork(t, 3, nil)
@@ -136,7 +134,7 @@ func TestMembersChangeInPartitions(t *testing.T) {
 		l := w.work()
 		time.Sleep(time.Second)
 
-		// One is away: another joins, is promoted, and the one that is away is removed.
+		// While one node is down, another joins and is promoted, and the first is removed.
 		away := c.follower()
 		w.isolate(away)
 		n4 := l.joins("n4", 1, away)
@@ -203,7 +201,7 @@ func (l *workload) joins(id string, b byte, without *node) *node {
 	return m
 }
 
-// change does something through the leader of the nodes other than m, again where its outcome was not known.
+// change runs do on the leader among the nodes other than m, and retries after an unknown outcome.
 func (c *cluster) change(what string, m *node, do func(ctx context.Context, leader *node) bool) {
 	c.t.Helper()
 	c.eventually(what, func() bool {

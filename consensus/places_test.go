@@ -25,7 +25,7 @@ func subjects(names ...string) (all []trust.Subject) {
 	return all
 }
 
-// give has a node give places, and wants them.
+// give assigns slots through a node and fails the test on an error.
 func (c *cluster) give(m *node, authority string, names ...string) []Place {
 	c.t.Helper()
 	places, err := m.GivePlaces(c.t.Context(), authority, subjects(names...))
@@ -35,7 +35,7 @@ func (c *cluster) give(m *node, authority string, names ...string) []Place {
 	return places
 }
 
-// TestPlaces: each credential has a place of its own, the same whenever and wherever it is asked for; the leader asks for the authority's token.
+// Each credential has its own stable slot on every node. The leader requires the authority's token.
 func TestPlaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
@@ -91,7 +91,7 @@ func TestPlaces(t *testing.T) {
 	})
 }
 
-// TestPlacesAfterRestore: a place that was given after the backup is never given to somebody else.
+// A slot that was assigned after the backup is never reassigned.
 func TestPlacesAfterRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, publishing)
@@ -105,7 +105,7 @@ func TestPlacesAfterRestore(t *testing.T) {
 		c.stop(c.nodes[0])
 
 		restored := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, publishing)
-		restored.settled()
+		restored.awaitRecovery()
 		m := restored.leader()
 		if again := restored.give(m, consensustest.Police, "held")[0]; again != held {
 			t.Errorf("place of a credential in the backup = %v, want %v", again, held)
@@ -122,7 +122,7 @@ func TestPlacesAfterRestore(t *testing.T) {
 	})
 }
 
-// TestPlacesRefused: a list would call all credentials valid of which the log does not speak, and without an address nobody finds it.
+// Slots are refused if the log does not cover the authority, whose credentials would all appear valid, or if the lists have no address.
 func TestPlacesRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, publishing)
@@ -154,7 +154,7 @@ func TestPlacesRefused(t *testing.T) {
 	})
 }
 
-// TestPlacesAfterCompaction: a credential keeps its place, also when the log forgets what was said of it.
+// A credential keeps its slot when a compaction drops its events.
 func TestPlacesAfterCompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock)

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// adoptNational brings the next list, one that was had, a rival, or one whose predecessor is missing.
+// adoptNational proposes the next list, a known one, a rival, or one whose predecessor is missing.
 func (d *driver) adoptNational(t *rapid.T) {
 	c := &state.AdoptNational{Now: d.tick(t, 0), Pin: d.world.Chain[0].Digest, Raws: d.world.Raws()}
 	if d.view().National == nil {
@@ -140,7 +140,7 @@ func (d *driver) publishList(t *rapid.T) {
 	}
 }
 
-// someBatch signs a batch: what an authority or the operator may send, and what they may not.
+// someBatch signs a valid or invalid batch of an authority or the operator.
 func (d *driver) someBatch(t *rapid.T, p *consensustest.Province, last map[string]uint64) []byte {
 	b := statuslog.Batch{Province: p.Code, Authority: consensustest.Police, Time: consensustest.Start}
 	key := p.StatusKey()
@@ -232,7 +232,7 @@ func (d *driver) appendBatches(t *rapid.T) {
 	}
 }
 
-// diverged: the coordinator named a log that the own one is not.
+// diverged reports whether the coordinator named another log than the own one.
 func (d *driver) diverged() bool {
 	entry, ok := d.view().National.Province(own)
 	q := d.view().Provinces[own]
@@ -272,7 +272,7 @@ func (d *driver) pending(code trust.Province) []byte {
 	return payload
 }
 
-// signHead signs what is agreed; or hands in what is not, which must not be taken.
+// signHead signs the pending payload, or another one that must be rejected.
 func (d *driver) signHead(t *rapid.T) {
 	if d.view().National == nil {
 		return

@@ -31,7 +31,7 @@ func (d *driver) foreignGrows(t *rapid.T) {
 	p.NextHead(d.tick(t, 1), nil)
 }
 
-// unverified is what a proposer finds: the positions of leaves whose signatures do not verify under l.
+// unverified returns the positions of leaves whose signatures do not verify under l.
 func (d *driver) unverified(l *list.List, from uint64, leaves [][]byte) []uint64 {
 	var not []uint64
 	for i, raw := range leaves {
@@ -54,7 +54,7 @@ func pinned(p *consensustest.Province, h *head.Document) *list.Document {
 	panic("a head without its list")
 }
 
-// adoptUpdate brings the foreign province's last head with everything that it pins, or something that lacks or is old.
+// adoptUpdate proposes the last foreign head with all that it pins, or an incomplete or old update.
 func (d *driver) adoptUpdate(t *rapid.T) {
 	p := d.world.Provinces[foreign]
 	if d.view().National == nil || len(p.Heads) == 0 {
@@ -75,7 +75,7 @@ func (d *driver) adoptUpdate(t *rapid.T) {
 		h = p.Heads[rapid.IntRange(0, len(p.Heads)-1).Draw(t, "which")]
 		l = pinned(p, h)
 		c.Head, c.List, want = h.Raw, l.Raw, either
-		if h.Log.Size > p.Tree.Size() { // of a log that is no more
+		if h.Log.Size > p.Tree.Size() { // of an abandoned log
 			return
 		}
 		c.From = min(c.From, h.Log.Size)
@@ -92,7 +92,7 @@ func (d *driver) adoptUpdate(t *rapid.T) {
 			want = refused
 		}
 		if q.Head != nil && q.Head.Digest == h.Digest {
-			want = either // it is no news
+			want = either // already known
 		}
 	case "fork":
 		if rapid.IntRange(0, 3).Draw(t, "really") != 0 || q.Head == nil || q.Head.Session != entry.Session {
@@ -107,12 +107,12 @@ func (d *driver) adoptUpdate(t *rapid.T) {
 		c.Leaves = p.Leaves[c.From:to]
 		if kind == "fewer leaves" && len(c.Leaves) > 0 {
 			c.Leaves = c.Leaves[:len(c.Leaves)-1]
-			want = either // what is staged may make up for it
+			want = either // staged leaves may fill the gap
 		}
 	}
 	c.Unverified = d.unverified(&l.List, c.From, c.Leaves)
 	if staged := d.stagedUnder(); staged != l.Digest && q.Staged.Size > 0 {
-		// What was staged under another list would have to be looked at again; here it is dropped.
+		// Leaves staged under another list would need a recheck, so they are dropped.
 		d.propose(&state.StageLeaves{Now: d.tick(t, 0), Province: foreign}, applied)
 	} else if q.Staged.Size > 0 {
 		c.StagedList, c.Basis.Size = staged, max(q.Log.Size, min(q.Staged.Size, h.Log.Size))
@@ -127,7 +127,7 @@ func (d *driver) adoptUpdate(t *rapid.T) {
 	}
 }
 
-// stagedUnder returns the list under which what is staged was verified; zero: nothing is, or under several.
+// stagedUnder returns the list that verified the staged leaves, or zero if there is none or more than one.
 func (d *driver) stagedUnder() trust.Digest {
 	v, err := d.a.core.Store().View()
 	if err != nil {
@@ -141,7 +141,7 @@ func (d *driver) stagedUnder() trust.Digest {
 	return log.StagedList
 }
 
-// stageLeaves stores what no head pins yet, or pieces that do not fit.
+// stageLeaves stages unpinned leaves, or pieces that do not fit.
 func (d *driver) stageLeaves(t *rapid.T) {
 	p := d.world.Provinces[foreign]
 	if d.view().National == nil || len(p.Lists) == 0 {
@@ -195,7 +195,7 @@ func (d *driver) recordEquivocation(t *rapid.T) {
 	}
 }
 
-// unsettle shows the cluster an own head that it does not hold: another life of it published one leaf more.
+// unsettle presents an own head that has one leaf more than the cluster.
 func (d *driver) unsettle(t *rapid.T) {
 	v := d.view()
 	if v.National == nil {
@@ -234,7 +234,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	agree(t, d.signed[own], lost)
 }
 
-// takeBack brings an unsettled cluster the head that it lost. It may first have to set aside what no head published.
+// takeBack gives a recovering cluster its lost head. Unpublished leaves may have to be set aside first.
 func (d *driver) takeBack(t *rapid.T) {
 	v := d.view()
 	if v.Recovering == nil || d.lost == nil {

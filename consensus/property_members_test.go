@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// tokenModel is what a join token is good for.
+// tokenModel is the expected state of a join token.
 type tokenModel struct {
 	expires trust.Time
 	user    *state.Member

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A belief is what a replica shows at one entry, read through its public methods only.
+// A belief is a replica's state at one entry, read through its public methods.
 type belief struct {
 	view   *registry.View
 	leaves map[trust.Province][][]byte
@@ -37,7 +37,7 @@ func beliefOf(t *rapid.T, r *bareReplica) belief {
 	return b
 }
 
-// checkStep compares what is believed after a command with what was before: nothing that only rises fell.
+// checkStep checks that a command decreased no floor.
 func checkStep(t *rapid.T, before, after belief) {
 	a, b := before.view, after.view
 	if b.Newest < a.Newest || b.Applied <= a.Applied {
@@ -58,10 +58,10 @@ func checkStep(t *rapid.T, before, after belief) {
 			t.Fatalf("the proof against %s vanished within session %d", code, q.Entry.Session)
 		}
 		if fresh {
-			continue // the coordinator said which log stands
+			continue // the coordinator chose the log
 		}
 		kept := p.Log.Size
-		if p.Local && b.Recovering != nil { // what no head published may be set aside
+		if p.Local && b.Recovering != nil { // unpublished leaves may be set aside
 			kept = 0
 			if p.Head != nil && p.Head.Session == p.Entry.Session {
 				kept = p.Head.Log.Size
@@ -96,7 +96,7 @@ func checkFloors(t *rapid.T, p, q *registry.Province) {
 	}
 }
 
-// signatures remembers which leaf verifies under which key: a signature is worth 80 µs.
+// signatures caches verifications, which take 80 µs each.
 type signatures map[string]bool
 
 func (s signatures) good(b *statuslog.SignedBatch, key *sm2sig.PublicKey) bool {
@@ -109,7 +109,7 @@ func (s signatures) good(b *statuslog.SignedBatch, key *sm2sig.PublicKey) bool {
 	return ok
 }
 
-// listed returns the key that l gives to the signer of b at a position: the rule of the design, told once more.
+// listed returns the key that l assigns to the signer of b at a position. It reimplements the rule independently.
 func listed(l *list.List, b *statuslog.SignedBatch, position uint64) *sm2sig.PublicKey {
 	var candidates []list.StatusKey
 	for _, a := range l.Anchors {
@@ -129,7 +129,7 @@ func listed(l *list.List, b *statuslog.SignedBatch, position uint64) *sm2sig.Pub
 	return nil
 }
 
-// A folded log is what follows from a list and leaves alone.
+// folded is the state derived from a list and leaves alone.
 type folded struct {
 	counts   []bool
 	last     map[string]uint64          // by authority: number of the last batch that counts
@@ -170,7 +170,7 @@ func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error)
 	return f, nil
 }
 
-// checkLog looks at one log as a stranger would: positions, times, root, and what each subject's status follows from.
+// checkLog independently checks a log's positions, times and root, and each subject's events.
 func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province, leaves [][]byte) folded {
 	recorded, end := trust.Time(0), uint64(0)
 	for i, raw := range leaves {
@@ -244,7 +244,7 @@ func rootOf(leaves [][]byte) trust.Digest {
 	}
 }
 
-// agree fails when two heads that were ever signed for a local province cannot both stand.
+// agree fails if two signed heads of a local province conflict.
 func agree(t *rapid.T, heads []*head.Document, h *head.Document) {
 	for _, g := range heads {
 		if g.Session != h.Session || g.Digest == h.Digest {

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// givePlaces asks for places, some of them taken, some for subjects that have one. Whatever comes of it: who has a place keeps it, and a list
-// from before a restore gives none.
+// givePlaces requests slots, including occupied ones and duplicates. Subjects must keep their slots, and a list from before a restore
+// must assign none.
 func (d *driver) givePlaces(t *rapid.T) {
 	c := &state.GivePlaces{Now: d.tick(t, 0), List: uint64(rapid.IntRange(1, 3).Draw(t, "list")), Address: "https://a.example/", Authority: consensustest.Police}
 	index := uint32(rapid.IntRange(0, 50).Draw(t, "index"))
@@ -51,7 +51,7 @@ func (d *driver) givePlaces(t *rapid.T) {
 	}
 }
 
-// places returns whose each place is; each can be found by its owner.
+// places returns the owner of each slot and checks the reverse lookup.
 func (d *driver) places(t *rapid.T) (map[state.Place]state.Placed, map[uint64]state.PublicList) {
 	v, err := d.a.core.Store().View()
 	if err != nil {

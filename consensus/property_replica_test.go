@@ -47,7 +47,7 @@ func (r *bareReplica) reopened() *bareReplica {
 	return openReplica(r.t, r.fs)
 }
 
-// crashed opens what a loss of power leaves of it.
+// crashed reopens the replica after a power loss.
 func (r *bareReplica) crashed(percent int, seed uint64) *bareReplica {
 	clone := r.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(seed, 1))})
 	r.shut()
@@ -119,7 +119,7 @@ func (r *bareReplica) stateDigest() trust.Digest {
 	return d
 }
 
-// checkSame fails when two replicas of one log differ: in their bytes, or in what they believe.
+// checkSame fails if two replicas of one log differ in their bytes or views.
 func checkSame(t *rapid.T, what string, a, b *bareReplica) {
 	if a.applied() != b.applied() {
 		t.Fatalf("%s: one replica is at entry %d, the other at %d", what, a.applied(), b.applied())

@@ -19,23 +19,23 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// What the model says of a command before it is applied.
+// A prediction is the model's expected outcome of a command.
 type prediction int
 
 const (
-	either      prediction = iota // it does not say
-	applied                       // the state has what was asked for
+	either      prediction = iota // no expectation
+	applied                       // it takes effect
 	refused                       // a check fails
 	moved                         // it was verified against another state
 	wrongNumber                   // of a batch
 )
 
-// orMoved is what becomes of a command that was also verified against another state.
+// orMoved adjusts a prediction for a command that was verified against another state.
 func (p prediction) orMoved() prediction {
 	if p == applied {
 		return moved
 	}
-	return either // it depends on what is asked first
+	return either // it depends on the order of the checks
 }
 
 func (p prediction) fits(o state.Outcome) bool {
@@ -52,9 +52,8 @@ func (p prediction) fits(o state.Outcome) bool {
 	return true
 }
 
-// A driver makes commands as a cluster's proposers would, valid ones and others, and compares what becomes of them with
-// what its own small model says: replica a is given each entry alone; b, as nodes are, many at once, some twice, with
-// restarts, losses of power and snapshots in between.
+// A driver generates valid and invalid commands and compares their outcomes with a small model. Replica a applies each entry alone.
+// Replica b applies batches with repetitions, restarts, power losses and snapshots.
 type driver struct {
 	t     *rapid.T
 	world *consensustest.World
@@ -109,7 +108,7 @@ func (d *driver) tick(t *rapid.T, least int) trust.Time {
 	return d.clock
 }
 
-// propose has the command applied and looks at everything that must hold afterwards.
+// propose applies the command and checks the invariants.
 func (d *driver) propose(body any, want prediction) state.Reply {
 	if reply, decided := d.complete(body); decided {
 		d.seen[fmt.Sprintf("%T %v", body, reply.Outcome == state.Applied)]++
@@ -141,7 +140,7 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 	return reply
 }
 
-// complete does what a leader does with the lists in a command before it proposes it, and returns its answer where that decides.
+// complete evaluates the lists in a command like a leader. It returns the reply if that already decides the outcome.
 func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 	reading := d.a.core.Source().Reading()
 	defer reading.Close()
@@ -177,7 +176,7 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 	return reply, true
 }
 
-// newList is what a leader finds out about a trust list.
+// newList returns a leader's findings about a trust list.
 func (d *driver) newList(reading *Reading, raw []byte) (verified []uint64, n *state.NewList, err error) {
 	doc := consensustest.Must(list.Read(raw))
 	p := reading.View.Provinces[doc.Province]
@@ -191,7 +190,7 @@ func (d *driver) newList(reading *Reading, raw []byte) (verified []uint64, n *st
 	return verified, n, err
 }
 
-// look compares what a believes now with what it believed before, and with what its logs say.
+// look compares the state of a with its previous state and its logs.
 func (d *driver) look() {
 	after := beliefOf(d.t, d.a)
 	checkStep(d.t, d.now_, after)
@@ -207,7 +206,7 @@ func (d *driver) look() {
 	d.now_ = after
 }
 
-// follow gives b what it lacks, in batches of any size, some of it twice.
+// follow gives b its missing entries in random batches, some twice.
 func (d *driver) follow(t *rapid.T) {
 	for d.given < len(d.log) && rapid.IntRange(0, 5).Draw(t, "more") > 0 {
 		d.give(rapid.IntRange(1, 8).Draw(t, "entries"), rapid.IntRange(0, 3).Draw(t, "again"))
@@ -243,7 +242,7 @@ func (d *driver) configuration(t *rapid.T) {
 	d.look()
 }
 
-// disturb restarts a replica, takes its power, or gives it a snapshot.
+// disturb restarts or crashes a replica, or installs a snapshot.
 func (d *driver) disturb(t *rapid.T) {
 	switch rapid.SampledFrom([]string{"restart a", "restart b", "power", "snapshot"}).Draw(t, "what") {
 	case "restart a":
@@ -263,9 +262,8 @@ func (d *driver) disturb(t *rapid.T) {
 	}
 }
 
-// TestRandomCommands: whatever the sequence of commands, floors never fall, positions are given once, times rise,
-// statuses follow from list and log, and the same log gives the same bytes however it is cut and whatever happens to the
-// node. More: -rapid.checks=5000.
+// For any sequence of commands, floors never decrease, positions are unique, times increase and statuses follow from list and log. The
+// same log gives the same bytes despite batching and faults. For a longer run use -rapid.checks=5000.
 func TestRandomCommands(t *testing.T) {
 	seen := map[string]int{}
 	total := 0
@@ -298,7 +296,7 @@ func TestRandomCommands(t *testing.T) {
 	t.Logf("%d commands: %v", total, seen)
 }
 
-// actions are what can happen, by name.
+// actions returns the possible steps by name.
 func (d *driver) actions() map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
 		"national": d.adoptNational, "list": d.publishList, "batches": d.appendBatches, "more batches": d.appendBatches,
@@ -310,7 +308,7 @@ func (d *driver) actions() map[string]func(*rapid.T) {
 	}
 }
 
-// start brings a registry to where most commands have something to do.
+// start prepares a state in which most commands have an effect.
 func (d *driver) start(t *rapid.T) {
 	d.propose(&state.AdoptNational{Now: d.tick(t, 0), Pin: d.world.Chain[0].Digest, Raws: d.world.Raws()}, applied)
 	d.propose(&state.PublishList{Now: d.tick(t, 0), Basis: d.basis(own), Raw: d.world.Provinces[own].NextList(nil).Raw}, applied)

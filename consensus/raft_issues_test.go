@@ -18,9 +18,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
-// hashicorp/raft#697: a follower whose uncommitted tail covers the index of the snapshot that it is sent installs that
-// snapshot for ever. A deposed leader's tail is at most the writes that wait for Raft (maxInFlight, and a few entries of
-// its own), which lies far below TrailingLogs: the snapshot that it is sent lies beyond its tail, and it comes back.
+// hashicorp/raft#697: a follower installs a snapshot forever if its uncommitted tail covers the snapshot's index. A deposed leader's
+// tail has at most MaxInFlight writes and a few internal entries. That is far below TrailingLogs, so the snapshot is beyond the tail.
 func TestRaft697DivergentTail(t *testing.T) {
 	const trailing = 2 * replica.MaxInFlight
 	synctest.Test(t, func(t *testing.T) {
@@ -33,7 +32,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 		c.cut(old)
 		before, _ := old.logs.LastIndex()
 		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
-		for range 2 * replica.MaxInFlight { // twice what may be under way
+		for range 2 * replica.MaxInFlight { // twice the limit
 			go old.leader.Proposer.Propose(ctx, &state.CutHead{Now: now(), Province: own})
 		}
 		time.Sleep(500 * time.Millisecond)
@@ -52,7 +51,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 				time.Sleep(3 * time.Second)
 			}
 			if first, _ := next.logs.FirstIndex(); first > before+1 {
-				break // what the old leader lacks has been cut
+				break // the entries that the old leader lacks were truncated
 			}
 		}
 		c.join(old)
@@ -63,7 +62,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 	})
 }
 
-// hungLogs is a Raft log whose writes do not come back.
+// hungLogs is a Raft log whose writes block.
 type hungLogs struct {
 	settings.LogStore
 	hang    *atomic.Bool
@@ -78,9 +77,8 @@ func (l hungLogs) StoreLogs(e []*raft.Log) error {
 	return l.LogStore.StoreLogs(e)
 }
 
-// hashicorp/raft#503, #666: a leader whose disk hangs keeps its place, as its heartbeats go on beside the writes, and
-// nobody stands for election. Here the canary notices: the process ends with exit code 76, nothing that it did not
-// store was acknowledged, and the others go on.
+// hashicorp/raft#503, #666: a leader with a hung disk keeps sending heartbeats, so no election starts. The canary detects it. The
+// process exits with code 76 without acknowledging unstored writes, and the others continue.
 func TestRaft503HungLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAiling()
@@ -88,7 +86,7 @@ func TestRaft503HungLeader(t *testing.T) {
 		release := make(chan struct{})
 		defer func() {
 			close(release)
-			time.Sleep(10 * time.Second) // Raft answers what it was asked before it is shut down
+			time.Sleep(10 * time.Second) // Raft completes its futures before the shutdown
 		}()
 		n := 0
 		c := startCluster(t, 3, func(cfg *Config) {

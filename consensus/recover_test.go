@@ -48,8 +48,8 @@ func (w *wired) logSize(id string) uint64 {
 	return 0
 }
 
-// The last node of three becomes a cluster of one that is unsettled, keeps what it held, and takes in new nodes; those
-// that were given up are told that they were removed.
+// The last of three nodes becomes a recovering cluster of one, keeps its data and accepts new nodes. The lost nodes learn that they
+// were removed.
 func TestRecoverFromLostQuorum(t *testing.T) {
 	w, cfg := recovered(t)
 	found, err := repair.Inspect(cfg)
@@ -90,7 +90,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	w.until("n4 has a vote", func() bool { return w.leader().Cluster().Promote(w.ctx, "n4", false) == nil })
 }
 
-// What is refused leaves the directory alone.
+// A rejected recovery leaves the directory unchanged.
 func TestRecoverRefuses(t *testing.T) {
 	w, cfg := recovered(t)
 	for _, test := range []struct {
@@ -142,9 +142,9 @@ func TestRecoverRefuses(t *testing.T) {
 	w.leader()
 }
 
-// TestRecoveryThatWasCutOff: a process that ends between the two moves of a recovery leaves no data directory. The node must
-// not take that for a new one and found a rival of its own cluster; running the recovery again helps, with a start in between or without.
-func TestRecoveryThatWasCutOff(t *testing.T) {
+// A crash between the two renames of a recovery leaves no data directory. The node must not bootstrap a rival cluster. Repeating the
+// recovery works, even after an attempted start.
+func TestInterruptedRecovery(t *testing.T) {
 	w, cfg := recovered(t)
 	how := repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true}
 	cut := func() {

@@ -62,7 +62,7 @@ func TestSingleNode(t *testing.T) {
 	})
 }
 
-// Writes through a follower are verified there, carried to the leader and can be read where they were written.
+// Writes through a follower are forwarded to the leader and are then visible on the follower.
 func TestWritesThroughAFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -89,8 +89,7 @@ func TestWritesThroughAFollower(t *testing.T) {
 	})
 }
 
-// A cut-off leader can neither write nor sign a head; its successor goes on, and no two heads that were ever
-// signed contradict each other.
+// A partitioned leader can neither write nor sign. Its successor continues, and no two signed heads conflict.
 func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -138,7 +137,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 	})
 }
 
-// With a leader but no majority, and with neither, a write ends within its time and says what is known.
+// Without a majority a write returns in time, and its error says whether the outcome is known.
 func TestNoLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -166,7 +165,7 @@ func TestNoLeader(t *testing.T) {
 	})
 }
 
-// Restarted nodes, one after the other and all at once, come up with what they had and go on.
+// Nodes keep their state across rolling and simultaneous restarts.
 func TestRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 20, time.Second, 5 })
@@ -198,8 +197,7 @@ func TestRestart(t *testing.T) {
 	})
 }
 
-// A node that was away for longer than the log reaches back is brought up by a snapshot, and equals one that
-// replayed everything. Its readers keep what they had.
+// A node that catches up by snapshot equals one that replayed the log. Its open readings stay valid.
 func TestSnapshotEqualsReplay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 2 })
@@ -231,8 +229,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 	})
 }
 
-// The power goes at any moment: with none, some or all of the unsynced data kept, the node replays to the state of
-// the others.
+// After a power loss that keeps none, some or all unsynced data, the node replays to the state of the others.
 func TestCrashReplaysToTheSameState(t *testing.T) {
 	for _, percent := range []int{0, 30, 60, 100} {
 		for stop := uint64(1); stop <= 40; stop += 6 {
@@ -273,7 +270,7 @@ func copyLogs(from *raft.InmemStore) *raft.InmemStore {
 	for index := first; index <= last && first > 0; index++ {
 		var l raft.Log
 		if err := from.GetLog(index, &l); err != nil {
-			panic(err) // it holds what it says
+			panic(err) // the index is within its bounds
 		}
 		to.StoreLog(&l)
 	}

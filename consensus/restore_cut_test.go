@@ -13,9 +13,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 )
 
-// TestRestoreThatWasCutOff: a process that ends between the two moves of a restore leaves no data directory. The node
-// must not take that for a new one and found a rival of its own cluster; running the restore again helps.
-func TestRestoreThatWasCutOff(t *testing.T) {
+// A crash between the two renames of a restore leaves no data directory. The node must not bootstrap a rival cluster. Repeating the
+// restore works.
+func TestInterruptedRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()

@@ -20,8 +20,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/replica"
 )
 
-// TestEachStepOfARestoreFails: whatever step fails, with or without effect, and whatever a crash keeps then, there is the
-// old state or the restored one, whole, or none and the node refuses to start; and running the restore again helps.
+// After any failed step and any crash, the node has the old state or the restored one, or does not start. Repeating the restore works.
 func TestEachStepOfARestoreFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 )
 
-// TestRestoreRefuses: a backup that is another's, is damaged, or would lower what is there, leaves the directory alone.
+// A foreign, damaged or older backup leaves the directory unchanged.
 func TestRestoreRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -83,14 +83,14 @@ func TestRestoreRefuses(t *testing.T) {
 			t.Errorf("after a forced restore there are %q, want the state from before among them", got)
 		}
 		c.start(m)
-		c.settled()
+		c.awaitRecovery()
 		if got := c.push(2, "second again"); got.Position != 1 {
 			t.Errorf("position after a forced restore = %d, want 1", got.Position)
 		}
 	})
 }
 
-// names returns what lies in the root of a file system.
+// names lists the root of a file system.
 func names(t *testing.T, fs vfs.FS) []string {
 	t.Helper()
 	all := must(t, fs.List, "")

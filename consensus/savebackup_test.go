@@ -15,8 +15,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// TestEachStepOfSavingABackupFails: whatever step fails, with or without effect, and whatever a crash keeps, there is no
-// file under the name or a whole one, and it is there where it was said to be.
+// After any failed step and any crash, the file is absent or complete. It exists if Save succeeded.
 func TestEachStepOfSavingABackupFails(t *testing.T) {
 	var saved []byte
 	synctest.Test(t, func(t *testing.T) {
@@ -69,7 +68,7 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 	}
 }
 
-// TestSaveBackupReplacesNothing: neither a file that is there nor one that came meanwhile, and what is no backup gets no name.
+// Save replaces neither an existing nor a concurrently created file, and does not keep invalid content.
 func TestSaveBackupReplacesNothing(t *testing.T) {
 	disk := vfs.NewMem()
 	junk := func(w io.Writer) (int64, error) {

@@ -30,8 +30,8 @@ func (c *cluster) newSession(code trust.Province, state national.LogState) {
 	}
 }
 
-// A new session takes the own log back to the state that the coordinator names. What authorities signed after it is
-// appended again under positions that were never given, a receipt tells of the new one, and heads start anew.
+// A new session truncates the own log to the state that the coordinator names. Later batches are appended again at unused positions,
+// which their receipts report, and head numbers restart.
 func TestNewSessionCutsTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -87,7 +87,7 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 			}
 		}
 		checkEvents(t, m, own, consensustest.Revoked("4"), 1)
-		// A node that comes back with nothing in memory reads the same.
+		// A restarted node reads the same.
 		c.stop(c.nodes[2])
 		c.start(c.nodes[2])
 		c.settle()
@@ -95,7 +95,7 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 	})
 }
 
-// A log state that the own log never had stops appending and heads, visibly, instead of losing what is there.
+// An unknown log state visibly stops appends and heads, and no data is lost.
 func TestNewSessionWithAnotherLogStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -123,7 +123,7 @@ func TestNewSessionWithAnotherLogStops(t *testing.T) {
 		if !m.View().Provinces[own].Diverged {
 			t.Error("Diverged of the own province = false, want true: operators have to see it")
 		}
-		// A further session that names what the log is ends it.
+		// Another session that names the actual log resolves it.
 		c.newSession(own, before)
 		if m.View().Provinces[own].Diverged {
 			t.Error("Diverged after a session that names the own log = true, want false")
@@ -138,7 +138,7 @@ func TestNewSessionWithAnotherLogStops(t *testing.T) {
 	})
 }
 
-// A foreign log that is not what the coordinator names is fetched anew.
+// A foreign log that differs from the named state is fetched again.
 func TestNewSessionDropsAForeignLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

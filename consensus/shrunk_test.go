@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 )
 
-// A trust list that empties itself is taken, since the province signed it, and shown on every node until a list has
-// again what vanished. The own cluster would have refused to publish it.
+// A signed foreign trust list that drops its entries is accepted, and flagged on every node until a list restores them. The own cluster
+// would not publish such a list.
 func TestListThatEmptiesItselfIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

@@ -25,7 +25,7 @@ import (
 // reason decide alike.
 type splitCluster struct {
 	*cluster
-	reasons map[string]trust.RefusalCode // by node; none: it takes the list
+	reasons map[string]trust.RefusalCode // by node; absent: it accepts the list
 
 	mu    sync.Mutex
 	shown map[string]*head.Document // own heads that any node showed to other provinces
@@ -87,7 +87,7 @@ func (s *splitCluster) lastShown() (last uint64) {
 	return last
 }
 
-// part has the nodes decide about the second list. Who leads may refuse it or be stopped meanwhile.
+// part publishes the second list. The leader may reject it or stop meanwhile.
 func (s *splitCluster) part() {
 	s.t.Helper()
 	second := s.world.Provinces[own].NextList(nil)
@@ -104,7 +104,7 @@ func (s *splitCluster) append(number uint64) error {
 	return err
 }
 
-// stopped returns the nodes that stopped because they decided otherwise than a majority.
+// stopped returns the nodes that stopped because they diverged.
 func (s *splitCluster) stopped() (ids []string) {
 	for _, n := range s.nodes {
 		if n.Registry == nil {
@@ -123,8 +123,8 @@ func (s *splitCluster) stopped() (ids []string) {
 	return ids
 }
 
-// TestMinorityStops: a node that decides otherwise than a majority of all voters stops within a minute, names the entry and the
-// command, and does not start again. The others go on, and the province never contradicts itself, whoever leads.
+// A node that diverges from the majority stops within a minute, names the entry and the command, and cannot restart. The others
+// continue, and the province never contradicts itself.
 func TestMinorityStops(t *testing.T) {
 	const a, b = trust.Malformed, trust.OverClaim
 	for _, c := range []struct {
@@ -169,8 +169,7 @@ func TestMinorityStops(t *testing.T) {
 	}
 }
 
-// TestNoMajority: where no majority of all voters agrees nobody stops, nothing is written, no head goes out and nothing is
-// judged, also after restarts.
+// Without a majority no node stops, writes, publishes or judges, even after restarts.
 func TestNoMajority(t *testing.T) {
 	const a, b = trust.Malformed, trust.OverClaim
 	for _, c := range []struct {
@@ -214,8 +213,7 @@ func TestNoMajority(t *testing.T) {
 	}
 }
 
-// TestResync: a node that decided otherwise gets the majority's state and takes part again, also after the others have forgotten
-// what they had decided up to the entry at which it stands.
+// A diverged node copies the majority's state and participates again, even if the others no longer have the digest of its last entry.
 func TestResync(t *testing.T) {
 	for name, forgotten := range map[string]bool{"at once": false, "days later": true} {
 		t.Run(name, func(t *testing.T) {
@@ -242,7 +240,7 @@ func TestResync(t *testing.T) {
 				s.settle()
 				delete(s.reasons, n.id) // the right version is installed
 				_, n.transport = raft.NewInmemTransport(n.address())
-				s.ways.Store(n.id, new(Registry)) // it asks, and answers nothing
+				s.ways.Store(n.id, new(Registry)) // it calls but does not serve
 				done, err := repair.Resync(t.Context(), s.config(n), "")
 				if err != nil || done.From == "" || done.Entry <= stood {
 					t.Fatalf("Resync() = %+v, %v; want the state of another node, beyond entry %d", done, err, stood)

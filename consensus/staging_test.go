@@ -38,8 +38,8 @@ func treeOf(p *consensustest.Province, n int) *statuslog.Tree {
 	return t
 }
 
-// Staged leaves outlive a change of leadership, a restart, a longer log, another list, and a second node that stages the
-// same; only what was not staged is brought to adopt the head that stands in the end.
+// Staged leaves survive an election, a restart, a longer log, a new list and duplicate staging. The final head needs only the remaining
+// leaves.
 func TestStagedLeavesStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -73,7 +73,7 @@ func TestStagedLeavesStay(t *testing.T) {
 		if got := staged(m); got != want {
 			t.Fatalf("staged = %d leaves, root %s; want %d, %s", got.Size, got.Root, want.Size, want.Root)
 		}
-		c.stop(m) // the leader goes
+		c.stop(m) // the leader stops
 		next := c.leader()
 		c.start(m)
 		c.settle()
@@ -133,7 +133,7 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 	})
 }
 
-// A head that pins less than is staged is adopted with that; the rest stays staged, unless it is older than the head.
+// A head may pin a prefix of the staged leaves. The rest stays staged unless it is older than the head.
 func TestHeadWithinWhatIsStaged(t *testing.T) {
 	for name, recorded := range map[string]trust.Time{"stays": 30, "goes": -5} {
 		t.Run(name, func(t *testing.T) {
@@ -189,8 +189,8 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 	}
 }
 
-// What is staged of another log goes as soon as the true one comes, and leaves nothing behind.
-func TestStagedLeavesOfAnotherLogGo(t *testing.T) {
+// Staged leaves of a false log are deleted completely when the true one arrives.
+func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -234,9 +234,8 @@ func TestStagedLeavesOfAnotherLogGo(t *testing.T) {
 	})
 }
 
-// Every subtree that a node hands out, of an own and of a foreign log, verifies against the root of every size that a
-// head could have pinned.
-func TestSubtreesHandedOut(t *testing.T) {
+// Every served subtree of a local or foreign log verifies against the root of every size that a head could pin.
+func TestSubtreesServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()

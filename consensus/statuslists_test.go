@@ -15,14 +15,14 @@ import (
 
 const statusList = "https://status.example/1"
 
-// statusListOf returns a list of 16 places that says s of place 3.
+// statusListOf returns a list of 16 slots with status s in slot 3.
 func statusListOf(issued trust.Time, s tokenstatus.Status) *tokenstatus.List {
 	l := &tokenstatus.List{Address: statusList, Issued: issued, TTL: time.Hour, Bits: 2, Packed: make([]byte, 4)}
 	l.Set(3, s)
 	return l
 }
 
-// place3 returns what a node knows of place 3; 255: it has no list.
+// place3 returns a node's status of slot 3, or 255 if it has no list.
 func place3(t *testing.T, m *node) tokenstatus.Status {
 	t.Helper()
 	d := m.Reading()
@@ -37,7 +37,7 @@ func place3(t *testing.T, m *node) tokenstatus.Status {
 	return consensustest.Must(l.At(3))
 }
 
-// TestStatusListsInABackup: a cluster that is restored has the status lists of the backup at once, whether their issuers' servers answer or not.
+// A restored cluster has the backup's status lists without contacting their issuers.
 func TestStatusListsInABackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -57,7 +57,7 @@ func TestStatusListsInABackup(t *testing.T) {
 			if got := place3(t, restored.nodes[0]); got != tokenstatus.Suspended {
 				t.Errorf("%s the place has status %d, want %d", when, got, tokenstatus.Suspended)
 			}
-			restored.settled()
+			restored.awaitRecovery()
 		}
 	})
 }
@@ -130,7 +130,7 @@ func TestStatusLists(t *testing.T) {
 			}
 		}
 
-		// Once another key is named, what the old one signed no longer counts, and the new one's lists do whatever their time.
+		// After a key change the old key's lists are invalid, and the new key's lists are accepted whatever their time.
 		name(list.StatusList{URI: statusList, Keys: [][]byte{{1}, stranger.Public().Bytes()}})
 		if got := place3(t, c.leader()); got != 255 {
 			t.Errorf("a list signed by a key that was dropped says %d, want that none is held", got)

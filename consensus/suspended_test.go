@@ -9,9 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// The heads of a hosted jurisdiction stand still while it is suspended, as those do of a province that is cut off, so that its
-// last one can be named when it is withdrawn. Those of the host go on.
-func TestSuspendedJurisdictionStandsStill(t *testing.T) {
+// A suspended hosted jurisdiction gets no new heads, so that its last one can be named at its withdrawal. The host's heads continue.
+func TestSuspendedJurisdictionGetsNoHeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()

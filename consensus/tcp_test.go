@@ -15,10 +15,10 @@ import (
 // wires are the registries of one process.
 type wires map[string]*Registry
 
-// A switchboard knows the registries of one process, which come and go.
+// A switchboard tracks the running registries of a test.
 type switchboard struct {
 	mu    sync.Mutex
-	nodes wires // read without mu by whoever changes it
+	nodes wires // the writer may read it without mu
 }
 
 func (b *switchboard) put(id string, r *Registry) {
@@ -35,8 +35,7 @@ func (b *switchboard) take(id string) *Registry {
 	return r
 }
 
-// insist does it until its outcome is known: on a busy machine a leader may lose its office at any time. Whoever writes the same
-// again gets the same answer.
+// insist retries an idempotent write until its outcome is known, because a busy machine can cause elections at any time.
 func insist(ctx context.Context, do func() error) error {
 	for {
 		err := do()
@@ -51,7 +50,7 @@ func insist(ctx context.Context, do func() error) error {
 	}
 }
 
-// Three nodes on real disks and ports: the leader goes, the others go on, it comes back and catches up.
+// On real disks and ports, the cluster survives the loss of its leader, which catches up after a restart.
 func TestThreeNodesOverTCP(t *testing.T) {
 	w := consensustest.New()
 	configs, board := threeOverTCP(t, w)

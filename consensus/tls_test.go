@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Three nodes under TLS elect, write, and take the old leader back.
+// Three nodes with TLS elect a leader, write, and accept the old leader again.
 func TestThreeNodesOverTLS(t *testing.T) {
 	w, ca := consensustest.New(), consensustest.NewCA()
 	board := &switchboard{nodes: wires{}}

@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/wire"
 )
 
-// A node that waits for an answer of another one, which is frozen or stops itself, stops without waiting for it.
-func TestCloseWaitsForNoAnswer(t *testing.T) {
+// Close does not wait for the response of a frozen or stopping node.
+func TestCloseDoesNotWaitForPeers(t *testing.T) {
 	mute, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/peers"
 )
 
-// TestWhoDoesNotAnswerIsNamed: a node that finds nobody knows who is missing, where it looked and why that failed.
-func TestWhoDoesNotAnswerIsNamed(t *testing.T) {
+// An isolated node reports each unreachable member with its address and the error.
+func TestUnreachableMembersAreNamed(t *testing.T) {
 	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
 	cfg.Members = []Member{{ID: "n1", Address: freeports.Address()}, {ID: "n2", Address: freeports.Address()}, {ID: "n3", Address: freeports.Address()}}
 	cfg.NodeID, cfg.Bind = "n1", cfg.Members[0].Address
@@ -41,7 +41,7 @@ func TestWhoDoesNotAnswerIsNamed(t *testing.T) {
 	}
 }
 
-// TestRunningNodeIsNotMissing: while founding nodes wait for one that nobody has, only that one is missing.
+// While founders wait for an absent one, only that one is reported as missing.
 func TestRunningNodeIsNotMissing(t *testing.T) {
 	members := []Member{{ID: "n1", Address: freeports.Address()}, {ID: "n2", Address: freeports.Address()}, {ID: "n3", Address: freeports.Address()}}
 	var nodes []*Registry

@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// codeOf returns the refusal's code, "" for nil and "error" for what is no refusal.
+// codeOf returns the refusal's code, "" for nil and "error" for other errors.
 func codeOf(err error) trust.RefusalCode {
 	if err == nil {
 		return ""
@@ -30,7 +30,7 @@ func codeOf(err error) trust.RefusalCode {
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
-// update is what the federation would bring of everything that p has, as of its last head.
+// update returns the update that the federation would deliver for p's last head.
 func update(p *consensustest.Province, l *list.Document, from uint64) registry.Update {
 	h := p.Heads[len(p.Heads)-1]
 	u := registry.Update{Province: p.Code, Head: h.Raw, From: from, Leaves: p.Leaves[from:h.Log.Size]}
@@ -50,7 +50,7 @@ func TestAdoptUpdate(t *testing.T) {
 		p.Append(now(), p.Batch(1, event))
 		p.NextHead(now(), nil)
 		f := c.follower()
-		for range 2 { // the second time it is no news
+		for range 2 { // the repetition has no effect
 			if err := f.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
@@ -238,7 +238,7 @@ func withLeaf(p *consensustest.Province, u registry.Update, recorded trust.Time)
 	return u
 }
 
-// Two heads that cannot both stand are both kept, on every node, and the province goes on being judged by the first.
+// Every node stores two conflicting heads and keeps judging the province by the first.
 func TestEquivocationIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -292,7 +292,7 @@ func TestEquivocationIsKept(t *testing.T) {
 	})
 }
 
-// A log that is too large for one command goes in pieces, which count for nothing until the head is adopted.
+// A log that is too large for one command is staged in pieces, which have no effect until the head is adopted.
 func TestLargeLogIsStaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -311,7 +311,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 		p.NextHead(now(), nil)
 		m := c.leader()
 		u := update(p, l, 0)
-		// A first part, staged by hand, of a log that never comes.
+		// Stage the start of a log that is never completed.
 		wrong := statuslog.Leaf{Position: 0, Recorded: now(), Signed: p.Batch(1, consensustest.Revoked("wrong"))}.Marshal()
 		piece := u
 		piece.Leaves = [][]byte{wrong}
@@ -331,7 +331,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 	})
 }
 
-// A second national list with one number is kept and contests the first, until one that continues the first comes.
+// A second national list with the same number contests the first until a successor of the first arrives.
 func TestContestedNationalList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

@@ -19,11 +19,11 @@ import (
 	"github.com/hutong-project/hutong/consensus/settings"
 )
 
-// ailing makes nodes of a cluster whose disks can be made bad, and notes how their processes end.
+// ailing injects disk faults into nodes and records their exit codes.
 type ailing struct {
 	mu    sync.Mutex
 	hung  map[string]chan struct{} // by node: syncs of the canary wait for it
-	full  map[string]bool          // by node: the Raft log takes no more
+	full  map[string]bool          // by node: writes to the Raft log fail
 	exits map[string]int
 }
 
@@ -64,13 +64,13 @@ func (a *ailing) exit(id string) int {
 	return a.exits[id]
 }
 
-// fullLogs is a Raft log on a disk that may have no room.
+// fullLogs is a Raft log on a disk that may be full.
 type fullLogs struct {
 	settings.LogStore
 	full func() bool
 }
 
-// StoreLogs is raft.LogStore's.
+// StoreLogs implements raft.LogStore.
 func (f fullLogs) StoreLogs(l []*raft.Log) error {
 	if f.full() {
 		return fmt.Errorf("write log.db: %w", syscall.ENOSPC)
@@ -78,8 +78,7 @@ func (f fullLogs) StoreLogs(l []*raft.Log) error {
 	return f.LogStore.StoreLogs(l)
 }
 
-// A leader whose disk hangs goes on sending heartbeats, so that nobody else would stand for election
-// (hashicorp/raft#503, #666). It hands over, and its process ends, within seconds.
+// A leader with a hung disk would keep sending heartbeats (hashicorp/raft#503, #666). It steps down and exits within seconds.
 func TestHungDisk(t *testing.T) {
 	for _, leading := range []bool{true, false} {
 		t.Run(fmt.Sprintf("leading=%v", leading), func(t *testing.T) {
@@ -118,7 +117,7 @@ func TestHungDisk(t *testing.T) {
 	}
 }
 
-// A full disk ends the process before anything is acknowledged, and the cluster goes on without it.
+// A full disk exits the process before the write is acknowledged, and the cluster continues.
 func TestFullRaftLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAiling()

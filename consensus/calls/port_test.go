@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// word is what the calls of these tests carry.
+// word is the payload of the test calls.
 type word struct {
 	_    struct{} `cbor:",toarray"`
 	Text string
@@ -57,8 +57,7 @@ func (c *callers) say(ctx context.Context, text string) (string, error) {
 	return a.Text, err
 }
 
-// What a call ends with reaches the caller as what it is: an answer, a refusal with its code, a call that had no effect, or
-// an effect that nobody knows.
+// The caller can distinguish a response, a refusal with its code, a call without effect, and an unknown outcome.
 func TestCallOutcomes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCallers(t, func(_ context.Context, from string, q word) (word, error) {
@@ -106,7 +105,7 @@ func TestCallOutcomes(t *testing.T) {
 	})
 }
 
-// A caller that gives up ends the work for it, and a member that hangs holds nobody for ever.
+// Cancellation reaches the handler, and a call to a hung member times out.
 func TestCallEndsWithItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ended := make(chan time.Time, 2)
@@ -132,7 +131,7 @@ func TestCallEndsWithItsCaller(t *testing.T) {
 	})
 }
 
-// Calls that all wait take up the connections of their kind, and no others.
+// Blocked calls occupy only the connections of their kind.
 func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})

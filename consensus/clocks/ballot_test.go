@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// One voice never decides about the time of a cluster, whether it is the leader's or another's.
+// A single clock never decides the time of a cluster, not even the leader's.
 func TestWhoseClockIsUsed(t *testing.T) {
 	const m = time.Minute
 	type ahead = map[string]time.Duration
@@ -41,7 +41,7 @@ func TestWhoseClockIsUsed(t *testing.T) {
 	}
 }
 
-// A clock is read again after a while, and when this node's own has jumped: both may have been wrong by as much, one after the other.
+// A reading expires after a while, and when this node's clock jumps.
 func TestOffsets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var k samples

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A directory says after a restart what it said before, and is nobody else's.
-func TestDirectoryKeepsWhatItSays(t *testing.T) {
+// A directory keeps its identity across a restart and rejects other nodes.
+func TestDirectoryKeepsItsIdentity(t *testing.T) {
 	disk, want := vfs.NewMem(), Identity{Cluster: trust.Digest{1}, Province: "310000", Pin: trust.Digest{2}, Node: "n1", Founding: true}
 	if _, err := Load(disk, "data", want); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Load(nothing) = %v, want fs.ErrNotExist", err)
@@ -48,8 +48,8 @@ func TestDirectoryKeepsWhatItSays(t *testing.T) {
 	}
 }
 
-// Where a restore or a recovery was cut off, nothing begins anew.
-func TestNothingBeginsWhereARestoreWasCutOff(t *testing.T) {
+// No new directory is created after an interrupted restore or recovery.
+func TestNoNewDirectoryAfterInterruptedRestore(t *testing.T) {
 	for _, made := range []string{Restoring, Recovering} {
 		disk := vfs.NewMem()
 		if err := disk.MkdirAll("data"+made, 0o700); err != nil {

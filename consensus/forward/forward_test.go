@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// After an attempt of unknown outcome, a leader that takes nothing says nothing of that attempt.
+// A NotReady refusal does not resolve an earlier attempt with an unknown outcome.
 func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 	notReady, wrongNumber := state.Reply{Outcome: state.Refused, Code: trust.NotReady}, state.Reply{Outcome: state.Refused, Code: trust.WrongNumber}
 	unknown := fmt.Errorf("%w: a test", state.ErrUnknownOutcome)

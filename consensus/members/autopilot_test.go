@@ -40,7 +40,7 @@ func TestPromoter(t *testing.T) {
 	}
 }
 
-// Whatever the library would do beside giving votes is shut out.
+// Autopilot can make no change other than a promotion.
 func TestAutopilotOnlyPromotes(t *testing.T) {
 	var p promoteOnly
 	for name, err := range map[string]error{

@@ -14,8 +14,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/settings"
 )
 
-// TestAddressesOfTheConfiguration: a configuration counts for what it says anew, not for what it has said since before the cluster agreed on
-// something else.
+// A configured address overrides the committed one only if it has changed.
 func TestAddressesOfTheConfiguration(t *testing.T) {
 	const a, b, c = "10.0.0.1:7101", "10.0.0.2:7101", "10.0.0.3:7101"
 	type start struct{ configured, agreed, want string }
@@ -47,8 +46,7 @@ func TestAddressesOfTheConfiguration(t *testing.T) {
 	}
 }
 
-// TestWhereAMemberIsMet: until the cluster agrees on a move, a member is looked for where it was met last, and only one that was met at
-// its new address is moved.
+// Until a move is committed, a member is dialed where it was last seen. Only a member seen at its new address is moved.
 func TestWhereAMemberIsMet(t *testing.T) {
 	const from, to, other = "10.0.0.1:7101", "10.0.0.2:7101", "10.0.0.3:7101"
 	book := addressBook{stored: storedAddresses{Moved: map[string]move{"n1": {From: from, To: to}}}}
@@ -69,7 +67,7 @@ func TestWhereAMemberIsMet(t *testing.T) {
 	}
 }
 
-// TestStoppedNodeKnowsWhoMoved: also where Raft does not run, a member is looked for at the address that the configuration gave it last.
+// Moves also apply on a node that does not run Raft.
 func TestStoppedNodeKnowsWhoMoved(t *testing.T) {
 	const from, to = "10.0.0.1:7101", "10.0.0.2:7101"
 	dir := consensustest.Must(datadir.Claim(vfs.NewMem(), "data", datadir.Identity{}))

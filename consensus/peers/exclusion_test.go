@@ -6,8 +6,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 )
 
-// Only what a majority of the voters says stops a node; and only a majority, itself included, lets it go on against those that
-// exclude it.
+// Only a majority of the voters stops a node. An excluded node participates only if a majority, including itself, accepts it.
 func TestTally(t *testing.T) {
 	const yes, no, twin, elsewhere, later, silent = statusAccepted, statusRemoved, statusTwin, statusElsewhere, statusLater, 99
 	for _, test := range []struct {
@@ -42,7 +41,7 @@ func TestTally(t *testing.T) {
 		if stop, apart := tally("n1", voters, answers); stop != test.stop || apart != test.apart {
 			t.Errorf("%s: tally() = %d, %v, want %d, %v", test.name, stop, apart, test.stop, test.apart)
 		}
-		answers["n9"] = result{Status: no} // who has no vote has no say
+		answers["n9"] = result{Status: no} // non-voters are ignored
 		if stop, apart := tally("n1", voters, answers); stop != test.stop || apart != test.apart {
 			t.Errorf("%s, and a node without a vote excludes: tally() = %d, %v, want %d, %v", test.name, stop, apart, test.stop, test.apart)
 		}

@@ -12,9 +12,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// A stranger who opens connections to the cluster's port and says nothing takes no file descriptors without end, and no place of
-// another address.
-func TestSilentStrangersAreBounded(t *testing.T) {
+// A silent untrusted client gets a bounded number of connections and does not evict those of other addresses.
+func TestSilentClientsAreBounded(t *testing.T) {
 	address := freeports.Address()
 	port := consensustest.Must(transport.Listen(transport.Config{Bind: address}))
 	defer port.Close()
@@ -47,8 +46,8 @@ func TestSilentStrangersAreBounded(t *testing.T) {
 	}
 }
 
-// All addresses together are bounded, too, and who has greeted or gone takes no place.
-func TestUngreetedHaveRoom(t *testing.T) {
+// The total is bounded too. Authenticated and closed connections free their slots.
+func TestPendingConnsAreBounded(t *testing.T) {
 	var u pendingConns
 	conns := make([]*net.TCPConn, maxPending)
 	for i := range conns {

@@ -2,7 +2,7 @@ package peers
 
 import "testing"
 
-// Two runs of one node are told from restarts.
+// Duplicate processes are distinguished from restarts.
 func TestProcesses(t *testing.T) {
 	a, b, c := process{1}, process{2}, process{3}
 	for _, test := range []struct {

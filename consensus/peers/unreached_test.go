@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// TestRemedyFitsTheReason: what the log advises follows from what the greeting met, over real TLS.
+// The logged remedy matches the handshake error, over real TLS.
 func TestRemedyFitsTheReason(t *testing.T) {
 	ca, n1, n2 := consensustest.NewCA(), transport.NodeURI(consensustest.Own, "n1"), transport.NodeURI(consensustest.Own, "n2")
 	expired := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
@@ -35,7 +35,7 @@ func TestRemedyFitsTheReason(t *testing.T) {
 	}
 }
 
-// talk connects the first member to the second, which does not know it, and returns what the first meets with.
+// talk connects the first member to the second, which does not know it, and returns the dialer's error.
 func talk(t *testing.T, members []raft.Server, own, theirs transport.Credentials) error {
 	t.Helper()
 	open := func(self int, c transport.Credentials, known []raft.Server) *transport.Port {

@@ -39,7 +39,7 @@ func TestUpdateBatcher(t *testing.T) {
 			}
 		}
 		arrive(1, t.Context())
-		expect(0, 1) // after a rest, at once
+		expect(0, 1) // immediately after a pause
 		time.Sleep(UpdateGap / 4)
 		arrive(2, t.Context())
 		time.Sleep(UpdateGap / 4)

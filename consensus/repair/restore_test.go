@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/settings"
 )
 
-// TestRestoredMembers: who belongs to a restored cluster says the backup, or the operator once; a configuration never.
+// The backup or the operator defines the members of a restored cluster, never the configuration.
 func TestRestoredMembers(t *testing.T) {
 	held := raft.Configuration{Servers: []raft.Server{
 		{ID: "n1", Address: "a:1"}, {ID: "n2", Address: "b:1"}, {ID: "n3", Address: "c:1", Suffrage: raft.Nonvoter},

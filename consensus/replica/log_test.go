@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/raftlog"
 )
 
-// TestFoundingAgainNeedsAnUntouchedLog: a node that may have voted, or that Raft has run on, founds nothing again.
+// A node that may have voted, or on which Raft has run, does not bootstrap again.
 func TestFoundingAgainNeedsAnUntouchedLog(t *testing.T) {
 	for what, touch := range map[string]func(logs *raft.InmemStore) error{
 		"a later term": func(logs *raft.InmemStore) error { return logs.SetUint64(keyCurrentTerm, 2) },
@@ -28,8 +28,8 @@ func TestFoundingAgainNeedsAnUntouchedLog(t *testing.T) {
 	}
 }
 
-// Raft v1.7.3 writes its term from the goroutine that stands for election and from the one that hears heartbeats. What was written last may be
-// the older term; the node must not forget the newer one, in which it took entries.
+// Raft v1.7.3 writes its term from the election goroutine and the heartbeat handler. The older term may be written last, and the node
+// must keep the newer one.
 func TestTermNeverGoesBack(t *testing.T) {
 	logs, err := raftlog.Open(filepath.Join(t.TempDir(), "log.db"))
 	if err != nil {

@@ -31,7 +31,7 @@ func end(t testing.TB, c Credentials, members *[]raft.Server) *mutual {
 	return &mutual{Listener: l, own: own, credentials: c, members: func() []raft.Server { return *members }}
 }
 
-// talk sends a byte from one end to the other and back, and returns what each of them met with.
+// talk sends a byte and its echo, and returns the errors of both ends.
 func talk(t testing.TB, from, to *mutual) (dialled, accepted error) {
 	t.Helper()
 	done := make(chan error, 1)
@@ -59,7 +59,7 @@ func talk(t testing.TB, from, to *mutual) (dialled, accepted error) {
 	return err, <-done
 }
 
-// Who has no good certificate of a member of this cluster gets nothing across, whichever end it is.
+// No data passes unless both ends have valid member certificates.
 func TestMutualRefuses(t *testing.T) {
 	ca, other := consensustest.NewCA(), consensustest.NewCA()
 	named := func(uris ...*url.URL) func(*x509.Certificate) {
@@ -105,7 +105,7 @@ func TestMutualRefuses(t *testing.T) {
 	}
 }
 
-// The certificate has to be that of the member at the address: one member cannot take another's place.
+// The certificate must belong to the member at the dialed address.
 func TestMutualRefusesAnotherMember(t *testing.T) {
 	ca := consensustest.NewCA()
 	var members []raft.Server
@@ -171,7 +171,7 @@ func TestMutualEndsWithTheMembership(t *testing.T) {
 	}
 }
 
-// Without TLS, without a certificate, or with an older TLS nothing comes in.
+// Clients without TLS 1.3 or without a certificate are rejected.
 func TestMutualRefusesPlainClients(t *testing.T) {
 	ca := consensustest.NewCA()
 	var members []raft.Server

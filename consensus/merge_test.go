@@ -23,9 +23,9 @@ func singleOf(writer int, number uint64) []byte {
 	return consensustest.Must(b.Sign(consensustest.Key(writerKey(writer))))
 }
 
-// Batches that come together become few entries. Each has its own receipt, one that is refused costs the others nothing,
-// and a repeated one gets the receipt it had.
-func TestBatchesAreGathered(t *testing.T) {
+// Concurrent batches share entries. Each has its own receipt, a rejected one does not affect the others, and a repeated one gets its
+// old receipt.
+func TestBatchesAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
@@ -43,7 +43,7 @@ func TestBatchesAreGathered(t *testing.T) {
 			group.Go(func() {
 				number := uint64(1)
 				if i%8 == 7 {
-					number = 2 // out of number
+					number = 2 // the wrong number
 				}
 				signed := singleOf(i, number)
 				receipt, err := nodes[i%3].AppendBatch(t.Context(), signed)
@@ -84,8 +84,8 @@ func TestBatchesAreGathered(t *testing.T) {
 	})
 }
 
-// Events of one authority that come together are signed together; one that is refused costs the others nothing.
-func TestOperatorEventsAreGathered(t *testing.T) {
+// Concurrent events of one authority are signed together. A rejected one does not affect the others.
+func TestOperatorEventsAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
@@ -136,7 +136,7 @@ func TestOperatorEventsAreGathered(t *testing.T) {
 	})
 }
 
-// Beyond its bound the queue says at once that the cluster is busy; what waits in it and gives up has changed nothing.
+// A full queue returns ErrBusy immediately. A write that is canceled while queued has no effect.
 func TestQueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.MaxQueued = 20*time.Second, 10 })

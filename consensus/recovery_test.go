@@ -25,7 +25,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// twin starts n nodes that were restored from a backup of c's cluster: an older or another life of the same province.
+// twin starts n nodes that are restored from a backup of c.
 func (c *cluster) twin(n int, saved []byte, how repair.RestoreOptions, edit func(*Config)) *cluster {
 	c.t.Helper()
 	d := &cluster{t: c.t, world: c.world, edit: edit, heads: map[string]*head.Document{}}
@@ -54,8 +54,7 @@ func (c *cluster) twin(n int, saved []byte, how repair.RestoreOptions, edit func
 	return d
 }
 
-// others are the other provinces: they hold what a cluster published up to a moment, and answer as the federation has
-// peers answer.
+// others fakes the other provinces. They have a cluster's publications up to some point and respond like federation peers.
 type others struct {
 	mu      sync.Mutex
 	silent  bool
@@ -64,10 +63,10 @@ type others struct {
 	own     *registry.Province // as published
 	list    []byte
 	leaves  [][]byte
-	to      []*Registry // whose leader gets what it lacks
+	to      []*Registry // their leader receives the missing data
 }
 
-// serve has the others answer the nodes of a cluster.
+// serve connects the others to a cluster.
 func (o *others) serve(c *cluster) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -76,7 +75,7 @@ func (o *others) serve(c *cluster) {
 	}
 }
 
-// hold makes the others hold what a node has published so far.
+// hold copies a node's publications to the others.
 func (o *others) hold(t *testing.T, m *node) {
 	t.Helper()
 	o.mu.Lock()
@@ -90,7 +89,7 @@ func (o *others) hold(t *testing.T, m *node) {
 	o.heads = append(o.heads, p.Head.Raw)
 }
 
-// QueryHeads is Witnesses.
+// QueryHeads implements Witnesses.
 func (o *others) QueryHeads(context.Context, bool) []Testimony {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -123,12 +122,12 @@ func (o *others) QueryHeads(context.Context, bool) []Testimony {
 	return []Testimony{t}
 }
 
-// later reports whether a is to be told to somebody who holds b: also another head with its number.
+// later reports whether a is newer than b, or a different head with the same number.
 func later(a, b *head.Document) bool {
 	return a.Digest != b.Digest && (a.Session > b.Session || a.Session == b.Session && a.Sequence >= b.Sequence)
 }
 
-// bring gives a leader what it lacks of its own log, the statement that started the generation first.
+// bring gives a leader the missing part of its log, starting with the compaction statement.
 func (o *others) bring(r *Registry, u registry.Update) {
 	if u.Compaction != nil {
 		if err := r.AdoptCompaction(context.Background(), u); err != nil {
@@ -145,11 +144,11 @@ func (o *others) bring(r *Registry, u registry.Update) {
 	u.From = min(held.Log.Size, o.own.Head.Log.Size)
 	u.Leaves = o.leaves[u.From:o.own.Head.Log.Size]
 	o.mu.Unlock()
-	_ = r.AdoptUpdate(context.Background(), u) // what is refused now is brought again
+	_ = r.AdoptUpdate(context.Background(), u) // a rejected update is delivered again
 }
 
-// settled waits until every node of the cluster believes so.
-func (c *cluster) settled() {
+// awaitRecovery waits until no node is recovering.
+func (c *cluster) awaitRecovery() {
 	c.t.Helper()
 	c.eventually("a settled cluster", func() bool {
 		for _, m := range c.nodes {
@@ -181,9 +180,8 @@ func (c *cluster) push(number uint64, handle string) Receipt {
 	return receipt
 }
 
-// TestRestoredClusterTakesBack: what was published after the backup is taken back, what the backup held beyond that is
-// appended behind it, on all nodes alike.
-func TestRestoredClusterTakesBack(t *testing.T) {
+// All nodes fetch the leaves that were published after the backup, and append the backup's unpublished leaves after them.
+func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -191,7 +189,7 @@ func TestRestoredClusterTakesBack(t *testing.T) {
 		c.watch(c.published())
 		saved := backupOf(t, c.nodes[0])
 
-		// One life goes on and publishes; the other, without keys, only takes events that nobody ever sees.
+		// One copy continues and publishes. The other has no keys and accepts events that are never published.
 		for n := range uint64(5) {
 			c.push(n+2, fmt.Sprint("published ", n))
 		}
@@ -199,7 +197,7 @@ func TestRestoredClusterTakesBack(t *testing.T) {
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
 		mute := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys = nil })
-		mute.settled()
+		mute.awaitRecovery()
 		events := []statuslog.Event{consensustest.Revoked("never published")}
 		before, err := mute.leader().AppendOnce(t.Context(), consensustest.Labour, "key", events)
 		if err != nil {
@@ -211,7 +209,7 @@ func TestRestoredClusterTakesBack(t *testing.T) {
 		d := c.twin(3, later, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
 		world.serve(d)
 		d.watch(d.nodes[0])
-		d.settled()
+		d.awaitRecovery()
 		d.checkEqual()
 		m := d.published()
 		p := m.View().Provinces[consensustest.Own]
@@ -253,7 +251,7 @@ func TestRestoredClusterTakesBack(t *testing.T) {
 	})
 }
 
-// TestNothingLost: where nobody holds more, every batch keeps its position and its time.
+// If no peer has more, every batch keeps its position and time.
 func TestNothingLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -273,7 +271,7 @@ func TestNothingLost(t *testing.T) {
 
 		d := c.twin(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Witnesses = world })
 		world.serve(d)
-		d.settled()
+		d.awaitRecovery()
 		again, err := d.leader().AppendBatch(t.Context(), signed)
 		if err != nil || again.Position != receipt.Position || again.Recorded != receipt.Recorded {
 			t.Errorf("receipt after settling = %+v, %v; want the position and time of %+v", again, err, receipt)
@@ -282,9 +280,8 @@ func TestNothingLost(t *testing.T) {
 	})
 }
 
-// TestUnsettledRefuses: an unsettled cluster takes and signs nothing and says what it waits for, until enough provinces
-// have answered.
-func TestUnsettledRefuses(t *testing.T) {
+// A recovering cluster accepts and signs nothing until enough provinces respond, and reports what it waits for.
+func TestRecoveringClusterRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -314,15 +311,15 @@ func TestUnsettledRefuses(t *testing.T) {
 		world.mu.Lock()
 		world.silent = false
 		world.mu.Unlock()
-		d.settled()
+		d.awaitRecovery()
 		d.push(2, "taken")
 		d.published()
 		d.checkEqual()
 	})
 }
 
-// TestPeerShowsALostHead: a cluster that runs learns from a peer that it lost what it published, and takes it back.
-// Where it has signed something else meanwhile only a new session helps, and it says so.
+// A running cluster learns from a peer that it lost published data, and fetches it. If it has signed conflicting heads meanwhile, it
+// asks for a new session.
 func TestPeerShowsALostHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -336,7 +333,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 		c.stop(c.nodes[0])
 
 		d := c.twin(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Witnesses = nil, nil })
-		d.settled()
+		d.awaitRecovery()
 		m := d.leader()
 		if err := m.AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)}); err == nil || m.View().Recovering != nil {
 			t.Errorf("AdoptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else", err, m.View().Recovering)
@@ -351,9 +348,9 @@ func TestPeerShowsALostHead(t *testing.T) {
 			}
 		}
 
-		// Another life signed other heads under the same numbers.
+		// Another copy signed other heads under the same numbers.
 		e := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
-		e.settled()
+		e.awaitRecovery()
 		e.push(2, "something else")
 		e.eventually("as many heads", func() bool {
 			return e.leader().View().Provinces[consensustest.Own].Head.Sequence >= lost.Sequence
@@ -372,7 +369,7 @@ func flipped(raw []byte) []byte {
 	return bad
 }
 
-// TestConflictNeedsASession: two own heads that contradict each other are never settled by asking, only by a new session.
+// Only a new session resolves two contradictory own heads.
 func TestConflictNeedsASession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -385,7 +382,7 @@ func TestConflictNeedsASession(t *testing.T) {
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
 		e := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
-		e.settled()
+		e.awaitRecovery()
 		e.push(2, "something else")
 		e.eventually("a contradiction", func() bool {
 			_, yes := head.Contradicts(e.leader().View().Provinces[consensustest.Own].Head, world.own.Head)
@@ -406,12 +403,12 @@ func TestConflictNeedsASession(t *testing.T) {
 			t.Fatal("after a minute the conflict is settled, want it to stay")
 		}
 		d.newSession(consensustest.Own, firstLog)
-		d.settled()
+		d.awaitRecovery()
 		own := c.world.Provinces[consensustest.Own]
 		if err := m.PublishList(t.Context(), own.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
 			t.Fatal(err)
 		}
-		// Batch 2 stood at position 1 in both branches: it is appended again at a position that neither of them can have given.
+		// Batch 2 had position 1 in both branches. It is appended again at a position that neither can have used.
 		if got := d.push(3, "third"); got.Position < uint64(now()) || got.Leaf != 2 {
 			t.Errorf("batch 3 in the new session = position %d of leaf %d, want one far above those of both branches, of leaf 2", got.Position, got.Leaf)
 		}
@@ -440,7 +437,7 @@ func TestFloorsAreRaised(t *testing.T) {
 		world := &others{heads: [][]byte{high.Head}}
 		d := c.twin(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Witnesses = world })
 		world.serve(d)
-		d.settled()
+		d.awaitRecovery()
 		m := d.leader()
 		var refusal *trust.Refusal
 		if err := m.AdoptUpdate(t.Context(), low); !errors.As(err, &refusal) || refusal.Code != trust.Rollback {

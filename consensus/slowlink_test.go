@@ -19,8 +19,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// lines carry the traffic of Raft in memory, over the transport that a node has. What a node sends goes one piece after the
-// other through its line, whatever connection it is of.
+// lines carry Raft's traffic in memory over the real transport. All connections of a node share one link of limited bandwidth.
 type lines struct {
 	rate int // bytes a second
 
@@ -31,7 +30,7 @@ type lines struct {
 type linePort struct {
 	lines   *lines
 	address raft.ServerAddress
-	up      chan struct{} // held by who sends
+	up      chan struct{} // held by the sender
 	arrived chan net.Conn
 	closed  chan struct{}
 	once    sync.Once
@@ -86,7 +85,7 @@ type lineConn struct {
 	near, far *linePort
 }
 
-// packet is how much goes through a line before another connection has its turn.
+// packet is how much a connection sends before another has its turn.
 const packet = 16 << 10
 
 func (c *lineConn) Write(b []byte) (sent int, err error) {
@@ -123,14 +122,13 @@ func (c *lineConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// startOverLines starts three nodes whose lines carry 10 Mbit/s each.
+// startOverLines starts three nodes with links of 10 Mbit/s.
 func startOverLines(t *testing.T) *cluster {
 	l := &lines{rate: 10_000_000 / 8, ports: map[raft.ServerAddress]*linePort{}}
 	return startCluster(t, 3, func(cfg *Config) { cfg.Transport = l.open(cfg.NodeID) })
 }
 
-// revoking has the leader take one revocation after the other until stop is called, which returns how many there were and the
-// longest that one took.
+// revoking appends revocations until stop is called, which returns their number and the longest latency.
 func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	done := make(chan struct{})
@@ -155,9 +153,8 @@ func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 	}
 }
 
-// A node that lacks much more than its line carries within the timeout of an exchange catches up, under the same leader, and
-// others write meanwhile.
-func TestNodeCatchesUpOverASlowLine(t *testing.T) {
+// A node catches up without an election, during writes, although its backlog takes much longer than one request timeout.
+func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startOverLines(t)
 		c.begin()
@@ -188,8 +185,8 @@ func TestNodeCatchesUpOverASlowLine(t *testing.T) {
 	})
 }
 
-// The largest command goes over slow lines, and revocations go on meanwhile.
-func TestLargestCommandOverSlowLines(t *testing.T) {
+// The largest command crosses slow links while revocations continue.
+func TestLargestCommandOverSlowLinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startOverLines(t)
 		c.begin()

@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// With the head key alone a log can be filled with leaves that nobody signed, or that it has already: few are taken, and no
-// more than a trickle after them. What an authority's key did sign is taken, also where all of it counts no longer.
+// A thief of the head key can fill a log with unsigned or repeated leaves, so a quota limits them. Leaves that an authority signed are
+// accepted even if they no longer have an effect.
 func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 	kept := adopt.BaselessBurst
 	adopt.BaselessBurst = 20 << 10

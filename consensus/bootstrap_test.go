@@ -5,9 +5,8 @@ import (
 	"testing/synctest"
 )
 
-// TestFoundingThatWasCutOff: a node that ended between the two writes with which Raft founds a cluster, its term and its
-// members, founds it when it starts again, alone and as one of three.
-func TestFoundingThatWasCutOff(t *testing.T) {
+// A node that crashed between the two writes of Raft's bootstrap bootstraps again, alone and as one of three.
+func TestInterruptedBootstrap(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
 			c := startCluster(t, n, func(cfg *Config) {

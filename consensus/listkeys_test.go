@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// A trust list that is held counts no longer once the coordinator dropped the key that signed it, as with those who join and
-// are refused it, until the province has signed one with a key that is listed.
+// A stored trust list loses effect when the coordinator drops its signing key, just as a newcomer would reject it. A list signed with a
+// listed key restores the province.
 func TestDroppedListKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -58,7 +58,7 @@ func TestDroppedListKeys(t *testing.T) {
 		c.settle()
 		is(m, registry.Unavailable, registry.PartListKeys)
 
-		// Its heads are still taken in: nothing is missing when it comes back.
+		// Its heads are still adopted, so nothing is missing when it returns.
 		time.Sleep(time.Second)
 		p.Append(now(), p.Batch(2, consensustest.Revoked("b")))
 		p.NextHead(now(), nil)
@@ -85,9 +85,9 @@ func TestDroppedListKeys(t *testing.T) {
 	})
 }
 
-// During a change of keys a trust list may carry more signatures than it needs, and who hands it on may leave some out. When the
-// coordinator then drops the key whose signature is left, the complete copy mends it, with the next head or published again.
-func TestCompleteCopyMendsAList(t *testing.T) {
+// During a key rotation a trust list may have spare signatures, which a relay can strip. If the coordinator then drops the remaining
+// key, the complete copy fixes the list, with the next head or when it is republished.
+func TestCompleteCopyFixesAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		second := map[trust.Province]*sm2sig.PrivateKey{own: consensustest.Key("own second"), foreign: consensustest.Key("foreign second")}

@@ -15,9 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A member that lies gets nothing from the leader that it could not have got from outside: the leader verifies signatures
-// itself, and asks for the access token of whoever wants something that carries none.
-func TestLeaderBelievesNoForwardingNode(t *testing.T) {
+// A lying member gains nothing over an outside client. The leader verifies signatures itself and requires an access token for unsigned
+// requests.
+func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.Permit = func(token, authority string) error {
@@ -66,7 +66,7 @@ func TestLeaderBelievesNoForwardingNode(t *testing.T) {
 				t.Errorf("the leader was handed %s: %+v, %v, want %s", test.name, reply, err, test.want)
 			}
 		}
-		// A command that a node says it has verified is no request.
+		// A ready-made command is not a valid request.
 		command := consensustest.Must(state.Encode(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
 		raw := consensustest.Must(wire.Marshal([]any{command, false, "", nil, nil, "", nil, ""}))
 		if _, err := leader.core.Calls().Table().Serve(t.Context(), liar.id, forward.Call, raw); codeOf(err) != trust.Malformed {
@@ -75,7 +75,7 @@ func TestLeaderBelievesNoForwardingNode(t *testing.T) {
 		if got := sizeOf(leader.Registry); got != 0 {
 			t.Errorf("the log has %d batches, want none", got)
 		}
-		// Who shows the token gets what it is good for, through any node.
+		// A valid token works through any node.
 		ctx := WithAccess(t.Context(), "token of "+consensustest.Labour)
 		if _, err := liar.AppendEvents(ctx, consensustest.Labour, events); err != nil {
 			t.Errorf("AppendEvents() with the authority's token = %v", err)
@@ -86,8 +86,7 @@ func TestLeaderBelievesNoForwardingNode(t *testing.T) {
 	})
 }
 
-// A founding node that is removed is recorded with what others know it by, so that nobody takes it for the one that comes to its
-// old address.
+// A removed founder is recorded with its address, so it is not confused with a successor there.
 func TestRemovedFoundingNodeIsRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -106,7 +105,7 @@ func TestRemovedFoundingNodeIsRecorded(t *testing.T) {
 	})
 }
 
-// Another node's data directory is registered only when that node itself names it: else a member could shut one out for good.
+// A data directory is registered only if its node confirms it. Otherwise one member could lock out another.
 func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 	w := newWired(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
