@@ -11,12 +11,19 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/store"
 )
 
 // A node of build 7ef8cff uses protocol 1. It gets a rejection that it can decode and log, and the new node logs it too.
@@ -64,4 +71,27 @@ func TestOldDataDirectoryIsRejected(t *testing.T) {
 	if files := consensustest.Must(os.ReadDir(cfg.Dir)); len(files) != 1 {
 		t.Errorf("the directory has %v, want identity.json alone", files)
 	}
+}
+
+// A backup of build 7ef8cff has valid digests but lacks the findings about trust lists. It must not become a data directory.
+func TestOldBackupIsRejected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditRate = -1 })
+		c.begin()
+		m := c.published()
+		b := m.core.Store().NewBatch()
+		b.Delete(store.FactsKey(own))
+		if err := b.Commit(); err != nil {
+			t.Fatal(err)
+		}
+		cfg := c.config(m)
+		cfg.FS, cfg.Logs = vfs.NewMem(), raft.NewInmemStore()
+		_, err := repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{})
+		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "the version of hutong that wrote it") {
+			t.Errorf("Restore() = %v, want ErrInvalid and a remedy", err)
+		}
+		if left := names(t, cfg.FS); len(left) > 0 {
+			t.Errorf("Restore() left %v, want nothing", left)
+		}
+	})
 }

@@ -116,6 +116,9 @@ func (how RestoreOptions) mark(cfg settings.Config, s *store.Store, label backup
 	if at == nil {
 		return cmp.Or(err, fmt.Errorf("%w: it contains no entry", backup.ErrInvalid))
 	}
+	if _, err := backup.LoadView(s, cfg.Own); err != nil {
+		return fmt.Errorf("%w: %v; restore it with the version of hutong that wrote it", backup.ErrInvalid, err)
+	}
 	next, gone, err := replaceMembers(at.Configuration, how.Members)
 	if err := cmp.Or(err, how.checkSelf(cfg, next.Servers)); err != nil {
 		return err
