@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
@@ -240,7 +241,7 @@ func TestResync(t *testing.T) {
 				s.settle()
 				delete(s.reasons, n.id) // the right version is installed
 				_, n.transport = raft.NewInmemTransport(n.address())
-				s.ways.Store(n.id, new(Registry)) // it calls but does not serve
+				s.ways.Store(n.id, &Registry{core: replica.New(Config{})}) // it calls but does not serve
 				done, err := repair.Resync(t.Context(), s.config(n), "")
 				if err != nil || done.From == "" || done.Entry <= stood {
 					t.Fatalf("Resync() = %+v, %v; want the state of another node, beyond entry %d", done, err, stood)
