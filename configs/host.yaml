@@ -1,5 +1,5 @@
-# A node of a province that is host to jurisdictions without a node: besides the own head key it holds theirs. The national
-# list names the host; their trust lists are published here, their status logs stay empty.
+# A node of a province that hosts jurisdictions without nodes. It holds their head keys as well as its own. The national list names
+# the host. Their trust lists are published here, and their status logs stay empty.
 province: "440000"
 node: guangdong-1
 dataDir: data/guangdong-1

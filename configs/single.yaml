@@ -1,4 +1,4 @@
-# A cluster of one node, to try things out. It survives no loss: use three nodes for a province.
+# A cluster of one node, to try things out. It tolerates no failure: use three nodes for a province.
 province: "330000"
 node: zhejiang-1
 dataDir: data/zhejiang-1

@@ -55,7 +55,7 @@ func TestAdmission(t *testing.T) {
 		}
 	}
 	if _, ok := admission.Derive(reg.View(), zj, ids[zj]).Home(day); ok {
-		t.Error("a node that was removed from the own cluster is admitted since a list still names it, want it turned away")
+		t.Error("a node that was removed from the own cluster is admitted since a list still names it, want it rejected")
 	}
 	if got := a.ByProvince[zj]; !slices.Equal(got, []peer.ID{ids[zj], day}) {
 		t.Errorf("peers of %s = %v, want the entry peer first", zj, got)
@@ -68,7 +68,7 @@ func TestAdmission(t *testing.T) {
 	}
 }
 
-// Asked first is who brought the head, then the province's own peers, then others; who failed lately comes last.
+// The sender of the head is first, then the province's peers, then others. Recently blamed peers are last.
 func TestSourcesAreInOrder(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, codes...)
@@ -128,8 +128,7 @@ func TestHeadsBeyond(t *testing.T) {
 	check("the same head, without the proof", line(second), second.Compact(), first.Compact())
 }
 
-// A relay that does not serve the national list that a head names does not keep it from being followed: the head is
-// signed, so others are asked.
+// If the relay of a validly signed head withholds the national list, other peers are asked.
 func TestNationalListComesFromAnySource(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)

@@ -11,8 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 )
 
-// A peer that asks without end is turned away and counted once its budget is spent; others are served, and the budget
-// comes back.
+// A peer that exhausts its budget is rejected and counted until the budget refills. Other peers are still served.
 func TestPeerBudget(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -42,7 +41,7 @@ func TestPeerBudget(t *testing.T) {
 			t.Errorf("answered %d requests at once, want about %v", answered, burst)
 		}
 		if got := w.at[sh].counted("turned_away_total", "reason=over-budget"); got < 100 {
-			t.Errorf("turned away over budget = %d, want at least 100", got)
+			t.Errorf("rejected over budget = %d, want at least 100", got)
 		}
 		w.at[zj].reg.cut(leaf(0, 10))
 		later(100 * time.Millisecond)
@@ -54,8 +53,7 @@ func TestPeerBudget(t *testing.T) {
 	})
 }
 
-// A province that signs a large trust list with every head is held to its budget, visibly; others are heard, and when it
-// stops its newest list is taken.
+// A province that signs a large trust list with every head hits its quota and delays no other. Its last list is adopted later.
 func TestBudgetOfTrustLists(t *testing.T) {
 	kept := provinceLists
 	provinceLists = admission.PerMinute(1 << 10) // 60 KiB at once: large lists are slow to sign

@@ -18,8 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// absence is a province whose log grew while another was away: the newcomer's host is linked with sources that hold all
-// of it, and nobody pushes.
+// An absence is a world in which one node missed a log's growth. Its sources hold the whole log, and nobody pushes.
 type absence struct {
 	*world
 	late  *cluster
@@ -32,7 +31,7 @@ const (
 	hb = trust.Province("420000")
 )
 
-// away makes 上海's log of leaves and hands it to the other provinces but 浙江, which is late.
+// away creates 上海's log and copies it to all provinces except 浙江.
 func away(t *testing.T, leaves [][]byte) *absence {
 	w := newWorld(t, sh, zj, gd, sc, js, fj, hb)
 	w.at[sh].reg.cut(leaves...)
@@ -54,7 +53,7 @@ func (r *fakeRegistry) adoptAll(p *registry.Province, from *fakeRegistry) {
 	defer r.mu.Unlock()
 	tree := from.trees[p.Code].Clone()
 	r.trees[p.Code], r.leaves[p.Code] = tree, from.leaves[p.Code]
-	r.nodes = from.nodes // shared: the lock of from is taken where they are filled in
+	r.nodes = from.nodes // shared, together with its lock
 	r.nodesMu = from.nodesMu
 	r.lists[p.List.Digest] = p.List.Raw()
 	r.change(p.Code, func(q *registry.Province) {
@@ -88,8 +87,7 @@ func (a *absence) serves() map[trust.Province]int {
 	return served
 }
 
-// Who was away for forty days catches up from several peers at once, while one lies, one withholds, one sends its leaves in
-// another order, one falls silent and one dies on the way; each costs its own subtrees only, and is found out.
+// A node catches up while peers lie, withhold, reorder, stall and die. Each is blamed and spoils only its own subtrees.
 func TestCatchUpAmongBadPeers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const count = 30_000
@@ -136,7 +134,7 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 		if got := a.late.counted("refusals_total", "code=root-mismatch"); got < 1 || got > 2 {
 			t.Errorf("root mismatches = %d, want one for each of two liars at most", got)
 		}
-		// Three subtrees at most were thrown away for lies, and what two sources were asked for.
+		// The waste is at most three false subtrees, plus those requested from two sources.
 		fetched, log := a.late.counted("fetched_bytes_total", "kind=log"), sizeOf(a.truth.leaves[sh])
 		if fetched > log+8*wire.LeavesBytes {
 			t.Errorf("fetched %d bytes of leaves for a log of %d, want at most 8 subtrees more", fetched, log)
@@ -170,8 +168,7 @@ func TestCatchUpAsksSeveralPeers(t *testing.T) {
 	})
 }
 
-// A fetch that broke off goes on where it was: with the head that stands then, and without asking again for what was
-// staged.
+// An interrupted fetch resumes under a newer head and does not request staged leaves again.
 func TestCatchUpResumes(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const first, second = 24_000, 30_000
@@ -235,7 +232,7 @@ func TestCatchUpResumes(t *testing.T) {
 	})
 }
 
-// What is staged of a log that the province then replaced is dropped, and the log that stands is fetched.
+// If a province replaces its log, the staged leaves are dropped and the new log is fetched.
 func TestStagedLeavesOfAnotherLogAreDropped(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		a := away(t, manyLeaves(9000, 1000))
@@ -287,8 +284,8 @@ func TestStagedLeavesOfAnotherLogAreDroppedBehindAHead(t *testing.T) {
 	})
 }
 
-// A source that doles out single leaves, though it is asked first, gives what it gives and others do the rest.
-func TestStingySource(t *testing.T) {
+// If the first source sends single leaves, other sources take over.
+func TestSourceWithShortResponses(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		a := away(t, manyLeaves(5000, 2000))
 		var asked atomic.Int32
@@ -333,7 +330,7 @@ func TestCatchUpIsShown(t *testing.T) {
 		a.late.start()
 		time.Sleep(time.Second)
 		c := a.begin(sh)
-		time.Sleep(2 * time.Second) // less than the silence after which a source is given up
+		time.Sleep(2 * time.Second) // less than the first-byte timeout
 		synctest.Wait()
 		if !reached.Load() {
 			t.Fatal("the source was not asked for the second half")

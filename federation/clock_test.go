@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A node learns how its clock stands to the others', and one province that tells a wrong time changes nothing.
+// A node measures its clock against the others. One province with a wrong clock has no effect.
 func TestClockOffsets(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, codes...)

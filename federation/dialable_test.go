@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// Who signs a list is told of peers that nobody could reach; readers pass over them and keep the others.
+// CheckDialable reports unreachable peers to the signer of a list.
 func TestPeersThatCannotBeDialed(t *testing.T) {
 	id := "12D3KooWM8gRLeD4raXtrj4XRRd1HDeKraX3ZPiABmaZe2dqT3vy"
 	for _, test := range []struct {

@@ -19,8 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A fakeRegistry is a cluster's registry in memory. It checks national lists, heads, trust lists and roots with the
-// trust packages, as the real one does; batches inside leaves it does not look at.
+// A fakeRegistry is an in-memory registry. It verifies national lists, heads, trust lists and roots, but not the batches in leaves.
 type fakeRegistry struct {
 	own trust.Province
 
@@ -63,12 +62,12 @@ func newFakeRegistry(own trust.Province, pinned []byte) *fakeRegistry {
 	if err := doc.CheckPinned(doc.Digest); err != nil {
 		panic(err)
 	}
-	r.believe(doc, map[trust.Province]*registry.Province{}, false)
+	r.setView(doc, map[trust.Province]*registry.Province{}, false)
 	return r
 }
 
-// believe replaces the view; the caller holds mu, or nobody else has the registry yet.
-func (r *fakeRegistry) believe(doc *national.Document, provinces map[trust.Province]*registry.Province, contested bool) {
+// setView replaces the view; the caller holds mu, or nobody else has the registry yet.
+func (r *fakeRegistry) setView(doc *national.Document, provinces map[trust.Province]*registry.Province, contested bool) {
 	next := make(map[trust.Province]*registry.Province)
 	for i := range doc.Provinces {
 		entry := &doc.Provinces[i]
@@ -95,7 +94,7 @@ func (r *fakeRegistry) change(p trust.Province, edit func(*registry.Province)) {
 	clone := *provinces[p]
 	edit(&clone)
 	provinces[p] = &clone
-	r.believe(r.view.National, provinces, r.view.Contested)
+	r.setView(r.view.National, provinces, r.view.Contested)
 }
 
 func (r *fakeRegistry) View() *registry.View {
@@ -172,14 +171,14 @@ func (r *fakeRegistry) AdoptNational(_ context.Context, chain [][]byte) error {
 		case doc.Digest == have.Digest || doc.Sequence < have.Sequence:
 			continue
 		case doc.Sequence == have.Sequence:
-			r.believe(have, r.view.Provinces, true)
+			r.setView(have, r.view.Provinces, true)
 			continue
 		}
 		if err := doc.CheckFollows(have); err != nil {
 			return err
 		}
 		r.chain = append(r.chain, raw)
-		r.believe(doc, r.view.Provinces, false)
+		r.setView(doc, r.view.Provinces, false)
 	}
 	return nil
 }
@@ -274,7 +273,7 @@ func (r *fakeRegistry) AdoptProof(_ context.Context, proof evidence.Proof) error
 	return nil
 }
 
-// run returns staged leaves followed by those given that are not staged, from the end of what is held on.
+// run returns the staged leaves followed by the new ones among leaves.
 func (r *fakeRegistry) run(p trust.Province, from uint64, leaves [][]byte) ([][]byte, error) {
 	r.measure(leaves)
 	have := uint64(len(r.leaves[p]))
@@ -339,7 +338,7 @@ func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error
 	return nil
 }
 
-// A fakeNode is a place in the tree of one province's log.
+// A fakeNode is a position in the tree of one province's log.
 type fakeNode struct {
 	province trust.Province
 	level    uint
@@ -379,7 +378,7 @@ func (r *fakeRegistry) Subtree(p trust.Province, generation, size uint64, level 
 	return &statuslog.Subtree{Level: l, Index: from >> l, Leaves: leaves[:1<<l], Path: path}, err
 }
 
-// answerLog is what an honest node answers.
+// answerLog returns an honest response.
 func (r *fakeRegistry) answerLog(q *wire.LogRequest) wire.Message {
 	if s := must(r.Subtree(q.Province, q.Generation, q.Size, uint(q.Level), q.Index, wire.LeavesBytes)); s != nil {
 		return &wire.LogResponse{Level: uint64(s.Level), Leaves: s.Leaves, Path: s.Path}
@@ -422,7 +421,7 @@ func (r *fakeRegistry) cut(leaves ...[]byte) {
 	})
 }
 
-// forget has the own province go on as if only the first leaves of its log had been published; its heads are not forgotten.
+// forget truncates the own log to size leaves and keeps the head.
 func (r *fakeRegistry) forget(size int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -341,7 +341,7 @@ func issueHead(h head.Head, code trust.Province) []byte {
 
 var _ Registry = (*fakeRegistry)(nil)
 
-// emptyLog is the log state of a province that has said nothing.
+// emptyLog is the state of a log without leaves.
 var emptyLog = registry.LogInfo{Root: statuslog.EmptyRoot()}
 
 func must[T any](v T, err error) T {

@@ -11,8 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/head"
 )
 
-// A province that shows a longer log which does not continue the one it showed before is proved to have two: nobody
-// adopts the second, and the proof holds the two leaves.
+// A longer log that does not extend the earlier one is not adopted. The proof contains the two differing leaves.
 func TestTwoLogsAreProved(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
@@ -37,7 +36,7 @@ func TestTwoLogsAreProved(t *testing.T) {
 	})
 }
 
-// The place where two long logs part is found with a few leaves, and the proof holds two.
+// Finding the fork of two long logs needs only a few leaves.
 func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const size, at = 3000, 1234
@@ -75,7 +74,7 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 		if len(file) > 8<<10 {
 			t.Errorf("the proof has %d bytes, want less than 8 KiB: two heads, two leaves of 200 bytes, two paths", len(file))
 		}
-		// the pull that failed first asked once for all that lacked, before the halving asked for single leaves
+		// the failed fetch requested all missing leaves once, before the binary search
 		liar.mu.Lock()
 		defer liar.mu.Unlock()
 		if most := 2*size + bits.Len(size); liar.served > most {
@@ -84,8 +83,7 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 	})
 }
 
-// A finished proof is handed on: who holds an honest head of the province learns of the fork from another province, although
-// the one that forked shows its second log to nobody else, and although it holds a later head than the two that are proof.
+// A proof reaches a province that never saw the second log and already holds a later head.
 func TestForkIsPassedOn(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd, sc)
@@ -130,7 +128,7 @@ func TestForkIsPassedOn(t *testing.T) {
 	})
 }
 
-// A peer that claims to have a proof, and has none that holds, is refused and changes nothing.
+// An invalid proof is refused and changes nothing.
 func TestFalseProofsAreRefused(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)

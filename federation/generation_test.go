@@ -28,7 +28,7 @@ func (r *fakeRegistry) Compaction(p trust.Province, generation uint64) ([]byte, 
 	return r.compactions[p][generation], nil
 }
 
-// AdoptCompaction follows a statement as the real registry does. It does not look into batches, so it asks no rule.
+// AdoptCompaction follows a statement like the real registry, but does not check the compaction rule.
 func (r *fakeRegistry) AdoptCompaction(_ context.Context, u registry.Update) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -96,7 +96,7 @@ func stateOf(leaves [][]byte) national.LogState {
 	return national.LogState{Size: tree.Size(), Root: tree.Root()}
 }
 
-// shorten compacts the first size leaves of the own log: the one at each of the given positions goes.
+// shorten compacts the first size leaves of the own log and drops those at the given positions.
 func (r *fakeRegistry) shorten(size int, drop ...uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -136,8 +136,7 @@ func (w *world) followed(generation uint64) {
 	}
 }
 
-// Who is in step follows from the statement alone; who joined later, or was away, fetches the rest of what was compacted
-// from the new generation, through several generations if need be.
+// An up-to-date node needs only the statement. A late node fetches the missing leaves from the newest generation.
 func TestGenerationsAreFollowed(t *testing.T) {
 	for _, test := range []struct {
 		name  string
@@ -166,7 +165,7 @@ func TestGenerationsAreFollowed(t *testing.T) {
 			w.at[sh].reg.cut(leavesFrom(40, 100)...)
 			time.Sleep(25 * time.Hour)
 			w.at[sh].reg.shorten(90, 3, 50)
-			w.at[sh].reg.shorten(80, 45, 60) // some of what the other lacks is in no log any more
+			w.at[sh].reg.shorten(80, 45, 60) // drops leaves that the other node lacks
 		}, 40, 2},
 		{"a joiner", func(w *world) {
 			w.at[sh].reg.cut(leavesFrom(0, 100)...)

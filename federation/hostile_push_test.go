@@ -34,7 +34,7 @@ func TestStreamsAreBounded(t *testing.T) {
 		}
 		later(time.Second)
 		if got, want := w.at[sh].counted("turned_away_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
-			t.Errorf("streams turned away = %d, want %d", got, want)
+			t.Errorf("streams rejected = %d, want %d", got, want)
 		}
 		w.at[zj].reg.cut(leaf(0, 10))
 		later(time.Second)
@@ -117,8 +117,8 @@ func TestPushedHeadIsRefused(t *testing.T) {
 	}
 }
 
-// An empty gift, or one that is wrong, costs its sender the gift and nobody the head.
-func TestWrongGiftIsReplaced(t *testing.T) {
+// Wrong attached data is fetched again, and the head is still adopted.
+func TestWrongAttachmentIsReplaced(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		w.at[sh].reg.setLeading(false)
@@ -133,11 +133,11 @@ func TestWrongGiftIsReplaced(t *testing.T) {
 	})
 }
 
-// A peer that fell silent holds up its province's other peers for a moment only.
+// A silent peer delays the push to its province only briefly.
 func TestSilentPeerIsHedged(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
-		silent := w.stranger("silent")
+		silent := w.unlisted("silent")
 		silent.swallow(protocols...)
 		second := w.publishNational(func(l *national.List) {
 			l.Provinces[1].Peers = append([]national.Peer{{ID: silent.id.String(), Addrs: []string{silent.addr}}}, l.Provinces[1].Peers...)
@@ -163,8 +163,8 @@ func TestSilentPeerIsHedged(t *testing.T) {
 	})
 }
 
-// A province whose heads pin what nobody has does not keep everybody asking.
-func TestHeadsThatPinNothingAreRested(t *testing.T) {
+// Heads that pin unavailable data cause a backoff.
+func TestHeadsThatPinNothingBackOff(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		hostile := w.at[gd]
@@ -196,7 +196,7 @@ func TestHeadsThatPinNothingAreRested(t *testing.T) {
 	})
 }
 
-// A registry that cannot decide is no refusal: the head comes again.
+// If the registry cannot decide, the head is pushed again.
 func TestUndecidedHeadComesAgain(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)

@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// relayRows: what a peer does with logs and lists that it is asked for. The rows on leaves are about the log protocol.
+// relayRows are false responses to requests for logs and lists.
 func relayRows() []hostileRow {
-	// proved is an answer to q with a path that is right in length and, for the true leaves, in content.
+	// proved responds to q with the given leaves and the path of the true ones.
 	proved := func(x *hostile, q *wire.LogRequest, leaves ...[]byte) wire.Message {
 		tree := statuslog.NewTree()
 		for _, raw := range must(x.c.reg.Leaves(gd, 0, 0, 2, 1<<20)) {

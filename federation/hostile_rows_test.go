@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// rollbackRows: numbers that go back, leap, or say two things. All are validly signed with the stolen head key.
+// rollbackRows are heads with rolled-back, skipped or conflicting numbers, all signed with the stolen head key.
 func rollbackRows() []hostileRow {
 	return []hostileRow{
 		row("replay of a head that is held", func(x *hostile) {
@@ -60,7 +60,7 @@ func rollbackRows() []hostileRow {
 	}
 }
 
-// signatureRows: what the head key cannot do, and what other keys cannot.
+// signatureRows are documents signed with the wrong keys.
 func signatureRows() []hostileRow {
 	return []hostileRow{
 		row("another province's head, pushed", func(x *hostile) {
@@ -141,7 +141,7 @@ func (x *hostile) forgedList(sign func(*list.List) []byte) {
 	})})
 }
 
-// shapeRows: what is refused for its form, before anyone looks at a signature.
+// shapeRows are documents that are refused as malformed before any signature check.
 func shapeRows() []hostileRow {
 	payload := func(x *hostile, edit func([]byte) []byte) {
 		e := must(dsse.Parse(x.forged(func(*head.Head) {}), 1<<20))
@@ -199,7 +199,7 @@ func framed(body []byte) []byte {
 	return append([]byte{0, 0, byte(len(body) >> 8), byte(len(body))}, body...)
 }
 
-// nationalRows: lies about the national list, to which a head or a summary lures.
+// nationalRows are false national lists that a head or summary makes the node fetch.
 func nationalRows() []hostileRow {
 	lure := func(x *hostile, lists ...[]byte) {
 		x.serveChain(lists...)

@@ -20,9 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// A hostileRow is one thing that an admitted peer of 440000, whose head key is in wrong hands, does to 310000. Whatever
-// it is: the state of 310000 stays as it was, it is counted under a bounded reason, and 310000 and 330000 still hear each
-// other at once.
+// A hostileRow is an attack on 310000 by an admitted peer of 440000 with a stolen head key. The state of 310000 must not change, the
+// attack must be counted under a bounded label, and 310000 and 330000 must stay in sync.
 type hostileRow struct {
 	name     string
 	does     func(x *hostile)
@@ -60,7 +59,7 @@ func (x *hostile) push(m wire.Push) {
 
 func (x *hostile) pushHead(raw []byte) { x.push(wire.Push{Head: raw}) }
 
-// tell hands heads over in an exchange, with a summary.
+// tell sends a summary and heads in an exchange.
 func (x *hostile) tell(mine wire.Summary, heads ...[]byte) {
 	_, _ = x.c.try(x.w.at[sh], wire.ExchangeProtocol, func(s network.Stream) {
 		if wire.Write(s, &mine) == nil && wire.Read(s, s.Scope(), new(wire.ExchangeResponse)) == nil {
@@ -82,8 +81,7 @@ func resigned(raw []byte, edit func(*dsse.Envelope)) []byte {
 	return must(e.Marshal())
 }
 
-// fingerprint returns the digest of what a registry believes, without proofs of contradiction and without what 310000
-// and 330000 themselves say, which goes on.
+// fingerprint returns a digest of a view, excluding proofs of equivocation and the data of 310000 and 330000.
 func fingerprint(view *registry.View) trust.Digest {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d %s %v\n", view.National.Sequence, view.National.Digest, view.Contested)
@@ -104,7 +102,7 @@ func fingerprint(view *registry.View) trust.Digest {
 	return sm3.Sum([]byte(b.String()))
 }
 
-// bounded are the values that the labels may have.
+// boundedReasons are the allowed label values.
 var boundedReasons = []string{
 	admission.ReasonNotAdmitted, admission.ReasonBusy, admission.ReasonOversize, admission.ReasonMalformed, admission.ReasonSlow, admission.ReasonBroken, admission.ReasonOverBudget,
 	admission.ReasonAddress, admission.ReasonAddressBusy, admission.ReasonAddressRate,

@@ -23,19 +23,19 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 )
 
-// swallow makes a bare host take streams and never answer.
+// swallow makes a bare host accept streams and never respond.
 func (c *cluster) swallow(protocols ...wire.Protocol) {
-	for _, conv := range protocols {
-		c.host.SetStreamHandler(conv.ID, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
+	for _, proto := range protocols {
+		c.host.SetStreamHandler(proto.ID, func(s network.Stream) { _, _ = io.Copy(io.Discard, s) })
 	}
 }
 
-// answerWith makes a bare host answer every request of a conversation with what reply returns.
+// answerWith makes a bare host respond to each request of a protocol with the result of reply.
 func answerWith[Q any, M interface {
 	*Q
 	wire.Message
-}](c *cluster, conv wire.Protocol, reply func(M) wire.Message) {
-	c.host.SetStreamHandler(conv.ID, func(s network.Stream) {
+}](c *cluster, proto wire.Protocol, reply func(M) wire.Message) {
+	c.host.SetStreamHandler(proto.ID, func(s network.Stream) {
 		defer s.Close()
 		request := M(new(Q))
 		if wire.Read(s, s.Scope(), request) == nil {
@@ -51,7 +51,7 @@ func (c *cluster) serveListsOf(truth *fakeRegistry) {
 	})
 }
 
-// anchorNamed returns an anchor that counts for nothing: it makes a list larger.
+// anchorNamed returns an invalid anchor that only pads a list.
 func anchorNamed(i int) list.Anchor {
 	return list.Anchor{
 		ID: fmt.Sprintf("a%04d", i), Name: "厅", Authority: "11310000000000000X", Roles: []list.Role{list.RoleIssuer},
@@ -60,37 +60,37 @@ func anchorNamed(i int) list.Anchor {
 	}
 }
 
-// stranger puts a host on the network that no list names.
-func (w *world) stranger(name string) *cluster {
+// unlisted adds a host that no list names.
+func (w *world) unlisted(name string) *cluster {
 	identity := identityOf(name)
 	c := &cluster{w: w, code: "000000", identity: identity, id: must(peer.IDFromPublicKey(identity.GetPublic())), addr: "/ip4/10.9.9.9/tcp/4001"}
 	c.addHost()
 	return c
 }
 
-// try opens a stream from c to to, lets say use it and returns what can be read until its end or reset.
-func (c *cluster) try(to *cluster, conv wire.Protocol, say func(network.Stream)) (answered []byte, err error) {
+// try opens a stream from c to to, calls send with it, and reads until EOF or a reset.
+func (c *cluster) try(to *cluster, proto wire.Protocol, send func(network.Stream)) (answered []byte, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	s, err := c.host.NewStream(ctx, to.id, conv.ID)
+	s, err := c.host.NewStream(ctx, to.id, proto.ID)
 	if err != nil {
 		return nil, err
 	}
 	defer s.Reset()
-	say(s)
+	send(s)
 	return io.ReadAll(s)
 }
 
 var protocols = []wire.Protocol{wire.HeadProtocol, wire.ExchangeProtocol, wire.NationalProtocol, wire.ListProtocol, wire.LogProtocol, wire.SubjectKeyProtocol, wire.StatusListProtocol, wire.CompactionProtocol, wire.EvidenceProtocol, wire.UseProtocol}
 
-// A peer that no list names gets not one byte, whatever it asks for.
-func TestStrangerGetsNothing(t *testing.T) {
+// An unlisted peer receives no bytes on any protocol.
+func TestUnlistedPeerGetsNothing(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		w.startAll()
 		w.at[sh].reg.cut(leaf(0, 10))
 		later(time.Second)
-		mallory := w.stranger("mallory")
+		mallory := w.unlisted("mallory")
 		w.linkAll()
 		requests := []wire.Message{
 			&wire.Push{Head: w.at[zj].reg.View().Provinces[sh].Head.Raw}, &wire.Summary{}, &wire.NationalRequest{From: 1},
@@ -98,15 +98,15 @@ func TestStrangerGetsNothing(t *testing.T) {
 			&wire.SubjectKeyRequest{Province: sh, Digest: trust.Digest{1}}, &wire.StatusListRequest{Province: sh, Address: "https://a.example/1"}, &wire.CompactionRequest{Province: sh, Generation: 1}, &wire.EvidenceRequest{Province: sh, Session: 1},
 			&wire.UseRequest{Uses: []wire.Use{sampleUse}},
 		}
-		for i, conv := range protocols {
-			got, err := mallory.try(w.at[sh], conv, func(s network.Stream) { _ = wire.Write(s, requests[i]) })
+		for i, proto := range protocols {
+			got, err := mallory.try(w.at[sh], proto, func(s network.Stream) { _ = wire.Write(s, requests[i]) })
 			if len(got) > 0 || err == nil {
-				t.Errorf("a stranger's %s gave %d bytes, %v; want none and an error", conv.ID, len(got), err)
+				t.Errorf("a stranger's %s gave %d bytes, %v; want none and an error", proto.ID, len(got), err)
 			}
 		}
 		later(2 * time.Second)
 		if got := w.at[sh].counted("turned_away_total", "reason=not-admitted"); got != len(protocols) {
-			t.Errorf("turned away = %d, want %d", got, len(protocols))
+			t.Errorf("rejected = %d, want %d", got, len(protocols))
 		}
 		if got := w.at[sh].host.Network().Connectedness(mallory.id); got == network.Connected {
 			t.Error("a stranger is still connected after a sweep")
@@ -114,7 +114,7 @@ func TestStrangerGetsNothing(t *testing.T) {
 	})
 }
 
-// A suspended province is disconnected as soon as the national list says so, gets nothing any more and is not heard.
+// A province is disconnected in both directions as soon as the national list suspends it.
 func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -151,7 +151,7 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 	})
 }
 
-// A relay that alters leaves, or serves another list, or stays silent, is found out and another source asked.
+// A relay that alters leaves, serves another list or stays silent is blamed, and another source is asked.
 func TestLyingSource(t *testing.T) {
 	other := func(r *fakeRegistry) []byte {
 		l := r.View().Provinces[sh].List.Evaluated().List
@@ -241,7 +241,7 @@ func TestLyingSource(t *testing.T) {
 						_ = s.CloseWrite()
 					})
 				}()
-				later(15 * time.Second) // silence costs its patience twice: for the list and for the leaves
+				later(15 * time.Second) // a silent peer times out twice: for the list and for the leaves
 				w.holds(zj, sh)
 				if w.at[zj].node.net.State(liar.id).BlamedAt.IsZero() {
 					t.Error("the liar was not blamed")
@@ -296,8 +296,7 @@ func (n *Node) receiveRelayed(source peer.ID, raw []byte) *candidate {
 	return n.exchanger.receiver.consider(n.net.Context(), &candidate{doc: must(head.Read(raw)), source: source})
 }
 
-// What an admitted peer may send that is no proper request: the stream is reset in time, counted, and everybody else
-// is served meanwhile.
+// An invalid stream of an admitted peer is reset in time and counted. Other peers are still served.
 func TestHostileStreams(t *testing.T) {
 	prefix := func(n uint32) []byte { return binary.BigEndian.AppendUint32(nil, n) }
 	framed := func(body []byte) []byte { return append(prefix(uint32(len(body))), body...) }
@@ -371,7 +370,7 @@ func TestHostileStreams(t *testing.T) {
 					t.Errorf("digest of the state = %s, want %s as before", after.Short(), before.Short())
 				}
 				if got := w.at[sh].counted("turned_away_total", "reason="+test.reason); got != 1 {
-					t.Errorf("turned away as %s = %d, want 1", test.reason, got)
+					t.Errorf("rejected as %s = %d, want 1", test.reason, got)
 				}
 			})
 		})

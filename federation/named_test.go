@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// names has c's trust list as at holds it name these peers, besides those of the national list.
+// names gives the cluster at a trust list of c that names these peers.
 func (w *world) names(at, c trust.Province, ids ...peer.ID) {
 	l := list.List{Version: 1, Province: c, Session: 1, Number: 1, Issued: 1, NextUpdate: 2}
 	for _, id := range ids {
@@ -27,7 +27,7 @@ func (w *world) names(at, c trust.Province, ids ...peer.ID) {
 
 func idOf(name string) peer.ID { return must(peer.IDFromPublicKey(identityOf(name).GetPublic())) }
 
-// A province that names another's node gets a peer that speaks for it, too, and spends nothing of the other's.
+// A province that names another's node cannot spend that province's budget.
 func TestNamingAnothersNodeTakesNothing(t *testing.T) {
 	w := newWorld(t, sh, zj, gd, sc)
 	w.names(sh, zj, idOf("of zj"), idOf("of gd"), w.at[gd].id)
@@ -53,8 +53,8 @@ func TestNamingAnothersNodeTakesNothing(t *testing.T) {
 	}
 }
 
-// What a list names whose keys the coordinator dropped is admitted no longer.
-func TestDisownedListAdmitsNobody(t *testing.T) {
+// A trust list with revoked keys admits no peers.
+func TestListWithRevokedKeysAdmitsNobody(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	w.names(sh, sh, idOf("of sh"))
 	w.names(sh, zj, idOf("of a thief"))
@@ -85,11 +85,11 @@ func TestDisownedListAdmitsNobody(t *testing.T) {
 	}
 }
 
-// A province's trust list names a node of the cluster that waits for it. That node has all heads, and proves nothing.
+// Another province's trust list names one of our nodes. That node must not confirm publication.
 func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
-		mate := w.stranger("mate")
+		mate := w.unlisted("mate")
 		mate.code, mate.reg = sh, w.at[sh].reg
 		w.at[sh].addHost()
 		w.at[zj].addHost() // and never answers

@@ -9,8 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// TestQueryHeads: peers tell what they hold and this cluster lacks, its own head among it; while it is unsettled that head
-// is fetched like a foreign one, with its leaves.
+// Peers report the heads that this cluster lacks. During recovery its own head is fetched like a foreign one.
 func TestQueryHeads(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -51,7 +50,7 @@ func TestQueryHeads(t *testing.T) {
 	})
 }
 
-// TestQueryHeadsEndsInTime: peers that do not answer are not waited for beyond the caller's time, and count for nothing.
+// QueryHeads returns at the caller's deadline and omits silent peers.
 func TestQueryHeadsEndsInTime(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)

@@ -14,7 +14,7 @@ import (
 func TestPeerKeyIsReplaced(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
-		old, fresh := w.stranger("old"), w.stranger("fresh")
+		old, fresh := w.unlisted("old"), w.unlisted("fresh")
 		for _, c := range []*cluster{old, fresh} {
 			c.code, c.reg, c.addr = sh, w.at[sh].reg, "/ip4/10.9.9.9/tcp/4001" // the same node, hence the same address
 		}

@@ -48,7 +48,7 @@ func TestPushSpreads(t *testing.T) {
 	})
 }
 
-// What two provinces cannot tell each other reaches them through a third one's exchanges.
+// Two disconnected provinces synchronize through a third.
 func TestExchangeGoesAroundACut(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -68,7 +68,7 @@ func TestExchangeGoesAroundACut(t *testing.T) {
 	})
 }
 
-// Who joins late, or comes back after a long absence, catches up at once as the new leader of its cluster.
+// A node that joins late catches up as soon as it becomes leader.
 func TestNewLeaderCatchesUpAtOnce(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -77,7 +77,7 @@ func TestNewLeaderCatchesUpAtOnce(t *testing.T) {
 		}
 		w.linkAll()
 		for _, at := range []trust.Province{sh, zj} {
-			w.at[at].exchange = time.Hour // what the new one learns, it shall learn by its own asking
+			w.at[at].exchange = time.Hour // only the new node starts exchanges
 			w.at[at].start()
 		}
 		later(time.Second)
@@ -96,7 +96,7 @@ func TestNewLeaderCatchesUpAtOnce(t *testing.T) {
 	})
 }
 
-// A node that does not lead neither pushes nor exchanges, and still serves and takes pushes in.
+// A follower neither pushes nor exchanges, but it serves requests and accepts pushes.
 func TestOnlyTheLeaderPushes(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
@@ -118,7 +118,7 @@ func TestOnlyTheLeaderPushes(t *testing.T) {
 	})
 }
 
-// A new national list travels ahead of everything that rests on it.
+// A new national list is adopted before the data that depends on it.
 func TestNationalListTravelsFirst(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -147,7 +147,7 @@ func TestNationalListTravelsFirst(t *testing.T) {
 	})
 }
 
-// A second national list under one number makes everybody's contested, by one fetch each.
+// Each node fetches a conflicting national list once and marks the number as contested.
 func TestRivalNationalListIsShown(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
@@ -189,7 +189,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 	})
 }
 
-// While one head is being adopted, of those that come only the newest is kept.
+// While one head is being adopted, only the newest later head is queued.
 func TestNewestHeadWins(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
@@ -261,7 +261,7 @@ func TestStuckProvinceDelaysNobody(t *testing.T) {
 	})
 }
 
-// Two heads under one number meet by exchange; the proof reaches every registry, and stays with it.
+// Exchanges detect two heads with one number, and every registry stores the proof.
 func TestEquivocationIsPassedOn(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -297,7 +297,7 @@ func TestEquivocationIsPassedOn(t *testing.T) {
 	})
 }
 
-// A head of the own province that a peer holds and the own registry lost is handed to the registry.
+// If a peer holds an own head that the registry lost, the registry is told.
 func TestLostOwnHeadIsReported(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
@@ -343,7 +343,7 @@ func TestAwaitPublished(t *testing.T) {
 	})
 }
 
-func TestStatusTellsHowItStands(t *testing.T) {
+func TestStatus(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// TestStatusListIsFetched: from the province itself, which says when there is no newer copy, and from others while it is away.
+// A status list is fetched from its province, or from others while that province is down.
 func TestStatusListIsFetched(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const address = "https://status.example/1"

@@ -33,7 +33,7 @@ func subjectKey(b byte) *statuslog.SubjectKey {
 	return must(statuslog.ReadSubjectKey(bytes.Repeat([]byte{b}, statuslog.SubjectKeySize)))
 }
 
-// TestSubjectKeyIsFetched: from the province itself, and from any other that holds it; what no list names is not given.
+// A subject key is fetched from any province that holds it. Unlisted keys are not served.
 func TestSubjectKeyIsFetched(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		one, secret := subjectKey(1), subjectKey(2)
@@ -62,9 +62,8 @@ func TestSubjectKeyIsFetched(t *testing.T) {
 	})
 }
 
-// TestSubjectKeyThatIsAnother: a key that does not have the SM3 in the list is not taken, whoever gives it, and is in no
-// error; the next peer is asked.
-func TestSubjectKeyThatIsAnother(t *testing.T) {
+// A key with the wrong SM3 is rejected and does not appear in the error. The next peer is asked.
+func TestWrongSubjectKey(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		one, false1 := subjectKey(1), subjectKey(9)
 		w := newWorld(t, sh, zj, gd)
@@ -98,7 +97,7 @@ func TestSubjectKeyThatIsAnother(t *testing.T) {
 	})
 }
 
-// TestSubjectKeyOfSuspended: a province that is suspended is given no key any more.
+// A suspended province gets no keys.
 func TestSubjectKeyOfSuspended(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		one := subjectKey(1)

@@ -32,7 +32,7 @@ func eventually(t *testing.T, what string, condition func() bool) {
 	}
 }
 
-// Over real TCP on loopback: a head spreads, a stranger gets nothing, a suspended province is cut off.
+// Over real TCP, a head spreads, an unlisted peer gets nothing, and a suspended province is disconnected.
 func TestOverTCP(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	for _, code := range w.order {
@@ -73,7 +73,7 @@ func TestOverTCP(t *testing.T) {
 			t.Errorf("node serves %s, want nothing but its own protocols and identify", id)
 		}
 	}
-	strangerGetsNothing(t, w.at[sh])
+	unlistedGetsNothing(t, w.at[sh])
 
 	adopt(w.publishNational(suspend(zj)))
 	eventually(t, "disconnection", func() bool { return !w.at[sh].node.net.Connected(w.at[zj].id) })
@@ -83,7 +83,7 @@ func TestOverTCP(t *testing.T) {
 	}
 }
 
-// bareHost returns a host with the transport of a node and none of its walls, which knows where c listens.
+// bareHost returns a TCP host that serves no protocols and can dial c.
 func bareHost(t *testing.T, name string, networkKey *[32]byte, c *cluster) host.Host {
 	t.Helper()
 	net := must(transport.Open(transport.Config{
@@ -95,7 +95,7 @@ func bareHost(t *testing.T, name string, networkKey *[32]byte, c *cluster) host.
 	return net.Host()
 }
 
-func strangerGetsNothing(t *testing.T, c *cluster) {
+func unlistedGetsNothing(t *testing.T, c *cluster) {
 	t.Helper()
 	h := bareHost(t, "tcp stranger", nil, c)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

@@ -26,8 +26,7 @@ func (w *world) know(at, of trust.Province) {
 	}
 }
 
-// A province that was away for forty days, through national lists that expired, succeeded each other and rotated a head
-// key, catches up by itself within seconds, and what it says counts again.
+// A province catches up within seconds after forty days, during which national lists expired and a head key was rotated.
 func TestFortyDaysAway(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -100,8 +99,7 @@ func TestFortyDaysAway(t *testing.T) {
 	})
 }
 
-// One province's clock is an hour ahead: it is named by the others and by itself, its heads wait, and nothing else
-// suffers. When the clock is right again, so is the province.
+// One province's clock is an hour ahead. All nodes detect it, and only its heads wait. It recovers once the clock is right.
 func TestClockAnHourAhead(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, codes...)
@@ -145,8 +143,7 @@ func TestClockAnHourAhead(t *testing.T) {
 	})
 }
 
-// One province's clock is an hour behind: everybody's heads are from its future, it knows that it is the one that is off,
-// and the others do not notice.
+// One province's clock is an hour behind. It sees all heads as future ones and detects its own error. Others are unaffected.
 func TestClockAnHourBehind(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, codes...)
@@ -175,8 +172,7 @@ func TestClockAnHourBehind(t *testing.T) {
 	})
 }
 
-// Every trust list, too large for a push, and the national list are renewed in the same moment: all are everywhere
-// within seconds, and nobody is turned away.
+// All trust lists and the national list are renewed at once. They spread within seconds, and no peer is rejected.
 func TestRefreshStorm(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var provinces []trust.Province
@@ -220,8 +216,8 @@ func TestRefreshStorm(t *testing.T) {
 	})
 }
 
-// A trust list runs out at night: everywhere the province is stale after nextUpdate, expired after grace, nobody else is,
-// its heads and changes of status go on, and a new list mends it at once.
+// When a trust list expires, its province becomes stale, and expired after the grace period. Heads and events still spread, and a new
+// list fixes it immediately.
 func TestListExpiresAtNight(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -245,7 +241,7 @@ func TestListExpiresAtNight(t *testing.T) {
 				t.Errorf("%s holds %s %s by its %s, want fresh", gd, zj, got.Freshness, got.Part)
 			}
 		}
-		live := func(d time.Duration) { // both provinces cut heads as they do in earnest
+		live := func(d time.Duration) { // both provinces sign heads as in production
 			for end := time.Now().Add(d); time.Now().Before(end); {
 				w.at[sh].reg.cut(leaf(position, 10))
 				w.at[zj].reg.cut(leaf(position, 10))

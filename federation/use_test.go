@@ -12,11 +12,11 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// fakeRecords keep what they are told in memory.
+// fakeRecords stores records in memory.
 type fakeRecords struct {
 	mu    sync.Mutex
 	taken []wire.Use
-	err   error // of the next Take
+	err   error // returned by the next Receive
 }
 
 func (f *fakeRecords) Receive(_ context.Context, told []wire.Use) (int, error) {
@@ -41,8 +41,8 @@ func (f *fakeRecords) count() int {
 	return len(held)
 }
 
-// TestUsesAreHandedOver: to the home province alone, again after a failure, and to nobody who does not want them.
-func TestUsesAreHandedOver(t *testing.T) {
+// Records go only to their home province and can be sent again after a failure.
+func TestUsesAreSent(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		home, other := new(fakeRecords), new(fakeRecords)
 		w := newWorld(t, sh, zj, gd)
@@ -70,8 +70,7 @@ func TestUsesAreHandedOver(t *testing.T) {
 	})
 }
 
-// TestUsesOfOthersAreRefused: a province speaks of what was judged in it, and to the home of the credential; one record
-// that is neither and the whole message counts for nothing.
+// One record with a wrong verifier or home province makes the receiver reject the whole message.
 func TestUsesOfOthersAreRefused(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		home := new(fakeRecords)
@@ -93,7 +92,7 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 			t.Errorf("%d records were kept, want none", got)
 		}
 		if got := w.at[sh].counted("turned_away_total", "reason=malformed"); got != 4 {
-			t.Errorf("turned away = %d, want 4", got)
+			t.Errorf("rejected = %d, want 4", got)
 		}
 	})
 }

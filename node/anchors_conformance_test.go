@@ -33,7 +33,7 @@ const observer = trust.Province("100000")
 // maxGenuine is how many provinces get a cluster. TestConformanceGenuineAnchors of trust/list looks at all.
 const maxGenuine = 6
 
-// genuine is what the folder of genuine certificates holds.
+// genuine is the content of the directory of genuine certificates.
 type genuine struct {
 	root      *certs.Certificate
 	provinces map[trust.Province][]*certs.Certificate // CA certificates under root
@@ -202,7 +202,7 @@ func subjectOf(t *testing.T, code trust.Province) string {
 	return string(subject)
 }
 
-// pictures checks what a node shows of each province with genuine anchors, and returns what must be the same on all.
+// pictures checks a node's view of each province with genuine anchors, and returns the part that all nodes must agree on.
 func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) []httpapi.ProvinceState {
 	t.Helper()
 	state, err := n.Client.Node(ctx)
@@ -230,9 +230,8 @@ func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) 
 	return pictures
 }
 
-// checkSilent asks about two codes that carry a certificate of their signer. Under the anchor that names a subject the
-// certificate is held against the genuine CA, which did not issue it. Under the one with empty subjects it is not even
-// looked at: that anchor speaks for nobody.
+// checkSilent verifies two codes that carry their signer's certificate. The anchor with a subject checks it against the genuine CA,
+// which did not issue it. The anchor without subjects does not consider it at all.
 func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust.Province, i int) {
 	t.Helper()
 	key, err := sm2sig.Generate(rand.Reader)

@@ -28,10 +28,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// The two flags of a case that a verdict answers; what the other flags speak of lies before or beside it.
+// The two flags of a case that a verdict decides.
 const (
 	flagVerify     = "EXPECTEDVERIFY"          // signature and key hint are right under the certificate
-	flagExpiration = "EXPECTEDEXPIRATIONCHECK" // the validity holds the clock
+	flagExpiration = "EXPECTEDEXPIRATIONCHECK" // the clock is within the validity period
 )
 
 // conformancePage lists the cases that do not come out as expected, and why the data is at fault.
@@ -60,8 +60,7 @@ func TestConformanceDCC(t *testing.T) {
 	judgeDCC(t, cases, 3)
 }
 
-// TestConformanceDCCOtherFolder does the same with a folder that holds two of the jurisdictions: nothing may rest on
-// which ones there are.
+// TestConformanceDCCOtherFolder repeats the test with only two jurisdictions.
 func TestConformanceDCCOtherFolder(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join(conformance.Dir(t), "dcc")
@@ -118,7 +117,7 @@ func readDCC(t *testing.T, root string) []*dccCase {
 		}
 		c.issuer = trust.Province(folder)
 		if read, err := qrcode.Decode(c.Text); err == nil && read.Province != "" {
-			c.issuer = read.Province // who issued it is what it says, not where it lies
+			c.issuer = read.Province // the code names the issuer; its directory does not
 		}
 		cases = append(cases, c)
 	}
@@ -128,7 +127,7 @@ func readDCC(t *testing.T, root string) []*dccCase {
 	return cases
 }
 
-// A note is what whoever gathered the data observed of a case.
+// A note is a remark on a case by the collector of the data.
 type note struct {
 	Reproduced *bool
 	Note       string
@@ -287,7 +286,7 @@ func (c *dccCase) judge(t *testing.T, ctx context.Context, n *nodetest.Node) *ve
 	return v
 }
 
-// outcome says what a verdict answers to a flag, if it does.
+// outcome returns the value of a flag according to a verdict, and whether the verdict decides it.
 func outcome(v *verdict.Verdict, flag string) (got, decides bool) {
 	switch flag {
 	case flagVerify:

@@ -86,7 +86,7 @@ func judge(t *testing.T, ctx context.Context, n *nodetest.Node, in verdict.Reque
 	return v
 }
 
-// wants reports a verdict that is another one than wanted. An empty code wants no reason that decides anything.
+// wants checks a verdict's result and reason. An empty code requires that no reason is decisive.
 func wants(t *testing.T, what string, v *verdict.Verdict, result verdict.Result, code verdict.Code) {
 	t.Helper()
 	if v.Result != result || code != "" && !v.Has(code) || code == "" && len(v.Reasons) > 0 {
@@ -94,7 +94,7 @@ func wants(t *testing.T, what string, v *verdict.Verdict, result verdict.Result,
 	}
 }
 
-// becomes waits until the node judges the code so: changes travel.
+// becomes waits until the node returns the given result.
 func becomes(t *testing.T, ctx context.Context, n *nodetest.Node, text string, result verdict.Result, code verdict.Code) {
 	t.Helper()
 	var last *verdict.Verdict
@@ -170,7 +170,7 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 	testTampered(t, ctx, p)
 }
 
-// testUnreadable: what is no credential gets a verdict, not an error, and one that ends at step 1.
+// testUnreadable checks that unreadable input gets a verdict that ends at step 1, not an error.
 func testUnreadable(t *testing.T, ctx context.Context, p *pair) {
 	good := issue(t, p.police, p.police.Claims())
 	for name, test := range map[string]struct {
@@ -195,8 +195,8 @@ func testUnreadable(t *testing.T, ctx context.Context, p *pair) {
 	}
 }
 
-// bomb returns a zlib stream that unpacks to so many MiB of zeros. All MiB but the first are packed into the same bytes,
-// so that a GiB is made at once; the stream ends without a checksum, which no reader should live to see.
+// bomb returns a zlib stream of the given MiB of zeros. It repeats one compressed block for speed. The stream has no checksum, because
+// no reader should get that far.
 func bomb(t *testing.T, megabytes int) []byte {
 	t.Helper()
 	var packed bytes.Buffer
@@ -207,7 +207,7 @@ func bomb(t *testing.T, megabytes int) []byte {
 	zeros := make([]byte, 1<<20)
 	next := func() []byte {
 		packed.Reset()
-		_, _ = w.Write(zeros) // a buffer takes everything
+		_, _ = w.Write(zeros) // cannot fail
 		_ = w.Flush()
 		return bytes.Clone(packed.Bytes())
 	}
@@ -231,7 +231,7 @@ func testTampered(t *testing.T, ctx context.Context, p *pair) {
 	}
 }
 
-// TestStatusTravels: what an authority says about its credentials is true elsewhere, too.
+// An authority's status changes take effect in other provinces.
 func TestStatusTravels(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
@@ -298,7 +298,7 @@ func testOperated(t *testing.T, ctx context.Context, p *pair) {
 	}
 }
 
-// TestIssuerWithdrawn: from then on nothing that it issues is good; what it issued before stays good, and says so.
+// Credentials issued after the issuer's withdrawal are invalid. Earlier ones stay valid, with a note.
 func TestIssuerWithdrawn(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)

@@ -10,9 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestProvincesWithTwoPrograms: two provinces have different programs when the national list puts newer rules in force. Before, each knows
-// what the other reads; after, the one with the older program says so, is not ready, and leaves open what it judged before. With a newer
-// program it judges again.
+// Two provinces run different versions and report them to each other. When the national list raises the format version, the older node
+// becomes unready and its verdicts indeterminate. An upgrade fixes both.
 func TestProvincesWithTwoPrograms(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()

@@ -14,8 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestWithoutLeader: of three nodes two stop. The third still judges, takes nothing, and says so; once one is back, what
-// was refused is taken.
+// With two of three nodes stopped, the third still gives verdicts but rejects writes. Writes succeed once a second node returns.
 func TestWithoutLeader(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
@@ -60,7 +59,7 @@ func TestWithoutLeader(t *testing.T) {
 	if _, err := p.Clusters[0].WaitLeader(ctx); err != nil {
 		t.Fatal(err)
 	}
-	for _, n := range nodes[:2] { // whichever leads: the other one hands it over
+	for _, n := range nodes[:2] { // one leads and the other forwards
 		if receipt, err := n.Client.PushBatch(ctx, p.police.Token, signed); err != nil || receipt.Number != 1 {
 			t.Errorf("PushBatch() at %s = %+v, %v, want number 1", n.Name, receipt, err)
 		}

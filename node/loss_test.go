@@ -27,9 +27,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestLosingACluster: a province loses all three nodes while batches come in, and comes back from an old backup. What
-// was published is there again, byte for byte at its position; no two heads that anybody ever saw contradict each
-// other; and the province goes on.
+// A province loses all three nodes under load and restores an old backup. Every published batch returns at its position, no two
+// observed heads conflict, and the province accepts new batches.
 func TestLosingACluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
@@ -155,7 +154,7 @@ func (l *loss) batch() []byte {
 	return signed
 }
 
-// push has a batch published, if need be under the number that the cluster expects: what it never published is gone.
+// push publishes a batch. It adopts the number that the cluster expects, because unpublished batches are lost.
 func (l *loss) push(ctx context.Context) {
 	l.t.Helper()
 	l.pushing.Lock()
@@ -223,7 +222,7 @@ func (l *loss) insist(ctx context.Context, signed []byte) (receipt httpapi.Recei
 	}
 }
 
-// backup is yesterday's.
+// backup returns a backup of the current state.
 func (l *loss) backup(ctx context.Context) []byte {
 	l.t.Helper()
 	c := l.f.Clusters[0]

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestMetricsAreDocumented holds docs/metrics.md to the names in the code.
+// docs/metrics.md must list the metrics in the code.
 func TestMetricsAreDocumented(t *testing.T) {
 	code, err := os.ReadFile("../federation/metrics.go")
 	if err != nil {

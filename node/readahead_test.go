@@ -11,8 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// TestTrustListsAreReadAhead: a node has read all its trust lists, each once, before it says so; one that comes later is read without
-// being asked about.
+// Done becomes true only after each trust list was parsed once. Later lists are parsed without a request.
 func TestTrustListsAreReadAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var reads atomic.Int32

@@ -14,8 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestUsesComeHome: what was judged in another province is seen by the authority that issued it, at any node of its
-// province; when one is down the answer says so.
+// Any node of the home province shows the issuer a verdict from another province. The response names nodes that are down.
 func TestUsesComeHome(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

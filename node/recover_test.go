@@ -13,9 +13,8 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-// TestRecoveringACluster: a province loses two of its three nodes for good while batches come in, and the third goes on
-// alone. Every batch that was acknowledged is there, what was published at its position; no two heads that anybody ever
-// saw contradict each other; the lost nodes cannot come back.
+// A province permanently loses two of three nodes under load, and the third continues alone. All acknowledged batches survive,
+// published ones at their positions. No two observed heads conflict, and the lost nodes cannot rejoin.
 func TestRecoveringACluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
@@ -77,7 +76,7 @@ func TestRecoveringACluster(t *testing.T) {
 	if err := lost[0].Start(); err != nil {
 		t.Fatal(err)
 	}
-	// The one node that is left is no majority of those that the lost one knows: it stays apart, and says why.
+	// The remaining node is not a majority of the old members, so the lost node stays isolated and reports why.
 	l.until(ctx, "the lost node knows that it was removed", func() bool {
 		state, err := lost[0].Client.Node(ctx)
 		return err == nil && strings.Contains(state.Excluded, "was removed")

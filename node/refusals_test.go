@@ -27,7 +27,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A refusal is one thing that a node must not take, and the answer to it.
+// A refusal is a request that a node must reject, with the expected response.
 type refusal struct {
 	name   string
 	do     func() error
@@ -35,34 +35,34 @@ type refusal struct {
 	code   string
 }
 
-// refused does each and compares the answer, and what the nodes believe before and after.
+// refused sends each request, checks the response, and checks that the nodes' state is unchanged.
 func refused(t *testing.T, ctx context.Context, p *pair, table []refusal) {
 	t.Helper()
-	before := [2]httpapi.NodeState{belief(t, ctx, p.here), belief(t, ctx, p.there)}
+	before := [2]httpapi.NodeState{stableState(t, ctx, p.here), stableState(t, ctx, p.there)}
 	for _, test := range table {
 		err := test.do()
 		var got *client.ProblemError
 		if !errors.As(err, &got) || got.Status != test.status || got.Code != test.code {
 			t.Errorf("%s: answer %v, want %d %s", test.name, err, test.status, test.code)
 		}
-		if now := belief(t, ctx, p.here); !reflect.DeepEqual(now, before[0]) {
+		if now := stableState(t, ctx, p.here); !reflect.DeepEqual(now, before[0]) {
 			t.Fatalf("%s: changed what %s believes:\n%+v, want\n%+v", test.name, p.here.Name, now, before[0])
 		}
 	}
-	if now := belief(t, ctx, p.there); !reflect.DeepEqual(now, before[1]) {
+	if now := stableState(t, ctx, p.there); !reflect.DeepEqual(now, before[1]) {
 		t.Errorf("what %s believes changed:\n%+v, want\n%+v", p.there.Name, now, before[1])
 	}
 }
 
-// belief is what a node believes, without what changes while nothing happens.
-func belief(t *testing.T, ctx context.Context, n *nodetest.Node) httpapi.NodeState {
+// stableState returns a node's state without the fields that change over time.
+func stableState(t *testing.T, ctx context.Context, n *nodetest.Node) httpapi.NodeState {
 	t.Helper()
 	state, err := n.Client.Node(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
 	state.Applied, state.Connected, state.Leader, state.Leading = 0, 0, "", false
-	state.Deadlines = nil // heads are made anew by themselves
+	state.Deadlines = nil // heads are renewed automatically
 	for i := range state.Provinces {
 		p := &state.Provinces[i]
 		p.Sequence, p.Issued, p.AgeSeconds, p.Source, p.LastError = 0, 0, 0, "", ""
@@ -79,7 +79,7 @@ func newKey(t *testing.T) *sm2sig.PrivateKey {
 	return key
 }
 
-// TestBatchesRefused: status batches that no cluster may take.
+// Invalid status batches are refused.
 func TestBatchesRefused(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
@@ -155,7 +155,7 @@ func TestBatchesRefused(t *testing.T) {
 	}
 }
 
-// TestListsRefused: trust lists and national lists that no cluster may take.
+// Invalid trust lists and national lists are refused.
 func TestListsRefused(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)

@@ -31,12 +31,12 @@ func Restore(cfg *config.Config, backup io.Reader, how repair.RestoreOptions, lo
 	return label, nil
 }
 
-// Recover makes a cluster of one from a stopped node whose cluster lost its majority for good: see repair.Recover.
+// Recover makes a cluster of one from a stopped node whose cluster permanently lost its majority: see repair.Recover.
 func Recover(ctx context.Context, cfg *config.Config, how repair.RecoverOptions, log *slog.Logger) (repair.Inspection, error) {
 	return repair.Recover(ctx, registryConfig(cfg, keys{}, &witnesses{}, log), how)
 }
 
-// Resync gives a stopped node the state of the others, whom it asks over the port of the cluster: see repair.Resync.
+// Resync copies the state of the other members to a stopped node over the Raft port: see repair.Resync.
 func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logger) (repair.Resynced, error) {
 	registry := registryConfig(cfg, keys{}, &witnesses{}, log)
 	passphrase, err := keyfile.Passphrase(cfg.Keys.PassphraseFile)
@@ -53,7 +53,7 @@ func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logg
 	return repair.Resync(ctx, registry, from)
 }
 
-// Inspect says what the data folder of a stopped node holds: see repair.Inspect.
+// Inspect describes the data directory of a stopped node: see repair.Inspect.
 func Inspect(cfg *config.Config, log *slog.Logger) (repair.Inspection, error) {
 	return repair.Inspect(registryConfig(cfg, keys{}, &witnesses{}, log))
 }

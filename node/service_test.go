@@ -16,8 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/nodetest"
 )
 
-// TestServiceManager: a node under a service manager says that it is ready when it answers, that it lives while it
-// does, and that it stops before it stops answering.
+// A node notifies the service manager when it is ready, while it is alive, and before it stops serving.
 func TestServiceManager(t *testing.T) {
 	f, err := nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home}}})
 	if err != nil {
@@ -42,7 +41,7 @@ func TestServiceManager(t *testing.T) {
 	if err := manager.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
-	// hear reads until something is said that starts with want, and returns it.
+	// hear returns the next notification that starts with want.
 	hear := func(want string) string {
 		t.Helper()
 		data := make([]byte, 4096)

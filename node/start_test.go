@@ -17,8 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/nodetest"
 )
 
-// TestStartRefused: what a node finds wrong when it starts, it says, with what to do; and then nothing has changed, so
-// that it starts once that is mended.
+// A failed start names the problem and changes nothing, so the node starts once the problem is fixed.
 func TestStartRefused(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
@@ -32,7 +31,7 @@ func TestStartRefused(t *testing.T) {
 			t.Errorf("Close() = %v, want nil", err)
 		}
 	})
-	// Both have a data folder, and the other one's node runs.
+	// Both nodes have a data directory, and the other one is running.
 	n, other := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0]
 	if err := errors.Join(n.Start(), other.Start(), n.Stop()); err != nil {
 		t.Fatal(err)
@@ -48,17 +47,17 @@ func TestStartRefused(t *testing.T) {
 	head := cfg.Keys.Head[0]
 	for _, test := range []struct {
 		name  string
-		spoil func(t *testing.T) (mend func())
+		spoil func(t *testing.T) (fix func())
 		want  error  // in the error's chain; nil: not looked at
 		says  string // in the error's text
 	}{
 		{"the port of the interface is in use", listener(n.API()), syscall.EADDRINUSE, "api.listen"},
 		{"the port of Raft is in use", listener(cfg.Self().Address), nil, "address already in use"},
 		{"the port of the federation is in use", listener(cfg.Federation.Listen), nil, "address already in use"},
-		{"a data folder of another cluster", edited(n, "dataDir: data", "dataDir: "+foreignData(t, otherCfg)), consensus.ErrWrongDir, string(elsewhere)},
-		{"a data folder from another national list", edited(n, cfg.NationalPin, strings.Repeat("f", 64)), consensus.ErrWrongDir, "national list"},
-		{"a data folder that is not one", edited(n, "dataDir: data", "dataDir: .."), consensus.ErrWrongDir, "empty directory"},
-		{"a data folder that others can read", mode(cfg.DataDir, 0o755), consensus.ErrWrongDir, "chmod"},
+		{"a data directory of another cluster", edited(n, "dataDir: data", "dataDir: "+foreignData(t, otherCfg)), consensus.ErrWrongDir, string(elsewhere)},
+		{"a data directory from another national list", edited(n, cfg.NationalPin, strings.Repeat("f", 64)), consensus.ErrWrongDir, "national list"},
+		{"a data directory that is not one", edited(n, "dataDir: data", "dataDir: .."), consensus.ErrWrongDir, "empty directory"},
+		{"a data directory that others can read", mode(cfg.DataDir, 0o755), consensus.ErrWrongDir, "chmod"},
 		{"a head key that others can read", mode(head, 0o644), keyfile.ErrExposed, "chmod 600 " + head},
 		{"a head key that the group can read", mode(head, 0o640), keyfile.ErrExposed, head},
 		{"a passphrase that others can read", mode(cfg.Keys.PassphraseFile, 0o604), keyfile.ErrExposed, cfg.Keys.PassphraseFile},
@@ -70,9 +69,9 @@ func TestStartRefused(t *testing.T) {
 		{"an unknown key in the configuration", edited(n, "dataDir:", "datadir: x\ndataDir:"), nil, "datadir"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			mend := test.spoil(t)
+			fix := test.spoil(t)
 			err := n.Start()
-			mend()
+			fix()
 			switch {
 			case err == nil:
 				t.Fatalf("Start() = nil, want an error; stopping it: %v", n.Stop())
@@ -87,7 +86,7 @@ func TestStartRefused(t *testing.T) {
 		})
 	}
 	if err := n.Start(); err != nil {
-		t.Fatalf("Start() once all is mended = %v, want nil", err)
+		t.Fatalf("Start() once all is fixed = %v, want nil", err)
 	}
 	if _, err := f.Clusters[0].WaitLeader(ctx); err != nil {
 		t.Error(err)
@@ -97,7 +96,7 @@ func TestStartRefused(t *testing.T) {
 	}
 }
 
-// foreignData copies the identity of another cluster's data folder into a new one.
+// foreignData copies the identity of another cluster's data directory into a new one.
 func foreignData(t *testing.T, other *config.Config) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")

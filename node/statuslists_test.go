@@ -116,7 +116,7 @@ func allowServer(t *testing.T, n *nodetest.Node, server *httptest.Server) {
 	}
 }
 
-// placed returns a credential of a that says that its status stands at a place of a list.
+// placed returns a credential of a that refers to a slot in a status list.
 func placed(t *testing.T, a *trusttest.Authority, address string, place int) string {
 	t.Helper()
 	status, err := strictjson.ReadValue(fmt.Appendf(nil, `{"status_list":{"idx":%d,"uri":%q}}`, place, address))

@@ -1,12 +1,12 @@
 # A federation of three provinces with three nodes each, on one machine, to try things out: deploy/compose/up.sh makes
-# the keys and configurations, sets the variables below and starts it. In earnest a node has a machine of its own.
+# the keys and configurations, sets the variables below and starts it. In production each node has its own machine.
 #
-# The nodes of a province share a network of their own for Raft, which has no way out. All nodes share the network
+# The nodes of a province share an isolated network for cluster traffic. All nodes share the network
 # "between": there the provinces exchange heads and lists, and from there the machine itself reaches HTTP, on a
 # loopback port that the engine chooses (docker port).
 #
 #   HUTONG_IMAGE   the image, built from deploy/Dockerfile
-#   HUTONG_FOLDER  folder with a subfolder for each node: node.yaml and the keys that it holds
+#   HUTONG_FOLDER  directory with a subdirectory for each node: node.yaml and the keys that it holds
 #   HUTONG_NET     first two bytes of the networks' addresses; the configurations name the same
 #   HUTONG_USER    numeric user and group that own the files in HUTONG_FOLDER
 

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# Tries the Compose federation with real containers: a credential issued in one province is valid in the others, invalid
-# once revoked, and both verdicts are still served, and news still taken, after the leader's container was stopped.
-# Takes at most four minutes, and takes everything down whether it passed or not. Where no Docker engine answers it says
-# so and ends with 0.
+# Tests the Compose federation with real containers. A credential from one province must be valid in the others, and invalid
+# once revoked. Verdicts and new revocations must still work after a leader's container is stopped.
+# The test takes at most four minutes and always cleans up. Without a Docker engine it prints a note and exits with 0.
 #
 # HUTONG_BINARY names a static Linux binary; else it is built, which does not count in the four minutes.
 set -euo pipefail
@@ -73,7 +72,7 @@ containers() { docker ps "$@" -q --no-trunc --filter "label=com.docker.compose.p
 container() { containers -a --filter "label=com.docker.compose.service=$1"; }
 project() { sed -n 's/^HUTONG_PROJECT=//p' "$dir/compose.env"; }
 
-# bounded runs a command with what is left of the time.
+# bounded runs a command within the remaining time.
 bounded() {
   local left=$((deadline - SECONDS))
   if [ "$left" -le 0 ]; then
@@ -102,8 +101,8 @@ eventually() {
   done
 }
 
-# judged WANT FILE NODE: the node judges the credential so, with the exit code of `hutong verify` (0 valid, 1 invalid).
-# Invalid has to be for the revocation.
+# judged WANT FILE NODE: expects the exit code WANT from `hutong verify` (0 valid, 1 invalid).
+# An invalid verdict must be due to the revocation.
 judged() {
   eventually "$1" hutong verify "$2" --node "$(address "$3")"
   [ "$1" -ne 1 ] || grep -q credential-revoked "$work/said" || die "$3: invalid for another reason: $(cat "$work/said")"

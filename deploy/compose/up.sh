@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Brings up a federation of three provinces with three nodes each in containers, issues a credential in one province and
-# has it judged in all of them; or takes it down again.
+# verifies it in all of them. "down" removes the federation.
 #
-#   deploy/compose/up.sh [DIR]        makes DIR (default: hutong-compose in the folder for temporary files) and starts
+#   deploy/compose/up.sh [DIR]        makes DIR (default: hutong-compose in the temporary directory) and starts
 #   deploy/compose/up.sh down [DIR]   removes containers, volumes, networks and image of that federation, and DIR
 #
 # Needs a Docker engine on this machine with Compose (docker compose or docker-compose), and Go, or a static Linux binary
-# named by HUTONG_BINARY. Whatever it makes lies in DIR or bears the name of its project, which is new each time. It
+# named by HUTONG_BINARY. Everything that it creates is in DIR or has a unique project name. It
 # listens on loopback ports alone.
 set -euo pipefail
 umask 077
@@ -33,7 +33,7 @@ compose() {
 
 hutong() { "$dir/image/hutong" "$@"; }
 
-# down is given a DIR that this script made, and touches nothing that its compose.env does not name.
+# down removes only the resources that DIR/compose.env names.
 down() {
   [ -f "$dir/compose.env" ] || die "$dir has no compose.env: nothing was started from there"
   [ -O "$dir/compose.env" ] || die "$dir is another user's"
@@ -51,7 +51,7 @@ load() {
   set +a
 }
 
-# settle chooses names and addresses, and writes them down before anything is made, so that down finds all of it.
+# settle chooses names and addresses and records them first, so that down can clean up a partial start.
 settle() {
   [ ! -e "$dir" ] || [ -z "$(ls -A "$dir")" ] || die "$dir is not empty; \`up.sh down $dir\` removes a federation"
   mkdir -p "$dir"
@@ -97,8 +97,8 @@ image() {
   docker build -q --build-arg "UID=${HUTONG_USER%:*}" -t "$HUTONG_IMAGE" -f "$here/../Dockerfile" "$dir/image" >/dev/null
 }
 
-# found makes keys, the national list, the trust lists and an authority of the first province. In earnest each of these
-# folders belongs to other people on other machines.
+# found makes keys, the national list, the trust lists and an authority of the first province. In production each of these
+# directories belongs to different people on different machines.
 found() {
   HUTONG_PASSPHRASE=$(od -An -N16 -tx4 /dev/urandom | tr -d ' ')
   export HUTONG_PASSPHRASE
@@ -130,10 +130,9 @@ found() {
   fi
 }
 
-# node fills the folder of one node with its configuration and the keys that it holds; keys of lists and of the CA are
-# not among them. `province init` gave one address for everything, that in the network between the provinces. Raft
-# moves to the province's own network, HTTP listens on all addresses of the container and answers the container itself
-# and this machine.
+# node copies one node's configuration and keys into its directory, without the list keys and CA keys. `province init`
+# used the address in the shared network for everything. This moves Raft to the province's network, and makes HTTP listen on all
+# addresses and accept the container and this machine.
 node() {
   local name=$1 net=$2 tens=$3 i=$4
   local from="$dir/$name" to="$dir/nodes/$name-$i"

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/federation/subscriber"
 )
 
-// at returns n addresses of one place each, from an unknown range.
+// at returns the i-th address of an unlisted range.
 func at(i int) netip.Addr {
 	return netip.AddrFrom4([4]byte{192, 0, byte(i >> 8), byte(i)})
 }
@@ -23,7 +23,7 @@ type rejections map[string]int
 
 func (c rejections) count(reason string) { c[reason]++ }
 
-// Every province behind one address, which no list names, comes back at once after a failure of the network: all get in.
+// All provinces can reconnect at once from one unlisted address.
 func TestManyPeersBehindOneAddress(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	for _, peers := range []int{25, 34, 160, 1000} {
@@ -32,7 +32,7 @@ func TestManyPeersBehindOneAddress(t *testing.T) {
 		d.resize(peers, nil)
 		gateway := netip.MustParseAddr("198.51.100.7")
 		in := 0
-		for range peers { // handshakes end as fast as they come, a quarter of the room at a time
+		for range peers { // each handshake finishes immediately
 			if p := d.enter(gateway, now); p != nil {
 				p.authenticated()
 				in++
@@ -42,7 +42,7 @@ func TestManyPeersBehindOneAddress(t *testing.T) {
 			t.Errorf("of %d peers behind one address %d came in, refused %v; want all", peers, in, counts)
 		}
 		again := 0
-		for range peers { // each dials once more while the first connection stands, as happens when both sides dial
+		for range peers { // a second connection each, as when both sides dial
 			if p := d.enter(gateway, now.Add(time.Minute)); p != nil {
 				p.authenticated()
 				again++
@@ -54,7 +54,7 @@ func TestManyPeersBehindOneAddress(t *testing.T) {
 	}
 }
 
-// The bounds follow the lists while connections stand.
+// The limits change with the lists while connections are open.
 func TestConnLimiterFollowsTheLists(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	counts := rejections{}
@@ -83,7 +83,7 @@ func TestConnLimiterFollowsTheLists(t *testing.T) {
 	}
 }
 
-// Handshakes that never end, from one address or from many, leave room for the addresses in the lists.
+// Stalled handshakes cannot lock out listed addresses.
 func TestFloodLeavesRoom(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	counts := rejections{}
@@ -121,7 +121,7 @@ func TestFloodLeavesRoom(t *testing.T) {
 	}
 }
 
-// A listed address can be flooded, too: it hurts who stands there and nobody else.
+// A flood from a listed address affects only that address.
 func TestFloodFromAListedAddress(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	d := newConnLimiter(rejections{}.count)
@@ -170,7 +170,7 @@ func TestConnLimiterRate(t *testing.T) {
 	}
 }
 
-// Addresses that went quiet are forgotten when the room for them runs out.
+// Idle addresses are evicted when the table is full.
 func TestConnLimiterForgets(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	d := newConnLimiter(rejections{}.count)

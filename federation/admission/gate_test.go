@@ -41,7 +41,7 @@ func TestGate(t *testing.T) {
 	}
 }
 
-// A peer is dialled where the lists name it and nowhere else, whatever it says of itself.
+// A peer is dialed only at its listed addresses.
 func TestDialledWhereListed(t *testing.T) {
 	id := peer.ID("x")
 	addrs := func(texts ...string) (all []multiaddr.Multiaddr) {
@@ -59,7 +59,7 @@ func TestDialledWhereListed(t *testing.T) {
 		{addrs("/ip4/10.0.0.1/tcp/1"), "/ip4/10.0.0.1/tcp/2", false},
 		{addrs("/ip4/10.0.0.1/tcp/1"), "/ip4/10.0.0.2/tcp/1", false},
 		{addrs("/ip4/10.0.0.1/tcp/1", "/ip6/fd00::1/tcp/9"), "/ip6/fd00::1/tcp/9", true},
-		{addrs("/dns/node.example/tcp/7"), "/ip4/10.0.0.9/tcp/7", true}, // what the name stands for
+		{addrs("/dns/node.example/tcp/7"), "/ip4/10.0.0.9/tcp/7", true}, // the resolved name
 		{addrs("/dns/node.example/tcp/7"), "/ip4/10.0.0.9/tcp/8", false},
 		{nil, "/ip4/10.0.0.1/tcp/1", false},
 	} {
@@ -71,7 +71,7 @@ func TestDialledWhereListed(t *testing.T) {
 	}
 }
 
-// With ranges set, who is outside them is neither let in nor dialled.
+// Addresses outside the allowed ranges are neither accepted nor dialed.
 func TestAllowedRanges(t *testing.T) {
 	id := peer.ID("x")
 	refused := map[string]int{}

@@ -107,8 +107,7 @@ func TestManySmallListsFit(t *testing.T) {
 	}
 }
 
-// No other byte string than the one encoding is taken: every cut, every appended byte, and every changed byte either is
-// refused or reads as another message with exactly these bytes.
+// Every truncated, extended or altered encoding is rejected, or is the canonical encoding of another message.
 func TestMessagesHaveOneEncoding(t *testing.T) {
 	for _, s := range samples {
 		body := must(encode(s.m))
@@ -203,7 +202,7 @@ func TestMessagesAreChecked(t *testing.T) {
 	}
 }
 
-// The longest record that is taken fits into what a message reckons with.
+// A message has space for the longest valid records.
 func TestLongUsesFit(t *testing.T) {
 	long := changedUse(func(u *Use) {
 		u.Time, u.Asker, u.Authority = maxInteger, strings.Repeat("x", maxAuthority), strings.Repeat("x", maxAuthority)

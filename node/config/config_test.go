@@ -83,7 +83,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// TestHosts: what is announced to others is something that they can dial.
+// Announced hosts must be dialable.
 func TestHosts(t *testing.T) {
 	for host, good := range map[string]bool{
 		"10.0.0.1": true, "127.0.0.1": true, "::1": true, "2001:db8::3": true, "node-2.sh.example": true, "node2": true, "node_1.local.": true, "xn--fiqs8s.cn": true,
@@ -96,7 +96,7 @@ func TestHosts(t *testing.T) {
 	}
 }
 
-// TestChangesKeepTheRest: members and addresses are replaced in place, comments and all else stay, and what could not be loaded is not written.
+// Setters preserve comments and other settings, and never write an invalid file.
 func TestChangesKeepTheRest(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "node.yaml")
 	if err := os.WriteFile(path, []byte(good(t)), 0o600); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// BenchmarkJudged is what a verdict pays for its record.
+// BenchmarkJudged measures the cost of a record to its verdict.
 func BenchmarkJudged(b *testing.B) {
 	k := &Keeper{metrics: newMetrics(), pending: make([]wire.Use, 0, maxPending)}
 	v := judged(sh, one, verdict.Valid)
@@ -20,7 +20,7 @@ func BenchmarkJudged(b *testing.B) {
 	}
 }
 
-// BenchmarkWrite is what a record costs in the background, in groups of a thousand, and how much room it takes.
+// BenchmarkWrite measures the background time and disk space of a record, in batches of a thousand.
 func BenchmarkWrite(b *testing.B) {
 	k := Open(Config{Dir: b.TempDir(), Own: sh, Registry: noLists{}, Logger: discard})
 	defer k.Close()

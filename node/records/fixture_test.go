@@ -32,12 +32,12 @@ const (
 
 var discard = slog.New(slog.DiscardHandler)
 
-// noLists is a cluster that believes nothing yet: every province keeps its own records.
+// noLists is a registry without lists, so no province is hosted.
 type noLists struct{}
 
 func (noLists) View() *registry.View { return &registry.View{} }
 
-// A desk is one province's node with its records on fake time and, unless told otherwise, in memory.
+// A testKeeper is one node's Keeper on fake time, in memory by default.
 type testKeeper struct {
 	*Keeper
 	t    *testing.T
@@ -161,7 +161,7 @@ func told(verifier trust.Province, subject trust.Subject, id byte, at trust.Time
 	}
 }
 
-// provinces take records as the federation would hand them over; err stands for a province that is out of reach.
+// provinces delivers records like the federation. err simulates an unreachable province.
 type provinces struct {
 	mu  sync.Mutex
 	at  map[trust.Province]*testKeeper

@@ -22,7 +22,7 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 		d.run(&provinces{})
 		d.Judged(judged(sh, one, verdict.Invalid), welfare)
 		d.Judged(judged(sh, two, verdict.Valid), "")
-		d.Judged(&verdict.Verdict{Result: verdict.Invalid, Subject: one}, "")                        // nobody vouches for it
+		d.Judged(&verdict.Verdict{Result: verdict.Invalid, Subject: one}, "")                        // no proven issuer
 		d.Judged(&verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: sh}}, "") // it has no subject
 		now := trust.TimeOf(time.Now())
 		later(2 * flushInterval)
@@ -50,7 +50,7 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 	})
 }
 
-// What was noted before the node stops is there when it starts again.
+// Queued records survive a clean restart.
 func TestStoppingLosesNothing(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, asIs)
@@ -67,7 +67,7 @@ func TestStoppingLosesNothing(t *testing.T) {
 	})
 }
 
-// Records come as they were told, each once, the newest first, page by page.
+// Pages return each record once and unchanged, newest first.
 func TestPages(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		later(200 * 24 * time.Hour)
@@ -163,7 +163,7 @@ func TestHandOver(t *testing.T) {
 	})
 }
 
-// What was handed over leaves the disk with the next tidying, not only the index.
+// The next cleanup removes delivered records from the files on disk.
 func TestNothingStaysAbroad(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var subject trust.Subject
@@ -191,7 +191,7 @@ func TestNothingStaysAbroad(t *testing.T) {
 	})
 }
 
-// A record that nobody would take holds up no other.
+// A malformed record does not block others.
 func TestOddRecord(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		home, abroad := open(t, sh, asIs), open(t, zj, asIs)
@@ -219,7 +219,7 @@ func TestCodesFit(t *testing.T) {
 	}
 }
 
-// fellows are the other nodes of a cluster; a nil one does not answer.
+// fakeMembers are the other nodes of a cluster. A nil one does not respond.
 type fakeMembers map[string]*testKeeper
 
 func (f fakeMembers) Others() (ids []string) {
@@ -236,7 +236,7 @@ func (f fakeMembers) QueryUses(ctx context.Context, id string, q wire.UseQuery) 
 	return f[id].Held(ctx, q)
 }
 
-// One node gathers what all hold, each record once, and says who did not answer.
+// Find merges the records of all nodes and names those that did not respond.
 func TestFind(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		a, b := open(t, sh, asIs), open(t, sh, asIs)

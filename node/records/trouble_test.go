@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// What was written, and what was acknowledged to another province, outlives a loss of power.
+// Written and acknowledged records survive a power loss.
 func TestCrash(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		fs := vfs.NewCrashableMem()
@@ -64,7 +64,7 @@ func TestFailingDisk(t *testing.T) {
 	}
 }
 
-// A smallDisk has as much room as a test says.
+// A smallDisk reports a configurable amount of free space.
 type smallDisk struct {
 	vfs.FS
 	free *uint64
@@ -74,7 +74,7 @@ func (d smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: *d.free}, nil
 }
 
-// The last of the disk is the registry's: nothing is written there, not even to open the store, and nothing is thrown away.
+// On a nearly full disk the store is not opened, written or deleted.
 func TestFullDisk(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		free := uint64(minFree)
@@ -105,7 +105,7 @@ func TestFullDisk(t *testing.T) {
 	})
 }
 
-// More than the disk takes are not kept in memory without a bound.
+// The write queue is bounded.
 func TestMoreThanTheDiskTakes(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, asIs)
@@ -124,7 +124,7 @@ func TestMoreThanTheDiskTakes(t *testing.T) {
 	})
 }
 
-// A store that is damaged is put aside; one that the system does not let open is left alone. The node starts in any case.
+// A damaged store is moved aside, and one with a system error is left alone. The node starts in both cases.
 func TestDamagedStore(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		fs := vfs.NewMem()
@@ -156,7 +156,7 @@ func TestDamagedStore(t *testing.T) {
 			t.Errorf("the damaged store is not aside: %v", err)
 		}
 
-		// It goes when its newest record would.
+		// It expires with its newest record.
 		now := trust.TimeOf(time.Now())
 		for _, c := range []struct {
 			at    trust.Time
@@ -172,7 +172,7 @@ func TestDamagedStore(t *testing.T) {
 	})
 }
 
-// What is too old goes by itself.
+// Old records expire automatically.
 func TestRetention(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		later(200 * 24 * time.Hour)
@@ -198,7 +198,7 @@ func TestRetention(t *testing.T) {
 	})
 }
 
-// A province that tells more than there is room for loses its own records, and the oldest first.
+// A province that floods the store loses only its own records, oldest first.
 func TestFlood(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		later(200 * 24 * time.Hour)
@@ -243,8 +243,8 @@ func TestFlood(t *testing.T) {
 	})
 }
 
-// A province that hands over more than its share has to wait until the next tidying, and holds up no other.
-func TestFloodBetweenTidyings(t *testing.T) {
+// A province that exceeds its quota waits for the next cleanup and delays no other.
+func TestFloodBetweenCleanups(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
 		now := trust.TimeOf(time.Now())
@@ -274,7 +274,7 @@ func TestFloodBetweenTidyings(t *testing.T) {
 	})
 }
 
-// Records with an invented authority, however many, hide only what the same province told, and a question ends with its asker.
+// Records with an invented authority hide only records from the same province. A query stops when it is canceled.
 func TestInventedAuthority(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, asIs)
@@ -303,7 +303,7 @@ func TestInventedAuthority(t *testing.T) {
 	})
 }
 
-// Nothing waits for a province once what waited has become too old.
+// The waiting metric disappears when the waiting records expire.
 func TestWaitingEnds(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, zj, asIs)
@@ -323,7 +323,7 @@ func TestWaitingEnds(t *testing.T) {
 	})
 }
 
-// A node that is to keep no records any more has none left.
+// Remove deletes all records.
 func TestRemove(t *testing.T) {
 	fs := vfs.NewMem()
 	for _, dir := range []string{"data/records", "data/records.damaged", "data/state"} {

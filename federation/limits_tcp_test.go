@@ -57,8 +57,7 @@ func (w *world) reaches(at, of trust.Province) {
 	})
 }
 
-// With a key of the federation, who has it is served, and who has none or another one does not get as far as a handshake,
-// were it an admitted peer.
+// Without the right network key, even an admitted peer cannot start a handshake.
 func TestNetworkKey(t *testing.T) {
 	w := newWorld(t, sh, zj, gd)
 	shared, wrong := [32]byte{1}, [32]byte{2}
@@ -70,7 +69,7 @@ func TestNetworkKey(t *testing.T) {
 	w.reaches(zj, sh)
 	for what, key := range map[string]*[32]byte{"no key": nil, "another key": &wrong, "the key": &shared} {
 		h := bareHost(t, string(gd), key, w.at[sh]) // admitted: the list names it
-		patience := time.Second                     // for those who shall get nothing
+		patience := time.Second                     // for peers that must be rejected
 		if key == &shared {
 			patience = 20 * time.Second
 		}
@@ -91,8 +90,7 @@ func TestNetworkKey(t *testing.T) {
 	}
 }
 
-// A node knows one key at a time: while the federation's key is being changed, who has the new one and who has the old one are
-// apart, hold on to what they had, and are together again once both have it.
+// Nodes with different network keys cannot connect and keep their data. They reconnect once both have the new key.
 func TestNetworkKeyIsChanged(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	old, new := [32]byte{1}, [32]byte{2}
@@ -150,8 +148,7 @@ func TestMovedPeerIsDialled(t *testing.T) {
 	}
 }
 
-// A flood of connections that say nothing, from an address that no list names, is bounded and counted; a listed
-// province connects meanwhile.
+// A flood of silent connections from an unlisted address is bounded and counted. A listed province can still connect.
 func TestFloodOverTCP(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	w.at[sh].startTCP(func(cfg *Config) { cfg.limitLoopback = true })
@@ -200,7 +197,7 @@ func tcpAddr(t *testing.T, c *cluster) string {
 	return ""
 }
 
-// Ranges hold over TCP, too: a listed peer outside of them is turned away before a handshake.
+// A listed peer outside the allowed ranges is rejected before the handshake.
 func TestRangesOverTCP(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	w.at[sh].startTCP(func(cfg *Config) { cfg.Allow = prefixes("10.0.0.0/8") })

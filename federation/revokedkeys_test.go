@@ -9,9 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// A province's list was signed with its old and its new key, and one cluster got a copy without the new one's signature. When the
-// coordinator drops the old key, that cluster fetches the complete copy. Where there is none, heads are taken all the same and
-// nobody is blamed.
+// A cluster holds a copy of a list that lacks the new key's signature. When the old key is revoked, it fetches a complete copy. If
+// there is none, it still adopts heads and blames no peer.
 func TestCompleteCopyIsFetched(t *testing.T) {
 	for _, exists := range []bool{true, false} {
 		bubble(t, func(t *testing.T) {

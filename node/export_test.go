@@ -1,0 +1,19 @@
+package node
+
+import (
+	"context"
+
+	"github.com/hutong-project/hutong/consensus/calls"
+)
+
+// LinkFrom returns a link that delivers calls to n as if the node from had an open connection.
+func (n *Node) LinkFrom(from string) calls.Link { return openLink{n.cluster.table(), from} }
+
+type openLink struct {
+	table calls.Table
+	from  string
+}
+
+func (l openLink) Call(ctx context.Context, _, kind string, request []byte) ([]byte, error) {
+	return l.table.Serve(ctx, l.from, kind, request)
+}
