@@ -13,12 +13,15 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/peers"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// wired is a cluster on real disks and ports, whose nodes greet each other.
+// wired is a cluster with real disks, ports and handshakes.
 type wired struct {
 	t       *testing.T
 	ctx     context.Context
@@ -62,7 +65,7 @@ func (w *wired) start(ids ...string) {
 	for _, id := range ids {
 		var r *Registry
 		var err error
-		// Another node of this process may still be reading from the one that was there before: its files are closed after that.
+		// The previous instance closes its files only after other nodes have stopped reading from it.
 		w.until("the files are closed", func() bool {
 			r, err = Open(w.configs[id])
 			return err == nil || !strings.Contains(err.Error(), "lock held by current process")
@@ -118,7 +121,7 @@ func (w *wired) begin() {
 	w.until("the trust list is published", func() bool { return w.leader().PublishList(w.ctx, list) == nil })
 }
 
-// append has the cluster take a batch.
+// append appends a batch.
 func (w *wired) append(number uint64, event statuslog.Event) {
 	w.t.Helper()
 	batch := w.world.Provinces[own].Batch(number, event)
@@ -132,7 +135,7 @@ func (w *wired) wantStop(id string, code int) {
 	w.t.Helper()
 	select {
 	case err := <-w.ended[id]:
-		var stop *StopError
+		var stop *lifecycle.StopError
 		if !errors.As(err, &stop) || stop.Code != code {
 			w.t.Errorf("%s ended with %v, want exit code %d", id, err, code)
 		}
@@ -142,7 +145,7 @@ func (w *wired) wantStop(id string, code int) {
 	w.stop(id)
 }
 
-// wantApart waits until a node runs on without taking part, and says why.
+// wantApart waits until a node stays apart for the given reason.
 func (w *wired) wantApart(id, why string) {
 	w.t.Helper()
 	w.until(id+" stays apart", func() bool {
@@ -160,25 +163,24 @@ func (w *wired) wipe(id string) {
 	w.until("the directory is gone", func() bool { return os.RemoveAll(w.configs[id].Dir) == nil }) // a last test write may come in between
 }
 
-// Nobody takes part before all founding nodes have met: one that is not there yet could not tell the others' directories
-// from later ones.
+// No node participates before all founders have met. An absent founder could not distinguish the original directories from later ones.
 func TestFoundingNodesMeetFirst(t *testing.T) {
 	w := newWired(t, "n1", "n2", "n3")
 	w.start("n1", "n2")
 	w.until("n1 and n2 have met", func() bool {
-		return len(w.nodes["n1"].dir.Identity().Met) == 1 && len(w.nodes["n2"].dir.Identity().Met) == 1
+		return len(identity(w.nodes["n1"]).Met) == 1 && len(identity(w.nodes["n2"]).Met) == 1
 	})
 	for _, id := range []string{"n1", "n2"} {
-		if w.nodes[id].dir.Identity().Admitted {
+		if identity(w.nodes[id]).Admitted {
 			t.Errorf("%s takes part before n3 has noted it", id)
 		}
 	}
 	w.start("n3")
 	w.begin()
 	w.until("all directories are registered", func() bool {
-		held := w.leader().standings()
+		held := records(w.leader()).Registrations()
 		for id, r := range w.nodes {
-			if held[id].Incarnation != r.dir.Identity().Incarnation {
+			if held[id].Incarnation != identity(r).Incarnation {
 				return false
 			}
 		}
@@ -186,8 +188,7 @@ func TestFoundingNodesMeetFirst(t *testing.T) {
 	})
 }
 
-// A founding node whose data was lost is noticed, by the one node that is left as well as by the cluster, and also where
-// no leader has registered its directory yet.
+// A wiped founder is detected by the cluster and by a single survivor, even before a leader has registered its directory.
 func TestWipedFoundingNodeIsRefused(t *testing.T) {
 	for _, test := range []struct {
 		name string
@@ -202,28 +203,28 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 			w.start("n1", "n2", "n3")
 			w.begin()
 			if test.roll < time.Hour {
-				w.until("n3 is registered", func() bool { return w.nodes["n1"].Registered("n3") })
+				w.until("n3 is registered", func() bool { return registered(w.nodes["n1"], "n3") })
 			}
 			w.stop("n3")
 			w.wipe("n3")
 			w.start("n3")
-			w.wantStop("n3", ExitWiped)
+			w.wantStop("n3", lifecycle.ExitWiped)
 			w.start("n3") // a restart does not help
-			w.wantStop("n3", ExitWiped)
+			w.wantStop("n3", lifecycle.ExitWiped)
 
 			w.stop("n2")
-			w.wipe("n3") // nor does it help when one node is all that is left, whose word alone stops nobody
+			w.wipe("n3") // a single survivor cannot stop it, but does not accept it either
 			w.start("n3")
 			w.wantApart("n3", "n1 says")
 			w.start("n2")
-			w.wantStop("n3", ExitWiped)
+			w.wantStop("n3", lifecycle.ExitWiped)
 			w.append(1, consensustest.Revoked("a"))
 		})
 	}
 }
 
-// While nobody who knows it answers, a wiped node has no vote and no leader.
-func TestWipedNodeAloneTakesNoPart(t *testing.T) {
+// A wiped node has no vote and no leader while the nodes that know it are unreachable.
+func TestWipedNodeAloneDoesNotParticipate(t *testing.T) {
 	w := newWired(t, "n1", "n2")
 	w.start("n1", "n2")
 	w.begin()
@@ -231,16 +232,15 @@ func TestWipedNodeAloneTakesNoPart(t *testing.T) {
 	w.stop("n2")
 	w.wipe("n2")
 	w.start("n2")
-	w.until("n2 stands for election", func() bool { return w.nodes["n2"].raft.State() == raft.Candidate })
-	if id, _, _ := w.nodes["n2"].Leader(); id != "" || w.nodes["n2"].dir.Identity().Admitted {
+	w.until("n2 stands for election", func() bool { return w.nodes["n2"].core.Node().Raft().State() == raft.Candidate })
+	if id, _, _ := w.nodes["n2"].Leader(); id != "" || identity(w.nodes["n2"]).Admitted {
 		t.Errorf("a wiped node that is alone has leader %q, want none", id)
 	}
 	w.start("n1")
 	w.wantApart("n2", "n1 says") // one of two is no majority
 }
 
-// A node that joins is registered before it takes part; once wiped, it is refused. A node that was removed stops itself,
-// whether it runs or comes back later.
+// A joining node is registered before it participates, and is rejected after a wipe. A removed node stops, also after a restart.
 func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	w := newWired(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
@@ -250,15 +250,15 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	cfg := w.configs["n4"]
 	cfg.Bootstrap = false
 	w.configs["n4"] = cfg
-	w.start("n4") // waits: it has not been let in
+	w.start("n4") // it waits, because it has not joined
 	ctx := w.ctx
 	w.until("a token is made", func() bool {
-		return w.leader().AddJoinToken(ctx, trust.Digest{1}, w.leader().cfg.now().Add(time.Hour)) == nil
+		return w.leader().Cluster().AddJoinToken(ctx, trust.Digest{1}, w.leader().cfg.Now().Add(time.Hour)) == nil
 	})
 	joins := NewMember{ID: m.ID, Address: m.Address}
-	w.until("n4 is let in", func() bool { return w.leader().Join(ctx, trust.Digest{1}, joins) == nil })
+	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(ctx, trust.Digest{1}, joins) == nil })
 	w.until("n4 is registered and caught up", func() bool { return w.nodes["n4"].CaughtUp() })
-	if got, want := w.leader().standings()["n4"].Incarnation, w.nodes["n4"].dir.Identity().Incarnation; got != want {
+	if got, want := records(w.leader()).Registrations()["n4"].Incarnation, identity(w.nodes["n4"]).Incarnation; got != want {
 		t.Errorf("n4 is registered with %x, want %x", got, want)
 	}
 	w.stop("n4")
@@ -267,25 +267,25 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.start("n4")
-	w.wantStop("n4", ExitWiped)
+	w.wantStop("n4", lifecycle.ExitWiped)
 	w.wipe("n4")
 	if err := os.Rename(kept, w.configs["n4"].Dir); err != nil {
 		t.Fatal(err)
 	}
-	w.start("n4") // with its own data it goes on
+	w.start("n4") // it continues with its own data
 	w.until("n4 has a leader", func() bool { id, _, _ := w.nodes["n4"].Leader(); return id != "" })
 
 	w.until("n4 is removed", func() bool {
-		err := w.leader().Remove(ctx, "n4", true)
-		return err == nil || strings.HasPrefix(err.Error(), "unknown-member") // the answer before this one was lost
+		err := w.leader().Cluster().Remove(ctx, "n4", true)
+		return err == nil || strings.HasPrefix(err.Error(), "unknown-member") // the previous response was lost
 	})
-	w.wantStop("n4", ExitRemoved)
+	w.wantStop("n4", lifecycle.ExitRemoved)
 	w.start("n4")
-	w.wantStop("n4", ExitRemoved)
+	w.wantStop("n4", lifecycle.ExitRemoved)
 	w.append(1, consensustest.Revoked("a"))
 }
 
-// A copy of a data directory that is run at another address stops; the node itself goes on.
+// A copy of a data directory at another address stops, and the original continues.
 func TestCopiedDirectoryStops(t *testing.T) {
 	w := newWired(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
@@ -308,14 +308,14 @@ func TestCopiedDirectoryStops(t *testing.T) {
 	}
 	defer r.Close()
 	err = r.Run(w.ctx)
-	var stop *StopError
-	if !errors.As(err, &stop) || stop.Code != ExitTwin {
-		t.Errorf("the copy ended with %v, want exit code %d", err, ExitTwin)
+	var stop *lifecycle.StopError
+	if !errors.As(err, &stop) || stop.Code != lifecycle.ExitTwin {
+		t.Errorf("the copy ended with %v, want exit code %d", err, lifecycle.ExitTwin)
 	}
 	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
 }
 
-// A copy that says that it is at the node's own address, as behind a name that leads to two machines: both stop.
+// If a copy claims the original's address, as with one name for two machines, both stop.
 func TestTwinsAtOneAddressStop(t *testing.T) {
 	w := newWired(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
@@ -338,25 +338,28 @@ func TestTwinsAtOneAddressStop(t *testing.T) {
 	}
 	defer r.Close()
 	err = r.Run(w.ctx)
-	var stop *StopError
-	if !errors.As(err, &stop) || stop.Code != ExitTwin {
-		t.Errorf("the copy ended with %v, want exit code %d", err, ExitTwin)
+	var stop *lifecycle.StopError
+	if !errors.As(err, &stop) || stop.Code != lifecycle.ExitTwin {
+		t.Errorf("the copy ended with %v, want exit code %d", err, lifecycle.ExitTwin)
 	}
-	w.wantStop("n3", ExitTwin)
+	w.wantStop("n3", lifecycle.ExitTwin)
 	w.append(1, consensustest.Revoked("a"))
-	w.start("n3") // one alone goes on, as a new run
+	w.start("n3") // a single new process is accepted
 	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
 }
 
-// TestNoCallsBeforeRaftRuns: the port is open before Raft runs. A write that another node hands over then must wait for it: it once ended the node.
+// The port opens before Raft starts. Calls must be rejected until then, because their handlers use Raft.
 func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	w := newWired(t, "n1", "n2")
 	w.start("n1", "n2")
 	one, two := w.nodes["n1"], w.nodes["n2"]
-	w.until("both take part", func() bool { return one.peers.TakesPart() && two.peers.TakesPart() })
-	running := one.running.Swap(nil)
+	w.until("both take part", func() bool { return one.peers.Participates() && two.peers.Participates() })
+	w.stop("n1")
+	starting := consensustest.Must(assemble(one.cfg))
+	consensustest.Must(starting.peers.Listen())
 	_, err := two.peers.Connect("n1", time.Minute)
-	one.running.Store(running)
+	starting.Close()
+	w.start("n1")
 	if err == nil || !strings.Contains(err.Error(), "is still starting") {
 		t.Errorf("Connect(a node that does not run Raft yet) = %v, want that it is still starting", err)
 	}
@@ -367,4 +370,15 @@ func TestNoCallsBeforeRaftRuns(t *testing.T) {
 		}
 		return err == nil
 	})
+}
+
+func records(r *Registry) peers.Records { return peers.NewRecords(r.Source, r.cfg.Logger) }
+
+// identity returns the identity on the node's disk.
+func identity(r *Registry) datadir.Identity {
+	return consensustest.Must(datadir.Load(r.cfg.Disk(), r.cfg.Dir, r.cfg.Identity())).Identity()
+}
+
+func registered(r *Registry, id string) bool {
+	return !records(r).Registrations()[id].Incarnation.IsZero()
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// A node that was stopped says that it has caught up only once it holds what the cluster agreed on without it.
+// A restarted node reports CaughtUp only after it has applied the entries that it missed.
 func TestCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -26,11 +26,11 @@ func TestCaughtUp(t *testing.T) {
 		c.cut(m)
 		time.Sleep(time.Minute)
 		if m.CaughtUp() {
-			t.Errorf("CaughtUp() = true without a leader, with %d applied", m.view().Applied)
+			t.Errorf("CaughtUp() = true without a leader, with %d applied", m.View().Applied)
 		}
 		c.join(m)
 		c.eventually("it to have caught up", m.CaughtUp)
-		if got := m.view().Applied; got < receipt.Index {
+		if got := m.View().Applied; got < receipt.Index {
 			t.Errorf("CaughtUp() = true with %d applied, want at least %d", got, receipt.Index)
 		}
 	})

@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A leader whose clock is off the other provinces' by more than half of skew (60 s) signs nothing, says so, and goes on
-// once it is right. What authorities sign themselves is taken all the while.
+// A leader signs nothing while its clock differs from the other provinces' by more than half of skew (60 s), and reports it. It still
+// accepts batches that authorities signed.
 func TestClockInDoubtSignsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var behind atomic.Int64
@@ -28,7 +27,7 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 		c.begin()
 		m := c.leader()
 		sequence := func() uint64 {
-			if h := m.view().Provinces[own].Head; h != nil {
+			if h := m.View().Provinces[own].Head; h != nil {
 				return h.Sequence
 			}
 			return 0
@@ -78,8 +77,8 @@ func (c ownClocks) set(cfg *Config) {
 	cfg.Clock = c[cfg.NodeID].now
 }
 
-// A leader whose clock is wrong hands leadership over before it writes a time into the log, whether it was elected so or its clock
-// jumped while it led. So no other node comes to doubt its own clock.
+// A leader with a wrong clock steps down before it logs a time, whether the clock was wrong at the election or jumped later. No other
+// node doubts its own clock.
 func TestLeaderWithAWrongClock(t *testing.T) {
 	for _, off := range []time.Duration{10 * time.Minute, 8 * time.Hour, -time.Hour} {
 		t.Run(off.String(), func(t *testing.T) {
@@ -90,7 +89,7 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				c.push(1, "before")
 				led := c.leader()
 				all[led.cfg.NodeID].jump(off)
-				follower := c.follower() // whose clock is right: a node refuses what its own clock has not reached
+				follower := c.follower() // its clock must be right, because a node rejects future times
 				if _, err := follower.AppendBatch(t.Context(), c.world.Provinces[own].Batch(2, consensustest.Revoked("after the jump"))); err != nil {
 					t.Fatal(err)
 				}
@@ -99,7 +98,7 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				for _, m := range c.nodes {
-					if newest := m.view().Newest; newest > trust.TimeOf(time.Now()) || newest < trust.TimeOf(time.Now().Add(-time.Minute)) {
+					if newest := m.View().Newest; newest > trust.TimeOf(time.Now()) || newest < trust.TimeOf(time.Now().Add(-time.Minute)) {
 						t.Errorf("%s holds %s as the latest time, now is %s", m.cfg.NodeID, newest, trust.TimeOf(time.Now()))
 					}
 				}
@@ -108,7 +107,7 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 	}
 }
 
-// Where the clocks of a cluster are all different, nothing is written until they agree again or the other provinces know better.
+// If all clocks differ, nothing is written until they agree or the other provinces decide.
 func TestNobodyKnowsTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var known atomic.Bool
@@ -140,8 +139,8 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 	})
 }
 
-// A time that is still to come goes out of the state once the clocks are right, and no node doubts its own any more.
-func TestTimeToComeIsPutRight(t *testing.T) {
+// A future time in the state is reset once the clocks are right.
+func TestFutureTimeIsReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock) // all nodes have the same: nobody contradicts it
 		c := startCluster(t, 3, clock.set)
@@ -151,7 +150,7 @@ func TestTimeToComeIsPutRight(t *testing.T) {
 		clock.jump(-8 * time.Hour)
 		time.Sleep(2 * time.Minute)
 		for _, m := range c.nodes {
-			if newest := m.view().Newest; newest > trust.TimeOf(time.Now()) {
+			if newest := m.View().Newest; newest > trust.TimeOf(time.Now()) {
 				t.Errorf("%s holds %s as the latest time, now is %s", m.cfg.NodeID, newest, trust.TimeOf(time.Now()))
 			}
 		}
@@ -177,45 +176,79 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 		all[other.cfg.NodeID].jump(-8 * time.Hour)
 		all[m.cfg.NodeID].jump(8 * time.Hour)
 		c.push(2, "while the leader is wrong")
-		if newest := c.leader().view().Newest; newest > now() {
+		if newest := c.leader().View().Newest; newest > now() {
 			t.Errorf("the latest time is %s, now is %s", newest, now())
 		}
 	})
 }
 
-// A command that took its time from a clock which was put right before it was proposed is made anew: nodes would hide what it brings until then.
+// A command is rebuilt if the clock was corrected after it was stamped. Nodes would otherwise hide its events until that time.
 func TestTimeOfAClockThatWasMoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
 		m := c.leader()
 		synctest.Wait()
-		before := m.view()
+		before := m.View()
 		for _, off := range []trust.Time{-3600, 120} {
-			_, err := m.lone(t.Context(), &state.ResetTime{Now: now() + off})
+			_, err := m.leader.Proposer.Commit(t.Context(), &state.ResetTime{Now: now() + off})
 			if !errors.Is(err, ErrNoLeader) {
 				t.Errorf("a command with a time %d s off = %v, want %v", off, err, ErrNoLeader)
 			}
 		}
-		if after := m.view(); after.Applied != before.Applied || after.Newest != before.Newest {
+		if after := m.View(); after.Applied != before.Applied || after.Newest != before.Newest {
 			t.Errorf("then entry %d says %s, want still entry %d with %s", after.Applied, after.Newest, before.Applied, before.Newest)
 		}
 	})
 }
 
-// After an attempt of unknown outcome, a leader that takes nothing says nothing of that attempt.
-func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
-	notReady, wrongNumber := state.Reply{Outcome: state.Refused, Code: trust.NotReady}, state.Reply{Outcome: state.Refused, Code: trust.WrongNumber}
-	unknown := fmt.Errorf("%w: a test", ErrUnknownOutcome)
-	for _, test := range []struct {
-		reply state.Reply
-		last  error
-		want  bool
-	}{
-		{notReady, nil, true}, {notReady, ErrNoLeader, true}, {notReady, unknown, false}, {wrongNumber, unknown, true}, {state.Reply{Index: 7}, unknown, true},
-	} {
-		if got := settles(test.reply, test.last); got != test.want {
-			t.Errorf("settles(%+v, after %v) = %v, want %v", test.reply, test.last, got, test.want)
+// After all clocks were ahead, a new session keeps every batch and dates leaves and heads in the present again.
+func TestNewSessionDropsFutureTimes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := new(jumpingClock)
+		c := startCluster(t, 3, clock.set)
+		c.begin()
+		accepted := logOf(c.leader(), own)
+		clock.jump(8 * time.Hour)
+		c.push(1, "while ahead")
+		time.Sleep(5 * time.Second)
+		clock.jump(-8 * time.Hour)
+		time.Sleep(2 * time.Minute)
+		c.newSession(own, accepted)
+		c.publishIn(2)
+		c.push(2, "afterwards")
+		time.Sleep(5 * time.Second)
+		if h := c.leader().View().Provinces[own].Head; h.Session != 2 || h.Log.Size != 2 || h.Issued > now() {
+			t.Errorf("head = %+v, want session 2 with 2 leaves, issued by %s", h.Head, now())
 		}
-	}
+	})
+}
+
+// A follower doubts its wrong clock within a second, also after a restart and during a partition. The other nodes never doubt theirs.
+func TestFollowerWithAWrongClock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := ownClocks{}
+		c := startCluster(t, 3, all.set)
+		c.begin()
+		m := c.follower()
+		check := func(when string, after time.Duration, wrong *node) {
+			t.Helper()
+			time.Sleep(after)
+			for _, n := range c.nodes {
+				if want := n == wrong; n.ClockInDoubt() != want || (n.Health().Clock != "") != want {
+					t.Errorf("%s: %s has ClockInDoubt() = %v (%q), want %v", when, n.id, n.ClockInDoubt(), n.Health().Clock, want)
+				}
+			}
+		}
+		all[m.id].jump(8 * time.Hour)
+		check("after the jump", time.Second, m)
+		c.stop(m)
+		c.start(m)
+		check("after a restart", time.Second, m)
+		c.cut(m)
+		check("in a partition", time.Minute, m)
+		c.join(m)
+		all[m.id].jump(-8 * time.Hour)
+		check("after the correction", 5*time.Second, nil)
+	})
 }

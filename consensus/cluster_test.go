@@ -16,11 +16,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// member is one node of a cluster under test; what lies in it outlives a restart.
+// node is a member of a test cluster. Its files and log survive a restart.
 type node struct {
 	*Registry
 	id        string
@@ -39,7 +38,7 @@ type cluster struct {
 	world *consensustest.World
 	nodes []*node
 	edit  func(*Config)
-	ways  sync.Map // id → *Registry of each node that the others can reach: nodes ask while the test changes the rest
+	ways  sync.Map // id → *Registry of each reachable node; nodes read it concurrently
 
 	mu    sync.Mutex
 	heads map[string]*head.Document // every signed head that any node ever showed
@@ -92,7 +91,7 @@ func (c *cluster) start(m *node) {
 	c.t.Helper()
 	_, m.transport = raft.NewInmemTransport(m.address())
 	r, err := Open(c.config(m))
-	for range 60 { // another node may still be reading from the one that was there before: its files are closed after that
+	for range 60 { // the previous instance closes its files only after other nodes have stopped reading from it
 		if err == nil || !strings.Contains(err.Error(), "is another process using the directory") {
 			break
 		}
@@ -106,10 +105,16 @@ func (c *cluster) start(m *node) {
 	if !m.cutOff {
 		c.ways.Store(m.id, r)
 	}
+	m.run()
+	c.join(m)
+}
+
+// run calls Run until m.stop is called.
+func (m *node) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	m.stop, m.ran = cancel, make(chan error, 1)
+	r := m.Registry
 	go func() { m.ran <- r.Run(ctx) }()
-	c.join(m)
 }
 
 // address returns where the others find the node.
@@ -162,17 +167,17 @@ func (c *cluster) cut(m *node) {
 	}
 }
 
-// A link is the way of one node to the others in place of connections.
+// A link delivers one node's calls in memory.
 type link struct {
 	c    *cluster
 	from string
 }
 
-// Call is Link's.
+// Call implements calls.Link.
 func (l link) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	_, out := l.c.ways.Load(l.from)
 	if r, ok := l.c.ways.Load(to); ok && out {
-		return r.(*Registry).calls.Answer(ctx, l.from, kind, request)
+		return r.(*Registry).core.Calls().Table().Serve(ctx, l.from, kind, request)
 	}
 	return nil, fmt.Errorf("%w: there is no way to %s", calls.ErrNotReached, to)
 }
@@ -221,13 +226,6 @@ func (c *cluster) eventually(what string, ok func() bool) {
 	}
 }
 
-// view returns what a node believes.
-func (m *node) view() *registry.View {
-	d := m.Reading()
-	defer d.Close()
-	return d.View
-}
-
 // settle waits until all running, connected nodes have applied the same entry.
 func (c *cluster) settle() {
 	c.t.Helper()
@@ -236,7 +234,7 @@ func (c *cluster) settle() {
 		seen := map[uint64]bool{}
 		for _, m := range c.nodes {
 			if m.Registry != nil && !m.cutOff {
-				seen[m.view().Applied] = true
+				seen[m.View().Applied] = true
 			}
 		}
 		return len(seen) == 1 && !seen[0]
@@ -246,7 +244,7 @@ func (c *cluster) settle() {
 // digest returns a hash over all keys and values of a node's database.
 func (m *node) digest(t *testing.T) string {
 	t.Helper()
-	v, err := m.store.View()
+	v, err := m.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -292,7 +290,7 @@ func (c *cluster) watch(m *node) {
 			d.Close()
 			select {
 			case <-changed:
-			case <-r.done:
+			case <-r.core.Life().UntilClosed().Done():
 				return
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/compaction"
@@ -17,7 +18,7 @@ import (
 
 const dayLong = 24 * 3600
 
-// suspended and lifted are what a province says in two batches and may forget; a revocation stays.
+// suspended and lifted are events that a compaction may drop, unlike a revocation.
 func suspended(handle string) statuslog.Event {
 	e := consensustest.Revoked(handle)
 	e.Status, e.Effective = statuslog.StatusSuspended, e.Effective-3*dayLong
@@ -30,7 +31,7 @@ func lifted(handle string) statuslog.Event {
 	return e
 }
 
-// A jumpingClock is that of all nodes of a test: a day passes without a hundred thousand heartbeats.
+// A jumpingClock lets a day pass without a hundred thousand heartbeats.
 type jumpingClock struct{ ahead atomic.Int64 }
 
 func (j *jumpingClock) set(cfg *Config) { cfg.Clock = j.now }
@@ -57,7 +58,7 @@ func compactOwn(t *testing.T, c *cluster, clock *jumpingClock, before func(*node
 	if err != nil || s == nil || fmt.Sprint(s.Dropped) != "[{0 2}]" {
 		t.Fatalf("PlanCompaction() = %+v, %v, want positions 0 and 1 dropped", s, err)
 	}
-	c.push(5, "d") // signing takes its time, and the log goes on
+	c.push(5, "d") // the log grows while the statement is being signed
 	c.published()
 	raw := consensustest.Must(s.Sign(p.ListKey()))
 	for range 2 {
@@ -76,7 +77,7 @@ func TestCompactTheOwnLog(t *testing.T) {
 		c.watch(c.leader())
 		d := compactOwn(t, c, clock, func(*node) {})
 		m := c.published()
-		v := m.view().Provinces[own]
+		v := m.View().Provinces[own]
 		if v.Log.Generation != 1 || v.Log.Size != 3 || v.Log.End != 5 || v.Log.HistoryFrom != d.HistoryFrom || v.Head.Log.Generation != 1 {
 			t.Errorf("log after the compaction = %+v under %+v, want 3 leaves of generation 1 up to position 5", v.Log, v.Head.Log)
 		}
@@ -150,34 +151,34 @@ func TestCompactRefuses(t *testing.T) {
 				t.Errorf("Compact(%s) = %v, want %s", name, err, trust.ThresholdMissed)
 			}
 		}
-		if log := m.view().Provinces[own].Log; log.Generation != 0 || log.Size != 4 {
+		if log := m.View().Provinces[own].Log; log.Generation != 0 || log.Size != 4 {
 			t.Errorf("log after the refusals = %+v (state %s, was %s), want it untouched", log, m.digest(t), before)
 		}
 	})
 }
 
-// A cluster that was restored from before its compaction takes the new generation back before it signs again.
+// A cluster that was restored from before its compaction fetches the new generation before it signs again.
 func TestRestoredFromBeforeACompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock)
 		c := startCluster(t, 1, clock.set)
 		c.begin()
 		c.watch(c.leader())
-		var backup []byte
-		d := compactOwn(t, c, clock, func(m *node) { backup = backupOf(t, m) })
+		var saved []byte
+		d := compactOwn(t, c, clock, func(m *node) { saved = backupOf(t, m) })
 		c.push(6, "after")
 		world := &others{}
 		world.hold(t, c.published())
 		after := backupOf(t, c.nodes[0])
 		c.stop(c.nodes[0])
 
-		for name, copy := range map[string][]byte{"before": backup, "after": after} {
-			e := c.twin(3, copy, Restoring{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
+		for name, copy := range map[string][]byte{"before": saved, "after": after} {
+			e := c.twin(3, copy, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
 			world.serve(e)
 			e.watch(e.nodes[0])
-			e.settled()
+			e.awaitRecovery()
 			m := e.published()
-			v := m.view().Provinces[own]
+			v := m.View().Provinces[own]
 			if v.Log.Generation != 1 || v.Log.Size != 4 || v.Log.HistoryFrom != d.HistoryFrom || len(v.NotCounting) > 0 {
 				t.Errorf("restored from %s: log %+v, not counting %v, want 4 leaves of generation 1", name, v.Log, v.NotCounting)
 			}

@@ -10,10 +10,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 )
 
-// A table that is damaged under a running node: what a reader asks for is answered with an error or with the truth,
-// never with nothing said about it, and the process ends with the exit code for damaged files and their remedy.
+// If a table is damaged under a running node, a read returns the truth or an error, never a false absence. The process exits with the
+// code and remedy for damaged files.
 func TestDamageUnderARunningNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const batches = 60
@@ -28,7 +29,7 @@ func TestDamageUnderARunningNode(t *testing.T) {
 			c.push(number+1, fmt.Sprint(number))
 		}
 		c.published()
-		c.stop(m) // what is in memory becomes a table when the state is opened again
+		c.stop(m) // reopening flushes the memtable to a table
 		c.start(m)
 		c.leader()
 		tables := 0
@@ -58,14 +59,14 @@ func TestDamageUnderARunningNode(t *testing.T) {
 			t.Error("no reading failed: the test shows nothing")
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		var stopped *StopError
-		if err := m.failed(); a.exit(m.id) != ExitState || !errors.As(err, &stopped) || !strings.Contains(err.Error(), ".sst") {
-			t.Errorf("exit code %d for %v, want %d and the file", a.exit(m.id), err, ExitState)
+		var stopped *lifecycle.StopError
+		if err := m.core.Life().Failure(); a.exit(m.id) != lifecycle.ExitState || !errors.As(err, &stopped) || !strings.Contains(err.Error(), ".sst") {
+			t.Errorf("exit code %d for %v, want %d and the file", a.exit(m.id), err, lifecycle.ExitState)
 		}
 	})
 }
 
-// scratch spoils bytes all over a file in place, under those who have it open.
+// scratch corrupts an open file in place.
 func scratch(t *testing.T, fs vfs.FS, path string) {
 	t.Helper()
 	content := readAll(t, fs, path)

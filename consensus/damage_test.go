@@ -15,11 +15,13 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 )
 
 var longDamage = flag.Bool("damage.long", false, "damage many more bytes of each file")
 
-// stoppedNode is what a node left behind: its files, its Raft log, and what its state was.
+// stoppedNode has the files, Raft log and state digest of a stopped node.
 type stoppedNode struct {
 	fs      *vfs.MemFS
 	logs    *raft.InmemStore
@@ -27,8 +29,8 @@ type stoppedNode struct {
 	applied uint64
 }
 
-// leaveBehind runs a node twice, so that it has tables as well as a log of Pebble's, and has its Raft log cut. crashed: it
-// is not stopped but cut off with all that it wrote.
+// leaveBehind runs a node twice, so that it has tables, a Pebble log and a truncated Raft log. If crashed is set, the node is not
+// closed.
 func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	m := c.leader()
 	const first = 2
@@ -36,7 +38,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 		c.push(number+1, fmt.Sprint(number))
 	}
 	c.published()
-	if err := m.raft.Snapshot().Error(); err != nil {
+	if err := m.core.Node().Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.stop(m)
@@ -44,7 +46,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	c.leader()
 	c.push(first+1, "second")
 	c.published()
-	if err := m.raft.Snapshot().Error(); err != nil {
+	if err := m.core.Node().Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	c.push(first+2, "third")
@@ -53,7 +55,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	<-m.ran
 	m.ran <- nil
 	synctest.Wait()
-	left := &stoppedNode{digest: m.digest(t), applied: m.view().Applied}
+	left := &stoppedNode{digest: m.digest(t), applied: m.View().Applied}
 	if !crashed {
 		c.stop(m)
 	}
@@ -62,7 +64,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	return left
 }
 
-// filesIn lists the files below a folder.
+// filesIn lists the files below a directory.
 func filesIn(t *testing.T, fs vfs.FS, dir string) []string {
 	var files []string
 	for _, name := range must(t, fs.List, dir) {
@@ -94,7 +96,7 @@ func readAll(t *testing.T, fs vfs.FS, path string) []byte {
 	return b
 }
 
-// damages returns what is done to a file of the given content: removed, cut, one bit flipped.
+// damages returns damaged variants of a file: removed, truncated, one bit flipped.
 func damages(content []byte) map[string][]byte {
 	all := map[string][]byte{"missing": nil}
 	cuts, flips := 4, 8
@@ -118,8 +120,7 @@ func damages(content []byte) map[string][]byte {
 	return all
 }
 
-// Whatever file of a node is damaged: it does not start, and says which file it is and what to do; or it stops with the same
-// words and exit code as soon as it reads what is damaged; or its state is what it was.
+// For every damaged file, the node either keeps its state or names the file and a remedy, at the start or at the first read.
 func TestDamagedFiles(t *testing.T) {
 	for _, crashed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("crashed=%v", crashed), func(t *testing.T) {
@@ -131,7 +132,7 @@ func TestDamagedFiles(t *testing.T) {
 				for _, path := range filesIn(t, left.fs, "data") {
 					switch name := left.fs.PathBase(path); {
 					case name == "LOCK", name == "canary", name == "reserve":
-						continue // they hold nothing
+						continue // they are empty
 					}
 					for what, content := range damages(readAll(t, left.fs, path)) {
 						outcome := c.damaged(left, path, what, content)
@@ -150,7 +151,7 @@ func TestDamagedFiles(t *testing.T) {
 	}
 }
 
-// damaged starts a node over what was left behind with one file damaged.
+// damaged starts a node with one damaged file.
 func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) string {
 	t := c.t
 	fs := left.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
@@ -169,12 +170,12 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	cfg.Exit = func(code int) { exit.CompareAndSwap(0, int32(code)) }
 	r, err := Open(cfg)
 	if err != nil {
-		var stopped *StopError
-		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != ExitState) {
-			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, ExitState)
+		var stopped *lifecycle.StopError
+		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != lifecycle.ExitState) {
+			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, lifecycle.ExitState)
 		}
 		if !strings.Contains(err.Error(), "data") || !strings.Contains(err.Error(), "new id") && !strings.Contains(err.Error(), "another directory") && !strings.Contains(err.Error(), "empty directory") &&
-			!strings.Contains(err.Error(), "version of the program") {
+			!strings.Contains(err.Error(), "version of hutong") {
 			t.Errorf("Open(%s %s) = %v, want the place and the remedy", path, what, err)
 		}
 		return "refused"
@@ -182,10 +183,10 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	m.Registry = r
 	defer r.Close()
 	deadline := time.Now().Add(time.Minute)
-	for m.view().Applied < left.applied && exit.Load() == 0 && time.Now().Before(deadline) {
+	for m.View().Applied < left.applied && exit.Load() == 0 && time.Now().Before(deadline) {
 		time.Sleep(20 * time.Millisecond)
 	}
-	v, err := r.store.View()
+	v, err := r.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,14 +196,14 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	time.Sleep(10 * time.Second)
 	switch {
 	case exit.Load() != 0:
-		if exit.Load() != ExitState || !strings.Contains(r.failed().Error(), "state") {
-			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.failed(), ExitState)
+		if exit.Load() != lifecycle.ExitState || !strings.Contains(r.core.Life().Failure().Error(), "state") {
+			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.core.Life().Failure(), lifecycle.ExitState)
 		}
-		return "stopped" // where a block is read after the start alone: see store's TestDamagedBlock
+		return "stopped" // the block is only read after the start; see TestDamagedBlock in package store
 	case err != nil:
 		t.Errorf("with %s %s reading gave %v, and the process did not end", path, what, err)
 	case digest.String() != left.digest:
-		t.Errorf("with %s %s the state is %s at %d, want %s at %d or a refusal", path, what, digest, m.view().Applied, left.digest, left.applied)
+		t.Errorf("with %s %s the state is %s at %d, want %s at %d or a refusal", path, what, digest, m.View().Applied, left.digest, left.applied)
 	}
 	return "unaffected"
 }

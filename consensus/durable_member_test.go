@@ -14,9 +14,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/replica"
 )
 
-// A frail is a node of a cluster whose process ends when a step of its Raft log fails.
+// A frail is a node that exits when a step of its Raft log fails.
 type frail struct {
 	w    *network
 	i    injector
@@ -26,8 +28,8 @@ type frail struct {
 	logs *raft.InmemStore
 }
 
-// exit is Config.Exit: the node is off the network at once, and what is left of it is kept. What its goroutines still do
-// then is of no account. Raft would panic where its term cannot be written.
+// exit is Config.Exit. It disconnects the node and copies its files, so later work of its goroutines has no effect. Raft would panic if
+// it could not write its term.
 func (f *frail) exit(code int) {
 	f.i.mu.Lock()
 	defer f.i.mu.Unlock()
@@ -54,14 +56,14 @@ func (f *frail) fail(kind string, fault consensustest.Fault) {
 	f.i.kind, f.i.at, f.i.fault = kind, f.i.steps[kind]+1, fault
 }
 
-// TestRaftLogOfAMemberFails: a write to the Raft log or the vote of one of three nodes fails, with or without effect, while
-// all write and read. Its process ends, the others go on, and started from what is left it holds what they hold.
+// A write to one member's Raft log or vote fails under load, with or without effect. The member exits, the others continue, and after a
+// restart all have the same state.
 func TestRaftLogOfAMemberFails(t *testing.T) {
 	for _, kind := range []string{"store logs", "cut log", "set CurrentTerm", "set LastVoteTerm", "set LastVoteCand"} {
 		for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
 			for _, leading := range []bool{true, false} {
 				if leading && strings.HasPrefix(kind, "set ") {
-					continue // a leader's term and vote are those that it has
+					continue // a leader does not rewrite its term or vote
 				}
 				t.Run(fmt.Sprintf("%s %s, leading=%v", kind, fault, leading), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { failMember(t, kind, fault, leading) })
@@ -77,7 +79,7 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 		if cfg.NodeID == "n1" && f.code.Load() == 0 {
 			cfg.Logs, cfg.Exit = stepLogs{cfg.Logs, &f.i}, f.exit
 		}
-		cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 32, time.Second, 2*maxInFlight
+		cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 32, time.Second, 2*replica.MaxInFlight
 		if kind == "cut log" {
 			cfg.TrailingLogs = 16
 		}
@@ -92,7 +94,7 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 	c.eventually("the leader", func() bool {
 		_, _, self := lead.Leader()
 		if !self {
-			_ = c.leader().TransferLeader(t.Context(), lead.id)
+			_ = c.leader().Cluster().TransferLeader(t.Context(), lead.id)
 		}
 		return self
 	})
@@ -102,12 +104,12 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 	c.eventually("the end of the process", func() bool {
 		if strings.HasPrefix(kind, "set ") && f.code.Load() == 0 { // sooner or later it votes for one of the others
 			next := c.nodes[1+rand.IntN(2)]
-			_ = c.leading(nil).TransferLeader(t.Context(), next.id)
+			_ = c.leading(nil).Cluster().TransferLeader(t.Context(), next.id)
 		}
 		return f.code.Load() != 0
 	})
-	if got := f.code.Load(); got != ExitStorage {
-		t.Errorf("exit code %d, want %d", got, ExitStorage)
+	if got := f.code.Load(); got != lifecycle.ExitStorage {
+		t.Errorf("exit code %d, want %d", got, lifecycle.ExitStorage)
 	}
 	before := l.acked.Load()
 	c.eventually("writes without the node", func() bool { return l.acked.Load() > before+3 })

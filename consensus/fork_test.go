@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog/statuslogtest"
 )
 
-// Two logs that do not continue each other are kept as proof on every node, through a restart; a third party that has
-// the national list alone can check what is exported; and the proof outlives the new session that ends the dispute.
+// The proof of a fork is stored on every node and survives a restart and a new session. A third party can verify the export with the
+// national list alone.
 func TestForkIsKeptAndExported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -40,7 +40,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		if got := codeOf(m.AdoptProof(t.Context(), moved)); got != trust.Malformed && got != trust.RootMismatch {
 			t.Errorf("AdoptProof(a fork that proves nothing) = %q, want a refusal of the fork", got)
 		}
-		if m.view().Provinces[foreign].Equivocation != nil {
+		if m.View().Provinces[foreign].Equivocation != nil {
 			t.Fatal("a fork that proves nothing was kept")
 		}
 		for range 2 {
@@ -53,7 +53,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		c.start(c.nodes[2])
 		c.settle()
 		for _, m := range c.nodes {
-			v := m.view().Provinces[foreign]
+			v := m.View().Provinces[foreign]
 			if v.Equivocation == nil || v.Equivocation.Fork == nil || v.Head.Digest != first.Digest {
 				t.Errorf("evidence on %s = %+v, want the fork under the first head", m.id, v.Equivocation)
 			}
@@ -81,9 +81,9 @@ func TestForkIsKeptAndExported(t *testing.T) {
 	})
 }
 
-// A proof that another cluster found is taken, whatever head of the session is held here, and ends the adopting of heads; one
-// about the own province, about another session, or without a head to judge by is not.
-func TestProofIsTakenFromAnotherCluster(t *testing.T) {
+// A proof from another cluster is accepted whichever head of the session is stored, and stops further heads. It is rejected if it
+// concerns the own province or another session, or if no head is stored.
+func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
@@ -105,7 +105,7 @@ func TestProofIsTakenFromAnotherCluster(t *testing.T) {
 		if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
-		if got := m.view().Provinces[foreign].Head.Digest; got != third.Digest {
+		if got := m.View().Provinces[foreign].Head.Digest; got != third.Digest {
 			t.Fatalf("held is head %s, want the third", got.Short())
 		}
 		stranger := consensustest.Must(double.Sign(c.world.Provinces[own].HeadKey()))
@@ -130,7 +130,7 @@ func TestProofIsTakenFromAnotherCluster(t *testing.T) {
 				t.Errorf("AdoptProof(%s) = %q, want %q", name, got, test.want)
 			}
 		}
-		if m.view().Provinces[foreign].Equivocation != nil {
+		if m.View().Provinces[foreign].Equivocation != nil {
 			t.Fatal("a proof that was refused was kept")
 		}
 		if err := m.AdoptProof(t.Context(), proof); err != nil {
@@ -139,7 +139,7 @@ func TestProofIsTakenFromAnotherCluster(t *testing.T) {
 		c.settle()
 		c.checkEqual()
 		for _, m := range c.nodes {
-			if v := m.view().Provinces[foreign]; v.Equivocation == nil || v.Head.Digest != third.Digest {
+			if v := m.View().Provinces[foreign]; v.Equivocation == nil || v.Head.Digest != third.Digest {
 				t.Errorf("evidence on %s = %+v, want the proof under the third head", m.id, v.Equivocation)
 			}
 		}

@@ -18,11 +18,12 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-const fullDiskDir = "HUTONG_TEST_FULL_DISK" // tells the test's own binary that it is the node to be filled
+const fullDiskDir = "HUTONG_TEST_FULL_DISK" // makes the test binary run the node
 
 // A process on a disk of 80 MiB appends until the disk is full. It ends with its own code and the remedy; once the
 // reserve is freed it opens again and has each batch that was acknowledged.
@@ -49,8 +50,8 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	child.Stdout, child.Stderr = &out, &log
 	err := child.Run()
 	var exit *exec.ExitError
-	if !errors.As(err, &exit) || exit.ExitCode() != ExitDiskFull {
-		t.Fatalf("the process ended with %v, want exit code %d; it said\n%s", err, ExitDiskFull, log.String())
+	if !errors.As(err, &exit) || exit.ExitCode() != lifecycle.ExitDiskFull {
+		t.Fatalf("the process ended with %v, want exit code %d; it said\n%s", err, lifecycle.ExitDiskFull, log.String())
 	}
 	if !strings.Contains(log.String(), "--free-reserve") {
 		t.Errorf("it said\n%s\nwant the remedy in it", log.String())
@@ -78,7 +79,7 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	}
 	defer r.Close()
 	waitLeader(t, ctx, r)
-	if err := r.raft.Barrier(10 * time.Second).Error(); err != nil {
+	if err := r.core.Node().Raft().Barrier(10 * time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
 	d := r.Reading()

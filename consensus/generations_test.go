@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// shorten compacts the foreign province's log as its own cluster would: leaves at the given indexes go.
+// shorten compacts the foreign log as its cluster would, dropping the leaves at the given indexes.
 func shorten(p *consensustest.Province, size uint64, drop ...uint64) *compaction.Statement {
 	s := &compaction.Statement{
 		Version: 1, Province: p.Code, Session: 1, Issued: now(), Retention: dayLong, HistoryFrom: now() - dayLong,
@@ -41,7 +41,7 @@ func shorten(p *consensustest.Province, size uint64, drop ...uint64) *compaction
 	return s
 }
 
-// A twoGenerations is a foreign province's log of six leaves, of which the first three, alternately, may go.
+// twoGenerations is a foreign log of six leaves, of which 0 and 2 may be dropped.
 type twoGenerations struct {
 	p         *consensustest.Province
 	list      []byte
@@ -100,7 +100,7 @@ func (g *twoGenerations) with(s *compaction.Statement) registry.Update {
 
 func (g *twoGenerations) checkAdopted(t *testing.T, m *node) {
 	t.Helper()
-	v := m.view().Provinces[foreign]
+	v := m.View().Provinces[foreign]
 	if v.Log.Generation != 1 || v.Log.Size != 4 || v.Log.Root != g.p.Tree.Root() || v.Log.HistoryFrom != g.statement.HistoryFrom || v.Head.Log.Generation != 1 {
 		t.Errorf("log = %+v under %+v, want 4 leaves of generation 1", v.Log, v.Head.Log)
 	}
@@ -188,7 +188,7 @@ func TestFollowACompaction(t *testing.T) {
 	}
 }
 
-// TestHostileCompactions: what is refused changes nothing, and the honest statement is followed afterwards.
+// A rejected statement changes nothing, and the honest one is accepted afterwards.
 func TestHostileCompactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -242,17 +242,17 @@ func TestHostileCompactions(t *testing.T) {
 			if err := m.AdoptCompaction(t.Context(), test.make()); codeOf(err) != test.want {
 				t.Errorf("AdoptCompaction(%s) = %v, want %s", test.name, err, test.want)
 			}
-			if log := m.view().Provinces[foreign].Log; log.Generation != 0 || log.Size != 6 {
+			if log := m.View().Provinces[foreign].Log; log.Generation != 0 || log.Size != 6 {
 				t.Fatalf("log after %s = %+v, want it untouched", test.name, log)
 			}
 		}
 		again := dropping(1)()
-		var applied [2]uint64 // it comes with every head, and is looked at once
+		var applied [2]uint64 // it accompanies every head and is checked once
 		for i := range applied {
 			if err := m.AdoptCompaction(t.Context(), again); codeOf(err) != trust.WrongDrop {
 				t.Errorf("AdoptCompaction(again) = %v, want %s", err, trust.WrongDrop)
 			}
-			applied[i] = m.view().Applied
+			applied[i] = m.View().Applied
 		}
 		if applied[1] != applied[0] {
 			t.Errorf("the same refusal took %d entries, want none", applied[1]-applied[0])
@@ -293,7 +293,7 @@ func TestHostileCompactions(t *testing.T) {
 	})
 }
 
-// A statement of a log that begins otherwise is noticed by who takes it without holding the old generation.
+// A cluster without the old generation still detects a statement that misdescribes the start of the log.
 func TestJoinerChecksTheBeginning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -308,7 +308,7 @@ func TestJoinerChecksTheBeginning(t *testing.T) {
 		if err := m.AdoptUpdate(t.Context(), g.next); codeOf(err) != trust.RootMismatch {
 			t.Errorf("AdoptUpdate(a log that does not begin as stated) = %v, want %s", err, trust.RootMismatch)
 		}
-		if h := m.view().Provinces[foreign].Head; h != nil {
+		if h := m.View().Provinces[foreign].Head; h != nil {
 			t.Errorf("head %d was adopted, want none", h.Sequence)
 		}
 	})
@@ -352,16 +352,16 @@ func TestCompactALargeLog(t *testing.T) {
 		if err := m.AdoptCompaction(t.Context(), with); err != nil {
 			t.Fatal(err)
 		}
-		if v := m.view().Provinces[foreign]; v.Log.Size != 0 || v.Staged.Size != 6 {
+		if v := m.View().Provinces[foreign]; v.Log.Size != 0 || v.Staged.Size != 6 {
 			t.Errorf("log after the compaction = %+v with %+v staged, want nothing and 6 leaves", v.Log, v.Staged)
 		}
 		if err := m.AdoptUpdate(t.Context(), next); err != nil {
 			t.Fatal(err)
 		}
-		if v := m.view().Provinces[foreign]; v.Log.Size != 9 || v.Log.Root != tree.Root() {
+		if v := m.View().Provinces[foreign]; v.Log.Size != 9 || v.Log.Root != tree.Root() {
 			t.Errorf("log = %+v, want 9 leaves with root %s", v.Log, tree.Root())
 		}
-		for index := range uint64(9) { // every path is made of what was copied
+		for index := range uint64(9) { // every proof uses the copied data
 			subtree, err := m.Subtree(foreign, 1, 9, 0, index, 1<<22)
 			if err != nil || subtree == nil {
 				t.Fatalf("Subtree(%d) = %v, %v, want one", index, subtree, err)
@@ -376,8 +376,7 @@ func TestCompactALargeLog(t *testing.T) {
 	})
 }
 
-// Who missed several generations and was away for longer than the retention time begins with the newest one; who was not has
-// to follow one after the other.
+// A cluster that missed several generations skips to the latest only if it was offline for longer than the retention time.
 func TestGenerationsWereMissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock)
@@ -414,7 +413,7 @@ func TestGenerationsWereMissed(t *testing.T) {
 		if err := m.AdoptUpdate(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
-		if log := m.view().Provinces[foreign].Log; log.Generation != 2 || log.Size != 3 || log.HistoryFrom != second.HistoryFrom {
+		if log := m.View().Provinces[foreign].Log; log.Generation != 2 || log.Size != 3 || log.HistoryFrom != second.HistoryFrom {
 			t.Errorf("log = %+v, want 3 leaves of generation 2", log)
 		}
 	})

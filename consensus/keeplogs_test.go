@@ -64,14 +64,14 @@ func decided(t *rapid.T, log []*raft.Log) (entries []consensustest.KeptEntry) {
 	for _, l := range log {
 		r.apply([]*raft.Log{l})
 		e := consensustest.KeptEntry{Index: l.Index, Term: l.Term, Command: l.Type == raft.LogCommand, Data: l.Data}
-		digest := r.machine.Digest()
+		digest := consensustest.Must(r.core.Agreement().DecidedAt(l.Index)).Digest
 		copy(e.Digest[:], digest[:])
 		entries = append(entries, e)
 	}
 	return entries
 }
 
-// edgeLog publishes a trust list that somebody signed without asking whether it may be read.
+// edgeLog publishes a trust list that was signed without validation.
 func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.KeptLog {
 	w := consensustest.New()
 	l := w.Provinces[own].NextList(nil).List

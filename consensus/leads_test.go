@@ -6,9 +6,12 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hutong-project/hutong/consensus/lead"
 )
 
 // messages notes the messages that were logged.
@@ -20,10 +23,10 @@ type messages struct {
 
 func newMessages() *messages { return &messages{Handler: slog.DiscardHandler} }
 
-// Enabled is slog.Handler's.
+// Enabled implements slog.Handler.
 func (m *messages) Enabled(context.Context, slog.Level) bool { return true }
 
-// Handle is slog.Handler's.
+// Handle implements slog.Handler.
 func (m *messages) Handle(_ context.Context, r slog.Record) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -43,7 +46,7 @@ func (m *messages) count(text string) int {
 	return n
 }
 
-// A leader that could not begin to lead, as Raft took no barrier, tries again each second: no election would tell it to.
+// A leader whose barrier fails retries every second, because no election would prompt it.
 func TestLeaderTriesAgain(t *testing.T) {
 	for _, tries := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d failures", tries), func(t *testing.T) {
@@ -51,24 +54,28 @@ func TestLeaderTriesAgain(t *testing.T) {
 				log := newMessages()
 				c := startCluster(t, 1, func(cfg *Config) { cfg.Logger = slog.New(log) })
 				m := c.nodes[0]
-				allow := func(ask bool) { // as if Raft's queue were full
-					m.entry.Lock()
-					defer m.entry.Unlock()
-					m.entering = ask
+				m.stop() // before the first election
+				<-m.ran
+				var allowed atomic.Bool
+				m.leader.Barrier = func(ctx context.Context) error {
+					if !allowed.Load() { // as if Raft's queue were full
+						return ErrBusy
+					}
+					return m.core.Node().Barrier(ctx)
 				}
-				allow(false)
+				m.run()
 				c.eventually("failures to lead", func() bool { return log.count("leading ended early") == tries })
-				if m.settled.Load() {
+				if m.leader.Proposer.Ready() {
 					t.Error("the leader settled without a barrier")
 				}
-				allow(true)
+				allowed.Store(true)
 				begin := time.Now()
-				c.eventually("a leader that leads", func() bool { return m.settled.Load() })
-				if took := time.Since(begin); took > leadAgain+100*time.Millisecond {
-					t.Errorf("it led %s after it could, want within %s", took, leadAgain)
+				c.eventually("a leader that leads", func() bool { return m.leader.Proposer.Ready() })
+				if took := time.Since(begin); took > lead.RetryInterval+100*time.Millisecond {
+					t.Errorf("it led %s after it could, want within %s", took, lead.RetryInterval)
 				}
 				c.begin()
-				c.eventually("a head", func() bool { return m.view().Provinces[own].Head != nil })
+				c.eventually("a head", func() bool { return m.View().Provinces[own].Head != nil })
 				if got := log.count("leading ended early"); got != tries {
 					t.Errorf("it failed to lead %d times, want %d", got, tries)
 				}
@@ -77,28 +84,28 @@ func TestLeaderTriesAgain(t *testing.T) {
 	}
 }
 
-// A node that lost its place, was closed or stopped while it waited to try again does not.
+// LeadsAfter returns false on a follower, after cancellation and after Close.
 func TestLeadsAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		leader := c.leader()
 		for _, m := range c.nodes {
 			begin := time.Now()
-			if got := m.leadsAfter(t.Context(), leadAgain); got != (m == leader) {
+			if got := m.core.Node().LeadsAfter(t.Context(), lead.RetryInterval); got != (m == leader) {
 				t.Errorf("leadsAfter() on %s = %v, want %v", m.id, got, m == leader)
 			}
-			if took := time.Since(begin); took != leadAgain {
-				t.Errorf("leadsAfter() took %s, want %s", took, leadAgain)
+			if took := time.Since(begin); took != lead.RetryInterval {
+				t.Errorf("leadsAfter() took %s, want %s", took, lead.RetryInterval)
 			}
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if leader.leadsAfter(ctx, time.Hour) {
+		if leader.core.Node().LeadsAfter(ctx, time.Hour) {
 			t.Error("leadsAfter(a context that ended) = true")
 		}
 		waited := make(chan bool)
 		r := leader.Registry
-		go func() { waited <- r.leadsAfter(t.Context(), time.Hour) }()
+		go func() { waited <- r.core.Node().LeadsAfter(t.Context(), time.Hour) }()
 		synctest.Wait()
 		c.stop(leader)
 		if <-waited {

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-// A node on a real disk tells each figure that the code names, and the page lists just those.
+// A node on a real disk exports every metric, and the page lists exactly those.
 func TestMetrics(t *testing.T) {
 	w := consensustest.New()
 	cfg := onDisk(t, w, t.TempDir()+"/node")
@@ -32,7 +32,7 @@ func TestMetrics(t *testing.T) {
 	if _, err := r.AppendBatch(t.Context(), w.Provinces[own].Batch(1, consensustest.Revoked("a"))); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.raft.Snapshot().Error(); err != nil {
+	if err := r.core.Node().Raft().Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
 	metrics := prometheus.NewPedanticRegistry()
@@ -73,9 +73,9 @@ func TestMetrics(t *testing.T) {
 	checkMetricsPage(t)
 }
 
-// checkMetricsPage holds docs/metrics.md to the names in metrics.go.
+// checkMetricsPage compares docs/metrics.md with health/metrics.go.
 func checkMetricsPage(t *testing.T) {
-	code, err := os.ReadFile("metrics.go")
+	code, err := os.ReadFile("health/metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func checkMetricsPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	var named []string
-	for _, m := range regexp.MustCompile(`desc\("([a-z0-9_]+)"`).FindAllStringSubmatch(string(code), -1) {
+	for _, m := range regexp.MustCompile(`\t\{"([a-z0-9_]+)"`).FindAllStringSubmatch(string(code), -1) {
 		named = append(named, "hutong_"+m[1])
 		if !strings.Contains(string(page), "`hutong_"+m[1]+"`") {
 			t.Errorf("docs/metrics.md does not list hutong_%s", m[1])

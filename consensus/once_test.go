@@ -15,6 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -26,7 +27,7 @@ func (m *node) once(t *testing.T, key, name string) (Receipt, error) {
 	return m.AppendOnce(t.Context(), consensustest.Labour, key, revokedNow(name))
 }
 
-// revokedNow is a revocation that speaks from when it is signed.
+// revokedNow is a revocation that takes effect when it is signed.
 func revokedNow(name string) []statuslog.Event {
 	e := consensustest.Revoked(name)
 	e.Effective = 0
@@ -47,7 +48,7 @@ func checkOnce(t *testing.T, what string, got Receipt, err error, want Receipt) 
 	}
 }
 
-// told returns what a node says about a subject.
+// told returns a node's entries for a subject.
 func (m *node) told(t *testing.T, name string) []statuslog.Entry {
 	t.Helper()
 	d := m.Reading()
@@ -59,8 +60,8 @@ func (m *node) told(t *testing.T, name string) []statuslog.Entry {
 	return entries
 }
 
-// The same request under one key counts once and has one receipt, through any node, while time goes on; another request
-// under it is refused, and what was refused has used no key.
+// A repeated request takes effect once and has one receipt, through any node. Other events under its key are rejected. A rejected
+// request does not consume its key.
 func TestAppendOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -101,20 +102,20 @@ func TestAppendOnce(t *testing.T) {
 		}
 		// A leader that did not know of the key when it signed learns it from the state.
 		leader := c.leader()
-		parts := partsOf([]*gathered{{request: request{Key: key, Events: revokedNow("a")}}})
-		if reply, err := leader.appendNumbered(consensustest.Labour, parts, 3); err != nil || reply.Outcome != state.Moved {
+		batch := statuslog.Batch{Province: own, Authority: consensustest.Labour, Number: 3, Time: now(), Operator: true, Events: []statuslog.Event{consensustest.Revoked("a")}}
+		command := &state.AppendEvents{Now: now(), Signed: consensustest.Must(batch.Sign(leader.cfg.OperatorKey)), Parts: []state.Part{{Key: key, Count: 1}}}
+		if reply, err := leader.leader.Proposer.Propose(t.Context(), command); err != nil || reply.Outcome != state.Moved {
 			t.Errorf("proposing under a used key = %+v, %v, want it answered as moved", reply, err)
 		}
-		if got := f.view().Provinces[own].Log.Size; got != 2 {
+		if got := f.View().Provinces[own].Log.Size; got != 2 {
 			t.Errorf("log size = %d, want 2", got)
 		}
 		c.checkEqual()
 	})
 }
 
-// Requests that are gathered into one batch have receipts that name their own events; one that stands twice among
-// them counts once, and one with a used key and other events is refused.
-func TestOnceGathered(t *testing.T) {
+// Merged requests get receipts for their own events. A duplicate takes effect once, and a reused key with other events is rejected.
+func TestOnceMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
@@ -168,14 +169,14 @@ func TestOnceGathered(t *testing.T) {
 				t.Errorf("count of %s = %d, want 2", name, r.Count)
 			}
 		}
-		if len(batches) > writers/4 || uint64(len(batches)) != c.nodes[0].view().Provinces[own].Log.Size {
-			t.Errorf("receipts name %d batches, the log has %d; want few", len(batches), c.nodes[0].view().Provinces[own].Log.Size)
+		if len(batches) > writers/4 || uint64(len(batches)) != c.nodes[0].View().Provinces[own].Log.Size {
+			t.Errorf("receipts name %d batches, the log has %d; want few", len(batches), c.nodes[0].View().Provinces[own].Log.Size)
 		}
 		c.checkEqual()
 	})
 }
 
-// A lossy way to the leader carries the request and loses the answer.
+// A lossy link delivers the request and loses the response.
 type lossy struct {
 	calls.Link
 	lose *int
@@ -190,8 +191,8 @@ func (l *lossy) Call(ctx context.Context, to, kind string, request []byte) ([]by
 	return answer, err
 }
 
-// When an answer is lost the node asks again by itself, and the events count once; without a key it does not ask.
-func TestOnceAfterALostAnswer(t *testing.T) {
+// After a lost response the node retries only if there is a key, and the events take effect once.
+func TestOnceAfterALostResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lose := 0
 		c := startCluster(t, 3, func(cfg *Config) { cfg.Link = &lossy{cfg.Link, &lose} })
@@ -213,8 +214,7 @@ func TestOnceAfterALostAnswer(t *testing.T) {
 	})
 }
 
-// A request whose leader is lost with the outcome unknown is sent again to its successor and counts once, whether the
-// entry was lost with the leader or not.
+// A request with an unknown outcome is retried on the next leader and takes effect once, whether or not the first entry survived.
 func TestOnceAcrossLeaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -255,7 +255,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 	})
 }
 
-// Keys outlive restarts, a node that is brought up by a snapshot, and a restore from a backup.
+// Keys survive restarts, snapshots and a restore.
 func TestOnceSurvives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 2 })
@@ -275,7 +275,7 @@ func TestOnceSurvives(t *testing.T) {
 		}
 		c.join(away)
 		c.settle()
-		if away.store.Restored() == 0 {
+		if away.core.Store().Restored() == 0 {
 			t.Fatalf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 		again, err := away.once(t, "kept", "a")
@@ -298,14 +298,14 @@ func TestOnceSurvives(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		backup := backupOf(t, m)
+		saved := backupOf(t, m)
 		c.stop(m)
 		m.logs = raft.NewInmemStore()
-		if _, err := Restore(c.config(m), bytes.NewReader(backup), Restoring{Force: true, NoOtherProvince: true}); err != nil {
+		if _, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true, NoOtherProvince: true}); err != nil {
 			t.Fatal(err)
 		}
 		c.start(m)
-		c.settled()
+		c.awaitRecovery()
 		again, err := m.once(t, "kept", "a")
 		first.Index = 0 // the Raft log began anew
 		checkOnce(t, "after a restore", again, err, first)
@@ -318,7 +318,7 @@ func TestOnceSurvives(t *testing.T) {
 // rows counts what a node keeps in a table.
 func (m *node) rows(t *testing.T, table byte) int {
 	t.Helper()
-	v, err := m.store.View()
+	v, err := m.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -330,8 +330,7 @@ func (m *node) rows(t *testing.T, table byte) int {
 	return n
 }
 
-// A key is kept for a day by the cluster's clock and forgotten when its authority writes after that; then it may be
-// used anew.
+// A key expires after a day, at its authority's next write, and can then be reused.
 func TestKeysAreForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -366,7 +365,7 @@ func TestKeysAreForgotten(t *testing.T) {
 	})
 }
 
-// A batch that is genuinely signed by the operator is not taken from outside.
+// A batch with a valid operator signature is rejected if a client submits it.
 func TestOperatorBatchFromOutside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -380,7 +379,7 @@ func TestOperatorBatchFromOutside(t *testing.T) {
 		if r, err := m.AppendBatch(t.Context(), signed); codeOf(err) != trust.UnknownKey {
 			t.Errorf("AppendBatch(signed by the operator) = %+v, %v, want %s", r, err, trust.UnknownKey)
 		}
-		if got := m.view().Provinces[own].Log.Size; got != 0 {
+		if got := m.View().Provinces[own].Log.Size; got != 0 {
 			t.Errorf("log size = %d, want 0", got)
 		}
 	})

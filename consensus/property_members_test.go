@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// tokenModel is what a join token is good for.
+// tokenModel is the expected state of a join token.
 type tokenModel struct {
 	expires trust.Time
 	user    *state.Member
@@ -91,7 +91,7 @@ func (d *driver) retire(t *rapid.T) {
 }
 
 func (d *driver) checkMembers(t *rapid.T) {
-	v, err := d.a.store.View()
+	v, err := d.a.core.Store().View()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,15 +12,16 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/raftlog"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
-// hashicorp/raft#697: a follower whose uncommitted tail covers the index of the snapshot that it is sent installs that
-// snapshot for ever. A deposed leader's tail is at most the writes that wait for Raft (maxInFlight, and a few entries of
-// its own), which lies far below TrailingLogs: the snapshot that it is sent lies beyond its tail, and it comes back.
+// hashicorp/raft#697: a follower installs a snapshot forever if its uncommitted tail covers the snapshot's index. A deposed leader's
+// tail has at most MaxInFlight writes and a few internal entries. That is far below TrailingLogs, so the snapshot is beyond the tail.
 func TestRaft697DivergentTail(t *testing.T) {
-	const trailing = 2 * maxInFlight
+	const trailing = 2 * replica.MaxInFlight
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 64, time.Second, trailing
@@ -33,14 +32,14 @@ func TestRaft697DivergentTail(t *testing.T) {
 		c.cut(old)
 		before, _ := old.logs.LastIndex()
 		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
-		for range 2 * maxInFlight { // twice what may be under way
-			go old.propose(ctx, &state.CutHead{Now: now(), Province: own})
+		for range 2 * replica.MaxInFlight { // twice the limit
+			go old.leader.Proposer.Propose(ctx, &state.CutHead{Now: now(), Province: own})
 		}
 		time.Sleep(500 * time.Millisecond)
 		cancel()
 		tail, _ := old.logs.LastIndex()
-		if n := tail - before; n < maxInFlight/2 || n > trailing-maxInFlight/2 {
-			t.Fatalf("the tail of the deposed leader has %d entries, want about %d", n, maxInFlight)
+		if n := tail - before; n < replica.MaxInFlight/2 || n > trailing-replica.MaxInFlight/2 {
+			t.Fatalf("the tail of the deposed leader has %d entries, want about %d", n, replica.MaxInFlight)
 		}
 		p := c.world.Provinces[own]
 		next := c.leader()
@@ -52,20 +51,20 @@ func TestRaft697DivergentTail(t *testing.T) {
 				time.Sleep(3 * time.Second)
 			}
 			if first, _ := next.logs.FirstIndex(); first > before+1 {
-				break // what the old leader lacks has been cut
+				break // the entries that the old leader lacks were truncated
 			}
 		}
 		c.join(old)
 		c.checkEqual()
-		if old.store.Restored() == 0 {
+		if old.core.Store().Restored() == 0 {
 			t.Error("the deposed leader was brought up without a snapshot: the test shows nothing")
 		}
 	})
 }
 
-// hungLogs is a Raft log whose writes do not come back.
+// hungLogs is a Raft log whose writes block.
 type hungLogs struct {
-	LogStore
+	settings.LogStore
 	hang    *atomic.Bool
 	release chan struct{}
 }
@@ -78,9 +77,8 @@ func (l hungLogs) StoreLogs(e []*raft.Log) error {
 	return l.LogStore.StoreLogs(e)
 }
 
-// hashicorp/raft#503, #666: a leader whose disk hangs keeps its place, as its heartbeats go on beside the writes, and
-// nobody stands for election. Here the canary notices: the process ends with exit code 76, nothing that it did not
-// store was acknowledged, and the others go on.
+// hashicorp/raft#503, #666: a leader with a hung disk keeps sending heartbeats, so no election starts. The canary detects it. The
+// process exits with code 76 without acknowledging unstored writes, and the others continue.
 func TestRaft503HungLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAiling()
@@ -88,7 +86,7 @@ func TestRaft503HungLeader(t *testing.T) {
 		release := make(chan struct{})
 		defer func() {
 			close(release)
-			time.Sleep(10 * time.Second) // Raft answers what it was asked before it is shut down
+			time.Sleep(10 * time.Second) // Raft completes its futures before the shutdown
 		}()
 		n := 0
 		c := startCluster(t, 3, func(cfg *Config) {
@@ -116,34 +114,12 @@ func TestRaft503HungLeader(t *testing.T) {
 			}
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		if got := a.exit(m.id); got != ExitDiskHung {
-			t.Errorf("exit code %d, want %d", got, ExitDiskHung)
+		if got := a.exit(m.id); got != lifecycle.ExitDiskHung {
+			t.Errorf("exit code %d, want %d", got, lifecycle.ExitDiskHung)
 		}
 		c.cut(m) // as its process is gone
 		if _, err := c.leader().AppendBatch(t.Context(), signed); err != nil {
 			t.Errorf("AppendBatch() on the others = %v", err)
 		}
 	})
-}
-
-// Raft v1.7.3 writes its term from the goroutine that stands for election and from the one that hears heartbeats. What was written last may be
-// the older term; the node must not forget the newer one, in which it took entries.
-func TestTermNeverGoesBack(t *testing.T) {
-	logs, err := raftlog.Open(filepath.Join(t.TempDir(), "log.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer logs.Close()
-	g := guardedLogs{LogStore: logs, failed: func(err error) { t.Error(err) }, term: new(sync.Mutex)}
-	for _, write := range []struct {
-		key         []byte
-		value, want uint64
-	}{{keyCurrentTerm, 4, 4}, {keyCurrentTerm, 6, 6}, {keyCurrentTerm, 5, 6}, {[]byte("LastVoteTerm"), 6, 6}, {[]byte("LastVoteTerm"), 5, 5}} {
-		if err := g.SetUint64(write.key, write.value); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := logs.GetUint64(write.key); err != nil || got != write.want {
-			t.Errorf("%s after %d was written = %d, %v, want %d", write.key, write.value, got, err, write.want)
-		}
-	}
 }

@@ -40,10 +40,10 @@ func TestSingleNode(t *testing.T) {
 			t.Errorf("Events() = %v, %v, want one revocation recorded %s", entries, err, receipt.Recorded)
 		}
 		c.eventually("a head over the batch", func() bool {
-			h := m.view().Provinces[own].Head
+			h := m.View().Provinces[own].Head
 			return h != nil && h.Log.Size == 1
 		})
-		h := m.view().Provinces[own].Head
+		h := m.View().Provinces[own].Head
 		if h.TrustList.Digest != c.world.Provinces[own].Lists[0].Digest {
 			t.Errorf("the head pins list %s, want %s", h.TrustList.Digest, c.world.Provinces[own].Lists[0].Digest)
 		}
@@ -51,18 +51,18 @@ func TestSingleNode(t *testing.T) {
 		if err := h.CheckSigned(entry); err != nil {
 			t.Errorf("CheckSigned(head) = %v, want no error", err)
 		}
-		if h := m.view().Provinces[hosted].Head; h == nil || h.Log.Size != 0 {
+		if h := m.View().Provinces[hosted].Head; h == nil || h.Log.Size != 0 {
 			t.Errorf("head of the hosted jurisdiction = %v, want one with an empty log", h)
 		}
 		sequence := h.Sequence
 		time.Sleep(5 * time.Minute)
-		if got := m.view().Provinces[own].Head.Sequence - sequence; got < 9 || got > 11 {
+		if got := m.View().Provinces[own].Head.Sequence - sequence; got < 9 || got > 11 {
 			t.Errorf("heads in 5 quiet minutes = %d, want 10", got)
 		}
 	})
 }
 
-// Writes through a follower are verified there, carried to the leader and can be read where they were written.
+// Writes through a follower are forwarded to the leader and are then visible on the follower.
 func TestWritesThroughAFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -74,7 +74,7 @@ func TestWritesThroughAFollower(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := f.view().Applied; got < receipt.Index {
+		if got := f.View().Applied; got < receipt.Index {
 			t.Errorf("applied on the follower = %d, want at least %d, its own write", got, receipt.Index)
 		}
 		operated, err := f.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("b")})
@@ -89,8 +89,7 @@ func TestWritesThroughAFollower(t *testing.T) {
 	})
 }
 
-// A cut-off leader can neither write nor sign a head; its successor goes on, and no two heads that were ever
-// signed contradict each other.
+// A partitioned leader can neither write nor sign. Its successor continues, and no two signed heads conflict.
 func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -123,9 +122,9 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			if _, err := next.AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint("s", number)))); err != nil {
 				t.Fatal(err)
 			}
-			before := next.view().Provinces[own].Head.Sequence
+			before := next.View().Provinces[own].Head.Sequence
 			time.Sleep(time.Minute)
-			if got := next.view().Provinces[own].Head.Sequence; got <= before {
+			if got := next.View().Provinces[own].Head.Sequence; got <= before {
 				t.Errorf("head after a failover = %d, want above %d", got, before)
 			}
 			c.join(old)
@@ -138,7 +137,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 	})
 }
 
-// With a leader but no majority, and with neither, a write ends within its time and says what is known.
+// Without a majority a write returns in time, and its error says whether the outcome is known.
 func TestNoLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -166,7 +165,7 @@ func TestNoLeader(t *testing.T) {
 	})
 }
 
-// Restarted nodes, one after the other and all at once, come up with what they had and go on.
+// Nodes keep their state across rolling and simultaneous restarts.
 func TestRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 20, time.Second, 5 })
@@ -191,15 +190,14 @@ func TestRestart(t *testing.T) {
 		}
 		c.checkEqual()
 		for _, m := range c.nodes {
-			if got := m.view().Provinces[own].Log.Size; got != 60 {
+			if got := m.View().Provinces[own].Log.Size; got != 60 {
 				t.Errorf("log size on %s = %d, want 60", m.id, got)
 			}
 		}
 	})
 }
 
-// A node that was away for longer than the log reaches back is brought up by a snapshot, and equals one that
-// replayed everything. Its readers keep what they had.
+// A node that catches up by snapshot equals one that replayed the log. Its open readings stay valid.
 func TestSnapshotEqualsReplay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 2 })
@@ -216,7 +214,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		}
 		c.join(m)
 		c.checkEqual()
-		if m.store.Restored() == 0 {
+		if m.core.Store().Restored() == 0 {
 			t.Errorf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 		if n, err := kept.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject); err != nil || len(n) != 0 {
@@ -231,8 +229,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 	})
 }
 
-// The power goes at any moment: with none, some or all of the unsynced data kept, the node replays to the state of
-// the others.
+// After a power loss that keeps none, some or all unsynced data, the node replays to the state of the others.
 func TestCrashReplaysToTheSameState(t *testing.T) {
 	for _, percent := range []int{0, 30, 60, 100} {
 		for stop := uint64(1); stop <= 40; stop += 6 {
@@ -273,7 +270,7 @@ func copyLogs(from *raft.InmemStore) *raft.InmemStore {
 	for index := first; index <= last && first > 0; index++ {
 		var l raft.Log
 		if err := from.GetLog(index, &l); err != nil {
-			panic(err) // it holds what it says
+			panic(err) // the index is within its bounds
 		}
 		to.StoreLog(&l)
 	}

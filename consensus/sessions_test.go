@@ -30,8 +30,8 @@ func (c *cluster) newSession(code trust.Province, state national.LogState) {
 	}
 }
 
-// A new session takes the own log back to the state that the coordinator names. What authorities signed after it is
-// appended again under positions that were never given, a receipt tells of the new one, and heads start anew.
+// A new session truncates the own log to the state that the coordinator names. Later batches are appended again at unused positions,
+// which their receipts report, and head numbers restart.
 func TestNewSessionCutsTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -60,7 +60,7 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 		}
 		checkEvents(t, m, own, consensustest.Revoked("1"), 1)
 		checkEvents(t, m, own, consensustest.Revoked("2"), 1)
-		old := m.view().Provinces[own].Head
+		old := m.View().Provinces[own].Head
 		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
 			t.Fatal(err)
 		}
@@ -73,21 +73,21 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 			t.Errorf("AppendBatch(the next) = %+v, %v, want position 6 of leaf 4", receipt, err)
 		}
 		c.eventually("a head of session 2", func() bool {
-			h := m.view().Provinces[own].Head
+			h := m.View().Provinces[own].Head
 			return h.Session == 2 && h.Log.Size == 5
 		})
-		if h := m.view().Provinces[own].Head; h.Sequence > 3 || h.Issued < old.Issued {
+		if h := m.View().Provinces[own].Head; h.Sequence > 3 || h.Issued < old.Issued {
 			t.Errorf("head of session 2 = %d issued %s, want a low number, not before %s", h.Sequence, h.Issued, old.Issued)
 		}
 		c.newSession(own, at[0])
 		c.settle()
 		for _, member := range c.nodes {
-			if log := member.view().Provinces[own].Log; log.Size != 5 || log.End != 12 {
+			if log := member.View().Provinces[own].Log; log.Size != 5 || log.End != 12 {
 				t.Errorf("log of %s after a third session = %d leaves up to position %d, want 5 up to 12", member.id, log.Size, log.End)
 			}
 		}
 		checkEvents(t, m, own, consensustest.Revoked("4"), 1)
-		// A node that comes back with nothing in memory reads the same.
+		// A restarted node reads the same.
 		c.stop(c.nodes[2])
 		c.start(c.nodes[2])
 		c.settle()
@@ -95,7 +95,7 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 	})
 }
 
-// A log state that the own log never had stops appending and heads, visibly, instead of losing what is there.
+// An unknown log state visibly stops appends and heads, and no data is lost.
 func TestNewSessionWithAnotherLogStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -114,18 +114,18 @@ func TestNewSessionWithAnotherLogStops(t *testing.T) {
 			t.Errorf("AppendBatch() = %v, want %s", err, trust.NotReady)
 		}
 		time.Sleep(time.Minute)
-		if h := m.view().Provinces[own].Head; h.Session != 1 {
+		if h := m.View().Provinces[own].Head; h.Session != 1 {
 			t.Errorf("a head of session %d was signed, want none", h.Session)
 		}
 		if got := logOf(m, own); got != before {
 			t.Errorf("log = %+v, want it kept as %+v", got, before)
 		}
-		if !m.view().Provinces[own].Diverged {
+		if !m.View().Provinces[own].Diverged {
 			t.Error("Diverged of the own province = false, want true: operators have to see it")
 		}
-		// A further session that names what the log is ends it.
+		// Another session that names the actual log resolves it.
 		c.newSession(own, before)
-		if m.view().Provinces[own].Diverged {
+		if m.View().Provinces[own].Diverged {
 			t.Error("Diverged after a session that names the own log = true, want false")
 		}
 		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 3, 1, trust.Digest{} }).Raw); err != nil {
@@ -138,7 +138,7 @@ func TestNewSessionWithAnotherLogStops(t *testing.T) {
 	})
 }
 
-// A foreign log that is not what the coordinator names is fetched anew.
+// A foreign log that differs from the named state is fetched again.
 func TestNewSessionDropsAForeignLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -159,7 +159,7 @@ func TestNewSessionDropsAForeignLog(t *testing.T) {
 		if got := logOf(m, foreign); got.Size != 0 {
 			t.Errorf("log of a province whose log is another one = %d leaves, want 0", got.Size)
 		}
-		if got := m.view().Age(foreign, now()); got.Freshness != registry.Unavailable {
+		if got := m.View().Age(foreign, now()); got.Freshness != registry.Unavailable {
 			t.Errorf("a province without its log is %s, want unavailable: its revocations are not here", got.Freshness)
 		}
 		l = other.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
@@ -174,6 +174,6 @@ func TestNewSessionDropsAForeignLog(t *testing.T) {
 }
 
 func logOf(m *node, p trust.Province) national.LogState {
-	l := m.view().Provinces[p].Log
+	l := m.View().Provinces[p].Log
 	return national.LogState{Generation: l.Generation, Size: l.Size, Root: l.Root}
 }

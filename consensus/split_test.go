@@ -13,6 +13,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
@@ -23,7 +26,7 @@ import (
 // reason decide alike.
 type splitCluster struct {
 	*cluster
-	reasons map[string]trust.RefusalCode // by node; none: it takes the list
+	reasons map[string]trust.RefusalCode // by node; absent: it accepts the list
 
 	mu    sync.Mutex
 	shown map[string]*head.Document // own heads that any node showed to other provinces
@@ -63,7 +66,7 @@ func (s *splitCluster) watchShown(r *Registry) {
 			d.Close()
 			select {
 			case <-changed:
-			case <-r.done:
+			case <-r.core.Life().UntilClosed().Done():
 				return
 			}
 		}
@@ -85,7 +88,7 @@ func (s *splitCluster) lastShown() (last uint64) {
 	return last
 }
 
-// part has the nodes decide about the second list. Who leads may refuse it or be stopped meanwhile.
+// part publishes the second list. The leader may reject it or stop meanwhile.
 func (s *splitCluster) part() {
 	s.t.Helper()
 	second := s.world.Provinces[own].NextList(nil)
@@ -102,14 +105,14 @@ func (s *splitCluster) append(number uint64) error {
 	return err
 }
 
-// stopped returns the nodes that stopped because they decided otherwise than a majority.
+// stopped returns the nodes that stopped because they diverged.
 func (s *splitCluster) stopped() (ids []string) {
 	for _, n := range s.nodes {
 		if n.Registry == nil {
 			continue
 		}
-		var stop *StopError
-		if err := n.failed(); errors.As(err, &stop) && stop.Code == ExitParted {
+		var stop *lifecycle.StopError
+		if err := n.core.Life().Failure(); errors.As(err, &stop) && stop.Code == lifecycle.ExitDiverged {
 			ids = append(ids, n.id)
 			if !strings.Contains(err.Error(), "a command PublishList") {
 				s.t.Errorf("%s stopped: %v, want the entry and the command that it decided otherwise", n.id, err)
@@ -121,8 +124,8 @@ func (s *splitCluster) stopped() (ids []string) {
 	return ids
 }
 
-// TestMinorityStops: a node that decides otherwise than a majority of all voters stops within a minute, names the entry and the
-// command, and does not start again. The others go on, and the province never contradicts itself, whoever leads.
+// A node that diverges from the majority stops within a minute, names the entry and the command, and cannot restart. The others
+// continue, and the province never contradicts itself.
 func TestMinorityStops(t *testing.T) {
 	const a, b = trust.Malformed, trust.OverClaim
 	for _, c := range []struct {
@@ -153,8 +156,8 @@ func TestMinorityStops(t *testing.T) {
 					if r, err := Open(s.config(n)); err == nil {
 						r.Close()
 						t.Errorf("%s started again with a state that the others do not have", n.id)
-					} else if stop := new(StopError); !errors.As(err, &stop) || stop.Code != ExitParted {
-						t.Errorf("starting %s again = %v, want exit code %d", n.id, err, ExitParted)
+					} else if stop := new(lifecycle.StopError); !errors.As(err, &stop) || stop.Code != lifecycle.ExitDiverged {
+						t.Errorf("starting %s again = %v, want exit code %d", n.id, err, lifecycle.ExitDiverged)
 					}
 				}
 				before := s.lastShown()
@@ -167,8 +170,7 @@ func TestMinorityStops(t *testing.T) {
 	}
 }
 
-// TestNoMajority: where no majority of all voters agrees nobody stops, nothing is written, no head goes out and nothing is
-// judged, also after restarts.
+// Without a majority no node stops, writes, publishes or judges, even after restarts.
 func TestNoMajority(t *testing.T) {
 	const a, b = trust.Malformed, trust.OverClaim
 	for _, c := range []struct {
@@ -186,13 +188,13 @@ func TestNoMajority(t *testing.T) {
 				before := s.lastShown()
 				s.part()
 				split := func() bool {
-					return !slices.ContainsFunc(s.nodes, func(n *node) bool { return n.view().Split == "" })
+					return !slices.ContainsFunc(s.nodes, func(n *node) bool { return n.View().Split == "" })
 				}
 				s.eventually("every node to know of the split", split)
 				if ids := s.stopped(); len(ids) > 0 {
 					t.Errorf("%v stopped, want that nobody does without a majority", ids)
 				}
-				if text := s.nodes[0].view().Split; !strings.Contains(text, "a command PublishList") {
+				if text := s.nodes[0].View().Split; !strings.Contains(text, "a command PublishList") {
 					t.Errorf("the split is told as %q, want the entry and the command", text)
 				}
 				if refusal, _ := trust.AsRefusal(s.append(1)); refusal == nil || refusal.Code != trust.NotReady {
@@ -212,8 +214,7 @@ func TestNoMajority(t *testing.T) {
 	}
 }
 
-// TestResync: a node that decided otherwise gets the majority's state and takes part again, also after the others have forgotten
-// what they had decided up to the entry at which it stands.
+// A diverged node copies the majority's state and participates again, even if the others no longer have the digest of its last entry.
 func TestResync(t *testing.T) {
 	for name, forgotten := range map[string]bool{"at once": false, "days later": true} {
 		t.Run(name, func(t *testing.T) {
@@ -222,13 +223,13 @@ func TestResync(t *testing.T) {
 				s.part()
 				s.eventually("the minority to stop", func() bool { return len(s.stopped()) == 1 })
 				n := s.nodes[0]
-				stood := n.machine.AppliedIndex()
+				stood := n.core.Source().View().Applied
 				s.stop(n)
 				for _, other := range s.nodes[1:] {
 					if !forgotten {
 						break
 					}
-					b := other.store.NewBulkBatch()
+					b := other.core.Store().NewBulkBatch()
 					b.DeleteRange(store.DecidedKey(0), store.DecidedKey(stood+1))
 					if err := b.Commit(); err != nil {
 						t.Fatal(err)
@@ -240,14 +241,14 @@ func TestResync(t *testing.T) {
 				s.settle()
 				delete(s.reasons, n.id) // the right version is installed
 				_, n.transport = raft.NewInmemTransport(n.address())
-				s.ways.Store(n.id, new(Registry)) // it asks, and answers nothing
-				done, err := Resync(t.Context(), s.config(n), "")
+				s.ways.Store(n.id, &Registry{core: replica.New(Config{})}) // it calls but does not serve
+				done, err := repair.Resync(t.Context(), s.config(n), "")
 				if err != nil || done.From == "" || done.Entry <= stood {
 					t.Fatalf("Resync() = %+v, %v; want the state of another node, beyond entry %d", done, err, stood)
 				}
 				s.start(n)
 				s.settle()
-				if got := n.view().Provinces[own]; got.List.Number != 2 || got.Log.Size != 1 {
+				if got := n.View().Provinces[own]; got.List.Number != 2 || got.Log.Size != 1 {
 					t.Errorf("the node has trust list %d and %d leaves, want 2 and 1", got.List.Number, got.Log.Size)
 				}
 				s.checkEqual()

@@ -10,11 +10,12 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Three nodes under TLS elect, write, and take the old leader back.
+// Three nodes with TLS elect a leader, write, and accept the old leader again.
 func TestThreeNodesOverTLS(t *testing.T) {
 	w, ca := consensustest.New(), consensustest.NewCA()
 	board := &switchboard{nodes: wires{}}
@@ -70,7 +71,7 @@ func TestPlainTrafficStaysOnOneMachine(t *testing.T) {
 		"127.0.0.1:1": true, "127.9.9.9:1": true, "[::1]:1": true, "localhost:1": true,
 		"0.0.0.0:1": false, "10.0.0.1:1": false, "[::]:1": false, "localhost.example:1": false, "127.0.0.1": false, ":1": false,
 	} {
-		if got := Loopback(address); got != want {
+		if got := settings.Loopback(address); got != want {
 			t.Errorf("Loopback(%q) = %v, want %v", address, got, want)
 		}
 	}

@@ -15,13 +15,15 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/settings"
 )
 
-// ailing makes nodes of a cluster whose disks can be made bad, and notes how their processes end.
+// ailing injects disk faults into nodes and records their exit codes.
 type ailing struct {
 	mu    sync.Mutex
 	hung  map[string]chan struct{} // by node: syncs of the canary wait for it
-	full  map[string]bool          // by node: the Raft log takes no more
+	full  map[string]bool          // by node: writes to the Raft log fail
 	exits map[string]int
 }
 
@@ -62,13 +64,13 @@ func (a *ailing) exit(id string) int {
 	return a.exits[id]
 }
 
-// fullLogs is a Raft log on a disk that may have no room.
+// fullLogs is a Raft log on a disk that may be full.
 type fullLogs struct {
-	LogStore
+	settings.LogStore
 	full func() bool
 }
 
-// StoreLogs is raft.LogStore's.
+// StoreLogs implements raft.LogStore.
 func (f fullLogs) StoreLogs(l []*raft.Log) error {
 	if f.full() {
 		return fmt.Errorf("write log.db: %w", syscall.ENOSPC)
@@ -76,8 +78,7 @@ func (f fullLogs) StoreLogs(l []*raft.Log) error {
 	return f.LogStore.StoreLogs(l)
 }
 
-// A leader whose disk hangs goes on sending heartbeats, so that nobody else would stand for election
-// (hashicorp/raft#503, #666). It hands over, and its process ends, within seconds.
+// A leader with a hung disk would keep sending heartbeats (hashicorp/raft#503, #666). It steps down and exits within seconds.
 func TestHungDisk(t *testing.T) {
 	for _, leading := range []bool{true, false} {
 		t.Run(fmt.Sprintf("leading=%v", leading), func(t *testing.T) {
@@ -96,8 +97,8 @@ func TestHungDisk(t *testing.T) {
 				begin := time.Now()
 				c.eventually("doubt", func() bool { return m.Health().Disk != "" })
 				c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-				if got := a.exit(m.id); got != ExitDiskHung {
-					t.Errorf("exit code %d, want %d", got, ExitDiskHung)
+				if got := a.exit(m.id); got != lifecycle.ExitDiskHung {
+					t.Errorf("exit code %d, want %d", got, lifecycle.ExitDiskHung)
 				}
 				if took := time.Since(begin); took > 10*time.Second {
 					t.Errorf("the process ended after %s, want 10 s at most", took)
@@ -108,7 +109,7 @@ func TestHungDisk(t *testing.T) {
 				if _, err := m.AppendBatch(t.Context(), nil); err == nil {
 					t.Error("AppendBatch() on the stopped node succeeded")
 				}
-				if err := m.failed(); err == nil || !strings.Contains(err.Error(), "dmesg") {
+				if err := m.core.Life().Failure(); err == nil || !strings.Contains(err.Error(), "dmesg") {
 					t.Errorf("it stopped for %v, want the remedy in it", err)
 				}
 			})
@@ -116,7 +117,7 @@ func TestHungDisk(t *testing.T) {
 	}
 }
 
-// A full disk ends the process before anything is acknowledged, and the cluster goes on without it.
+// A full disk exits the process before the write is acknowledged, and the cluster continues.
 func TestFullRaftLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAiling()
@@ -133,10 +134,10 @@ func TestFullRaftLog(t *testing.T) {
 			t.Errorf("AppendBatch() on a full disk = %+v, %v, want an error that promises nothing", receipt, err)
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
-		if got := a.exit(m.id); got != ExitDiskFull {
-			t.Fatalf("exit code %d, want %d", got, ExitDiskFull)
+		if got := a.exit(m.id); got != lifecycle.ExitDiskFull {
+			t.Fatalf("exit code %d, want %d", got, lifecycle.ExitDiskFull)
 		}
-		if err := m.failed(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
+		if err := m.core.Life().Failure(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
 			t.Errorf("it stopped for %v, want the remedy in it", err)
 		}
 		c.cut(m) // as its process is gone

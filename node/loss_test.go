@@ -11,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
@@ -26,9 +27,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// TestLosingACluster: a province loses all three nodes while batches come in, and comes back from an old backup. What
-// was published is there again, byte for byte at its position; no two heads that anybody ever saw contradict each
-// other; and the province goes on.
+// A province loses all three nodes under load and restores an old backup. Every published batch returns at its position, no two
+// observed heads conflict, and the province accepts new batches.
 func TestLosingACluster(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
@@ -38,7 +38,7 @@ func TestLosingACluster(t *testing.T) {
 	f := l.f
 
 	l.push(ctx)
-	backup := l.backup(ctx)
+	saved := l.backup(ctx)
 	load, stopLoad := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	group.Go(func() { l.load(load) })
@@ -47,7 +47,7 @@ func TestLosingACluster(t *testing.T) {
 	l.loseAll()
 	stopLoad()
 	group.Wait()
-	_, old, err := consensus.InspectBackup(bytes.NewReader(backup), store.Disk, t.TempDir())
+	_, old, err := backup.Inspect(bytes.NewReader(saved), store.Disk, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestLosingACluster(t *testing.T) {
 	if had := old.Provinces[home].Log.Size; had+10 > l.survived {
 		t.Errorf("the backup has %d of %d leaves that others hold, want it to lack some", had, l.survived)
 	}
-	l.restore(backup)
+	l.restore(saved)
 
 	for _, n := range f.Clusters[0].Nodes {
 		if err := n.Start(); err != nil {
@@ -154,7 +154,7 @@ func (l *loss) batch() []byte {
 	return signed
 }
 
-// push has a batch published, if need be under the number that the cluster expects: what it never published is gone.
+// push publishes a batch. It adopts the number that the cluster expects, because unpublished batches are lost.
 func (l *loss) push(ctx context.Context) {
 	l.t.Helper()
 	l.pushing.Lock()
@@ -222,7 +222,7 @@ func (l *loss) insist(ctx context.Context, signed []byte) (receipt httpapi.Recei
 	}
 }
 
-// backup is yesterday's.
+// backup returns a backup of the current state.
 func (l *loss) backup(ctx context.Context) []byte {
 	l.t.Helper()
 	c := l.f.Clusters[0]
@@ -261,7 +261,7 @@ func (l *loss) restore(backup []byte) {
 		if err != nil {
 			l.t.Fatal(err)
 		}
-		if _, err := node.Restore(cfg, bytes.NewReader(backup), consensus.Restoring{}, slog.New(slog.DiscardHandler)); err != nil {
+		if _, err := node.Restore(cfg, bytes.NewReader(backup), repair.RestoreOptions{}, slog.New(slog.DiscardHandler)); err != nil {
 			l.t.Fatal(err)
 		}
 	}

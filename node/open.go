@@ -141,7 +141,7 @@ func (s *startup) openCaches() (err error) {
 	s.known = knownkeys.New(registry, s.cfg.Verify.Tables(), s.log.With("part", "knownkeys"))
 	s.subjects, err = subjectkeys.Open(subjectkeys.Config{
 		Dir: filepath.Join(s.cfg.DataDir, "subject-keys"), Passphrase: s.passphrase, Own: s.keys.subject,
-		Beliefs: registry, Logger: s.log.With("part", "subjectkeys"),
+		Registry: registry, Logger: s.log.With("part", "subjectkeys"),
 	})
 	if err != nil {
 		return err
@@ -214,7 +214,7 @@ func (s *startup) openAPI() error {
 	c := httpapi.Config{
 		Node: s.cfg.Node, Province: s.cfg.Code(),
 		Reader: s.registry, Consistency: s.registry, Lists: s.registry, StatusLog: s.registry, Peers: peerStatus{s.federation},
-		Members:     membership{s.registry},
+		Members:     membership{s.registry.Cluster()},
 		Prepared:    s.ahead.Done,
 		StatusLists: s.lists,
 		Console:     console.New(),

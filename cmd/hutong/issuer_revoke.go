@@ -15,7 +15,6 @@ import (
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -57,18 +56,21 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 type pushedOutput struct {
 	httpapi.Receipt
 	Resent       uint64 `json:"resent,omitzero"`       // number of an earlier batch that was sent again first
-	ResentEvents bool   `json:"resentEvents,omitzero"` // events whose receipt had never come were sent again, once counted
-	Published    bool   `json:"published,omitzero"`    // another province holds it; told with --wait-replicated only
+	ResentEvents bool   `json:"resentEvents,omitzero"` // earlier events without a receipt were resent
+	Published    bool   `json:"published,omitzero"`    // another province has the batch; set only with --wait-replicated
 }
 
-// prepare sets the event's subject. It fails if the credential has a final status that the event would not change.
+// prepare connects and sets the event's subject. It fails if the credential has a final status that the event would not change.
 func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statuslog.Event) (err error) {
-	if which.identifier != "" {
-		e.Subject, err = s.Subject(ctx, which.identifier)
-	} else {
-		var handle [qrcode.HandleSize]byte
-		handle, err = parseHandle(which.handle)
+	if which.identifier == "" {
+		handle, err := parseHandle(which.handle)
+		if err != nil {
+			return err
+		}
 		e.Subject = statuslog.HandleSubject(handle[:])
+	}
+	if err = s.connect(); err == nil && which.identifier != "" {
+		e.Subject, err = s.Subject(ctx, which.identifier)
 	}
 	if err != nil || e.Status.Final() || e.Corrects != nil {
 		return err
@@ -113,7 +115,10 @@ func (s *sender) pushSigned(c *cobra.Command, e statuslog.Event, waitReplicated 
 
 // pushUnsigned asks the cluster to sign e. The cluster fills in a zero effective time, so a repeated command makes the same request.
 func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event) (err error) {
-	in := httpapi.Event{Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective}
+	in := httpapi.Event{Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode}
+	if !e.Effective.IsZero() {
+		in.Effective = &e.Effective
+	}
 	if ref := e.Corrects; ref != nil {
 		in.Corrects = &httpapi.Position{Position: ref.Position, Index: ref.Index}
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/client"
@@ -28,13 +30,13 @@ func snapshotCommand() *cobra.Command {
 type savedOutput struct {
 	File  string `json:"file"`
 	Bytes int64  `json:"bytes"`
-	consensus.Label
+	backup.Label
 }
 
 func snapshotSave() *cobra.Command {
 	c := command("save --node URL FILE", cobra.ExactArgs(1), "Save the whole state of a node into a new file; an operator's token is needed")
 	return withNode(c, operatorToken, func(node *client.Client, token string, args []string) error {
-		label, size, err := consensus.SaveBackup(store.Disk, args[0], func(w io.Writer) (int64, error) { return node.Snapshot(c.Context(), token, w) })
+		label, size, err := backup.Save(store.Disk, args[0], func(w io.Writer) (int64, error) { return node.Snapshot(c.Context(), token, w) })
 		if err != nil {
 			return err
 		}
@@ -46,7 +48,7 @@ func snapshotSave() *cobra.Command {
 type inspectOutput struct {
 	File          string `json:"file"`
 	FormatVersion int    `json:"formatVersion"`
-	consensus.Label
+	backup.Label
 	National  uint64              `json:"nationalList"` // sequence; 0: none
 	Provinces []inspectedProvince `json:"provinces"`
 }
@@ -62,7 +64,7 @@ type inspectedProvince struct {
 
 func snapshotInspect() *cobra.Command {
 	c := command("inspect FILE", cobra.ExactArgs(1),
-		"Check a snapshot's digests and say what it holds; needs no node, and its size in the folder for temporary files")
+		"Verify and summarize a snapshot offline; needs its size in temporary disk space")
 	return does(c, func(args []string) error {
 		out, err := inspectSnapshot(args[0])
 		if err != nil {
@@ -94,11 +96,11 @@ func inspectSnapshot(path string) (out inspectOutput, err error) {
 		return out, fmt.Errorf("inspecting a snapshot: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	label, view, err := consensus.InspectBackup(f, store.Disk, dir)
+	label, view, err := backup.Inspect(f, store.Disk, dir)
 	if err != nil {
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}
-	out = inspectOutput{File: path, FormatVersion: consensus.BackupVersion, Label: label, Provinces: inspected(view)}
+	out = inspectOutput{File: path, FormatVersion: backup.Version, Label: label, Provinces: inspected(view)}
 	if view.National != nil {
 		out.National = view.National.Sequence
 	}
@@ -124,21 +126,21 @@ func inspected(v *registry.View) []inspectedProvince {
 type restoredOutput struct {
 	File    string `json:"file"`
 	DataDir string `json:"dataDir"`
-	consensus.Label
+	backup.Label
 }
 
 func snapshotRestore() *cobra.Command {
-	var how consensus.Restoring
+	var how repair.RestoreOptions
 	var members []string
 	c := command("restore --config FILE SNAPSHOT", cobra.ExactArgs(1),
-		"Make the data folder of a stopped node from a snapshot; do it for every member of the lost cluster")
-	c.Long = `Makes the data folder of a stopped node from a snapshot. After the loss of a whole cluster: restore every node that it had
-when the snapshot was taken from the same file, then start them; docs/backup.md has the procedure. Where some of them are gone, or
-have new addresses, name all nodes that make up the restored cluster with --members, the same on each of them. The cluster starts
-unsettled: it takes no events and signs nothing before it has taken back from the other provinces what it had published.`
-	c.Flags().StringSliceVar(&members, "members", nil, "the nodes of the restored cluster, ID=HOST:PORT of the cluster's traffic with commas between; ID alone: where the snapshot has it")
-	c.Flags().BoolVar(&how.Force, "force", false, "take a backup of another cluster of the same province, or lower numbers of the state that is there")
-	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "state that no other province holds anything of this one: nobody is asked")
+		"Restore a stopped node's data directory from a snapshot; repeat for every node of the lost cluster")
+	c.Long = `Restores a stopped node's data directory from a snapshot; see docs/backup.md. After the loss of a whole cluster, restore
+every node in the snapshot from the same file, then start the nodes. If some nodes are gone or have new addresses, list all
+nodes of the restored cluster with --members, identically on each node. The cluster starts in recovery: it accepts no events
+and signs nothing until it has fetched its published data from the other provinces.`
+	c.Flags().StringSliceVar(&members, "members", nil, "comma-separated nodes of the restored cluster, each ID=HOST:PORT, or ID to keep the address in the snapshot")
+	c.Flags().BoolVar(&how.Force, "force", false, "accept a backup of another cluster of the same province, or one that is older than the existing state")
+	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
 	return withStoppedNode(c, func(cfg *config.Config, args []string) (err error) {
 		if how.Members, err = readMembers(members); err != nil {
 			return err
@@ -153,12 +155,12 @@ unsettled: it takes no events and signs nothing before it has taken back from th
 		if out.Label, err = node.Restore(cfg, snapshot, how, log); err != nil {
 			return err
 		}
-		return emitf(c, out, "%s holds the state of %s of %s, at entry %d; it is unsettled until the other provinces have been asked\n",
+		return emitf(c, out, "%s has the state of %s as of %s, at entry %d; it is recovering until it has asked the other provinces\n",
 			out.DataDir, out.Province, out.Made, out.Index)
 	})
 }
 
-// readMembers reads what --members names.
+// readMembers parses --members.
 func readMembers(texts []string) (members []consensus.Member, err error) {
 	for _, text := range texts {
 		id, address, named := strings.Cut(text, "=")

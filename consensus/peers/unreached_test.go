@@ -9,10 +9,11 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// TestRemedyFitsTheReason: what the log advises follows from what the greeting met, over real TLS.
+// The logged remedy matches the handshake error, over real TLS.
 func TestRemedyFitsTheReason(t *testing.T) {
 	ca, n1, n2 := consensustest.NewCA(), transport.NodeURI(consensustest.Own, "n1"), transport.NodeURI(consensustest.Own, "n2")
 	expired := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
@@ -21,20 +22,20 @@ func TestRemedyFitsTheReason(t *testing.T) {
 		own, theirs *consensustest.Credentials
 		want        string
 	}{
-		{"the other's certificate ended", ca.Issue(n1, nil), ca.Issue(n2, expired), remedyEnded},
-		{"the own certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyEnded},
+		{"the other's certificate ended", ca.Issue(n1, nil), ca.Issue(n2, expired), remedyExpired},
+		{"the own certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyExpired},
 		{"left out", ca.Issue(n1, nil), ca.Issue(n2, nil), remedyRefused},
 	} {
 		members := []raft.Server{{ID: "n1", Address: raft.ServerAddress(freeports.Address())}, {ID: "n2", Address: raft.ServerAddress(freeports.Address())}}
 		err := talk(t, members, test.own, test.theirs)
-		n := &Node{cfg: Config{TLS: test.own}}
-		if got := remedyFor(err, n.certificateEnded()); got != test.want {
+		n := &Node{cfg: Config{Config: settings.Config{TLS: test.own}}}
+		if got := remedyFor(err, n.certificateExpired()); got != test.want {
 			t.Errorf("%s: remedyFor(%v) = %q, want %q", test.name, err, got, test.want)
 		}
 	}
 }
 
-// talk connects the first member to the second, which does not know it, and returns what the first meets with.
+// talk connects the first member to the second, which does not know it, and returns the dialer's error.
 func talk(t *testing.T, members []raft.Server, own, theirs transport.Credentials) error {
 	t.Helper()
 	open := func(self int, c transport.Credentials, known []raft.Server) *transport.Port {

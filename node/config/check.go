@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/characters"
 )
@@ -22,7 +22,7 @@ func (c *Config) check() error {
 		p.add("province", "%.20q, want the cluster's code in quotes, such as \"310000\"", c.Province)
 	}
 	if _, err := trust.ParseDigest(c.NationalPin); err != nil {
-		p.add("nationalPin", "%v; `hutong national sign` prints it", err)
+		p.add("nationalPin", "%v; `hutong national sign` prints it. This is the last setting: if it is missing, the file may be truncated", err)
 	}
 	if c.DataDir == "" {
 		p.add("dataDir", "missing: name a directory that only this node uses")
@@ -48,8 +48,8 @@ func (c *Config) check() error {
 	within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
 	p.ranges("statusLists.allow", c.StatusLists.Allow)
 	c.checkAPI(p)
-	if len(c.Keys.Head) == 0 { // keys is the last required section, so this detects a truncated file
-		p.add("keys.head", "missing: name the key that signs the province's heads; if the file has no keys at all, it was cut off")
+	if len(c.Keys.Head) == 0 {
+		p.add("keys.head", "missing: name the key that signs the province's heads")
 	}
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.Log.Level) {
 		p.add("log.level", "%.20q, want debug, info, warn or error", c.Log.Level)
@@ -114,7 +114,7 @@ func (c *Config) checkTLS(p *problems) {
 		return
 	}
 	for i, m := range c.Cluster.Members {
-		if _, _, err := net.SplitHostPort(m.Address); err == nil && !consensus.Loopback(m.Address) {
+		if _, _, err := net.SplitHostPort(m.Address); err == nil && !settings.Loopback(m.Address) {
 			p.add("cluster.tls", "missing, and cluster.members[%d] at %.60q is on another machine: name certificate, key and ca, which `hutong province init` and `hutong province nodes` make", i, m.Address)
 			return
 		}

@@ -3,11 +3,15 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -16,6 +20,9 @@ type healthy consensus.Health
 
 // Health implements Health.
 func (h healthy) Health() consensus.Health { return consensus.Health(h) }
+
+// ClockInDoubt implements Health.
+func (h healthy) ClockInDoubt() bool { return h.Clock != "" }
 
 // Missing implements Health.
 func (h healthy) Missing(context.Context) []consensus.NodeHealth {
@@ -43,5 +50,56 @@ func TestReadyAsksTheNode(t *testing.T) {
 		if got.Code != test.status || !strings.Contains(got.Body.String(), test.line) {
 			t.Errorf("GET /readyz?verbose with %+v = %d %q, want %d and %q", test.health, got.Code, got.Body, test.status, test.line)
 		}
+	}
+}
+
+// A truncated token file and an own head from the future are reported, and the node stays ready.
+func TestWarnings(t *testing.T) {
+	const now = trust.Time(1_800_000_000)
+	w := open(t)
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "access.yaml")
+		must[string](t)(access.AddOperatorToken(file, "a"))
+		tokens, intact := must[*access.Tokens](t)(access.OpenTokens(file)), must[[]byte](t)(os.ReadFile(file))
+		for _, test := range []struct {
+			tokens []byte
+			head   trust.Time
+			want   string
+		}{
+			{intact[:20], now, "token file"},
+			{intact, now + 60, ""},
+			{intact, now + 8*3600, "hutong national new-session"},
+		} {
+			if err := os.WriteFile(file, test.tokens, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Second)
+			v := healthyView(now)
+			issued(test.head, "310000")(&v)
+			f := w.frontWith(t, func(cfg *Config) {
+				cfg.Reader, cfg.Clock, cfg.Tokens = fixedView{view: registry.New(v), leader: "a"}, now.Std, tokens
+			})
+			for _, path := range []string{"/readyz?verbose", "/v1/node"} {
+				got := f.send(request{path: path})
+				for _, text := range []string{"token file", "hutong national new-session"} {
+					if got.Code != http.StatusOK || strings.Contains(got.Body.String(), text) != (text == test.want) {
+						t.Errorf("GET %s = %d %s, want 200 with only the warning %q", path, got.Code, got.Body, test.want)
+					}
+				}
+			}
+		}
+	})
+}
+
+// A node whose clock is far ahead and in doubt does not call a genuine credential expired.
+func TestVerdictWithClockInDoubt(t *testing.T) {
+	w := open(t)
+	code, _ := issue(t, w.operated)
+	f := w.frontWith(t, func(cfg *Config) {
+		cfg.Clock, cfg.Health = func() time.Time { return time.Now().AddDate(30, 0, 0) }, healthy{Clock: "ahead"}
+	})
+	got := f.send(request{method: http.MethodPost, path: "/v1/verify", kind: "text/plain", body: code}).Body.String()
+	if !strings.Contains(got, `"result":"indeterminate"`) || !strings.Contains(got, "clock-in-doubt") {
+		t.Errorf("POST /v1/verify = %s, want indeterminate with clock-in-doubt", got)
 	}
 }

@@ -95,7 +95,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 	return &handlers{
 		verify: &verifyHandler{
 			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies, signer: receiptSigner{cfg.Province, cfg.Node, cfg.HeadKeys},
-			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, records: cfg.Records, verdicts: cfg.Verdicts},
+			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, health: cfg.Health, records: cfg.Records, verdicts: cfg.Verdicts},
 			files: newFairQueue(maxFiles), batches: newSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		},
 		events: &eventHandler{
@@ -113,7 +113,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		cluster:     &clusterHandler{members: cfg.Members, now: now},
 		node: &nodeHandler{
 			id: cfg.Node, province: cfg.Province, source: src, peers: cfg.Peers, health: cfg.Health, certificate: cfg.Certificate,
-			statusLists: cfg.StatusLists, prepared: cfg.Prepared, shrinkLimit: cfg.LogShrunk, now: now,
+			statusLists: cfg.StatusLists, tokens: cfg.Tokens, prepared: cfg.Prepared, shrinkLimit: cfg.LogShrunk, now: now,
 		},
 		metrics: cfg.Metrics,
 	}

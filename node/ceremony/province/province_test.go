@@ -58,7 +58,7 @@ func TestNodesCanBeLoaded(t *testing.T) {
 		t.Errorf("third member = %+v, want an IPv6 address in brackets", got)
 	}
 
-	// What an operator changed in a configuration stays.
+	// The operator's edits to a configuration stay.
 	if err := os.WriteFile(written[0], []byte("changed"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -239,7 +239,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	}
 }
 
-func TestListOnItsWay(t *testing.T) {
+func TestListLifecycle(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), passphrase, now, 7); !errors.Is(err, province.ErrNoNational) {
 		t.Errorf("ListSign without a national list = %v, want ErrNoNational", err)
@@ -311,7 +311,7 @@ func TestCreateRefuses(t *testing.T) {
 			t.Errorf("Create(%s) = nil, want an error", name)
 		}
 		if _, err := os.Stat(dir); err == nil {
-			t.Errorf("Create(%s) left a folder", name)
+			t.Errorf("Create(%s) left a directory", name)
 		}
 	}
 	if _, err := province.Layout([]string{"a", "b"}, 7100, 3); err == nil {
@@ -365,7 +365,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 		if _, err := w.province.Cluster.Renew(passphrase, time.Now().Add(24*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
-		if early, err := open(); err != nil || early.Ended() == nil {
+		if early, err := open(); err != nil || early.CheckValidity() == nil {
 			t.Errorf("Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so", err)
 		}
 		if _, err := w.province.Cluster.Renew(passphrase, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {

@@ -1,0 +1,22 @@
+package consensus
+
+import (
+	"testing"
+	"testing/synctest"
+)
+
+// A node that crashed between the two writes of Raft's bootstrap bootstraps again, alone and as one of three.
+func TestInterruptedBootstrap(t *testing.T) {
+	for _, n := range []int{1, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startCluster(t, n, func(cfg *Config) {
+				if last, err := cfg.Logs.LastIndex(); cfg.NodeID == "n1" && err == nil && last == 0 {
+					cfg.Logs.SetUint64([]byte("CurrentTerm"), 1)
+				}
+			})
+			c.begin()
+			c.push(1, "a")
+			c.checkEqual()
+		})
+	}
+}

@@ -1,0 +1,157 @@
+package consensus
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+)
+
+// A stored trust list loses effect when the coordinator drops its signing key, just as a newcomer would reject it. A list signed with a
+// listed key restores the province.
+func TestDroppedListKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, nil)
+		c.begin()
+		p := c.world.Provinces[foreign]
+		l := p.NextList(nil)
+		p.Append(now(), p.Batch(1, consensustest.Revoked("a")))
+		p.NextHead(now(), nil)
+		if err := c.leader().AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+			t.Fatal(err)
+		}
+		is := func(m *node, want registry.Freshness, part registry.Part) {
+			t.Helper()
+			v := m.View()
+			if got := v.Age(foreign, now()); got.Freshness != want || got.Part != part {
+				t.Errorf("the province is %s by its %s, want %s by %s", got.Freshness, got.Part, want, part)
+			}
+			if got := v.Provinces[foreign].Counts(); got != (want == registry.Fresh) {
+				t.Errorf("Counts() = %v while it is %s", got, want)
+			}
+		}
+		is(c.leader(), registry.Fresh, registry.PartNone)
+
+		other := consensustest.Key("the next list key")
+		c.world.NextNational(func(n *national.List) {
+			for i := range n.Provinces {
+				if n.Provinces[i].Code == foreign {
+					n.Provinces[i].ListKeys = []national.Key{consensustest.Must(national.NewKey(other, national.RoleList, foreign))}
+				}
+			}
+		})
+		if err := c.leader().AdoptNational(t.Context(), c.world.Raws()); err != nil {
+			t.Fatal(err)
+		}
+		c.settle()
+		m := c.follower()
+		is(m, registry.Unavailable, registry.PartListKeys)
+		c.stop(m)
+		c.start(m)
+		c.settle()
+		is(m, registry.Unavailable, registry.PartListKeys)
+
+		// Its heads are still adopted, so nothing is missing when it returns.
+		time.Sleep(time.Second)
+		p.Append(now(), p.Batch(2, consensustest.Revoked("b")))
+		p.NextHead(now(), nil)
+		if err := c.leader().AdoptUpdate(t.Context(), update(p, nil, 1)); err != nil {
+			t.Fatal(err)
+		}
+		is(c.leader(), registry.Unavailable, registry.PartListKeys)
+
+		time.Sleep(time.Second)
+		next := p.NextList(nil)
+		next = consensustest.Must(list.Read(consensustest.Must(next.List.Sign(other))))
+		p.Lists[len(p.Lists)-1] = next
+		p.NextHead(now(), nil)
+		if err := c.leader().AdoptUpdate(t.Context(), update(p, next, 2)); err != nil {
+			t.Fatal(err)
+		}
+		is(c.leader(), registry.Fresh, registry.PartNone)
+		c.checkEqual()
+
+		p.NextList(nil) // by the old key
+		time.Sleep(time.Second)
+		p.NextHead(now(), nil)
+		wantCode(t, "a list by the old key", c.leader().AdoptUpdate(t.Context(), update(p, p.Lists[len(p.Lists)-1], 2)), trust.ThresholdMissed)
+	})
+}
+
+// During a key rotation a trust list may have spare signatures, which a relay can strip. If the coordinator then drops the remaining
+// key, the complete copy fixes the list, with the next head or when it is republished.
+func TestCompleteCopyFixesAList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, nil)
+		second := map[trust.Province]*sm2sig.PrivateKey{own: consensustest.Key("own second"), foreign: consensustest.Key("foreign second")}
+		signedBy := func(code trust.Province, keys ...*sm2sig.PrivateKey) {
+			c.world.NextNational(func(n *national.List) {
+				p := &n.Provinces[slices.IndexFunc(n.Provinces, func(p national.Province) bool { return p.Code == code })]
+				p.ListKeys = nil
+				for _, k := range keys {
+					p.ListKeys = append(p.ListKeys, consensustest.Must(national.NewKey(k, national.RoleList, code)))
+				}
+			})
+		}
+		complete := map[trust.Province]*list.Document{}
+		for code, key := range second {
+			p := c.world.Provinces[code]
+			signedBy(code, p.ListKey(), key)
+			complete[code] = consensustest.Must(list.Read(consensustest.Must(p.NextList(nil).List.Sign(p.ListKey(), key))))
+		}
+		m := c.leader()
+		adopt := func() {
+			t.Helper()
+			if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		adopt()
+		p := c.world.Provinces[foreign]
+		p.NextHead(now(), nil)
+		if err := m.AdoptUpdate(t.Context(), update(p, p.Lists[0], 0)); err != nil {
+			t.Fatal(err)
+		}
+		if err := m.PublishList(t.Context(), c.world.Provinces[own].Lists[0].Raw); err != nil {
+			t.Fatal(err)
+		}
+		for code, key := range second {
+			signedBy(code, key)
+		}
+		adopt()
+		disowned := func(want bool) {
+			t.Helper()
+			c.settle()
+			for _, m := range c.nodes {
+				for code := range second {
+					if got := m.View().Provinces[code].ListKeysRevoked; got != want {
+						t.Errorf("ListKeysRevoked = %v of %s on %s, want %v", got, code, m.cfg.NodeID, want)
+					}
+				}
+			}
+		}
+		disowned(true)
+
+		time.Sleep(time.Second)
+		p.NextHead(now(), nil)
+		if err := m.AdoptUpdate(t.Context(), update(p, complete[foreign], 0)); err != nil {
+			t.Fatal(err)
+		}
+		if err := m.PublishList(t.Context(), complete[own].Raw); err != nil {
+			t.Fatal(err)
+		}
+		disowned(false)
+		f := c.follower()
+		c.stop(f)
+		c.start(f)
+		disowned(false)
+		c.checkEqual()
+	})
+}

@@ -1,0 +1,450 @@
+package consensus
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// twin starts n nodes that are restored from a backup of c.
+func (c *cluster) twin(n int, saved []byte, how repair.RestoreOptions, edit func(*Config)) *cluster {
+	c.t.Helper()
+	d := &cluster{t: c.t, world: c.world, edit: edit, heads: map[string]*head.Document{}}
+	var members []Member
+	for i := range n {
+		id := fmt.Sprint("n", i+1)
+		members = append(members, Member{ID: id, Address: id})
+		d.nodes = append(d.nodes, &node{id: id, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()})
+	}
+	for _, m := range d.nodes {
+		m.members = members
+		how.Members = d.config(m).Members // a cluster of another size than the one that made the backup
+		if _, err := repair.Restore(d.config(m), bytes.NewReader(saved), how); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	for _, m := range d.nodes {
+		d.start(m)
+	}
+	c.t.Cleanup(func() {
+		for _, m := range d.nodes {
+			d.stop(m)
+		}
+		time.Sleep(time.Minute)
+	})
+	return d
+}
+
+// others fakes the other provinces. They have a cluster's publications up to some point and respond like federation peers.
+type others struct {
+	mu      sync.Mutex
+	silent  bool
+	without bool // of leaves
+	heads   [][]byte
+	own     *registry.Province // as published
+	list    []byte
+	leaves  [][]byte
+	to      []*Registry // their leader receives the missing data
+}
+
+// serve connects the others to a cluster.
+func (o *others) serve(c *cluster) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, m := range c.nodes {
+		o.to = append(o.to, m.Registry)
+	}
+}
+
+// hold copies a node's publications to the others.
+func (o *others) hold(t *testing.T, m *node) {
+	t.Helper()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	p := m.View().Provinces[consensustest.Own]
+	o.own, o.list = p, p.List.Raw()
+	var err error
+	if o.leaves, err = m.Leaves(consensustest.Own, p.Head.Log.Generation, 0, p.Head.Log.Size, 1<<30); err != nil {
+		t.Fatal(err)
+	}
+	o.heads = append(o.heads, p.Head.Raw)
+}
+
+// QueryHeads implements Witnesses.
+func (o *others) QueryHeads(context.Context, bool) []Testimony {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.silent {
+		return nil
+	}
+	t := Testimony{Province: consensustest.Foreign}
+	for _, r := range o.to {
+		if _, _, self := r.Leader(); !self {
+			continue
+		}
+		d := r.Reading()
+		held := d.View.Provinces[consensustest.Own]
+		d.Close()
+		for _, raw := range o.heads {
+			h := consensustest.Must(head.Read(raw))
+			if h.Province == consensustest.Own && held != nil && held.Head != nil && !later(h, held.Head) {
+				continue
+			}
+			t.Heads = append(t.Heads, raw)
+		}
+		if o.own != nil && !o.without && held != nil && held.Head != nil && later(o.own.Head, held.Head) {
+			u := registry.Update{Province: consensustest.Own, Head: o.own.Head.Raw, List: o.list, Generation: o.own.Log.Generation}
+			if o.own.Compaction != nil {
+				u.Compaction = o.own.Compaction.Raw
+			}
+			go o.bring(r, u)
+		}
+	}
+	return []Testimony{t}
+}
+
+// later reports whether a is newer than b, or a different head with the same number.
+func later(a, b *head.Document) bool {
+	return a.Digest != b.Digest && (a.Session > b.Session || a.Session == b.Session && a.Sequence >= b.Sequence)
+}
+
+// bring gives a leader the missing part of its log, starting with the compaction statement.
+func (o *others) bring(r *Registry, u registry.Update) {
+	if u.Compaction != nil {
+		if err := r.AdoptCompaction(context.Background(), u); err != nil {
+			return
+		}
+	}
+	d := r.Reading()
+	held := d.View.Provinces[consensustest.Own]
+	d.Close()
+	if held == nil {
+		return
+	}
+	o.mu.Lock()
+	u.From = min(held.Log.Size, o.own.Head.Log.Size)
+	u.Leaves = o.leaves[u.From:o.own.Head.Log.Size]
+	o.mu.Unlock()
+	_ = r.AdoptUpdate(context.Background(), u) // a rejected update is delivered again
+}
+
+// awaitRecovery waits until no node is recovering.
+func (c *cluster) awaitRecovery() {
+	c.t.Helper()
+	c.eventually("a settled cluster", func() bool {
+		for _, m := range c.nodes {
+			if v := m.View(); v.Recovering != nil || v.Applied == 0 {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// published waits until the last head pins the whole log.
+func (c *cluster) published() *node {
+	c.t.Helper()
+	m := c.leader()
+	c.eventually("a head over the whole log", func() bool {
+		p := m.View().Provinces[consensustest.Own]
+		return p.Head != nil && p.Head.Session == p.Entry.Session && p.Head.Log == logOf(m, consensustest.Own)
+	})
+	return m
+}
+
+func (c *cluster) push(number uint64, handle string) Receipt {
+	c.t.Helper()
+	receipt, err := c.leader().AppendBatch(c.t.Context(), c.world.Provinces[consensustest.Own].Batch(number, consensustest.Revoked(handle)))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return receipt
+}
+
+// All nodes fetch the leaves that were published after the backup, and append the backup's unpublished leaves after them.
+func TestRestoredClusterFetchesPublishedData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		c.push(1, "first")
+		c.watch(c.published())
+		saved := backupOf(t, c.nodes[0])
+
+		// One copy continues and publishes. The other has no keys and accepts events that are never published.
+		for n := range uint64(5) {
+			c.push(n+2, fmt.Sprint("published ", n))
+		}
+		world := &others{}
+		world.hold(t, c.published())
+		c.stop(c.nodes[0])
+		mute := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys = nil })
+		mute.awaitRecovery()
+		events := []statuslog.Event{consensustest.Revoked("never published")}
+		before, err := mute.leader().AppendOnce(t.Context(), consensustest.Labour, "key", events)
+		if err != nil {
+			t.Fatal(err)
+		}
+		later := backupOf(t, mute.nodes[0])
+		mute.stop(mute.nodes[0])
+
+		d := c.twin(3, later, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
+		world.serve(d)
+		d.watch(d.nodes[0])
+		d.awaitRecovery()
+		d.checkEqual()
+		m := d.published()
+		p := m.View().Provinces[consensustest.Own]
+		if p.Log.Size != 7 || len(p.NotCounting) > 0 {
+			t.Errorf("log after settling has %d leaves, not counting %v; want 7 that all count", p.Log.Size, p.NotCounting)
+		}
+		leaves, err := m.Leaves(consensustest.Own, 0, 0, 6, 1<<30)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, leaf := range leaves {
+			if !bytes.Equal(leaf, world.leaves[i]) {
+				t.Errorf("leaf %d after settling is another one than was published", i)
+			}
+		}
+		s := consensustest.Revoked("never published").Subject
+		reading := m.Reading()
+		entries, err := reading.Events(consensustest.Own, "", statuslog.KindCredential, s)
+		reading.Close()
+		if err != nil || len(entries) != 1 || entries[0].Ref.Position != 6 || before.Position != 1 {
+			t.Errorf("the event that stood at %d unpublished = %+v, %v; want it once, at position 6", before.Position, entries, err)
+		}
+		again, err := m.AppendOnce(t.Context(), consensustest.Labour, "key", events)
+		if err != nil || again.Position != 6 || again.Digest != before.Digest {
+			t.Errorf("AppendOnce(repeated) = %+v, %v, want the receipt of the batch's new position 6", again, err)
+		}
+		d.push(7, "and on")
+		d.published()
+		lost := world.own.Head
+		d.mu.Lock()
+		d.heads[lost.Digest.String()] = lost
+		maps.Copy(d.heads, c.heads)
+		d.mu.Unlock()
+		d.checkHeads()
+		d.settle()
+		if got := d.nodes[0].View().Provinces[consensustest.Own].Head.Sequence; got <= lost.Sequence {
+			t.Errorf("the head goes on at %d, want above %d", got, lost.Sequence)
+		}
+	})
+}
+
+// If no peer has more, every batch keeps its position and time.
+func TestNothingLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		c.push(1, "first")
+		world := &others{}
+		world.hold(t, c.published())
+		c.push(2, "second")
+		signed := c.world.Provinces[consensustest.Own].Batch(3, consensustest.Revoked("in no head yet"))
+		receipt := consensustest.Must(c.leader().AppendBatch(t.Context(), signed))
+		saved := backupOf(t, c.nodes[0])
+		_, view, err := backup.Inspect(bytes.NewReader(saved), vfs.NewMem(), "inspected")
+		if p := view.Provinces[consensustest.Own]; err != nil || p.Head.Log.Size >= p.Log.Size {
+			t.Fatalf("the backup's head pins %d of %d leaves, %v; want leaves beyond it", p.Head.Log.Size, p.Log.Size, err)
+		}
+		c.stop(c.nodes[0])
+
+		d := c.twin(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Witnesses = world })
+		world.serve(d)
+		d.awaitRecovery()
+		again, err := d.leader().AppendBatch(t.Context(), signed)
+		if err != nil || again.Position != receipt.Position || again.Recorded != receipt.Recorded {
+			t.Errorf("receipt after settling = %+v, %v; want the position and time of %+v", again, err, receipt)
+		}
+		d.published()
+	})
+}
+
+// A recovering cluster accepts and signs nothing until enough provinces respond, and reports what it waits for.
+func TestRecoveringClusterRefuses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		c.push(1, "first")
+		m := c.published()
+		saved := backupOf(t, m)
+		was := m.View().Provinces[consensustest.Own].Head.Sequence
+		c.stop(c.nodes[0])
+		world := &others{silent: true}
+		d := c.twin(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
+		world.serve(d)
+		d.leader()
+		time.Sleep(2 * time.Minute)
+		own := c.world.Provinces[consensustest.Own]
+		_, batch := d.follower().AppendBatch(t.Context(), own.Batch(2, consensustest.Revoked("refused")))
+		_, events := d.leader().AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("refused")})
+		list := d.leader().PublishList(t.Context(), own.NextList(nil).Raw)
+		for what, err := range map[string]error{"AppendBatch": batch, "AppendEvents": events, "PublishList": list} {
+			if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.NotReady || !strings.Contains(r.Detail, "recovering") {
+				t.Errorf("%s while unsettled = %v, want not-ready", what, err)
+			}
+		}
+		v := d.follower().View()
+		if got := v.Provinces[consensustest.Own]; got.Head.Sequence != was || got.Log.Size != 1 || v.Recovering == nil || !strings.Contains(v.Recovering.Trouble, "0 of 1 other provinces") {
+			t.Errorf("while unsettled the head is %d, the log %d, the trouble %+v; want head %d, 1 leaf, and that nobody answered", got.Head.Sequence, got.Log.Size, v.Recovering, was)
+		}
+		world.mu.Lock()
+		world.silent = false
+		world.mu.Unlock()
+		d.awaitRecovery()
+		d.push(2, "taken")
+		d.published()
+		d.checkEqual()
+	})
+}
+
+// A running cluster learns from a peer that it lost published data, and fetches it. If it has signed conflicting heads meanwhile, it
+// asks for a new session.
+func TestPeerShowsALostHead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		c.push(1, "first")
+		saved := backupOf(t, c.published())
+		c.push(2, "second")
+		world := &others{}
+		world.hold(t, c.published())
+		lost := world.own.Head
+		c.stop(c.nodes[0])
+
+		d := c.twin(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Witnesses = nil, nil })
+		d.awaitRecovery()
+		m := d.leader()
+		if err := m.AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)}); err == nil || m.View().Recovering != nil {
+			t.Errorf("AdoptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else", err, m.View().Recovering)
+		}
+		if err := m.AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw}); err == nil {
+			t.Error("AdoptUpdate(a bare own head) = nil, want a refusal")
+		}
+		d.settle()
+		for _, n := range d.nodes {
+			if u := n.View().Recovering; u == nil || !strings.Contains(u.Why, fmt.Sprint("head ", lost.Sequence)) {
+				t.Errorf("unsettled on %s = %+v, want because of head %d", n.id, u, lost.Sequence)
+			}
+		}
+
+		// Another copy signed other heads under the same numbers.
+		e := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
+		e.awaitRecovery()
+		e.push(2, "something else")
+		e.eventually("as many heads", func() bool {
+			return e.leader().View().Provinces[consensustest.Own].Head.Sequence >= lost.Sequence
+		})
+		e.nodes[0].cfg.Witnesses = nil
+		_ = e.leader().AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
+		if e.leader().View().Recovering == nil {
+			t.Fatal("a head that contradicts the own one leaves the cluster settled, want it unsettled")
+		}
+	})
+}
+
+func flipped(raw []byte) []byte {
+	bad := bytes.Clone(raw)
+	bad[bytes.Index(bad, []byte(`"sig":"`))+20] ^= 1
+	return bad
+}
+
+// Only a new session resolves two contradictory own heads.
+func TestConflictNeedsASession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		c.push(1, "first")
+		firstLog := logOf(c.published(), consensustest.Own)
+		saved := backupOf(t, c.nodes[0])
+		c.push(2, "second")
+		world := &others{}
+		world.hold(t, c.published())
+		c.stop(c.nodes[0])
+		e := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
+		e.awaitRecovery()
+		e.push(2, "something else")
+		e.eventually("a contradiction", func() bool {
+			_, yes := head.Contradicts(e.leader().View().Provinces[consensustest.Own].Head, world.own.Head)
+			return yes
+		})
+		later := backupOf(t, e.published())
+		e.stop(e.nodes[0])
+
+		d := c.twin(1, later, repair.RestoreOptions{}, func(cfg *Config) { cfg.Witnesses = world })
+		world.serve(d)
+		m := d.leader()
+		d.eventually("that it is stuck", func() bool { u := m.View().Recovering; return u != nil && u.Stuck })
+		if u := m.View().Recovering; !strings.Contains(u.Trouble, "new session") {
+			t.Errorf("trouble = %q, want it to say that a new session helps", u.Trouble)
+		}
+		time.Sleep(time.Minute)
+		if m.View().Recovering == nil {
+			t.Fatal("after a minute the conflict is settled, want it to stay")
+		}
+		d.newSession(consensustest.Own, firstLog)
+		d.awaitRecovery()
+		own := c.world.Provinces[consensustest.Own]
+		if err := m.PublishList(t.Context(), own.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
+			t.Fatal(err)
+		}
+		// Batch 2 had position 1 in both branches. It is appended again at a position that neither can have used.
+		if got := d.push(3, "third"); got.Position < uint64(now()) || got.Leaf != 2 {
+			t.Errorf("batch 3 in the new session = position %d of leaf %d, want one far above those of both branches, of leaf 2", got.Position, got.Leaf)
+		}
+		d.eventually("a head of session 2", func() bool {
+			h := m.View().Provinces[consensustest.Own].Head
+			return h.Session == 2 && h.Log.Size == 3
+		})
+	})
+}
+
+// TestFloorsAreRaised: a foreign head that a witness shows, and that could not be fetched, is a floor from then on.
+func TestFloorsAreRaised(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		c.push(1, "first")
+		saved := backupOf(t, c.published())
+		c.stop(c.nodes[0])
+		foreign := c.world.Provinces[consensustest.Foreign]
+		l := foreign.NextList(nil)
+		foreign.NextHead(now(), nil)
+		low := update(foreign, l, 0)
+		time.Sleep(time.Minute)
+		foreign.NextHead(now(), nil)
+		high := update(foreign, l, 0)
+		world := &others{heads: [][]byte{high.Head}}
+		d := c.twin(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Witnesses = world })
+		world.serve(d)
+		d.awaitRecovery()
+		m := d.leader()
+		var refusal *trust.Refusal
+		if err := m.AdoptUpdate(t.Context(), low); !errors.As(err, &refusal) || refusal.Code != trust.Rollback {
+			t.Errorf("AdoptUpdate(below the floor) = %v, want rollback", err)
+		}
+		if err := m.AdoptUpdate(t.Context(), high); err != nil {
+			t.Errorf("AdoptUpdate(the floor itself) = %v, want no error", err)
+		}
+	})
+}

@@ -1,0 +1,213 @@
+package consensus
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/transport"
+)
+
+// lines carry Raft's traffic in memory over the real transport. All connections of a node share one link of limited bandwidth.
+type lines struct {
+	rate int // bytes a second
+
+	mu    sync.Mutex
+	ports map[raft.ServerAddress]*linePort
+}
+
+type linePort struct {
+	lines   *lines
+	address raft.ServerAddress
+	up      chan struct{} // held by the sender
+	arrived chan net.Conn
+	closed  chan struct{}
+	once    sync.Once
+}
+
+// open returns the transport of a node, and ends the one that it had.
+func (l *lines) open(at string) raft.Transport {
+	p := &linePort{lines: l, address: raft.ServerAddress(at), up: make(chan struct{}, 1), arrived: make(chan net.Conn), closed: make(chan struct{})}
+	l.mu.Lock()
+	l.ports[p.address] = p
+	l.mu.Unlock()
+	return transport.NewTraffic(transport.Over(p), nil, slog.New(slog.DiscardHandler))
+}
+
+func (p *linePort) Accept() (net.Conn, error) {
+	select {
+	case conn := <-p.arrived:
+		return conn, nil
+	case <-p.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (p *linePort) Close() error {
+	p.once.Do(func() { close(p.closed) })
+	return nil
+}
+
+func (p *linePort) Addr() net.Addr { return &net.UnixAddr{Name: string(p.address)} }
+
+func (p *linePort) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	p.lines.mu.Lock()
+	far := p.lines.ports[to]
+	p.lines.mu.Unlock()
+	if far == nil {
+		return nil, errors.New("nobody is at " + string(to))
+	}
+	a, b := net.Pipe()
+	select {
+	case far.arrived <- &lineConn{b, far, p}:
+		return &lineConn{a, p, far}, nil
+	case <-far.closed:
+		return nil, errors.New("nobody listens at " + string(to))
+	case <-time.After(timeout):
+		return nil, errors.New("nobody answers at " + string(to))
+	}
+}
+
+// lineConn is one end of a connection. It ends with either node.
+type lineConn struct {
+	net.Conn
+	near, far *linePort
+}
+
+// packet is how much a connection sends before another has its turn.
+const packet = 16 << 10
+
+func (c *lineConn) Write(b []byte) (sent int, err error) {
+	for err == nil && sent < len(b) {
+		piece := b[sent:min(len(b), sent+packet)]
+		select {
+		case c.near.up <- struct{}{}:
+		case <-c.near.closed:
+			return sent, net.ErrClosed
+		case <-c.far.closed:
+			return sent, net.ErrClosed
+		}
+		time.Sleep(time.Duration(len(piece)) * time.Second / time.Duration(c.near.lines.rate))
+		<-c.near.up
+		var n int
+		n, err = c.Conn.Write(piece)
+		sent += n
+	}
+	return sent, err
+}
+
+func (c *lineConn) Read(b []byte) (int, error) {
+	stop := make(chan struct{})
+	defer close(stop)
+	go func() {
+		select {
+		case <-c.near.closed:
+		case <-c.far.closed:
+		case <-stop:
+			return
+		}
+		c.Conn.Close()
+	}()
+	return c.Conn.Read(b)
+}
+
+// startOverLines starts three nodes with links of 10 Mbit/s.
+func startOverLines(t *testing.T) *cluster {
+	l := &lines{rate: 10_000_000 / 8, ports: map[raft.ServerAddress]*linePort{}}
+	return startCluster(t, 3, func(cfg *Config) { cfg.Transport = l.open(cfg.NodeID) })
+}
+
+// revoking appends revocations until stop is called, which returns their number and the longest latency.
+func (c *cluster) revoking() (stop func() (int, time.Duration)) {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	done := make(chan struct{})
+	n, longest := 0, time.Duration(0)
+	go func() {
+		defer close(done)
+		for ctx.Err() == nil {
+			start := time.Now()
+			signed := c.world.Provinces[own].Batch(uint64(n+1), consensustest.Revoked(fmt.Sprint("r", n)))
+			if _, err := c.nodes[0].AppendBatch(context.WithoutCancel(ctx), signed); err != nil {
+				c.t.Errorf("revocation %d over a slow line = %v", n+1, err)
+				return
+			}
+			n, longest = n+1, max(longest, time.Since(start))
+			time.Sleep(100 * time.Millisecond)
+		}
+	}()
+	return func() (int, time.Duration) {
+		cancel()
+		<-done
+		return n, longest
+	}
+}
+
+// A node catches up without an election, during writes, although its backlog takes much longer than one request timeout.
+func TestNodeCatchesUpOverASlowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startOverLines(t)
+		c.begin()
+		c.settle()
+		away := c.follower()
+		c.stop(away)
+		leader := c.leader()
+		const entries, size = 24, 1 << 20
+		for range entries {
+			if _, err := leader.leader.Proposer.Propose(t.Context(), &state.Piece{Count: 2, Data: bytes.Repeat([]byte{7}, size)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		behind := leader.View().Applied
+		term := leader.core.Node().Raft().CurrentTerm()
+		start := time.Now()
+		c.start(away)
+		if err := away.WaitApplied(t.Context(), behind); err != nil {
+			t.Fatal(err)
+		}
+		took, line := time.Since(start), time.Duration(entries*size)*time.Second/(10_000_000/8)
+		if took > 2*line {
+			t.Errorf("catching up with %d MiB over 10 Mbit/s took %s, want at most %s, twice what the line needs", entries*size>>20, took, 2*line)
+		}
+		if now := leader.core.Node().Raft().CurrentTerm(); now != term {
+			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
+		}
+	})
+}
+
+// The largest command crosses slow links while revocations continue.
+func TestLargestCommandOverSlowLinks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startOverLines(t)
+		c.begin()
+		c.settle()
+		leader := c.leader()
+		term := leader.core.Node().Raft().CurrentTerm()
+		stop := c.revoking()
+		large := &state.RecordEquivocation{Province: foreign, A: make([]byte, state.MaxCommandBytes-100)}
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		reply, err := leader.leader.Proposer.Propose(ctx, large)
+		if err != nil || reply.Outcome != state.Moved {
+			t.Errorf("propose(%d MiB) = %+v, %v, want it judged by the state", len(large.A)>>20, reply, err)
+		}
+		n, longest := stop()
+		if n < 20 || longest > 3*time.Second {
+			t.Errorf("%d revocations meanwhile, one of which took %s, want at least 20 within 3s each", n, longest)
+		}
+		if now := leader.core.Node().Raft().CurrentTerm(); now != term {
+			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)
+		}
+		c.checkEqual()
+	})
+}

@@ -1,0 +1,212 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peerstore"
+	"github.com/multiformats/go-multiaddr"
+
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/national"
+)
+
+// startTCP starts c's node on a free port of loopback.
+func (c *cluster) startTCP(change func(*Config)) {
+	c.w.t.Helper()
+	cfg := c.config()
+	if change != nil {
+		change(&cfg)
+	}
+	node, err := New(cfg)
+	if err != nil {
+		c.w.t.Fatal(err)
+	}
+	c.node, c.host = node, node.net.Host()
+	c.run()
+}
+
+// listAddresses publishes a national list that names where the nodes listen now, and has it adopted by those named.
+func (w *world) listAddresses(at ...trust.Province) {
+	w.t.Helper()
+	raw := w.publishNational(func(l *national.List) {
+		for i := range l.Provinces {
+			if c := w.at[l.Provinces[i].Code]; c.node != nil {
+				l.Provinces[i].Peers = []national.Peer{{ID: c.id.String(), Addrs: c.node.Addrs()}}
+			}
+		}
+	})
+	for _, code := range at {
+		if err := w.at[code].reg.AdoptNational(w.t.Context(), [][]byte{raw}); err != nil {
+			w.t.Fatal(err)
+		}
+	}
+}
+
+// reaches waits until at holds of's newest head.
+func (w *world) reaches(at, of trust.Province) {
+	w.t.Helper()
+	eventually(w.t, "head of "+string(of)+" at "+string(at), func() bool {
+		want, got := w.at[of].reg.View().Provinces[of], w.at[at].reg.View().Provinces[of]
+		return got.Head != nil && got.Head.Digest == want.Head.Digest
+	})
+}
+
+// Without the right network key, even an admitted peer cannot start a handshake.
+func TestNetworkKey(t *testing.T) {
+	w := newWorld(t, sh, zj, gd)
+	shared, wrong := [32]byte{1}, [32]byte{2}
+	for _, code := range []trust.Province{sh, zj} {
+		w.at[code].startTCP(func(cfg *Config) { cfg.NetworkKey = &shared })
+	}
+	w.listAddresses(sh, zj)
+	w.at[sh].reg.cut(leaf(0, 10))
+	w.reaches(zj, sh)
+	for what, key := range map[string]*[32]byte{"no key": nil, "another key": &wrong, "the key": &shared} {
+		h := bareHost(t, string(gd), key, w.at[sh]) // admitted: the list names it
+		patience := time.Second                     // for peers that must be rejected
+		if key == &shared {
+			patience = 20 * time.Second
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		s, err := h.NewStream(ctx, w.at[sh].id, wire.NationalProtocol.ID)
+		if err == nil {
+			err = wire.Write(s, &wire.NationalRequest{From: 1})
+		}
+		if err == nil {
+			_ = s.SetDeadline(time.Now().Add(patience))
+			err = wire.Read(s, s.Scope(), new(wire.NationalResponse))
+		}
+		cancel()
+		if served := err == nil; served != (key == &shared) {
+			t.Errorf("a peer with %s was served = %v (%v), want %v", what, served, err, key == &shared)
+		}
+		_ = h.Close()
+	}
+}
+
+// Nodes with different network keys cannot connect and keep their data. They reconnect once both have the new key.
+func TestNetworkKeyIsChanged(t *testing.T) {
+	w := newWorld(t, sh, zj)
+	old, new := [32]byte{1}, [32]byte{2}
+	with := func(key *[32]byte) func(*Config) { return func(cfg *Config) { cfg.NetworkKey = key } }
+	w.at[sh].startTCP(with(&old))
+	w.at[zj].startTCP(with(&old))
+	w.listAddresses(sh, zj)
+	w.at[sh].reg.cut(leaf(0, 10))
+	w.reaches(zj, sh)
+	before := w.at[zj].reg.View().Provinces[sh].Head
+
+	w.at[sh].close()
+	w.at[sh].startTCP(with(&new))
+	w.listAddresses(sh, zj)
+	w.at[sh].reg.cut(leaf(1, 10))
+	for _, pair := range [][2]trust.Province{{sh, zj}, {zj, sh}} {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*transport.DialTimeout)
+		if _, err := w.at[pair[0]].node.exchanger.exchangeWith(ctx, w.at[pair[1]].id); !errors.Is(err, transport.ErrNoHandshake) {
+			t.Errorf("%s and %s, which have different keys: exchange = %v, want %v", pair[0], pair[1], err, transport.ErrNoHandshake)
+		}
+		cancel()
+	}
+	if held := w.at[zj].reg.View().Provinces[sh].Head; held.Digest != before.Digest {
+		t.Errorf("%s holds head %d of %s, want still %d", zj, held.Sequence, sh, before.Sequence)
+	}
+
+	w.at[zj].close()
+	w.at[zj].startTCP(with(&new))
+	w.listAddresses(sh, zj)
+	w.reaches(zj, sh)
+}
+
+// A peer that moved is reached at its new address once a list names it, without a restart, and no longer at the old one.
+func TestMovedPeerIsDialled(t *testing.T) {
+	w := newWorld(t, sh, zj)
+	w.at[sh].exchange = time.Hour // the head shall come by a dial of sh's own
+	w.at[sh].startTCP(nil)
+	w.at[zj].startTCP(nil)
+	w.listAddresses(sh, zj)
+	w.at[sh].reg.cut(leaf(0, 10))
+	w.reaches(zj, sh)
+	before := w.at[zj].host.Addrs()[0]
+	w.at[zj].close()
+	w.at[zj].reg.setLeading(false) // it does not call
+	w.at[zj].startTCP(nil)
+	w.at[sh].reg.cut(leaf(1, 10))
+	eventually(t, "a failed push", func() bool { return w.at[sh].counted("pushes_total", "answer=unanswered") > 0 })
+	w.listAddresses(sh, zj)
+	w.at[sh].reg.cut(leaf(2, 10))
+	w.reaches(zj, sh)
+	for _, addr := range w.at[sh].host.Peerstore().Addrs(w.at[zj].id) {
+		if addr.Equal(before) {
+			t.Errorf("%s is still known at %s, where it was before", zj, before)
+		}
+	}
+}
+
+// A flood of silent connections from an unlisted address is bounded and counted. A listed province can still connect.
+func TestFloodOverTCP(t *testing.T) {
+	w := newWorld(t, sh, zj)
+	w.at[sh].startTCP(func(cfg *Config) { cfg.limitLoopback = true })
+	w.at[zj].startTCP(nil)
+	_, port, err := net.SplitHostPort(tcpAddr(t, w.at[sh]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}, Timeout: 5 * time.Second}
+	var flood []net.Conn
+	defer func() {
+		for _, c := range flood {
+			_ = c.Close()
+		}
+	}()
+	for range 300 {
+		c, err := dialer.Dial("tcp", net.JoinHostPort("127.0.0.1", port))
+		if err != nil {
+			t.Fatalf("dialling from 127.0.0.2: %v", err)
+		}
+		flood = append(flood, c)
+	}
+	refused := func() int {
+		return w.at[sh].counted("turned_away_total", "reason=address-busy") + w.at[sh].counted("turned_away_total", "reason=address-rate")
+	}
+	want := 300 - 24 // the pending handshakes that one unlisted address may have
+	eventually(t, "the flood's refusals", func() bool { return refused() >= want })
+	w.listAddresses(sh, zj)
+	w.at[zj].reg.cut(leaf(0, 10))
+	w.reaches(sh, zj)
+}
+
+func tcpAddr(t *testing.T, c *cluster) string {
+	t.Helper()
+	for _, a := range c.host.Addrs() {
+		ip, err := a.ValueForProtocol(multiaddr.P_IP4)
+		if err != nil {
+			continue
+		}
+		port, err := a.ValueForProtocol(multiaddr.P_TCP)
+		if err == nil {
+			return net.JoinHostPort(ip, port)
+		}
+	}
+	t.Fatal("node listens on no TCP address")
+	return ""
+}
+
+// A listed peer outside the allowed ranges is rejected before the handshake.
+func TestRangesOverTCP(t *testing.T) {
+	w := newWorld(t, sh, zj)
+	w.at[sh].startTCP(func(cfg *Config) { cfg.Allow = prefixes("10.0.0.0/8") })
+	h := bareHost(t, string(zj), nil, w.at[sh])
+	h.Peerstore().AddAddrs(w.at[sh].id, w.at[sh].host.Addrs(), peerstore.PermanentAddrTTL)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	if _, err := h.NewStream(ctx, w.at[sh].id, wire.NationalProtocol.ID); err == nil {
+		t.Error("a stream from outside the ranges = nil, want an error")
+	}
+	eventually(t, "the refusal in the metrics", func() bool { return w.at[sh].counted("turned_away_total", "reason=address") > 0 })
+}
