@@ -27,6 +27,7 @@ import (
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/knownkeys"
 	"github.com/hutong-project/hutong/node/ownlists"
+	"github.com/hutong-project/hutong/node/packs"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/statuslists"
 	"github.com/hutong-project/hutong/node/subjectkeys"
@@ -220,6 +221,7 @@ func (s *startup) openAPI() error {
 		Console:     console.New(),
 		HeadKeys:    s.keys.head,
 		Bundles:     s.registry,
+		Packs:       packs.New(packs.Config{Own: s.cfg.Code(), Source: s.registry, HeadKeys: s.keys.head, Clock: s.clock}),
 		Compactor:   s.registry,
 		LogShrunk:   s.cfg.Federation.LogShrunk,
 		Publication: &s.cluster, Backups: s.registry, Health: s.registry,

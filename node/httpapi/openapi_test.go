@@ -66,6 +66,7 @@ var routeDocs = []routeDoc{
 	{pattern: "GET /v1/node", zh: "节点状态", en: "State of this node", out: NodeState{}},
 	{pattern: "GET /v1/federation", zh: "与各省的互通情况", en: "State of the exchange with each province", out: FederationState{}},
 	{pattern: "GET /v1/federation/evidence", zh: "自相矛盾的证据", en: "Proofs of equivocation", answer: "application/json"},
+	{pattern: "POST /v1/offline-pack", zh: "下载离线数据", en: "Download an offline pack", in: PackRequest{}, answer: "application/vnd.hutong.offline-pack+cbor"},
 	{pattern: "GET /v1/federation/export", zh: "导出全部签名数据", en: "Export all signed data", answer: "application/x-ndjson", token: "operator"},
 	{pattern: "POST /v1/federation/import", zh: "导入一行签名数据", en: "Import one line of an export", media: "application/json", out: Imported{}, token: "operator"},
 	{pattern: "GET /v1/snapshot", zh: "备份", en: "Take a backup", answer: "application/octet-stream", token: "operator"},

@@ -27,6 +27,7 @@ type handlers struct {
 	lists       *listHandler
 	compaction  *compactionHandler
 	bundles     *bundleHandler
+	packs       *packHandler
 	snapshots   *snapshotHandler
 	cluster     *clusterHandler
 	node        *nodeHandler
@@ -65,6 +66,7 @@ func (h *handlers) routes() []route {
 		{"GET /v1/heads", anyone, h.node.heads, always},
 		{"GET /v1/federation", anonymousOrOperator, h.node.federation, always},
 		{"GET /v1/federation/evidence", anyone, h.node.evidence, always},
+		{"POST /v1/offline-pack", anyone, h.packs.download, h.packs.packs != nil},
 		{"GET /v1/federation/export", operatorOnly, h.bundles.export, bundles},
 		{"POST /v1/federation/import", operatorOnly, h.bundles.importLine, bundles},
 
@@ -109,6 +111,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		lists:       &listHandler{source: src, lists: cfg.Lists, bodies: listBodies},
 		compaction:  &compactionHandler{compactor: cfg.Compactor, bodies: listBodies},
 		bundles:     &bundleHandler{province: cfg.Province, source: src, bundles: cfg.Bundles, now: now},
+		packs:       &packHandler{source: src, packs: cfg.Packs, downloads: newFairQueue(maxPacks)},
 		snapshots:   &snapshotHandler{backups: cfg.Backups},
 		cluster:     &clusterHandler{members: cfg.Members, now: now},
 		node: &nodeHandler{

@@ -39,6 +39,7 @@ type Config struct {
 	Records     Records     // nil disables records of use
 	Prepared    func() bool // reports whether the stored trust lists have been loaded; nil means true
 	Bundles     Bundles     // nil disables export and import
+	Packs       Packs       // nil disables offline packs
 	PublicLists PublicLists // nil disables the routes of Token Status Lists
 	Members     Members     // nil disables the cluster routes
 	Certificate Certificate // may be nil

@@ -56,6 +56,10 @@ var (
 		"请向发证机关核实后再办理。",
 		"Ask the authority that issued the credential before you proceed.",
 	}
+	checkOnline = Advice{
+		"请联网核验，或请能联网的同事代查。不要仅凭这个结果认定证照无效。",
+		"Check it online, or ask a colleague who has a network. This result alone does not make it invalid.",
+	}
 	transferring = Advice{
 		"请稍后再试，或向转出地和转入地的机关核实。",
 		"Try again later, or ask the authorities on both sides of the transfer.",

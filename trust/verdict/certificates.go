@@ -60,7 +60,7 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 	for _, authority := range b.authorities {
 		entries, err := j.status.Events(s.anchor.Province, authority, statuslog.KindCertificate, b.subject)
 		if err != nil {
-			v.report(StatusUnavailable, "")
+			v.report(statusErrorCode(err), "")
 			return
 		}
 		if len(entries) == 0 {

@@ -75,6 +75,7 @@ var identifierRows = []row{
 	{"revoked", saying(onlyOne, onlyOne, under(one, police, 3, statuslog.StatusRevoked)), verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"revoked, by another authority", saying(onlyOne, onlyOne, under(one, cityHall, 3, statuslog.StatusRevoked)), verdict.Valid, nil},
 	{"key not held", saying(onlyOne, nil, under(one, police, 3, statuslog.StatusRevoked)), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
+	{"offline", func(w *world) { identified(onlyOne, nil)(w); w.q.Offline = true }, verdict.Indeterminate, codes{verdict.NotKnownOffline}},
 	{"another key held", identified(onlyOne, onlyTwo), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
 	{"no key named", identified(nil, onlyOne), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
 	{"no key held and no coverage", func(w *world) {

@@ -82,7 +82,7 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 	}
 	j.judgeCertificates(v, s, f)
 	if f.err != nil {
-		v.report(StatusUnavailable, "")
+		v.report(statusErrorCode(f.err), "")
 		return
 	}
 	state := statuslog.Fold(f.entries, j.validAt)
@@ -96,7 +96,9 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 	if j.validAt < s.province.Log.HistoryFrom {
 		v.report(HistoryNotHeld, fmt.Sprintf("requested time %s, history starts at %s", j.validAt, s.province.Log.HistoryFrom))
 	}
-	if f.missingKeys > 0 && s.anchor.StatusCoverage.Kind != list.CoverageNone {
+	if f.missingKeys > 0 && j.in.Offline {
+		v.report(NotKnownOffline, "the credential has only an identifier, and subject keys stay on the nodes")
+	} else if f.missingKeys > 0 && s.anchor.StatusCoverage.Kind != list.CoverageNone {
 		v.report(SubjectKeyMissing, fmt.Sprintf("%d of the %d subject keys of %s are not available here", f.missingKeys, f.missingKeys+len(f.subjects), s.anchor.Province))
 	}
 	logged := s.anchor.StatusCoverage.Kind == list.CoverageLog

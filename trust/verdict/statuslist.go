@@ -27,7 +27,7 @@ func (j *judgement) judgeStatusList(v *Verdict, s *signer) {
 	held, err := j.status.StatusList(s.anchor.Province, place.Address)
 	switch {
 	case err != nil:
-		v.report(StatusUnavailable, "")
+		v.report(statusErrorCode(err), "")
 		return
 	case held == nil:
 		v.report(StatusListMissing, place.Address)
@@ -44,6 +44,8 @@ func (j *judgement) judgeStatusList(v *Verdict, s *signer) {
 	case j.in.Now > until+j.skew && status != tokenstatus.Invalid: // a revocation is final
 		v.report(StatusListOld, fmt.Sprintf("%s, valid until %s", detail, until))
 	case status == tokenstatus.Valid:
+	case j.in.Offline:
+		v.report(AskOnline, detail)
 	case j.validAt+j.skew < held.Issued: // a list has no history
 		v.report(HistoryNotHeld, detail)
 	case status == tokenstatus.Invalid:

@@ -34,6 +34,7 @@ func (w *world) listed(s tokenstatus.Status) *tokenstatus.List {
 
 var statusListRows = []row{
 	{"valid", func(w *world) { w.listed(tokenstatus.Valid) }, verdict.Valid, nil},
+	{"revoked, offline", func(w *world) { w.listed(tokenstatus.Invalid); w.q.Offline = true }, verdict.Indeterminate, codes{verdict.AskOnline}},
 	{"revoked", func(w *world) { w.listed(tokenstatus.Invalid) }, verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"suspended", func(w *world) { w.listed(tokenstatus.Suspended) }, verdict.Invalid, codes{verdict.CredentialSuspended}},
 	{"a status of the issuer's own", func(w *world) { w.listed(3) }, verdict.Indeterminate, codes{verdict.CredentialStatusOther}},

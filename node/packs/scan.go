@@ -1,0 +1,109 @@
+package packs
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/reading"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/golomb"
+	"github.com/hutong-project/hutong/trust/pack"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// After a scan, changes of the log wait for restPerEvent times the number of events, but at most maxRest. That is well within the
+// default age of a fresh head.
+const (
+	restPerEvent = 50 * time.Microsecond
+	maxRest      = 2 * time.Minute
+)
+
+// A scan is the result of reading all events of a province.
+type scan struct {
+	lists   [3]trust.Digest // national list, applied trust list, published trust list
+	log     registry.LogInfo
+	head    []byte    // the newest head whose log the sets cover
+	rest    time.Time // no new scan before
+	pending bool      // an event was not effective yet, so the sets may shrink without a change of the log
+	events  int
+
+	sets []pack.Set
+	crls []pack.CRL
+}
+
+// scanned returns a current or recent scan. The applied log is never behind the published head.
+func (m *Maker) scanned(r *reading.Reading, published *registry.Province, now trust.Time) (*scan, error) {
+	p := r.View.Provinces[published.Code]
+	lists := [3]trust.Digest{r.View.National.Digest, p.List.Digest, published.List.Digest}
+	if s := m.scans[p.Code]; s != nil && s.lists == lists {
+		if s.log == p.Log && !s.pending {
+			s.head = published.Head.Raw
+			return s, nil
+		}
+		if m.cfg.Clock().Before(s.rest) {
+			return s, nil
+		}
+	}
+	s := &scan{lists: lists, log: p.Log, head: published.Head.Raw}
+	for _, kind := range []statuslog.Kind{statuslog.KindCredential, statuslog.KindCertificate, statuslog.KindCRL} {
+		if err := s.read(r, p.Code, kind, now); err != nil {
+			return nil, err
+		}
+	}
+	s.rest = m.cfg.Clock().Add(min(time.Duration(s.events)*restPerEvent, maxRest))
+	m.scans[p.Code] = s
+	return s, nil
+}
+
+// read adds the events of one kind. Each authority's events count separately.
+func (s *scan) read(r *reading.Reading, code trust.Province, kind statuslog.Kind, now trust.Time) error {
+	sets := map[string]*golomb.Builder{}
+	err := r.Subjects(code, kind, func(subject trust.Subject, all []statuslog.Entry) error {
+		s.events += len(all)
+		byAuthority := map[string][]statuslog.Entry{}
+		for _, e := range all {
+			byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
+			s.pending = s.pending || e.Effective > now
+		}
+		for authority, entries := range byAuthority {
+			switch {
+			case kind == statuslog.KindCRL:
+				s.crls = append(s.crls, newestCRL(entries))
+			case !staysValid(entries, now):
+				if sets[authority] == nil {
+					sets[authority] = new(golomb.Builder)
+				}
+				sets[authority].Add(subject)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, authority := range slices.Sorted(maps.Keys(sets)) {
+		count, code := sets[authority].Encode()
+		s.sets = append(s.sets, pack.Set{Authority: authority, Kind: kind, Count: count, Code: code})
+	}
+	return nil
+}
+
+// staysValid reports whether the entries leave their subject valid now and at all later times.
+func staysValid(entries []statuslog.Entry, now trust.Time) bool {
+	valid := func(at trust.Time) bool {
+		status := statuslog.Fold(entries, at).Status
+		return status == 0 || status == statuslog.StatusValid
+	}
+	return valid(now) && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !valid(e.Effective) })
+}
+
+func newestCRL(entries []statuslog.Entry) (crl pack.CRL) {
+	for _, e := range entries {
+		if e.Effective >= crl.ThisUpdate {
+			crl = pack.CRL{Authority: e.Authority, Subject: e.Subject, ThisUpdate: e.Effective, NextUpdate: e.Expires}
+		}
+	}
+	return crl
+}

@@ -1,0 +1,115 @@
+// Package golomb implements Golomb-coded sets of status subjects.
+//
+// A set contains every subject that was added, and any other subject with probability 1/FalseHitOneIn. No such set can use fewer than
+// log2(FalseHitOneIn) = 19.58 bits per subject; this one uses 21.05. The coding and its parameters are those of BIP 158. Subjects are
+// digests, so they are not hashed again. docs/formats/offline-pack.md specifies the bytes.
+package golomb
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// FalseHitOneIn is the inverse of the probability that a set contains a subject that was not added.
+const FalseHitOneIn = 784931
+
+// remainderBits is the Rice parameter that gives the shortest code for FalseHitOneIn.
+const remainderBits = 19
+
+// A Builder collects subjects, in 8 bytes each. The zero value is empty.
+type Builder struct{ prefixes []uint64 }
+
+// Add adds a subject.
+func (b *Builder) Add(s trust.Subject) {
+	b.prefixes = append(b.prefixes, binary.BigEndian.Uint64(s[:]))
+}
+
+// Encode returns the number of subjects and their code. The order of the calls to Add does not matter.
+func (b *Builder) Encode() (count uint32, code []byte) {
+	slices.Sort(b.prefixes)
+	var w bitString
+	var last uint64
+	for _, prefix := range b.prefixes {
+		value := scale(prefix, len(b.prefixes))
+		gap := value - last
+		last = value
+		for range gap >> remainderBits {
+			w.write(1, 1)
+		}
+		w.write(0, 1)
+		w.write(gap, remainderBits)
+	}
+	return uint32(len(b.prefixes)), w.data
+}
+
+// scale maps prefix to [0, count·FalseHitOneIn) and preserves order.
+func scale(prefix uint64, count int) uint64 {
+	value, _ := bits.Mul64(prefix, uint64(count)*FalseHitOneIn)
+	return value
+}
+
+// A Set is a decoded set, in 8 bytes per subject. The zero value is empty. It is safe for concurrent use.
+type Set struct{ values []uint64 }
+
+// Decode parses the result of Encode. It refuses truncated code, trailing bits and values out of range as Malformed.
+func Decode(count uint32, code []byte) (Set, error) {
+	size := 8 * uint64(len(code))
+	if uint64(count)*(remainderBits+1) > size {
+		return Set{}, trust.Refuse(trust.Malformed, "set: %d bytes cannot hold %d subjects", len(code), count)
+	}
+	r := bitString{data: code}
+	values := make([]uint64, count)
+	var value uint64
+	for i := range values {
+		for r.read(1) == 1 {
+			value += 1 << remainderBits
+		}
+		value += r.read(remainderBits)
+		if r.at > size || value >= uint64(count)*FalseHitOneIn {
+			return Set{}, trust.Refuse(trust.Malformed, "set: subject %d of %d is truncated or out of range", i+1, count)
+		}
+		values[i] = value
+	}
+	if rest := size - r.at; rest >= 8 || r.read(int(rest)) != 0 {
+		return Set{}, trust.Refuse(trust.Malformed, "set: data after the last subject")
+	}
+	return Set{values}, nil
+}
+
+// MayContain reports whether s was added or is a false hit.
+func (set Set) MayContain(s trust.Subject) bool {
+	_, found := slices.BinarySearch(set.values, scale(binary.BigEndian.Uint64(s[:]), len(set.values)))
+	return found
+}
+
+// A bitString reads or writes bits, the most significant first.
+type bitString struct {
+	data []byte
+	at   uint64 // in bits
+}
+
+// write appends the low n bits of v.
+func (b *bitString) write(v uint64, n int) {
+	for n--; n >= 0; n-- {
+		if b.at%8 == 0 {
+			b.data = append(b.data, 0)
+		}
+		b.data[b.at/8] |= byte(v>>n&1) << (7 - b.at%8)
+		b.at++
+	}
+}
+
+// read returns the next n bits. Bits past the end are zero.
+func (b *bitString) read(n int) (v uint64) {
+	for range n {
+		v <<= 1
+		if i := b.at / 8; i < uint64(len(b.data)) {
+			v |= uint64(b.data[i] >> (7 - b.at%8) & 1)
+		}
+		b.at++
+	}
+	return v
+}

@@ -1,0 +1,22 @@
+package verdict
+
+import "errors"
+
+// Errors of a registry.StatusReader that has compact sets instead of status logs.
+var (
+	// ErrMaybeRevoked is returned when a subject is in a set. Sets have false hits, so this never makes a credential invalid.
+	ErrMaybeRevoked = errors.New("the subject may have been revoked")
+	// ErrNotKnownOffline is returned when no set covers a subject.
+	ErrNotKnownOffline = errors.New("the status is not known offline")
+)
+
+// statusErrorCode returns the code for an error of a registry.StatusReader.
+func statusErrorCode(err error) Code {
+	switch {
+	case errors.Is(err, ErrMaybeRevoked):
+		return AskOnline
+	case errors.Is(err, ErrNotKnownOffline):
+		return NotKnownOffline
+	}
+	return StatusUnavailable
+}
