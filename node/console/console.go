@@ -44,6 +44,7 @@ var mediaTypes = map[string]string{
 // A file is an embedded file that is ready to be sent.
 type file struct {
 	plain, gzipped []byte
+	brotli         []byte // if set, the only form; browsers accept it over HTTPS
 	etag           string
 }
 
@@ -62,18 +63,27 @@ func New() *Handler {
 		}
 		return nil
 	})
+	h.addOfflineFiles()
 	return h
 }
 
 // load reads and compresses an embedded file. It ignores errors because it only touches memory.
 func load(name string) file {
 	plain, _ := static.ReadFile(name)
+	return newFile(plain)
+}
+
+func newFile(plain []byte) file {
 	var gzipped bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&gzipped, gzip.BestCompression)
 	_, _ = w.Write(plain)
 	_ = w.Close()
-	sum := sha256.Sum256(plain)
-	return file{plain, gzipped.Bytes(), fmt.Sprintf(`W/"%x"`, sum[:8])}
+	return file{plain: plain, gzipped: gzipped.Bytes(), etag: etagOf(plain)}
+}
+
+func etagOf(content []byte) string {
+	sum := sha256.Sum256(content)
+	return fmt.Sprintf(`W/"%x"`, sum[:8])
 }
 
 // ServeHTTP sends a file. Browsers must revalidate their copies, so they load the new pages after an upgrade.
@@ -93,7 +103,12 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("ETag", f.etag)
 	w.Header().Set("Vary", "Accept-Encoding")
 	body := f.plain
-	if acceptsGzip(r) {
+	if f.brotli != nil {
+		// The server's usual deadline is too short for megabytes on a mobile network.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(5 * time.Minute))
+		w.Header().Set("Content-Encoding", "br")
+		body = f.brotli
+	} else if acceptsGzip(r) {
 		w.Header().Set("Content-Encoding", "gzip")
 		body = f.gzipped
 	}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"encoding/json"
+	"syscall/js"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/pack"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// main defines the global object hutong. Each of its functions takes one object and returns the JSON text of an answer.
+func main() {
+	var e engine
+	js.Global().Set("hutong", map[string]any{
+		"stage": export(e.stage), "commit": export(e.commit), "forget": export(e.forget),
+		"summary": export(e.summary), "judge": export(e.judge),
+	})
+	select {}
+}
+
+// An engine holds the pack in use. A new pack is staged until the page has stored it.
+type engine struct{ current, staged *pack.Verified }
+
+var errNoPack = trust.Refuse(trust.NotReady, "no offline pack")
+
+// stage verifies the pack in {bytes}.
+func (e *engine) stage(arg js.Value) (any, error) {
+	e.staged = nil
+	v, err := pack.Verify(bytesOf(arg))
+	if err == nil && e.current != nil {
+		err = v.CheckFollows(e.current)
+	}
+	if err == nil {
+		e.staged = v
+	}
+	return nil, err
+}
+
+func (e *engine) commit(js.Value) (any, error) {
+	if e.staged == nil {
+		return nil, errNoPack
+	}
+	*e = engine{current: e.staged}
+	return nil, nil
+}
+
+func (e *engine) forget(js.Value) (any, error) {
+	*e = engine{}
+	return nil, nil
+}
+
+// summary describes the pack at {clock}.
+func (e *engine) summary(arg js.Value) (any, error) {
+	if e.current == nil {
+		return nil, errNoPack
+	}
+	return e.current.Summary(clockOf(arg)), nil
+}
+
+// judge returns the verdict on {bytes, clock, disclose, validAt}. The last two are optional.
+func (e *engine) judge(arg js.Value) (any, error) {
+	if e.current == nil {
+		return nil, errNoPack
+	}
+	r := verdict.Request{Credential: string(bytesOf(arg)), AcceptStale: true, Disclose: arg.Get("disclose").Truthy()}
+	if at := arg.Get("validAt"); at.Truthy() {
+		r.ValidAt = trust.Time(at.Int())
+	}
+	return e.current.Judge(r, clockOf(arg)), nil
+}
+
+func bytesOf(arg js.Value) []byte {
+	b := make([]byte, arg.Get("bytes").Length())
+	js.CopyBytesToGo(b, arg.Get("bytes"))
+	return b
+}
+
+// clockOf reads times in seconds since 1970.
+func clockOf(arg js.Value) pack.Clock {
+	at := func(name string) trust.Time { return trust.Time(arg.Get("clock").Get(name).Int()) }
+	return pack.Clock{Now: at("now"), Received: at("received"), Latest: at("latest")}
+}
+
+type answer struct {
+	Value  any    `json:"value,omitzero"`
+	Code   string `json:"code,omitzero"` // of a refusal, or "failed"
+	Detail string `json:"detail,omitzero"`
+}
+
+func export(f func(js.Value) (any, error)) js.Func {
+	return js.FuncOf(func(_ js.Value, args []js.Value) any {
+		value, err := f(args[0])
+		a := answer{Value: value}
+		if err != nil {
+			a = answer{Code: "failed", Detail: err.Error()}
+			if refusal, ok := trust.AsRefusal(err); ok {
+				a.Code = string(refusal.Code)
+			}
+		}
+		text, err := json.Marshal(a)
+		if err != nil {
+			return `{"code":"failed"}`
+		}
+		return string(text)
+	})
+}

@@ -1,0 +1,194 @@
+package console_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"os"
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/console/browsertest"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/conformance"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+var patrolTypes = []string{"recovery", "test", "vaccination"}
+
+// A patrolCorpus holds a request for every file of the conformance data, and anchors for the signers that the data names.
+type patrolCorpus struct {
+	requests map[string]verdict.Request
+	anchors  map[trust.Province]map[string]list.Anchor // by ID
+}
+
+func readPatrolCorpus(t *testing.T) *patrolCorpus {
+	c := &patrolCorpus{requests: map[string]verdict.Request{}, anchors: map[trust.Province]map[string]list.Anchor{}}
+	data := os.DirFS(conformance.Dir(t))
+	tokenSigner := patrolTokenSigner(t, data)
+	err := fs.WalkDir(data, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		content, err := fs.ReadFile(data, name)
+		var dcc struct {
+			Prefix  string
+			TestCtx struct{ Certificate []byte }
+		}
+		switch {
+		case json.Unmarshal(bytes.TrimPrefix(content, []byte("\xEF\xBB\xBF")), &dcc) == nil && dcc.Prefix != "":
+			c.add(name, dcc.Prefix, dcc.TestCtx.Certificate)
+		case path.Ext(name) == ".txt":
+			c.add(name, string(content), tokenSigner)
+		default:
+			c.add(name, string(content), nil)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// add asks about a credential at its time of issue, and pins its signer.
+func (c *patrolCorpus) add(name, text string, signer []byte) {
+	c.requests[name] = verdict.Request{Credential: text}
+	read, err := formats.Read(text, nil)
+	if err != nil {
+		return
+	}
+	c.requests[name] = verdict.Request{Credential: text, ValidAt: read.Issued}
+	if len(read.Chain) > 0 {
+		signer = read.Chain[0]
+	}
+	if len(signer) == 0 {
+		return
+	}
+	code, id := read.Province, fmt.Sprintf("%x", sha256.Sum256(signer))
+	if !code.Partner() {
+		code = "XX"
+	}
+	if c.anchors[code] == nil {
+		c.anchors[code] = map[string]list.Anchor{}
+	}
+	a := trusttest.BareAnchor(id, signer)
+	a.Authority, a.Formats, a.CredentialTypes = string(code), []string{read.Format}, patrolTypes
+	c.anchors[code][id] = a
+}
+
+// patrolTokenSigner wraps the issuer key of the SD-JWT examples in a certificate. It returns nil if the data has no such key.
+func patrolTokenSigner(t *testing.T, data fs.FS) []byte {
+	var keys struct{ Issuer struct{ X, Y string } }
+	text, err := fs.ReadFile(data, "sdjwt/keys.json")
+	if err != nil {
+		return nil
+	}
+	if err := json.Unmarshal(text, &keys); err != nil {
+		t.Fatal(err)
+	}
+	decode := func(s string) []byte { return trusttest.Must(base64.RawURLEncoding.DecodeString(s)) }
+	key := trusttest.Must(ecdsa.ParseUncompressedPublicKey(elliptic.P256(), slices.Concat([]byte{4}, decode(keys.Issuer.X), decode(keys.Issuer.Y))))
+	c := &x509.Certificate{Subject: pkix.Name{CommonName: "issuer"}, NotBefore: time.Unix(1e9, 0), NotAfter: time.Now().Add(patrolYear)}
+	return trusttest.Must(x509.CreateCertificate(rand.Reader, c, c, key, trusttest.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))))
+}
+
+// start starts a node that hosts the jurisdictions of the corpus.
+func (c *patrolCorpus) start(t *testing.T) *nodetest.Node {
+	host := nodetest.ClusterPlan{Province: "310000", Configure: func(c *config.Config) { c.API.Rate.PerSecond, c.API.Rate.Burst = 10_000, 10_000 }}
+	for code := range c.anchors {
+		host.Hosts = append(host.Hosts, nodetest.Partner{Code: code, Types: patrolTypes, Algorithms: []string{"ES256", "PS256", "SM2"}})
+	}
+	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{host}})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for code, anchors := range c.anchors {
+		l := f.Provinces[code].DraftList()
+		for _, id := range slices.Sorted(maps.Keys(anchors)) {
+			l.Anchors = append(l.Anchors, anchors[id])
+		}
+		if err := f.Publish(ctx, l); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := f.WaitLists(ctx, f.Nodes()[0]); err != nil {
+		t.Fatal(err)
+	}
+	return f.Nodes()[0]
+}
+
+// patrolAskNode sends the bare bytes, as the page does.
+func patrolAskNode(t *testing.T, n *nodetest.Node, r verdict.Request) (v *verdict.Verdict) {
+	address := "http://" + n.API() + "/v1/verify?" + httpapi.VerifyQuery(r)
+	response := trusttest.Must(http.Post(address, formats.UnknownType, strings.NewReader(r.Credential)))
+	defer response.Body.Close()
+	if err := json.NewDecoder(response.Body).Decode(&v); err != nil || response.StatusCode != http.StatusOK {
+		t.Fatalf("POST /v1/verify: %s, %v", response.Status, err)
+	}
+	return v
+}
+
+// patrolComparable returns the parts of v that depend neither on the status step nor on the moment of the request.
+func patrolComparable(v *verdict.Verdict) verdict.Verdict {
+	return verdict.Verdict{
+		Credential: v.Credential, Issuer: v.Issuer,
+		Checks:  slices.DeleteFunc(slices.Clone(v.Checks), func(c verdict.Check) bool { return c.Step == verdict.StepStatus }),
+		Reasons: slices.DeleteFunc(slices.Clone(v.Reasons), func(r verdict.Reason) bool { return r.Step == verdict.StepStatus }),
+	}
+}
+
+// TestPatrolEqualsNode gives every file of the conformance data to a node and to the WebAssembly in the browser.
+func TestPatrolEqualsNode(t *testing.T) {
+	browsertest.Require(t)
+	corpus := readPatrolCorpus(t)
+	n := corpus.start(t)
+	p := openPatrol(t, browsertest.URL(n, "patrol.html"))
+	p.WaitText("button", "下载到本机")
+	p.Eval(`document.querySelectorAll("#controls input:not(:checked)").forEach((box) => box.click())`, nil)
+	p.save("下载到本机")
+
+	read, signed := map[string]int{}, map[string]int{} // by format
+	for name, request := range corpus.requests {
+		online, offline := patrolAskNode(t, n, request), new(verdict.Verdict)
+		p.Eval(fmt.Sprintf(`import("/console/patrol/pack.js").then((pack) =>
+			pack.judge(new Blob([Uint8Array.from(atob(%q), (c) => c.charCodeAt(0))]), { validAt: %d }))`,
+			base64.StdEncoding.EncodeToString([]byte(request.Credential)), int64(online.ValidAt)), offline)
+		if got, want := patrolComparable(offline), patrolComparable(online); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s:\noffline %s\n   node %s", name, trusttest.Must(json.Marshal(offline)), trusttest.Must(json.Marshal(online)))
+		}
+		if offline.Result != online.Result && offline.Result != verdict.Indeterminate {
+			t.Errorf("%s: %s offline, %s at the node", name, offline.Result, online.Result)
+		}
+		if online.Credential != nil {
+			read[online.Credential.Format]++
+		}
+		if online.Issuer != nil {
+			signed[online.Credential.Format]++
+		}
+	}
+	t.Logf("%d files; credentials: %v; through all steps: %v", len(corpus.requests), read, signed)
+	if len(read) == 0 || len(signed) < len(read) {
+		t.Error("a format never got past its signature, so the later steps were not compared")
+	}
+}

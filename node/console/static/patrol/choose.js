@@ -1,0 +1,65 @@
+// The form in which the user chooses provinces and authorities. It needs the node.
+
+import { api } from "../lib/api.js";
+import { button, fill, h } from "../lib/dom.js";
+import { t } from "../lib/text.js";
+
+const timeout = 30_000;
+
+function checkbox(id, text, checked, onchange) {
+  const input = h("input", { type: "checkbox", id, checked, onchange: () => onchange(input.checked) });
+  return h("p.choice", input, h("label", { for: id }, text));
+}
+
+// Returns the names of a province's issuers by authority code. They only label the form, so the signature is not checked here.
+async function authoritiesOf(province) {
+  const { payload } = await api(`/v1/trust-lists/${province}`, { timeout });
+  const { anchors } = JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
+  return new Map(anchors.filter((a) => a.credentialTypes.length > 0).map((a) => [a.authority, a.name]));
+}
+
+// Returns a folded list that edits the Set picked. An empty set means all authorities.
+function authorityList(province, picked) {
+  const [title, list] = [h("summary"), h("div")];
+  const showCount = () => fill(title, t("签发机关：", "Authorities: "), picked.size || t("全部", "all"));
+  const row = ([code, name], i) => checkbox(`authority-${province}-${i}`, name, picked.has(code), (checked) => {
+    if (checked) picked.add(code);
+    else picked.delete(code);
+    showCount();
+  });
+  async function ontoggle({ target }) {
+    if (!target.open) return;
+    try {
+      const hint = h("p.small.muted", t("不勾选即为全部机关。", "Tick none to get all of them."));
+      fill(list, hint, [...(await authoritiesOf(province))].map(row));
+    } catch {
+      fill(list, t("连不上节点。", "The node is unreachable."));
+    }
+  }
+  return h("details", { ontoggle }, showCount(), list);
+}
+
+/** Returns the form, preset to choice or else to the node's province. It throws an APIError if the node is unreachable. */
+export async function choiceForm(choice, { onChoose, onCancel }) {
+  const node = await api("/v1/node", { timeout });
+  const rows = node.provinces.map(({ province, nameZh, nameEn }) => {
+    const before = (choice ?? [{ province: node.province }]).find((c) => c.province === province);
+    const picked = new Set(before?.authorities);
+    const list = Object.assign(authorityList(province, picked), { hidden: !before });
+    const box = checkbox(`province-${province}`, t(nameZh, nameEn), Boolean(before), (checked) => {
+      list.hidden = !checked;
+      submit.disabled = read().length === 0;
+    });
+    return { province, picked, list, box };
+  });
+  const read = () => rows.filter((r) => !r.list.hidden).map((r) => ({ province: r.province, authorities: [...r.picked] }));
+  const submit = h("button.button.first", t("下载到本机", "Download"));
+  const onsubmit = (event) => {
+    event.preventDefault();
+    onChoose(read());
+  };
+  return h("form", { onsubmit },
+    h("p", t("要核验哪些省份签发的证照？", "Which provinces' credentials will you check?")),
+    h("ul", rows.map((r) => h("li", r.box, r.list))),
+    h("div.buttons", submit, choice && button(t("取消", "Cancel"), onCancel)));
+}

@@ -1,0 +1,112 @@
+// The panel that downloads, updates and removes the pack.
+
+import { $, button, fill, h, notice } from "../lib/dom.js";
+import { t } from "../lib/text.js";
+import { showAge } from "./age.js";
+import { choiceForm } from "./choose.js";
+import * as pack from "./pack.js";
+
+const tickInterval = 5000;
+const updateInterval = 15 * 60_000; // between automatic updates, which cost mobile data
+
+const failures = {
+  network: t("连不上节点。", "The node is unreachable."),
+  busy: t("节点现在不能提供数据，请稍后再试。", "The node cannot supply the data now. Try again later."),
+  malformed: t("数据不完整，没有采用。请重新下载。", "The data is incomplete and was not used. Download it again."),
+  "too-large": t("数据太多，请少选一些省份或机关。", "That is too much data. Choose fewer provinces or authorities."),
+  rollback: t("节点给的数据比本机的旧，没有采用。", "The node's data is older than this device's and was not used."),
+  "not-pinned": t("节点的国家清单与本机的接不上。请先向本省平台值班确认，再删除数据重新下载。",
+    "The node's national list does not continue this device's. Ask the node's operator before you remove the data and start anew."),
+  storage: t("本机不能保存数据。请清理存储空间，或退出无痕模式。", "This device cannot store the data. Free some space, or leave private browsing."),
+  engine: t("核验程序没能运行，请重新打开本页。", "The verifier did not run. Open this page again."),
+};
+
+/** Returns a sentence for a Failure. */
+export const describe = ({ code }) => failures[code] ?? t("数据没有通过验证，没有采用。", "The data failed verification and was not used.");
+
+let onChange;
+let queue = Promise.resolve(); // keeps changes of the pack from overlapping
+let nextUpdate = 0; // by performance.now
+
+function enqueue(task) {
+  const done = queue.then(task);
+  queue = done.catch(() => {});
+  return done;
+}
+
+function showFailure(error) {
+  fill($("#progress"), notice("open", describe(error), pack.chosen() && t("原有数据不变。", " The earlier data stays.")));
+}
+
+// Runs a task that the user asked for.
+async function run(task, doneText) {
+  $("#controls").disabled = true;
+  fill($("#progress"), t("请稍候……", "Please wait…"));
+  try {
+    await enqueue(task);
+    await Promise.all([refresh(), showControls()]);
+    fill($("#progress"), doneText);
+    onChange();
+  } catch (error) {
+    showFailure(error);
+  }
+  $("#controls").disabled = false;
+}
+
+function update(choice) {
+  nextUpdate = performance.now() + updateInterval;
+  return run(() => pack.update(choice), t("已保存到本机。", "Saved on this device."));
+}
+
+async function choose() {
+  try {
+    fill($("#controls"), await choiceForm(pack.chosen(), { onChoose: update, onCancel: showControls }));
+    $("#controls input")?.focus({ preventScroll: true });
+  } catch {
+    showFailure({ code: "network" });
+  }
+}
+
+function confirmRemoval() {
+  const keep = button(t("保留", "Keep"), showControls);
+  fill($("#controls"), h("p", t("删除后，要联网重新下载才能核验。", "You will need a network before you can check again.")),
+    h("div.buttons", keep, button(t("确认删除", "Remove now"), () => run(pack.remove))));
+  keep.focus();
+}
+
+async function showControls() {
+  const choice = pack.chosen();
+  fill($("#controls"), h("div.buttons",
+    choice && button(t("立即更新", "Update now"), () => update(choice)),
+    button(t("选择省份", "Choose provinces"), choose),
+    choice && button(t("删除数据", "Remove data"), confirmRemoval)));
+  if (!choice) await choose();
+}
+
+/** Shows the pack's age at this moment, and tries to replace data that is not fresh. It never throws. */
+export async function refresh() {
+  let summary = null;
+  try {
+    summary = await pack.summary();
+  } catch (error) {
+    showFailure(error);
+  }
+  showAge(summary, pack.chosen() ?? []);
+  const due = summary?.provinces.filter((p) => p.freshness === "fresh").length < pack.chosen()?.length;
+  if (!due || document.hidden || performance.now() < nextUpdate) return;
+  nextUpdate = performance.now() + updateInterval;
+  enqueue(() => pack.chosen() && pack.update(pack.chosen())).then(refresh, (error) => error.code === "network" || showFailure(error));
+}
+
+/** Loads the stored pack and shows the panel. It calls changed() then, and after each change by the user. It throws if the engine fails. */
+export async function startData(changed) {
+  onChange = changed;
+  await pack.restore().catch((error) => (error.code === "engine" ? Promise.reject(error) : showFailure(error)));
+  await refresh();
+  $("#data").hidden = false;
+  onChange();
+  setInterval(refresh, tickInterval);
+  document.addEventListener("visibilitychange", refresh);
+  addEventListener("online", () => (nextUpdate = 0));
+  await showControls();
+}

@@ -1,0 +1,69 @@
+// The offline page (docs/console/patrol.md).
+
+import { $, fill, sign } from "../lib/dom.js";
+import { listenForDrops } from "../lib/files.js";
+import { listenForScans } from "../lib/scanner.js";
+import { startShell } from "../lib/shell.js";
+import { t } from "../lib/text.js";
+import { describe, startData } from "./data.js";
+import { chosen } from "./pack.js";
+import { check, showMessage, showWaiting } from "./result.js";
+
+// Stores the page itself, and says so only when that has succeeded.
+async function install() {
+  const failed = () => fill($("#installed"), sign("open"),
+    t(" 本页没能存到本机，没有网络时打不开。请联网后重新打开。", " This page could not be stored and will not open without a network. Reload it online."));
+  fill($("#installed"), t("正在把本页存到本机……", "Storing this page…"));
+  try {
+    navigator.serviceWorker.ready.then(() => fill($("#installed"),
+      t("本页没有网络也能打开。可在浏览器菜单中把它添加到主屏幕。", "This page opens without a network. The browser's menu can add it to the home screen.")));
+    const { installing, active } = await navigator.serviceWorker.register("patrol-cache.js", { scope: "patrol" });
+    if (!active) installing?.addEventListener("statechange", () => installing.state === "redundant" && failed());
+  } catch {
+    if (!navigator.serviceWorker?.controller) failed();
+  }
+}
+
+function checkFiles(files) {
+  if (files.length === 1) check(files[0]);
+  else showMessage(t("一次请只给一个文件", "One file at a time, please"));
+}
+
+function listen() {
+  $("#code").placeholder = t("可以扫码了", "Ready to scan");
+  listenForScans($("#code"), { onStart: showWaiting, onScan: (text) => check(new Blob([text])) });
+  listenForDrops(checkFiles);
+  for (const opener of document.querySelectorAll("[data-opens]")) {
+    const input = $(`#${opener.dataset.opens}`);
+    opener.addEventListener("click", () => {
+      showWaiting();
+      input.click();
+    });
+    input.addEventListener("change", () => {
+      checkFiles([...input.files]);
+      input.value = "";
+    });
+  }
+  const shortcuts = { Escape: showWaiting, F2: () => $("#holder")?.click(), F4: () => $("[data-opens=file]").click() };
+  document.addEventListener("keydown", (event) => {
+    if (!shortcuts[event.key]) return;
+    event.preventDefault();
+    shortcuts[event.key]();
+  });
+}
+
+function dataChanged() {
+  $(".scan").hidden = !chosen();
+  $("#code").focus();
+  showWaiting();
+}
+
+await startShell({ title: t("离线核验", "Offline"), watch: false });
+if (isSecureContext) {
+  showMessage(t("正在准备", "Getting ready"), t("第一次打开要下载核验程序。", "The first visit downloads the verifier."));
+  listen();
+  await startData(dataChanged).catch(() => showMessage(t("现在不能核验", "Cannot check now"), describe({ code: "engine" })));
+  await install();
+} else {
+  showMessage(t("本页没有加密，不能离线核验", "Offline checks need HTTPS"), t("请向本省平台值班索取 https 开头的地址。", "Ask the node's operator for the https address."));
+}

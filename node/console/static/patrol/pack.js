@@ -1,0 +1,87 @@
+// Downloads, stores and uses the offline pack (docs/formats/offline-pack.md). Credentials and results are never stored.
+
+import { saveSetting, setting } from "../lib/text.js";
+import { call, Failure } from "./engine.js";
+
+const maxFile = 64 << 20; // More is not read into memory; the verdict code has a lower limit.
+const downloadTimeout = 10 * 60_000;
+
+let held = null; // { choice, received, latest } of the pack in use
+
+const now = () => Math.floor(Date.now() / 1000);
+
+// Returns a pack.Clock. It records the highest reading, so that setting the clock back cannot make data younger.
+function readClock() {
+  held.latest = Math.max(held.latest, now());
+  saveSetting("patrol-clock", held.latest);
+  return { now: now(), received: held.received, latest: held.latest };
+}
+
+// Runs one request on the database, and resolves when its effect is on disk.
+function transact(makeRequest) {
+  return new Promise((resolve, reject) => {
+    const fail = () => reject(new Failure("storage"));
+    const opening = indexedDB.open("patrol");
+    opening.onerror = fail;
+    opening.onupgradeneeded = () => opening.result.createObjectStore("packs");
+    opening.onsuccess = () => {
+      const transaction = opening.result.transaction("packs", "readwrite", { durability: "strict" });
+      const request = makeRequest(transaction.objectStore("packs"));
+      transaction.oncomplete = () => resolve(request.result);
+      transaction.onabort = fail;
+      opening.result.close();
+    };
+  });
+}
+
+/** Returns the chosen provinces, as in POST /v1/offline-pack, or null without a pack. */
+export const chosen = () => held?.choice ?? null;
+
+/** Returns the pack.Summary at this moment, or null without a pack. */
+export const summary = async () => held && call("summary", { clock: readClock() });
+
+/** Returns the verdict on a Blob. The options are disclose and validAt (seconds since 1970). */
+export async function judge(blob, options) {
+  const bytes = new Uint8Array(await blob.slice(0, maxFile).arrayBuffer());
+  return call("judge", { ...options, bytes, clock: readClock() });
+}
+
+/** Starts the verdict code, and verifies the stored pack again if there is one. */
+export async function restore() {
+  await call("forget");
+  const stored = await transact((packs) => packs.get("current"));
+  if (!stored) return;
+  await call("stage", { bytes: stored.bytes });
+  await call("commit");
+  held = { choice: stored.choice, received: stored.received, latest: Number(setting("patrol-clock")) || 0 };
+}
+
+async function download(request) {
+  const response = await fetch("/v1/offline-pack", {
+    method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(request),
+    credentials: "omit", signal: AbortSignal.timeout(downloadTimeout),
+  }).catch(() => Promise.reject(new Failure("network")));
+  if (!response.ok) throw new Failure(response.status === 413 ? "too-large" : "busy");
+  const received = now(); // before the body, which may take minutes
+  const body = await response.arrayBuffer().catch(() => Promise.reject(new Failure("malformed")));
+  return { received, bytes: new Uint8Array(body) };
+}
+
+/** Replaces the pack. The old one stays in use unless the new one is complete, verified and stored. Calls must not overlap. */
+export async function update(choice) {
+  const { bytes, received } = await download({ provinces: choice, nationalList: (await summary())?.nationalList });
+  await call("stage", { bytes });
+  await transact((packs) => packs.put({ bytes, choice, received }, "current"));
+  const committed = call("commit");
+  held = { choice, received, latest: received }; // now, because all later calls see the new pack
+  readClock();
+  await committed;
+  navigator.storage?.persist?.(); // asks the browser not to evict the data
+}
+
+/** Removes the pack, and with it the national list that later packs must continue. */
+export async function remove() {
+  await transact((packs) => packs.clear());
+  held = null;
+  await call("forget");
+}

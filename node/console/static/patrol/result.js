@@ -1,0 +1,95 @@
+// Judges one credential and shows the result. A result goes with the next scan, or after a minute.
+
+import { api } from "../lib/api.js";
+import { $, button, fill, h, notice, sign } from "../lib/dom.js";
+import { prepare } from "../lib/files.js";
+import { t } from "../lib/text.js";
+import { renderVerdict } from "../lib/verdict.js";
+import { describe, refresh } from "./data.js";
+import * as pack from "./pack.js";
+
+const resultLife = 60_000;
+const holderLife = 10_000;
+
+const updateAdvice = { zh: "请联网更新离线数据，或联网核验。", en: "Update the offline data, or check online." };
+
+// Texts that replace those of trust/verdict where they speak of a node, or advise waiting.
+const onDevice = {
+  "clock-in-doubt": {
+    zh: "本机时间不对，或离线数据已过期", en: "This device's clock is wrong, or its data has expired.",
+    advice: { zh: "请校准时间，再联网更新离线数据。", en: "Set the clock, then update the offline data." },
+  },
+  "trust-list-unavailable": {
+    zh: "本机没有该省份的数据", en: "This device has no data of that province.",
+    advice: { zh: "请联网核验，或下载该省份的数据。", en: "Check online, or download that province." },
+  },
+  "stale-accepted": { zh: "离线数据不是最新的", en: "The offline data is not current." },
+  "issuer-unknown-in-old-list": { advice: updateAdvice },
+  "past-grace": { advice: updateAdvice },
+  "stale-head": { advice: updateAdvice },
+};
+
+let timer;
+
+/** Replaces the result with a title and a hint, and returns the new element. */
+export function showMessage(title, hint) {
+  clearTimeout(timer);
+  return fill($("#result"), h("div.wait", sign("unread"), h("h1", title), h("p", hint))).firstChild;
+}
+
+/** Puts the result away. */
+export function showWaiting() {
+  if (pack.chosen()) showMessage(t("请拍对方的亮证码", "Take a photo of the code"), t("在本机核验，不需要网络。", "This device checks it, without a network."));
+  else showMessage(t("请先下载离线数据", "Download the data first"), t("趁有网络时下载，之后没有网络也能核验。", "Then you can check without a network."));
+}
+
+function showVerdict(v, actions) {
+  fill($("#result"), renderVerdict(v, { actions: actions.filter(Boolean) }));
+  if (v.result === "indeterminate" && v.reasons.some((r) => r.code === "ask-online")) {
+    // The usual sentence asks for the card, which would not show a revocation.
+    fill($(".now .say"), t("可以这样说：“这个证照需要联网确认，请稍等。”", "You could say: “I need to confirm this online. One moment, please.”"));
+  }
+  scrollTo(0, 0);
+  clearTimeout(timer);
+  timer = setTimeout(showWaiting, resultLife);
+}
+
+function holderButton(blob) {
+  const control = button(t("显示持证人", "Show the holder"), async () => {
+    const v = await pack.judge(blob, { disclose: true });
+    if (!control.isConnected) return;
+    if ($(".person")) return $(".person").remove();
+    const claims = v.credential?.face?.map(({ name, value }) => h("span", h("span.muted", name), " ", h("strong", value)));
+    const person = h("p.person", claims ?? t("证照中没有持证人信息。", "The credential does not name its holder."));
+    $(".now .do").append(person);
+    setTimeout(() => person.remove(), holderLife);
+  }, "F2");
+  return Object.assign(control, { id: "holder" });
+}
+
+function onlineButton(blob) {
+  const control = button(t("联网核验", "Ask online"), async () => {
+    $("#result .notice")?.remove();
+    const headers = { "Content-Type": "application/octet-stream" };
+    const v = await api("/v1/verify", { method: "POST", body: blob, headers, credentials: "omit", timeout: 20_000 }).catch(() => null);
+    if (!control.isConnected) return;
+    if (v) showVerdict(v, [h("span.muted", t("这是节点的联网结果。", "This is the node's answer."))]);
+    else if (!$("#result .notice")) control.after(notice("open", describe({ code: "network" })));
+  });
+  return control;
+}
+
+/** Judges a Blob. If something else has replaced its placeholder by then, the verdict is dropped. */
+export async function check(input) {
+  if (!pack.chosen()) return;
+  const placeholder = showMessage(t("正在核验", "Checking"));
+  try {
+    const blob = await prepare(input);
+    const [v] = await Promise.all([pack.judge(blob), refresh()]);
+    if (!placeholder.isConnected) return;
+    for (const reason of v.reasons) Object.assign(reason, onDevice[reason.code]);
+    showVerdict(v, [v.result !== "not-read" && onlineButton(blob), v.issuer && holderButton(blob)]);
+  } catch {
+    if (placeholder.isConnected) showMessage(t("没能核验，不要当作有效", "Not checked. Do not treat it as valid"), describe({ code: "engine" }));
+  }
+}
