@@ -20,7 +20,7 @@ export function startDesk() {
     saveSetting("desk", target.value);
     render();
   };
-  $("#desk").onkeydown = ({ key }) => key === "Enter" && $("#code").focus();
+  $("#desk").addEventListener("keydown", (event) => event.key === "Enter" && !event.isComposing && $("#code").focus());
   $("#tones").checked = setting("tones") === "on";
   $("#tones").onchange = ({ target }) => saveSetting("tones", target.checked ? "on" : "");
   render();

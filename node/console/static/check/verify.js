@@ -14,7 +14,7 @@ function localVerdict(result, code, message, advice) {
 }
 
 /** Returns the verdict for a request that failed with an HTTP status, or with 0 if no response came. */
-export function unanswered(status) {
+function unanswered(status) {
   const message = status
     ? { zh: `核验服务没有给出结果（${status}）`, en: `The service gave no result (${status}).` }
     : { zh: "刚才的证照没有送到核验服务", en: "The credential did not reach the service." };
@@ -27,6 +27,10 @@ export function unanswered(status) {
 const unusableFile = () => localVerdict("not-read", "unusable-file",
   { zh: "文件是空的、打不开，或大于 16 MB", en: "The file is empty, unreadable, or larger than 16 MB." },
   { zh: "请对方提供签发时的原文件。", en: "Ask for the file as it was issued." });
+
+const unusableLine = () => localVerdict("not-read", "unusable-line",
+  { zh: "这一行不是证照码", en: "This line is not a credential's code." },
+  { zh: "请每行只放一个证照码。", en: "Put one code on each line." });
 
 // Repeats a request each second while the node is busy.
 async function patiently(request) {
@@ -72,7 +76,10 @@ export async function verifyLines(texts) {
       return (await response.text()).trim().split("\n").map((line) => JSON.parse(line));
     });
     const answers = new Map(lines.map((answer) => [answer.line, answer]));
-    return texts.map((_, i) => answers.get(i + 1)).map((answer) => answer?.verdict ?? unanswered(answer?.error?.status));
+    return texts.map((_, i) => {
+      const { verdict, error } = answers.get(i + 1) ?? {};
+      return verdict ?? ([400, 413].includes(error?.status) ? unusableLine() : unanswered(error?.status));
+    });
   } catch (error) {
     return texts.map(() => unanswered(error.status));
   }

@@ -5,7 +5,8 @@
 
 import { t } from "./text.js";
 
-const sendAfter = 120; // ms of silence after which a QR code is sent without Enter
+const probeAfter = 20; // ms of silence after which a complete QR code is sent without Enter
+const sendAfter = 120; // the same for one that seems incomplete
 const endAfter = 1500; // ms of silence that end any scan
 const maxLength = 65536;
 const prefix = /^H[TC]1[:：]/i;
@@ -24,6 +25,21 @@ const normalize = (text) => (prefix.test(text) ? text.toUpperCase().replaceAll("
 function textOf(keys) {
   const physical = keys.map((k) => k.physical ?? k.typed).join("");
   return normalize(prefix.test(physical) ? physical : keys.map((k) => k.typed ?? k.physical).join(""));
+}
+
+/** Reports whether a QR code's text has come to its end: its base45 (RFC 9285) holds a whole zlib stream with the right checksum. */
+async function isComplete(text) {
+  if (!prefix.test(text)) return false;
+  try {
+    const bytes = text.slice(4).match(/.{1,3}/g).flatMap((group) => {
+      const n = [...group].reduceRight((sum, c) => sum * 45 + "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:".indexOf(c), 0);
+      return group.length === 3 ? [n >> 8, n & 255] : [n];
+    });
+    await new Response(Uint8Array.from(bytes)).body.pipeThrough(new DecompressionStream("deflate")).pipeTo(new WritableStream());
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /**
@@ -63,6 +79,11 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     reset();
   }
 
+  async function probe() {
+    const own = (timer = setTimeout(pause, sendAfter - probeAfter));
+    if ((await isComplete(textOf(keys.slice(sent)))) && timer === own) send();
+  }
+
   function pause() {
     if (prefix.test(textOf(keys))) send();
     timer = setTimeout(end, endAfter - sendAfter);
@@ -76,7 +97,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     if (keys.length < maxLength) keys.push(key);
     frame ||= requestAnimationFrame(showCount);
     clearTimeout(timer);
-    timer = setTimeout(pause, sendAfter);
+    timer = setTimeout(probe, probeAfter);
   }
 
   function keydown(event) {

@@ -1,0 +1,256 @@
+package console_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"image"
+	"image/png"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/cdproto/input"
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/console/browsertest"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/receipt"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// TestCheck opens the page as a desk does: from another machine, without HTTPS.
+func TestCheck(t *testing.T) {
+	c := newCounter(t)
+	url := strings.Replace(browsertest.URL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1)
+	run := func(name string, test func(*testing.T, *browsertest.Page)) {
+		t.Run(name, func(t *testing.T) {
+			p := browsertest.Open(t, url, browsertest.Script(counterScript))
+			p.WaitText(".node", "上海市")
+			test(t, p)
+		})
+	}
+	run("size", func(t *testing.T, p *browsertest.Page) {
+		if load := loadCheckPage(p, url); load.Transferred < 10_000 || load.Transferred >= 60_000 {
+			t.Errorf("the page transfers %.0f bytes, want 10 to 60 KB", load.Transferred)
+		}
+	})
+	run("results", c.testResults)
+	run("scanner", c.testScanner)
+	run("privacy", c.testPrivacy)
+	run("receipt", c.testReceipt)
+	run("files", c.testFiles)
+	run("outage", c.testOutage)
+}
+
+func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
+	p.Audit("check-waiting")
+	for _, row := range []struct{ state, code, selector, text string }{
+		{"forged", c.forged, ".verdict.no .say", "系统没能确认"},
+		{"unread", c.valid[:200], ".verdict.unread", "没有读到证照"},
+		{"note", c.warned, ".verdict.ok:has(.caution) .why", counterMarkup},
+		{"undecided", c.undecided, ".verdict.open .do", "不要当作有效"},
+		{"invalid", c.revoked, ".verdict.no .facts", "状态生效时间"},
+		{"valid", c.valid, ".verdict.ok:not(:has(.caution)) .facts", "机动车驾驶证"},
+	} {
+		counterPaste(p, row.code+"\r\n")
+		p.WaitText(row.selector, row.text)
+		v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: row.code}))
+		if got := strings.ReplaceAll(p.Text(".do"), "\n", ""); len(v.Reasons) > 0 && !strings.Contains(got, v.Reasons[0].Advice.ZH) {
+			t.Errorf("%s: the page advises %q, want %q", row.state, got, v.Reasons[0].Advice.ZH)
+		}
+		p.Audit("check-" + row.state)
+	}
+	counterPaste(p, c.revoked)
+	p.Press("核验过程与依据")
+	p.WaitText("ol.steps", "证照已被吊销")
+	p.Press("复制技术信息")
+	p.WaitText("button", "已复制")
+	p.Press("设置与帮助")
+	p.Audit("check-details")
+	p.Press("大字版")
+	p.Audit("check-large")
+	p.Press("标准版")
+	p.Press("English")
+	p.WaitText(".log", "7 today")
+	counterPaste(p, c.undecided)
+	p.WaitText(".word", "Undecided")
+	p.Audit("check-undecided-en")
+}
+
+func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
+	inputMethod := func(string) string { return "Process" }
+	p.Keys("6901234567892" + kb.Enter)
+	p.WaitText(".verdict.unread", "没有读到证照")
+	p.Press("设置与帮助") // moves the focus away from the field
+	counterScan(p, c.valid, inputMethod)
+	p.Eval("elapse(20)", nil) // a complete code needs neither Enter nor the long pause
+	p.WaitText(".verdict.ok", "有效")
+	p.Keys(kb.Enter)
+
+	// The first character removes the result. This scanner has Caps Lock on, pauses in the code, and sends no Enter.
+	capsLock := func(key string) string { return strings.ToLower(strings.ReplaceAll(key, ":", "：")) }
+	counterScan(p, c.revoked[:1], capsLock)
+	p.Wait(`!document.querySelector(".verdict")`)
+	counterScan(p, c.revoked[1:100], capsLock)
+	p.Wait(`code.value === "正在读取，已收到 100 个字符"`)
+	p.Eval("elapse(20); elapse(100)", nil)
+	p.WaitText(".verdict.unread + .notice", "输入法")
+	p.Audit("check-input-method") // its first Tab ends the scan
+	counterScan(p, c.revoked[:20], capsLock)
+	p.Eval("elapse(20); elapse(100)", nil)
+	counterScan(p, c.revoked[20:], capsLock)
+	p.Eval("elapse(20); elapse(100)", nil)
+	p.WaitText(".verdict.no", "吊销")
+
+	// The next code follows at once and must not be joined to the last one. An SD-JWT keeps its case.
+	p.Eval(`{ const send = fetch; fetch = (path, init) => send(path, (window.lastRequest = init)); hold(); }`, nil)
+	p.Keys("eyJaB_-.c~")
+	p.WaitText(".wait", "正在读取")
+	p.Audit("check-reading")
+	p.Wait(`lastRequest.body === "eyJaB_-.c~"`)
+
+	// A late "valid" must not replace the next person's result.
+	counterPaste(p, c.valid)
+	p.Eval("elapse(1000)", nil)
+	p.WaitText(".wait", "排队中，前面还有 1 个")
+	p.Audit("check-busy")
+	p.Eval("pass()", nil)
+	counterPaste(p, c.revoked)
+	p.WaitText(".verdict.no", "吊销")
+	p.Eval("release()", nil)
+	p.Wait(`(await import("/console/check/verify.js")).pending.size === 0`)
+	if got := p.Text(".word"); got != "无效" {
+		t.Errorf("after a late response the result is %q, want 无效", got)
+	}
+}
+
+func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {
+	wantNoTrace := func(when string) {
+		var all string
+		p.Eval(`document.body.outerHTML + code.value + location + JSON.stringify([localStorage, sessionStorage])`, &all)
+		if strings.Contains(all, counterHolder) || strings.Contains(all, "HT1:") {
+			t.Errorf("%s, the page or its storage has the name or the code", when)
+		}
+	}
+	p.Eval("tones.click()", nil)
+	counterPaste(p, c.valid)
+	p.WaitText(".verdict.ok", "有效")
+	wantNoTrace("before F2")
+	p.Keys(kb.F2)
+	p.WaitText(".person", counterHolder)
+	p.Audit("check-name")
+	p.Eval("elapse(10_000)", nil)
+	wantNoTrace("10 s after F2")
+	p.WaitText(".verdict.ok", "有效")
+	p.Eval("elapse(50_000)", nil)
+	p.WaitText(".wait", "请扫描")
+}
+
+func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
+	p.Press("设置与帮助")
+	p.Fill("#desk", "政务服务中心 3 号窗口")
+	p.Keys(kb.Enter)
+	for want, code := range map[verdict.Result]string{verdict.Invalid: c.revoked, verdict.NotRead: "6901234567892"} {
+		counterPaste(p, code)
+		p.WaitText(".verdict", "打印回执")
+		p.Keys(kb.F8)
+		p.WaitText(".receipt", "3 号窗口")
+		p.Wait(`document.querySelector(".receipt img").naturalWidth`)
+		p.Audit("receipt-" + string(want))
+
+		var picture, pdf []byte
+		p.Run(chromedp.ScreenshotScale(".receipt", 3, &picture, chromedp.ByQuery), chromedp.ActionFunc(func(ctx context.Context) (err error) {
+			pdf, _, err = page.PrintToPDF().WithPreferCSSPageSize(true).Do(ctx)
+			return err
+		}))
+		if pages, a5 := bytes.Count(pdf, []byte("/MediaBox")), bytes.Count(pdf, []byte("/MediaBox [0 0 420")); pages != 1 || a5 != 1 {
+			t.Errorf("the receipt prints on %d pages, %d of them A5, want one A5 page", pages, a5)
+		}
+		d, err := receipt.Read(picture, nil)
+		if err != nil {
+			t.Fatalf("reading a picture of the receipt: %v", err)
+		}
+		if err := d.Verify(&c.National().List); err != nil || d.Result != want {
+			t.Errorf("the receipt says %s, Verify() = %v, want %s, nil", d.Result, err, want)
+		}
+		p.Keys(kb.Escape)
+		p.WaitText(".verdict", "打印回执")
+	}
+}
+
+// counterPhoto returns a picture of a code that has more pixels than a node accepts.
+func counterPhoto(t *testing.T, text string) []byte {
+	code := trusttest.Must(png.Decode(bytes.NewReader(trusttest.Must(qrcode.PNG(text)))))
+	photo := image.NewGray(image.Rect(0, 0, 4624, 3472))
+	copy(photo.Pix, bytes.Repeat([]byte{220}, len(photo.Pix)))
+	for y := range 2 * code.Bounds().Dy() {
+		for x := range 2 * code.Bounds().Dx() {
+			photo.Set(1500+x, 1000+y, code.At(x/2, y/2))
+		}
+	}
+	var b bytes.Buffer
+	if err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&b, photo); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
+	p.Upload("#photo", counterFile(t, t.TempDir(), "photo.png", counterPhoto(t, c.valid)))
+	p.WaitText(".verdict.ok", "有效")
+
+	// A file must not choose a time before its revocation.
+	request := fmt.Sprintf(`{"credential":%q,"validAt":"%s"}`, c.revoked, c.Now()-1800)
+	dir := t.TempDir()
+	asking := counterFile(t, dir, "=request.json", []byte(request))
+	picture := counterFile(t, dir, "z/吊销.png", trusttest.Must(qrcode.PNG(c.revoked)))
+	p.Upload("#files", asking, picture)
+	p.WaitText("h1", "共 2 份，2 份需要处理")
+	p.Press("导出表格")
+	p.Wait(`(await lastBlob.text()).includes("\"'=request.json\"")`)
+
+	counterFile(t, dir, "codes.txt", []byte(strings.Repeat(c.valid+"\r\n", 200)+"\r\n"+c.undecided+"\r\n"+request)) // two requests
+	counterFile(t, dir, "empty.ofd", nil)
+	counterFile(t, dir, ".DS_Store", []byte("ignored"))
+	drag := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{dir}, DragOperationsMask: 1}
+	p.Run(input.DispatchDragEvent(input.DragEnter, 300, 300, drag), input.DispatchDragEvent(input.DragOver, 300, 300, drag))
+	p.WaitText(".drop", "松开即核验")
+	p.Audit("check-drop")
+	p.Eval("hold()", nil)
+	p.Run(input.DispatchDragEvent(input.Drop, 300, 300, drag))
+	p.WaitText("h1", "正在核验 205 份")
+	p.Audit("check-batch-running")
+	p.Eval("release()", nil)
+	p.WaitText("h1", "共 205 份，5 份需要处理")
+	p.WaitText("tr.no:nth-child(2)", "z/吊销.png")
+	p.WaitText("tr.open", "codes.txt:202")
+	p.WaitText("tr.unread", "codes.txt:203")
+	p.Audit("check-batch")
+
+	p.Keys("x" + kb.Escape) // a stray key does not discard the results
+	p.Press("返回文件清单")
+	p.Press("全部显示")
+	p.Wait(`document.querySelectorAll("tbody tr").length === 205`)
+	p.Keys(kb.Escape)
+	p.WaitText(".wait", "请扫描")
+	p.Upload("#folder", dir)
+	p.WaitText("h1", "共 205 份，5 份需要处理")
+}
+
+func (c *counter) testOutage(t *testing.T, p *browsertest.Page) {
+	if err := c.node.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	counterPaste(p, c.valid)
+	p.WaitText(".verdict.open", "没有送到")
+	p.WaitText(".notice.no", "连不上核验服务")
+	p.Audit("check-offline")
+	if err := c.node.Start(); err != nil {
+		t.Fatal(err)
+	}
+	p.Eval("elapse(5000)", nil)
+	p.WaitText(".notice.ok", "已恢复")
+}
