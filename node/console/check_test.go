@@ -147,6 +147,13 @@ func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".verdict.ok", "有效")
 	p.Eval("elapse(50_000)", nil)
 	p.WaitText(".wait", "请扫描")
+
+	counterPaste(p, c.valid)
+	p.WaitText(".verdict.ok", "有效")
+	p.Press("设置与帮助")
+	p.Fill("#desk", c.revoked)
+	p.WaitText(".wait", "请扫描")
+	wantNoTrace("after a scan into the desk's name")
 }
 
 func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {

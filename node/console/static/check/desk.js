@@ -17,7 +17,7 @@ export function startDesk() {
   } catch {} // The list starts empty.
   $("#desk").value = setting("desk");
   $("#desk").oninput = ({ target }) => {
-    saveSetting("desk", target.value);
+    saveSetting("desk", target.value.replace(/(H[TC]1[:：]|eyJ).*/i, "")); // A scan may land in this field.
     render();
   };
   $("#desk").addEventListener("keydown", (event) => event.key === "Enter" && !event.isComposing && $("#code").focus());

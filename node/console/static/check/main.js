@@ -104,6 +104,7 @@ document.addEventListener("keydown", (event) => {
 });
 document.addEventListener("click", ({ target }) => target.closest(".button") && field.focus({ preventScroll: true }));
 document.addEventListener("node", showConnection);
+$("#desk").addEventListener("input", showWaiting); // A scan that lands there must not leave the last result standing.
 addEventListener("pagehide", showWaiting); // The Back button must not bring back a result.
 for (const input of document.querySelectorAll("input[type=file]")) {
   $(`[data-opens=${input.id}]`).onclick = () => input.click();

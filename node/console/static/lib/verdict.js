@@ -2,7 +2,7 @@
 // Reasons and advice come with the verdict, from the table in trust/verdict.
 
 import { button, fill, h, sign } from "./dom.js";
-import { ago, clock, date, t, when } from "./text.js";
+import { ago, clock, date, duration, t, when } from "./text.js";
 
 /** The sign and the word of each result, in the order in which they need attention. */
 export const faces = {
@@ -32,6 +32,14 @@ export const provinceOf = (v) => (v.issuer ? t(v.issuer.provinceZh, v.issuer.pro
 
 /** Returns one sentence that explains the result. */
 export function explain(v) {
+  const code = v.reasons[0]?.code;
+  if (code === "bad-base45" || code === "bad-compression") {
+    return t("读到的内容不完整，可能是扫码中断或屏幕反光。", "The code is incomplete. The scan may have been cut off.");
+  }
+  if (code === "stale-head" && v.issuer && v.evidence.head) {
+    const age = duration(v.evidence.head.ageSeconds);
+    return t(`${provinceOf(v)}的数据 ${age}没有更新，证照现状不明。`, `The data of ${provinceOf(v)} is ${age} old, so the status is unknown.`);
+  }
   if (v.result !== "valid") return v.reasons.length > 0 ? sentenceOf(v.reasons[0]) : "";
   const { name } = v.issuer;
   if (findings(v).length > 0) return t(`证照真实，由${name}签发。`, `Genuine, issued by ${name}.`);
