@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/hutong-project/hutong/cmd/internal/demo"
 )
@@ -18,15 +19,19 @@ func demoCommand() *cobra.Command {
 Each province is a cluster of three processes with separate data directories, connected by TCP on loopback.
 Each step prints a verdict, its reason and the measured delay. The exit code is 1 if a verdict is unexpected.
 All files are in one temporary directory, which is removed at the end.`
-	c.Flags().BoolVar(&serve, "serve", false, "keep the provinces up until Ctrl-C and print addresses and curl lines to try")
-	c.Flags().StringVar(&keep, "documents", "", "directory in which to save a sealed OFD, an altered one and a photo of a code")
+	c.Flags().BoolVar(&serve, "serve", false, "keep the provinces up until Ctrl-C to try the console (default on a terminal)")
+	c.Flags().StringVar(&keep, "documents", "", "directory in which to save valid, revoked and forged credentials to try")
 	c.Flags().BoolVar(&lines, "json", false, "print one JSON object per line instead of the table")
 	return does(c, func([]string) error {
 		binary, err := os.Executable()
 		if err != nil {
 			return fmt.Errorf("finding this program: %w", err)
 		}
-		err = demo.Run(c.Context(), demo.Options{Binary: binary, JSON: lines || wantsJSON(c), Serve: serve, Keep: keep, Out: c.OutOrStdout()})
+		lines = lines || wantsJSON(c)
+		if !c.Flags().Changed("serve") {
+			serve = !lines && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd()))
+		}
+		err = demo.Run(c.Context(), demo.Options{Binary: binary, JSON: lines, Serve: serve, Keep: keep, Out: c.OutOrStdout()})
 		if errors.Is(err, demo.ErrDiffers) {
 			fmt.Fprintln(c.ErrOrStderr(), "hutong:", err)
 			return resultError(exitRefused)

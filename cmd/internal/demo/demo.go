@@ -7,12 +7,14 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"time"
 )
 
@@ -42,6 +44,13 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer func() { err = errors.Join(err, w.Close()) }()
 
 	s := &story{world: w, report: &report{out: o.Out, json: o.JSON}, papers: map[*member]paper{}, keep: o.Keep}
+	host := w.members[0] // the story leaves its nodes and its authority intact
+	if o.Serve {
+		s.keep = cmp.Or(o.Keep, filepath.Join(dir, "documents"))
+		if err := host.writeTokens(dir); err != nil {
+			return err
+		}
+	}
 	begun := time.Now()
 	if err := s.found(ctx); err != nil {
 		return err
@@ -54,7 +63,10 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	if o.Serve {
 		s.invite()
-		return errors.Join(s.outcome(), s.serve(ctx))
+		return errors.Join(s.outcome(), s.showConsole(host, dir), s.serve(ctx))
+	}
+	if !s.json {
+		fmt.Fprintln(s.out, "\n在浏览器里试用控制台 to try the console in a browser: hutong demo --serve")
 	}
 	return s.outcome()
 }
@@ -115,7 +127,7 @@ func (s *story) invite() {
 		}
 	}
 	at := s.members[2].Clients[0].Base()
-	fmt.Fprintf(s.out, "\n试试 try\n%s  curl -s '%s/readyz?verbose'\n  curl -s %s/v1/node\n  curl -s -H 'Content-Type: text/plain' %s/v1/verify --data-raw \\\n    '%s'\n\nCtrl-C 结束 ends it.\n",
+	fmt.Fprintf(s.out, "\n试试 try\n%s  curl -s '%s/readyz?verbose'\n  curl -s %s/v1/node\n  curl -s -H 'Content-Type: text/plain' %s/v1/verify --data-raw \\\n    '%s'\n",
 		s.documentsToTry(at), at, at, at, s.papers[s.members[0]].text)
 }
 

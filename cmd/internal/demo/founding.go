@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust/list"
 )
 
 // found lets the federation come to be: admission, the national list with two of three signatures, nine nodes, trust
@@ -80,6 +81,9 @@ func (s *story) publishTrustLists(ctx context.Context) error {
 	for _, m := range s.members {
 		begun := time.Now()
 		grant := province.AnchorGrant{Types: []string{m.typeCode}, Formats: []string{authority.FormatCode, authority.FormatSDJWT}}
+		if m.operated {
+			grant.Signer = list.SignerOperator
+		}
 		if err := m.Grant(m.authority, grant); err != nil {
 			return err
 		}

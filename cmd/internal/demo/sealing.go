@@ -57,7 +57,7 @@ func (s *story) sealedDocuments(m *member) (good, altered string, err error) {
 	if err != nil {
 		return "", "", fmt.Errorf("making a seal: %w", err)
 	}
-	files, err := ofdbuild.Document("ZZBS", number.Text(), "有效期截止日期", "20991231").Seal(seal, signer, certificate, now())
+	files, err := ofdbuild.Document("ZZBS", number.Text(), "证照名称", m.kind, "持证主体", holder, "有效期截止日期", "20991231").Seal(seal, signer, certificate, now())
 	if err != nil {
 		return "", "", fmt.Errorf("sealing a document: %w", err)
 	}

@@ -234,11 +234,7 @@ func (s *story) await(ctx context.Context, p paper, at *member, expected expect)
 // push sends one event, again while the province has no leader.
 func (s *story) push(ctx context.Context, m *member, event statuslog.Event) error {
 	return s.Until(ctx, "the cluster of "+string(m.Code)+" to take a status batch", spreadWithin, func(ctx context.Context) error {
-		counter := m.counter(ctx)
-		_, err := m.authority.Push([]statuslog.Event{event}, now(), func(signed []byte) error {
-			_, err := counter.PushBatch(ctx, m.authority.Token, signed)
-			return authority.Outcome(err)
-		})
+		err := m.send(ctx, event)
 		if _, refused := trust.AsRefusal(err); refused {
 			return cluster.Final(err)
 		}
@@ -255,6 +251,15 @@ func (s *story) revoked(ctx context.Context) error {
 		}
 		if err := s.change(ctx, "吊销 revoke", p, statuslog.StatusRevoked, expect{"invalid", "credential-revoked"}); err != nil {
 			return err
+		}
+		if m == s.members[1] {
+			photo, err := photograph(p.text)
+			if err != nil {
+				return err
+			}
+			if err := s.keepDocument("revoked.jpg", photo); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

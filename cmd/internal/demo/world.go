@@ -7,9 +7,12 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/cluster"
+	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 const (
@@ -52,6 +55,7 @@ type member struct {
 	kind      string
 	typeCode  string
 	authority *cluster.Authority
+	operated  bool     // the cluster signs the authority's batches, so an officer can change a status in the console
 	sealing   *sealing // who seals documents there; nil: nobody
 }
 
@@ -63,7 +67,7 @@ func newWorld(dir, binary string) (*world, error) {
 	}
 	w := &world{World: made}
 	for _, c := range cast {
-		m := &member{short: c.short, kind: c.kind, typeCode: c.typeCode}
+		m := &member{short: c.short, kind: c.kind, typeCode: c.typeCode, operated: len(w.members) == 0}
 		nodes, err := cluster.Loopback(nodesEach)
 		if err != nil {
 			return nil, err
@@ -93,6 +97,21 @@ func (m *member) counter(ctx context.Context) *client.Client {
 		}
 	}
 	return m.Clients[0]
+}
+
+// send sends one event of m's authority to m's cluster.
+func (m *member) send(ctx context.Context, e statuslog.Event) error {
+	counter, a := m.counter(ctx), m.authority
+	if m.operated {
+		events := []httpapi.Event{{Subject: &e.Subject, Status: e.Status.String(), Effective: &e.Effective}}
+		_, err := counter.PushEvents(ctx, a.Token, httpapi.Events{Authority: a.Request.Authority, Events: events})
+		return err
+	}
+	_, err := a.Push([]statuslog.Event{e}, now(), func(signed []byte) error {
+		_, err := counter.PushBatch(ctx, a.Token, signed)
+		return authority.Outcome(err)
+	})
+	return err
 }
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
