@@ -78,7 +78,7 @@ func (m membership) Nodes(ctx context.Context) ([]httpapi.ClusterNode, error) {
 }
 
 // permit implements consensus.Config.Permit with the same rules as the HTTP interface.
-func permit(tokens *access.Tokens) func(token, authority string) error {
+func permit(tokens access.Authenticator) func(token, authority string) error {
 	return func(token, authority string) error {
 		who, err := tokens.Principal(token)
 		switch {

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/node/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -24,6 +25,7 @@ const (
 	callPublished  = "published"
 	callUses       = "uses"
 	callSubjectKey = "subject-key"
+	callSignOut    = "sign-out"
 )
 
 const (
@@ -33,12 +35,13 @@ const (
 )
 
 // A cluster makes and serves the calls between the nodes of a cluster that concern data outside the registry: confirmations of other
-// provinces, records of use and subject keys.
+// provinces, records of use, subject keys and sign-outs.
 type cluster struct {
 	serving    atomic.Bool // the other fields are set; the Raft port opens before that
 	registry   *consensus.Registry
 	federation *federation.Node
 	subjects   *subjectkeys.Keeper
+	sessions   *session.Manager
 	records    *records.Keeper // nil if records are off
 }
 
@@ -46,6 +49,7 @@ func (c *cluster) table() (t calls.Table) {
 	calls.Handle(&t, callPublished, membersOnly(c, c.servePublished))
 	calls.Handle(&t, callUses, membersOnly(c, c.serveUses))
 	calls.Handle(&t, callSubjectKey, membersOnly(c, c.serveSubjectKey))
+	calls.Handle(&t, callSignOut, membersOnly(c, c.serveSignOut))
 	return t
 }
 

@@ -45,6 +45,7 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 	}{
 		{"opening the keys", s.openKeys},
 		{"setting up access control", s.openAccess},
+		{"setting up sessions", s.openSessions},
 		{"listening for HTTP on api.listen", s.listen}, // the most common failure; nothing has been written yet
 		{"setting up cluster.tls", s.openCertificate},
 		{"opening the registry", s.openRegistry},
@@ -105,7 +106,7 @@ func (s *startup) openCertificate() (err error) {
 
 func (s *startup) openRegistry() (err error) {
 	c := registryConfig(s.cfg, s.keys, s.witnesses, s.log)
-	c.Clock, c.Permit, c.Calls = s.clock, permit(s.tokens), s.cluster.table()
+	c.Clock, c.Permit, c.Calls = s.clock, permit(s.cluster.sessions), s.cluster.table()
 	if s.certificate != nil {
 		c.TLS = s.certificate
 	}
@@ -225,7 +226,7 @@ func (s *startup) openAPI() error {
 		Compactor:   s.registry,
 		LogShrunk:   s.cfg.Federation.LogShrunk,
 		Publication: &s.cluster, Backups: s.registry, Health: s.registry,
-		Tokens: s.tokens, Gate: s.gate, SubjectKeys: s.subjects,
+		Tokens: s.tokens, Sessions: s.cluster.sessions, Gate: s.gate, SubjectKeys: s.subjects,
 		Metrics:  promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}),
 		Verdicts: verdicts,
 		Logger:   s.log, Clock: s.clock,

@@ -70,6 +70,11 @@ func (p Principal) complete() bool {
 	return false
 }
 
+// An Authenticator returns the holder of a bearer token, or an error if the token is not valid now.
+type Authenticator interface {
+	Principal(token string) (Principal, error)
+}
+
 type tokenFile struct {
 	Tokens []Principal `yaml:"tokens"`
 }
@@ -128,7 +133,11 @@ func (t *Tokens) LogTo(log *slog.Logger) { t.log = log }
 
 // Principal returns the holder of token, or ErrUnknownToken.
 func (t *Tokens) Principal(token string) (Principal, error) {
-	digest := sm3.Sum([]byte(token)).String()
+	return t.ByDigest(sm3.Sum([]byte(token)).String())
+}
+
+// ByDigest returns the principal with the given Digest, or ErrUnknownToken. It authenticates nobody: a digest is not a secret.
+func (t *Tokens) ByDigest(digest string) (Principal, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.refresh()

@@ -19,7 +19,7 @@ type call struct {
 	w         http.ResponseWriter
 	r         *http.Request
 	log       *slog.Logger
-	tokens    *access.Tokens
+	tokens    access.Authenticator
 	principal access.Principal // zero unless a policy has checked a token
 	claim     *claim           // memory of the body, released when the handler returns; nil if none was claimed
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
@@ -89,6 +90,7 @@ var errorTable = []struct {
 	{consensus.ErrStopped, unavailable("stopping", "The node has stopped itself")},
 	{context.Canceled, errUnknownOutcome}, // the client has disconnected
 	{context.DeadlineExceeded, errUnknownOutcome},
+	{session.ErrEnded, problem(http.StatusUnauthorized, "session-ended", "The session has ended; sign in again", "")},
 	{access.ErrUnknownToken, problem(http.StatusUnauthorized, "unauthorized", "The access token is not known", "")},
 }
 

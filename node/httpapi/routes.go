@@ -19,6 +19,7 @@ type route struct {
 
 // handlers lists the handler groups. Each group owns its dependencies and knows neither the Server nor another group.
 type handlers struct {
+	session     *sessionHandler
 	verify      *verifyHandler
 	events      *eventHandler
 	status      *statusHandler
@@ -40,7 +41,13 @@ func (h *handlers) routes() []route {
 	const always = true
 	publicLists, compaction := h.publicLists.lists != nil, h.compaction.compactor != nil
 	bundles, cluster := h.bundles.bundles != nil, h.cluster.members != nil
+	sessions := h.session.sessions != nil
 	return []route{
+		{"GET /v1/session", anyone, h.session.state, sessions},
+		{"POST /v1/session", ownPages, h.session.signIn, sessions},
+		{"POST /v1/session/renew", ownPages, h.session.renew, sessions},
+		{"POST /v1/session/end", ownPages, h.session.signOut, sessions},
+
 		{"POST /v1/verify", anyone, h.verify.single, always},
 		{"POST /v1/verify/batch", anyone, h.verify.batch, always},
 		{"POST /v1/verify/receipt", anyone, h.verify.receipt, always},
@@ -95,6 +102,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 	listBodies := newBodyQuota(maxListBodies, maxListBodies/4)
 	verifyBodies := newBodyQuota(maxVerifyBodies, maxVerifyBodies/4)
 	return &handlers{
+		session: &sessionHandler{province: cfg.Province, sessions: cfg.Sessions},
 		verify: &verifyHandler{
 			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies, signer: receiptSigner{cfg.Province, cfg.Node, cfg.HeadKeys},
 			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, health: cfg.Health, records: cfg.Records, verdicts: cfg.Verdicts},

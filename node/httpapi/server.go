@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -34,17 +35,19 @@ type Config struct {
 	SubjectKeys registry.SubjectKeys // may be nil
 	Tokens      *access.Tokens
 	Gate        *access.Gate
-	Compactor   Compactor   // nil disables the compaction routes
-	LogShrunk   float64     // fraction of a log that a compaction may drop without a warning; default DefaultLogShrunk
-	Records     Records     // nil disables records of use
-	Prepared    func() bool // reports whether the stored trust lists have been loaded; nil means true
-	Bundles     Bundles     // nil disables export and import
-	Packs       Packs       // nil disables offline packs
-	PublicLists PublicLists // nil disables the routes of Token Status Lists
-	Members     Members     // nil disables the cluster routes
-	Certificate Certificate // may be nil
-	StatusLists StatusLists // may be nil
-	Console     Console     // nil disables the web console
+	Proxies     access.Proxies   // may be nil
+	Sessions    *session.Manager // nil disables signing in
+	Compactor   Compactor        // nil disables the compaction routes
+	LogShrunk   float64          // fraction of a log that a compaction may drop without a warning; default DefaultLogShrunk
+	Records     Records          // nil disables records of use
+	Prepared    func() bool      // reports whether the stored trust lists have been loaded; nil means true
+	Bundles     Bundles          // nil disables export and import
+	Packs       Packs            // nil disables offline packs
+	PublicLists PublicLists      // nil disables the routes of Token Status Lists
+	Members     Members          // nil disables the cluster routes
+	Certificate Certificate      // may be nil
+	StatusLists StatusLists      // may be nil
+	Console     Console          // nil disables the web console
 	Metrics     http.Handler
 	Verdicts    Verdicts // the zero value counts nothing
 	Logger      *slog.Logger
@@ -76,6 +79,7 @@ type Server struct {
 	http        *http.Server
 	connections *connections
 	gate        *access.Gate
+	proxies     access.Proxies
 	handlers    *handlers
 	console     Console
 	mux         *http.ServeMux
@@ -87,12 +91,16 @@ func New(cfg Config) *Server {
 	stopping, stop := context.WithCancel(context.Background())
 	s := &Server{
 		connections: newConnections(cmp.Or(cfg.Connections, maxConnections), cmp.Or(cfg.PerAddress, maxPerAddress)),
-		gate:        cfg.Gate, handlers: newHandlers(stopping, cfg), mux: http.NewServeMux(), log: cfg.Logger,
+		gate:        cfg.Gate, proxies: cfg.Proxies, handlers: newHandlers(stopping, cfg), mux: http.NewServeMux(), log: cfg.Logger,
+	}
+	var tokens access.Authenticator = cfg.Tokens
+	if cfg.Sessions != nil {
+		tokens = cfg.Sessions
 	}
 	for _, rt := range append(s.handlers.routes(), route{"/", anyone, s.noRoute, true}) {
 		if rt.enabled {
 			s.mux.HandleFunc(rt.pattern, func(w http.ResponseWriter, r *http.Request) {
-				(&call{w: w, r: r, log: cfg.Logger, tokens: cfg.Tokens}).serve(&rt)
+				(&call{w: w, r: r, log: cfg.Logger, tokens: tokens}).serve(&rt)
 			})
 		}
 	}
@@ -132,14 +140,21 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			writeProblem(w, errInternal.Problem)
 		}
 	}()
+	r = s.proxies.Resolve(r)
 	switch s.gate.Admit(r) {
 	case http.StatusForbidden:
 		s.forbid(w, r)
 	case http.StatusTooManyRequests:
 		writeProblem(w, errRateLimited.Problem)
 	default:
-		if token := bearerToken(r); token != "" {
-			r = r.WithContext(consensus.WithAccess(r.Context(), token))
+		authorized, err := s.handlers.session.asBearer(r)
+		if err != nil {
+			writeProblem(w, loggedProblem(s.log, "session", err))
+			return
+		}
+		if token := bearerToken(authorized); token != "" {
+			w.Header().Set("Cache-Control", "no-store") // caches do not know that a cookie makes a response private
+			r = authorized.WithContext(consensus.WithAccess(r.Context(), token))
 		}
 		s.mux.ServeHTTP(w, r)
 	}

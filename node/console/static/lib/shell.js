@@ -38,10 +38,12 @@ export async function startShell({ page, title, watch = true }) {
   const side = h("div.side", health, sizeButton(), languageButton(), account);
   document.body.prepend(skip, h("header.bar", h("a.name", { href: "./" }, t("互通", "Hutong")), menu, side));
   showUser(null);
-  if (watch) await watchNode();
+  if (!watch) return;
+  const session = api("/v1/session", { timeout: 5000 }).then(({ user }) => user && showUser(user), () => {});
+  await Promise.all([watchNode(), session]);
 }
 
-/** Shows the name of a user ({ name, role }) and the menu of that role. null means that nobody is signed in. */
+/** Shows the name of a user ({ displayName, role }) and the menu of that role. null means that nobody is signed in. */
 export function showUser(user) {
   const link = (p) => h("a", { href: p.href, "aria-current": p.name === current.page && "page" }, p.title);
   const next = user
@@ -49,13 +51,13 @@ export function showUser(user) {
     : h("span.place", current.title);
   menu.replaceWith(next);
   menu = next;
-  fill(account, user?.name ?? t("登录", "Sign in"));
+  fill(account, user?.displayName ?? t("登录", "Sign in"));
 }
 
 // Leaves the fragment alone, since pages may keep their state in it.
 function skipToContent(event) {
   event.preventDefault();
-  const main = document.querySelector("main");
+  const main = document.querySelector("main:not([hidden])");
   main.tabIndex = -1;
   main.focus();
 }

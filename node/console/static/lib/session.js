@@ -1,0 +1,142 @@
+// The session of a page. The browser keeps it in a cookie that scripts cannot read; see docs/console/signin.md.
+
+import { api } from "./api.js";
+import { $, button, h, notice } from "./dom.js";
+import { showUser } from "./shell.js";
+import { signInForm } from "./signin.js";
+import { t } from "./text.js";
+
+const header = "Hutong-Session";
+const renewEvery = 30_000; // milliseconds
+
+const roleNeeded = {
+  operator: t("本页只供平台运维人员使用，请用运维人员的口令或账号登录。", "This page is for platform operators. Sign in as an operator."),
+  authority: t("本页只供签发机关使用，请用签发机关的口令或账号登录。", "This page is for issuing authorities. Sign in as an officer of one."),
+};
+
+let state = null; // the latest response of /v1/session that had this page's user
+let resuming = null; // a promise while the page is locked
+let signIns = 0; // how often the user has unlocked the page
+let renewedAt = 0;
+let expiry;
+
+/**
+ * Returns the user ({ name, displayName, role, authority }) once somebody with the role is signed in. Until then, the sign-in
+ * form replaces the page's content. Without a role, anybody will do. A page calls it once, after startShell.
+ */
+export async function requireSession(role) {
+  let next = await loadState();
+  const objection = (user) => role && user.role !== role && roleNeeded[role];
+  if (!next.user || objection(next.user)) {
+    next = await cover((onDone) => [
+      h("h1", t("登录", "Sign in")),
+      h("p.lead", t("核验不用登录。改变证照状态和管理节点需要登录。", "Checking needs no sign-in. Changing a status and managing nodes do.")),
+      signInForm(next, { role, objection, onDone }),
+    ]);
+  }
+  adopt(next);
+  for (const type of ["keydown", "pointerdown", "wheel"]) addEventListener(type, keepAlive, { capture: true, passive: true });
+  document.addEventListener("visibilitychange", () => document.hidden || checkExpiry());
+  return next.user;
+}
+
+/**
+ * Like fetch, with the session. If the session has ended, it asks the same person to sign in again and repeats the request.
+ * That is safe because status 401 means that the node did nothing. The body must not be a stream.
+ */
+export async function authorized(path, init = {}) {
+  let { signal } = init;
+  for (;;) {
+    if (resuming) {
+      await resuming;
+      if (signal?.reason?.name === "TimeoutError") signal = AbortSignal.timeout(30_000); // Signing in used up the time.
+    }
+    const before = signIns;
+    const headers = new Headers(init.headers);
+    headers.set(header, state.user.id);
+    const response = await fetch(path, { ...init, headers, signal });
+    if (response.status !== 401) return response;
+    if (before === signIns) lock();
+  }
+}
+
+/** Renews the session. Keys and the pointer do so by themselves, but requests do not: a page that polls still locks. */
+export async function keepAlive() {
+  if (resuming || Math.abs(Date.now() - renewedAt) < renewEvery) return;
+  renewedAt = Date.now();
+  // After a failure, the next request or the timer locks the page.
+  await post("/v1/session/renew").then(adopt, () => {});
+}
+
+/** Ends the session. It throws an APIError if the node cannot be reached. */
+export async function signOut() {
+  try {
+    await post("/v1/session/end");
+  } catch (error) {
+    if (error.status !== 401) throw error;
+  }
+}
+
+const post = (path) => api(path, { method: "POST", headers: { [header]: state.user.id }, timeout: 10_000 });
+const fetchState = () => api("/v1/session", { timeout: 10_000 }).catch(() => null);
+
+async function loadState() {
+  for (;;) {
+    const next = await fetchState();
+    if (next) return next;
+    await cover((retry) => [notice("no", t("节点连不上。", "The node is unreachable.")), button(t("重试", "Try again"), retry)]);
+  }
+}
+
+function adopt(next) {
+  state = { ...next, endsAt: Date.now() + next.user.secondsLeft * 1000 };
+  showUser(state.user);
+  clearTimeout(expiry);
+  expiry = setTimeout(checkExpiry, (state.user.secondsLeft + 1) * 1000);
+}
+
+// Asks the node, because another tab may have renewed or ended the session.
+async function checkExpiry() {
+  const before = signIns;
+  const next = await fetchState();
+  if (resuming || before !== signIns) return;
+  if (next?.user?.id === state.user.id) adopt(next);
+  else if (next || Date.now() >= state.endsAt) lock();
+}
+
+// Only the same person can unlock the page, so that nobody sends what somebody else prepared.
+function lock() {
+  if (resuming) return;
+  const { id, role, displayName } = state.user;
+  const objection = (user) => user.id !== id && t(`只有 ${displayName} 能继续这一页。`, `Only ${displayName} can continue on this page.`);
+  showUser(null);
+  resuming = cover((onDone) => [
+    h("h1", t("登录已过期", "Your session has ended")),
+    h("p.lead", t(`已填写的内容都还在。请 ${displayName} 重新登录后继续。`, `What you typed is kept. Sign in again as ${displayName} to continue.`)),
+    signInForm(state, { role, objection, onDone }),
+    h("p", button(t("放弃已填内容，换人登录", "Discard it and change user"), () => location.reload())),
+  ]).then((next) => {
+    resuming = null;
+    signIns++;
+    adopt(next);
+  });
+}
+
+// Hides the page's content and shows render(done) until done is called. It returns the argument of done.
+async function cover(render) {
+  const [content, focused, top] = [$("main"), document.activeElement, scrollY];
+  const screen = h("main.signin");
+  // The hidden page must not take a token for a scan or an upload.
+  for (const type of ["keydown", "paste", "drop"]) screen.addEventListener(type, (event) => event.stopPropagation());
+  const result = await new Promise((done) => {
+    screen.append(h("div.page.narrow", render(done)));
+    content.hidden = true;
+    content.after(screen);
+    $("input, button", screen)?.focus();
+  });
+  screen.remove();
+  content.hidden = false;
+  focused?.focus();
+  scrollTo(0, top);
+  return result;
+}

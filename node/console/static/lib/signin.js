@@ -1,0 +1,92 @@
+// The sign-in form. It sends the token once, in a header, and keeps no copy.
+
+import { api } from "./api.js";
+import { button, fill, h, notice } from "./dom.js";
+import { t } from "./text.js";
+
+/** The BroadcastChannel on which the identity provider's window reports its outcome: "done" or a key of failures. */
+export const outcomeChannel = "signin";
+
+/** Why signing in can fail. */
+export const failures = {
+  token: t("口令不对，或已停用。", "The token is wrong or no longer in use."),
+  file: t("这个文件里应当有且只有一个访问口令。", "The file must contain exactly one access token."),
+  node: t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly."),
+  cookie: t("浏览器没有保存登录状态，请允许本站使用 Cookie。", "The browser did not keep the session. Allow cookies for this site."),
+  refused: t("统一身份认证没有完成，请再试一次。", "Single sign-on did not complete. Try again."),
+  "no-role": t("这个账号没有本平台的权限，请联系省平台开通。", "This account has no role here. Ask the provincial platform for one."),
+  unavailable: t("统一身份认证现在连不上，请稍后再试，或用访问口令登录。", "Single sign-on is unreachable. Try later, or use an access token."),
+};
+
+const maxFileSize = 16 << 10;
+
+/**
+ * Creates the form, or a notice without any field if the connection is not secure. state is the response of GET /v1/session.
+ * objection(user) returns a text if that user will not do. onDone receives the new state.
+ */
+export function signInForm(state, { role, objection, onDone }) {
+  if (!isSecureContext || !state.secure) return insecureNotice();
+  const message = h("div");
+  const field = h("input", { type: "password", id: "signin-token", "aria-describedby": "signin-hint", autocomplete: "off", required: true });
+  const picker = h("input", { type: "file", id: "signin-file", hidden: true, onchange: readFile });
+  const channel = new BroadcastChannel(outcomeChannel);
+  channel.onmessage = ({ data }) => (data === "done" ? finish() : fail(failures[data]));
+
+  function fail(text) {
+    fill(message, notice("no", text));
+    field.focus();
+  }
+
+  // Reads the session back, which proves that the browser kept the cookie.
+  async function finish() {
+    const next = await api("/v1/session", { timeout: 10_000 }).catch(() => null);
+    if (!next?.user) return fail(next ? failures.cookie : failures.node);
+    if (objection(next.user)) return fail(objection(next.user));
+    channel.close();
+    onDone(next);
+  }
+
+  async function send(token) {
+    field.value = "";
+    fill(message);
+    if (!/^[!-~]{1,512}$/.test(token)) return fail(failures.token);
+    const request = api("/v1/session", { method: "POST", headers: { Authorization: `Bearer ${token}` }, timeout: 10_000 });
+    await request.then(finish, (error) => fail(error.status === 401 ? failures.token : failures.node));
+  }
+
+  async function readFile() {
+    const [file] = picker.files;
+    if (!file) return;
+    const text = file.size <= maxFileSize ? await file.text().catch(() => "") : "";
+    picker.value = "";
+    const tokens = text.match(/ht_[\w-]+/g);
+    return tokens?.length === 1 ? send(tokens[0]) : fail(failures.file);
+  }
+
+  function onsubmit(event) {
+    event.preventDefault();
+    send(field.value.trim());
+  }
+
+  // The provider gets a window of its own, so that this page keeps what was typed.
+  const openProvider = () => open(`/v1/session/oidc?role=${role ?? ""}`, "_blank", "noopener");
+  const hint = t("由省平台发放，本页不保存。关闭浏览器或 15 分钟不用即退出。",
+    "The provincial platform issues it; this page does not store it. Closing the browser or 15 idle minutes sign you out.");
+  if (state.user && objection(state.user)) fill(message, notice("open", objection(state.user)));
+  return [message, h("form.sheet.pad", { onsubmit },
+    h("div.field", h("label", { for: field.id }, t("访问口令", "Access token")), h("p.hint", { id: "signin-hint" }, hint), field),
+    h("div.buttons",
+      h("button.button.first", { type: "submit" }, t("登录", "Sign in")),
+      button(t("从文件读取", "Read from a file"), () => picker.click()),
+      state.oidc && button(t("用统一身份认证登录", "Use single sign-on"), openProvider)),
+    picker)];
+}
+
+function insecureNotice() {
+  const [what, advice] = isSecureContext
+    ? [t("节点不能确认连接已加密，不能登录", "The node cannot confirm encryption, so you cannot sign in"),
+      t("请省平台检查 api.trustedProxies 和 X-Forwarded-Proto。", "Ask the provincial platform to check api.trustedProxies and X-Forwarded-Proto.")]
+    : [t("本页没有加密，不能登录", "This page is not encrypted, so you cannot sign in"),
+      t("口令可能在途中被人看到。请向省平台索取以 https:// 开头的地址。", "Others could read your token. Ask the provincial platform for the https:// address.")];
+  return [notice("no", h("strong", what), h("p", advice)), h("a.button", { href: "./" }, t("去核验", "Go to Check"))];
+}

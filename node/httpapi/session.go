@@ -1,0 +1,165 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/session"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// SessionHeader asks the node to authorize a request by its session cookie. Its value is SessionUser.ID. Without it the cookie grants
+// nothing. Pages of other origins cannot send it, because the node allows no CORS.
+const SessionHeader = "Hutong-Session"
+
+var (
+	errInsecure    = problem(http.StatusForbidden, "insecure", "Signing in requires HTTPS", "see api.tls and api.trustedProxies in the node's configuration")
+	errCrossOrigin = problem(http.StatusForbidden, "cross-origin", "Pages of other origins cannot use a session", "")
+)
+
+// A SessionState tells a browser who is signed in and how to sign in.
+type SessionState struct {
+	User   *SessionUser `json:"user,omitzero"` // absent if nobody is signed in
+	Secure bool         `json:"secure"`        // whether the connection allows signing in
+	OIDC   bool         `json:"oidc"`          // whether the node offers OpenID Connect
+}
+
+// A SessionUser is the person who is signed in.
+type SessionUser struct {
+	ID          string `json:"id"`   // the value for the header Hutong-Session; not a secret
+	Name        string `json:"name"` // stable; appears in logs and approvals
+	DisplayName string `json:"displayName"`
+	Role        string `json:"role"`               // operator, authority or holders
+	Authority   string `json:"authority,omitzero"` // 统一社会信用代码
+	SecondsLeft int    `json:"secondsLeft"`        // until the session ends, unless it is renewed
+}
+
+// A sessionHandler keeps sessions in cookies.
+type sessionHandler struct {
+	province trust.Province
+	sessions *session.Manager
+}
+
+// secureContext reports whether the browser uses HTTPS or addresses its own machine (W3C Secure Contexts, section 3.1). A client that
+// lies about the host endangers only its own secrets.
+func secureContext(r *http.Request) bool {
+	host := (&url.URL{Host: r.Host}).Hostname()
+	addr, _ := netip.ParseAddr(host)
+	return access.HTTPS(r) || addr.IsLoopback() || strings.HasSuffix("."+host, ".localhost")
+}
+
+// ownPages is the policy of the routes that change a session. It rejects plain HTTP, and POST requests from other origins.
+func ownPages(c *call) error {
+	if !secureContext(c.r) {
+		return errInsecure
+	}
+	if new(http.CrossOriginProtection).Check(c.r) != nil {
+		return errCrossOrigin
+	}
+	return nil
+}
+
+// cookie returns a cookie that lasts until the browser closes; an empty value deletes it. The name includes the province because all
+// ports of a host share their cookies. Some browsers refuse Secure cookies from http://localhost.
+func (h *sessionHandler) cookie(r *http.Request, kind, value string) *http.Cookie {
+	c := &http.Cookie{Name: "hutong-" + kind + "-" + string(h.province), Value: value, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode}
+	if access.HTTPS(r) {
+		c.Name, c.Secure = "__Host-"+c.Name, true
+	}
+	if value == "" {
+		c.MaxAge = -1
+	}
+	return c
+}
+
+// cookieValue returns "" if the cookie is missing or came over an insecure connection.
+func (h *sessionHandler) cookieValue(r *http.Request, kind string) string {
+	c, err := r.Cookie(h.cookie(r, kind, "").Name)
+	if err != nil || !secureContext(r) {
+		return ""
+	}
+	return c.Value
+}
+
+// current returns the session that r asks to use. It returns session.ErrEnded if somebody else has signed in from another tab.
+func (h *sessionHandler) current(r *http.Request) (session.Session, error) {
+	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" {
+		return session.Session{}, errCrossOrigin
+	}
+	s, err := h.sessions.Open(h.cookieValue(r, "session"))
+	if err != nil || s.User != r.Header.Get(SessionHeader) {
+		return session.Session{}, session.ErrEnded
+	}
+	return s, nil
+}
+
+// asBearer turns the session of r into a bearer token, so that policies and the leader treat both alike. It returns r itself if r does
+// not ask to use a session.
+func (h *sessionHandler) asBearer(r *http.Request) (*http.Request, error) {
+	if h.sessions == nil || r.Header.Get(SessionHeader) == "" || r.Header.Get("Authorization") != "" {
+		return r, nil
+	}
+	s, err := h.current(r)
+	if err != nil {
+		return nil, err
+	}
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", "Bearer "+s.Ticket)
+	return r, nil
+}
+
+func (h *sessionHandler) state(c *call) error {
+	s, _ := h.sessions.Open(h.cookieValue(c.r, "session")) // without a session, the response has no user
+	return h.describe(c, s)
+}
+
+func (h *sessionHandler) signIn(c *call) error {
+	s, err := h.sessions.StartWithToken(bearerToken(c.r))
+	if err != nil {
+		return err
+	}
+	c.log.Info("signed in", "token", s.Principal.Name)
+	return h.store(c, s)
+}
+
+func (h *sessionHandler) renew(c *call) error {
+	s, err := h.current(c.r)
+	if err == nil {
+		s, err = h.sessions.Renew(s)
+	}
+	if err != nil {
+		return err
+	}
+	return h.store(c, s)
+}
+
+func (h *sessionHandler) signOut(c *call) error {
+	s, err := h.current(c.r)
+	if err != nil {
+		return err
+	}
+	h.sessions.End(context.WithoutCancel(c.r.Context()), s)
+	return h.store(c, session.Session{})
+}
+
+// store sets the cookie and describes s. The zero session deletes the cookie.
+func (h *sessionHandler) store(c *call, s session.Session) error {
+	http.SetCookie(c.w, h.cookie(c.r, "session", s.Ticket))
+	return h.describe(c, s)
+}
+
+func (h *sessionHandler) describe(c *call, s session.Session) error {
+	state := SessionState{Secure: secureContext(c.r)}
+	if p := s.Principal; s.Ticket != "" {
+		state.User = &SessionUser{
+			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Authority,
+			SecondsLeft: int(s.Left.Seconds()),
+		}
+	}
+	return c.writePrivateJSON(state)
+}
