@@ -1,9 +1,7 @@
-// Package trust is the ground floor of Hutong: the value types that every signed form shares.
+// Package trust defines the value types that all signed formats share.
 //
-// The packages below it hold what is signed (statement, national, list, head, statuslog), the credential
-// formats (credential/…) and how they are judged (verdict). Bytes and a time go in, values come out: nothing
-// under trust does I/O, reads a clock or starts a goroutine.
+// Its subpackages define the signed documents (dsse, national, list, head, statuslog), the credential formats (credential/…) and the
+// verification rules (verdict). They take bytes and a time and return values. They do no I/O, read no clock and start no goroutines.
 //
-// The types here exist so that one 32-byte string cannot be passed for another: a Digest, a KeyID and a
-// Subject are different types, a Province is not any string, and a Time has whole seconds and no zone.
+// Digest, KeyID and Subject are distinct types, so that one 32-byte value cannot be passed for another.
 package trust

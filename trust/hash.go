@@ -8,15 +8,15 @@ import (
 // HashSize is the length in bytes of an SM3 value (GB/T 32905).
 const HashSize = 32
 
-// A Digest is the SM3 of a payload's bytes as carried. Its text form is 64 lower-case hexadecimal digits.
-// The zero Digest stands for "none" where a format allows that.
+// A Digest is the SM3 of a payload as transmitted. Its text form is 64 lower-case hexadecimal digits. The zero Digest means "none"
+// where a format allows that.
 type Digest [HashSize]byte
 
 // A KeyID is the SM3 of a key's SubjectPublicKeyInfo DER. Its text form is 64 lower-case hexadecimal digits.
 type KeyID [HashSize]byte
 
-// A Subject names what a status event speaks of without telling who it is: see statuslog for the derivations.
-// Its text form is 64 lower-case hexadecimal digits.
+// A Subject identifies the target of a status event without revealing the holder. Package statuslog derives subjects. The text form is
+// 64 lower-case hexadecimal digits.
 type Subject [HashSize]byte
 
 // IsZero reports whether d is the absent digest.
@@ -31,7 +31,7 @@ func (d Digest) Short() string { return d.String()[:12] }
 // MarshalText returns the text form of d.
 func (d Digest) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 
-// UnmarshalText reads exactly the text form; upper case is refused.
+// UnmarshalText parses the text form. It rejects upper case.
 func (d *Digest) UnmarshalText(text []byte) error { return unhex((*[HashSize]byte)(d), text, "digest") }
 
 // ParseDigest reads the text form.
@@ -52,7 +52,7 @@ func (k KeyID) Short() string { return k.String()[:12] }
 // MarshalText returns the text form of k.
 func (k KeyID) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
-// UnmarshalText reads exactly the text form; upper case is refused.
+// UnmarshalText parses the text form. It rejects upper case.
 func (k *KeyID) UnmarshalText(text []byte) error { return unhex((*[HashSize]byte)(k), text, "key id") }
 
 // IsZero reports whether s is the absent subject.
@@ -64,7 +64,7 @@ func (s Subject) String() string { return hex.EncodeToString(s[:]) }
 // MarshalText returns the text form of s.
 func (s Subject) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText reads exactly the text form; upper case is refused.
+// UnmarshalText parses the text form. It rejects upper case.
 func (s *Subject) UnmarshalText(text []byte) error {
 	return unhex((*[HashSize]byte)(s), text, "subject")
 }

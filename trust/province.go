@@ -5,12 +5,11 @@ import (
 	"strings"
 )
 
-// A Province is the code of a jurisdiction that can join the federation: a province-level GB/T 2260 code of six
-// digits (310000; 100000 stands for the central bodies), or, for a partner, its two-letter ISO 3166-1 code (AT).
+// A Province is the code of a jurisdiction that can join the federation. It is a six-digit province-level GB/T 2260 code (310000;
+// 100000 for the central bodies) or a partner's two-letter ISO 3166-1 code (AT).
 type Province string
 
-// ParseProvince reads a code and refuses every other form. It does not say whether anyone has that code:
-// the national list does.
+// ParseProvince checks the form of a code. Only the national list says whether the province exists.
 func ParseProvince(s string) (Province, error) {
 	p := Province(s)
 	if !p.Valid() {

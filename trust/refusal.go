@@ -5,48 +5,47 @@ import (
 	"fmt"
 )
 
-// A RefusalCode says in one of a closed set of words why something from outside was not taken. It is fit for a
-// metric's label.
+// A RefusalCode says why external input was rejected. The set is closed, so a code can be a metric label.
 type RefusalCode string
 
 // The reasons for which a document, a batch or an update is refused.
 const (
 	TooLarge         RefusalCode = "too-large"         // over the size limit, before any parsing
-	Malformed        RefusalCode = "malformed"         // the strict parser, or a rule about one document alone
+	Malformed        RefusalCode = "malformed"         // fails strict parsing, or a rule about the document alone
 	BadSignature     RefusalCode = "bad-signature"     // a signature does not verify
 	UnknownKey       RefusalCode = "unknown-key"       // signed by no listed key
 	ThresholdMissed  RefusalCode = "threshold-missed"  // too few distinct listed keys signed
 	UnknownProvince  RefusalCode = "unknown-province"  // not in the national list
-	ForeignProvince  RefusalCode = "foreign-province"  // another province's, where only the own one may speak
+	ForeignProvince  RefusalCode = "foreign-province"  // belongs to another province than required
 	UnknownAuthority RefusalCode = "unknown-authority" // no anchor of the list has this authority
-	Rollback         RefusalCode = "rollback"          // a number, size or time below the floor
+	Rollback         RefusalCode = "rollback"          // a number, size or time below the one already accepted
 	FastForward      RefusalCode = "fast-forward"      // a number further ahead than time allows
 	WrongSession     RefusalCode = "wrong-session"     // not the session that the national list names
 	WrongNumber      RefusalCode = "wrong-number"      // a batch's number is not the one expected
-	WrongSuccession  RefusalCode = "wrong-succession"  // the previous document is another one
+	WrongSuccession  RefusalCode = "wrong-succession"  // does not continue the previous document
 	Equivocation     RefusalCode = "equivocation"      // contradicts a document signed before
 	FromFuture       RefusalCode = "from-future"       // a signed time further ahead than the skew
 	DigestMismatch   RefusalCode = "digest-mismatch"   // not the document that the head pins
 	RootMismatch     RefusalCode = "root-mismatch"     // the leaves do not give the pinned root
-	Incomplete       RefusalCode = "incomplete"        // something that the update rests on is missing
+	Incomplete       RefusalCode = "incomplete"        // data that the update depends on is missing
 	OverClaim        RefusalCode = "over-claim"        // asks for more than the national list grants
 	NotChained       RefusalCode = "not-chained"       // no certificate path to a national root
 	NotPinned        RefusalCode = "not-pinned"        // not the document whose digest the configuration names
-	NotReady         RefusalCode = "not-ready"         // the state lacks what is needed first, such as a national list
-	Contradiction    RefusalCode = "contradiction"     // members of one document contradict each other
+	NotReady         RefusalCode = "not-ready"         // the state lacks a prerequisite, such as a national list
+	Contradiction    RefusalCode = "contradiction"     // fields of one document contradict each other
 	KeyReused        RefusalCode = "key-reused"        // an idempotency key that was used for another request
-	BadToken         RefusalCode = "bad-token"         // a join token that is unknown, expired or used; an access token that the leader does not accept
-	MemberExists     RefusalCode = "member-exists"     // the id, peer or address of another node of the cluster, or of one that was
+	BadToken         RefusalCode = "bad-token"         // an unknown, expired or used join token, or an access token that the leader rejects
+	MemberExists     RefusalCode = "member-exists"     // the id or address belongs to a current or former node
 	UnknownMember    RefusalCode = "unknown-member"    // no node of the cluster has this id
-	NoQuorum         RefusalCode = "no-quorum"         // the change would leave the cluster without a majority that answers
+	NoQuorum         RefusalCode = "no-quorum"         // the change would leave no reachable majority
 	Behind           RefusalCode = "behind"            // the node has not caught up with the leader
-	WrongDrop        RefusalCode = "wrong-drop"        // a compaction drops what still matters
-	Baseless         RefusalCode = "baseless"          // leaves that no honest cluster takes into its log, and too many of them
-	Expired          RefusalCode = "expired"           // past the time until which it is good
-	TooCostly        RefusalCode = "too-costly"        // checking it would take more work than it may
+	WrongDrop        RefusalCode = "wrong-drop"        // a compaction drops a batch that is still needed
+	Baseless         RefusalCode = "baseless"          // too many leaves that no honest cluster would log
+	Expired          RefusalCode = "expired"           // past its expiry time
+	TooCostly        RefusalCode = "too-costly"        // checking it would exceed the work budget
 )
 
-// A Refusal is a check that failed: a result, not a fault. Nothing was changed.
+// A Refusal is the result of a failed check, as opposed to a malfunction. Nothing was changed.
 type Refusal struct {
 	Code   RefusalCode
 	Detail string // names the field, the limit or the step; no personal data

@@ -6,9 +6,8 @@ import (
 	"time"
 )
 
-// A Time is a moment in whole seconds since 1970-01-01T00:00:00Z. All signed forms use it: in JSON as RFC 3339
-// in UTC with a Z and no fraction, in CBOR as the integer. Zero means "absent" where a format allows that.
-// Times before year 1 or after 9999 are refused when read.
+// A Time is a number of whole seconds since 1970-01-01T00:00:00Z. Signed formats encode it in JSON as RFC 3339 in UTC, with a Z and no
+// fraction, and in CBOR as an integer. Zero means "absent" where a format allows that. Parsing accepts the years 1 to 9999.
 type Time int64
 
 // timeForm is the JSON text form; each 0 stands for a digit.
@@ -44,7 +43,7 @@ func (t Time) AppendTo(dst []byte) []byte {
 	return append(appendDigits(dst, second, 2), 'Z')
 }
 
-// appendDigits appends at least so many digits of n.
+// appendDigits appends n, padded with zeros to the given number of digits.
 func appendDigits(dst []byte, n, digits int) []byte {
 	if digits == 1 || n < 0 {
 		return strconv.AppendInt(dst, int64(n), 10)
@@ -78,11 +77,11 @@ func ParseTime(s string) (Time, error) {
 	}
 	n := numbers
 	t := TimeOf(time.Date(n[0], time.Month(n[1]), n[2], n[3], n[4], n[5], 0, time.UTC))
-	if !ok || n[0] < 1 || t.String() != s { // 30 February is 2 March now
+	if !ok || n[0] < 1 || t.String() != s { // time.Date normalizes 30 February to 2 March
 		return 0, fmt.Errorf("reading a time: %.40q, want RFC 3339 in UTC with whole seconds, such as 2026-11-22T08:00:00Z", s)
 	}
 	return t, nil
 }
 
-// China is the zone in which dates without a time run (UTC+8, no daylight saving).
+// China is the time zone of dates without a time of day (UTC+8, no daylight saving).
 var China = time.FixedZone("UTC+8", 8*60*60)

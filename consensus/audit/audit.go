@@ -1,10 +1,9 @@
-// Package audit verifies again, in the background, every signature that a node's state rests on: the chain of national
-// lists from the pin on, all trust lists, the heads, and the batches of the status logs, with what the database derived
-// from them. Signatures are verified once by who proposes them and then believed by every node; the audit is what notices
-// a proposer that lied, and a disk that changed what it holds.
+// Package audit re-verifies a node's state in the background: the national lists from the pin on, all trust lists, the heads, the
+// status batches and the data derived from them. Normally only the proposer verifies a signature. The audit detects a dishonest
+// proposer and disk corruption.
 //
-// It reads the node's own database only, a piece at a time, and no faster than it is told. How far it came is kept in a
-// file, so that a restart goes on from there; what did not verify is looked at first after a restart. It changes nothing.
+// It reads the local database in rate-limited chunks and never modifies it. It saves its progress in a file. After a restart it resumes
+// there, so it finds an unresolved fault again first.
 package audit
 
 import (
@@ -33,22 +32,22 @@ type Fault struct {
 // Error names the entry first.
 func (f *Fault) Error() string { return f.Entry + ": " + f.Err.Error() }
 
-// Unwrap returns why.
+// Unwrap returns the cause.
 func (f *Fault) Unwrap() error { return f.Err }
 
 func faulty(err error, entry string, args ...any) error {
 	return &Fault{Entry: fmt.Sprintf(entry, args...), Err: err}
 }
 
-// Config says what is audited. All fields are needed.
+// Config configures an Auditor. All fields but Share are required.
 type Config struct {
-	View   func() (*store.View, error) // the state as it is now; the audit closes it
+	View   func() (*store.View, error) // returns the current state; the audit closes it
 	Pin    trust.Digest                // of the first national list
 	FS     vfs.FS
-	Dir    string        // where the file of the progress lies
-	Rate   int           // signatures a second, at most
-	Share  float64       // of the time that it may work, at most; 0: all of it
-	Every  time.Duration // pause after a pass over everything
+	Dir    string        // directory of the progress file
+	Rate   int           // maximum signatures per second
+	Share  float64       // maximum fraction of time spent working; 0: unlimited
+	Every  time.Duration // pause between passes
 	Logger *slog.Logger
 }
 
@@ -59,12 +58,12 @@ type Auditor struct {
 
 	at    progress
 	saved time.Time
-	owed  time.Duration // rest that the work done so far has cost, and that was not taken yet
+	owed  time.Duration // pause earned by past work and not yet taken
 
 	signatures, passes atomic.Uint64
 }
 
-// New returns an auditor that has not begun.
+// New returns an auditor. Run starts it.
 func New(cfg Config) *Auditor {
 	return &Auditor{cfg: cfg, limit: rate.NewLimiter(rate.Limit(cfg.Rate), max(cfg.Rate/10, 64))}
 }
@@ -75,7 +74,7 @@ func (a *Auditor) Signatures() uint64 { return a.signatures.Load() }
 // Passes returns how many passes over everything were completed since the start.
 func (a *Auditor) Passes() uint64 { return a.passes.Load() }
 
-// Run audits until ctx ends (nil), or returns a *Fault. The first pass begins after a minute, or a shorter Every.
+// Run audits until ctx is done (nil) or it finds a *Fault. The first pass starts after a minute, or after Every if that is shorter.
 func (a *Auditor) Run(ctx context.Context) error {
 	a.at = a.load()
 	defer a.save()
@@ -102,13 +101,13 @@ func (a *Auditor) Run(ctx context.Context) error {
 	}
 }
 
-// Check audits everything once, from the beginning, and returns a *Fault, or what kept it from reading.
+// Check audits the whole state once. It returns a *Fault, a read error or nil.
 func (a *Auditor) Check(ctx context.Context) error {
 	a.at = progress{}
 	return a.pass(ctx)
 }
 
-// pass goes over the documents and then, from where the last one stopped, over the logs.
+// pass audits the documents and then the logs, resuming from the saved progress.
 func (a *Auditor) pass(ctx context.Context) error {
 	codes, err := a.documents(ctx)
 	if err != nil {
@@ -128,7 +127,7 @@ func (a *Auditor) pass(ctx context.Context) error {
 	return nil
 }
 
-// verified waits for n signatures' worth of time and counts them.
+// verified counts n signatures and waits for the rate limit.
 func (a *Auditor) verified(ctx context.Context, n int) error {
 	a.signatures.Add(uint64(n))
 	return a.wait(ctx, n)
@@ -145,8 +144,8 @@ func (a *Auditor) wait(ctx context.Context, n int) error {
 	return nil
 }
 
-// rest follows work that took so long, so that all of it together stays within the share. What the work costs cannot be
-// told beforehand: an event is compared in two microseconds while Pebble has it in memory, and in a hundred where it has not.
+// throttle pauses after work to stay within Share. It uses measured time, because comparing an event takes 2 µs if it is cached and 100
+// µs otherwise.
 func (a *Auditor) throttle(ctx context.Context, worked time.Duration) error {
 	if a.cfg.Share <= 0 || a.cfg.Share >= 1 {
 		return nil
@@ -166,10 +165,10 @@ func (a *Auditor) throttle(ctx context.Context, worked time.Duration) error {
 	}
 }
 
-// leastRest keeps the timers few.
+// minPause avoids many short timers.
 const minPause = 10 * time.Millisecond
 
-// documents verifies all that is no log, and returns the provinces that have one.
+// documents verifies everything but the logs and returns the provinces that have a log.
 func (a *Auditor) documents(ctx context.Context) ([]trust.Province, error) {
 	v, err := a.cfg.View()
 	if err != nil {
@@ -203,9 +202,8 @@ func (a *Auditor) documents(ctx context.Context) ([]trust.Province, error) {
 	return codes, nil
 }
 
-// nationalChain verifies the chain from the pin on and returns the entries that each province has had, the newest
-// first, those with the same session and keys once: an older list or head was signed under an older entry. last is the list in
-// force, nil where there is none.
+// nationalChain verifies the national lists from the pin on. It returns each province's entries with distinct sessions or keys, newest
+// first, because older documents were signed under older entries. It also returns the list in force, or nil.
 func (a *Auditor) nationalChain(ctx context.Context, v *store.View) (map[trust.Province][]*national.Province, *national.Document, error) {
 	entries := map[trust.Province][]*national.Province{}
 	var last *national.Document

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// underAny returns nil when one of the entries accepts, else what the newest says.
+// underAny returns nil if check accepts any entry, and otherwise the error for the newest one.
 func underAny(entries []*national.Province, check func(*national.Province) error) error {
 	first := errors.New("no national list names the province")
 	for i, e := range entries {
@@ -29,7 +29,7 @@ func underAny(entries []*national.Province, check func(*national.Province) error
 	return first
 }
 
-// lists verifies every trust list that the province ever had adopted here.
+// lists verifies every stored trust list of the province.
 func (a *Auditor) lists(ctx context.Context, v *store.View, code trust.Province, entries []*national.Province) error {
 	return eachList(v, code, func(l *list.Document) error {
 		if err := underAny(entries, l.CheckSigned); err != nil {
@@ -39,7 +39,7 @@ func (a *Auditor) lists(ctx context.Context, v *store.View, code trust.Province,
 	})
 }
 
-// eachList calls f with each trust list of a province, of any age.
+// eachList calls f with each current or past trust list of a province.
 func eachList(v *store.View, code trust.Province, f func(*list.Document) error) error {
 	var inner error
 	lower, upper := store.Lists(code)
@@ -89,7 +89,7 @@ func (a *Auditor) heads(ctx context.Context, v *store.View, code trust.Province,
 	return nil
 }
 
-// statusKeys returns all keys that any of the province's lists gave for signing status batches.
+// statusKeys returns the status keys of all stored trust lists of the province.
 func statusKeys(v *store.View, code trust.Province) (map[trust.KeyID]*sm2sig.PublicKey, error) {
 	keys := map[trust.KeyID]*sm2sig.PublicKey{}
 	err := eachList(v, code, func(l *list.Document) error {
@@ -101,8 +101,8 @@ func statusKeys(v *store.View, code trust.Province) (map[trust.KeyID]*sm2sig.Pub
 	return keys, err
 }
 
-// findings evaluates a province's trust list in force again and compares that with what its leader found out, which this node
-// believed. It costs about a signature an anchor, in one piece.
+// findings re-evaluates a province's trust list in force and compares the result with the leader's stored findings. It verifies about
+// one signature per anchor without pausing.
 func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Province, n *national.Document) error {
 	stored, err := state.StoredFacts(v, code)
 	if err != nil || stored == nil || n == nil {
@@ -125,7 +125,7 @@ func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Provin
 		err = state.CheckFacts(stored, state.NewFacts(l, entry, n.Roots))
 	}
 	if err != nil {
-		return faulty(err, "what is known of trust list %d of %s (%s)", stored.Summary.Number, code, stored.Summary.Digest.Short())
+		return faulty(err, "the findings of trust list %d of %s (%s)", stored.Summary.Number, code, stored.Summary.Digest.Short())
 	}
 	if err := a.throttle(ctx, time.Since(begun)); err != nil {
 		return err

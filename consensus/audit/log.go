@@ -16,7 +16,7 @@ import (
 // chunk is how many leaves are read under one view: views pin files.
 const chunk = 64
 
-// log goes over the leaves of a province from where the last pass stopped, and compares the root that they come to.
+// log audits a province's leaves from the saved progress on and then checks their root.
 func (a *Auditor) log(ctx context.Context, code trust.Province) error {
 	var keys map[trust.KeyID]*sm2sig.PublicKey
 	for {
@@ -35,7 +35,7 @@ func (a *Auditor) log(ctx context.Context, code trust.Province) error {
 	}
 }
 
-// leaves takes the next chunk and reports whether it was the last.
+// leaves audits the next chunk and reports whether it was the last.
 func (a *Auditor) leaves(ctx context.Context, v *store.View, code trust.Province, keys *map[trust.KeyID]*sm2sig.PublicKey) (done bool, err error) {
 	log, ok, err := state.LogOf(v, code)
 	if err != nil {
@@ -85,7 +85,7 @@ func (a *Auditor) leaf(v *store.View, code trust.Province, generation, index uin
 	}
 	if verified {
 		key := (*keys)[s.KeyID]
-		if key == nil { // a list may have come since the keys were read
+		if key == nil { // a new list may have been adopted since the keys were read
 			if *keys, err = statusKeys(v, code); err != nil {
 				return err
 			}
@@ -102,8 +102,8 @@ func (a *Auditor) leaf(v *store.View, code trust.Province, generation, index uin
 	return a.grow(v, code, generation, raw)
 }
 
-// grow adds a leaf to the tree and compares the subtrees that it completes with their stored roots. The leaves below one may
-// have been replaced since the pass read them, when a new session began: before a fault is reported they are read once more.
+// grow appends a leaf to the tree and compares the completed subtrees with their stored roots. A new session may have replaced leaves
+// during the pass, so grow rereads them before it reports a fault.
 func (a *Auditor) grow(v *store.View, code trust.Province, generation uint64, raw []byte) error {
 	var completed []statuslog.Node
 	a.at.tree.AppendNoting(raw, func(n statuslog.Node) { completed = append(completed, n) })
@@ -131,20 +131,20 @@ func treeOver(v *store.View, code trust.Province, generation, from, to uint64) (
 		return nil
 	})
 	if err == nil && tree.Size() != to-from {
-		err = fmt.Errorf("the database holds %d leaves from %d on, want %d", tree.Size(), from, to-from)
+		err = fmt.Errorf("the database has %d leaves from %d on, want %d", tree.Size(), from, to-from)
 	}
 	return tree, err
 }
 
-// checkRoot compares what the leaves came to with the tree that heads are made from. Leaves may have been replaced
-// while the pass went on, when a new session began: before a fault is reported all are read once more, at one moment.
+// checkRoot compares the computed root with the tree that heads are made from. A new session may have replaced leaves during the pass,
+// so checkRoot rereads all leaves from one view before it reports a fault.
 func (a *Auditor) checkRoot(v *store.View, code trust.Province, log state.Log) error {
 	if a.at.tree.Root() == log.Tree.Root() {
 		return nil
 	}
 	again, err := treeOver(v, code, log.Generation, 0, log.Tree.Size())
 	if err == nil && again.Root() != log.Tree.Root() {
-		err = fmt.Errorf("%d leaves come to root %s, want %s", again.Size(), again.Root().Short(), log.Tree.Root().Short())
+		err = fmt.Errorf("%d leaves have root %s, want %s", again.Size(), again.Root().Short(), log.Tree.Root().Short())
 	}
 	if err != nil {
 		return faulty(err, "the log of %s, generation %d", code, log.Generation)

@@ -18,10 +18,9 @@ const (
 	saveEvery    = 10 * time.Second
 )
 
-// progress is how far a pass has come: the tree over the leaves of Province that were verified. All provinces before
-// it are done.
+// progress is the position of a pass: the tree of the verified leaves of Province. All earlier provinces are done.
 type progress struct {
-	Province   trust.Province `json:"province,omitzero"` // none: the pass begins
+	Province   trust.Province `json:"province,omitzero"` // empty at the start of a pass
 	Session    uint64         `json:"session"`
 	Generation uint64         `json:"generation"`
 	Tree       []byte         `json:"tree"`
@@ -29,7 +28,7 @@ type progress struct {
 	tree *statuslog.Tree
 }
 
-// follow begins the province anew where its log is another one than the pass has been over.
+// follow restarts the province's audit if its log was replaced.
 func (p *progress) follow(log state.Log) {
 	if p.tree == nil && len(p.Tree) > 0 {
 		if tree, err := statuslog.UnmarshalTree(p.Tree); err == nil {
@@ -41,8 +40,7 @@ func (p *progress) follow(log state.Log) {
 	}
 }
 
-// load returns the progress that was saved; from the beginning where there is none, or it is damaged: a tree of which one
-// bit is wrong would convict a sound state.
+// load returns the saved progress. It starts over if the file is missing or damaged, because a corrupt tree would cause a false alarm.
 func (a *Auditor) load() progress {
 	raw, err := store.ReadChecked(a.cfg.FS, a.cfg.FS.PathJoin(a.cfg.Dir, progressFile), maxProgress)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -53,14 +51,13 @@ func (a *Auditor) load() progress {
 		err = strictjson.Unmarshal(raw, &p)
 	}
 	if err != nil {
-		a.cfg.Logger.Warn("the audit begins anew: its progress cannot be read", "error", err)
+		a.cfg.Logger.Warn("the audit starts over: its progress cannot be read", "error", err)
 		return progress{}
 	}
 	return p
 }
 
-// saveNow writes the progress, now or when it was last written some time ago. That it cannot be written costs
-// nothing but doing work again.
+// save writes the progress. A failure only causes repeated work.
 func (a *Auditor) save() {
 	a.saved = time.Now()
 	p := a.at

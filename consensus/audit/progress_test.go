@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TestProgressBetweenPasses: what is saved when a pass has ended and no other has begun can be read again.
+// Progress saved between two passes can be loaded.
 func TestProgressBetweenPasses(t *testing.T) {
 	var log bytes.Buffer
 	fs := vfs.NewMem()

@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// allocate gives f size bytes of the disk.
+// allocate reserves size bytes of disk space for f.
 func allocate(f *os.File, size int64) error {
 	err := syscall.Fallocate(int(f.Fd()), 0, 0, size)
 	if errors.Is(err, syscall.EOPNOTSUPP) || errors.Is(err, syscall.ENOSYS) {

@@ -4,5 +4,5 @@ package disk
 
 import "os"
 
-// allocate gives f size bytes of the disk.
+// allocate reserves size bytes of disk space for f.
 func allocate(f *os.File, size int64) error { return fill(f, size) }

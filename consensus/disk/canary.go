@@ -14,24 +14,24 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Why a disk is bad.
+// The errors of Canary.Run.
 var (
-	// ErrFull is returned when there is no room for the canary's few bytes.
+	// ErrFull is returned when the disk has no space for the canary file.
 	ErrFull = errors.New("the disk is full")
-	// ErrHung is returned when a write or its sync has not come back within the limit.
-	ErrHung = errors.New("the disk does not answer")
+	// ErrHung is returned when a write or its sync exceeds the limit.
+	ErrHung = errors.New("the disk does not respond")
 	// ErrFailing is returned when writes have failed for the whole limit.
 	ErrFailing = errors.New("the disk fails")
 	// ErrNoFiles is returned when no file could be opened for the whole limit. It says nothing about the disk.
 	ErrNoFiles = errors.New("there is no file descriptor left")
 )
 
-// IsFull reports whether err says that there was no room, of the disk or of the owner's quota.
+// IsFull reports whether err means a full disk or an exceeded quota.
 func IsFull(err error) bool {
 	return errors.Is(err, ErrFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// IsOutOfFiles reports whether err says that this process, or the whole machine, has as many files open as it may.
+// IsOutOfFiles reports whether err means that the process or the system has too many open files.
 func IsOutOfFiles(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
@@ -42,33 +42,33 @@ const (
 	canaryBytes = 4096
 )
 
-// Config says what a Canary writes where. All fields are needed.
+// Config configures a Canary. All fields are required.
 type Config struct {
 	FS    vfs.FS
 	Dir   string
 	Every time.Duration // pause between two writes
-	Limit time.Duration // how long writes may hang or fail before the disk is given up
+	Limit time.Duration // how long writes may hang or fail before Run returns
 }
 
-// A Canary is one watch over a disk. Run is called once; the other methods by any goroutine at any time.
+// A Canary monitors one disk. Call Run once. The other methods are safe for concurrent use.
 type Canary struct {
 	cfg Config
 
 	mu    sync.Mutex
-	begun time.Time     // of the write under way; zero: none
-	took  time.Duration // by the last write that succeeded
-	last  error         // of the last write that ended
+	begun time.Time     // start of the write in progress, or zero
+	took  time.Duration // duration of the last successful write
+	last  error         // result of the last finished write
 }
 
-// New returns a canary that does not write yet.
+// New returns a canary. Run starts it.
 func New(cfg Config) *Canary { return &Canary{cfg: cfg} }
 
-// Run writes until ctx ends (nil) or the disk is bad: ErrFull at once, ErrHung, ErrFailing and ErrNoFiles once the limit
-// has passed. A write that hangs is left behind, as nothing can end it.
+// Run writes periodically until ctx is done (nil) or the disk fails. It returns ErrFull immediately, and ErrHung, ErrFailing or
+// ErrNoFiles after the limit. A hung write cannot be canceled, so its goroutine is abandoned.
 func (c *Canary) Run(ctx context.Context) error {
 	pause := time.NewTimer(0)
 	defer pause.Stop()
-	var bad time.Time // when the first of the writes began that did not succeed
+	var bad time.Time // start of the first write since the last success
 	for {
 		select {
 		case <-pause.C:
@@ -104,9 +104,8 @@ func (c *Canary) Run(ctx context.Context) error {
 	}
 }
 
-// await waits for a write until the limit, and then a moment longer: after the process itself was stopped for a
-// while, the timer is found due before the write is found done. After ctx it waits no less, so that no write
-// outlives Run on a disk that answers.
+// await waits for a write until the limit plus a short grace period, because the timer can fire first after the process was suspended.
+// The grace period also follows ctx, so that no write outlives Run on a healthy disk.
 func (c *Canary) await(ctx context.Context, done <-chan error, limit time.Duration) (ended bool, err error) {
 	select {
 	case err = <-done:
@@ -122,8 +121,7 @@ func (c *Canary) await(ctx context.Context, done <-chan error, limit time.Durati
 	}
 }
 
-// write makes a file beside the last one and puts it in its place: the blocks of the last one, overwritten or given
-// back first, would be room enough on a full disk.
+// write creates a new file and renames it over the old one. Reusing the old file's blocks would succeed even on a full disk.
 func (c *Canary) write() error {
 	next := c.cfg.FS.PathJoin(c.cfg.Dir, nextCanary)
 	if err := WriteSynced(c.cfg.FS, next, bytes.NewReader(bytes.Repeat([]byte{0xca}, canaryBytes))); err != nil {
@@ -147,8 +145,7 @@ func (c *Canary) end(begun time.Time, err error) {
 	}
 }
 
-// Latency returns how long the last write took until it was synced, or how long the one under way has been, where
-// that is longer.
+// Latency returns the duration of the last synced write, or of the write in progress if that is longer.
 func (c *Canary) Latency() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -158,7 +155,7 @@ func (c *Canary) Latency() time.Duration {
 	return max(c.took, time.Since(c.begun))
 }
 
-// Doubt returns why the disk is doubtful though not given up yet; empty when it is not.
+// Doubt describes a disk problem that has not reached the limit yet, or returns "".
 func (c *Canary) Doubt() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

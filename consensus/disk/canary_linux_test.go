@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TestCanaryOnAFullDisk: a canary that lies on the disk already still notices that there is no more room.
+// The canary detects a full disk even if its file already exists.
 func TestCanaryOnAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"); err != nil {

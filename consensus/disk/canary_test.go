@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// A fault is what happens to each operation from a moment on, until another moment.
+// A fault affects every operation during a time interval.
 type fault struct {
 	after, until time.Duration // since the start; until 0: for ever
 	err          error         // nil: the operation hangs
@@ -82,7 +82,7 @@ func TestCanary(t *testing.T) {
 	}
 }
 
-// A write that comes back at last says how long it took.
+// Latency reports the duration of a slow write.
 func TestLatency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -148,7 +148,7 @@ func TestReserve(t *testing.T) {
 		}
 		held("FreeReserve", 0)
 	}
-	// A crash while it was made leaves a file of no bytes.
+	// A crash during creation leaves an empty file.
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

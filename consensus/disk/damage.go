@@ -5,13 +5,13 @@ import (
 	"fmt"
 )
 
-// A DamagedError is returned when a file is not what was written into it.
+// A DamagedError reports a corrupt file.
 type DamagedError struct {
-	Path string // of the file, or of the folder where it is not known which of its files it is
-	Err  error  // what is wrong with it
+	Path string // the file, or its directory if the file is unknown
+	Err  error  // the cause
 }
 
-// Damaged returns a DamagedError; one that err already is keeps its own path.
+// Damaged wraps err in a DamagedError, unless it already contains one.
 func Damaged(path string, err error) error {
 	if IsDamaged(err) {
 		return err
@@ -22,10 +22,10 @@ func Damaged(path string, err error) error {
 // Error names the file.
 func (e *DamagedError) Error() string { return fmt.Sprintf("%s is damaged: %v", e.Path, e.Err) }
 
-// Unwrap returns what is wrong.
+// Unwrap returns the cause.
 func (e *DamagedError) Unwrap() error { return e.Err }
 
-// IsDamaged reports whether err says that a file is damaged.
+// IsDamaged reports whether err contains a DamagedError.
 func IsDamaged(err error) bool {
 	var damaged *DamagedError
 	return errors.As(err, &damaged)

@@ -1,8 +1,8 @@
-// Package disk watches the disk under a node's data directory and keeps room on it for a rescue.
+// Package disk monitors the disk of a node's data directory and reserves emergency space on it.
 //
-// A Canary writes and syncs a small file again and again, on a goroutine of its own: Raft's heartbeats run beside its
-// disk writes, so a leader whose disk hangs would keep its lease and answer nobody. A reserve is a file of a fixed size
-// that an operator removes when the disk is full, so that the node has room to start and shrink.
+// A Canary periodically writes and syncs a small file. Raft's heartbeats do not touch the disk, so a leader with a hung disk would
+// otherwise keep its lease and serve nobody. The reserve is a file that an operator removes when the disk is full, so that the node can
+// start and shrink.
 //
-// The package decides that a disk is bad. What follows from it, handing over and ending the process, is consensus's.
+// The package only detects failures. Package consensus transfers leadership and stops the process.
 package disk

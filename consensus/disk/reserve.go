@@ -10,22 +10,21 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// ReserveFile is the name of the reserve in the data directory. Removing it by hand is as good as FreeReserve.
+// ReserveFile is the name of the reserve in the data directory. Removing it manually is equivalent to FreeReserve.
 const ReserveFile = "reserve"
 
-// KeepReserve makes the reserve of size bytes in dir, where it lacks or has another size; size 0 removes it. It makes
-// none where less than as much again would stay free, so that it never takes the room which its own removal gave. It
-// returns the bytes that are reserved afterwards.
+// KeepReserve creates or resizes the reserve in dir and returns the reserved bytes. A size of 0 removes it. It creates the reserve only
+// if twice its size is free, so that it never takes back the space that its removal freed.
 func KeepReserve(dir string, size int64) (int64, error) {
 	path := filepath.Join(dir, ReserveFile)
 	held, err := sizeOf(path)
 	if err != nil {
-		return 0, fmt.Errorf("looking at the reserve: %w", err)
+		return 0, fmt.Errorf("inspecting the reserve: %w", err)
 	}
 	if held == size {
 		return held, nil
 	}
-	if _, err := FreeReserve(dir); err != nil { // also one of no bytes, left by a crash while it was made
+	if _, err := FreeReserve(dir); err != nil { // also removes an empty file left by a crash
 		return held, err
 	}
 	if size == 0 {
@@ -33,7 +32,7 @@ func KeepReserve(dir string, size int64) (int64, error) {
 	}
 	usage, err := vfs.Default.GetDiskUsage(dir)
 	if err != nil {
-		return 0, fmt.Errorf("asking for the room in %s: %w", dir, err)
+		return 0, fmt.Errorf("reading the free space of %s: %w", dir, err)
 	}
 	if usage.AvailBytes < 2*uint64(size) {
 		return 0, nil
@@ -44,7 +43,7 @@ func KeepReserve(dir string, size int64) (int64, error) {
 	return size, nil
 }
 
-// FreeReserve removes the reserve and returns how much room that gives; 0 where there was none.
+// FreeReserve removes the reserve, if any, and returns the freed bytes.
 func FreeReserve(dir string) (int64, error) {
 	path := filepath.Join(dir, ReserveFile)
 	held, err := sizeOf(path)
@@ -83,7 +82,7 @@ func makeReserve(path string, size int64) error {
 	return errors.Join(err, f.Close())
 }
 
-// fill writes zeros, where a file system cannot allocate room without.
+// fill writes zeros, for file systems without fallocate.
 func fill(f *os.File, size int64) error {
 	block := make([]byte, 1<<20)
 	for size > 0 {

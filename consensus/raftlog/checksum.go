@@ -15,7 +15,7 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksum is over all of an entry that Raft acts upon; when it was appended is shown to people alone.
+// checksum covers all fields that Raft acts on. AppendedAt is informational and excluded.
 func checksum(e *raft.Log) uint32 {
 	var head [18]byte
 	head[0] = format
@@ -27,14 +27,13 @@ func checksum(e *raft.Log) uint32 {
 
 func extension(sum uint32) []byte { return binary.BigEndian.AppendUint32([]byte{format}, sum) }
 
-// guard runs f, which reads or writes the file. bbolt maps it and trusts it: what is damaged makes it panic, or touch
-// memory that is not there, and that is made an error.
+// guard runs f and converts a panic or memory fault to a disk.DamagedError. bbolt maps the file and trusts its content.
 func (l *Log) guard(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
 			err = disk.Damaged(l.path, fmt.Errorf("reading its pages: %v", p))
-		} else if errors.Is(err, bbolterrors.ErrIncompatibleValue) { // an entry that says it is a bucket: there is none within ours
+		} else if errors.Is(err, bbolterrors.ErrIncompatibleValue) { // an entry is marked as a nested bucket, which the log never has
 			err = disk.Damaged(l.path, fmt.Errorf("reading its pages: %w", err))
 		}
 	}()

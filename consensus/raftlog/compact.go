@@ -14,32 +14,31 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// Sizes is what a compaction did.
+// Sizes is the result of Compact.
 type Sizes struct {
 	Before, After int64 // bytes of the file
 	Content       Content
 }
 
-// Content is what a log holds.
+// Content summarizes a log.
 type Content struct {
-	Records     uint64       // entries, the record of the last one included
+	Records     uint64       // entries, including the end record
 	First, Last uint64       // entries; zeros: none
 	Digest      trust.Digest // SM3 over all keys and values of all buckets
 }
 
-// compactStep is called before each step of Compact that a crash could come between; tests set it.
+// compactStep is called before each step of Compact. Tests use it to simulate crashes.
 var compactStep = func(name string) error { return nil }
 
-// compactTx bounds how much a transaction of the copy holds in memory.
+// compactTx limits the bytes per transaction of the copy.
 const compactTx = 16 << 20
 
-// compacting is where the copy is made.
+// compacting returns the path of the copy.
 func compacting(path string) string { return path + ".compacting" }
 
-// Compact writes the log into a file without free pages and puts that in its place. No process may have the log open, and
-// none may open it before Compact returns: the caller holds a lock that a node takes first. Every entry is checked before it
-// is copied, and the copy is compared with the original, record by record. A crash leaves the one or the other, and at
-// most an unfinished copy, which the next Open removes.
+// Compact replaces the log with a copy that has no free pages. The caller must hold the node's lock, so that no process has the log
+// open. Compact verifies every entry first and compares the copy with the original. A crash leaves one of the two in place, and the
+// next Open removes an unfinished copy.
 func Compact(path string) (s Sizes, err error) {
 	if s.Before, err = fileSize(path); err != nil {
 		return s, err
@@ -50,7 +49,7 @@ func Compact(path string) (s Sizes, err error) {
 	}
 	copied, err := l.copyTo(compacting(path))
 	if err == nil && copied != s.Content {
-		err = fmt.Errorf("the copy holds %d records from %d to %d with digest %s, want %d from %d to %d with %s", copied.Records, copied.First, copied.Last,
+		err = fmt.Errorf("the copy has %d records from %d to %d with digest %s, want %d from %d to %d with %s", copied.Records, copied.First, copied.Last,
 			copied.Digest.Short(), s.Content.Records, s.Content.First, s.Content.Last, s.Content.Digest.Short())
 	}
 	if err == nil {
@@ -75,14 +74,14 @@ func Compact(path string) (s Sizes, err error) {
 func fileSize(path string) (int64, error) {
 	info, err := os.Stat(path)
 	if err != nil {
-		return 0, fmt.Errorf("looking at the Raft log: %w", err)
+		return 0, fmt.Errorf("inspecting the Raft log: %w", err)
 	}
 	return info.Size(), nil
 }
 
 // verify opens the log, reads every entry with its checksum, and closes it.
 func (l *Log) verify() (c Content, err error) {
-	log, err := Open(l.path) // which removes what a crash left, and is closed before the file is walked
+	log, err := Open(l.path) // removes leftovers of a crash
 	if err != nil {
 		return c, err
 	}
@@ -98,7 +97,7 @@ func (l *Log) verify() (c Content, err error) {
 		return c, err
 	}
 	if c.First != first || c.Last != last {
-		return c, disk.Damaged(l.path, fmt.Errorf("it holds entries %d to %d, want %d to %d", c.First, c.Last, first, last))
+		return c, disk.Damaged(l.path, fmt.Errorf("it contains entries %d to %d, want %d to %d", c.First, c.Last, first, last))
 	}
 	if log, err = Open(l.path); err != nil {
 		return c, err
@@ -123,7 +122,7 @@ func (l *Log) readOnly(path string, f func(*bbolt.DB) error) error {
 	})
 }
 
-// walk takes up all that a file holds.
+// walk summarizes db in c and calls entry for each log index.
 func walk(db *bbolt.DB, c *Content, entry func(index uint64)) error {
 	h := sm3.New()
 	*c = Content{}
@@ -157,7 +156,7 @@ func walk(db *bbolt.DB, c *Content, entry func(index uint64)) error {
 	return err
 }
 
-// copyTo makes the copy, syncs it, and reads back what it holds.
+// copyTo writes and syncs the copy and returns its content as read back.
 func (l *Log) copyTo(path string) (c Content, err error) {
 	if err := compactStep("copy"); err != nil {
 		return c, err

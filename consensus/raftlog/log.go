@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/disk"
 )
 
-// A Log is raft.LogStore and raft.StableStore over one file.
+// A Log implements raft.LogStore and raft.StableStore in one file.
 type Log struct {
 	path string
 	bolt *raftboltdb.BoltStore
@@ -34,27 +34,26 @@ var (
 const (
 	format = 1 // of checksums and records
 
-	endKey = math.MaxUint64 // where the record of the last entry stands: after all of them
+	endKey = math.MaxUint64 // index of the end record, after all entries
 )
 
-// lockWait is how long Open waits for another process to let go of the file.
+// lockWait is how long Open waits for another process to release the file.
 const lockWait = 2 * time.Second
 
 // ErrInUse is returned when another process has the file open.
 var ErrInUse = errors.New("another process is using it")
 
-// Open opens the log, or makes an empty one, and removes what a crash left beside it. No other process may have it open:
-// the caller holds a lock that all of them take first.
+// Open opens or creates the log and removes leftovers of a crash. The caller must hold the node's lock, which excludes other processes.
 func Open(path string) (*Log, error) { return openSynced(path, true) }
 
-// openSynced is Open; without synced nothing is made durable, for tests that look at many damaged files.
+// openSynced is Open with optional syncing. Tests that open many damaged files turn it off.
 func openSynced(path string, synced bool) (*Log, error) {
 	if err := os.Remove(compacting(path)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("removing an unfinished compaction: %w", err)
 	}
 	info, err := os.Stat(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("looking at %s: %w", path, err)
+		return nil, fmt.Errorf("inspecting %s: %w", path, err)
 	}
 	if err == nil && info.Size() > 0 {
 		if err := checkStructure(path); err != nil {
@@ -91,7 +90,7 @@ func syncParent(path string) error {
 	return d.Sync()
 }
 
-// load reads the records, and makes those of a new file.
+// load reads the end record and the stable record, or creates them in a new file.
 func (l *Log) load() error {
 	last, err := guarded(l, l.bolt.LastIndex)
 	if err != nil {
@@ -108,12 +107,12 @@ func (l *Log) load() error {
 		return l.store(nil, 0)
 	}
 	if last != endKey || !known {
-		return disk.Damaged(l.path, errors.New("it has no record of its last entry, or of its term: it was cut, or written by a version without checksums"))
+		return disk.Damaged(l.path, errors.New("it has no record of its last entry or of its term: it is truncated or was written by a version without checksums"))
 	}
 	return l.loadEnd()
 }
 
-// loadEnd reads the record of the last entry, and removes entries after it: of a removal that was cut off.
+// loadEnd verifies the end record and removes later entries, which an interrupted DeleteRange may leave.
 func (l *Log) loadEnd() error {
 	var record, entry raft.Log
 	if err := l.read(endKey, &record); err != nil {
@@ -143,7 +142,7 @@ func (l *Log) Close() error { return l.bolt.Close() }
 // Free returns how many bytes of the file are free.
 func (l *Log) Free() int64 { return int64(l.bolt.Stats().FreeAlloc) }
 
-// FirstIndex is raft.LogStore's.
+// FirstIndex implements raft.LogStore.
 func (l *Log) FirstIndex() (first uint64, err error) {
 	first, err = guarded(l, l.bolt.FirstIndex)
 	if first == endKey || first > l.last.Load() {
@@ -152,10 +151,10 @@ func (l *Log) FirstIndex() (first uint64, err error) {
 	return first, err
 }
 
-// LastIndex is raft.LogStore's.
+// LastIndex implements raft.LogStore.
 func (l *Log) LastIndex() (uint64, error) { return l.last.Load(), nil }
 
-// GetLog is raft.LogStore's. What is not as it was stored is a disk.DamagedError.
+// GetLog implements raft.LogStore. A corrupt entry is a disk.DamagedError.
 func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	if index > l.last.Load() {
 		return raft.ErrLogNotFound
@@ -172,20 +171,20 @@ func (l *Log) read(index uint64, entry *raft.Log) error {
 	}
 	switch sum := entry.Extensions; {
 	case entry.Index != index:
-		return disk.Damaged(l.path, fmt.Errorf("under entry %d stands entry %d", index, entry.Index))
+		return disk.Damaged(l.path, fmt.Errorf("key %d contains entry %d", index, entry.Index))
 	case len(sum) != 5 || sum[0] != format:
 		return disk.Damaged(l.path, fmt.Errorf("entry %d has no checksum of format %d", index, format))
 	case binary.BigEndian.Uint32(sum[1:]) != checksum(entry):
-		return disk.Damaged(l.path, fmt.Errorf("entry %d has the checksum %08x, it says %08x", index, checksum(entry), sum[1:]))
+		return disk.Damaged(l.path, fmt.Errorf("entry %d has the checksum %08x, want %08x", index, checksum(entry), sum[1:]))
 	}
 	entry.Extensions = nil
 	return nil
 }
 
-// StoreLog is raft.LogStore's.
+// StoreLog implements raft.LogStore.
 func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs is raft.LogStore's: all are on the disk when it returns, or none is.
+// StoreLogs implements raft.LogStore. The write is atomic and durable.
 func (l *Log) StoreLogs(entries []*raft.Log) error {
 	if len(entries) == 0 {
 		return nil
@@ -193,19 +192,19 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	last := entries[len(entries)-1].Index
 	for _, e := range entries {
 		if e.Index == 0 || e.Index > last || len(e.Extensions) > 0 {
-			return fmt.Errorf("storing entry %d before %d with %d bytes of extensions: out of order, or not ours", e.Index, last, len(e.Extensions))
+			return fmt.Errorf("storing entry %d before %d with %d bytes of extensions: want ascending entries without extensions", e.Index, last, len(e.Extensions))
 		}
 	}
 	return l.store(entries, last)
 }
 
-// store writes entries and the record that last is the last one, whose checksum is that of the end of entries.
+// store writes entries and an end record with the index last and the checksum of the final entry.
 func (l *Log) store(entries []*raft.Log, last uint64) error {
 	stored := make([]*raft.Log, 0, len(entries)+1)
 	end := binary.BigEndian.AppendUint64(nil, last)
 	var sum uint32
 	for _, e := range entries {
-		sealed := *e // the caller's goes on being used
+		sealed := *e // the caller still uses e
 		sum = checksum(e)
 		sealed.Extensions = extension(sum)
 		stored = append(stored, &sealed)
@@ -219,8 +218,8 @@ func (l *Log) store(entries []*raft.Log, last uint64) error {
 	return nil
 }
 
-// DeleteRange is raft.LogStore's. Where it takes the end of the log, the record of the last entry goes first: what a crash
-// then leaves of the entries is removed by Open.
+// DeleteRange implements raft.LogStore. When it removes the tail, it updates the end record first, so that Open can finish after a
+// crash.
 func (l *Log) DeleteRange(low, high uint64) error {
 	high = min(high, endKey-1)
 	last := l.last.Load()
@@ -232,7 +231,7 @@ func (l *Log) DeleteRange(low, high uint64) error {
 	return l.guard(func() error { return l.bolt.DeleteRange(low, high) })
 }
 
-// endBefore makes the entry before low the last one; none where it is missing.
+// endBefore makes the entry before low the last one. If it is missing, the log becomes empty.
 func (l *Log) endBefore(low uint64) error {
 	var e raft.Log
 	err := l.read(low-1, &e)

@@ -66,8 +66,8 @@ func wantEntries(t *testing.T, l *Log, low, high uint64) {
 	}
 }
 
-// What is stored, cut at either end, emptied and voted is there after the log was opened again.
-func TestLogKeepsWhatItHolds(t *testing.T) {
+// Appends, truncations at either end and votes survive reopening.
+func TestLogSurvivesReopening(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
 	wantEntries(t, l, 0, 0)
@@ -111,7 +111,7 @@ func TestLogKeepsWhatItHolds(t *testing.T) {
 	}
 }
 
-// A removal of the end that was cut off between its two transactions is completed.
+// Open completes a tail removal that was interrupted between its two transactions.
 func TestCrashWhileTheEndIsRemoved(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
@@ -153,7 +153,7 @@ func sample(t testing.TB, high uint64) (path string, content []byte) {
 	return path, content
 }
 
-// checkDamaged: a damaged file is refused under its name, or every single thing that it gives out is what was stored.
+// checkDamaged requires that a damaged file is rejected by name or returns only correct data.
 func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) (refused bool) {
 	t.Helper()
 	if err := os.WriteFile(path, content, 0o600); err != nil {
@@ -184,7 +184,7 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 			}
 		} else if disk.IsDamaged(err) {
 			refused = true
-		} else if !errors.Is(err, raft.ErrLogNotFound) { // which makes a leader send a snapshot, and is refused by a node that needs the entry
+		} else if !errors.Is(err, raft.ErrLogNotFound) { // a leader then sends a snapshot, and a node that needs the entry reports an error
 			t.Errorf("GetLog(%d) with %s = %v, want the entry or a damaged file", index, what, err)
 		}
 	}
@@ -193,7 +193,7 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 
 var long = flag.Bool("raftlog.long", false, "damage every byte of the sample, not a part of them")
 
-// One bit of many bytes of a small file, of all that bbolt's own structures consist of, and the file cut at many sizes.
+// The test flips bits in many bytes of a small file, including all of bbolt's structures, and truncates it at many sizes.
 func TestDamagedLog(t *testing.T) {
 	path, content := sample(t, 5)
 	const high = 6
@@ -221,7 +221,7 @@ func TestDamagedLog(t *testing.T) {
 	}
 }
 
-// A file that raft-boltdb wrote alone has no checksums, and is not taken for one that has.
+// A file written by plain raft-boltdb has no checksums and is rejected.
 func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
@@ -239,7 +239,7 @@ func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 	}
 }
 
-// A compaction keeps every record, gives the room back, and can be cut off at each step.
+// Compact keeps every record, frees space and survives a crash at each step.
 func TestCompact(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
@@ -291,7 +291,7 @@ func TestCompact(t *testing.T) {
 	wantEntries(t, open(t, path), 591, 600)
 }
 
-// An entry that is damaged is found before anything is copied, and the file stays as it is.
+// Compact finds a damaged entry before copying and leaves the file unchanged.
 func TestCompactRefusesDamage(t *testing.T) {
 	path, content := sample(t, 12)
 	bad := bytes.Clone(content)

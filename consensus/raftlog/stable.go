@@ -14,14 +14,14 @@ import (
 	"github.com/hutong-project/hutong/consensus/disk"
 )
 
-// stable is Raft's term and vote as they are on the disk.
+// stable caches Raft's stored term and vote.
 type stable struct {
 	mu     sync.Mutex
 	values map[string][]byte
 }
 
-// stableKey is where all values stand, as one record: format (1), for each key in order its length (1), key, the
-// value's length (2), value; CRC-32C of everything before (4).
+// stableKey is the key of the single record with all values: format (1); for each key in order its length (1), the key, the value's
+// length (2) and the value; CRC-32C of all preceding bytes (4).
 var stableKey = []byte("stable")
 
 // loadStable reports whether there is a record.
@@ -44,17 +44,17 @@ func (l *Log) loadStable() (known bool, err error) {
 func parseStable(raw []byte) (map[string][]byte, error) {
 	n := len(raw) - 4
 	if n < 1 || raw[0] != format || binary.BigEndian.Uint32(raw[n:]) != crc32.Checksum(raw[:n], castagnoli) {
-		return nil, fmt.Errorf("%d bytes that do not have the checksum that they state", len(raw))
+		return nil, fmt.Errorf("checksum mismatch in %d bytes", len(raw))
 	}
 	values := map[string][]byte{}
 	for rest := raw[1:n]; len(rest) > 0; {
 		k := 1 + int(rest[0])
 		if len(rest) < k+2 {
-			return nil, errors.New("a key is cut short")
+			return nil, errors.New("a key is truncated")
 		}
 		v := k + 2 + int(binary.BigEndian.Uint16(rest[k:]))
 		if len(rest) < v {
-			return nil, errors.New("a value is cut short")
+			return nil, errors.New("a value is truncated")
 		}
 		values[string(rest[1:k])] = rest[k+2 : v]
 		rest = rest[v:]
@@ -75,7 +75,7 @@ func (l *Log) storeStable(values map[string][]byte) error {
 	return l.guard(func() error { return l.bolt.Set(stableKey, raw) })
 }
 
-// Set is raft.StableStore's.
+// Set implements raft.StableStore.
 func (l *Log) Set(key, value []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -91,7 +91,7 @@ func (l *Log) Set(key, value []byte) error {
 	return nil
 }
 
-// Get is raft.StableStore's.
+// Get implements raft.StableStore.
 func (l *Log) Get(key []byte) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -102,12 +102,12 @@ func (l *Log) Get(key []byte) ([]byte, error) {
 	return slices.Clone(value), nil
 }
 
-// SetUint64 is raft.StableStore's.
+// SetUint64 implements raft.StableStore.
 func (l *Log) SetUint64(key []byte, value uint64) error {
 	return l.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 
-// GetUint64 is raft.StableStore's.
+// GetUint64 implements raft.StableStore.
 func (l *Log) GetUint64(key []byte) (uint64, error) {
 	value, err := l.Get(key)
 	if err != nil {

@@ -40,18 +40,17 @@ type structure struct {
 	seen map[uint64]bool
 }
 
-// checkStructure refuses a file that bbolt could not walk through: a header that is wrong, a page that is another one than
-// the page that leads to it says, that is used twice or lies outside, or keys out of order. What the values are is not
-// looked at. It reads 4 KiB a page, and most pages hold several entries.
+// checkStructure rejects a file that bbolt could not traverse safely: an invalid header, unordered keys, or a page that has the wrong
+// id, is used twice or is out of bounds. It ignores values. It reads 4 KiB per page, and most pages contain several entries.
 func checkStructure(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
-		return fmt.Errorf("looking at the Raft log: %w", err)
+		return fmt.Errorf("inspecting the Raft log: %w", err)
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return fmt.Errorf("looking at the Raft log: %w", err)
+		return fmt.Errorf("inspecting the Raft log: %w", err)
 	}
 	s := &structure{f: f, size: uint64(info.Size()), seen: map[uint64]bool{}}
 	err = s.headers()
@@ -66,15 +65,15 @@ func checkStructure(path string) error {
 
 func (s *structure) read(at uint64, n uint64) ([]byte, error) {
 	if at > s.size || n > s.size-at {
-		return nil, fmt.Errorf("it has %d bytes, and %d are expected at %d: it was cut short", s.size, n, at)
+		return nil, fmt.Errorf("it is truncated: it has %d bytes, and %d are expected at %d", s.size, n, at)
 	}
 	b := make([]byte, n)
 	_, err := s.f.ReadAt(b, int64(at))
 	return b, err
 }
 
-// headers reads both, of which the one with the higher transaction counts. One is written with each transaction, in turn,
-// within one sector; so neither is ever half written.
+// headers reads both headers and uses the newer one. Transactions write them alternately, each within one sector, so neither can be
+// torn.
 func (s *structure) headers() error {
 	first, err := s.header(0, 0)
 	if err != nil {
@@ -95,7 +94,7 @@ func (s *structure) headers() error {
 		return fmt.Errorf("its headers are of transactions %d and %d, want two that follow each other", first.transaction, second.transaction)
 	}
 	if s.size/s.meta.pageSize < s.meta.pages {
-		return fmt.Errorf("it has %d bytes, want %d pages of %d: it was cut short", s.size, s.meta.pages, s.meta.pageSize)
+		return fmt.Errorf("it is truncated: it has %d bytes, want %d pages of %d", s.size, s.meta.pages, s.meta.pageSize)
 	}
 	return nil
 }
@@ -113,12 +112,12 @@ func (s *structure) header(at, id uint64) (m meta, err error) {
 	h := fnv.New64a()
 	h.Write(b[:metaBytes-8])
 	if le.Uint32(b) != metaMagic || le.Uint32(b[4:]) != metaVersion || le.Uint64(b[metaBytes-8:]) != h.Sum64() {
-		return m, fmt.Errorf("header %d does not have the checksum that it states", id)
+		return m, fmt.Errorf("header %d has a wrong checksum", id)
 	}
 	return meta{pageSize: uint64(le.Uint32(b[8:])), root: le.Uint64(b[16:]), pages: le.Uint64(b[40:]), transaction: le.Uint64(b[48:])}, nil
 }
 
-// page walks a page and those below it, whose keys must be from low on and below high; nil: no bound.
+// page checks a page and its descendants, whose keys must be in [low, high). A nil bound is open.
 func (s *structure) page(id uint64, low, high []byte, depth int) error {
 	if id < 2 || id >= s.meta.pages || depth > maxDepth {
 		return fmt.Errorf("page %d of %d at depth %d is out of bounds", id, s.meta.pages, depth)
@@ -152,7 +151,7 @@ func (s *structure) page(id uint64, low, high []byte, depth int) error {
 	return s.elements(fmt.Sprint("page ", id), part, low, high, depth)
 }
 
-// elements walks what a page holds, of which part returns pieces.
+// elements checks the elements of a page. part returns a byte range of the page.
 func (s *structure) elements(name string, part func(from, n uint64) ([]byte, error), low, high []byte, depth int) error {
 	le := binary.LittleEndian
 	head, err := part(0, pageHeader)
@@ -202,7 +201,7 @@ func (s *structure) elements(name string, part func(from, n uint64) ([]byte, err
 	return nil
 }
 
-// value checks where a value lies, and walks it where it is a bucket: root page (8), sequence (8), and, with root 0, a page.
+// value checks the bounds of a value and descends into a bucket: root page (8), sequence (8) and, if the root is 0, an inline page.
 func (s *structure) value(name string, part func(from, n uint64) ([]byte, error), flags uint32, from, n uint64, depth int) error {
 	if flags == 0 {
 		if n > 0 {

@@ -19,7 +19,7 @@ import (
 //	for each file in order of its name: length of the name (2), name, size (8), content
 //	0 (2), SM3 of everything before (32)
 //
-// The applied index and term come from the database inside: an archive cannot claim an entry that it does not hold.
+// The applied index and term come from the database inside: an archive cannot claim an entry that it lacks.
 const magic = "HUTONGSTATE\x00\x00\x00\x00\x02"
 
 const (
@@ -30,7 +30,7 @@ const (
 // A Header is the beginning of an archive.
 type Header struct {
 	Cluster     trust.Digest
-	Index, Term uint64 // the last entry whose effect the archive holds
+	Index, Term uint64 // the last applied entry in the archive
 	Size        uint64 // bytes of the whole archive
 }
 
@@ -58,7 +58,7 @@ func (h Header) bytes() []byte {
 	return binary.BigEndian.AppendUint64(b, h.Size)
 }
 
-// Verify reads an archive to its end and checks its digest, without unpacking it.
+// Verify reads a whole archive and checks its digest without extracting it.
 func Verify(r io.Reader) (Header, error) {
 	in := &digestReader{r: bufio.NewReaderSize(r, 1<<20), h: sm3.New()}
 	head, err := ReadHeader(in)
@@ -75,7 +75,7 @@ func Verify(r io.Reader) (Header, error) {
 	return head, nil
 }
 
-// digestWriter hashes what passes. The first error sticks.
+// digestWriter hashes the bytes written. The first error is sticky.
 type digestWriter struct {
 	w   *bufio.Writer
 	h   hash.Hash
@@ -94,7 +94,7 @@ func (d *digestWriter) Write(b []byte) (int, error) {
 	return n, d.err
 }
 
-// digestReader hashes what passes.
+// digestReader hashes the bytes read.
 type digestReader struct {
 	r io.Reader
 	h hash.Hash
@@ -136,7 +136,7 @@ func (d *digestReader) eachFile(f func(name string, content io.Reader) error) er
 	return fmt.Errorf("more than %d files", maxFiles)
 }
 
-// checkEnd reads the digest that an archive ends with, and nothing may follow it.
+// checkEnd verifies the archive's final digest and rejects trailing data.
 func (d *digestReader) checkEnd() error {
 	var got, want trust.Digest
 	d.h.Sum(got[:0])

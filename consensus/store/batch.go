@@ -13,8 +13,8 @@ import (
 
 var appliedKey = MetaKey("applied")
 
-// A Batch collects the effect of one or more Raft entries. It is used by one goroutine. The first error sticks
-// and makes Commit fail: half an entry is never written.
+// A Batch collects the writes of one or more Raft entries. It is not safe for concurrent use. The first error is sticky and makes
+// Commit fail, so a partial entry is never written.
 type Batch struct {
 	store *Store
 	b     *pebble.Batch
@@ -66,25 +66,24 @@ func (b *Batch) Tables() (tables []byte) {
 	return tables
 }
 
-// Apart returns a batch of its own for keys that nothing reads before b is committed, where they are too many for b. It
-// is committed first; if b then never is, the same is written again.
+// NewBulkBatch returns a separate write-only batch for keys that are too many for b. Commit it before b. Nothing may read the keys
+// until b is committed. If b is lost, replay writes them again.
 func (b *Batch) NewBulkBatch() *Batch { return &Batch{store: b.store, b: b.store.db.db.NewBatch()} }
 
-// Apart returns a batch that reads nothing of what it writes, for many keys that nothing else reads yet. It may be used by any
-// goroutine, beside the one that commits.
+// NewBulkBatch returns a write-only batch for many keys that have no readers yet. It may be used concurrently with the state machine.
 func (s *Store) NewBulkBatch() *Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return &Batch{store: s, b: s.db.db.NewBatch()}
 }
 
-// Bytes returns how large the batch has become.
+// Bytes returns the size of the batch.
 func (b *Batch) Bytes() int { return b.b.Len() }
 
-// Load is Reader.Load, with the batch's own writes seen.
+// Load implements Reader. It sees the batch's own writes.
 func (b *Batch) Load(key []byte) ([]byte, error) { return load(b.b, key) }
 
-// Scan is Reader.Scan, with the batch's own writes seen as they were when it started.
+// Scan implements Reader. It sees the batch's writes from before the call.
 func (b *Batch) Scan(lower, upper []byte, f func(key, value []byte) error) error {
 	return scan(b.b, lower, upper, f)
 }
@@ -94,7 +93,7 @@ func (b *Batch) ScanBack(lower, upper []byte, f func(key, value []byte) error) e
 	return walk(b.b, lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
 }
 
-// SetApplied says which entry the batch's writes bring the database to.
+// SetApplied records the last Raft entry that the batch applies.
 func (b *Batch) SetApplied(index, term uint64) {
 	var v [16]byte
 	binary.BigEndian.PutUint64(v[:8], index)
@@ -102,8 +101,7 @@ func (b *Batch) SetApplied(index, term uint64) {
 	b.Set(appliedKey, v[:])
 }
 
-// Commit writes the batch as a whole. It is durable with the next Checkpoint or once Pebble flushes; until then
-// the Raft log holds it.
+// Commit writes the batch atomically. It becomes durable with the next Checkpoint or flush; until then the Raft log covers it.
 func (b *Batch) Commit() error {
 	defer b.b.Close()
 	if b.err != nil {
@@ -115,7 +113,7 @@ func (b *Batch) Commit() error {
 	return nil
 }
 
-// Drop forgets the batch.
+// Drop discards the batch.
 func (b *Batch) Drop() { b.b.Close() }
 
 func loadApplied(r pebble.Reader) (index, term uint64, err error) {
@@ -143,7 +141,7 @@ func load(r pebble.Reader, key []byte) ([]byte, error) {
 	return append(make([]byte, 0, len(v)), v...), closer.Close()
 }
 
-// damage returns an error of Pebble's that says so as a disk.DamagedError.
+// damage converts a Pebble corruption error to a disk.DamagedError. It returns other errors unchanged.
 func damage(err error) error {
 	if err == nil || !pebble.IsCorruptionError(err) {
 		return err

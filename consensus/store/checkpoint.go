@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// A Checkpoint is a copy of the database at one entry, made of links to its files. It is used by one goroutine.
+// A Checkpoint is a hard-linked copy of the database at one entry. It is not safe for concurrent use.
 type Checkpoint struct {
 	store  *Store
 	dir    string
@@ -24,9 +24,8 @@ type Checkpoint struct {
 	values map[string][]byte
 }
 
-// Checkpoint syncs the database and links its files into a folder of their own, which costs a few milliseconds however
-// large the state is. It may be called by any goroutine and beside Commit: what entry the checkpoint stands at is read
-// from the checkpoint itself, with the values of keys. The caller calls Remove.
+// Checkpoint syncs the database and links its files into a new directory, which takes a few milliseconds at any size. It may run
+// concurrently with Commit, because the applied index and the values of keys are read from the checkpoint. The caller must call Remove.
 func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 	v, err := s.View() // keeps the database open if it is replaced meanwhile
 	if err != nil {
@@ -51,7 +50,7 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 	return c, nil
 }
 
-// look reads what the checkpoint holds, without changing its folder.
+// inspect reads the applied index and the values of keys without modifying the checkpoint.
 func (c *Checkpoint) inspect(keys [][]byte) error {
 	o := c.store.options()
 	o.ReadOnly, o.CacheSize = true, 1<<20
@@ -72,7 +71,7 @@ func (c *Checkpoint) inspect(keys [][]byte) error {
 	return err
 }
 
-// measure lists the files and adds up how long the archive will be.
+// measure lists the files and computes the size of the archive.
 func (c *Checkpoint) measure() error {
 	fs := c.store.cfg.FS
 	names, err := fs.List(c.dir)
@@ -92,10 +91,10 @@ func (c *Checkpoint) measure() error {
 	return nil
 }
 
-// Header returns what the archive of the checkpoint begins with.
+// Header returns the header of the checkpoint's archive.
 func (c *Checkpoint) Header() Header { return c.head }
 
-// Load returns the value of one of the keys that the checkpoint was made with; nil where it is absent.
+// Load returns the value of a key that was passed to Store.Checkpoint, or nil if it is absent.
 func (c *Checkpoint) Load(key []byte) []byte { return c.values[string(key)] }
 
 // Remove deletes the links.
@@ -145,7 +144,7 @@ func (c *Checkpoint) writeFile(out *digestWriter, name string) error {
 	return err
 }
 
-// Reader returns the archive as a stream. Closing it ends the reading and removes the checkpoint.
+// Reader returns the archive as a stream. Closing it removes the checkpoint.
 func (c *Checkpoint) Reader() io.ReadCloser {
 	r, w := io.Pipe()
 	done := make(chan struct{})

@@ -2,9 +2,9 @@ package store
 
 import "github.com/cockroachdb/pebble/v2"
 
-// comparer orders keys bytewise and tells Pebble that the filters of the event table are about (province, kind,
-// subject): asking for a subject that no event speaks of then costs a filter and no block. In all other tables
-// the whole key is the prefix. The name is written into the database: another layout needs another name.
+// comparer orders keys bytewise. In the event table the bloom filter prefix is (province, kind, subject), so looking up an absent
+// subject reads no data block. In other tables the prefix is the whole key. The name is stored in the database and must change with the
+// layout.
 var comparer = func() *pebble.Comparer {
 	c := *pebble.DefaultComparer
 	c.Name = "hutong.registry.2"
@@ -25,8 +25,7 @@ func immediateSuccessor(dst, a []byte) []byte {
 	if len(a) != eventPrefix || a[0] != tableEvent {
 		return append(append(dst, a...), 0)
 	}
-	// A longer key would have a as its prefix: count up, and drop the bytes that run over. The first byte
-	// never does.
+	// A longer key would have the prefix a. Increment a and drop the bytes that overflow; the first byte never does.
 	end := len(a)
 	for a[end-1] == 0xff {
 		end--

@@ -14,8 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A block of a table that is damaged and is read only later never reads as "absent": the read fails, and the owner is told
-// which file it is.
+// A corrupt table block never reads as "absent". The read fails, and Config.Damaged receives the file name.
 func TestDamagedBlock(t *testing.T) {
 	fs := vfs.NewMem()
 	s := openAt(t, fs)
@@ -101,7 +100,7 @@ func TestDamagedBlock(t *testing.T) {
 	}
 }
 
-// A snapshot of 200,000 events is sent and taken in without holding it in memory.
+// A snapshot of 200,000 events is sent and received in constant memory.
 func TestArchiveInConstantMemory(t *testing.T) {
 	from, to := openAt(t, Disk, t.TempDir()), openAt(t, Disk, t.TempDir())
 	value := bytes.Repeat([]byte("x"), 120)
@@ -147,7 +146,7 @@ func TestArchiveInConstantMemory(t *testing.T) {
 	}
 }
 
-// peak notes the most that the heap holds above from, in use after a collection, while r is read.
+// peak records the maximum live heap above from while r is read.
 type peak struct {
 	r          interface{ Read([]byte) (int, error) }
 	from, most uint64

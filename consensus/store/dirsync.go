@@ -7,14 +7,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// dirSyncFS ends the process when a folder of the database cannot be synced. Pebble itself panics then, on any of its
-// goroutines, and the process would end without the exit code and the remedy that are told for a bad disk.
+// dirSyncFS calls fatal when syncing a directory fails. Pebble would panic on an arbitrary goroutine, and the process would exit
+// without the exit code and the advice for a bad disk.
 type dirSyncFS struct {
 	vfs.FS
 	fatal func(error)
 }
 
-// OpenDir is vfs.FS's.
+// OpenDir implements vfs.FS.
 func (fs dirSyncFS) OpenDir(name string) (vfs.File, error) {
 	f, err := fs.FS.OpenDir(name)
 	if err != nil {
@@ -23,7 +23,7 @@ func (fs dirSyncFS) OpenDir(name string) (vfs.File, error) {
 	return dirSyncFile{f, name, fs.fatal}, nil
 }
 
-// Unwrap is vfs.FS's.
+// Unwrap implements vfs.FS.
 func (fs dirSyncFS) Unwrap() vfs.FS { return fs.FS }
 
 type dirSyncFile struct {
@@ -32,10 +32,10 @@ type dirSyncFile struct {
 	fatal func(error)
 }
 
-// Sync is vfs.File's.
+// Sync implements vfs.File.
 func (f dirSyncFile) Sync() error {
 	if err := f.File.Sync(); err != nil {
-		f.fatal(fmt.Errorf("syncing the folder %s of the state: %w", f.name, err))
+		f.fatal(fmt.Errorf("syncing the state directory %s: %w", f.name, err))
 		runtime.Goexit()
 	}
 	return nil

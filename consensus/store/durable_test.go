@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The entries of a life: what is committed before the archive comes, what the archive holds, what follows.
+// The entries of a run: before the archive, in the archive, and after it.
 const (
 	lifeFirst   = 8
 	lifeSecond  = 14
@@ -23,10 +23,10 @@ const (
 	lifeLast    = 46
 )
 
-// fromArchive is the key that only the archive brings.
+// fromArchive is a key that only the archive contains.
 var fromArchive = MetaKey("from")
 
-// life is one run over a file system that fails once. What it noted as promised must be there after every crash.
+// A life is one run on a file system that fails once. Entries up to promised must survive every crash.
 type life struct {
 	fs      *vfs.MemFS
 	faulty  *consensustest.FaultyFS
@@ -35,7 +35,7 @@ type life struct {
 	mu       sync.Mutex
 	promised uint64 // the entry below which Raft may have cut its log
 	op       consensustest.Op
-	clones   []*vfs.MemFS // of the moment when the process ended itself
+	clones   []*vfs.MemFS // taken when the process exited
 	dead     chan struct{}
 }
 
@@ -45,8 +45,8 @@ func newLife(archive []byte, ask func(*life, consensustest.Op) consensustest.Fau
 	return l
 }
 
-// crash returns what a crash may leave: the synced, all, and, last, something in between. That one keeps entries of folders
-// in another order than they were made, which journaling file systems do not: Pebble may refuse it.
+// crash returns three possible disk states: the synced data, all data, and a random mix. The mix may reorder directory entries, which
+// journaling file systems do not, so Pebble may reject it.
 func (l *life) crash(seed int) []*vfs.MemFS {
 	var clones []*vfs.MemFS
 	for _, percent := range []int{0, 100, 50} {
@@ -55,7 +55,7 @@ func (l *life) crash(seed int) []*vfs.MemFS {
 	return clones
 }
 
-// fatal is Config.Fatal: the process ends, and nothing that it would still do counts.
+// fatal is Config.Fatal. It simulates a process exit, after which writes are ignored.
 func (l *life) fatal(error) {
 	l.mu.Lock()
 	if l.clones == nil {
@@ -72,8 +72,7 @@ func (l *life) promise(index uint64) {
 	l.promised = max(l.promised, index)
 }
 
-// live does what a node does with its store: it commits, makes snapshots, is given one, and is stopped. An error
-// that does not end the process is passed over, as Raft does.
+// live uses the store like a node: it commits, takes snapshots, restores one and stops. Like Raft, it ignores non-fatal errors.
 func (l *life) live() {
 	s, err := Open(Config{FS: l.faulty, Dir: "state", Cluster: trust.Digest{7}, Logger: slog.New(slog.DiscardHandler), Fatal: l.fatal})
 	if err != nil {
@@ -116,7 +115,7 @@ func (l *life) commit(s *Store, from, to uint64) {
 	}
 }
 
-// run lives until the end or until the process ends itself, and returns what is on the disk then.
+// run calls live until it returns or fails fatally, and returns the possible disk states.
 func (l *life) run() []*vfs.MemFS {
 	ended := make(chan struct{})
 	go func() {
@@ -135,8 +134,8 @@ func (l *life) run() []*vfs.MemFS {
 	return l.clones
 }
 
-// check opens what a crash left. Each of them opens, the one in between at least mostly, and holds each entry up to
-// its index whole and nothing else, and not less than was promised.
+// check opens each disk state; only the random mix may occasionally fail. Each must contain exactly the entries up to its index, which
+// must be at least promised.
 func (c *checker) check(what string, clones []*vfs.MemFS, promised uint64) {
 	c.t.Helper()
 	for i, fs := range clones {
@@ -144,7 +143,7 @@ func (c *checker) check(what string, clones []*vfs.MemFS, promised uint64) {
 	}
 }
 
-// checker counts what it sees.
+// checker counts the outcomes.
 type checker struct {
 	t                      *testing.T
 	restored, not, refused int
@@ -219,8 +218,7 @@ func lifeArchiveBytes(t *testing.T) []byte {
 	return archiveOf(t, from)
 }
 
-// TestEachStepFails: each operation on the disk fails once, with and without having taken effect. Whatever a crash then
-// keeps, the store opens with everything that was promised, and with nothing by halves.
+// Each disk operation fails once, with and without taking effect. After a crash the store has all durable entries and no partial ones.
 func TestEachStepFails(t *testing.T) {
 	archive := lifeArchiveBytes(t)
 	for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
@@ -238,7 +236,7 @@ func TestEachStepFails(t *testing.T) {
 			})
 			clones := l.run()
 			if l.op.N == 0 {
-				break // the life is shorter than k operations
+				break // the run has fewer than k operations
 			}
 			hits++
 			select {
@@ -255,7 +253,7 @@ func TestEachStepFails(t *testing.T) {
 	}
 }
 
-// TestCrashAtEachStep: the power goes before each operation on the disk.
+// The power fails before each disk operation.
 func TestCrashAtEachStep(t *testing.T) {
 	type moment struct {
 		op       consensustest.Op
@@ -278,8 +276,8 @@ func TestCrashAtEachStep(t *testing.T) {
 	c.enough()
 }
 
-// TestLostDatabaseIsNotMadeAnew: where CURRENT and the databases do not fit, the state was lost, and is not begun again.
-func TestLostDatabaseIsNotMadeAnew(t *testing.T) {
+// If CURRENT and the databases do not match, Open reports the loss instead of starting empty.
+func TestLostDatabaseIsNotRecreated(t *testing.T) {
 	for what, damage := range map[string]func(fs vfs.FS) error{
 		"database lost": func(fs vfs.FS) error { return fs.RemoveAll("state/000002") },
 		"CURRENT lost":  func(fs vfs.FS) error { return fs.Remove("state/CURRENT") },

@@ -19,10 +19,10 @@ const (
 	fileMode = 0o600
 )
 
-// Disk is the file system of the operating system; what is created there can be read by its owner only.
+// Disk is the operating system's file system. Only the owner can read the files that it creates.
 var Disk vfs.FS = privateFS{vfs.Default}
 
-// privateFS takes the permissions of others away from the files that Pebble creates.
+// privateFS restricts the files that Pebble creates to their owner.
 type privateFS struct{ vfs.FS }
 
 func (fs privateFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
@@ -60,7 +60,7 @@ func private(name string) func(vfs.File, error) (vfs.File, error) {
 	}
 }
 
-// WriteFile replaces a small file so that a crash leaves the old content or the new one, and makes it durable.
+// WriteFile replaces a small file atomically and durably.
 func WriteFile(fs vfs.FS, dir, name string, content []byte) error {
 	tmp := fs.PathJoin(dir, name+".new")
 	err := disk.WriteSynced(fs, tmp, bytes.NewReader(content))
@@ -76,8 +76,7 @@ func WriteFile(fs vfs.FS, dir, name string, content []byte) error {
 	return nil
 }
 
-// ReadFile returns a file of at most limit bytes. A missing file gives an error for which os.IsNotExist holds
-// of its cause.
+// ReadFile reads a file of at most limit bytes. The error for a missing file matches fs.ErrNotExist.
 func ReadFile(fs vfs.FS, name string, limit int64) ([]byte, error) {
 	f, err := fs.Open(name)
 	if err != nil {
@@ -91,19 +90,19 @@ func ReadFile(fs vfs.FS, name string, limit int64) ([]byte, error) {
 	return b, err
 }
 
-// SyncDir makes the entries of a folder durable: a file that was created, renamed or removed in it is so after a crash.
+// SyncDir makes the creation, renaming and removal of files in a directory durable.
 func SyncDir(fs vfs.FS, dir string) error {
 	d, err := fs.OpenDir(dir)
 	if err == nil {
 		err = cmp.Or(d.Sync(), d.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("syncing the folder %s: %w", dir, err)
+		return fmt.Errorf("syncing the directory %s: %w", dir, err)
 	}
 	return nil
 }
 
-// ParentDir returns the folder that holds dir, as SyncDir takes it: a file system in memory has no ".".
+// ParentDir returns the parent of dir for SyncDir. An in-memory file system has no ".".
 func ParentDir(fs vfs.FS, dir string) string {
 	parent := fs.PathDir(dir)
 	if _, memory := vfs.Root(fs).(*vfs.MemFS); memory && parent == "." {
@@ -112,7 +111,7 @@ func ParentDir(fs vfs.FS, dir string) string {
 	return parent
 }
 
-// MakeDir makes a folder and those above it where they are missing, and makes the entries for them durable.
+// MakeDir durably creates a directory and any missing parents.
 func MakeDir(fs vfs.FS, dir string) error {
 	parent := ParentDir(fs, dir)
 	if _, err := fs.Stat(dir); err == nil || parent == dir {
@@ -129,12 +128,12 @@ func MakeDir(fs vfs.FS, dir string) error {
 	return SyncDir(fs, parent)
 }
 
-// validName accepts the names that Pebble gives to the files of a checkpoint, and nothing that leaves a folder.
+// validName accepts the file names of a Pebble checkpoint and rejects path traversal.
 func validName(name string) bool {
 	return name != "" && len(name) <= 255 && name[0] != '.' && !strings.ContainsAny(name, "/\\\x00")
 }
 
-// MoveDir renames a folder within one parent and makes that durable.
+// MoveDir durably renames a directory within its parent.
 func MoveDir(fs vfs.FS, from, to string) error {
 	if err := fs.Rename(from, to); err != nil {
 		return fmt.Errorf("moving %s to %s: %w", from, to, err)
@@ -144,16 +143,15 @@ func MoveDir(fs vfs.FS, from, to string) error {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checkSize is what WriteChecked adds: a line with the checksum.
+// checkSize is the length of the checksum line that WriteChecked appends.
 const checkSize = 1 + 8 + 1
 
-// WriteChecked is WriteFile with a line after the content that holds its CRC-32C, in hexadecimal.
+// WriteChecked is like WriteFile but appends a line with the content's CRC-32C in hexadecimal.
 func WriteChecked(fs vfs.FS, dir, name string, content []byte) error {
 	return WriteFile(fs, dir, name, fmt.Appendf(nil, "%s\n%08x\n", content, crc32.Checksum(content, castagnoli)))
 }
 
-// ReadChecked returns the content that WriteChecked wrote. The error is a disk.DamagedError where it is another one,
-// and one for which errors.Is(err, fs.ErrNotExist) holds where there is no file.
+// ReadChecked reads a file written by WriteChecked. A wrong checksum is a disk.DamagedError. A missing file matches fs.ErrNotExist.
 func ReadChecked(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	b, err := ReadFile(fs, path, limit+checkSize)
 	if err != nil {
@@ -165,13 +163,12 @@ func ReadChecked(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	}
 	content, got := b[:n], string(b[n+1:len(b)-1])
 	if want := fmt.Sprintf("%08x", crc32.Checksum(content, castagnoli)); got != want {
-		return nil, disk.Damaged(path, fmt.Errorf("its content has the checksum %s, it says %q", want, got))
+		return nil, disk.Damaged(path, fmt.Errorf("its content has the checksum %s, want %q", want, got))
 	}
 	return content, nil
 }
 
-// CopyDir copies a folder with all that is in it, but for the names at its top that skip tells, and makes the copy
-// durable. to must not exist.
+// CopyDir durably copies a directory tree, except for the top-level names that skip selects. to must not exist.
 func CopyDir(fs vfs.FS, from, to string, skip func(name string) bool) error {
 	if err := fs.MkdirAll(to, dirMode); err != nil {
 		return fmt.Errorf("copying %s: %w", from, err)

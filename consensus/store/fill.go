@@ -10,9 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Fill writes what f puts, in ascending order of keys that are not there yet, into one table and takes that into the last
-// level: as everything lies after all compactions, at a tenth of their cost. It is for states that are made up to be measured;
-// no node writes so. It may be called by several goroutines for ranges of keys that do not overlap.
+// Fill builds synthetic states for benchmarks; nodes do not use it. f must put new keys in ascending order. Fill ingests them as one
+// table into the last level, which gives a fully compacted layout at a tenth of the cost. Concurrent calls need disjoint key ranges.
 func (s *Store) Fill(name string, f func(put func(key, value []byte) error) error) error {
 	path := s.cfg.FS.PathJoin(s.cfg.Dir, name)
 	file, err := s.cfg.FS.Create(path, vfs.WriteCategoryUnspecified)

@@ -11,8 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// TestAbsentSubjectsReadNoData: all events lie in the last level, and a look-up of a subject without one is answered by
-// that level's filter: but for its few false alarms it reads no data block, while each subject with an event does.
+// With all events in the last level, looking up an absent subject reads no data block, except for rare false positives of the filter.
 func TestAbsentSubjectsReadNoData(t *testing.T) {
 	const subjects, asked = 20_000, 2_000
 	s, err := Open(Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
@@ -39,7 +38,7 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer v.Close()
-	// ask looks subjects up and returns how many events were found, and how often a filter said no or could not.
+	// ask looks subjects up and returns the number of events found, filter exclusions and filter passes.
 	ask := func(kind string) (found int, excluded, passed int64) {
 		t.Helper()
 		before := db.Metrics().Filter

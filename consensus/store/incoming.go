@@ -15,14 +15,13 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// An Incoming is an archive on its way into a database of its own beside the live one. It is written to, then
-// finished, then adopted; at any moment before it can be dropped, and a crash leaves nothing of it. Progress may be
-// called by any goroutine, the rest by one. A Store takes one at a time.
+// An Incoming extracts an archive into a new database next to the live one. Call Write, Finish and Store.Adopt in order. Before Adopt,
+// Drop or a crash discards it. Only Progress may be called concurrently. A Store supports one Incoming at a time.
 type Incoming struct {
 	store  *Store
 	number uint64 // of its directory
 	pipe   *io.PipeWriter
-	done   chan struct{} // closed when the unpacking has ended
+	done   chan struct{} // closed when extraction ends
 
 	head Header     // once done is closed
 	err  error      // once done is closed
@@ -31,7 +30,7 @@ type Incoming struct {
 	received, expected atomic.Uint64
 }
 
-// Receive begins to take in an archive. Memory does not grow with it.
+// Receive starts receiving an archive, in constant memory.
 func (s *Store) Receive() *Incoming {
 	s.mu.Lock()
 	number := s.number + 1
@@ -46,22 +45,22 @@ func (s *Store) Receive() *Incoming {
 	return in
 }
 
-var errTrailing = errors.New("the archive goes on after its digest")
+var errTrailing = errors.New("the archive has data after its digest")
 
-// Write takes the next bytes of the archive. An error says what is wrong with it, or with the disk.
+// Write consumes the next bytes of the archive. An error concerns the archive or the disk.
 func (in *Incoming) Write(b []byte) (int, error) {
 	n, err := in.pipe.Write(b)
 	in.received.Add(uint64(n))
 	return n, err
 }
 
-// Progress returns how many bytes came and how many will; the latter is 0 until the archive has said so.
+// Progress returns the received and the total bytes. The total is 0 until the header arrives.
 func (in *Incoming) Progress() (received, expected uint64) {
 	return in.received.Load(), in.expected.Load()
 }
 
-// Finish checks that the archive is complete and that its database opens and stands where the archive says. All of it
-// is durable then. On an error the archive is dropped.
+// Finish verifies that the archive is complete and that its database opens at the stated entry. On success the data is durable. On
+// error the archive is dropped.
 func (in *Incoming) Finish() (Header, error) {
 	in.pipe.Close()
 	<-in.done
@@ -82,7 +81,7 @@ func (in *Incoming) Finish() (Header, error) {
 	return in.head, nil
 }
 
-// Drop removes what was taken in. After Adopt it does nothing.
+// Drop removes the received data. It does nothing after Adopt.
 func (in *Incoming) Drop() {
 	in.pipe.CloseWithError(errors.New("the archive was dropped"))
 	<-in.done
@@ -99,11 +98,10 @@ func (in *Incoming) Drop() {
 	in.store.cfg.FS.RemoveAll(in.store.path(in.number))
 }
 
-// Adopt makes a finished archive the state: CURRENT is moved to it. Views of the old database stay good until they are
-// closed. An error is fatal.
+// Adopt points CURRENT to a finished archive. Views of the old database remain valid until they are closed. An error is fatal.
 func (s *Store) Adopt(in *Incoming) error {
 	if err := s.writePointer(in.number); err != nil {
-		// Which of the two databases the pointer names is found out when the state is opened again.
+		// The next Open finds out which database CURRENT names.
 		in.db.Close()
 		err = fmt.Errorf("restoring the state at entry %d: %w", in.head.Index, err)
 		s.cfg.Fatal(err)
@@ -116,17 +114,17 @@ func (s *Store) Adopt(in *Incoming) error {
 	s.mu.Unlock()
 	s.durable.Store(in.head.Index)
 	old.onClose = func() { s.cfg.FS.RemoveAll(oldPath) }
-	if err := old.release(); err != nil { // the new one is in force all the same
-		s.cfg.Logger.Warn("the database that was replaced was not closed cleanly", "error", err)
+	if err := old.release(); err != nil { // the new database is in use regardless
+		s.cfg.Logger.Warn("the replaced database was not closed cleanly", "error", err)
 	}
-	if err := s.seal(false); err != nil { // who is told of an error would go on with the state that was replaced
+	if err := s.seal(false); err != nil { // fatal, because after a plain error the caller would assume the old state
 		s.cfg.Fatal(err)
 		return err
 	}
 	return nil
 }
 
-// Restore replaces the whole state by an archive. When the archive is at fault the state is what it was.
+// Restore replaces the whole state with an archive. An invalid archive leaves the state unchanged.
 func (s *Store) Restore(r io.Reader) error {
 	in := s.Receive()
 	if _, err := io.Copy(in, r); err != nil {
@@ -154,7 +152,7 @@ func checkRestored(db *pebble.DB, head Header) error {
 	return err
 }
 
-// unpack reads the archive to its end; all that it wrote is then durable, and nothing names it yet.
+// unpack extracts the archive and syncs its files. It does not change CURRENT.
 func (in *Incoming) unpack(r io.Reader) error {
 	fs, dir := in.store.cfg.FS, in.store.path(in.number)
 	archive := &digestReader{r: r, h: sm3.New()}
@@ -168,7 +166,7 @@ func (in *Incoming) unpack(r io.Reader) error {
 		return fmt.Errorf("the archive is of cluster %s, this is cluster %s", head.Cluster.Short(), own.Short())
 	}
 	if usage, err := fs.GetDiskUsage(in.store.cfg.Dir); err == nil && usage.AvailBytes < head.Size {
-		return fmt.Errorf("an archive of %d bytes, and room for %d: %w", head.Size, usage.AvailBytes, syscall.ENOSPC)
+		return fmt.Errorf("the archive has %d bytes, but only %d are free: %w", head.Size, usage.AvailBytes, syscall.ENOSPC)
 	}
 	if err := fs.RemoveAll(dir); err != nil {
 		return err

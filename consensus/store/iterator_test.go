@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Scans of a view share its iterators: at the same time, after one that broke off, with none left over after Close.
+// Concurrent and aborted scans share a view's iterators, and Close releases them all.
 func TestIteratorsAreSharedAndClosed(t *testing.T) {
 	s := openAt(t, vfs.NewMem())
 	subjects := make([]trust.Subject, 50)

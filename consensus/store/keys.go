@@ -15,32 +15,32 @@ const (
 	tableNational     = 'n' // sequence → national list
 	tableRival        = 'r' // a second valid national list of one number
 	tableList         = 'l' // province, digest → trust list
-	tableProvince     = 'p' // province → where its log and list stand
+	tableProvince     = 'p' // province → state of its log and list
 	tableHead         = 'h' // province → last signed or adopted head
 	tablePending      = 'w' // province → payload that waits for its signature
 	tableEvidence     = 'q' // province → two heads of its session that contradict each other
-	tablePast         = 'g' // province, session → the same, kept for ever
+	tablePast         = 'g' // province, session → the same, kept forever
 	tableLeaf         = 'b' // province, generation, index → leaf
-	tableMark         = 'i' // province, generation, index → what counting a leaf needs
+	tableMark         = 'i' // province, generation, index → metadata for counting a leaf
 	tableBatch        = 'd' // province, digest of a signed batch → position of its leaf
-	tableFloor        = 'f' // province → head below which none is adopted
-	tableAside        = 'u' // province, position → leaf that stood beyond the last head of an unsettled cluster
+	tableFloor        = 'f' // province → lowest head that may be adopted
+	tableAside        = 'u' // province, position → leaf beyond the last head of a recovering cluster
 	tableEvent        = 'e' // province, kind, subject | authority, position, index → entry
 	tableMember       = 'c' // id → node that joined or was removed
 	tableToken        = 't' // digest → join token
-	tableRegistration = 'y' // id → the node's data directory, and whether it is to vote
+	tableRegistration = 'y' // id → the node's data directory and intended voting role
 	tableNode         = 's' // province, generation, level, index → root of a perfect subtree of the log
-	tableFacts        = 'x' // province → what its leader found out about the trust list in force
+	tableFacts        = 'x' // province → the leader's findings about the trust list in force
 	tableCompact      = 'z' // province, generation → statement that started the generation
-	tableNext         = 'v' // province → how far its log has come on the way to the next generation
-	tablePiece        = 'j' // index → piece of a large command that is not complete yet
+	tableNext         = 'v' // province → progress towards the next generation
+	tablePiece        = 'j' // index → piece of an incomplete large command
 	tableCount        = 'I' // province → how the leaves of its log count
-	tableDecided      = 'a' // place in a ring → digest of what was decided up to an entry
+	tableDecided      = 'a' // ring slot → digest of the decisions up to an entry
 	tableStatus       = 'L' // province, address → status list that the province's trust list names
 	tablePublic       = 'T' // number → Token Status List that the province publishes
-	tablePlace        = 'P' // number, index → whose place it is in that list
-	tablePlaced       = 'S' // digest of authority and subject → its place
-	tableUsed         = 'k' // digest of authority and idempotency key → what was written under it
+	tablePlace        = 'P' // number, index → owner of that slot in the list
+	tablePlaced       = 'S' // digest of authority and subject → its slot
+	tableUsed         = 'k' // digest of authority and idempotency key → the write that used it
 	tableKeyQueue     = 'o' // digest of authority (→ the queue's ends), serial (→ keys of one batch)
 )
 
@@ -50,7 +50,7 @@ const (
 
 	// eventPrefix is the length of the part of an event's key that the bloom filters see.
 	eventPrefix = 1 + provinceSize + subjectSize
-	// speakerSize is that of the checksum of an authority's code, which follows: enough to pass over what others said.
+	// authoritySize is the length of the checksum of the authority's code, which follows the prefix.
 	authoritySize = 4
 	eventKey      = eventPrefix + authoritySize + 8 + 4
 )
@@ -58,15 +58,15 @@ const (
 // MetaKey returns the key of the one value called name.
 func MetaKey(name string) []byte { return append([]byte{tableMeta}, name...) }
 
-// DecidedKey returns the key of a place in the ring of digests of decisions.
+// DecidedKey returns the key of a slot in the ring of decision digests.
 func DecidedKey(place uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{tableDecided}, place)
 }
 
-// PieceKey returns the key of a piece of the large command that is on its way.
+// PieceKey returns the key of a piece of the incomplete large command.
 func PieceKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{tablePiece}, index) }
 
-// AllPieces are the bounds of its pieces, in their order.
+// AllPieces returns the key range of those pieces, in order.
 func AllPieces() (lower, upper []byte) { return []byte{tablePiece}, []byte{tablePiece + 1} }
 
 // NationalKey returns the key of the national list with a sequence.
@@ -82,13 +82,13 @@ func ListKey(p trust.Province, d trust.Digest) []byte {
 	return append(provinceKey(tableList, p), d[:]...)
 }
 
-// FactsKey returns the key of what was found out about a province's trust list in force.
+// FactsKey returns the key of the findings about a province's trust list in force.
 func FactsKey(p trust.Province) []byte { return provinceKey(tableFacts, p) }
 
-// CountKey returns the key of how the leaves of a province's log count.
+// CountKey returns the key of the leaf counter of a province's log.
 func CountKey(p trust.Province) []byte { return provinceKey(tableCount, p) }
 
-// Lists are the bounds of a province's trust lists.
+// Lists returns the key range of a province's trust lists.
 func Lists(p trust.Province) (lower, upper []byte) {
 	lower = provinceKey(tableList, p)
 	return lower, append(append([]byte(nil), lower...), bytes.Repeat([]byte{0xff}, trust.HashSize+1)...)
@@ -99,10 +99,10 @@ func StatusListKey(p trust.Province, address string) []byte {
 	return append(provinceKey(tableStatus, p), address...)
 }
 
-// StatusListAddress returns the address in such a key.
+// StatusListAddress returns the address in a StatusListKey.
 func StatusListAddress(key []byte) string { return string(key[1+provinceSize:]) }
 
-// StatusLists are the bounds of a province's status lists, in the order of their addresses, which are ASCII.
+// StatusLists returns the key range of a province's status lists, ordered by their ASCII addresses.
 func StatusLists(p trust.Province) (lower, upper []byte) {
 	return provinceKey(tableStatus, p), append(provinceKey(tableStatus, p), 0xff)
 }
@@ -124,7 +124,7 @@ func PastEvidenceKey(p trust.Province, session uint64) []byte {
 	return binary.BigEndian.AppendUint64(provinceKey(tablePast, p), session)
 }
 
-// PastEvidence are the bounds of a province's equivocations, in the order of sessions.
+// PastEvidence returns the key range of a province's equivocations, ordered by session.
 func PastEvidence(p trust.Province) (lower, upper []byte) {
 	return PastEvidenceKey(p, 0), append(PastEvidenceKey(p, 1<<64-1), 0)
 }
@@ -134,7 +134,7 @@ func LeafKey(p trust.Province, generation, index uint64) []byte {
 	return indexed(tableLeaf, p, generation, index)
 }
 
-// MarkKey returns the key of what counting a leaf needs.
+// MarkKey returns the key of the metadata for counting a leaf.
 func MarkKey(p trust.Province, generation, index uint64) []byte {
 	return indexed(tableMark, p, generation, index)
 }
@@ -145,7 +145,7 @@ func NodeKey(p trust.Province, generation uint64, level uint, index uint64) []by
 	return binary.BigEndian.AppendUint64(append(k, byte(level)), index)
 }
 
-// Generation are the bounds of all that is keyed by the indexes of one generation of a log.
+// Generation returns the key ranges of the leaves, marks and tree nodes of one generation of a log.
 func Generation(p trust.Province, generation uint64) [][2][]byte {
 	return [][2][]byte{
 		{LeafKey(p, generation, 0), LeafKey(p, generation+1, 0)},
@@ -159,10 +159,10 @@ func CompactionKey(p trust.Province, generation uint64) []byte {
 	return binary.BigEndian.AppendUint64(provinceKey(tableCompact, p), generation)
 }
 
-// NextKey returns the key of how far a province's log has come on the way to the next generation.
+// NextKey returns the key of a log's progress towards its next generation.
 func NextKey(p trust.Province) []byte { return provinceKey(tableNext, p) }
 
-// WholeLog are the bounds of all that a province's log holds, of whatever generation: leaves, marks, roots, batches and events.
+// WholeLog returns the key ranges of a province's leaves, marks, tree nodes, batches and events in all generations.
 func WholeLog(p trust.Province) (all [][2][]byte) {
 	for _, table := range []byte{tableLeaf, tableMark, tableNode, tableBatch, tableEvent} {
 		lower := provinceKey(table, p)
@@ -172,12 +172,12 @@ func WholeLog(p trust.Province) (all [][2][]byte) {
 	return all
 }
 
-// BatchKey returns the key under which a signed batch of the own log is found by its digest.
+// BatchKey returns the key that finds a signed batch of the local log by its digest.
 func BatchKey(p trust.Province, d trust.Digest) []byte {
 	return append(provinceKey(tableBatch, p), d[:]...)
 }
 
-// FloorKey returns the key of the head below which none of a province is adopted.
+// FloorKey returns the key of the lowest head of a province that may be adopted.
 func FloorKey(p trust.Province) []byte { return provinceKey(tableFloor, p) }
 
 // AsideKey returns the key of a leaf that was set aside from a position.
@@ -185,20 +185,20 @@ func AsideKey(p trust.Province, position uint64) []byte {
 	return binary.BigEndian.AppendUint64(provinceKey(tableAside, p), position)
 }
 
-// AsideKeys are the bounds of what was set aside from a province's log, in the order of positions.
+// AsideKeys returns the key range of the leaves set aside from a province's log, ordered by position.
 func AsideKeys(p trust.Province) (lower, upper []byte) {
 	return AsideKey(p, 0), append(AsideKey(p, 1<<64-1), 0)
 }
 
-// EventPrefix returns what the keys of all events about a subject start with.
+// EventPrefix returns the key prefix of all events about a subject.
 func EventPrefix(p trust.Province, kind uint8, s trust.Subject) []byte {
 	k := make([]byte, 0, eventKey)
 	k = append(append(k, tableEvent), padded(p)...)
 	return append(append(k, kind), s[:]...)
 }
 
-// SpokenPrefix returns what the keys of all events start with that one authority told of a subject: other authorities may tell
-// as much as they like of it without making this search longer. Two authorities may share a prefix, so compare them.
+// AuthorityPrefix returns the key prefix of one authority's events about a subject, so that other authorities cannot slow the scan.
+// Prefixes can collide, so the caller must compare the authority.
 func AuthorityPrefix(p trust.Province, kind uint8, s trust.Subject, authority string) []byte {
 	return binary.BigEndian.AppendUint32(EventPrefix(p, kind, s), crc32.ChecksumIEEE([]byte(authority)))
 }
@@ -209,12 +209,12 @@ func EventKey(p trust.Province, kind uint8, s trust.Subject, authority string, p
 	return binary.BigEndian.AppendUint32(k, index)
 }
 
-// Spoken are the bounds of all events that one authority told of a subject.
+// AuthorityEvents returns the key range of one authority's events about a subject.
 func AuthorityEvents(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
 	return AuthorityPrefix(p, kind, s, authority), append(EventKey(p, kind, s, authority, 1<<64-1, 1<<32-1), 0)
 }
 
-// EventKeys are the bounds of all events of one kind in a province's log, sorted by subject, authority and then in log order.
+// EventKeys returns the key range of a province's events of one kind, ordered by subject, authority and position.
 func EventKeys(p trust.Province, kind uint8) (lower, upper []byte) {
 	upper = append(provinceKey(tableEvent, p), kind)
 	return EventPrefix(p, kind, trust.Subject{}), append(upper, bytes.Repeat([]byte{0xff}, eventKey+1-len(upper))...)
@@ -239,14 +239,14 @@ func ProvinceOf(key []byte) trust.Province {
 	return trust.Province(bytes.TrimRight(key[1:1+provinceSize], "\x00"))
 }
 
-// AllProvinces are the bounds of the provinces' records.
+// AllProvinces returns the key range of the province records.
 func AllProvinces() (lower, upper []byte) { return []byte{tableProvince}, []byte{tableProvince + 1} }
 
 func provinceKey(table byte, p trust.Province) []byte {
 	return append([]byte{table}, padded(p)...)
 }
 
-// padded fills a code up to six bytes, so that no province's keys start with another's.
+// padded pads a code to six bytes, so that no code is a prefix of another.
 func padded(p trust.Province) []byte {
 	var code [provinceSize]byte
 	if copy(code[:], p) != len(p) {
@@ -266,13 +266,13 @@ func NationalEnd() []byte { return []byte{tableNational + 1} }
 // MemberKey returns the key of the record of a node that joined the cluster or was removed from it.
 func MemberKey(id string) []byte { return append([]byte{tableMember}, id...) }
 
-// AllMembers are the bounds of the records of nodes.
+// AllMembers returns the key range of the node records.
 func AllMembers() (lower, upper []byte) { return []byte{tableMember}, []byte{tableMember + 1} }
 
-// StandingKey returns the key of what is kept of a node beside Raft's configuration.
+// RegistrationKey returns the key of a node's data that Raft's configuration does not contain.
 func RegistrationKey(id string) []byte { return append([]byte{tableRegistration}, id...) }
 
-// AllStandings are the bounds of what StandingKey names.
+// AllRegistrations returns the key range of the registrations.
 func AllRegistrations() (lower, upper []byte) {
 	return []byte{tableRegistration}, []byte{tableRegistration + 1}
 }
@@ -280,7 +280,7 @@ func AllRegistrations() (lower, upper []byte) {
 // TokenKey returns the key of a join token, which is known by its digest.
 func TokenKey(d trust.Digest) []byte { return append([]byte{tableToken}, d[:]...) }
 
-// AllTokens are the bounds of the join tokens.
+// AllTokens returns the key range of the join tokens.
 func AllTokens() (lower, upper []byte) { return []byte{tableToken}, []byte{tableToken + 1} }
 
 // PublicListKey returns the key of a Token Status List that the province publishes.
@@ -288,26 +288,26 @@ func PublicListKey(number uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{tablePublic}, number)
 }
 
-// PublicListNumber returns the number in the key of such a list.
+// PublicListNumber returns the number in a PublicListKey.
 func PublicListNumber(key []byte) uint64 { return binary.BigEndian.Uint64(key[1:]) }
 
-// AllPublicLists are the bounds of those lists.
+// AllPublicLists returns the key range of the published lists.
 func AllPublicLists() (lower, upper []byte) { return []byte{tablePublic}, []byte{tablePublic + 1} }
 
-// PlaceKey returns the key of a place in such a list.
+// PlaceKey returns the key of a slot in a published list.
 func PlaceKey(number uint64, index uint32) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64([]byte{tablePlace}, number), index)
 }
 
-// Places are the bounds of a list's places that are taken, in the order of their indexes.
+// Places returns the key range of a list's assigned slots, ordered by index.
 func Places(number uint64) (lower, upper []byte) {
 	return PlaceKey(number, 0), append(PlaceKey(number, 1<<32-1), 0)
 }
 
-// PlaceIndex returns the index in the key of a place.
+// PlaceIndex returns the index in a PlaceKey.
 func PlaceIndex(key []byte) uint32 { return binary.BigEndian.Uint32(key[len(key)-4:]) }
 
-// PlacedKey returns the key under which the place of a subject is found: d is the digest of its authority and itself.
+// PlacedKey returns the key that finds a subject's slot. d is the digest of the authority and the subject.
 func PlacedKey(d trust.Digest) []byte { return append([]byte{tablePlaced}, d[:]...) }
 
 // UsedKey returns the key under which the use of an idempotency key is found.

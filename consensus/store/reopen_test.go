@@ -13,8 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// TestCrashWhileOpeningAgain: a process that ends at any moment of opening what was closed in order, as on a full disk, leaves
-// nothing that the next start takes for damage.
+// A crash at any point while reopening a cleanly closed store is not mistaken for damage at the next start.
 func TestCrashWhileOpeningAgain(t *testing.T) {
 	const entries = 20
 	fs := vfs.NewCrashableMem()

@@ -16,10 +16,9 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// A seal says what the files of a database that Pebble reads only when it opens were like at one moment. Pebble takes
-// the first record of its manifest or of its last log that does not verify for the end, as a crash may leave one half
-// written: damage in the middle would make it forget tables, or entries, without a word. Tables need no seal; each of
-// their blocks has a checksum that is looked at when it is read.
+// A seal records checksums of the files that Pebble reads only at startup. Pebble treats the first invalid record of its manifest or
+// last log as a torn write and stops there. Damage in the middle would therefore silently lose tables or entries. Tables need no seal,
+// because each block's checksum is verified on read.
 type seal struct {
 	Directory string       `json:"directory"`
 	Closed    bool         `json:"closed"` // nothing was written afterwards
@@ -28,7 +27,7 @@ type seal struct {
 
 type sealedFile struct {
 	Name string `json:"name"`
-	Size int64  `json:"size"` // how much of it is sealed; after Closed all of it
+	Size int64  `json:"size"` // length of the sealed prefix; the whole file if Closed
 	Sum  uint32 `json:"crc32c"`
 }
 
@@ -37,7 +36,7 @@ const (
 	maxSeal  = 1 << 20
 )
 
-// seal writes what the manifest holds now; with closed, what all files but tables hold.
+// seal writes the seal of the current manifest. If closed is set, it covers all files except tables.
 func (s *Store) seal(closed bool) error {
 	s.sealing.Lock()
 	defer s.sealing.Unlock()
@@ -86,11 +85,11 @@ func sealable(names []string, closed bool) []string {
 	return files
 }
 
-// sealedFile syncs what the file holds now, and sums it up.
+// sealedFile syncs a file and computes its checksum.
 func (s *Store) sealedFile(number uint64, name string) (sealedFile, error) {
 	sealed := sealedFile{Name: name}
 	path := s.cfg.FS.PathJoin(s.path(number), name)
-	f, err := s.cfg.FS.Open(path) // never makes one
+	f, err := s.cfg.FS.Open(path) // never creates the file
 	if err != nil {
 		return sealed, err
 	}
@@ -116,8 +115,8 @@ func checksum(r io.Reader, size int64) (uint32, error) {
 	return h.Sum32(), err
 }
 
-// checkSeal compares the database with what was sealed last. Without a seal, or with one of another database, there is
-// nothing to compare: it is written once a database is open.
+// checkSeal compares the database with the last seal. It accepts a missing seal or that of another database, because a database is
+// sealed only after it opens.
 func (s *Store) checkSeal(number uint64) error {
 	path := s.cfg.FS.PathJoin(s.cfg.Dir, sealFile)
 	raw, err := ReadChecked(s.cfg.FS, path, maxSeal)
@@ -142,7 +141,7 @@ func (s *Store) checkSeal(number uint64) error {
 		path := s.cfg.FS.PathJoin(s.path(number), f.Name)
 		if !slices.Contains(names, f.Name) {
 			if newest := sealable(names, false); !was.Closed && len(newest) == 1 && newest[0] > f.Name {
-				continue // Pebble has begun another manifest since
+				continue // Pebble has started a newer manifest
 			}
 			return disk.Damaged(path, os.ErrNotExist)
 		}
@@ -156,8 +155,8 @@ func (s *Store) checkSeal(number uint64) error {
 	return nil
 }
 
-// reopenSeal takes back that nothing was written after the seal: opening the database removes its logs, and may end on a
-// full disk before the next seal. It is written before Pebble changes anything.
+// reopenSeal clears the Closed flag before Pebble changes anything. Opening removes log files and may fail before the next seal is
+// written.
 func (s *Store) reopenSeal(was seal) error {
 	was.Closed = false
 	was.Files = slices.DeleteFunc(was.Files, func(f sealedFile) bool { return !strings.HasPrefix(f.Name, "MANIFEST-") })

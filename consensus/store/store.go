@@ -27,31 +27,29 @@ const (
 	first   = 1 // number of the first database
 )
 
-// The size of Pebble's block cache where none is configured. Filters and indexes of 10 million events take about 30 MiB of it; all blocks of
-// 1 million events take 130 MiB, and a block that is not there costs ten times what the rest of a look-up does. Of a large state the filters
-// and indexes must have room: each look-up needs them.
+// The default size of Pebble's block cache. It must fit the filters and indexes, which every lookup needs: about 30 MiB for 10 million
+// events. All blocks of 1 million events take 130 MiB. A cache miss costs ten times the rest of a lookup.
 const (
 	minCache     = 192 << 20
-	stateByCache = 16 // bytes of the state, as it is when it is opened, for each of the cache
+	stateByCache = 16 // ratio of the state's size at startup to the cache size
 )
 
-// Config says where a Store lives. All fields but FS, Cache and Fatal are needed.
+// Config configures a Store. Dir, Cluster and Logger are required.
 type Config struct {
 	FS      vfs.FS // nil: Disk
-	Dir     string // holds CURRENT and the databases; created where missing
+	Dir     string // contains CURRENT and the databases; created if missing
 	Cluster trust.Digest
 	Logger  *slog.Logger
-	Cache   int64 // bytes of Pebble's block cache, which fills with what is read; 0: 192 MiB, or a 16th of a state above 3 GiB
+	Cache   int64 // block cache size in bytes; 0: 192 MiB, or 1/16 of a state above 3 GiB
 
-	// Fatal is called when the disk's state is unknown: a commit or a sync failed. It must not return; where it
-	// does, the calling goroutine ends. nil: panic.
+	// Fatal is called when a failed commit or sync leaves the disk in an unknown state. It must not return. If it does, the calling
+	// goroutine exits. The default panics.
 	Fatal func(error)
 
-	// Background is told of each flush or compaction that failed, and must not wait; nil: nobody is.
+	// Background, if set, is called for each failed flush or compaction. It must not block.
 	Background func(error)
 
-	// Damaged is told of a file that is not what was written into it, as soon as a read or a compaction comes upon it,
-	// and must not wait; nil: nobody is. The read returns an error all the same.
+	// Damaged, if set, is called when a read or a compaction finds a corrupt file. It must not block. The read also returns an error.
 	Damaged func(error)
 }
 
@@ -61,24 +59,24 @@ type Store struct {
 	cfg Config
 
 	mu     sync.Mutex
-	db     *handle // what new views read
+	db     *handle // the current database
 	number uint64  // of db's directory
 	closed bool
 
 	restored    int
-	checkpoints int // folders made by Checkpoint so far
+	checkpoints int // number of checkpoints created
 
 	durable atomic.Uint64 // see Durable
 	sealing sync.Mutex    // held while SEAL is written
 
-	watched vfs.FS    // cfg.FS, as Pebble uses it: slow operations are reported
-	unwatch io.Closer // ends that
+	watched vfs.FS    // cfg.FS with reports of slow operations
+	unwatch io.Closer // stops those reports
 
 	troubles troubles
 }
 
-// Open opens the database that CURRENT names, or creates an empty one, and removes what a crash left beside it. The
-// error is a disk.DamagedError where files are not what was written.
+// Open opens the database that CURRENT names or creates an empty one. It removes leftovers of a crash. Corruption is a
+// disk.DamagedError.
 func Open(cfg Config) (*Store, error) {
 	if cfg.FS == nil {
 		cfg.FS = Disk
@@ -98,7 +96,7 @@ func Open(cfg Config) (*Store, error) {
 func (s *Store) load() error {
 	cfg := &s.cfg
 	if err := MakeDir(cfg.FS, cfg.Dir); err != nil {
-		return fmt.Errorf("making the folder of the state, %s: %w", cfg.Dir, err)
+		return fmt.Errorf("creating the state directory %s: %w", cfg.Dir, err)
 	}
 	number, err := s.readPointer()
 	if err != nil {
@@ -123,19 +121,19 @@ func (s *Store) load() error {
 	return nil
 }
 
-// settle makes what was opened durable and the only thing there.
+// finishOpen makes the opened database durable and removes all others.
 func (s *Store) finishOpen(fresh bool) error {
 	if fresh {
-		// Without a pointer there can only be what a crash left of the very first start.
+		// CURRENT may be missing only after a crash during the very first start.
 		index, _, err := s.Applied()
 		if err != nil {
 			return err
 		}
 		if index != 0 {
-			return disk.Damaged(s.cfg.FS.PathJoin(s.cfg.Dir, current), fmt.Errorf("it is missing beside a database at entry %d", index))
+			return disk.Damaged(s.cfg.FS.PathJoin(s.cfg.Dir, current), fmt.Errorf("it is missing, but a database at entry %d exists", index))
 		}
 	}
-	if err := syncDirAndParent(s.cfg.FS, s.cfg.Dir); err != nil { // CURRENT lasts before what it no longer names is removed
+	if err := syncDirAndParent(s.cfg.FS, s.cfg.Dir); err != nil { // CURRENT must be durable before old databases are removed
 		return err
 	}
 	if err := s.Sync(); err != nil {
@@ -149,8 +147,8 @@ func (s *Store) finishOpen(fresh bool) error {
 	return s.sweep(s.number)
 }
 
-// create makes the first database; CURRENT follows when it is open. A database that CURRENT names and that is not there
-// was lost: an empty one must not take its place, so only create makes one. Without CURRENT there is at most the first.
+// create creates the first database; CURRENT is written once it is open. No other function creates a database, so an empty one never
+// replaces a lost one. Without CURRENT, only the first database may exist.
 func (s *Store) create() error {
 	names, err := s.cfg.FS.List(s.cfg.Dir)
 	if err != nil {
@@ -160,7 +158,7 @@ func (s *Store) create() error {
 	for _, name := range names {
 		number, err := strconv.ParseUint(name, 10, 64)
 		if err == nil && number != first {
-			return disk.Damaged(s.cfg.FS.PathJoin(s.cfg.Dir, current), fmt.Errorf("it is missing beside database %s", name))
+			return disk.Damaged(s.cfg.FS.PathJoin(s.cfg.Dir, current), fmt.Errorf("it is missing, but database %s exists", name))
 		}
 		made = made || err == nil
 	}
@@ -183,7 +181,7 @@ func (s *Store) create() error {
 	return nil
 }
 
-// Sync makes all that was committed before the call durable, and seals it. It may be called by any goroutine.
+// Sync makes all earlier commits durable and seals them. It is safe for concurrent use.
 func (s *Store) Sync() error {
 	v, err := s.View()
 	if err != nil {
@@ -208,10 +206,10 @@ func (s *Store) Sync() error {
 	}
 }
 
-// Durable returns the last entry whose effect is known to be on the disk. The Raft log must not be cut beyond it.
+// Durable returns the last entry known to be on disk. The Raft log must not be truncated beyond it.
 func (s *Store) Durable() uint64 { return s.durable.Load() }
 
-// Close waits for no reader: the database is closed when the last View is released. A second call does nothing.
+// Close does not wait for readers: the database closes with the last View. Close is idempotent.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	if s.closed {
@@ -226,7 +224,7 @@ func (s *Store) Close() error {
 		return err
 	}
 	if db.users.Load() > 0 {
-		return nil // a reader holds it open: what it writes until then is not sealed
+		return nil // a reader keeps the database open, so it may still change
 	}
 	return s.seal(true)
 }
@@ -241,7 +239,7 @@ func (s *Store) Applied() (index, term uint64, err error) {
 	return v.Applied()
 }
 
-// NewBatch returns a batch that reads its own writes and, below them, the database.
+// NewBatch returns a batch whose reads see its own writes on top of the database.
 func (s *Store) NewBatch() *Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -249,7 +247,7 @@ func (s *Store) NewBatch() *Batch {
 }
 
 func (s *Store) options() *pebble.Options {
-	fs := &dirSyncFS{s.watched, s.cfg.Fatal} // a pointer: Pebble compares file systems when it takes a table in
+	fs := &dirSyncFS{s.watched, s.cfg.Fatal} // a pointer, because Pebble compares file systems on ingestion
 	o := &pebble.Options{
 		FS:                 fs,
 		Comparer:           comparer,
@@ -266,15 +264,15 @@ func (s *Store) options() *pebble.Options {
 	return o
 }
 
-// filterBits is the size of the filters, by key. By Pebble's documentation a filter of 10 bits does not see of about one absent key in a
-// hundred that it is absent, which costs a read: that many would show at the 99th percentile of look-ups.
+// filterBits is the bloom filter size per key. According to Pebble's documentation, 10 bits give about 1% false positives. Each costs a
+// read, which would show in the 99th percentile of lookups.
 const filterBits = 16
 
-// formatMajorVersion is Pebble's on-disk version. It is raised only in a release that follows one which can read
-// the higher version everywhere, as there is no way back.
+// formatMajorVersion is Pebble's on-disk version. Raising it is irreversible, so the previous release must already read the new
+// version.
 const formatMajorVersion = pebble.FormatTableFormatV6
 
-// size returns how many bytes the files in a folder have, as far as that can be told.
+// size returns the total size of the files in a directory. It ignores errors.
 func (s *Store) size(path string) (total int64) {
 	names, err := s.cfg.FS.List(path)
 	if err != nil {
@@ -288,11 +286,11 @@ func (s *Store) size(path string) (total int64) {
 	return total
 }
 
-// open opens one database. sealed: what CURRENT names, which is damaged where it is missing.
+// open opens one database. If sealed is set, it checks the seal and reports a missing or unreadable database as damaged.
 func (s *Store) open(number uint64, sealed bool) (db *pebble.DB, err error) {
 	path := s.path(number)
 	defer func() {
-		if p := recover(); p != nil { // Pebble expects of some files that they are sound
+		if p := recover(); p != nil { // Pebble panics on some corrupt files
 			db, err = nil, disk.Damaged(path, fmt.Errorf("opening it: %v", p))
 		}
 	}()
@@ -305,7 +303,7 @@ func (s *Store) open(number uint64, sealed bool) (db *pebble.DB, err error) {
 	if s.cfg.Cache == 0 {
 		o.CacheSize = max(minCache, s.size(path)/stateByCache)
 	}
-	o.ErrorIfNotExists = true // only create makes one
+	o.ErrorIfNotExists = true // see create
 	db, err = pebble.Open(path, o)
 	if err != nil && sealed && !isSystemError(err) {
 		err = disk.Damaged(path, err)
@@ -313,8 +311,8 @@ func (s *Store) open(number uint64, sealed bool) (db *pebble.DB, err error) {
 	return db, err
 }
 
-// operating reports whether a database was not opened for a reason that lies in the operating system: in use, no room, no
-// permission. A file that is missing is not one.
+// isSystemError reports whether err is due to the environment, such as a lock, a full disk or permissions. A missing file is damage
+// instead.
 func isSystemError(err error) bool {
 	var number syscall.Errno
 	return errors.As(err, &number) && number != syscall.ENOENT || strings.Contains(err.Error(), "lock held")
@@ -341,7 +339,7 @@ func (s *Store) readPointer() (uint64, error) {
 	}
 	number, err := strconv.ParseUint(string(b), 10, 64)
 	if err != nil || number == 0 {
-		return 0, disk.Damaged(path, fmt.Errorf("%q is no directory number", b))
+		return 0, disk.Damaged(path, fmt.Errorf("%q is not a directory number", b))
 	}
 	return number, nil
 }
@@ -367,7 +365,7 @@ func (s *Store) sweep(keep uint64) error {
 	return nil
 }
 
-// logger passes Pebble's messages on. Pebble ends the process from Fatalf unless told otherwise.
+// logger forwards Pebble's messages and replaces its Fatalf, which would exit the process.
 type logger struct {
 	log   *slog.Logger
 	fatal func(error)
@@ -386,8 +384,8 @@ func (l logger) Fatalf(format string, args ...any) {
 	runtime.Goexit() // Pebble relies on Fatalf not returning
 }
 
-// errorOf returns a message's text as an error that wraps the errors among its arguments: a full disk must be told
-// from a failing one.
+// errorOf formats a message and wraps the first error among its arguments, so that callers can distinguish a full disk from a failing
+// one.
 func errorOf(format string, args []any) error {
 	text := fmt.Sprintf(format, args...)
 	for _, a := range args {
@@ -398,7 +396,7 @@ func errorOf(format string, args []any) error {
 	return errors.New(text)
 }
 
-// Lock keeps a Store from being opened in a folder that holds one, until the lock is closed. It fails where one is open.
+// Lock prevents the Store in dir from being opened until the lock is closed. It fails if the Store is open or does not exist.
 func Lock(fs vfs.FS, dir string) (io.Closer, error) {
 	s := &Store{cfg: Config{FS: fs, Dir: dir}}
 	number, err := s.readPointer()

@@ -56,7 +56,7 @@ func appliedOf(t *testing.T, s *Store) uint64 {
 	return index
 }
 
-// The events of one subject are found in log order, and those of its neighbours, a bit away, are not.
+// A scan finds a subject's events in log order and none of the adjacent subjects.
 func TestScanPrefixFindsOneSubject(t *testing.T) {
 	s := openAt(t, vfs.NewMem())
 	subjects := []trust.Subject{{1}, {1, 0xff}, {0xff}}
@@ -124,7 +124,7 @@ func TestImmediateSuccessorIsTheNextPrefix(t *testing.T) {
 	}
 }
 
-// A batch either is there with its applied index or is not, whatever part of the unsynced data a crash keeps.
+// A crash keeps or loses a batch together with its applied index.
 func TestCrashKeepsIndexAndDataTogether(t *testing.T) {
 	for percent := 0; percent <= 100; percent += 20 {
 		for stop := 1; stop <= 25; stop += 3 {
@@ -197,7 +197,7 @@ func TestArchiveRoundTrip(t *testing.T) {
 	}
 }
 
-// Every archive that was cut, changed or belongs elsewhere is refused, and the state stays what it was.
+// Restore rejects truncated, modified and foreign archives and leaves the state unchanged.
 func TestRestoreRefuses(t *testing.T) {
 	from, to := openAt(t, vfs.NewMem()), openAt(t, vfs.NewMem())
 	for i := range uint64(20) {
@@ -226,7 +226,7 @@ func TestRestoreRefuses(t *testing.T) {
 	}
 }
 
-// Wherever a restore is cut off, the node comes up with the old state or the new one.
+// An interrupted restore leaves the old or the new state.
 func TestCrashDuringRestore(t *testing.T) {
 	from := openAt(t, vfs.NewMem())
 	for i := range uint64(50) {
@@ -274,7 +274,7 @@ func archiveOf(t *testing.T, s *Store) []byte {
 	return b.Bytes()
 }
 
-// No bytes make a restore do anything but fail cleanly or give exactly the archive's state.
+// For any input, Restore fails cleanly or produces exactly the archive's state.
 func FuzzRestore(f *testing.F) {
 	from, err := Open(Config{FS: vfs.NewMem(), Dir: "state", Cluster: trust.Digest{7}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -303,7 +303,7 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// What one authority told of a subject is found in log order, whatever others told of it.
+// A scan finds one authority's events in log order, regardless of other authorities.
 func TestScanPrefixOfOneAuthority(t *testing.T) {
 	s := openAt(t, vfs.NewMem())
 	subject := trust.Subject{7}

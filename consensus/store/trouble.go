@@ -10,25 +10,25 @@ import (
 	"github.com/hutong-project/hutong/consensus/disk"
 )
 
-// Trouble is what the databases of a Store have reported since it was opened.
+// Trouble summarizes the problems that Pebble has reported since the Store was opened.
 type Trouble struct {
 	BackgroundErrors uint64 // flushes and compactions that failed; they are tried again
 	SlowDisk         uint64 // file operations of more than five seconds
 	Stalls           uint64 // times that writes had to wait for flushes or compactions
 
-	Stalled   bool      // writes wait now
+	Stalled   bool      // writes are stalled now
 	LastError string    // the last background error; empty: none
 	ErrorAt   time.Time // when it was reported
 	SlowAt    time.Time // when the disk was last reported slow
 }
 
-// troubles collects reports. Pebble reports from any goroutine and holds locks: nothing here may wait.
+// troubles collects reports. Pebble reports from any goroutine while holding locks, so nothing here may block.
 type troubles struct {
 	mu  sync.Mutex
 	now Trouble
 }
 
-// Trouble returns what was reported so far.
+// Trouble returns the problems reported so far.
 func (s *Store) Trouble() Trouble {
 	s.troubles.mu.Lock()
 	defer s.troubles.mu.Unlock()
@@ -41,7 +41,7 @@ func (t *troubles) note(f func(*Trouble)) {
 	f(&t.now)
 }
 
-// listener counts and logs what Pebble reports, and hands background errors and damage on.
+// listener counts and logs Pebble's events and forwards background errors and corruption.
 func (s *Store) listener() *pebble.EventListener {
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
@@ -83,7 +83,7 @@ func (s *Store) diskSlow(info vfs.DiskSlowInfo) {
 	s.cfg.Logger.Warn("the disk is slow", "file", info.Path, "operation", info.OpType.String(), "duration", info.Duration)
 }
 
-// Size is what the database takes and does.
+// Size contains the database's resource usage.
 type Size struct {
 	DiskBytes      uint64 // all files, those that readers still hold included
 	MemTableBytes  uint64
@@ -91,7 +91,7 @@ type Size struct {
 	CompactionDebt uint64 // bytes that compactions still have to rewrite
 }
 
-// Size returns the figures of the database that new views read; zeros after Close.
+// Size returns the usage of the current database, or zeros after Close.
 func (s *Store) Size() Size {
 	s.mu.Lock()
 	db := s.db

@@ -68,7 +68,7 @@ type errnoError struct{ errno syscall.Errno }
 func (e *errnoError) Error() string { return "write 000004.sst: " + e.errno.Error() }
 func (e *errnoError) Unwrap() error { return e.errno }
 
-// What ends the process keeps its cause: a full disk has another exit code than a failing one.
+// A fatal error wraps its cause, because a full disk and a failing disk have different exit codes.
 func TestFatalKeepsTheCause(t *testing.T) {
 	var got error
 	l := logger{slog.New(slog.DiscardHandler), func(err error) { got = err }}

@@ -14,10 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// ErrClosed is returned when a closed Store is asked for a view.
+// ErrClosed is returned by View after the Store is closed.
 var ErrClosed = errors.New("the state is closed")
 
-// handle counts who uses a database: the Store while it is the current one, and each View.
+// A handle is a reference-counted database. Each View has a reference, and so does the Store while the database is current.
 type handle struct {
 	db      *pebble.DB
 	users   atomic.Int64
@@ -49,7 +49,7 @@ type View struct {
 	closed atomic.Bool
 
 	mu   sync.Mutex
-	idle []*pebble.Iterator // over the events, for the next ScanPrefix: making one costs as much as using it
+	idle []*pebble.Iterator // reused by ScanPrefix, because creating one costs as much as a scan
 }
 
 // maxIdle bounds the iterators that a view keeps.
@@ -66,7 +66,7 @@ func (s *Store) View() (*View, error) {
 	return &View{handle: s.db, snap: s.db.db.NewSnapshot()}, nil
 }
 
-// Close lets go of the moment. A second call does nothing.
+// Close releases the view. It is idempotent.
 func (v *View) Close() error {
 	if v.closed.Swap(true) {
 		return nil
@@ -82,22 +82,21 @@ func (v *View) Close() error {
 	return cmp.Or(err, v.snap.Close(), v.handle.release())
 }
 
-// Load is Reader.Load.
+// Load implements Reader.
 func (v *View) Load(key []byte) ([]byte, error) { return load(v.snap, key) }
 
-// Scan is Reader.Scan.
+// Scan implements Reader.
 func (v *View) Scan(lower, upper []byte, f func(key, value []byte) error) error {
 	return scan(v.snap, lower, upper, f)
 }
 
-// Applied returns the entry that the view stands at.
+// Applied returns the last entry applied in the view.
 func (v *View) Applied() (index, term uint64, err error) {
 	return loadApplied(v.snap)
 }
 
-// ScanPrefix calls f with each key and value under a prefix of the event table, that of a subject or a longer one. Where there is
-// none of the subject it costs a look into bloom filters: a plain read would not consult those of the last level, which holds
-// nearly everything.
+// ScanPrefix calls f for each event under prefix, which must include the whole subject. An absent subject costs only bloom filter
+// checks. Unlike a plain read, it also uses the filters of the last level, which contains nearly all data.
 func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error {
 	it, err := v.iterator()
 	if err != nil {
@@ -116,7 +115,7 @@ func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error 
 	return damage(err)
 }
 
-// iterator returns one that nobody else uses.
+// iterator returns an idle or new iterator for exclusive use.
 func (v *View) iterator() (*pebble.Iterator, error) {
 	v.mu.Lock()
 	n := len(v.idle)
@@ -130,7 +129,7 @@ func (v *View) iterator() (*pebble.Iterator, error) {
 	return it, nil
 }
 
-// keep takes it for the next who asks, and reports whether it did: only until Close.
+// keep saves an iterator for reuse. It reports false if the view is closed or has enough.
 func (v *View) keep(it *pebble.Iterator) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

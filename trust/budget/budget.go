@@ -1,9 +1,7 @@
-// Package budget bounds the work that something from a stranger may cost: one budget a thing, from which every parser and
-// every check draws before it does its part.
+// Package budget bounds the work that untrusted input may cause. Each input has one budget, which parsers and checks charge in advance.
 //
-// It promises that the same input costs the same on every machine: work is counted, never timed. It reads no clock; who
-// gives a budget may end it early, when nobody waits for the answer any more or when it takes too long. A budget that is
-// spent says nothing about what was read: it is neither good nor bad, and whoever judges must say that it is not known.
+// Work is counted, never timed, so an input costs the same on every machine. The package reads no clock, but the creator of a budget
+// can cancel it. An exhausted budget says nothing about the input: the caller must report the result as unknown.
 package budget
 
 import (
@@ -12,47 +10,46 @@ import (
 	"sync/atomic"
 )
 
-// Work is an amount of work, in nanoseconds of one core of the server on which the prices below were measured. They are
-// rounded up; other machines differ by a factor, not between kinds of work.
+// Work is measured in nanoseconds of one core of the server on which the prices below were measured. The prices are rounded up. Other
+// machines differ by a common factor.
 type Work int64
 
 // Second is a second of one core.
 const Second Work = 1_000_000_000
 
-// The prices of what parsers and checks do.
+// The prices of operations.
 const (
-	Look      Work = 2       // at one pixel
-	Byte      Work = 10      // unpacked and hashed, or searched through a few times
-	Pixel     Work = 20      // decoded
-	Element   Work = 1_000   // of XML, or one of its attributes, with what is made of it
-	Lookup    Work = 5_000   // of one subject in a status log, with the events found
-	Signature Work = 100_000 // verified under any admitted algorithm, or a certificate read
+	Look      Work = 2       // examining a pixel
+	Byte      Work = 10      // decompressing and hashing a byte, or scanning it a few times
+	Pixel     Work = 20      // decoding a pixel
+	Element   Work = 1_000   // parsing and processing an XML element or attribute
+	Lookup    Work = 5_000   // reading the events of a subject from a status log
+	Signature Work = 100_000 // verifying a signature of any algorithm, or parsing a certificate
 )
 
 // The errors of Take and Err.
 var (
-	// ErrSpent is returned when the work left is less than what is to be done.
-	ErrSpent = errors.New("it costs more work than it may")
-	// ErrEnded is returned when who gave the budget has ended it. It is an ErrSpent, too.
-	ErrEnded = fmt.Errorf("%w: it took too long, or nobody waits for the answer", ErrSpent)
+	// ErrSpent is returned when the remaining budget is too small.
+	ErrSpent = errors.New("the work budget is exhausted")
+	// ErrEnded is returned when the budget was canceled. It wraps ErrSpent.
+	ErrEnded = fmt.Errorf("%w: the request took too long or was canceled", ErrSpent)
 )
 
-// A Budget is the work that is left for one thing. It may be used by many goroutines at once. A nil Budget has no bound: it
-// is for what the own side made, and for tests.
+// A Budget is the remaining work for one input. It is safe for concurrent use. A nil Budget is unlimited; use it for trusted input.
 type Budget struct {
-	left  atomic.Int64 // of Work; below zero: spent, for good
+	left  atomic.Int64 // in Work; negative once exhausted
 	ended <-chan struct{}
 }
 
-// New returns a budget of so much work, which ends when ended is closed: a context's Done, or nil for never.
+// New returns a budget that is canceled when ended is closed. ended is a context's Done channel, or nil.
 func New(work Work, ended <-chan struct{}) *Budget {
 	b := &Budget{ended: ended}
 	b.left.Store(int64(work))
 	return b
 }
 
-// Take draws the price of n pieces of work that are about to be done. After an error, which is ErrSpent or wraps it, they
-// must not be done; every later call returns an error, too. n is at least 0 and at most 2^32.
+// Take charges n operations in advance, where 0 ≤ n ≤ 2^32. An error is or wraps ErrSpent. After an error the caller must skip the
+// work, and all later calls fail too.
 func (b *Budget) Take(n int, price Work) error {
 	if b == nil {
 		return nil
@@ -66,7 +63,7 @@ func (b *Budget) Take(n int, price Work) error {
 	return nil
 }
 
-// Verify draws the price of verifying one signature over a message of n bytes, as Take does.
+// Verify is Take for verifying one signature over a message of n bytes.
 func (b *Budget) Verify(n int) error {
 	if err := b.Take(n, Byte); err != nil {
 		return err
@@ -74,7 +71,7 @@ func (b *Budget) Verify(n int) error {
 	return b.Take(1, Signature)
 }
 
-// Err returns why no more work may be done, or nil. Work in many small steps of one price asks it between them.
+// Err returns an error if the budget is exhausted or canceled. Long prepaid work should call it between steps.
 func (b *Budget) Err() error {
 	if b == nil {
 		return nil
@@ -90,7 +87,7 @@ func (b *Budget) Err() error {
 	return nil
 }
 
-// Left returns the work that may still be done, 0 when the budget is spent. A nil Budget has as much as there is.
+// Left returns the remaining work: 0 for an exhausted budget and the maximum value for a nil one.
 func (b *Budget) Left() Work {
 	if b == nil {
 		return 1<<63 - 1

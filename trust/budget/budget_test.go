@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestTake: a budget gives what it has, and nothing more once it was asked for too much.
+// A budget allows work up to its size and stays exhausted after an overdraft.
 func TestTake(t *testing.T) {
 	b := New(3*Signature, nil)
 	if err := b.Take(2, Signature); err != nil || b.Left() != Signature {
@@ -24,7 +24,7 @@ func TestTake(t *testing.T) {
 	}
 }
 
-// TestEnded: an ended budget gives nothing, however much is left, and is a spent one to whoever asks only that.
+// A canceled budget allows no work, and its error matches ErrSpent.
 func TestEnded(t *testing.T) {
 	ended := make(chan struct{})
 	b := New(Second, ended)
@@ -37,7 +37,7 @@ func TestEnded(t *testing.T) {
 	}
 }
 
-// TestNil: no budget is no bound.
+// A nil budget is unlimited.
 func TestNil(t *testing.T) {
 	var b *Budget
 	if b.Take(1<<32, Signature) != nil || b.Err() != nil || b.Left() < Second {
@@ -45,8 +45,8 @@ func TestNil(t *testing.T) {
 	}
 }
 
-// TestTogether: who draws at the same time gets no more than there is.
-func TestTogether(t *testing.T) {
+// Concurrent callers cannot overdraw a budget.
+func TestConcurrentTake(t *testing.T) {
 	b := New(100*Element, nil)
 	var done atomic.Int64
 	var wait sync.WaitGroup

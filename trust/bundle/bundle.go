@@ -1,7 +1,7 @@
-// Package bundle is the file in which one site's signed data is carried to another that has no link to it: national lists,
-// of each province its head, the trust list and the status log that the head pins, and the status lists that trust lists name. Everything in it certifies
-// itself, so the file needs no signature, and who takes it in checks it like what a peer brings. docs/formats/export.md is
-// its page.
+// Package bundle implements the file that transfers signed data to an offline site (docs/formats/export.md). It contains the national
+// lists and each province's head, trust list, status log and status lists.
+//
+// The file has no signature of its own. The importer verifies every document as if it came from a peer.
 package bundle
 
 import (
@@ -22,13 +22,12 @@ const (
 	MaxEarlierBytes = 4 << 20 // of the earlier statements in one line
 )
 
-// A Line is one line of the file: the header, a national list, a piece of an update, a status list, or the end. Exactly one member is
-// there.
+// A Line is one line of the file. Exactly one field is set.
 type Line struct {
 	Header       *Header `json:"header,omitzero"`
 	NationalList []byte  `json:"nationalList,omitzero"` // envelope, base64
 	Update       *Update `json:"update,omitzero"`
-	// StatusList stands after the updates: the trust list of its province says who may sign it.
+	// StatusList lines follow the updates, because the province's trust list determines the allowed signers.
 	StatusList *StatusList `json:"statusList,omitzero"`
 	End        *End        `json:"end,omitzero"`
 }
@@ -39,19 +38,19 @@ type StatusList struct {
 	Token    []byte         `json:"token"` // as its issuer signed it, of at most tokenstatus.MaxSize bytes
 }
 
-// An End is the last line: a file without it was cut off. What stands before it is good all the same.
+// An End is the last line. A file without it is truncated, but its complete lines remain usable.
 type End struct {
-	Lines int `json:"lines"` // before it
+	Lines int `json:"lines"` // number of preceding lines
 }
 
-// A Header is the first line, for people: nothing rests on it.
+// A Header is the first line. It is informational only.
 type Header struct {
 	Version  int            `json:"formatVersion"` // FormatVersion
-	Province trust.Province `json:"province"`      // whose cluster wrote the file
+	Province trust.Province `json:"province"`      // of the exporting cluster
 	Exported trust.Time     `json:"exported"`
 }
 
-// An Update is registry.Update; a log too long for one line is spread over several, each with the head and the list.
+// An Update is the JSON form of registry.Update. A long log spans several lines, each with the head and the list.
 type Update struct {
 	Province   trust.Province `json:"province"`
 	Head       []byte         `json:"head"`
@@ -59,24 +58,24 @@ type Update struct {
 	Generation uint64         `json:"generation"`
 	From       uint64         `json:"from"` // index of the first leaf
 	Leaves     [][]byte       `json:"leaves"`
-	Compaction []byte         `json:"compaction,omitzero"` // the statement that started the generation; none: the first
-	Earlier    [][]byte       `json:"earlier,omitzero"`    // those before it, as far as they are held, in ascending order
-	Last       bool           `json:"last"`                // its leaves reach to the size that the head pins
+	Compaction []byte         `json:"compaction,omitzero"` // the statement that started the generation, if any
+	Earlier    [][]byte       `json:"earlier,omitzero"`    // earlier stored statements, in ascending order
+	Last       bool           `json:"last"`                // the leaves reach the size that the head pins
 }
 
-// Registry returns the update as the registry takes it.
+// Registry converts u to a registry.Update.
 func (u *Update) Registry() registry.Update {
 	return registry.Update{Province: u.Province, Head: u.Head, List: u.List, Generation: u.Generation, From: u.From, Leaves: u.Leaves, Compaction: u.Compaction}
 }
 
-// Read reads a line. Only its form is looked at. Refusals: TooLarge, Malformed.
+// Read parses a line and checks only its form. Refusals: TooLarge, Malformed.
 func Read(line []byte) (*Line, error) {
 	if len(line) > MaxLineBytes {
 		return nil, trust.Refuse(trust.TooLarge, "a line of %d bytes, want at most %d", len(line), MaxLineBytes)
 	}
 	l := new(Line)
 	if err := strictjson.Unmarshal(line, l); err != nil {
-		return nil, trust.Refuse(trust.Malformed, "carried data: %v", err)
+		return nil, trust.Refuse(trust.Malformed, "bundle: %v", err)
 	}
 	members := 0
 	for _, there := range []bool{l.Header != nil, l.NationalList != nil, l.Update != nil, l.StatusList != nil, l.End != nil} {
@@ -86,16 +85,16 @@ func Read(line []byte) (*Line, error) {
 	}
 	switch {
 	case members != 1:
-		return nil, trust.Refuse(trust.Malformed, "carried data: %d members in a line, want one", members)
+		return nil, trust.Refuse(trust.Malformed, "bundle: %d fields in a line, want one", members)
 	case l.Header != nil && l.Header.Version != FormatVersion:
-		return nil, trust.Refuse(trust.Malformed, "carried data: formatVersion %d, want %d", l.Header.Version, FormatVersion)
+		return nil, trust.Refuse(trust.Malformed, "bundle: formatVersion %d, want %d", l.Header.Version, FormatVersion)
 	case l.Update != nil && len(l.Update.Earlier) > 0 && l.Update.Compaction == nil:
-		return nil, trust.Refuse(trust.Malformed, "carried data: earlier statements without the last one")
+		return nil, trust.Refuse(trust.Malformed, "bundle: earlier statements without the last one")
 	case l.Update != nil && len(l.Update.Leaves) > maxLineLeaves:
-		return nil, trust.Refuse(trust.TooLarge, "carried data: %d leaves in a line, want at most %d", len(l.Update.Leaves), maxLineLeaves)
+		return nil, trust.Refuse(trust.TooLarge, "bundle: %d leaves in a line, want at most %d", len(l.Update.Leaves), maxLineLeaves)
 	}
 	return l, nil
 }
 
-// Marshal returns the line without its end.
+// Marshal returns the line without a trailing newline.
 func (l *Line) Marshal() ([]byte, error) { return strictjson.Marshal(l) }

@@ -13,9 +13,9 @@ const (
 	hexDigits     = Digits + "abcdefABCDEF"
 )
 
-// ValidHTTPS reports whether s is an https address in the one form that lists have: https://HOST, then perhaps :PORT, a path and a
-// query. HOST is a name in ASCII (other scripts as xn--…), an IPv4 address of four numbers, or an IPv6 address in brackets
-// (RFC 4291, section 2.2, forms 1 and 2, without a zone). There is no user and no fragment.
+// ValidHTTPS reports whether s is https://HOST with an optional :PORT, path and query, and without user or fragment. HOST is an ASCII
+// name (xn--… for other scripts), a dotted IPv4 address, or an IPv6 address in brackets (RFC 4291, section 2.2, forms 1 and 2, no
+// zone).
 func ValidHTTPS(s string) bool {
 	rest, ok := strings.CutPrefix(s, "https://")
 	if !ok {
@@ -28,7 +28,7 @@ func ValidHTTPS(s string) bool {
 	return authority(rest[:end]) && pathAndQuery(rest[end:])
 }
 
-// authority reads HOST or HOST:PORT.
+// authority accepts HOST or HOST:PORT.
 func authority(s string) bool {
 	if inner, ok := strings.CutPrefix(s, "["); ok {
 		address, port, closed := strings.Cut(inner, "]")
@@ -38,7 +38,7 @@ func authority(s string) bool {
 	return (ipv4(host) || name(host)) && (!has || number(port, maxPort))
 }
 
-// name reads a name of letters, digits and hyphens whose last part is no number: 10.0.0.300 and 127.1 are meant as addresses.
+// name accepts a host name. It rejects a numeric last label, because 10.0.0.300 and 127.1 are meant as addresses.
 func name(s string) bool {
 	if len(s) > maxHostBytes {
 		return false
@@ -58,14 +58,14 @@ func ipv4(s string) bool {
 	return len(parts) == 4 && !slices.ContainsFunc(parts, func(part string) bool { return !number(part, 255) })
 }
 
-// ipv6 reads eight groups of one to four hexadecimal digits; one :: stands for one group of zeros or more.
+// ipv6 accepts eight groups of one to four hexadecimal digits. A single :: may replace one or more groups of zeros.
 func ipv6(s string) bool {
 	before, after, short := strings.Cut(s, "::")
 	n := groups(before) + groups(after)
 	return n == 8 && !short || n >= 0 && n < 8 && short
 }
 
-// groups returns how many groups s has; a large negative number where it is malformed.
+// groups returns the number of groups in s, or a large negative number if s is malformed.
 func groups(s string) int {
 	if s == "" {
 		return 0
@@ -80,13 +80,13 @@ func groups(s string) int {
 	return n
 }
 
-// number reads digits without a zero in front, up to most.
+// number accepts a decimal number up to limit, without a sign or leading zeros.
 func number(s string, limit int) bool {
 	n, err := strconv.Atoi(s)
 	return err == nil && 0 <= n && n <= limit && s == strconv.Itoa(n)
 }
 
-// visible takes what a path and a query may have: RFC 3986 without the fragment.
+// pathAndQuery accepts the characters that RFC 3986 allows in a path and a query.
 func pathAndQuery(s string) bool {
 	for i := range len(s) {
 		switch c := s[i]; {

@@ -5,9 +5,8 @@ import (
 	"strings"
 )
 
-// forbidden are the characters that no text for people may have, as first and last of each range, in ascending order: what
-// is unseen, what changes how others are read, what every system shows in its own way, and what can never be a character.
-// All else is allowed, assigned or not: rare characters of names are added to Unicode nearly every year.
+// forbidden lists the inclusive ranges that display text must not contain, in ascending order: invisible, formatting and private-use
+// characters, and noncharacters. Unassigned code points are allowed, because Unicode adds rare name characters nearly every year.
 var forbidden = [][2]rune{
 	{0x0000, 0x001f}, {0x007f, 0x00a0}, // control characters, no-break space
 	{0x00ad, 0x00ad}, {0x034f, 0x034f}, // soft hyphen, grapheme joiner
@@ -21,17 +20,16 @@ var forbidden = [][2]rune{
 	{0x110bd, 0x110bd}, {0x110cd, 0x110cd}, {0x13430, 0x1343f}, {0x1bca0, 0x1bca3}, {0x1d173, 0x1d17a}, // format characters
 	{0x1fffe, 0x1ffff}, {0x2fffe, 0x2ffff}, // noncharacters
 	{0x3fffe, 0xe00ff},  // noncharacters, planes without characters, tags
-	{0xe01f0, 0x10ffff}, // the same, and private use; before them are the selectors of variants of Han characters
+	{0xe01f0, 0x10ffff}, // the same, and private use; the Han variation selectors before this range are allowed
 }
 
-// Printable reports whether a text for people may have r.
+// Printable reports whether display text may contain r.
 func Printable(r rune) bool {
 	i, exact := slices.BinarySearchFunc(forbidden, r, func(in [2]rune, r rune) int { return int(in[0]) - int(r) })
 	return r >= 0 && r <= 0x10ffff && !exact && (i == 0 || r > forbidden[i-1][1])
 }
 
-// Unprintable returns the first character of s that Printable refuses; found is false where there is none. Bytes that are no
-// UTF-8 read as U+FFFD, which is one.
+// Unprintable returns the first character of s that Printable rejects, if any. It reports invalid UTF-8 as U+FFFD.
 func Unprintable(s string) (r rune, found bool) {
 	for _, r := range s {
 		if !Printable(r) {

@@ -7,9 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/characters"
 )
 
-// TestPrintable: what people write in names is allowed, also what Unicode has not assigned yet; what is unseen or changes how others
-// are read is not. The answer was the Go toolchain's once: of three nodes, one that knew one more block of Han characters took
-// a list that the others refused.
+// Name characters are allowed even if unassigned. Invisible and formatting characters are rejected. The result must not depend on the
+// toolchain's Unicode tables, or one node could accept a list that the others reject.
 func TestPrintable(t *testing.T) {
 	allowed := map[string]string{
 		"Han":                             "上海市浦东新区",
@@ -53,7 +52,7 @@ func TestPrintable(t *testing.T) {
 	}
 }
 
-// TestPrintableCount is a known answer over all code points: nobody changes the set without a new version of the formats.
+// TestPrintableCount is a known-answer test over all code points. Changing the set requires a new format version.
 func TestPrintableCount(t *testing.T) {
 	n, sum := 0, uint64(0)
 	for r := rune(0); r <= utf8.MaxRune; r++ {

@@ -1,5 +1,5 @@
-// Package charset reads text that Chinese systems wrote in GB 18030, or one of its older parts GB 2312 and GBK, where UTF-8
-// belongs: names in certificates, seals and packages, XML files. What it returns is valid UTF-8 or is said not to be text.
+// Package charset decodes text that Chinese systems write in GB 18030, GB 2312 or GBK instead of UTF-8, such as XML files and names in
+// certificates, seals and packages. A successful result is valid UTF-8.
 package charset
 
 import (
@@ -12,7 +12,7 @@ import (
 	"golang.org/x/text/encoding/simplifiedchinese"
 )
 
-// Decode returns b as text: as it is where that is UTF-8, else read as GB 18030; ok is false where it is neither.
+// Decode returns b unchanged if it is UTF-8 and otherwise decodes it as GB 18030. ok is false if b is neither.
 func Decode(b []byte) (text string, ok bool) {
 	if utf8.Valid(b) {
 		return string(b), true
@@ -24,7 +24,7 @@ func Decode(b []byte) (text string, ok bool) {
 	return string(decoded), true
 }
 
-// DecodeUTF16 reads big-endian UTF-16, as a BMPString has it. A last byte without its second is dropped.
+// DecodeUTF16 decodes big-endian UTF-16, as used in a BMPString. It drops an odd last byte.
 func DecodeUTF16(b []byte) string {
 	units := make([]uint16, len(b)/2)
 	for i := range units {
@@ -33,8 +33,7 @@ func DecodeUTF16(b []byte) string {
 	return string(utf16.Decode(units))
 }
 
-// Reader returns input, in the encoding of that name, as UTF-8; ok is false for an encoding that is not read. It is what
-// encoding/xml asks for a file that names an encoding.
+// Reader converts input from the named encoding to UTF-8, for encoding/xml. ok is false if the encoding is unsupported.
 func Reader(name string, input io.Reader) (r io.Reader, ok bool) {
 	switch strings.ToLower(name) {
 	case "utf8", "us-ascii", "ascii":

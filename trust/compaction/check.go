@@ -10,10 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A Log is a status log of one generation as far as it is held. Errors of its methods are passed on as they are.
+// A Log is the stored part of one generation of a status log. This package returns its errors unchanged.
 type Log interface {
-	// Marks calls f with what counting needs of each leaf, in log order. verified: the signature verifies under the key
-	// that the leaf names.
+	// Marks calls f with the metadata of each leaf, in log order. verified reports whether the signature verifies under the named key.
 	Marks(f func(index uint64, m statuslog.LeafMeta, verified bool) error) error
 	// Leaves calls f with the bytes of the leaves at [from, to), in log order. f must not keep raw.
 	Leaves(from, to uint64, f func(index uint64, raw []byte) error) error
@@ -22,17 +21,17 @@ type Log interface {
 	Events(authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error)
 }
 
-// A count is how the leaves of a log count under one list.
+// A count records which leaves of a log count under one trust list.
 type count struct {
 	uncounted map[uint64]statuslog.Why // by position: why a leaf does not count
 	last      map[string]uint64
-	highest   map[string]uint64 // position of the leaf with that number
+	highest   map[string]uint64 // by authority: position of the leaf with the number in last
 	above     map[uint64]bool   // positions whose number keeps a later leaf from counting
 	end       uint64            // position after the last leaf of the compacted part
 	size      uint64
 }
 
-// unverified stands for the reason why a leaf does not count whose signature does not verify.
+// unverified is the reason for a leaf whose signature does not verify.
 const unverified statuslog.Why = "not-verified"
 
 func countLeaves(log Log, l *list.List, size uint64, skip func(position uint64) bool) (*count, error) {
@@ -67,19 +66,18 @@ func countLeaves(log Log, l *list.List, size uint64, skip func(position uint64) 
 	return c, err
 }
 
-// Check says whether the log may become what s says, under the trust list in force, and s names it rightly. The log may
-// reach beyond s.Old. Refusals: RootMismatch (not the log that s speaks of, before or after), WrongDrop (a batch that
-// must not go; the detail says which and why). Other errors are the log's.
+// Check verifies that s is an allowed compaction of log under the trust list in force. The log may extend beyond s.Old. Refusals:
+// RootMismatch (the old or new root differs), WrongDrop (a dropped batch must stay), TooLarge. Other errors come from log.
 //
-// It reads the compacted part once, and the events about every subject of a dropped batch. What it costs grows with the log, whatever
-// is in it.
+// Check reads the compacted part once, and the events of each subject of a dropped batch. Its cost is linear in the log for any
+// content.
 func (s *Statement) Check(log Log, l *list.List) error {
 	all, err := countLeaves(log, l, s.Old.Size, skipNone)
 	if err != nil {
 		return err
 	}
 	if all.size < s.Old.Size {
-		return trust.Refuse(trust.RootMismatch, "compaction of %d leaves of %s, held are %d", s.Old.Size, s.Province, all.size)
+		return trust.Refuse(trust.RootMismatch, "compaction of %d leaves of %s, but only %d are stored", s.Old.Size, s.Province, all.size)
 	}
 	kept, err := countLeaves(log, l, s.Old.Size, s.Drops)
 	if err != nil {
@@ -118,19 +116,19 @@ func (s *Statement) Check(log Log, l *list.List) error {
 	case err != nil:
 		return err
 	case before.Size() != s.Old.Size || before.Root() != s.Old.Root:
-		return trust.Refuse(trust.RootMismatch, "compaction of a log of %s with root %s, the one held has %s", s.Province, s.Old.Root.Short(), before.Root().Short())
+		return trust.Refuse(trust.RootMismatch, "compaction of a log of %s with root %s, but the stored log has %s", s.Province, s.Old.Root.Short(), before.Root().Short())
 	case after.Size() != s.New.Size || after.Root() != s.New.Root:
-		return trust.Refuse(trust.RootMismatch, "compaction of %s leaves %d leaves with root %s, it says %d with %s",
+		return trust.Refuse(trust.RootMismatch, "compaction of %s results in %d leaves with root %s, but states %d with %s",
 			s.Province, after.Size(), after.Root().Short(), s.New.Size, s.New.Root.Short())
 	}
 	return nil
 }
 
-// checkCounts: what stays counts as it did, and every authority goes on with the number that it had.
+// checkCounts verifies that the kept leaves count as before and that each authority keeps its last batch number.
 func (s *Statement) checkCounts(all, kept *count) error {
 	for _, position := range slices.Sorted(maps.Keys(all.uncounted)) {
 		if kept.uncounted[position] != all.uncounted[position] {
-			return trust.Refuse(trust.WrongDrop, "compaction of %s makes another of position %d, which does not count (%s)", s.Province, position, all.uncounted[position])
+			return trust.Refuse(trust.WrongDrop, "compaction of %s changes position %d, which does not count (%s)", s.Province, position, all.uncounted[position])
 		}
 	}
 	if len(kept.uncounted) != len(all.uncounted) {
@@ -144,31 +142,31 @@ func (s *Statement) checkCounts(all, kept *count) error {
 
 func skipNone(uint64) bool { return false }
 
-// A judge asks the rule about batches.
+// A judge applies the rule to batches.
 type judge struct {
 	log   Log
 	all   *count
 	rule  rule
-	cache map[subjectKey]string // objections to subjects of which so much was said that they are not looked at for each event; "": none
+	cache map[subjectKey]string // objections to subjects with many events; "" for none
 }
 
-// An about is what one authority speaks of.
+// A subjectKey identifies the events of one authority about one subject.
 type subjectKey struct {
 	authority string
 	kind      statuslog.Kind
 	subject   trust.Subject
 }
 
-// remembered is how many events about a subject make it worth a place in judge.known.
+// cacheThreshold is the number of events above which a subject's objection is cached.
 const cacheThreshold = 8
 
-// objection says why a batch must stay, or "".
+// objection returns the reason why a batch must stay, or "".
 func (j *judge) objection(leaf *statuslog.Leaf, b *statuslog.SignedBatch) (string, error) {
 	switch {
 	case leaf.Recorded > j.rule.cutoff:
 		return "recorded " + leaf.Recorded.String() + ", within the retention time", nil
 	case j.all.uncounted[leaf.Position] != statuslog.Counts:
-		return "does not count, and so is shown", nil
+		return "does not count and must stay visible", nil
 	}
 	for i := range b.Events {
 		e := &b.Events[i]
@@ -183,7 +181,7 @@ func (j *judge) objection(leaf *statuslog.Leaf, b *statuslog.SignedBatch) (strin
 	return "", nil
 }
 
-// about returns the rule's objection to a subject.
+// subjectObjection returns the rule's objection to a subject.
 func (j *judge) subjectObjection(a subjectKey) (string, error) {
 	if why, known := j.cache[a]; known {
 		return why, nil
@@ -199,7 +197,7 @@ func (j *judge) subjectObjection(a subjectKey) (string, error) {
 	return why, nil
 }
 
-// counting returns what the counting leaves of one authority say about a subject.
+// counting returns an authority's events about a subject from the leaves that count.
 func (j *judge) counting(kind statuslog.Kind, subject trust.Subject, authority string) ([]statuslog.Entry, error) {
 	entries, err := j.log.Events(authority, kind, subject)
 	if err != nil {

@@ -1,10 +1,8 @@
-// Package compaction is how a province's status log gets shorter: the statement, signed with the list keys, that starts
-// a new generation of the log; the rule of what it may leave out; and the plan that leaves out as much as the rule lets.
+// Package compaction shortens a province's status log (docs/formats/compaction.md). It defines the signed statement that starts a new
+// generation, the rule for dropping batches, and a planner that drops as much as the rule allows.
 //
-// It promises that after a compaction which Check accepts every subject that still matters has, at every moment from
-// historyFrom on, the status that it had before; that the batches which stay are the same bytes in the same order, count
-// as before, and leave every authority's number where it was. It keeps nothing, reads a log through the interface Log,
-// and does not decide when to compact.
+// If Check accepts a compaction, every subject that still matters keeps its status at every time from historyFrom on. The kept batches
+// have the same bytes and order and count as before. Each authority keeps its last batch number.
 //
-// Format: docs/formats/compaction.md.
+// The package stores nothing and does not decide when to compact.
 package compaction

@@ -13,18 +13,17 @@ import (
 
 var format = dsse.Format{Name: "compaction", PayloadType: PayloadType, MaxBytes: MaxBytes}
 
-// A Document is a statement as it was read: structurally valid, not yet believed. It must not be changed and is then
-// safe for concurrent use.
+// A Document is a parsed statement: well-formed but not verified. It must not be modified and is safe for concurrent use.
 type Document struct {
 	Statement
-	Digest trust.Digest // SM3 of the payload as carried
-	Raw    []byte       // the envelope as carried
+	Digest trust.Digest // SM3 of the payload as transmitted
+	Raw    []byte       // the envelope as transmitted
 
 	envelope *dsse.Envelope
 }
 
-// Read reads an enveloped statement and checks every rule about it alone. It copies raw. Signatures are not verified.
-// Refusals: TooLarge, Malformed, Contradiction.
+// Read parses and validates an enveloped statement. It copies raw and verifies no signatures. Refusals: TooLarge, Malformed,
+// Contradiction.
 func Read(raw []byte) (*Document, error) {
 	envelope, err := format.Parse(raw)
 	if err != nil {
@@ -48,8 +47,7 @@ func readPayload(payload []byte) (*Statement, error) {
 	return s, nil
 }
 
-// Payload returns the JSON to be signed; the same statement always gives the same bytes. What Read would refuse is
-// refused here with the same code.
+// Payload returns the deterministic JSON to be signed. It rejects the same statements as Read, with the same codes.
 func (s *Statement) Payload() ([]byte, error) {
 	payload, err := strictjson.Marshal(s)
 	if err != nil {
@@ -61,8 +59,7 @@ func (s *Statement) Payload() ([]byte, error) {
 	return payload, nil
 }
 
-// Sign returns the statement in an envelope with a signature by each key. Without a key it is what signers add theirs
-// to. Whether the keys are enough is not checked.
+// Sign returns the statement in an envelope signed by each key, if any. It does not check the threshold; signatures can be added later.
 func (s *Statement) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	payload, err := s.Payload()
 	if err != nil {
@@ -75,9 +72,8 @@ func (s *Statement) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	return raw, err
 }
 
-// CheckSigned says whether the threshold of the province's listed list keys signed d. Of a statement of an earlier
-// session the keys of today must have signed, too: its payload stays, signatures are added to it. Refusals:
-// ForeignProvince, WrongSession (one that has not begun), ThresholdMissed.
+// CheckSigned verifies that a threshold of the province's current list keys signed d. This also applies to a statement of an earlier
+// session, whose payload the current keys must sign again. Refusals: ForeignProvince, WrongSession (a future session), ThresholdMissed.
 func (d *Document) CheckSigned(entry *national.Province) error {
 	if d.Province != entry.Code {
 		return trust.Refuse(trust.ForeignProvince, "compaction of the log of %s, want of %s", d.Province, entry.Code)

@@ -72,7 +72,7 @@ func (f *fakeLog) state(size int) national.LogState {
 	return national.LogState{Size: tree.Size(), Root: tree.Root()}
 }
 
-// without returns the log as a statement makes it.
+// without returns the log after the compaction s.
 func (f *fakeLog) without(s *compaction.Statement) *fakeLog {
 	g := &fakeLog{next: f.next}
 	for i, raw := range f.leaves {
@@ -143,7 +143,7 @@ func (f *fakeLog) counting(authority string, kind statuslog.Kind, subject trust.
 
 func subject(n byte) trust.Subject { return trust.Subject{n} }
 
-// say makes an event about a credential, from a day on.
+// say returns an event about a credential, effective on the given day.
 func say(n byte, s statuslog.Status, from trust.Time) statuslog.Event {
 	return statuslog.Event{Kind: statuslog.KindCredential, Subject: subject(n), Status: s, Effective: from * day}
 }

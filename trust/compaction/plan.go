@@ -10,17 +10,16 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// Compact plans the next generation of a log: the statement, not yet signed, that drops as many whole batches of the
-// part that old names as the rule lets, under the list l, at now. retention is in seconds. Nil: nothing may go, or too
-// little is held. It reads the log once, and the events of every subject of a batch that seems to have had its day;
-// batches beyond the limits of one statement stay for the next.
+// Compact returns an unsigned statement that drops as many whole batches of the prefix old as the rule allows under l at now. retention
+// is in seconds. The result is nil if nothing can be dropped or too little is stored. Batches beyond the limits of one statement are
+// left for the next. Compact reads the log once, and the events of each subject of a candidate batch.
 func Compact(log Log, l *list.List, old national.LogState, now trust.Time, retention uint64) (*Statement, error) {
 	s := &Statement{
 		Version: FormatVersion, Province: l.Province, Session: l.Session, Issued: now, Retention: retention,
 		HistoryFrom: now - trust.Time(retention), Old: old,
 	}
 	if retention < MinRetention || s.HistoryFrom <= 0 {
-		return nil, trust.BadField("retention", "%d s, want at least %d, and less than there are since 1970", retention, MinRetention)
+		return nil, trust.BadField("retention", "%d s, want at least %d and less than the time since 1970", retention, MinRetention)
 	}
 	p := &planner{drops: map[uint64]uint64{}, newest: map[subjectKey]*statuslog.Entry{}}
 	var err error
@@ -39,7 +38,7 @@ func Compact(log Log, l *list.List, old national.LogState, now trust.Time, reten
 	return s, s.fillNew(log)
 }
 
-// fillNew computes what the log becomes.
+// fillNew computes s.New.
 func (s *Statement) fillNew(log Log) error {
 	after := statuslog.NewTree()
 	err := log.Leaves(0, s.Old.Size, func(_ uint64, raw []byte) error {
@@ -53,13 +52,13 @@ func (s *Statement) fillNew(log Log) error {
 	return err
 }
 
-// A planner starts from every batch that could go by itself, and gives back those that others need.
+// A planner starts with all candidate batches and then retains those that kept batches depend on.
 type planner struct {
 	judge
-	drops    map[uint64]uint64 // positions of what is to go → index
+	drops    map[uint64]uint64 // position → index of each batch to drop
 	events   int
-	toReview []uint64                        // indexes of batches that were given back: their subjects are to be looked at once more
-	newest   map[subjectKey]*statuslog.Entry // the CRL that replaces earlier ones, where there is one; it always stays
+	toReview []uint64                        // indexes of batches whose subjects must be checked again
+	newest   map[subjectKey]*statuslog.Entry // the CRL that replaces earlier ones, if any; it is always kept
 }
 
 func (p *planner) dropped(position uint64) bool {
@@ -74,7 +73,7 @@ func (p *planner) choose(size uint64) error {
 	for _, index := range p.drops {
 		p.toReview = append(p.toReview, index)
 	}
-	slices.Sort(p.toReview) // the outcome must not follow the order of a map
+	slices.Sort(p.toReview) // the result must not depend on map order
 	for {
 		if err := p.reviewAll(); err != nil {
 			return err
@@ -91,7 +90,7 @@ func (p *planner) choose(size uint64) error {
 	}
 }
 
-// candidates takes the batches none of whose subjects speaks against it when all that could be dropped is.
+// candidates selects the batches that could be dropped if all others were dropped too.
 func (p *planner) candidates(size uint64) error {
 	stays := map[uint64]bool{}
 	for _, position := range p.all.highest {
@@ -119,7 +118,7 @@ func (p *planner) candidates(size uint64) error {
 	})
 }
 
-// couldGo asks the rule as if everything else were dropped, too; of CRLs as if nothing else were.
+// isCandidate applies the rule as if all other batches were dropped. For CRL events it assumes that none are.
 func (p *planner) isCandidate(leaf *statuslog.Leaf, b *statuslog.SignedBatch) (bool, error) {
 	all := judge{log: p.log, all: p.all, cache: p.cache, rule: p.rule}
 	all.rule.drops = func(position uint64) bool { return position < p.rule.end }
@@ -140,7 +139,7 @@ func (p *planner) isCandidate(leaf *statuslog.Leaf, b *statuslog.SignedBatch) (b
 	return true, nil
 }
 
-// newestOf returns the CRL that replaces earlier ones; nil: none does, or there are too many.
+// newestOf returns the CRL that replaces earlier ones. It returns nil if there is none or there are too many CRLs.
 func (p *planner) newestOf(a subjectKey) (*statuslog.Entry, error) {
 	newest, known := p.newest[a]
 	if known {
@@ -159,14 +158,14 @@ func (p *planner) newestOf(a subjectKey) (*statuslog.Entry, error) {
 	return newest, nil
 }
 
-// hopeless reports whether a batch speaks of something that always stays.
+// hasPermanentEvent reports whether b contains an event that is never dropped.
 func hasPermanentEvent(b *statuslog.SignedBatch) bool {
 	return slices.ContainsFunc(b.Events, func(e statuslog.Event) bool {
 		return e.Kind == statuslog.KindCertificate || e.Kind == statuslog.KindSeal || e.Predecessor != nil || e.Successor != nil
 	})
 }
 
-// review gives a batch back when one of its subjects needs it, with all else that is said about that subject.
+// review checks the subjects of a batch. If the rule objects to one, it retains all batches about that subject.
 func (p *planner) review(raw []byte) error {
 	leaf, err := statuslog.ReadLeaf(raw)
 	if err != nil {
@@ -179,7 +178,7 @@ func (p *planner) review(raw []byte) error {
 	for i := range b.Events {
 		e := &b.Events[i]
 		if e.Kind == statuslog.KindCRL {
-			continue // the newest one stays in any case
+			continue // the newest CRL is always kept
 		}
 		entries, err := p.counting(e.Kind, e.Subject, b.Authority)
 		if err != nil {
@@ -206,7 +205,7 @@ func (p *planner) reviewAll() error {
 	return nil
 }
 
-// giveBack keeps a batch after all. What it says weighs again, so its subjects are looked at once more.
+// retain keeps a candidate after all. Its events apply again, so it is queued for review.
 func (p *planner) retain(position uint64) {
 	if index, dropped := p.drops[position]; dropped {
 		delete(p.drops, position)

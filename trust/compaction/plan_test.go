@@ -41,7 +41,7 @@ func droppedBy(s *compaction.Statement) (positions []uint64) {
 	return positions
 }
 
-func TestWhatMayGo(t *testing.T) {
+func TestDroppableBatches(t *testing.T) {
 	link := &statuslog.Link{Province: "330000", Subject: subject(9)}
 	linked := say(1, transferred, 11)
 	linked.Successor = link
@@ -100,7 +100,7 @@ func TestWhatMayGo(t *testing.T) {
 				f.add(50, "A", b...)
 			}
 			size := len(f.leaves) + 1
-			f.add(60, "A", say(99, revoked, 60)) // the last number stays in any case
+			f.add(60, "A", say(99, revoked, 60)) // the last batch is always kept
 			for _, b := range test.tail {
 				f.add(990, "A", b...)
 			}
@@ -117,7 +117,7 @@ func TestWhatMayGo(t *testing.T) {
 	}
 }
 
-// normal is what a verdict takes from a state: none and valid are one.
+// normal reduces a state to the part that verdicts use: no status equals valid.
 func normal(s statuslog.State) statuslog.State {
 	s.Entry, s.Expires = nil, 0
 	if s.Status == valid && s.Successor == nil && s.Predecessor == nil {
@@ -126,7 +126,7 @@ func normal(s statuslog.State) statuslog.State {
 	return s
 }
 
-// checkSame compares what two logs tell of every subject, from the cutoff on.
+// checkSame compares the status of every subject in two logs from the cutoff on.
 func checkSame(t *testing.T, seed uint64, before, after *fakeLog) {
 	t.Helper()
 	for _, authority := range []string{"A", "B"} {
@@ -149,13 +149,13 @@ func checkSame(t *testing.T, seed uint64, before, after *fakeLog) {
 	}
 }
 
-// ended: there was an end to come whenever something was said, and it came before the cutoff.
+// ended reports whether every event precedes the expiry and the expiry precedes the cutoff.
 func ended(entries []statuslog.Entry) bool {
 	end := statuslog.Fold(entries, cutoff*day).Expires
 	return end > 0 && end < cutoff*day && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective >= end || e.Recorded >= end })
 }
 
-// randomLog makes a story of few subjects, so that batches hang together, with leaves that do not count.
+// randomLog returns a log with few subjects, so that batches depend on each other. Some leaves do not count.
 func randomLog(r *rand.Rand) (f *fakeLog, size int) {
 	f = &fakeLog{}
 	leaves := 4 + r.IntN(16)
@@ -210,7 +210,7 @@ func TestStatusesStayTheSame(t *testing.T) {
 			dropped += int(s.Leaves())
 			checkSame(t, seed, f, f.without(s))
 		}
-		// Whatever else Check accepts keeps the promise, too.
+		// Any other statement that Check accepts must preserve the statuses too.
 		for range 4 {
 			other := arbitrary(r, f, size)
 			if other != nil && other.Check(f, trustList()) == nil {
@@ -224,7 +224,7 @@ func TestStatusesStayTheSame(t *testing.T) {
 	}
 }
 
-// arbitrary drops one or two leaves of the compacted part, by chance.
+// arbitrary drops one or two random leaves of the compacted part.
 func arbitrary(r *rand.Rand, f *fakeLog, size int) *compaction.Statement {
 	s := &compaction.Statement{Province: "310000", Session: 1, HistoryFrom: cutoff * day, Old: f.state(size)}
 	drop := map[uint64]bool{}
@@ -311,9 +311,8 @@ func TestCheckRefuses(t *testing.T) {
 	})
 }
 
-// TestNullDatesEndNothing: whoever signs a statement, no province takes one that drops a revocation beside an end that had passed
-// when it was stated.
-func TestNullDatesEndNothing(t *testing.T) {
+// Check rejects dropping a revocation whose expiry had already passed when it was stated.
+func TestPlaceholderDatesDoNotExpire(t *testing.T) {
 	for _, expires := range []trust.Time{-719_162, -25_569, -25_567, 1, 9, 10, 49, 50} { // days: of year 1, 1899-12-30, 1900-01-01, …
 		f := &fakeLog{}
 		f.add(50, "A", until(say(1, revoked, 10), expires))

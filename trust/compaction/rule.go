@@ -8,24 +8,25 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A rule is what one compaction goes by.
+// A rule contains the parameters of one compaction.
 type rule struct {
 	cutoff trust.Time // historyFrom
-	end    uint64     // positions below it are of the part of the log that is compacted
+	end    uint64     // positions below end belong to the compacted part
 	drops  func(position uint64) bool
 }
 
-// mostTold is how many events of one authority a subject may have to be dropped. Every cluster checks a statement. What it costs grows with
-// the square of a credential's events, so they are few, and then the whole check grows with the log alone.
+// maxSubjectEvents limits the events per authority of a subject that can be dropped. The cost of checking a credential is quadratic in
+// its events. The limit keeps the whole check, which every cluster runs, linear in the log.
 var maxSubjectEvents = map[statuslog.Kind]int{statuslog.KindCredential: 1 << 6, statuslog.KindCRL: 1 << 16}
 
-// objection says why no batch that speaks of a subject may be dropped as drops says, or "". entries are those of the
-// counting leaves about it by one authority, in log order, those beyond the compacted part included.
+// objection returns the reason why r.drops is not allowed for a subject, or "". entries are one authority's counting events about the
+// subject in log order, including those beyond the compacted part. Events may be dropped in three cases:
+//   - The credential is valid or has no status from the cutoff on, and the kept events give the same result.
+//   - The credential expired before the cutoff, and no event about it is kept.
+//   - The subject is a CRL that the newest kept CRL replaced before the cutoff.
 //
-// Three things let a subject go. It is back to valid, or without a status, at every moment from the cutoff on, and what
-// is kept about it says the same. Or it ended by its own date before the cutoff, and nothing else is said about it. Or it
-// is a CRL, and the newest one that is kept took its place before the cutoff. Certificates and seals are asked about as long
-// as there are signatures made with them, and a link is what another province's transfer rests on: these stay.
+// Certificates and seals are kept because old signatures depend on them. Links are kept because other provinces' transfers depend on
+// them.
 func (r *rule) objection(kind statuslog.Kind, entries []statuslog.Entry) string {
 	if most := maxSubjectEvents[kind]; most > 0 && len(entries) > most {
 		return fmt.Sprintf("has more than %d events", most)
@@ -45,22 +46,22 @@ func (r *rule) objection(kind statuslog.Kind, entries []statuslog.Entry) string 
 	case kind == statuslog.KindCRL:
 		return r.crl(before, kept)
 	case kind != statuslog.KindCredential:
-		return "is a " + kind.String() + ", which is asked about for ever"
+		return "is a " + kind.String() + ", which is kept forever"
 	case slices.ContainsFunc(before, func(e statuslog.Entry) bool { return e.Predecessor != nil || e.Successor != nil }):
 		return "is linked to another one"
 	case len(kept) == 0 && r.expired(before):
 		return ""
 	case !r.staysValid(before):
-		return "is neither valid nor ended at " + r.cutoff.String()
+		return "is neither valid nor expired at " + r.cutoff.String()
 	case !r.equivalent(entries, kept):
 		return "would have another status"
 	}
 	return ""
 }
 
-// ended reports whether the subject ended by its own date before the cutoff, and nothing was said of it after that date.
-// A date that had passed when it was stated ends nothing: databases write such dates (1900-01-01) for "none", and the
-// credential may be good for ever but for the revocation that states it.
+// expired reports whether the subject expired before the cutoff and has no event after its expiry. An expiry that had already passed
+// when it was stated does not qualify. Databases write such dates (1900-01-01) for "none", so dropping the revocation could revive the
+// credential.
 func (r *rule) expired(entries []statuslog.Entry) bool {
 	end := statuslog.Fold(entries, r.cutoff).Expires
 	for i := range entries {
@@ -73,7 +74,7 @@ func (r *rule) expired(entries []statuslog.Entry) bool {
 	return !end.IsZero()
 }
 
-// rests reports whether nothing speaks against the subject from the cutoff on.
+// staysValid reports whether the subject is valid and unlinked at all times from the cutoff on.
 func (r *rule) staysValid(entries []statuslog.Entry) bool {
 	for _, at := range r.moments(entries) {
 		if state := statuslog.Fold(entries, at); !validAndUnlinked(&state) {
@@ -83,12 +84,12 @@ func (r *rule) staysValid(entries []statuslog.Entry) bool {
 	return true
 }
 
-// alike reports whether two tellings come to the same at every moment from the cutoff on.
+// equivalent reports whether two event sequences give the same state at all times from the cutoff on.
 func (r *rule) equivalent(all, kept []statuslog.Entry) bool {
 	for _, at := range r.moments(all) {
 		a, b := statuslog.Fold(all, at), statuslog.Fold(kept, at)
 		if validAndUnlinked(&a) && validAndUnlinked(&b) {
-			continue // an absent subject passes like a valid one; no verdict rests on the log's word of when it ends
+			continue // verdicts treat an absent subject as valid and do not use the log's expiry
 		}
 		if a.Status != b.Status || a.Since != b.Since || a.Final != b.Final || a.Status != 0 && a.Entry.Ref != b.Entry.Ref ||
 			!sameLink(a.Successor, b.Successor) || !sameLink(a.Predecessor, b.Predecessor) {
@@ -98,7 +99,7 @@ func (r *rule) equivalent(all, kept []statuslog.Entry) bool {
 	return true
 }
 
-// crl: what is dropped was replaced by the newest one that is kept and was in force at the cutoff.
+// crl requires that each dropped CRL is replaced by the newest kept CRL that was effective at the cutoff.
 func (r *rule) crl(before, kept []statuslog.Entry) string {
 	newest := r.newestCRL(kept)
 	for i := range before {
@@ -119,7 +120,7 @@ func (r *rule) newestCRL(entries []statuslog.Entry) *statuslog.Entry {
 	return nil
 }
 
-// replaces reports whether a CRL stands after another one, was not made before it and does not end before it.
+// replaces reports whether newest follows e in the log, with an issue time and an expiry at least as late.
 func replaces(newest, e *statuslog.Entry) bool {
 	return newest != nil && e.Ref.Before(newest.Ref) && e.Effective <= newest.Effective && e.Expires <= newest.Expires
 }

@@ -13,37 +13,35 @@ const PayloadType = "application/vnd.hutong.compaction+json"
 // FormatVersion is the one payload version that this package reads and writes.
 const FormatVersion = 1
 
-// Limits of one statement. A log from which more is to go is compacted several times.
+// Limits of one statement. Dropping more takes several compactions.
 const (
-	MaxBytes   = 4 << 20 // enveloped, as carried
+	MaxBytes   = 4 << 20 // including the envelope
 	MaxRanges  = 1 << 15 // of dropped positions
 	MaxDropped = 1 << 17 // batches
 	MaxEvents  = 1 << 20 // in dropped batches
 
-	// MinRetention is the shortest retention, in seconds: a province that was away for less still holds all that is
-	// dropped, and can check it.
+	// MinRetention is the shortest retention in seconds. A province that was offline for less has all dropped leaves and can check them.
 	MinRetention = 24 * 3600
 
-	// MinInterval is the least time between the issue of two statements that follow each other, in seconds: each costs every
-	// cluster a pass over the log.
+	// MinInterval is the minimum number of seconds between two statements. Each one costs every cluster a pass over the log.
 	MinInterval = 3600
 )
 
-// A Statement starts generation New.Generation of a province's log: that of generation Old.Generation without the
-// leaves at the dropped positions. Old is a prefix of the old log that a head pins; what stands beyond it moves over.
+// A Statement starts generation New.Generation of a province's log, which is the old generation without the dropped leaves. Old is a
+// prefix of the old log that a head pins. All leaves beyond it are kept.
 type Statement struct {
 	Version     int               `json:"formatVersion"` // FormatVersion
 	Province    trust.Province    `json:"province"`
 	Session     uint64            `json:"session"` // in which the statement was made
 	Issued      trust.Time        `json:"issued"`
 	Retention   uint64            `json:"retention"`   // seconds
-	HistoryFrom trust.Time        `json:"historyFrom"` // Issued − Retention: the first moment that the new log tells of
+	HistoryFrom trust.Time        `json:"historyFrom"` // Issued − Retention: the earliest time that the new log covers
 	Old         national.LogState `json:"old"`
 	New         national.LogState `json:"new"`
-	Dropped     []Range           `json:"dropped"` // ascending, none touching the next
+	Dropped     []Range           `json:"dropped"` // ascending and not adjacent
 }
 
-// A Range is the positions from From on and below Until. Every one of them is a leaf's that is dropped.
+// A Range is the positions in [From, Until). Each one belongs to a dropped leaf.
 type Range struct {
 	From  uint64 `json:"from"`
 	Until uint64 `json:"until"`
@@ -55,7 +53,7 @@ func (s *Statement) Drops(position uint64) bool {
 	return i < len(s.Dropped) && s.Dropped[i].From <= position
 }
 
-// DropsBelow returns how many of the dropped leaves stand below a position.
+// DropsBelow returns the number of dropped leaves below a position.
 func (s *Statement) DropsBelow(position uint64) (n uint64) {
 	for _, r := range s.Dropped {
 		if r.From >= position {
@@ -69,7 +67,7 @@ func (s *Statement) DropsBelow(position uint64) (n uint64) {
 // Leaves returns how many leaves are dropped.
 func (s *Statement) Leaves() uint64 { return s.Old.Size - s.New.Size }
 
-// Share returns how much of the old log is dropped, by leaves: 0 to 1.
+// Share returns the fraction of the old log's leaves that is dropped, from 0 to 1.
 func (s *Statement) Share() float64 { return float64(s.Leaves()) / float64(s.Old.Size) }
 
 func (s *Statement) check() error {
@@ -121,7 +119,7 @@ func (s *Statement) checkDropped() error {
 	return nil
 }
 
-// CheckTime refuses, with from-future, a statement issued more than skew seconds after now.
+// CheckTime returns a FromFuture refusal if s was issued more than skew seconds after now.
 func (s *Statement) CheckTime(now trust.Time, skew int) error {
 	if s.Issued > now+trust.Time(skew) {
 		return trust.Refuse(trust.FromFuture, "compaction of the log of %s issued %s, more than %d s after %s", s.Province, s.Issued, skew, now)
@@ -129,9 +127,9 @@ func (s *Statement) CheckTime(now trust.Time, skew int) error {
 	return nil
 }
 
-// CheckFollows says whether s may follow the statement that started the generation held (nil: the log was never
-// compacted). Refusals: ForeignProvince, WrongSuccession (another generation), Rollback (less history was held already,
-// or an older session), FastForward (issued less than MinInterval after it).
+// CheckFollows verifies that s may follow prev, the statement of the stored generation (nil if there is none). Refusals:
+// ForeignProvince, WrongSuccession (another generation), Rollback (an earlier historyFrom or session), FastForward (less than
+// MinInterval after prev).
 func (s *Statement) CheckFollows(prev *Statement) error {
 	switch {
 	case prev == nil:
@@ -139,7 +137,7 @@ func (s *Statement) CheckFollows(prev *Statement) error {
 	case s.Province != prev.Province:
 		return trust.Refuse(trust.ForeignProvince, "compaction of the log of %s, want of %s", s.Province, prev.Province)
 	case s.Old.Generation != prev.New.Generation:
-		return trust.Refuse(trust.WrongSuccession, "compaction of generation %d of the log of %s, held is %d", s.Old.Generation, s.Province, prev.New.Generation)
+		return trust.Refuse(trust.WrongSuccession, "compaction of generation %d of the log of %s, but the stored generation is %d", s.Old.Generation, s.Province, prev.New.Generation)
 	case s.Session < prev.Session || s.HistoryFrom < prev.HistoryFrom:
 		return trust.Refuse(trust.Rollback, "compaction of the log of %s in session %d from %s, the one before was in session %d from %s",
 			s.Province, s.Session, s.HistoryFrom, prev.Session, prev.HistoryFrom)

@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A countedLog counts the events that are read of it.
+// A countedLog counts the events read from it.
 type countedLog struct {
 	*fakeLog
 	read int
@@ -20,13 +20,13 @@ func (c *countedLog) Events(authority string, kind statuslog.Kind, subject trust
 	return entries, err
 }
 
-// TestWorkGrowsWithTheLog: whatever an authority says of one subject, however often, nobody reads it once for each time it was said.
+// Many events about one subject do not cause quadratic work.
 func TestWorkGrowsWithTheLog(t *testing.T) {
 	const batches, each = 16, 64
 	for _, test := range []struct {
 		name  string
 		event func(n trust.Time) statuslog.Event
-		drops uint64 // batches that may go
+		drops uint64 // batches that may be dropped
 	}{
 		{"a CA's lists", func(n trust.Time) statuslog.Event {
 			return statuslog.Event{Kind: statuslog.KindCRL, Subject: subject(1), Status: valid, Effective: 10*day + n, Expires: 20*day + n}

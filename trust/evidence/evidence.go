@@ -1,9 +1,8 @@
-// Package evidence is the file in which proofs of equivocation are handed on: two signed documents that their signer
-// cannot both mean. Who holds a national list that names the signer's keys can judge a proof alone, without a node and
-// without a network: docs/formats/evidence.md is its page.
+// Package evidence implements proofs of equivocation: pairs of signed documents that contradict each other (docs/formats/evidence.md).
+// Checking a proof needs only a national list with the signer's keys, not a node or a network.
 //
-// It promises that a proof which Check accepts was signed by listed keys and is a contradiction. It does not say which of
-// two documents is the right one, nor who signed: a thief of the key, or its owner.
+// If Check accepts a proof, listed keys signed a contradiction. The proof does not show which document is right or whether a key was
+// stolen.
 package evidence
 
 import (
@@ -25,7 +24,7 @@ const (
 	MaxProofs = 512
 )
 
-// Kind says what contradicts each other.
+// Kind is the type of a proof.
 type Kind string
 
 // The kinds of proof.
@@ -41,7 +40,7 @@ type File struct {
 	Proofs  []Proof `json:"proofs"`
 }
 
-// A Proof is two documents as carried, in their envelopes, and what is needed to see that they contradict each other.
+// A Proof contains two enveloped documents and the data that shows their contradiction.
 type Proof struct {
 	Kind     Kind            `json:"kind"`
 	Province trust.Province  `json:"province,omitzero"` // of the heads
@@ -50,7 +49,7 @@ type Proof struct {
 	Fork     *statuslog.Fork `json:"fork,omitzero"` // with Leaves
 }
 
-// Read reads a file: its size, its form and that of each proof. Nothing is verified. Refusals: TooLarge, Malformed.
+// Read parses a file and checks its form. It does not verify the proofs. Refusals: TooLarge, Malformed.
 func Read(raw []byte) (*File, error) {
 	if len(raw) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "evidence: %d bytes, want at most %d", len(raw), MaxBytes)
@@ -86,7 +85,7 @@ func (p *Proof) check() error {
 		return trust.Refuse(trust.Malformed, "a proof of kind %s with province %q", p.Kind, p.Province)
 	}
 	if (p.Kind == Leaves) != (p.Fork != nil) {
-		return trust.Refuse(trust.Malformed, "a fork belongs to a proof of kind %s, and to no other", Leaves)
+		return trust.Refuse(trust.Malformed, "a fork is required for kind %s and forbidden otherwise", Leaves)
 	}
 	if f := p.Fork; f != nil && (len(f.A.Path) > statuslog.MaxPath || len(f.B.Path) > statuslog.MaxPath) {
 		return trust.Refuse(trust.TooLarge, "a path of %d hashes, want at most %d", max(len(f.A.Path), len(f.B.Path)), statuslog.MaxPath)
@@ -94,12 +93,11 @@ func (p *Proof) check() error {
 	return nil
 }
 
-// Check says whether the proof holds under a national list, and what it shows, in English. The list must name the keys
-// that signed the heads; of two national lists it is the one before them, or one of the two. That the list itself is
-// the right one is for the caller to know, by its digest.
+// Check verifies the proof under the national list n and describes the contradiction in English. For heads, n must list the signing
+// keys. For two national lists, n is their predecessor or one of the two. The caller must authenticate n by its digest.
 //
-// Refusals: those of reading the documents; UnknownProvince, UnknownKey, BadSignature, ThresholdMissed (who signed);
-// Malformed (it proves nothing); those of statuslog.Fork.Check.
+// Refusals: those of parsing and of statuslog.Fork.Check; UnknownProvince, UnknownKey, BadSignature, ThresholdMissed; Malformed (no
+// contradiction).
 func (p *Proof) Check(n *national.Document) (why string, err error) {
 	if err := p.check(); err != nil {
 		return "", err
@@ -123,8 +121,8 @@ func (p *Proof) Check(n *national.Document) (why string, err error) {
 	return Contradiction(heads[0], heads[1], p.Fork)
 }
 
-// Contradiction says how two heads, whose signatures are somebody else's matter, contradict each other: by themselves,
-// or by a fork where there is one. It refuses, as Malformed, heads that prove nothing.
+// Contradiction describes how two heads contradict each other, directly or through fork if it is not nil. It verifies no signatures. It
+// returns a Malformed refusal if there is no contradiction.
 func Contradiction(a, b *head.Document, fork *statuslog.Fork) (why string, err error) {
 	if fork == nil {
 		if why, yes := head.Contradicts(a, b); yes {

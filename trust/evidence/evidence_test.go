@@ -81,7 +81,7 @@ func codeOf(err error) trust.RefusalCode {
 	return "error"
 }
 
-// Each kind of contradiction is proved to who holds a national list alone, and nothing less passes for a proof.
+// A national list suffices to verify each kind of proof, and incomplete proofs are rejected.
 func TestProofs(t *testing.T) {
 	w := newWorld()
 	stranger := must(sm2sig.Generate(nil))

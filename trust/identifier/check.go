@@ -6,9 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust/characters"
 )
 
-// CheckCharacter returns the check character of body by ISO/IEC 7064 MOD 37,36 (GB/T 17710-2008), and false if body
-// is empty or has other characters than 0-9 and A-Z. It finds every single substitution and every exchange of
-// neighbours.
+// CheckCharacter returns the ISO/IEC 7064 MOD 37,36 (GB/T 17710-2008) check character of body. It reports false unless body consists of
+// 0-9 and A-Z and is not empty. The check detects every single substitution and every adjacent transposition.
 func CheckCharacter(body string) (byte, bool) {
 	p := 36
 	for i := range len(body) {

@@ -1,28 +1,28 @@
 package identifier
 
-// A Defect says in one of a closed set of words how an identifier departs from its standard.
+// A Defect says how an identifier deviates from its standard. The set is closed.
 type Defect string
 
 // Defects for which an identifier is refused.
 const (
-	NotAnIdentifier     Defect = "not-an-identifier"     // not ten pieces with dots between, too long, or not text
-	WrongRoot           Defect = "wrong-root"            // the root is another one than 1.2.156.3005.2
+	NotAnIdentifier     Defect = "not-an-identifier"     // not ten dot-separated parts, too long, or not text
+	WrongRoot           Defect = "wrong-root"            // the root is not 1.2.156.3005.2
 	MalformedType       Defect = "malformed-type"        // not 18 characters and 3 digits
 	MalformedIssuer     Defect = "malformed-issuer"      // empty, too long, or other characters than 0-9 A-Z
 	MalformedSerial     Defect = "malformed-serial"      // empty, above 64 characters, or other characters than 0-9 A-Z
 	SeparatorInSerial   Defect = "separator-in-serial"   // an underscore or hyphen, which some systems write
 	MalformedVersion    Defect = "malformed-version"     // not three digits
 	VersionZero         Defect = "version-000"           // versions start at 001
-	WrongCheckCharacter Defect = "wrong-check-character" // not the one that the rest asks for
-	MalformedCode       Defect = "malformed-code"        // not the length and characters that the standard has
+	WrongCheckCharacter Defect = "wrong-check-character" // does not match the rest
+	MalformedCode       Defect = "malformed-code"        // wrong length or characters
 )
 
-// Defects with which an identifier is accepted and reported: they occur in identifiers that authorities gave out.
+// Defects that are reported but accepted, because authorities have issued such identifiers.
 const (
 	IssuerNotUSCC              Defect = "issuer-not-uscc"                 // such as a region code
-	IssuerUSCCFails            Defect = "issuer-uscc-check-fails"         // 18 characters, but no credit code
+	IssuerUSCCFails            Defect = "issuer-uscc-check-fails"         // 18 characters, but not a credit code
 	TypeAuthorityUSCCFails     Defect = "type-authority-uscc-check-fails" // the same, of the defining authority
-	OrganizationCodeCheckFails Defect = "organization-code-check-fails"   // inside a credit code that is right
+	OrganizationCodeCheckFails Defect = "organization-code-check-fails"   // inside an otherwise valid credit code
 )
 
 // Refuses reports whether an identifier with this defect is refused.
@@ -34,11 +34,11 @@ func (d Defect) Refuses() bool {
 	return true
 }
 
-// A RefusedError is returned for an identifier that is refused. It does not hold the identifier.
+// A RefusedError is returned for a rejected identifier. It does not contain the identifier.
 type RefusedError struct {
-	Defect Defect // the first that refuses, in the order of the identifier's parts
-	What   string // what was read
+	Defect Defect // the first fatal defect, in the order of the identifier's parts
+	What   string // the kind of identifier
 }
 
-// Error returns what was read and why it is refused.
+// Error returns the kind of identifier and the defect.
 func (e *RefusedError) Error() string { return "reading a " + e.What + ": " + string(e.Defect) }

@@ -55,7 +55,7 @@ func TestParseLicenceRefuses(t *testing.T) {
 		{"1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.001.UU", identifier.WrongCheckCharacter},
 		{"1.2.156.3005.2.11100000000013661B006.113700000045046442.209FA4E88F9E4C878F3E9BED2CE7EA49.001.M", identifier.WrongCheckCharacter},
 		{published[0] + strings.Repeat("0", 300), identifier.NotAnIdentifier},
-		// In use, with neither type nor issuer of the standard's form: refused, and for a reason that says so.
+		// This identifier is in use, but its type and issuer are non-standard.
 		{"1.2.156.3005.2.062301.1101101102.0624_001.001.U", identifier.MalformedType},
 	} {
 		l, defects, err := identifier.ParseLicence(c.s)
@@ -66,8 +66,8 @@ func TestParseLicenceRefuses(t *testing.T) {
 	}
 }
 
-// Brute force: the check character misses no single substitution and no exchange of neighbours.
-func TestCheckCharacterFindsSlips(t *testing.T) {
+// The check character detects every single substitution and adjacent transposition.
+func TestCheckCharacterDetectsTypos(t *testing.T) {
 	const alphabet = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 	for _, s := range published {
 		l, _, err := identifier.ParseLicence(s)
@@ -96,7 +96,7 @@ func TestCheckCharacterFindsSlips(t *testing.T) {
 	}
 }
 
-func TestCreditCodeFindsSlips(t *testing.T) {
+func TestCreditCodeDetectsTypos(t *testing.T) {
 	const code, alphabet = "11430000006122244L", "0123456789ABCDEFGHJKLMNPQRTUWXY"
 	for i := range len(code) {
 		for _, c := range alphabet {

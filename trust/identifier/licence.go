@@ -17,8 +17,8 @@ const (
 	typeLength = usccLength + 3
 )
 
-// A Licence is a licence identifier taken apart. The zero Licence is none. Its serial may be a person's number:
-// print it through String, which leaves the serial out, and use Text where the identifier itself is needed.
+// A Licence is a parsed licence identifier. The zero value means none. The serial may identify a person, so String omits it. Text
+// returns the full identifier.
 type Licence struct {
 	Type    string // 证照类型代码: the defining authority's credit code and three digits
 	Issuer  string // 证照颁发机构代码: a credit code, or what the issuer wrote in its place
@@ -27,12 +27,12 @@ type Licence struct {
 	Check   byte   // 校验位
 }
 
-// serialMarks are left out where the check character is computed.
+// serialMarks removes the separators that the check character ignores.
 var serialMarks = strings.NewReplacer("_", "", "-", "")
 
-// ParseLicence reads an identifier. Accepted is the standard's form with the right root and check character, with
-// one leniency: an issuer code that is no credit code is taken and reported, as such identifiers are in use. The
-// defects are all that were found. If one of them refuses, the error is a *RefusedError and the Licence is zero.
+// ParseLicence parses an identifier and returns all its defects. It requires the standard's form, root and check character. It accepts
+// and reports an issuer that is not a credit code, because such identifiers are in use. On a fatal defect it returns a zero Licence and
+// a *RefusedError.
 func ParseLicence(s string) (Licence, []Defect, error) {
 	const what = "licence identifier"
 	pieces := strings.Split(s, ".")
@@ -57,7 +57,7 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 	default:
 		note(!soundUSCC(issuer), IssuerUSCCFails)
 	}
-	// The separators are not dropped in silence: two texts for one licence would be two subjects in a status log.
+	// Separators are rejected: two spellings of one licence would be two subjects in a status log.
 	bare := serialMarks.Replace(serial)
 	switch {
 	case len(serial) > maxSerial || !isBase36(bare):
@@ -77,7 +77,7 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 	return Licence{Type: kind, Issuer: issuer, Serial: serial, Version: number, Check: want}, defects, nil
 }
 
-// NewLicence makes an identifier of its parts, check character included. It refuses what ParseLicence refuses.
+// NewLicence builds an identifier and computes its check character. It rejects the same identifiers as ParseLicence.
 func NewLicence(kind, issuer, serial string, version int) (Licence, error) {
 	check, _ := CheckCharacter(fmt.Sprintf("%s%s%s%03d", kind, issuer, serial, version))
 	l, _, err := ParseLicence(Licence{kind, issuer, serial, version, check}.Text())

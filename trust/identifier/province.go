@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// CentralBodies is the code that stands for the bodies of the central government.
+// CentralBodies is the code of the central government's bodies.
 const CentralBodies trust.Province = "100000"
 
 type name struct{ zh, en string }
@@ -51,8 +51,8 @@ var provinces = map[trust.Province]name{
 	"820000":      {"澳门特别行政区", "Macao"},
 }
 
-// ProvinceName returns the names of a province-level unit of GB/T 2260 or of the central bodies. It is false for
-// all others, such as partners, whose name stands in the national list.
+// ProvinceName returns the names of a GB/T 2260 province or of the central bodies. ok is false for other codes. The names of partners
+// are in the national list.
 func ProvinceName(p trust.Province) (zh, en string, ok bool) {
 	n, ok := provinces[p]
 	return n.zh, n.en, ok
@@ -61,8 +61,8 @@ func ProvinceName(p trust.Province) (zh, en string, ok bool) {
 // Provinces returns the codes that ProvinceName knows, in order.
 func Provinces() []trust.Province { return slices.Sorted(maps.Keys(provinces)) }
 
-// Home reads a province off an issuer's code: characters 3 to 8 of 18, or a bare region code of 6 digits. It is a
-// hint where to look an issuer up and works for codes that fail their check; nothing may be trusted for it.
+// Home derives a province from characters 3 to 8 of an 18-character issuer code, or from a 6-digit region code. It ignores the check
+// character. The result is a lookup hint and authenticates nothing.
 func Home(code string) (trust.Province, bool) {
 	switch {
 	case len(code) == usccLength:

@@ -16,8 +16,8 @@ const (
 // code with its own check (9), check character (1).
 type USCC string
 
-// ParseUSCC reads a code whose form and check character are right. The organization code inside may still fail its
-// own check (see OrganizationCodeOK): such codes were given out. Any other departure is a *RefusedError.
+// ParseUSCC checks the form and the check character of a code. Errors are of type *RefusedError. The embedded organization code may
+// fail its own check (see OrganizationCodeOK), because such codes have been issued.
 func ParseUSCC(s string) (USCC, error) {
 	const what = "unified social credit code"
 	if len(s) != usccLength || !isDigits(s[2:8]) || !characters.Only(s, usccAlphabet, usccLength) {
@@ -29,7 +29,7 @@ func ParseUSCC(s string) (USCC, error) {
 	return USCC(s), nil
 }
 
-// soundUSCC reports whether s is a code that is right throughout.
+// soundUSCC reports whether s is a code with two correct check characters.
 func soundUSCC(s string) bool {
 	u, err := ParseUSCC(s)
 	return err == nil && u.OrganizationCodeOK()
@@ -54,7 +54,7 @@ func MakeUSCC(body, region, organization string) (USCC, error) {
 // OrganizationCode returns characters 9 to 17, the organization code of GB 11714 without its hyphen.
 func (u USCC) OrganizationCode() string { return string(u[8:17]) }
 
-// OrganizationCodeOK reports whether the organization code carries its own right check character.
+// OrganizationCodeOK reports whether the check character of the organization code is correct.
 func (u USCC) OrganizationCodeOK() bool {
 	code := u.OrganizationCode()
 	return code[8] == organizationCheck(code[:8])
@@ -63,7 +63,7 @@ func (u USCC) OrganizationCodeOK() bool {
 // Region returns the GB/T 2260 code of six digits where the body is registered.
 func (u USCC) Region() string { return string(u[2:8]) }
 
-// Defects returns OrganizationCodeCheckFails where that is so, else nothing.
+// Defects returns OrganizationCodeCheckFails if it applies, or nil.
 func (u USCC) Defects() []Defect {
 	if u.OrganizationCodeOK() {
 		return nil

@@ -16,10 +16,10 @@ func (a *Anchor) at() string {
 	return "anchor " + a.ID
 }
 
-// check applies the rules about one anchor, its certificate and status keys aside.
+// check validates an anchor, except for its certificate and status keys.
 func (a *Anchor) check() error {
 	if !validID(a.ID) {
-		return trust.BadField("anchors", "id %.70q, want 1 to %d of a-z, 0-9, point and hyphen", a.ID, MaxIDBytes)
+		return trust.BadField("anchors", "id %.70q, want 1 to %d of a-z, 0-9, dot and hyphen", a.ID, MaxIDBytes)
 	}
 	at := a.at()
 	return cmp.Or(
@@ -42,10 +42,10 @@ func checkRoles(at string, roles []Role) error {
 	return checkSet(at, roles, 3, func(r Role) bool { return r == RoleIssuer || r == RoleSealMaker || r == RoleTimeStamp })
 }
 
-// checkSet: at most max members, each of the right form, each once.
+// checkSet requires at most max members, all valid and distinct.
 func checkSet[T ~string](at string, members []T, max int, valid func(T) bool) error {
 	if len(members) > max {
-		return trust.BadField(at, "%d members, want at most %d", len(members), max)
+		return trust.BadField(at, "%d entries, want at most %d", len(members), max)
 	}
 	seen := make(map[T]bool, len(members))
 	for _, m := range members {
@@ -53,7 +53,7 @@ func checkSet[T ~string](at string, members []T, max int, valid func(T) bool) er
 			return trust.BadField(at, "%.70q is not allowed", m)
 		}
 		if seen[m] {
-			return trust.BadField(at, "%q stands twice", m)
+			return trust.BadField(at, "%q appears twice", m)
 		}
 		seen[m] = true
 	}
@@ -104,12 +104,12 @@ func (a *Anchor) checkSigner() error {
 	return nil
 }
 
-// periods returns all statuses, oldest first, the present one last.
+// periods returns all statuses, oldest first, including the current one.
 func (a *Anchor) periods() []Period {
 	return append(slices.Clone(a.History), Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
 }
 
-// StatusAt returns the status that held at t, since when and why. Before the first status it returns "".
+// StatusAt returns the status at t with its start and reason. It returns "" before the first status.
 func (a *Anchor) StatusAt(t trust.Time) (status Status, since trust.Time, reason string) {
 	if t >= a.Since {
 		return a.Status, a.Since, a.Reason

@@ -41,7 +41,7 @@ func (l *List) check() error {
 	for i := range l.Anchors {
 		a := &l.Anchors[i]
 		if i > 0 && l.Anchors[i-1].ID >= a.ID {
-			return trust.BadField(a.at(), "stands after %.64q, want ascending ids, each once", l.Anchors[i-1].ID)
+			return trust.BadField(a.at(), "follows %.64q, want unique ascending ids", l.Anchors[i-1].ID)
 		}
 		if err := a.check(); err != nil {
 			return err
@@ -50,7 +50,7 @@ func (l *List) check() error {
 			return err
 		}
 		if lists += len(a.StatusLists); lists > MaxStatusLists {
-			return trust.BadField(a.at()+".statusLists", "%d with those of the anchors before, want at most %d", lists, MaxStatusLists)
+			return trust.BadField(a.at()+".statusLists", "%d including those of earlier anchors, want at most %d", lists, MaxStatusLists)
 		}
 	}
 	return nil
@@ -67,7 +67,7 @@ func (l *List) checkHead() error {
 	case l.Number < 1 || l.Number > strictjson.MaxInteger:
 		return trust.BadField("version", "%d, want 1 to %d", l.Number, uint64(strictjson.MaxInteger))
 	case l.Number == 1 && !l.Previous.IsZero():
-		return trust.Inconsistent("previous", "stands in list 1, the first of its session")
+		return trust.Inconsistent("previous", "is set in list 1, the first of its session")
 	case l.Number > 1 && l.Previous.IsZero():
 		return trust.Inconsistent("previous", "is missing in list %d", l.Number)
 	case l.Issued <= 0:
@@ -78,7 +78,7 @@ func (l *List) checkHead() error {
 	return nil
 }
 
-// checkSupplyPoints reads addresses as text; nothing is looked up.
+// checkSupplyPoints checks the syntax of the addresses. It resolves nothing.
 func checkSupplyPoints(points []string) error {
 	if len(points) > MaxSupplyPoints {
 		return trust.BadField("supplyPoints", "%d, want at most %d", len(points), MaxSupplyPoints)
@@ -92,13 +92,13 @@ func checkSupplyPoints(points []string) error {
 			return trust.BadField(at, "%.100q, want an https address without user and fragment", point)
 		}
 		if slices.Contains(points[:i], point) {
-			return trust.BadField(at, "%.100q stands twice", point)
+			return trust.BadField(at, "%.100q appears twice", point)
 		}
 	}
 	return nil
 }
 
-// checkStatusKeys: a key in two places could sign for two authorities.
+// checkStatusKeys checks spans and rejects duplicates: a key listed twice could sign for two authorities.
 func checkStatusKeys(at string, keys []StatusKey, place map[trust.KeyID]string) error {
 	if len(keys) > MaxStatusKeys {
 		return trust.BadField(at, "%d keys, want at most %d", len(keys), MaxStatusKeys)
@@ -108,7 +108,7 @@ func checkStatusKeys(at string, keys []StatusKey, place map[trust.KeyID]string) 
 			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "from %d is not below until %d", k.From, *k.Until)
 		}
 		if other, ok := place[k.Key.ID()]; ok {
-			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "key %s stands in %s too", k.Key.ID().Short(), other)
+			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "key %s also appears in %s", k.Key.ID().Short(), other)
 		}
 		place[k.Key.ID()] = at
 	}
@@ -123,7 +123,7 @@ func validFormat(s string) bool {
 	return characters.Only(s, characters.Alphanumeric+".-+", MaxFormatBytes)
 }
 
-// validSubject takes an organization code as certificates carry it, or the 64 digits of an SM3.
+// validSubject accepts an organization code as found in certificates, or an SM3 in hexadecimal.
 func validSubject(s string) bool {
 	return characters.Only(s, characters.Alphanumeric+"-", maxSubjectBytes)
 }

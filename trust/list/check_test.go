@@ -53,7 +53,7 @@ func TestListsThatAreRefused(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		want   trust.RefusalCode
-		where  string // stands in the refusal
+		where  string // expected in the refusal
 		change func(*list.List)
 	}{
 		{"unknown version", malformed, "formatVersion", func(l *list.List) { l.Version = 2 }},
@@ -83,7 +83,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		}},
 		{"plain http", malformed, "supplyPoints[0]", func(l *list.List) { l.SupplyPoints[0] = "http://trust.example" }},
 		{"address with a password", malformed, "supplyPoints[0]", func(l *list.List) { l.SupplyPoints[0] = "https://a:b@trust.example" }},
-		// A setting of the Go toolchain lets net/url take this one: a node that had it once took a list that the others refused.
+		// net/url accepts this address under some toolchain settings, which would make nodes disagree.
 		{"IPv6 address without brackets", malformed, "supplyPoints[0]", func(l *list.List) { l.SupplyPoints[0] = "https://2001:db8::1/" }},
 		{"address twice", malformed, "supplyPoints[1]", func(l *list.List) { l.SupplyPoints = append(l.SupplyPoints, l.SupplyPoints[0]) }},
 		{"address too long", malformed, "supplyPoints[0]", func(l *list.List) {

@@ -12,19 +12,17 @@ import (
 
 var format = dsse.Format{Name: "trust list", PayloadType: PayloadType, MaxBytes: MaxBytes}
 
-// A Document is a list as it was read: structurally valid, not yet believed. It must not be changed and is then safe
-// for concurrent use.
+// A Document is a parsed list: well-formed but not verified. It must not be modified and is safe for concurrent use.
 type Document struct {
 	List
-	Digest trust.Digest // SM3 of the payload as carried
-	Raw    []byte       // the envelope as carried
+	Digest trust.Digest // SM3 of the payload as transmitted
+	Raw    []byte       // the envelope as transmitted
 
 	envelope *dsse.Envelope
 }
 
-// Read reads an enveloped list and checks every rule about the list alone. It copies raw. Signatures are not verified,
-// and certificates are not parsed: one that cannot be read makes its anchor not count (see Evaluate), not the list.
-// Refusals: TooLarge, Malformed, Contradiction.
+// Read parses and validates an enveloped list. It copies raw and verifies no signatures. It does not parse certificates: a malformed
+// one invalidates only its anchor (see Evaluate). Refusals: TooLarge, Malformed, Contradiction.
 func Read(raw []byte) (*Document, error) {
 	envelope, err := format.Parse(raw)
 	if err != nil {
@@ -48,8 +46,7 @@ func readPayload(payload []byte) (*List, error) {
 	return l, nil
 }
 
-// Payload returns the JSON to be signed; the same list always gives the same bytes. What Read would refuse is refused
-// here with the same code.
+// Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the same codes.
 func (l *List) Payload() ([]byte, error) {
 	payload, err := strictjson.Marshal(l)
 	if err != nil {
@@ -61,7 +58,7 @@ func (l *List) Payload() ([]byte, error) {
 	return payload, nil
 }
 
-// Sign returns the list in an envelope with a signature by each key. Whether these keys are enough is not checked.
+// Sign returns the list in an envelope signed by each key. It does not check the threshold.
 func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	payload, err := l.Payload()
 	if err != nil {

@@ -10,54 +10,54 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// Evaluated is a list with what of it counts under one national list. It must not be changed and is then safe for
-// concurrent use.
+// Evaluated is a list whose anchors were checked against one national list. It must not be modified and is safe for concurrent use.
 type Evaluated struct {
 	*Document
-	Anchors []*Anchored     // what counts, in the order of the list
-	Refused []RefusedAnchor // what does not, in the order of the list
+	Anchors []*Anchored     // the anchors that count, in list order
+	Refused []RefusedAnchor // the other anchors, in list order
 }
 
 // A RefusedAnchor says why one anchor does not count.
 type RefusedAnchor struct {
 	ID     string            `json:"id"`
-	Code   trust.RefusalCode `json:"code"`   // Malformed, Contradiction, OverClaim or NotChained
+	Code   trust.RefusalCode `json:"code"`   // see Evaluate
 	Detail string            `json:"detail"` // for operators
 
-	Certificate *certs.Certificate `json:"-"` // nil: it cannot be read
+	Certificate *certs.Certificate `json:"-"` // nil if it cannot be parsed
 }
 
-// An Anchored is an anchor that asks for no more than its province may grant and rests on what it must rest on.
-// Whether it was granted, in force or intact at some moment is not said.
+// An Anchored is an anchor that passed Evaluate. It may still be suspended, expired or compromised at a given time.
 type Anchored struct {
 	Anchor
 	Province    trust.Province
 	Certificate *certs.Certificate
 	Path        []*certs.Certificate // the certificate first, a national root last; the certificate alone when pinned
 
-	pool     *certs.Pool // settled; nil when pinned
+	pool     *certs.Pool // frozen; nil when pinned
 	pinned   bool
 	subjects map[string]bool
 }
 
-// partnerless are the formats that only provinces of GB/T 2260 issue: a partner gets its own formats.
+// domesticFormats may be issued by GB/T 2260 provinces only, not by partners.
 var domesticFormats = []string{"HT1"}
 
-// evaluateWork is what the paths of one list may cost: 20,000 signatures, about a second of one core. The largest list, of 16 MiB,
-// holds some 12,000 anchors with certificates of the usual size, and each takes one signature.
+// evaluateWork bounds path building for one list to 20,000 signatures, about a second of one core. A list of the maximum 16 MiB has
+// about 12,000 anchors with typical certificates, and each needs one signature.
 const evaluateWork = 2 * budget.Second
 
-// maxRenewals is how many certificates of one CA key may carry paths: more than a key lives to get. A search looks at each of them.
+// maxRenewals limits the certificates per CA key that a path search considers. Real keys have far fewer.
 const maxRenewals = 64
 
-// Evaluate says which anchors of d count under the province's entry and the national roots, and why the others do
-// not. It is pure and takes about one signature check an anchor and CA. The caller has checked that d is the
-// province's (CheckSigned). Statuses are not looked at: a withdrawn anchor counts for the time before.
+// Evaluate determines which anchors of d count under the province's entry and the national roots. It is pure and verifies about one
+// signature per anchor and CA. The caller must have called CheckSigned. Statuses are ignored, because a withdrawn anchor counts for
+// earlier times.
 //
-// An anchor is refused when its certificate cannot be read (Malformed), when an end entity has subjects
-// (Contradiction), when it claims an issuer of another province, a credential type, a key algorithm or a format
-// that the province may not grant (OverClaim), and, in a chained province, when no path leads through CA certificates of this
-// list to a national root (NotChained), or when the work that a whole list may cost was spent before one was found (TooCostly).
+// An anchor is rejected as
+//   - Malformed if its certificate cannot be parsed;
+//   - Contradiction if it is an end entity with subjects;
+//   - OverClaim if it claims an issuer, credential type, key algorithm or format that the province may not grant;
+//   - NotChained if the province is chained and no path leads through the list's CA certificates to a national root;
+//   - TooCostly if the list's work budget is exhausted before a path is found.
 func Evaluate(d *Document, entry *national.Province, roots []*certs.Certificate) *Evaluated {
 	return evaluate(d, entry, roots, budget.New(evaluateWork, nil))
 }
@@ -66,7 +66,7 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 	e := &Evaluated{Document: d}
 	parsed := make([]*certs.Certificate, len(d.List.Anchors))
 	why := make([]error, len(d.List.Anchors))
-	var between []*certs.Certificate // that may stand between an anchor and a root
+	var between []*certs.Certificate // possible intermediates
 	renewals := make(map[trust.KeyID]int)
 	for i := range d.List.Anchors {
 		parsed[i], why[i] = certs.Parse(d.List.Anchors[i].Certificate)
@@ -119,10 +119,10 @@ func anchored(a *Anchor, province trust.Province, path []*certs.Certificate, pin
 	return x
 }
 
-// checkClaims refuses an anchor that asks for more than entry grants.
+// checkClaims rejects an anchor that claims more than entry grants.
 func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) error {
 	if len(a.Subjects) > 0 && !c.CA {
-		return trust.Inconsistent("subjects", "%d, for a certificate that is no CA's and speaks for itself alone", len(a.Subjects))
+		return trust.Inconsistent("subjects", "%d, but the certificate is not a CA certificate", len(a.Subjects))
 	}
 	if !mayUse(entry, c) {
 		algorithm, ok := c.Algorithm()
@@ -147,17 +147,17 @@ func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) err
 	return nil
 }
 
-// mayUse reports whether the province may use keys like c's, be it for an anchor or for a CA above one.
+// mayUse reports whether the province may use c's key algorithm. The rule applies to anchors and intermediates.
 func mayUse(entry *national.Province, c *certs.Certificate) bool {
 	algorithm, ok := c.Algorithm()
 	return ok && slices.Contains(entry.Algorithms, string(algorithm))
 }
 
-// SpeaksFor reports whether the anchor speaks for the end entity whose certificate is leaf: the anchor is that very
-// certificate, or a CA that names the leaf's organization code or the SM3 of its subject name in subjects. That the CA
-// issued the leaf is not looked at.
+// SpeaksFor reports whether the anchor covers the end-entity certificate leaf. It does if it is that certificate, or if it is a CA
+// whose subjects contain the leaf's organization code or the SM3 of its subject name. SpeaksFor does not check that the CA issued the
+// leaf.
 //
-// A CA speaks for its own certificate only where that is pinned or named; for another CA it never speaks.
+// A CA covers its own certificate only if it is pinned or named in subjects. It never covers another CA.
 func (a *Anchored) SpeaksFor(leaf *certs.Certificate) bool {
 	itself := leaf.Digest() == a.Certificate.Digest()
 	if itself && (a.pinned || !leaf.CA) {

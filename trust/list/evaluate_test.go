@@ -41,7 +41,7 @@ func TestEvaluate(t *testing.T) {
 		{"another root", []string{"ca.sub", "leaf"}, map[string]trust.RefusalCode{"x": trust.NotChained},
 			func(l *list.List, _ *national.Province) {
 				l.Anchors = []list.Anchor{anchor("a", x.ca), l.Anchors[1], l.Anchors[2], anchor("x", x.stranger)}
-				l.Anchors[0].CredentialTypes = []string{"222"} // refused, and yet the CA above the others
+				l.Anchors[0].CredentialTypes = []string{"222"} // rejected, but still the issuer of the others
 			}},
 		{"type of another kind", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.OverClaim},
 			func(l *list.List, _ *national.Province) { l.Anchors[2].CredentialTypes = []string{"11100001", "222"} }},
@@ -105,7 +105,7 @@ func TestEvaluate(t *testing.T) {
 	}
 }
 
-// partner makes list and entry those of a pinned partner whose anchors issue in one format.
+// partner changes the list and the entry to those of a pinned partner with one format.
 func partner(l *list.List, e *national.Province, format string) {
 	l.Province, e.Code, e.Anchoring = "AT", "AT", national.Pinned
 	for i := range l.Anchors {
@@ -123,13 +123,13 @@ func TestPathsEndInTheRoot(t *testing.T) {
 	}
 }
 
-// TestPathLength: a CA's limit counts for end entities too, whose paths are built upon those of their CAs.
+// A CA's path length limit also applies to end entities, whose paths extend those of their CAs.
 func TestPathLength(t *testing.T) {
 	x := pkiOnce()
 	template := certs.Template{CommonName: "narrow CA", CA: true, PathLen: 0, NotBefore: start, NotAfter: start + day}
 	narrow := must(certs.Issue(rand.Reader, template, key(15).Public(), root(), key(10)))
 	wide := must(certs.Parse(narrow))
-	wide.PathLen = -1 // what certs would refuse to make: a CA below one that allows none
+	wide.PathLen = -1 // lets certs issue a CA below one that allows none
 	template.CommonName, template.PathLen = "CA too deep", -1
 	deep := must(certs.Issue(rand.Reader, template, key(16).Public(), wide, key(15)))
 	template.CommonName, template.CA = "entity", false
@@ -142,7 +142,7 @@ func TestPathLength(t *testing.T) {
 	for _, a := range got.Anchors {
 		counts = append(counts, a.ID)
 	}
-	// A CA's anchor is there to issue, so it counts as one that stands between.
+	// A CA anchor issues certificates, so it counts as an intermediate.
 	if want := []string{"a-narrow", "c-under", "e-ca"}; !slices.Equal(counts, want) {
 		t.Errorf("Evaluate() = %v counting and %v refused, want %v counting", counts, got.Refused, want)
 	}

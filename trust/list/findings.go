@@ -15,27 +15,26 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// FindingsVersion is the version of Findings: of their form, and of the rules of Evaluate that led to them.
+// FindingsVersion versions both the encoding of Findings and the rules of Evaluate.
 const FindingsVersion = 1
 
-// Findings are the outcome of Evaluate in the form in which a cluster agrees on it and stores it. Who has them needs no
-// signature to know which anchors of the list count.
+// Findings are the result of Evaluate as a cluster replicates and stores it. They show which anchors count without any signature
+// checks.
 type Findings struct {
 	_               struct{}     `cbor:",toarray"`
 	Version         uint64       // FindingsVersion
-	Grounds         trust.Digest // of what they rest on beside the list: see Grounds
+	Grounds         trust.Digest // see the function Grounds
 	ListKeysRevoked bool         // too few of the keys that signed the list are listed
 	Counting        uint64       // how many anchors count
 	Refused         uint64       // and how many do not
-	Outcomes        []byte       // of each anchor: CBOR of outcomes, which is read when an anchor is asked for
+	Outcomes        []byte       // CBOR of outcomes, decoded on first use of an anchor
 }
 
 type outcomes struct {
 	_       struct{} `cbor:",toarray"`
 	Pinned  bool
 	Refused []refusedOutcome // in the order of the list
-	// Paths has, for each anchor that counts, the certificates above its own: the number of an anchor, or of a national root
-	// behind those.
+	// Paths lists the issuer chain of each anchor that counts, as indexes into the list's anchors followed by the national roots.
 	Paths [][]uint32
 }
 
@@ -46,11 +45,10 @@ type refusedOutcome struct {
 	Detail string
 }
 
-// Bounds of the details of refused anchors: findings travel with their list, which a stranger may have filled with anchors
-// that are all refused.
+// Limits of refusal details. Findings are replicated with their list, which an attacker may fill with invalid anchors.
 const (
-	maxDetail  = 200       // bytes of one
-	maxDetails = 256 << 10 // bytes of all; what comes after them has none
+	maxDetail  = 200       // bytes per anchor
+	maxDetails = 256 << 10 // bytes in total; further anchors get no detail
 )
 
 // The options are constant and valid, so these calls cannot fail.
@@ -61,7 +59,7 @@ var (
 	}.DecMode()
 )
 
-// Find evaluates a list. That is all that costs signatures about a list: see Evaluate for how many.
+// Find evaluates a list and returns its findings. See Evaluate for the cost.
 func Find(d *Document, entry *national.Province, roots []*certs.Certificate) Findings {
 	e := Evaluate(d, entry, roots)
 	number := make(map[trust.Digest]uint32, len(d.List.Anchors)+len(roots))
@@ -105,8 +103,8 @@ func refusedOutcomes(d *Document, refused []RefusedAnchor) []refusedOutcome {
 	return all
 }
 
-// Grounds returns the digest of all in a national list that the findings about a province's trust list rest on. As long as it
-// stays, they do.
+// Grounds returns a digest of the parts of a national list on which a province's findings depend. They stay valid while it is
+// unchanged.
 func Grounds(entry *national.Province, roots []*certs.Certificate) trust.Digest {
 	grounds := struct {
 		Code        trust.Province
@@ -133,7 +131,7 @@ func Grounds(entry *national.Province, roots []*certs.Certificate) trust.Digest 
 	return sm3.Sum(text)
 }
 
-// restore returns the list as Evaluate did, without verifying a signature.
+// restore rebuilds the result of Evaluate without verifying signatures.
 func (f *Findings) restore(d *Document, roots []*certs.Certificate) (*Evaluated, error) {
 	var o outcomes
 	if f.Version != FindingsVersion {
@@ -147,7 +145,7 @@ func (f *Findings) restore(d *Document, roots []*certs.Certificate) (*Evaluated,
 	}
 	all := make([]*certs.Certificate, len(d.List.Anchors), len(d.List.Anchors)+len(roots))
 	for i := range d.List.Anchors {
-		all[i], _ = certs.Parse(d.List.Anchors[i].Certificate) // one that cannot be read is refused
+		all[i], _ = certs.Parse(d.List.Anchors[i].Certificate) // the findings reject an unparsable one
 	}
 	all = append(all, roots...)
 	e := &Evaluated{Document: d}
@@ -165,7 +163,7 @@ func (f *Findings) restore(d *Document, roots []*certs.Certificate) (*Evaluated,
 		path := []*certs.Certificate{all[i]}
 		for _, n := range paths[0] {
 			if int(n) >= len(all) || all[n] == nil {
-				return nil, fmt.Errorf("the path of anchor %s leads through certificate %d, which there is not", a.ID, n)
+				return nil, fmt.Errorf("the path of anchor %s refers to certificate %d, which does not exist", a.ID, n)
 			}
 			path = append(path, all[n])
 		}
@@ -176,7 +174,7 @@ func (f *Findings) restore(d *Document, roots []*certs.Certificate) (*Evaluated,
 	return e, nil
 }
 
-// Check returns nil where f says the same of each anchor as others do. Texts for people are not compared.
+// Check returns nil if f and others agree on every anchor. It ignores the detail texts.
 func (f *Findings) Check(others *Findings) error {
 	var ours, theirs outcomes
 	if err := decoder.Unmarshal(f.Outcomes, &ours); err != nil {
@@ -188,9 +186,9 @@ func (f *Findings) Check(others *Findings) error {
 	same := func(a, b refusedOutcome) bool { return a.Anchor == b.Anchor && a.Code == b.Code }
 	switch {
 	case f.ListKeysRevoked != others.ListKeysRevoked:
-		return fmt.Errorf("disowned is %v, want %v", f.ListKeysRevoked, others.ListKeysRevoked)
+		return fmt.Errorf("listKeysRevoked is %v, want %v", f.ListKeysRevoked, others.ListKeysRevoked)
 	case ours.Pinned != theirs.Pinned, !slices.EqualFunc(ours.Refused, theirs.Refused, same), !slices.EqualFunc(ours.Paths, theirs.Paths, slices.Equal[[]uint32]):
-		return fmt.Errorf("%d anchors count and %d do not, want %d and %d, or others", f.Counting, f.Refused, others.Counting, others.Refused)
+		return fmt.Errorf("the outcomes differ: %d anchors count and %d do not, want %d and %d", f.Counting, f.Refused, others.Counting, others.Refused)
 	}
 	return nil
 }

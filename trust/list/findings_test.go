@@ -18,7 +18,7 @@ func reading(raw []byte) func() (*list.Document, error) {
 	return func() (*list.Document, error) { return list.Read(raw) }
 }
 
-// sameAs compares what a list was evaluated to with what its findings tell.
+// sameAs compares an evaluated list with one restored from its findings.
 func sameAs(t *testing.T, name string, d *list.Document, e *national.Province, roots []*certs.Certificate, want *list.Evaluated) {
 	t.Helper()
 	f := list.Find(d, e, roots)
@@ -38,7 +38,7 @@ func sameAs(t *testing.T, name string, d *list.Document, e *national.Province, r
 	}
 }
 
-// shown is all that a verdict takes from an evaluated list.
+// shown returns the parts of an evaluated list that verdicts use.
 func shown(e *list.Evaluated) (lines []string) {
 	for _, a := range e.Anchors {
 		line := fmt.Sprint(a.ID, a.Province, a.SpeaksFor(a.Certificate), a.Subjects)
@@ -53,7 +53,7 @@ func shown(e *list.Evaluated) (lines []string) {
 	return lines
 }
 
-// TestGrounds: what a list was found to be stays true exactly as long as the part of the national list does that it rests on.
+// Grounds changes exactly when a relevant part of the national list changes.
 func TestGrounds(t *testing.T) {
 	roots := []*certs.Certificate{root()}
 	before := list.Grounds(entry(), roots)
@@ -81,7 +81,7 @@ func TestGrounds(t *testing.T) {
 	}
 }
 
-// TestHeldListThatIsDamaged: nothing of a list counts that cannot be read any more, and the holder can tell why.
+// A stored list that cannot be loaded has no anchors and reports the damage.
 func TestHeldListThatIsDamaged(t *testing.T) {
 	d := signed(t, list1(), 0, 1)
 	f := list.Find(d, entry(), []*certs.Certificate{root()})
@@ -101,8 +101,8 @@ func TestHeldListThatIsDamaged(t *testing.T) {
 	}
 }
 
-// TestHostileListCostsItsBudget: however many CAs share a name or a key, the work for a list is bounded, counted and not timed.
-// Each case cost hundreds of signatures an anchor, or a look at each CA for each anchor.
+// The work for a list is bounded even if many CAs share a name or a key. Without the budget, each case would cost hundreds of
+// signatures per anchor or quadratic time.
 func TestHostileListCostsItsBudget(t *testing.T) {
 	const n = 60
 	issue := func(name string, ca bool, key, by *sm2sig.PrivateKey, issuer *certs.Certificate) []byte {

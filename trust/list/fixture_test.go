@@ -122,7 +122,7 @@ func signed(t testing.TB, l *list.List, signers ...int) *list.Document {
 	return d
 }
 
-// codeOf returns the refusal's code, "" for nil and "error" for what is no refusal.
+// codeOf returns the refusal's code, "" for nil and "error" for other errors.
 func codeOf(err error) trust.RefusalCode {
 	var refusal *trust.Refusal
 	switch {

@@ -8,8 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 )
 
-// A Held is a trust list as a cluster holds it: with what was found out about it before it was adopted, so that holding it
-// costs nothing. It is read when somebody asks first for it or its anchors. It is safe for concurrent use.
+// A Held is an adopted trust list with its summary and findings. The list itself is loaded on first use. It is safe for concurrent use.
 type Held struct {
 	Summary
 	Findings
@@ -21,13 +20,13 @@ type Held struct {
 	damage    atomic.Pointer[error]
 }
 
-// Hold returns a list that was read and evaluated before. read reads it again, when it is needed; it is called at most once. roots are
-// those of the national list that the findings rest on.
+// Hold returns a Held for a list that was evaluated earlier. read loads the list on demand and is called at most once. roots are the
+// national roots that the findings are based on.
 func Hold(read func() (*Document, error), s *Summary, f *Findings, roots []*certs.Certificate) *Held {
 	return &Held{Summary: *s, Findings: *f, read: read, roots: roots}
 }
 
-// Held returns the list as a cluster holds it.
+// Held returns e as a Held that is already loaded.
 func (e *Evaluated) Held() *Held {
 	h := &Held{Summary: *e.Summary(), evaluated: e}
 	h.Counting, h.Findings.Refused = uint64(len(e.Anchors)), uint64(len(e.Refused))
@@ -35,8 +34,8 @@ func (e *Evaluated) Held() *Held {
 	return h
 }
 
-// Evaluated returns the list with its anchors. The first call reads them, which takes some 50 µs an anchor; others wait for it.
-// Where the list cannot be read it has no anchors: see Damage.
+// Evaluated returns the list with its anchors. The first call loads them, at about 50 µs each, and concurrent calls wait. If loading
+// fails, the result has no anchors (see Damage).
 func (h *Held) Evaluated() *Evaluated {
 	h.once.Do(func() {
 		d, err := h.read()
@@ -47,7 +46,7 @@ func (h *Held) Evaluated() *Evaluated {
 			h.evaluated, err = h.restore(d, h.roots)
 		}
 		if err != nil {
-			err = fmt.Errorf("reading trust list %d of %s, which is held: %w", h.Number, h.Province, err)
+			err = fmt.Errorf("loading the stored trust list %d of %s: %w", h.Number, h.Province, err)
 			h.damage.Store(&err)
 			h.evaluated = &Evaluated{Document: &Document{List: List{Province: h.Province, Session: h.Session, Number: h.Number}, Digest: h.Digest}}
 		}
@@ -55,11 +54,11 @@ func (h *Held) Evaluated() *Evaluated {
 	return h.evaluated
 }
 
-// Raw returns the envelope as carried; nothing where the list cannot be read.
+// Raw returns the envelope as transmitted, or nil if the list cannot be loaded.
 func (h *Held) Raw() []byte { return h.Evaluated().Raw }
 
-// Damage returns why the list could not be read, or nil while nobody has asked for its anchors. What is held was read before
-// it was adopted, so memory or disk has changed it: nothing that rests on it counts.
+// Damage returns the error from loading the list, or nil before the first load. The list was parsed before adoption, so an error means
+// corrupt memory or disk. A damaged list does not count.
 func (h *Held) Damage() error {
 	if err := h.damage.Load(); err != nil {
 		return *err

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 )
 
-// join lets the anchors that count, if they are chained, find other paths through each other's certificates. It takes the paths that
-// they have for proved, so that nothing is verified, and a list that was evaluated gives the same as one that was restored.
+// buildPool lets chained anchors find alternative paths through each other's certificates. It trusts their existing paths and verifies
+// nothing, so evaluated and restored lists behave alike.
 func (e *Evaluated) buildPool(roots []*certs.Certificate) {
 	var cas []*certs.Certificate
 	var links []certs.Link
@@ -17,7 +17,7 @@ func (e *Evaluated) buildPool(roots []*certs.Certificate) {
 	for _, a := range e.Anchors {
 		for i, c := range a.Path {
 			if seen[c.Digest()] {
-				break // and so were those above it
+				break // its issuers were seen too
 			}
 			seen[c.Digest()] = true
 			if i+1 < len(a.Path) {
@@ -39,9 +39,9 @@ func (e *Evaluated) buildPool(roots []*certs.Certificate) {
 	}
 }
 
-// PathAt returns a path of the anchor whose certificates were all in force at t: a CA above it that renewed its certificate under
-// the same key stands there with the one of that time. With above set, which is for what the anchor issued, so does the anchor's
-// own. Where there is no such path it returns Path.
+// PathAt returns a path whose certificates were all in force at t, or Path if there is none. It may replace a CA certificate by a
+// renewal with the same key. If above is set, it may also replace the anchor's own certificate; use this for certificates that the
+// anchor issued.
 func (a *Anchored) PathAt(t trust.Time, above bool) []*certs.Certificate {
 	if _, ok := certs.AllInForce(a.Path, t); ok || a.pool == nil {
 		return a.Path
@@ -53,8 +53,7 @@ func (a *Anchored) PathAt(t trust.Time, above bool) []*certs.Certificate {
 	return path
 }
 
-// Renewals returns the certificates that a CA of the anchor's path has in the list, or among the national roots, under the same
-// name and key: the given one first.
+// Renewals returns ca, a CA of the anchor's path, followed by the listed certificates and national roots with the same name and key.
 func (a *Anchored) Renewals(ca *certs.Certificate) []*certs.Certificate {
 	all := []*certs.Certificate{ca}
 	if a.pool == nil {
@@ -68,12 +67,12 @@ func (a *Anchored) Renewals(ca *certs.Certificate) []*certs.Certificate {
 	return all
 }
 
-// EndingSoon is how long before the end of an anchor's certificate people are told: a renewed certificate is a new
-// anchor, which an authority asks for and list keys sign.
+// ExpiryWarning is how long before an anchor's certificate expires operators are warned. Renewal takes time: the authority must request
+// a new anchor, and the list keys must sign it.
 const ExpiryWarning = 30 * 24 * time.Hour
 
-// Ending returns the granted anchors whose certificate, or one above it, is no longer in force at by, in the order of the
-// list. What they signed before stays good; what they sign after it does not.
+// Expiring returns, in list order, the granted anchors with a certificate in their path that expires before by. Signatures made before
+// the expiry remain valid.
 func (e *Evaluated) Expiring(by trust.Time) []*Anchored {
 	var ending []*Anchored
 	for _, a := range e.Anchors {

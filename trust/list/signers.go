@@ -7,16 +7,15 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// Signers say which keys may sign status batches, by their ids. That is enough to tell which leaves of a log count; to verify a
-// signature takes the list.
+// Signers lists the ids of the keys that may sign status batches. That suffices to count leaves, but not to verify signatures.
 type Signers struct {
 	_           struct{} `cbor:",toarray"`
 	Province    trust.Province
-	Authorities []AuthoritySigners // in the order in which the list names them first
+	Authorities []AuthoritySigners // in order of first appearance in the list
 	Operator    []KeySpan
 }
 
-// AuthoritySigners are those of one authority.
+// AuthoritySigners lists the signers of one authority.
 type AuthoritySigners struct {
 	_        struct{} `cbor:",toarray"`
 	Code     string
@@ -24,7 +23,7 @@ type AuthoritySigners struct {
 	Keys     []KeySpan
 }
 
-// A KeySpan is a status key by its id: see StatusKey.
+// A KeySpan is a StatusKey with an id instead of the key.
 type KeySpan struct {
 	_     struct{} `cbor:",toarray"`
 	ID    trust.KeyID
@@ -32,7 +31,7 @@ type KeySpan struct {
 	Until *uint64
 }
 
-// Signers returns who may sign status batches under l.
+// Signers returns the signers of status batches under l.
 func (l *List) Signers() *Signers {
 	s := &Signers{Province: l.Province, Operator: spans(nil, l.OperatorStatusKeys)}
 	at := make(map[string]int, len(l.Anchors))
@@ -59,10 +58,10 @@ func spans(to []KeySpan, keys []StatusKey) []KeySpan {
 	return to
 }
 
-// ErrOutsideSpan is returned with an UnknownKey refusal when the key is listed, but not for the position asked about.
+// ErrOutsideSpan accompanies an UnknownKey refusal when the key is listed for other log positions only.
 var ErrOutsideSpan = errors.New("log position outside the key's span")
 
-// StatusSigners returns all keys that may sign status batches, whatever their spans; one may be there more than once.
+// StatusSigners returns all status keys regardless of their spans. The result may contain duplicates.
 func (l *List) StatusSigners() (keys []*sm2sig.PublicKey) {
 	for i := range l.Anchors {
 		for _, k := range l.Anchors[i].StatusKeys {

@@ -15,14 +15,13 @@ const (
 	maxStatusKeyBytes = 2 << 10 // of one of them: RSA of 8,192 bits has 1,062
 )
 
-// A StatusList is where an issuer keeps the status of credentials that say so themselves: the address of a Token Status List
-// (docs/formats/status-list.md).
+// A StatusList names a Token Status List that the anchor's credentials may refer to (docs/formats/status-list.md).
 type StatusList struct {
 	URI  string   `json:"uri"`           // https
-	Keys [][]byte `json:"keys,omitzero"` // SubjectPublicKeyInfo in DER, of those who may sign it; none: the key of the anchor's certificate
+	Keys [][]byte `json:"keys,omitzero"` // DER SubjectPublicKeyInfo of the allowed signers; default: the anchor's key
 }
 
-// checkStatusLists reads addresses and keys as text; a key that cannot be used signs nothing.
+// checkStatusLists checks addresses and key sizes. It does not parse keys; an unusable key verifies nothing.
 func (a *Anchor) checkStatusLists() error {
 	seen := make(map[string]bool, len(a.StatusLists))
 	for i, l := range a.StatusLists {
@@ -33,7 +32,7 @@ func (a *Anchor) checkStatusLists() error {
 		case !characters.ValidHTTPS(l.URI):
 			return trust.BadField(at, "%.100q, want an https address without user and fragment", l.URI)
 		case seen[l.URI]:
-			return trust.BadField(at, "%.100q stands twice", l.URI)
+			return trust.BadField(at, "%.100q appears twice", l.URI)
 		case len(l.Keys) > MaxStatusListKeys:
 			return trust.BadField(at, "%d keys, want at most %d", len(l.Keys), MaxStatusListKeys)
 		}
@@ -47,7 +46,7 @@ func (a *Anchor) checkStatusLists() error {
 	return nil
 }
 
-// StatusListAt returns the status list that the anchor has at an address; nil: it names none there.
+// StatusListAt returns the anchor's status list with this address, or nil.
 func (a *Anchor) StatusListAt(address string) *StatusList {
 	for i := range a.StatusLists {
 		if a.StatusLists[i].URI == address {
@@ -57,8 +56,8 @@ func (a *Anchor) StatusListAt(address string) *StatusList {
 	return nil
 }
 
-// SignedStatusList reports whether someone who may sign the anchor's status list at an address made this signature. The key of
-// the certificate no longer may once it was compromised: a thief would call everything valid.
+// SignedStatusList reports whether an allowed signer of the status list at address made the signature. A compromised certificate key is
+// not allowed, because a thief could mark every credential valid.
 func (a *Anchored) SignedStatusList(address string, algorithm certs.Algorithm, message, signature []byte) bool {
 	l := a.StatusListAt(address)
 	switch {

@@ -24,7 +24,7 @@ func TestSubjectKeys(t *testing.T) {
 	}
 }
 
-// TestSubjectKeysAreKept: a key that is replaced stays in the list, for what was said under it.
+// A replaced subject key must stay in the list, because old events use it.
 func TestSubjectKeysAreKept(t *testing.T) {
 	one, two := trust.Digest{1}, trust.Digest{2}
 	for _, test := range []struct {

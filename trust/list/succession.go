@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// CheckSigned says whether the threshold of the province's list keys signed d, in the session that the national list
-// names. Refusals: ForeignProvince, WrongSession, ThresholdMissed.
+// CheckSigned verifies that a threshold of the province's list keys signed d in the current session. Refusals: ForeignProvince,
+// WrongSession, ThresholdMissed.
 func (d *Document) CheckSigned(entry *national.Province) error {
 	if d.Province != entry.Code {
 		return trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", d.Province, entry.Code)
@@ -20,18 +20,17 @@ func (d *Document) CheckSigned(entry *national.Province) error {
 	return d.CheckKeys(entry)
 }
 
-// CheckKeys asks of a list that was adopted whether the keys that signed it still suffice: it refuses with ThresholdMissed
-// when too few of them are listed. The session is not looked at: the list of the last one serves until the next has come.
+// CheckKeys returns a ThresholdMissed refusal if too few signers of an adopted list are still listed. It ignores the session, because
+// the previous session's list applies until a new one arrives.
 func (d *Document) CheckKeys(entry *national.Province) error {
 	return national.CheckThreshold(d.envelope, PayloadType, entry.ListKeys, entry.ListThreshold, "the list keys of "+string(entry.Code))
 }
 
-// CheckFollows says whether d may stand after prev, the list held (nil: none). It returns nil too when d is prev
-// itself: no news. A list of a higher session follows any of a lower one, and resets all numbers. prev may have passed
-// its nextUpdate: an expired list is still the floor.
+// CheckFollows verifies that d may replace prev, the stored list or nil. It also returns nil if d equals prev. A higher session follows
+// any lower one and resets all numbers. An expired prev still prevents rollback.
 //
-// Refusals: ForeignProvince, Rollback (session, version or time below prev's), Equivocation (another list under prev's
-// version), WrongSuccession (the next version names another previous list).
+// Refusals: ForeignProvince, Rollback (a lower session, version or time), Equivocation (a different list with prev's version),
+// WrongSuccession (the next version names a different predecessor).
 func (d *Document) CheckFollows(prev *Document) error {
 	if prev == nil {
 		return nil
@@ -39,14 +38,13 @@ func (d *Document) CheckFollows(prev *Document) error {
 	return d.Summary().CheckFollows(prev.Summary())
 }
 
-// CheckTime refuses, with FromFuture, a list that was issued more than skew seconds after now. That a list is past
-// its nextUpdate is no refusal: it makes the list stale.
+// CheckTime returns a FromFuture refusal if d was issued more than skew seconds after now. A list past its nextUpdate is stale but
+// accepted.
 func (d *Document) CheckTime(now trust.Time, skew int) error { return d.Summary().CheckTime(now, skew) }
 
-// CheckKeeps is for the province that publishes d after prev: nothing that once counted is forgotten by mistake. No
-// anchor vanishes or changes its certificate or authority, or loses its past; no status key or subject key vanishes; and what the
-// operator signed in an authority's name goes on counting. Receivers do not ask this: they pin what the province says.
-// It refuses with WrongSuccession.
+// CheckKeeps protects a province from dropping history when it publishes d after prev. Every anchor must remain, with its certificate,
+// authority and history. Status keys and subject keys must remain. Batches that the operator signed for an authority must still count.
+// The refusal is WrongSuccession. Receivers do not enforce this rule.
 func (d *Document) CheckKeeps(prev *Document) error {
 	if err := keepsKeys("operatorStatusKeys", prev.OperatorStatusKeys, d.OperatorStatusKeys); err != nil {
 		return err
@@ -65,20 +63,20 @@ func (d *Document) CheckKeeps(prev *Document) error {
 		old := &prev.Anchors[i]
 		a, ok := anchors[old.ID]
 		if !ok {
-			return trust.Refuse(trust.WrongSuccession, "%s vanished; an anchor that ends is withdrawn", old.at())
+			return trust.Refuse(trust.WrongSuccession, "%s was removed; withdraw the anchor instead", old.at())
 		}
 		if err := a.keeps(old); err != nil {
 			return err
 		}
 		if old.StatusSigner == SignerOperator && !operated[old.Authority] {
 			return trust.Refuse(trust.WrongSuccession,
-				"%s: no anchor of its authority has statusSigner operator any more; what the operator signed for it would be forgotten", old.at())
+				"%s: its authority has no anchor with statusSigner operator left; the operator's batches for it would stop counting", old.at())
 		}
 	}
 	return nil
 }
 
-// keeps: the begin and the reason of the present status may be corrected; ended statuses stay as they are.
+// keeps allows corrections to the start and reason of the current status. Past statuses must not change.
 func (a *Anchor) keeps(old *Anchor) error {
 	was, now := old.periods(), a.periods()
 	last := len(was) - 1
@@ -90,7 +88,7 @@ func (a *Anchor) keeps(old *Anchor) error {
 	case len(now) < len(was) || !slices.Equal(now[:last], was[:last]) || now[last].Status != was[last].Status:
 		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s", a.at(), old.Status, old.Since)
 	case !old.CompromisedSince.IsZero() && a.CompromisedSince.IsZero():
-		return trust.Refuse(trust.WrongSuccession, "%s: compromisedSince vanished", a.at())
+		return trust.Refuse(trust.WrongSuccession, "%s: compromisedSince was removed", a.at())
 	}
 	return keepsKeys(a.at()+".statusKeys", old.StatusKeys, a.StatusKeys)
 }
@@ -98,7 +96,7 @@ func (a *Anchor) keeps(old *Anchor) error {
 func keepsKeys(at string, old, now []StatusKey) error {
 	for _, k := range old {
 		if !slices.ContainsFunc(now, func(n StatusKey) bool { return n.Key.Equal(k.Key) }) {
-			return trust.Refuse(trust.WrongSuccession, "%s: key %s vanished; a key that ends gets an until", at, k.Key.ID().Short())
+			return trust.Refuse(trust.WrongSuccession, "%s: key %s was removed; set its until instead", at, k.Key.ID().Short())
 		}
 	}
 	return nil

@@ -7,8 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// A Summary is a list without its anchors and status keys. A cluster keeps it beside the list, so that most questions do not
-// need the list itself.
+// A Summary is a list without its anchors and status keys. A cluster stores it separately, so that most reads need not load the list.
 type Summary struct {
 	_                  struct{} `cbor:",toarray"`
 	Province           trust.Province

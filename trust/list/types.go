@@ -12,28 +12,28 @@ const PayloadType = "application/vnd.hutong.trust-list+json"
 // FormatVersion is the one payload version that this package reads and writes.
 const FormatVersion = 1
 
-// MaxBytes bounds an enveloped trust list as carried.
+// MaxBytes is the size limit of an enveloped trust list.
 const MaxBytes = 16 << 20
 
-// A List is a province's word on which authority may issue which credential type under which certificate.
+// A List states which authority of a province may issue which credential type under which certificate.
 type List struct {
 	Version            int            `json:"formatVersion"` // FormatVersion
 	Province           trust.Province `json:"province"`
-	Session            uint64         `json:"session"`           // of the province's national entry
-	Number             uint64         `json:"version"`           // from 1 in each session, +1 or more each time
-	Issued             trust.Time     `json:"issued"`            //
-	NextUpdate         trust.Time     `json:"nextUpdate"`        //
+	Session            uint64         `json:"session"` // of the province's national entry
+	Number             uint64         `json:"version"` // from 1 in each session, +1 or more each time
+	Issued             trust.Time     `json:"issued"`
+	NextUpdate         trust.Time     `json:"nextUpdate"`
 	Previous           trust.Digest   `json:"previous,omitzero"` // digest of the list before; absent in the first of a session
 	Anchors            []Anchor       `json:"anchors"`           // in ascending order of ID
 	OperatorStatusKeys []StatusKey    `json:"operatorStatusKeys"`
 	SubjectKeyDigest   trust.Digest   `json:"subjectKeyDigest,omitzero"` // SM3 of the province's subject key
-	// EarlierSubjectKeys are the SM3 of the subject keys before that one, oldest first: subjects made under them stay.
+	// EarlierSubjectKeys are the SM3 of the previous subject keys, oldest first. Subjects derived from them remain in use.
 	EarlierSubjectKeys []trust.Digest  `json:"earlierSubjectKeys,omitzero"`
 	SupplyPoints       []string        `json:"supplyPoints"` // HTTPS addresses, for verifiers
 	Peers              []national.Peer `json:"peers"`        // day-to-day peers
 }
 
-// Role is what an anchor's certificate is for.
+// Role is a purpose of an anchor's certificate.
 type Role string
 
 // The roles of an anchor.
@@ -43,7 +43,7 @@ const (
 	RoleTimeStamp Role = "timeStamp"
 )
 
-// Status is where an anchor stands.
+// Status is the status of an anchor.
 type Status string
 
 // The statuses of an anchor.
@@ -77,7 +77,7 @@ const (
 	CoverageNone CoverageKind = "none"
 )
 
-// A StatusKey may sign status batches that stand at log positions in [From, Until). It stays in the list for ever.
+// A StatusKey may sign status batches at the log positions [From, Until). It is never removed from the list.
 type StatusKey struct {
 	Key   *sm2sig.PublicKey `json:"key"`
 	From  uint64            `json:"from"`
@@ -93,22 +93,22 @@ type Period struct {
 
 // An Anchor grants one certificate some roles for some credential types. Several anchors may share an authority.
 type Anchor struct {
-	ID               string       `json:"id"`                        // unique in the list for ever, 1–64 of [a-z0-9.-]
-	Name             string       `json:"name"`                      // for people
-	Authority        string       `json:"authority"`                 // 统一社会信用代码, or a partner's own code
-	Roles            []Role       `json:"roles"`                     //
-	Certificate      []byte       `json:"certificate"`               // DER; CA or end entity
-	Subjects         []string     `json:"subjects"`                  // CA only: organisation codes or SM3 (hex) of subject names; empty speaks for nobody
-	CredentialTypes  []string     `json:"credentialTypes"`           //
-	Formats          []string     `json:"formats"`                   // "HT1", "HC1", …
-	Status           Status       `json:"status"`                    //
-	Since            trust.Time   `json:"since"`                     //
-	Reason           string       `json:"reason,omitzero"`           //
-	CompromisedSince trust.Time   `json:"compromisedSince,omitzero"` //
+	ID               string       `json:"id"`        // unique in the list for ever, 1–64 of [a-z0-9.-]
+	Name             string       `json:"name"`      // display name
+	Authority        string       `json:"authority"` // 统一社会信用代码, or a partner's own code
+	Roles            []Role       `json:"roles"`
+	Certificate      []byte       `json:"certificate"` // DER; CA or end entity
+	Subjects         []string     `json:"subjects"`    // CA only: organization codes or hex SM3 of subject names; empty covers nobody
+	CredentialTypes  []string     `json:"credentialTypes"`
+	Formats          []string     `json:"formats"` // "HT1", "HC1", …
+	Status           Status       `json:"status"`
+	Since            trust.Time   `json:"since"`
+	Reason           string       `json:"reason,omitzero"`
+	CompromisedSince trust.Time   `json:"compromisedSince,omitzero"`
 	LastTrustedIndex *uint64      `json:"lastTrustedIndex,omitzero"` // log position; present exactly with CompromisedSince
-	StatusKeys       []StatusKey  `json:"statusKeys"`                //
-	StatusSigner     SignerKind   `json:"statusSigner"`              //
-	StatusCoverage   Coverage     `json:"statusCoverage"`            //
-	StatusLists      []StatusList `json:"statusLists,omitzero"`      // where the credentials themselves say that their status stands
-	History          []Period     `json:"history"`                   // ended statuses, oldest first
+	StatusKeys       []StatusKey  `json:"statusKeys"`
+	StatusSigner     SignerKind   `json:"statusSigner"`
+	StatusCoverage   Coverage     `json:"statusCoverage"`
+	StatusLists      []StatusList `json:"statusLists,omitzero"` // status lists that its credentials may refer to
+	History          []Period     `json:"history"`              // past statuses, oldest first
 }

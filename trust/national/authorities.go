@@ -9,15 +9,14 @@ import (
 	"github.com/hutong-project/hutong/trust/identifier"
 )
 
-// shortestAuthorities is the least that a pattern of several authorities names: the kind of body and its region, which are
-// the first eight characters of a unified social credit code.
+// shortestAuthorities is the minimum prefix length of an authority pattern: the kind of body and the region of a credit code.
 const shortestAuthorities = 8
 
-// checkAuthorities: a partner is granted no Chinese authority, and nobody is granted those of several regions at once.
+// checkAuthorities rejects grants to partners and patterns that span several regions.
 func (p *Province) checkAuthorities() error {
 	at := p.at() + ".authorities"
 	if p.Authorities != nil && len(p.Authorities) == 0 {
-		return trust.BadField(at, "is empty; it is left out where there is none")
+		return trust.BadField(at, "is empty; omit the field instead")
 	}
 	if len(p.Authorities) > MaxAuthorities {
 		return trust.BadField(at, "%d patterns, want at most %d", len(p.Authorities), MaxAuthorities)
@@ -37,7 +36,7 @@ func (p *Province) checkAuthorities() error {
 		case !placed || strings.Trim(prefix, characters.Digits+characters.Upper) != "":
 			return trust.BadField(at, "%.40q, want the code of an authority, or its first %d characters or more with * at the end", pattern, shortestAuthorities)
 		case seen[pattern]:
-			return trust.BadField(at, "%q stands twice", pattern)
+			return trust.BadField(at, "%q appears twice", pattern)
 		}
 		seen[pattern] = true
 	}
@@ -47,14 +46,14 @@ func (p *Province) checkAuthorities() error {
 // creditCodeLength is the length of a unified social credit code (GB 32100).
 const creditCodeLength = 18
 
-// MayName reports whether the province may list an issuer with this authority code: one of its own, or one that
-// Authorities covers. Codes in which GB/T 2260 places no province are its own. A partner may name no code with a place there.
+// MayName reports whether the province may list an issuer with this authority code. It may if the code belongs to the province, belongs
+// to no GB/T 2260 province, or matches Authorities. A partner may therefore name only codes outside GB/T 2260.
 func (p *Province) MayName(authority string) bool {
 	home, placed := identifier.Home(authority)
 	return !placed || home == p.Code || p.Granted(authority)
 }
 
-// Granted reports whether Authorities covers this authority code: the province is the home of it, where no other is by the code itself.
+// Granted reports whether the code matches Authorities. The province is then the authority's home, unless the code names another one.
 func (p *Province) Granted(authority string) bool {
 	return matchesAny(p.Authorities, authority)
 }

@@ -13,14 +13,14 @@ import (
 // Limits of a list.
 const (
 	MaxProvinces   = 256
-	MaxKeys        = 32 // in one role of one province: old and new together still fit into one envelope
+	MaxKeys        = 32 // per role and province; old and new signatures together fit in one envelope
 	MaxRoots       = 64
 	MaxTypes       = 1024 // patterns of one province
 	MaxAuthorities = 1024 // patterns of one province
-	MaxHistory     = 1024 // ended statuses of one entry
+	MaxHistory     = 1024 // past statuses of one entry
 )
 
-// Limits of the policy, in seconds. They are wide: they keep out what was typed wrong, not what is unwise.
+// Limits of the policy, in seconds. They are wide and catch only typing errors.
 const (
 	maxHeadInterval = 60 * 60
 	maxMaxHeadAge   = 7 * 24 * 60 * 60
@@ -28,13 +28,12 @@ const (
 	maxSkew         = 60 * 60
 )
 
-// DefaultPolicy returns the policy of the design: a head every 30 s, stale after 5 min, usable stale for 24 h, clocks
-// within 60 s.
+// DefaultPolicy returns the defaults: a head every 30 s, stale after 5 min, a grace of 24 h and a clock skew of 60 s.
 func DefaultPolicy() Policy {
 	return Policy{Clocks: Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 86400}, Skew: 60, FormatVersion: 1}
 }
 
-// check applies every rule about the list alone but the proofs of its keys, and returns its roots.
+// check validates the list, except for the key proofs, and returns its parsed roots.
 func (l *List) check() ([]*certs.Certificate, error) {
 	if err := l.checkHead(); err != nil {
 		return nil, err
@@ -48,7 +47,7 @@ func (l *List) check() ([]*certs.Certificate, error) {
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
 		if i > 0 && l.Provinces[i-1].Code >= p.Code {
-			return nil, trust.BadField(p.at(), "stands after %s, want ascending codes, each once", l.Provinces[i-1].Code)
+			return nil, trust.BadField(p.at(), "follows %s, want unique ascending codes", l.Provinces[i-1].Code)
 		}
 		if err := p.check(l); err != nil {
 			return nil, err
@@ -74,7 +73,7 @@ func (l *List) checkHead() error {
 	case l.Sequence < 1 || l.Sequence > strictjson.MaxInteger:
 		return trust.BadField("sequence", "%d, want 1 to %d", l.Sequence, uint64(strictjson.MaxInteger))
 	case l.Sequence == 1 && !l.Previous.IsZero():
-		return trust.Inconsistent("previous", "stands in list 1, which follows none")
+		return trust.Inconsistent("previous", "is set in list 1, which has no predecessor")
 	case l.Sequence > 1 && l.Previous.IsZero():
 		return trust.Inconsistent("previous", "is missing in list %d", l.Sequence)
 	case l.Issued <= 0:
@@ -109,7 +108,7 @@ func (c Clocks) check(at string) error {
 	return nil
 }
 
-// checkHosts: who hosts is in the list, has nodes of its own and belongs as long as whom it hosts.
+// checkHosts requires that each host is listed, runs its own nodes and remains a member as long as its guests do.
 func (l *List) checkHosts() error {
 	byCode := make(map[trust.Province]*Province, len(l.Provinces))
 	for i := range l.Provinces {
@@ -133,14 +132,14 @@ func (l *List) checkHosts() error {
 	return nil
 }
 
-// checkPeersOnce: a node that stood in two provinces could speak for both.
+// checkPeersOnce rejects a peer listed in two provinces, which could act for both.
 func (l *List) checkPeersOnce() error {
 	owner := make(map[string]trust.Province)
 	for i := range l.Provinces {
 		p := &l.Provinces[i]
 		for _, peer := range p.Peers {
 			if other, ok := owner[peer.ID]; ok {
-				return trust.Inconsistent(p.at()+".peers", "peer %s stands in %s too", peer.ID, other)
+				return trust.Inconsistent(p.at()+".peers", "peer %s also appears in %s", peer.ID, other)
 			}
 			owner[peer.ID] = p.Code
 		}
@@ -172,7 +171,7 @@ func (l *List) parseRoots() ([]*certs.Certificate, error) {
 	return roots, nil
 }
 
-// checkKeys: every key once in the whole list.
+// checkKeys checks the thresholds and that each key appears only once in the list.
 func (l *List) checkKeys() error {
 	place := make(map[trust.KeyID]string)
 	return l.eachGroup(func(at string, keys []Key, threshold int, _ Role, _ trust.Province) error {
@@ -185,7 +184,7 @@ func (l *List) checkKeys() error {
 		for i, k := range keys {
 			here := fmt.Sprintf("%s[%d]", at, i)
 			if other, ok := place[k.Key.ID()]; ok {
-				return trust.Inconsistent(here, "key %s stands in %s too", k.Key.ID().Short(), other)
+				return trust.Inconsistent(here, "key %s also appears in %s", k.Key.ID().Short(), other)
 			}
 			place[k.Key.ID()] = here
 		}
@@ -193,7 +192,7 @@ func (l *List) checkKeys() error {
 	})
 }
 
-// checkProofs: every key is proved for the place where it stands.
+// checkProofs verifies each key's proof for its role and province.
 func (l *List) checkProofs() error {
 	return l.eachGroup(func(at string, keys []Key, _ int, role Role, code trust.Province) error {
 		for i, k := range keys {
@@ -222,16 +221,16 @@ func (l *List) eachGroup(group func(at string, keys []Key, threshold int, role R
 	return nil
 }
 
-// emptyRoot is the root of a log of size 0: the SM3 of nothing.
+// emptyRoot is the root of an empty log: the SM3 of the empty string.
 var emptyRoot = sm3.Sum()
 
-// Check refuses a state that no log can have: root and size contradict each other. The refusal's detail starts with at.
+// Check rejects a state whose root and size contradict each other. The refusal's detail starts with at.
 func (s LogState) Check(at string) error {
 	switch {
 	case s.Root.IsZero():
 		return trust.BadField(at+".root", "is zero")
 	case s.Size == 0 && s.Root != emptyRoot:
-		return trust.Inconsistent(at, "root %s with size 0, want %s, the SM3 of nothing", s.Root.Short(), emptyRoot.Short())
+		return trust.Inconsistent(at, "root %s with size 0, want %s, the SM3 of the empty string", s.Root.Short(), emptyRoot.Short())
 	case s.Size > 0 && s.Root == emptyRoot:
 		return trust.Inconsistent(at, "the root of an empty log with size %d", s.Size)
 	}

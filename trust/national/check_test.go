@@ -62,11 +62,11 @@ func TestListsThatArePermitted(t *testing.T) {
 		{"own clocks", func(l *national.List) {
 			p(l, "310000").Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
 		}},
-		// Whether a character is assigned was the Go toolchain's to say once, and each of its versions knows another set.
+		// The result must not depend on the toolchain's Unicode version.
 		{"a name with Han characters that Unicode added lately, and one not yet there", func(l *national.List) {
 			p(l, "310000").NameZH = "\U000323b0\U00033479\U0003fffd县"
 		}},
-		// Who does not know the rules of that version must be able to learn that they are in force.
+		// An old node must be able to learn that a newer version is in force.
 		{"a format version that no program knows yet", func(l *national.List) { l.Policy.FormatVersion = national.NewestFormat + 1 }},
 		{"the longest name", func(l *national.List) { l.Operator = strings.Repeat("国", national.MaxTextRunes) }},
 	} {
@@ -83,7 +83,7 @@ func TestListsThatAreRefused(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		want   trust.RefusalCode
-		where  string // stands in the refusal
+		where  string // expected in the refusal
 		change func(*national.List)
 	}{
 		{"unknown version", malformed, "formatVersion", func(l *national.List) { l.Version = 2 }},

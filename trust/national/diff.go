@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// Diff returns what changes from old to new, one line a change, for people to read before they sign. A nil old stands
-// for no list. Lines about one province start with its code. It works on lists that break the rules too.
+// Diff describes the changes from old to new, one per line, for review before signing. old may be nil, and either list may be invalid.
+// Lines about a province start with its code.
 func Diff(old, new *List) []string {
 	if old == nil {
 		old = &List{Provinces: []Province{}}
@@ -42,7 +42,7 @@ func (c *changes) add(format string, args ...any) {
 	c.lines = append(c.lines, c.prefix+fmt.Sprintf(format, args...))
 }
 
-// value compares what both print as: what looks the same to the reader is no change.
+// value reports a change if old and new print differently.
 func (c *changes) value(name string, old, new any) {
 	was, is := show(old), show(new)
 	switch {
@@ -56,7 +56,7 @@ func (c *changes) value(name string, old, new any) {
 	}
 }
 
-// show prints a value; what was never set prints as nothing.
+// show formats a value. It returns "" for a zero value.
 func show(v any) string {
 	if words, ok := v.([]string); ok {
 		return strings.Join(words, " ")
@@ -74,7 +74,7 @@ func ofKeys(threshold int, keys []Key) string {
 	return fmt.Sprintf("%d of %d", threshold, len(keys))
 }
 
-// set reports members that come and go, by the text that people know them by.
+// set reports added and removed elements.
 func (c *changes) set(name string, old, new []string) {
 	for _, s := range new {
 		if !slices.Contains(old, s) {
@@ -126,7 +126,7 @@ func (c *changes) provinces(old, new []Province) {
 	for i := range old {
 		if _, gone := byCode[old[i].Code]; gone {
 			c.prefix = string(old[i].Code) + " "
-			c.add("vanishes, which no reader will accept")
+			c.add("is removed, which no node will accept")
 		}
 	}
 	c.prefix = ""
@@ -172,7 +172,7 @@ func statusLine(p *Province) string {
 	return line
 }
 
-// endedLines has a line for each ended status: it says for good how what was issued in that time is answered.
+// endedLines returns a line for each past status. These permanently determine the verdicts on credentials issued at that time.
 func endedLines(p *Province) (lines []string) {
 	periods := p.periods()
 	for i, ended := range p.History {

@@ -13,21 +13,19 @@ import (
 
 var format = dsse.Format{Name: "national list", PayloadType: PayloadType, MaxBytes: MaxBytes}
 
-// A Document is a list as it was read: structurally valid, not yet believed. It must not be changed and is then safe
-// for concurrent use.
+// A Document is a parsed list: well-formed but not verified. It must not be modified and is safe for concurrent use.
 type Document struct {
 	List
-	Digest trust.Digest         // SM3 of the payload as carried
-	Raw    []byte               // the envelope as carried
+	Digest trust.Digest         // SM3 of the payload as transmitted
+	Raw    []byte               // the envelope as transmitted
 	Roots  []*certs.Certificate // List.Roots, parsed, in the same order
 
 	envelope  *dsse.Envelope
 	provinces map[trust.Province]*Province
 }
 
-// Read reads an enveloped list and checks every rule about the list alone, the proofs of its keys included. It copies
-// raw. The envelope's signatures are not verified: a list on its way from signer to signer is read too.
-// Refusals: TooLarge, Malformed, Contradiction, BadSignature (a key's proof).
+// Read parses and validates an enveloped list, including its key proofs. It copies raw. It does not verify the envelope's signatures,
+// so it accepts a partly signed list. Refusals: TooLarge, Malformed, Contradiction, BadSignature (a key proof).
 func Read(raw []byte) (*Document, error) {
 	d, err := ReadTrusted(raw)
 	if err != nil {
@@ -39,7 +37,7 @@ func Read(raw []byte) (*Document, error) {
 	return d, nil
 }
 
-// ReadProved is Read for a list that was read before by somebody who is believed: the proofs of its keys are not verified.
+// ReadTrusted is Read without verifying the key proofs. Use it only if a trusted party has already verified them.
 func ReadTrusted(raw []byte) (*Document, error) {
 	envelope, err := format.Parse(raw)
 	if err != nil {
@@ -74,8 +72,7 @@ func checked(err error, d *Document) error {
 	return fmt.Errorf("checking national list %d: %w", d.Sequence, err)
 }
 
-// Payload returns the JSON to be signed; the same list always gives the same bytes. What Read would refuse is refused
-// here with the same code.
+// Payload returns the deterministic JSON to be signed. It rejects the same lists as Read, with the same codes.
 func (l *List) Payload() ([]byte, error) {
 	payload, err := strictjson.Marshal(l)
 	if err != nil {
@@ -91,8 +88,7 @@ func (l *List) Payload() ([]byte, error) {
 	return payload, nil
 }
 
-// Sign returns the list in an envelope with a signature by each key. Whether these keys are enough is not checked: a
-// ceremony may collect them one after the other.
+// Sign returns the list in an envelope signed by each key. It does not check the threshold; signatures can be added later.
 func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 	payload, err := l.Payload()
 	if err != nil {

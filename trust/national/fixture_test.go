@@ -91,7 +91,7 @@ func next(prev *national.Document) *national.List {
 	return &l
 }
 
-// signed reads what keys signed.
+// signed signs l with the given keys and parses the result.
 func signed(t testing.TB, l *national.List, signers ...int) *national.Document {
 	t.Helper()
 	var private []*sm2sig.PrivateKey
@@ -112,7 +112,7 @@ func signed(t testing.TB, l *national.List, signers ...int) *national.Document {
 	return d
 }
 
-// codeOf returns the refusal's code, "" for nil and "error" for what is no refusal.
+// codeOf returns the refusal's code, "" for nil and "error" for other errors.
 func codeOf(err error) trust.RefusalCode {
 	var refusal *trust.Refusal
 	switch {

@@ -11,8 +11,8 @@ import (
 
 const keyProofPrefix = "hutong/key-proof/v1"
 
-// KeyProofMessage returns what the holder of a key signs to say that the key is meant for this role of this province:
-// "hutong/key-proof/v1" 0x00 role 0x00 code. The code of RoleNational is empty.
+// KeyProofMessage returns the message that binds a key to a role and a province: "hutong/key-proof/v1" 0x00 role 0x00 code. The code is
+// empty for RoleNational.
 func KeyProofMessage(role Role, code trust.Province) []byte {
 	return []byte(keyProofPrefix + "\x00" + string(role) + "\x00" + string(code))
 }
@@ -38,7 +38,7 @@ func NewKey(private *sm2sig.PrivateKey, role Role, code trust.Province) (Key, er
 	return Key{Key: private.Public(), Proof: proof}, nil
 }
 
-// Proves reports whether the key's holder meant it for this role of this province.
+// Proves reports whether the key's proof is valid for this role and province.
 func (k Key) Proves(role Role, code trust.Province) bool {
 	return k.Key.Verify(KeyProofMessage(role, code), k.Proof)
 }
@@ -52,8 +52,8 @@ func PublicKeys(keys []Key) []*sm2sig.PublicKey {
 	return public
 }
 
-// CheckThreshold refuses, with ThresholdMissed, an envelope that fewer than threshold distinct keys signed. The
-// refusal names the keys as whose. Another error means that keys and threshold contradict each other.
+// CheckThreshold returns a ThresholdMissed refusal if fewer than threshold distinct keys signed e. whose describes the keys in the
+// refusal. Any other error means that keys and threshold are inconsistent.
 func CheckThreshold(e *dsse.Envelope, payloadType string, keys []Key, threshold int, whose string) error {
 	_, err := e.Verify(payloadType, PublicKeys(keys), threshold)
 	var missed *dsse.ThresholdError

@@ -12,7 +12,7 @@ import (
 // at names the entry in a refusal.
 func (p *Province) at() string { return "province " + string(p.Code) }
 
-// check applies the rules about one entry, keys and host aside, which need the whole list.
+// check validates an entry, except for its keys and host, which depend on the whole list.
 func (p *Province) check(l *List) error {
 	if !p.Code.Valid() {
 		return trust.BadField("provinces", "code %.20q has no known form", p.Code)
@@ -49,7 +49,7 @@ func (p *Province) checkStatus(issued trust.Time) error {
 		case period.Status != Admitted && period.Status != Suspended && period.Status != Withdrawn:
 			return trust.BadField(p.at(), "status %.20q, want %s, %s or %s", period.Status, Admitted, Suspended, Withdrawn)
 		case period.Status == Withdrawn && i < len(periods)-1:
-			return trust.Inconsistent(p.at()+".history", "a withdrawal that ended, which none does")
+			return trust.Inconsistent(p.at()+".history", "contains a withdrawal, but a withdrawal is permanent")
 		case period.Since <= last:
 			return trust.Inconsistent(p.at(), "%s since %s, want later than %s", period.Status, period.Since, last)
 		}
@@ -83,7 +83,7 @@ func (p *Province) checkSession() error {
 	}
 	if p.LogState == nil {
 		if p.Session > 1 && p.Host == "" {
-			return trust.Inconsistent(p.at(), "session %d lacks logState, which says what of the log stands", p.Session)
+			return trust.Inconsistent(p.at(), "session %d lacks logState, the state of the log at its start", p.Session)
 		}
 		return nil
 	}
@@ -93,7 +93,7 @@ func (p *Province) checkSession() error {
 	return p.LogState.Check(p.at() + ".logState")
 }
 
-// checkGrants: what a province may do. Another anchoring or algorithm than the national ones is for partners only.
+// checkGrants validates the entry's permissions. Only partners may use pinned anchors or algorithms other than SM2.
 func (p *Province) checkGrants(l *List) error {
 	switch p.Anchoring {
 	case Chained:
@@ -121,7 +121,7 @@ func (p *Province) checkGrants(l *List) error {
 			return trust.BadField(p.at()+".algorithms", "%.20q, want SM2, ES256 or PS256", a)
 		}
 		if slices.Contains(p.Algorithms[:i], a) {
-			return trust.BadField(p.at()+".algorithms", "%s stands twice", a)
+			return trust.BadField(p.at()+".algorithms", "%s appears twice", a)
 		}
 	}
 	if err := p.checkAuthorities(); err != nil {
@@ -140,25 +140,25 @@ func (p *Province) checkTypes() error {
 		prefix, _ := strings.CutSuffix(pattern, "*")
 		switch {
 		case pattern == "*" && p.Code.Partner():
-			return trust.Inconsistent(at, "* for a partner, which gets only what is named")
+			return trust.Inconsistent(at, "* for a partner, whose types must be named")
 		case prefix != "" && !ValidType(prefix):
-			return trust.BadField(at, "%.40q, want a type, or the beginning of types with * at its end", pattern)
+			return trust.BadField(at, "%.40q, want a type, or a prefix followed by *", pattern)
 		case pattern == "":
 			return trust.BadField(at, "an empty pattern")
 		case seen[pattern]:
-			return trust.BadField(at, "%q stands twice", pattern)
+			return trust.BadField(at, "%q appears twice", pattern)
 		}
 		seen[pattern] = true
 	}
 	return nil
 }
 
-// MayGrant reports whether a pattern of the entry covers the credential type. Nothing covers the empty type.
+// MayGrant reports whether a pattern of the entry matches the credential type. The empty type never matches.
 func (p *Province) MayGrant(credentialType string) bool {
 	return credentialType != "" && matchesAny(p.Types, credentialType)
 }
 
-// ClocksOf returns the clocks by which the province's data ages: its own, else the policy's.
+// ClocksOf returns the province's own clocks if it has any, and otherwise those of the policy.
 func (p *Province) ClocksOf(policy Policy) Clocks {
 	if p.Clocks != nil {
 		return *p.Clocks
@@ -166,7 +166,7 @@ func (p *Province) ClocksOf(policy Policy) Clocks {
 	return policy.Clocks
 }
 
-// Signer returns whose cluster signs the province's heads and serves its list: its host's, else its own.
+// Signer returns the province whose cluster signs p's heads and serves its list: the host, or p itself.
 func (p *Province) Signer() trust.Province {
 	if p.Host != "" {
 		return p.Host
@@ -174,12 +174,12 @@ func (p *Province) Signer() trust.Province {
 	return p.Code
 }
 
-// periods returns all statuses, oldest first, the present one last.
+// periods returns all statuses, oldest first, including the current one.
 func (p *Province) periods() []Period {
 	return append(slices.Clone(p.History), Period{Status: p.Status, Since: p.Since, Reason: p.Reason})
 }
 
-// Joined returns when the province first stood in the list: the begin of its first status.
+// Joined returns the start of the province's first status.
 func (p *Province) Joined() trust.Time {
 	if len(p.History) > 0 {
 		return p.History[0].Since
@@ -187,7 +187,7 @@ func (p *Province) Joined() trust.Time {
 	return p.Since
 }
 
-// StatusAt returns the status that held at t, since when and why. Before the first status it returns "".
+// StatusAt returns the status at t with its start and reason. It returns "" before the first status.
 func (p *Province) StatusAt(t trust.Time) (status Status, since trust.Time, reason string) {
 	if t >= p.Since {
 		return p.Status, p.Since, p.Reason

@@ -31,7 +31,7 @@ func enveloped(payloadType, payload string) []byte {
 	return must(e.Marshal())
 }
 
-// TestReadIsStrict: what the TUF conformance suite asks about shape: custom fields, a wrong type, a missing part.
+// These are the TUF conformance suite's cases about shape: custom fields, a wrong type and a missing part.
 func TestReadIsStrict(t *testing.T) {
 	payload := payloadOf(list1())
 	replace := func(old, new string) []byte {
@@ -95,7 +95,7 @@ func TestReadGivesWhatWasSigned(t *testing.T) {
 	}
 }
 
-func TestReadKeepsNothingOfTheCaller(t *testing.T) {
+func TestReadCopiesInput(t *testing.T) {
 	raw := must(list1().Sign(key(0), key(1)))
 	d := must(national.Read(raw))
 	clear(raw)
@@ -104,7 +104,7 @@ func TestReadKeepsNothingOfTheCaller(t *testing.T) {
 	}
 }
 
-// TestFlippedBits: no bit of an envelope can change without the list being refused, by its reader or by its pin.
+// Read or CheckPinned rejects every flipped bit of an envelope.
 func TestFlippedBits(t *testing.T) {
 	raw := must(list1().Sign(key(0), key(1)))
 	pin := must(national.Read(raw)).Digest
@@ -190,7 +190,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// FuzzPayload fuzzes what stands inside the envelope, where the fuzzer does not have to find base64.
+// FuzzPayload fuzzes the payload directly, so that the fuzzer need not produce base64.
 func FuzzPayload(f *testing.F) {
 	f.Add([]byte(payloadOf(list1())))
 	f.Fuzz(func(t *testing.T, payload []byte) {

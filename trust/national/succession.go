@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/dsse"
 )
 
-// CheckPinned says whether d may be a node's first list: its digest is the one that the configuration names, and the
-// threshold of its own keys signed it. Refusals: NotPinned, ThresholdMissed.
+// CheckPinned verifies that d may be a node's first list. Its digest must equal pin, and a threshold of its own keys must have signed
+// it. Refusals: NotPinned, ThresholdMissed.
 func (d *Document) CheckPinned(pin trust.Digest) error {
 	if d.Digest != pin {
 		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, want %s", d.Sequence, d.Digest, pin)
@@ -17,15 +17,13 @@ func (d *Document) CheckPinned(pin trust.Digest) error {
 	return CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys")
 }
 
-// CheckFollows says whether d is the next list after prev, by the rule of TUF for root metadata: number + 1, previous
-// is prev's digest, signed by the threshold of prev's keys and by that of its own. Further: no time, session or past
-// of a province falls or changes, and none vanishes. prev may have passed its nextUpdate: an expired list is still
-// the floor.
+// CheckFollows verifies that d is the successor of prev by TUF's rule for root metadata. d must have the next number, name prev's
+// digest, and be signed by a threshold of both prev's keys and its own. All provinces must remain, with their history. An expired prev
+// still prevents rollback.
 //
-// Refusals: Rollback (a number that is prev's or below, a time, session or format version that falls), Incomplete (a list between is
-// missing), WrongSuccession, ThresholdMissed, and Equivocation for another list under prev's number that prev's keys
-// and its own signed. A second list under an older number, or one that changed the keys, is found by asking whether
-// it follows the list below that number.
+// Refusals: Rollback (prev itself, or a lower number, time, session or format version), Incomplete (a gap), WrongSuccession,
+// ThresholdMissed, Equivocation (a different, fully signed list with prev's number). To detect a rival with an older number or other
+// keys, check it against the list before that number.
 func (d *Document) CheckFollows(prev *Document) error {
 	if err := d.checkNumber(prev); err != nil {
 		return err
@@ -39,7 +37,7 @@ func (d *Document) CheckFollows(prev *Document) error {
 	return d.checkContent(prev)
 }
 
-// CheckContinues is CheckFollows for a list whose signatures somebody who is believed has verified.
+// CheckContinues is CheckFollows without the signature checks. Use it only if a trusted party has already made them.
 func (d *Document) CheckContinues(prev *Document) error {
 	if err := d.checkNumber(prev); err != nil {
 		return err
@@ -50,7 +48,7 @@ func (d *Document) CheckContinues(prev *Document) error {
 func (d *Document) checkNumber(prev *Document) error {
 	switch {
 	case d.Digest == prev.Digest:
-		return trust.Refuse(trust.Rollback, "national list %d is the one held", d.Sequence)
+		return trust.Refuse(trust.Rollback, "national list %d is already in force", d.Sequence)
 	case d.Sequence < prev.Sequence:
 		return trust.Refuse(trust.Rollback, "national list %d, below %d", d.Sequence, prev.Sequence)
 	case d.Sequence > prev.Sequence+1:
@@ -75,7 +73,7 @@ func (d *Document) checkContent(prev *Document) error {
 		old := &prev.Provinces[i]
 		entry, ok := d.Province(old.Code)
 		if !ok {
-			return trust.Refuse(trust.WrongSuccession, "%s vanished from national list %d; a province that leaves is withdrawn", old.Code, d.Sequence)
+			return trust.Refuse(trust.WrongSuccession, "%s was removed from national list %d; withdraw the province instead", old.Code, d.Sequence)
 		}
 		if err := entry.checkFollows(old); err != nil {
 			return err
@@ -84,12 +82,12 @@ func (d *Document) checkContent(prev *Document) error {
 	return nil
 }
 
-// checkFollows: the past of an entry stays as it was said.
+// checkFollows verifies that an entry preserves its history.
 func (p *Province) checkFollows(old *Province) error {
 	was, now := old.periods(), p.periods()
 	switch {
 	case old.Status == Withdrawn && p.Status != Withdrawn:
-		return trust.Refuse(trust.WrongSuccession, "%s was withdrawn and is %s; a withdrawal is for ever", p.at(), p.Status)
+		return trust.Refuse(trust.WrongSuccession, "%s was withdrawn and is %s; a withdrawal is permanent", p.at(), p.Status)
 	case len(now) < len(was) || !slices.Equal(now[:len(was)], was):
 		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s", p.at(), old.Status, old.Since)
 	case p.Session < old.Session:
@@ -109,8 +107,8 @@ func equal[T comparable](a, b *T) bool {
 	return *a == *b
 }
 
-// CheckTime refuses, with FromFuture, a list that was issued more than skew seconds after now. That a list is past
-// its nextUpdate is no refusal: it makes the list stale.
+// CheckTime returns a FromFuture refusal if d was issued more than skew seconds after now. A list past its nextUpdate is stale but
+// accepted.
 func (d *Document) CheckTime(now trust.Time, skew int) error {
 	if d.Issued > now+trust.Time(skew) {
 		return trust.Refuse(trust.FromFuture, "national list %d issued %s, more than %d s after %s", d.Sequence, d.Issued, skew, now)
@@ -118,13 +116,12 @@ func (d *Document) CheckTime(now trust.Time, skew int) error {
 	return nil
 }
 
-// Signers returns which of the list's own keys have signed it, in the order of Keys, be they enough or not.
+// Signers returns the list's own keys that have signed it, in the order of Keys, even if they miss the threshold.
 func (d *Document) Signers() ([]trust.KeyID, error) {
 	return d.SignersAmong(d.Keys, d.Threshold)
 }
 
-// SignersAmong is Signers for other keys, such as those of the list before, which must agree to a change of keys. An
-// error means that keys and threshold contradict each other.
+// SignersAmong is Signers for other keys, such as those of the previous list. An error means that keys and threshold are inconsistent.
 func (d *Document) SignersAmong(keys []Key, threshold int) ([]trust.KeyID, error) {
 	signers, err := d.envelope.Verify(PayloadType, PublicKeys(keys), threshold)
 	var missed *dsse.ThresholdError

@@ -32,8 +32,7 @@ func TestFirstListIsPinned(t *testing.T) {
 	}
 }
 
-// TestSuccession ports the cases of the TUF conformance suite that concern one root after another, and ours about the
-// past of provinces.
+// TestSuccession has the root rotation cases of the TUF conformance suite, and cases about the history of provinces.
 func TestSuccession(t *testing.T) {
 	l := list1()
 	withdraw(p(l, "330000"), start-day)
@@ -144,7 +143,7 @@ func TestSameNumber(t *testing.T) {
 	}
 }
 
-// TestSignaturesThatDoNotCount: a key counts once whatever it is called, and no signature counts for another payload.
+// A key counts once regardless of its key id, and a signature counts only for its payload.
 func TestSignaturesThatDoNotCount(t *testing.T) {
 	first := signed(t, list1(), 0, 1)
 	payload := []byte(payloadOf(next(first)))
@@ -189,7 +188,7 @@ func TestSignaturesThatDoNotCount(t *testing.T) {
 	}
 }
 
-// TestExpiredListIsStillTheFloor: nothing in the succession asks for the time.
+// Succession does not depend on the current time.
 func TestExpiredListIsStillTheFloor(t *testing.T) {
 	l := list1()
 	l.NextUpdate = l.Issued + 1

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/characters"
 )
 
-// Limits of what stands in lists for people and for the network.
+// Limits of texts and network addresses in lists.
 const (
 	MaxTextRunes    = 128 // a name
 	MaxReasonRunes  = 256
@@ -20,9 +20,8 @@ const (
 	MaxAddressBytes = 256
 )
 
-// CheckText refuses, with Malformed, a text for people that is empty, longer than 128 characters, or could look like
-// something else: unprintable characters (line breaks and direction marks among them), space at either end. The
-// refusal's detail starts with at.
+// CheckText validates display text. It must have 1 to 128 printable characters (no line breaks or direction marks) and no space at
+// either end. The refusal is Malformed, and its detail starts with at.
 func CheckText(at, s string) error {
 	if s == "" {
 		return trust.BadField(at, "is empty")
@@ -41,7 +40,7 @@ func checkText(at, s string, maxRunes int) error {
 		return trust.BadField(at, "is not UTF-8")
 	}
 	if r, found := characters.Unprintable(s); found {
-		return trust.BadField(at, "holds the unprintable character %U", r)
+		return trust.BadField(at, "contains the unprintable character %U", r)
 	}
 	if characters.Spaced(s) {
 		return trust.BadField(at, "begins or ends with space")
@@ -55,9 +54,8 @@ func ValidType(s string) bool {
 	return s != "" && len(s) <= MaxTypeBytes && visibleASCII(s) && !strings.ContainsAny(s, `"*\`)
 }
 
-// CheckPeers refuses, with Malformed, peers that no list may hold: too many, one twice, ids that are not base58 or
-// base32 text, addresses that are not printable text starting with a slash. Whether an address can be dialled is the
-// federation's to find. The refusal's detail starts with at.
+// CheckPeers validates the number and syntax of peers. Ids must be unique and alphanumeric, and addresses must be visible ASCII
+// starting with a slash. It does not check that an address can be dialled. The refusal is Malformed, and its detail starts with at.
 func CheckPeers(at string, peers []Peer) error {
 	if len(peers) > MaxPeers {
 		return trust.BadField(at, "%d peers, want at most %d", len(peers), MaxPeers)
@@ -69,7 +67,7 @@ func CheckPeers(at string, peers []Peer) error {
 			return trust.BadField(here+".id", "%.40q, want 1 to %d letters and digits", peer.ID, MaxPeerIDBytes)
 		}
 		if seen[peer.ID] {
-			return trust.BadField(here+".id", "%s stands twice", peer.ID)
+			return trust.BadField(here+".id", "%s appears twice", peer.ID)
 		}
 		seen[peer.ID] = true
 		if len(peer.Addrs) > MaxPeerAddrs {
@@ -88,7 +86,7 @@ func validAddress(s string) bool {
 	if len(s) < 2 || len(s) > MaxAddressBytes || s[0] != '/' || !visibleASCII(s) {
 		return false
 	}
-	return !strings.Contains(s, "/p2p/") && !strings.Contains(s, "/ipfs/") // the id stands beside the address
+	return !strings.Contains(s, "/p2p/") && !strings.Contains(s, "/ipfs/") // the id has its own field
 }
 
 func visibleASCII(s string) bool {

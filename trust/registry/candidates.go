@@ -12,12 +12,12 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// hintSize is how many bytes of a key hint the indexes hold: the least that a format carries.
+// hintSize is the indexed length of a key hint in bytes: the shortest hint of any format.
 const hintSize = 8
 
 type hint [hintSize]byte
 
-// An index holds the searches over one trust list. All but of and checks is there once search has returned.
+// An index contains the lookup tables of one trust list. search fills them on first use.
 type index struct {
 	of          *list.Held
 	once        sync.Once
@@ -26,10 +26,10 @@ type index struct {
 	byKey       map[hint][]*list.Anchored // by the start of the SM3 of the SubjectPublicKeyInfo
 	bySHA256    map[hint][]*list.Anchored // by the start of the SHA-256 of the certificate
 	direct      map[*list.Anchored]bool   // anchors whose own key may sign credentials
-	cas         []*list.Anchored          // anchors that speak for end entities
+	cas         []*list.Anchored          // CA anchors that cover end entities
 	authorities map[string]bool
 	paths       map[*list.Anchored][]trust.Subject // status subjects of the certificates of each path
-	checks      certs.SignatureCache               // what was verified under this list
+	checks      certs.SignatureCache               // signatures verified under this list
 	crls        map[certs.Name][]trust.Subject     // status subjects of the CRLs of a CA, by its name: one for each of its keys
 	byCA        map[caID][]string                  // authorities of the anchors with a CA certificate
 
@@ -37,7 +37,7 @@ type index struct {
 	byStatusList map[string][]*list.Anchored // anchors that name an address
 }
 
-// A caID is a CA, whichever certificate it has.
+// A caID identifies a CA across certificate renewals.
 type caID struct {
 	name certs.Name
 	key  trust.KeyID
@@ -47,7 +47,7 @@ func idOf(ca *certs.Certificate) caID { return caID{ca.Subject(), ca.SigningKey(
 
 var emptyIndex index // read only
 
-// search returns p's index, or nil where there is none. The first call for a list reads its anchors.
+// search returns p's index, which is empty if p has no list. The first call for a list loads its anchors.
 func (p *Province) search() *index {
 	if p.index == nil {
 		return &emptyIndex
@@ -56,7 +56,7 @@ func (p *Province) search() *index {
 	return p.index
 }
 
-// Prepare reads the anchors of p's trust list, so that no question about them has to. Who asks meanwhile waits.
+// Prepare loads the anchors of p's trust list ahead of the first lookup. Concurrent lookups wait for it.
 func (p *Province) Prepare() { p.search() }
 
 func (x *index) fill() {
@@ -93,7 +93,7 @@ func (x *index) fill() {
 	}
 }
 
-// maxKeys is how many keys of one CA are known by their CRLs. Real ones have one, and two after a change.
+// maxKeys limits the keys per CA whose CRLs are indexed. Real CAs have one, or two after a key change.
 const maxKeys = 32
 
 func (x *index) addCRLs(ca *certs.Certificate) {
@@ -103,11 +103,9 @@ func (x *index) addCRLs(ca *certs.Certificate) {
 	}
 }
 
-// Candidates returns the anchors that c may rest on: those that speak for their own certificate and whose certificate
-// fits the key hint, and, where c carries certificates, the CAs that speak for end entities. What c's signed fields
-// say narrows them: its province, and its anchor. Without a province all are searched, in ascending order of their
-// codes. That an anchor is a candidate says nothing yet: its key, or a key that it vouches for, must have made the
-// signature. A province whose list does not count has no candidates.
+// Candidates returns the anchors that may have issued c: directly signing anchors that match the key hint and, if c carries
+// certificates, CAs that cover end entities. The signed province and anchor fields of c narrow the search. Without a province, all are
+// searched in ascending order. Provinces whose list does not count are skipped. The caller must still verify the signature.
 func (v *View) Candidates(c *credential.Credential) []*list.Anchored {
 	if c.Province != "" {
 		return v.Provinces[c.Province].candidates(c)
@@ -141,15 +139,14 @@ func (p *Province) candidates(c *credential.Credential) []*list.Anchored {
 		return found
 	}
 	for _, a := range x.cas {
-		if !x.signs(a, c) { // else it is there already
+		if !x.signs(a, c) { // otherwise it was added above
 			found = append(found, a)
 		}
 	}
 	return found
 }
 
-// Signs reports whether the key of a, an anchor of p's list, may itself have signed c: a speaks for its own
-// certificate, and that fits c's key hint.
+// Signs reports whether a, an anchor of p's list, may have signed c directly: a covers its own certificate, which matches c's key hint.
 func (p *Province) Signs(a *list.Anchored, c *credential.Credential) bool {
 	return p.search().signs(a, c)
 }
@@ -158,7 +155,7 @@ func (x *index) signs(a *list.Anchored, c *credential.Credential) bool {
 	return x.direct[a] && HintFits(c, a.Certificate)
 }
 
-// vouches reports whether a is a CA that speaks for others.
+// vouches reports whether a is a CA that covers end entities.
 func vouches(a *list.Anchored) bool { return a.Certificate.CA && len(a.Subjects) > 0 }
 
 // hinted returns the anchors that may fit c's key hint.
@@ -176,8 +173,7 @@ func (x *index) hinted(c *credential.Credential) []*list.Anchored {
 	return nil
 }
 
-// HintFits reports whether a signer's certificate is one that c's key hint may mean: all bytes of the hint agree. A
-// token without a hint may mean any.
+// HintFits reports whether signer matches all bytes of c's key hint. A credential without a hint matches any signer.
 func HintFits(c *credential.Credential, signer *certs.Certificate) bool {
 	switch c.KIDRule {
 	case credential.KIDNone:
@@ -198,20 +194,20 @@ func (p *Province) PathSubjects(a *list.Anchored) []trust.Subject { return p.sea
 // CRLs returns the status subjects of the CRLs of the CA with this name, one for each of its keys. The caller must not change them.
 func (p *Province) CRLs(ca certs.Name) []trust.Subject { return p.search().crls[ca] }
 
-// Speakers returns the authorities whose anchor is a certificate of this CA, under the same name and key: they speak about what it issued. The caller
-// must not change it.
+// AuthoritiesOf returns the authorities that have an anchor with the name and key of ca. They may state the status of certificates that
+// ca issued. The caller must not modify the result.
 func (p *Province) AuthoritiesOf(ca *certs.Certificate) []string { return p.search().byCA[idOf(ca)] }
 
 // HasAuthority reports whether an anchor of p's trust list has this authority.
 func (p *Province) HasAuthority(code string) bool { return p.search().authorities[code] }
 
-// Refused returns the first anchor of p's list that does not count and that c means: the one that c names, or, where c names
-// none, one whose certificate fits c's key hint and is such that signed says it made the signature.
+// Refused returns the first rejected anchor of p's list that c refers to. If c names no anchor, the anchor's certificate must match c's
+// key hint and satisfy signed.
 func (p *Province) Refused(c *credential.Credential, signed func(*certs.Certificate) bool) (list.RefusedAnchor, bool) {
 	if p.List == nil {
 		return list.RefusedAnchor{}, false
 	}
-	tried := map[trust.KeyID]bool{} // a list may repeat a key without end
+	tried := map[trust.KeyID]bool{} // a list may repeat a key any number of times
 	for _, r := range p.List.Evaluated().Refused {
 		if c.Anchor != "" {
 			if r.ID == c.Anchor {
@@ -230,8 +226,7 @@ func (p *Province) Refused(c *credential.Credential, signed func(*certs.Certific
 	return list.RefusedAnchor{}, false
 }
 
-// Checks remembers what was verified for credentials of p under its trust list as it is: another list, or the same one under
-// another national list, begins with nothing. Nil where p has no list.
+// Checks returns the signature cache of p's trust list, or nil without a list. A new or re-evaluated list starts with an empty cache.
 func (p *Province) Checks() *certs.SignatureCache {
 	if p.index == nil {
 		return nil

@@ -1,13 +1,10 @@
-// Package registry is the picture of what a cluster believes: which provinces belong, which issuers they name, how far
-// their status logs reach and how old all that is.
+// Package registry defines View, an immutable snapshot of a cluster's provinces, their issuers, their log sizes and the age of that
+// data.
 //
-// A View is made by consensus after each applied command, handed to whoever judges, federates or answers, and never
-// changed: one verdict is judged from one View, and all nodes of a cluster that applied the same commands hold equal
-// ones. Views share their Provinces, so making the next View costs what changed.
+// Package consensus builds a View after each applied command. Each verdict uses a single View. Nodes that applied the same commands
+// have equal Views. Successive Views share unchanged Provinces. Everything reachable from a View is safe for concurrent reads, and a
+// verdict's searches cost a few map lookups.
 //
-// The package promises that everything reachable from a View may be read by many goroutines at once, and that the
-// searches a verdict needs (the anchors that a credential may rest on, the age of the evidence) cost a few map
-// look-ups. It verifies no signature, compares no sequence and keeps nothing: documents in a View were checked before
-// by packages national, list and head. The events of the status logs stand outside a View, behind StatusReader, as
-// they are too many to hold.
+// The package stores nothing and relies on packages national, list and head to have verified the documents. Status events are too many
+// for memory and are read through a StatusReader.
 package registry

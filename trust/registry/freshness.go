@@ -13,10 +13,10 @@ type Freshness uint8
 
 // The degrees of freshness.
 const (
-	Fresh       Freshness = iota // as the province's clocks ask
-	Stale                        // older, but within grace: usable by who accepts it
+	Fresh       Freshness = iota // within the province's clocks
+	Stale                        // older but within grace; a verifier may accept it
 	Expired                      // past grace
-	Unavailable                  // there is nothing that could be old: no list that counts, or no head
+	Unavailable                  // no list that counts, or no head
 )
 
 // String returns the degree's name.
@@ -32,7 +32,7 @@ func (f Freshness) String() string {
 	return "unavailable"
 }
 
-// A Part is what makes evidence as old as it is.
+// A Part is the part of the evidence that determines its age.
 type Part uint8
 
 // The parts of the evidence.
@@ -40,7 +40,7 @@ const (
 	PartNone         Part = iota // nothing is old
 	PartNationalList             // the national list, by its nextUpdate
 	PartNationalFork             // two national lists with one number
-	PartNationalHead             // the province's head, or those of many, name a newer national list than the one held
+	PartNationalHead             // this province's head, or many heads, name a newer national list
 	PartListKeys                 // the keys that signed the trust list, which are no longer listed
 	PartTrustList                // the trust list, by its nextUpdate
 	PartHead                     // the head, by its age
@@ -75,7 +75,7 @@ func (p Part) String() string {
 type Age struct {
 	Freshness Freshness
 	Part      Part       // the worst part; of equally bad ones the first in the order of the constants
-	Since     trust.Time // from when on that part was no longer fresh; zero where there is no such moment
+	Since     trust.Time // when that part stopped being fresh; zero if not applicable
 }
 
 func (a *Age) worsen(b Age) {
@@ -103,13 +103,12 @@ func (v *View) NationalAge(now trust.Time) Age {
 	return age
 }
 
-// Age returns how old the evidence about a province is at now: the worst of national list, trust list and head.
-//
-// A head is stale when it is older than maxHeadAge, a list after its nextUpdate; both are expired when they have been
-// stale for more than grace. A head that names a national list which is not here ages its own province alone, however
-// many other provinces it would like to age: see NewerList. What a withdrawn province said last does not age: no head beyond its lastHead is adopted any
-// more. A province that contradicted itself is at best stale, and then ages by its last undisputed head. A
-// trust list whose keys the coordinator dropped is as good as none, and so is a head whose log is not here.
+// Age returns the worst age of the national list and the province's trust list and head at now.
+//   - A head is stale after maxHeadAge and a list after its nextUpdate. Both expire after a further grace period.
+//   - A head that names an unknown newer national list makes only its own province stale (but see NewerList).
+//   - The final data of a withdrawn province does not age, because no head after its lastHead is adopted.
+//   - An equivocating province is at best stale and ages by its last undisputed head.
+//   - A trust list whose keys were revoked is unavailable, and so is a head whose log is missing.
 func (v *View) Age(code trust.Province, now trust.Time) Age {
 	age := v.NationalAge(now)
 	p := v.Provinces[code]
@@ -135,7 +134,7 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 	if !p.Counts() {
 		return Age{Freshness: Unavailable, Part: PartListKeys}
 	}
-	if p.Log.Size == 0 && p.Head.Log.Size > 0 { // dropped, to be fetched anew: that it says nothing of a credential means nothing
+	if p.Log.Size == 0 && p.Head.Log.Size > 0 { // the log was dropped for refetching, so a missing event proves nothing
 		return Age{Freshness: Unavailable, Part: PartHead}
 	}
 	if p.atLastHead() || p.Equivocation == nil && p.passedLastHead() {
@@ -150,25 +149,25 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 	return age
 }
 
-// Counts reports whether p's trust list does: a head pins it, and the keys that signed it are still listed.
+// Counts reports whether p's trust list is usable: a head pins it, its signers are still listed, and it is undamaged.
 func (p *Province) Counts() bool {
 	return p != nil && p.Entry != nil && p.List != nil && p.Head != nil && !p.ListKeysRevoked && p.List.Damage() == nil
 }
 
-// restsOnLastHead reports whether p is withdrawn and its head is the one that the coordinator named as the last.
+// atLastHead reports whether p is withdrawn and its head is the lastHead of its entry.
 func (p *Province) atLastHead() bool {
 	return p.Entry.Status == national.Withdrawn && p.Entry.LastHead != nil && p.Entry.LastHead.Digest == p.Head.Digest
 }
 
-// passedLastHead reports whether p is withdrawn and its head is a later one than the coordinator named. Its own cluster holds such a
-// head, which went on while nobody heard it, and who adopted one before the list that withdrew the province. They never get the named
-// one, and a later head pins all that it pinned.
+// passedLastHead reports whether p is withdrawn and its head is later than its lastHead. This happens in its own cluster and in
+// clusters that adopted a later head before the withdrawal. They never receive lastHead, but a later head pins everything that it
+// pinned.
 func (p *Province) passedLastHead() bool {
 	last := p.Entry.LastHead
 	return p.Entry.Status == national.Withdrawn && last != nil && p.Head.Session == last.Session && p.Head.Sequence > last.Sequence
 }
 
-// aged returns how old something is that is fresh up to and including until.
+// aged returns the age of data that is fresh up to and including until.
 func aged(part Part, until trust.Time, grace int, now trust.Time) Age {
 	switch {
 	case now <= until:
@@ -181,8 +180,8 @@ func aged(part Part, until trust.Time, grace int, now trust.Time) Age {
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 
-// UnreadFormat returns the format version that the national list puts in force where this node does not know its rules; else 0. Nothing
-// is to be judged then: by the old rules a forgery could pass, and a genuine credential be refused.
+// UnreadFormat returns the format version in force if this node does not implement it, and 0 otherwise. The node must then give no
+// verdicts, because outdated rules could accept a forgery or reject a genuine credential.
 func (v *View) UnreadFormat() int {
 	if v == nil || v.National == nil || v.National.Policy.FormatVersion <= cmp.Or(v.Reads, national.NewestFormat) {
 		return 0

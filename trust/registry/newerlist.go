@@ -6,15 +6,14 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// minWitnesses is how many other clusters must name a newer national list before anybody believes that it exists.
+// minWitnesses is the number of other clusters that must name a newer national list before it is assumed to exist.
 const minWitnesses = 2
 
-// NewerList returns the number of a national list above the one in force that v's cluster does not hold but that must
-// exist: more than a third of the clusters of the admitted provinces, and at least two others, name it in heads, with one digest.
-// It returns 0 where there is none. A single province can invent a number; a list is otherwise believed only when it is signed and here.
+// NewerList returns the number of a newer national list that this cluster lacks, or 0. A single province could invent a number.
+// Therefore more than a third of the admitted clusters, and at least two others, must name the same list and digest in their heads.
 //
-// Each head must have been verified. A cluster has one voice, also when it signs for the provinces that it hosts. Heads of
-// provinces that are suspended, withdrawn or contradicted themselves have none.
+// The heads must be verified. A cluster has one vote, even if it hosts other provinces. Suspended, withdrawn and equivocating provinces
+// have none.
 func (v *View) NewerList(heads []*head.Document) uint64 {
 	if v.National == nil {
 		return 0
@@ -45,7 +44,7 @@ func (v *View) NewerList(heads []*head.Document) uint64 {
 	return newest
 }
 
-// names reports whether a head of p names a newer national list than the one in force, and may be heard on it.
+// namesNewerList reports whether h names a newer national list and p has a vote on that.
 func (p *Province) namesNewerList(h *head.Document, inForce *national.Document) bool {
 	return p.Equivocation == nil && p.Entry != nil && p.Entry.Status == national.Admitted && h.NationalList.Sequence > inForce.Sequence
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// One province, or a few of many, can invent a national list; it must not age the data of the whole country.
+// A few provinces that invent a national list must not make the whole country's data stale.
 func TestNewerList(t *testing.T) {
-	code := func(i int) trust.Province { return trust.Province(fmt.Sprintf("%d0000", 31+i)) } // the first is the own one
+	code := func(i int) trust.Province { return trust.Province(fmt.Sprintf("%d0000", 31+i)) } // the first is the local province
 	country := func(provinces int, naming ...int) map[trust.Province]*registry.Province {
 		all := map[trust.Province]*registry.Province{}
 		for i := range provinces {

@@ -115,7 +115,7 @@ func TestAge(t *testing.T) {
 		}, registry.Fresh, registry.PartNone},
 		{"withdrawn, last head, list keys dropped", func(_ *registry.View, p *registry.Province) {
 			p.Entry.Status, p.Entry.LastHead, p.ListKeysRevoked = national.Withdrawn, &national.HeadRef{Digest: p.Head.Digest}, true
-		}, registry.Unavailable, registry.PartListKeys}, // as for those who join later, who are refused that list
+		}, registry.Unavailable, registry.PartListKeys}, // the same as for later members, which reject that list
 		{"withdrawn, another head", func(_ *registry.View, p *registry.Province) {
 			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
 			p.Head.Issued = now - 100*day
@@ -299,7 +299,7 @@ func TestCodes(t *testing.T) {
 	}
 }
 
-// An update whose document is another head than its bytes is judged by the bytes.
+// If an update's parsed head differs from its bytes, the bytes apply.
 func TestReadHead(t *testing.T) {
 	key, err := sm2sig.Generate(rand.Reader)
 	if err != nil {

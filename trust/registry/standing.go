@@ -5,29 +5,28 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// Standing is how a province stands with those who rely on its data, in one word of a closed set.
+// Standing summarizes the state of a province in one word of a closed set.
 type Standing string
 
-// The standings, from which the first that fits is given: what people must know first. That an authority's changes of
-// status are not covered by a log is no standing of a province, but a word of each verdict.
+// The standings, most important first. The first one that applies is reported. Missing status coverage is reported per verdict instead.
 const (
 	StandingWithdrawn    Standing = "withdrawn"
 	StandingSuspended    Standing = "suspended"
 	StandingEquivocating Standing = "equivocating" // it contradicted itself in this session
-	StandingDiverged     Standing = "diverged"     // the own log is not the one that the national list names
+	StandingDiverged     Standing = "diverged"     // the local log differs from the one that the national list names
 	StandingUnavailable  Standing = "unavailable"  // there is no list, or no head
 	StandingExpired      Standing = "expired"      // past grace
 	StandingStale        Standing = "stale"
 	StandingFresh        Standing = "fresh"
 )
 
-// Standings are all of them, in their order.
+// Standings lists all standings in order.
 var Standings = []Standing{
 	StandingWithdrawn, StandingSuspended, StandingEquivocating, StandingDiverged, StandingUnavailable, StandingExpired,
 	StandingStale, StandingFresh,
 }
 
-// Standing returns how a province of the national list stands at now.
+// Standing returns the standing of a province at now.
 func (v *View) Standing(code trust.Province, now trust.Time) Standing {
 	p := v.Provinces[code]
 	switch {

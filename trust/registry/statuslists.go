@@ -9,12 +9,10 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// StatusLists returns the addresses of the status lists that p's trust list names, in the order of its anchors, each once. The caller must
-// not change it.
+// StatusLists returns the distinct status list addresses of p's trust list in anchor order. The caller must not modify the result.
 func (p *Province) StatusLists() []string { return p.search().statusLists }
 
-// CheckStatusList says whether t is a status list that p's trust list names, signed by who may sign it there. Refusals: Incomplete (no anchor
-// names the address), BadSignature.
+// CheckStatusList verifies that p's trust list names t and allows its signer. Refusals: Incomplete (unlisted address), BadSignature.
 func (p *Province) CheckStatusList(t *tokenstatus.Token) error {
 	x := p.search()
 	if len(x.byStatusList[t.Address]) == 0 {
@@ -25,10 +23,10 @@ func (p *Province) CheckStatusList(t *tokenstatus.Token) error {
 			return nil
 		}
 	}
-	return trust.Refuse(trust.BadSignature, "status list %s: none of those who may sign it has", t.Address)
+	return trust.Refuse(trust.BadSignature, "status list %s: not signed by an allowed key", t.Address)
 }
 
-// ReadStatusList reads a copy of a status list of p that is held; nil: under the present trust list nobody may sign it who has.
+// ReadStatusList parses a stored status list of p. It returns nil unless the current trust list allows its signer.
 func (p *Province) ReadStatusList(raw []byte) *tokenstatus.Token {
 	token, err := tokenstatus.Parse(raw)
 	if err != nil || p.CheckStatusList(token) != nil {
@@ -37,11 +35,10 @@ func (p *Province) ReadStatusList(raw []byte) *tokenstatus.Token {
 	return token
 }
 
-// noTTL is how long a status list counts that says neither when it ends nor when to fetch a fresh one, before grace.
+// noTTL is the ttl of a status list that states none.
 const noTTL = time.Hour
 
-// StatusListUntil returns the last moment in which a status list of p counts: its exp, and its iat with its ttl and the grace of p's
-// clocks, whichever is first.
+// StatusListUntil returns the last time at which a status list of p counts: the earlier of exp and iat + ttl + p's grace.
 func (v *View) StatusListUntil(p *Province, l *tokenstatus.List) trust.Time {
 	ttl := l.TTL
 	if ttl == 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A view keeps what it had when the newest list grows, also where both lie in the same memory.
+// Appending to the newest slice does not change earlier views that share its array.
 func TestUncountedGrowsBehindViews(t *testing.T) {
 	newest := make(registry.Uncounted, 0, 8)
 	var views []registry.Uncounted

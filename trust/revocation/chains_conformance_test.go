@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
-// A chainCase is one case of a public suite: certificates and CRLs in DER, a moment, and what the suite says.
+// A chainCase is a case of a public suite: DER certificates and CRLs, a time and the expected result.
 type chainCase struct {
 	id            string
 	leaf          []byte
@@ -32,12 +32,11 @@ type chainCase struct {
 	depth         *int // the most CAs between leaf and root that the suite allows
 }
 
-// answer judges a case as a verdict does: a path at the moment, and no certificate of it ended by a CRL that may be taken in. The error says why
-// it is refused.
+// answer evaluates a case as a verdict does. It requires a valid path with no certificate revoked by an importable CRL.
 func (c *chainCase) answer() error {
 	parse := func(all [][]byte) (read []*certs.Certificate) {
 		for _, der := range all {
-			if one, err := certs.Parse(der); err == nil { // what cannot be read stands in no path
+			if one, err := certs.Parse(der); err == nil { // skip unparsable certificates
 				read = append(read, one)
 			}
 		}
@@ -56,7 +55,7 @@ func (c *chainCase) answer() error {
 	if _, ok := leaf.Algorithm(); !ok {
 		return certs.ErrKeyAlgorithm
 	}
-	// Whoever has a path of the same roots may sign the lists of its name.
+	// Any certificate that chains to the same roots may sign CRLs under its name.
 	anchors := []*list.Anchored{{Anchor: list.Anchor{Authority: police}, Path: path}}
 	for _, ca := range others {
 		if above, err := pool.Path(ca, certs.PathOptions{At: c.at, Issuer: true}, nil); err == nil {
@@ -189,8 +188,7 @@ func readLimbo(t *testing.T) (cases []*chainCase) {
 	return cases
 }
 
-// TestConformanceChains: where an answer is another than the suite's, a rule of docs/conformance.md says why, and it is one that fits what is in
-// the certificates and lists of the case.
+// Each result that differs from the suite must be explained by an applicable rule of docs/conformance.md.
 func TestConformanceChains(t *testing.T) {
 	documented := documentedRules(t)
 	for suite, cases := range map[string][]*chainCase{"PKITS": readPKITS(t), "x509-limbo": readLimbo(t)} {

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// formDeviations are rules of web servers and of form, by which suites refuse what is taken here.
+// formDeviations are Web PKI and encoding rules by which the suites reject cases that this project accepts.
 var formDeviations = []deviation{
 	{"host names", true, func(c *chainCase, all []*x509.Certificate) bool { return c.host != "" && !hostFits(all[0], c.host) }},
 	{"purposes of web servers", true, func(c *chainCase, all []*x509.Certificate) bool {
@@ -37,7 +37,7 @@ func hostFits(leaf *x509.Certificate, host string) bool {
 	return leaf.VerifyHostname(host) == nil && !slices.ContainsFunc(leaf.DNSNames, odd) && (cn == "" || !strings.ContainsAny(cn, ".:") || slices.Contains(names, cn))
 }
 
-// oddForm reports whether a certificate departs from RFC 5280 or the web servers' profile in something that decides nothing here.
+// oddForm reports whether a certificate deviates from RFC 5280 or the Web PKI profile in a way that is irrelevant here.
 func oddForm(c *x509.Certificate) bool {
 	selfSigned := bytes.Equal(c.RawIssuer, c.RawSubject)
 	_, criticalSubject, _ := extensionOf(c, 2, 5, 29, 14)

@@ -13,10 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 )
 
-// A deviation is a rule by which an answer differs from a suite's. Its name stands in docs/conformance.md.
+// A deviation is a rule, named in docs/conformance.md, by which a result differs from a suite's.
 type deviation struct {
 	name  string
-	taken bool // the case is taken here, and refused there; else the other way round
+	taken bool // true if this project accepts the case and the suite rejects it
 	fits  func(c *chainCase, parsed []*x509.Certificate) bool
 }
 
@@ -76,7 +76,7 @@ func (c *chainCase) rule(taken bool) string {
 		switch {
 		case err == nil:
 			parsed = append(parsed, one)
-		case taken: // what the standard library cannot read, this project reads where nothing depends on it
+		case taken: // this project tolerates harmless defects that crypto/x509 rejects
 			return "form"
 		}
 	}
@@ -95,7 +95,7 @@ func (c *chainCase) refusesList(kind string) bool {
 	})
 }
 
-// sharePolicy reports whether one policy stands in all certificates but the trusted ones.
+// sharePolicy reports whether all certificates except the trusted ones have a policy in common.
 func sharePolicy(all []*x509.Certificate) bool {
 	const anyPolicy = "2.5.29.32.0"
 	var shared []string

@@ -8,20 +8,17 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// CheckPlan says whether events, which somebody else planned, are ones that the CRL bears out: words that it has about
-// certificates, lifted holds of certificates that it does not have, and the crl event. Whoever signs a plan asks this
-// first. A date may be earlier than the CRL's only where the event corrects another; which one is not known here. The
-// error is a refusal as Contradiction.
+// CheckPlan verifies that the CRL supports events that another party planned. Call it before signing a plan. It allows the CRL's
+// entries, lifted holds of unlisted certificates, and the crl event. Only a correction may have an earlier date than the CRL; its
+// target is not checked. The refusal is Contradiction.
 //
-// ca is the certificate that the CRL verifies under; the caller has checked that.
-//
-// It goes through the CRL once and holds no more than the events.
+// The caller must have verified the CRL under ca. CheckPlan reads the CRL once and uses memory proportional to events.
 func CheckPlan(crl *certs.CRL, ca *certs.Certificate, events []statuslog.Event) error {
 	in := &Intake{CRL: crl, CA: ca, tag: tagOf(crl, ca)}
 	open := make(map[trust.Subject]int, len(events))
 	for i := range events {
 		if _, twice := open[events[i].Subject]; twice {
-			return trust.Refuse(trust.Contradiction, "events of the plan: %d is the second about its subject", i)
+			return trust.Refuse(trust.Contradiction, "event %d of the plan repeats the subject of an earlier event", i)
 		}
 		open[events[i].Subject] = i
 	}
@@ -37,12 +34,12 @@ func CheckPlan(crl *certs.CRL, ca *certs.Certificate, events []statuslog.Event) 
 			want.Corrects, want.Effective = got.Corrects, got.Effective
 		}
 		if !reflect.DeepEqual(got, want) {
-			return trust.Refuse(trust.Contradiction, "event %d of the plan says something else than the CRL", i)
+			return trust.Refuse(trust.Contradiction, "event %d of the plan differs from the CRL", i)
 		}
 	}
 	for subject, i := range open {
 		if !reflect.DeepEqual(events[i], in.lift(subject)) && !reflect.DeepEqual(events[i], in.Event()) {
-			return trust.Refuse(trust.Contradiction, "event %d of the plan is none that the CRL bears out", i)
+			return trust.Refuse(trust.Contradiction, "event %d of the plan is not supported by the CRL", i)
 		}
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// TestCheckPlan: what a node plans honestly is borne out by the CRL; a word of its own is not.
+// CheckPlan accepts an honest plan and rejects invented events.
 func TestCheckPlan(t *testing.T) {
 	w := newWorld(t)
 	w.take(w.make(w.template(now-3*hour, entry(1, certs.Superseded, now-9*hour), entry(2, certs.CertificateHold, now-8*hour))), 100)

@@ -12,29 +12,28 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A Log is what a province's status log says, for one authority.
+// A Log is one authority's part of a province's status log.
 type Log interface {
 	// Events returns the authority's events about a subject that count, in log order.
 	Events(kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error)
-	// Certificates calls f with each certificate that the authority has spoken about, and its events in log order, until f
-	// returns an error. The entries are f's until it returns.
+	// Certificates calls f for each certificate with events, which are in log order, until f returns an error. f must not keep entries.
 	Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error
 }
 
-// An Intake is a CRL that may be taken in.
+// An Intake is a CRL that passed Check and may be imported.
 type Intake struct {
 	CRL *certs.CRL
 	CA  *certs.Certificate // that signed it
-	// Again: the log says that this very list was taken in before.
+	// Again is true if the log shows that this CRL was already imported.
 	Again bool
 
 	tag string
-	at  trust.Time // as of which the log is read: late enough for all that it may hold
+	at  trust.Time // time at which the log is evaluated; late enough for all its events
 }
 
-// Check says whether crl may be taken in for an authority: a CA in the path of one of its anchors signed it, its times
-// are good at now, and it does not go back behind what the authority has taken in of that CA. The refusals are
-// UnknownAuthority, BadSignature, FromFuture, Expired, Rollback and Equivocation; another error is one of reading the log.
+// Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it. It must be current at
+// now and at least as new as earlier imports from that CA. Refusals: UnknownAuthority, BadSignature, FromFuture, Expired, Rollback,
+// Equivocation. Other errors come from log.
 func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
 	if limit := now.Add(skew); crl.ThisUpdate > limit {
 		return nil, trust.Refuse(trust.FromFuture, "CRL: thisUpdate %s is later than %s, want at most %s ahead", crl.ThisUpdate, now, skew)
@@ -55,7 +54,7 @@ func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, 
 		return nil, err
 	}
 	e := in.Event()
-	for i := range slices.Backward(taken) { // the newest says best why not
+	for i := range slices.Backward(taken) { // the newest import gives the most useful refusal
 		if err := statuslog.CheckCRLFollows(&taken[i].Event, &e); err != nil {
 			return nil, err
 		}
@@ -64,21 +63,21 @@ func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, 
 	return in, nil
 }
 
-// checkStanding refuses a list whose signer's certificate had been ended when it was made, or was revoked at any time: who has a lost key writes
-// the dates that he likes.
+// checkCAStatus rejects a CRL if the CA's certificate had a final status when the CRL was issued. A revocation applies regardless of
+// its date, because a stolen key can backdate a CRL.
 func checkCAStatus(crl *certs.CRL, ca *certs.Certificate, log Log, at trust.Time) error {
 	entries, err := log.Events(statuslog.KindCertificate, statuslog.CertificateSubject(ca.Issuer(), ca.SerialDER))
 	if err != nil {
 		return err
 	}
 	if state := statuslog.Fold(entries, at); state.Status == statuslog.StatusRevoked || state.Status.Final() && state.Since <= crl.ThisUpdate {
-		return trust.Refuse(trust.BadSignature, "CRL: the certificate of its CA is ended: %s since %s", state.Status, state.Since)
+		return trust.Refuse(trust.BadSignature, "CRL: the certificate of its CA is no longer valid: %s since %s", state.Status, state.Since)
 	}
 	return nil
 }
 
-// signer finds the CA certificate that made crl among those in the paths of the authority's anchors, and the others that the same
-// CAs have. It was in force when crl was made.
+// signer finds the CA certificate that signed crl and was in force then. It searches the paths of the authority's anchors and their
+// renewals.
 func signer(crl *certs.CRL, anchors []*list.Anchored, authority string) (*certs.Certificate, error) {
 	known, why := false, error(nil)
 	tried := map[trust.Digest]bool{}
@@ -102,7 +101,7 @@ func signer(crl *certs.CRL, anchors []*list.Anchored, authority string) (*certs.
 				if err == nil {
 					err = fmt.Errorf("%w when it was made, at %s: %s to %s", certs.ErrNotInForce, crl.ThisUpdate, ca.NotBefore, ca.NotAfter)
 				}
-				// Of several certificates of one name the last word is that of one that may sign CRLs.
+				// Among certificates with the same name, prefer the error of one that may sign CRLs.
 				if known = true; why == nil || !errors.Is(why, certs.ErrNotInForce) && !errors.Is(err, certs.ErrNotCRLSigner) {
 					why = err
 				}
@@ -112,10 +111,10 @@ func signer(crl *certs.CRL, anchors []*list.Anchored, authority string) (*certs.
 	if known {
 		return nil, trust.Refuse(trust.BadSignature, "CRL: under the certificate of its CA: %v", why)
 	}
-	return nil, trust.Refuse(trust.UnknownAuthority, "CRL: its issuer is no CA in the path of an anchor of authority %.40q", authority)
+	return nil, trust.Refuse(trust.UnknownAuthority, "CRL: its issuer is not a CA in the path of an anchor of authority %.40q", authority)
 }
 
-// Event returns the event that says that the CRL was taken in.
+// Event returns the event that records the import.
 func (in *Intake) Event() statuslog.Event {
 	crl := in.CRL
 	return statuslog.Event{
@@ -124,14 +123,12 @@ func (in *Intake) Event() statuslog.Event {
 	}
 }
 
-// subjectOf returns what the log knows the lists by of which this is one. Each key of a CA, and each part of its certificates, has
-// lists of its own, with their own numbers.
+// subjectOf returns the log subject of the CRL's series. Each key and each partition of a CA has its own series and numbers.
 func subjectOf(crl *certs.CRL, ca *certs.Certificate) trust.Subject {
 	return statuslog.CRLSubject(ca, crl.Part)
 }
 
-// tagOf returns the reason that every certificate event out of such a CRL has. It tells the holds that a later one may lift
-// from those that the authority stated by itself, or after another CA's list or one of another part.
+// tagOf returns the reason text of all certificate events from the CRL's series. A later CRL may lift only holds with its own tag.
 func tagOf(crl *certs.CRL, ca *certs.Certificate) string {
 	s := subjectOf(crl, ca)
 	return fmt.Sprintf("CRL %x", s[:8])

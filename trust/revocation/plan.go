@@ -8,29 +8,26 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A Plan is what is still to be said for a CRL to have been taken in.
+// A Plan lists the events that are still needed to import a CRL.
 type Plan struct {
 	Events []statuslog.Event
-	// Complete: with these events nothing is left. The last one is then the crl event, unless the log has it.
+	// Complete is true if Events finish the import. The last one is then the crl event, unless the log already has it.
 	Complete bool
 
-	New     int // certificates that were not revoked or held before
-	Changed int // certificates of which more is said than before: an earlier date, a hold that became final, a compromise
-	Lifted  int // holds that are no more
-	Kept    int // certificates of which the log says worse than the CRL: that stands
+	New     int // certificates newly revoked or put on hold
+	Changed int // certificates with an earlier date, a hold that became final, or a compromise
+	Lifted  int // holds that were lifted
+	Kept    int // certificates that keep a worse status from the log
 }
 
-// errFull ends the search when a plan has as many events as were asked for.
+// errFull stops the search when a plan reaches its limit.
 var errFull = errors.New("the plan is full")
 
-// Plan compares the CRL with the log and returns the first events that are missing, at most limit (1 or more). Apply them,
-// in order, and ask again until the plan is complete. The crl event comes last: while it is missing the import is not
-// done, and the floor has not risen.
-//
-// An error is one of reading the log.
+// Plan compares the CRL with the log and returns up to limit (at least 1) missing events. Apply them in order and repeat until the plan
+// is complete. The crl event is last; it completes the import and excludes older CRLs. Errors come from log.
 func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
 	p := &Plan{}
-	listed := make(map[trust.Subject]bool) // of those on hold by the log: the CRL has a word about them
+	listed := make(map[trust.Subject]bool) // certificates on hold that the CRL still lists
 	for e := range in.CRL.Entries() {
 		subject := statuslog.CertificateSubject(in.CRL.Issuer(), e.SerialDER)
 		entries, err := log.Events(statuslog.KindCertificate, subject)
@@ -69,7 +66,7 @@ func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
 	return p, nil
 }
 
-// said returns what an entry of the CRL says about a certificate.
+// eventFor converts a CRL entry to an event.
 func (in *Intake) eventFor(subject trust.Subject, e *certs.RevokedEntry) statuslog.Event {
 	if e.Reason == certs.RemoveFromCRL {
 		return in.lift(subject)
@@ -80,14 +77,13 @@ func (in *Intake) eventFor(subject trust.Subject, e *certs.RevokedEntry) statusl
 	}
 }
 
-// since is from when on a certificate is not to be relied on: its revocation date, or where that is earlier the date
-// since when the key may have been another's. Who stands in a CRL is revoked by the time of the CRL at the latest.
+// since returns the earliest of the revocation date, the invalidity date and the CRL's thisUpdate.
 func (in *Intake) since(e *certs.RevokedEntry) trust.Time {
 	since := min(e.Revoked, in.CRL.ThisUpdate)
 	if !e.Invalid.IsZero() {
 		since = min(since, e.Invalid)
 	}
-	if since.IsZero() { // the one moment that an event cannot name
+	if since.IsZero() { // zero means "absent" in an event
 		since = -1
 	}
 	return since
@@ -100,8 +96,7 @@ func (in *Intake) lift(subject trust.Subject) statuslog.Event {
 	}
 }
 
-// StatusOf returns the status of a certificate that stands in a CRL for this reason. A reason that leaves open whether the
-// key is another's by now, none at all among them, is 吊销; those that exclude it have words of their own.
+// StatusOf maps a CRL reason to a status. A reason that does not rule out key compromise, or a missing one, maps to 吊销 (revoked).
 func StatusOf(r certs.Reason) statuslog.Status {
 	switch r {
 	case certs.CertificateHold:
@@ -118,12 +113,12 @@ func StatusOf(r certs.Reason) statuslog.Status {
 	return statuslog.StatusRevoked
 }
 
-// A change is what an entry of the CRL is to the log.
+// A change is the effect of a CRL entry on the log.
 type change uint8
 
 const (
-	known change = iota // the log says so already
-	kept                // the log says worse
+	known change = iota // already in the log
+	kept                // the log has a worse status
 	added
 	changed
 	lifted
@@ -146,8 +141,8 @@ func (p *Plan) add(e statuslog.Event, c change) {
 	p.Events = append(p.Events, e)
 }
 
-// compare returns what said changes, and the event to say it with. Nothing final gets better: of two final words the
-// earlier date stands, and 吊销 before every other.
+// compare returns the event to append and its effect. A final status never improves: the earlier date wins, and 吊销 overrides all
+// others.
 func (in *Intake) compare(event statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
 	have := statuslog.Fold(entries, in.at)
 	switch {
@@ -175,7 +170,7 @@ func (in *Intake) compare(event statuslog.Event, entries []statuslog.Entry) (sta
 	case revoked && !revokes:
 		return event, kept
 	case revokes && !revoked:
-		// The fold takes the earliest final word, so the milder one is taken back.
+		// Fold uses the earliest final event, so the milder one must be corrected.
 		event.Effective = min(event.Effective, have.Since)
 		ref := have.Entry.Ref
 		event.Corrects = &ref
@@ -188,7 +183,7 @@ func (in *Intake) compare(event statuslog.Event, entries []statuslog.Entry) (sta
 	return event, changed
 }
 
-// held reports whether a certificate is on hold because of a CRL of this CA.
+// onHold reports whether a CRL of this series put the certificate on hold.
 func (in *Intake) onHold(entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
 	return have.Status == statuslog.StatusSuspended && have.Entry.Event.Reason == in.tag

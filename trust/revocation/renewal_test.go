@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// respelled is the world's CA with a renewed certificate: the same key, and the same name in another kind of string and other letters.
+// respelled renews the CA's certificate with the same key, and the same name in another string type and letter case.
 func (w *world) respelled() *certs.Certificate {
 	w.t.Helper()
 	printable, utf8 := []byte("\x13\x06CRL CA"), []byte("\x0c\x06crl ca")
@@ -24,8 +24,7 @@ func (w *world) respelled() *certs.Certificate {
 	return &ca
 }
 
-// TestOtherSpelling: a CRL that names its CA in another kind of string is taken in, and what it revokes is found under the name as
-// any certificate spells it.
+// A CRL may encode its issuer in another string type. Its revocations are found under any spelling of the name.
 func TestOtherSpelling(t *testing.T) {
 	w := newWorld(t)
 	der, err := certs.MakeCRL(w.template(now-hour, entry(1, certs.KeyCompromise, now-9*hour)), w.respelled(), w.key)
@@ -62,7 +61,7 @@ func TestTwoKeys(t *testing.T) {
 	w.want(2, statuslog.StatusValid, now-2*hour)
 }
 
-// TestRenewedCA: of the certificates that a CA has for its key, the one counts that was in force when the list was made.
+// Among a CA's certificates for one key, Check uses the one that was in force when the CRL was issued.
 func TestRenewedCA(t *testing.T) {
 	w := newWorld(t)
 	renewed := func(from, until trust.Time) *certs.Certificate {
@@ -94,7 +93,7 @@ func TestRenewedCA(t *testing.T) {
 	}
 }
 
-// TestRevokedSigner: who has a lost key can write any date into a list, so none is taken that is signed with it.
+// A stolen key can backdate CRLs, so all CRLs of a revoked CA are rejected.
 func TestRevokedSigner(t *testing.T) {
 	w := newWorld(t)
 	subject := statuslog.CertificateSubject(w.ca.Issuer(), w.ca.SerialDER)

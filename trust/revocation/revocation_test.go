@@ -28,7 +28,7 @@ const (
 
 var now, _ = trust.ParseTime("2026-06-10T00:00:00Z")
 
-// A memory is a log of one authority that holds what it was told.
+// A memory is an in-memory log of one authority.
 type memory struct {
 	position uint64
 	entries  map[trust.Subject][]statuslog.Entry
@@ -127,7 +127,7 @@ func (w *world) check(c *certs.CRL) (*revocation.Intake, error) {
 	return revocation.Check(c, w.anchors, police, w.log, now, skew)
 }
 
-// take takes a CRL in, in pages of so many events, and returns what the last plan counted.
+// take imports a CRL in pages of the given size and returns the counts.
 func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
 	w.t.Helper()
 	for range 1000 {
@@ -188,7 +188,7 @@ func TestImport(t *testing.T) {
 		t.Errorf("the same again: %d events, want none", len(again.Events))
 	}
 
-	// 2 is no longer held, 3 is final now, 1 was compromised after all; 4 got milder words, 5 has left the list.
+	// 2 is no longer on hold, 3 is final, 1 was compromised, 4 has a milder reason, and 5 is no longer listed.
 	w.log.append(statuslog.Event{Kind: statuslog.KindCertificate, Subject: statuslog.CertificateSubject(w.ca.Subject(), serial(9)),
 		Status: statuslog.StatusSuspended, Effective: now - 2*hour, Reason: "by hand"})
 	second := w.make(w.template(now-hour,
@@ -197,12 +197,12 @@ func TestImport(t *testing.T) {
 	if len(p.Events) != 4 || p.New != 0 || p.Changed != 2 || p.Lifted != 1 || p.Kept != 1 {
 		t.Errorf("second: %d events, %+v, want 2 changed, 1 lifted, 1 kept and the crl event", len(p.Events), p)
 	}
-	w.want(1, statuslog.StatusRevoked, now-9*hour) // the earlier date stands
+	w.want(1, statuslog.StatusRevoked, now-9*hour) // the earlier date wins
 	w.want(2, statuslog.StatusValid, now-hour)
 	w.want(3, statuslog.StatusCancelled, now-2*hour)
 	w.want(4, statuslog.StatusRevoked, now-50*hour)
 	w.want(5, statuslog.StatusRevoked, now-3*hour)
-	w.want(9, statuslog.StatusSuspended, now-2*hour) // the authority's own word: not lifted
+	w.want(9, statuslog.StatusSuspended, now-2*hour) // the authority's own hold is not lifted
 	if again := w.take(second, 100); len(again.Events) != 0 {
 		t.Errorf("the second again: %+v, want nothing", again.Events)
 	}
@@ -217,8 +217,7 @@ func TestImport(t *testing.T) {
 	w.want(8, 0, 0)
 }
 
-// TestParts: each part of a CA's certificates has its own numbers and its own holds; what one part leaves out says nothing about
-// another's.
+// Each partition of a CA's certificates has its own CRL numbers and holds.
 func TestParts(t *testing.T) {
 	w := newWorld(t)
 	part := func(name byte, number int64, made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
@@ -300,9 +299,8 @@ func TestUnreadableLog(t *testing.T) {
 	}
 }
 
-// TestAnyWayOfTakingIn: random CRLs one after the other, taken in whole, in pages, or broken off in the middle and begun
-// again, lead to one state of every certificate, which the CRLs read from the last one to the first allow.
-func TestAnyWayOfTakingIn(t *testing.T) {
+// Importing random CRLs whole, in pages, or with interruptions gives the same statuses, which are consistent with the CRLs.
+func TestPagedAndInterruptedImports(t *testing.T) {
 	reasons := []certs.Reason{certs.Unspecified, certs.KeyCompromise, certs.Superseded, certs.CessationOfOperation, certs.CertificateHold, certs.CertificateHold, certs.PrivilegeWithdrawn, certs.RemoveFromCRL}
 	for seed := range uint64(30) {
 		random := mathrand.New(mathrand.NewPCG(seed, 1))
@@ -329,7 +327,7 @@ func TestAnyWayOfTakingIn(t *testing.T) {
 				t.Fatal(err)
 			} else if p, err := in.Plan(pages.log, 5); err != nil {
 				t.Fatal(err)
-			} else { // what came before a crash
+			} else { // a partial import before a crash
 				pages.log.append(p.Events[:random.IntN(len(p.Events)+1)]...)
 			}
 			pages.take(c, 1+random.IntN(3))
@@ -346,7 +344,7 @@ func TestAnyWayOfTakingIn(t *testing.T) {
 	}
 }
 
-// TestEventsFitBatches: what a plan gives can be signed, whatever the CRL has in it.
+// The events of a plan can be signed for any CRL content.
 func TestEventsFitBatches(t *testing.T) {
 	w := newWorld(t)
 	odd := entry(2, certs.KeyCompromise, now-hour)

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-var errNoObject = errors.New("reading JSON: no object")
+var errNoObject = errors.New("reading JSON: not an object")
 
-// ReadFlat reads an object as ReadValue does and appends its members to dst. Where all is plain (texts without escapes,
-// whole numbers, true and false), it takes a tenth of the time: many short objects of one form are read so. Any other text
-// goes to ReadValue, so that both accept, refuse and return the same. What is no object is an error.
+// ReadFlat parses an object like ReadValue and appends its fields to dst. It is ten times faster for objects that contain only
+// unescaped strings, integers and booleans. Other input falls back to ReadValue, so the results are identical. Any value but an object
+// is an error.
 func ReadFlat(data []byte, dst []Member) ([]Member, error) {
-	text := string(data) // names and texts share it
+	text := string(data) // shared by all names and strings
 	if members, ok := readPlain(text, dst); ok {
 		return members, nil
 	}
@@ -25,10 +25,10 @@ func ReadFlat(data []byte, dst []Member) ([]Member, error) {
 	return append(dst, v.Members...), nil
 }
 
-// maxPlain is how many members an object may have to be read here: each is compared with those before it.
+// maxPlain limits the fields on the fast path, whose duplicate check is quadratic.
 const maxPlain = 32
 
-// readPlain reads an object of plain members with at most one space after a colon or a comma. It reports false for all else.
+// readPlain is the fast path. It allows at most one space after a colon or a comma and reports false for any other input.
 func readPlain(text string, dst []Member) (members []Member, ok bool) {
 	rest, ok := strings.CutPrefix(text, "{")
 	if !ok || rest == "}" {

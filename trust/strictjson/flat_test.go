@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// FuzzReadFlat: whatever the text, ReadFlat says what ReadValue says.
+// ReadFlat and ReadValue agree on every input.
 func FuzzReadFlat(f *testing.F) {
 	for _, text := range []string{
 		`{"id":7,"credential":"HT1:ABC $%*+-./:","disclose":true}`, `{"id": "a", "b": false}`, `{"a":1,"a":1}`, `{"a":01}`, `{"a":-1}`, `{"a":1.5}`,

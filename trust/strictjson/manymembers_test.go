@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestManyMembers: an object of very many members is left to the reader that does not compare each with all before it, and reads
-// the same.
+// An object with very many fields avoids the quadratic fast path and gives the same result.
 func TestManyMembers(t *testing.T) {
 	for _, n := range []int{maxPlain, maxPlain + 1, 20_000} {
 		var b strings.Builder

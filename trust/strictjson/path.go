@@ -7,10 +7,10 @@ import (
 	"github.com/hutong-project/hutong/trust/characters"
 )
 
-// maxPath is how much of a path stands in an error: names may come from outside.
+// maxPath limits the length of a path in an error, because names are untrusted.
 const maxPath = 200
 
-// pathOf writes a path as provinces[3].code. A name that is not plain stands in brackets, quoted.
+// pathOf formats a path like provinces[3].code. Unusual names are quoted in brackets.
 func pathOf(path []step) string {
 	var b strings.Builder
 	for _, s := range path {

@@ -7,25 +7,25 @@ import (
 	"sync"
 )
 
-// A shape is how the JSON of a Go type looks.
+// A shape is the JSON representation of a Go type.
 type shape int
 
 const (
-	shapeNone    shape = iota // a type that has none, such as a function
-	shapeString               //
-	shapeText                 // a string that its type reads and writes
-	shapeBytes                // a string of base64
-	shapeBoolean              //
-	shapeInt                  // a number, signed in Go
-	shapeUint                 //
-	shapeFloat                //
-	shapeObject               // a struct
-	shapeMap                  //
-	shapeList                 // a slice
-	shapeArray                // a list of fixed length
-	shapeRaw                  // what its type reads and writes itself, any value
-	shapePointer              // as what it points to; not set: null
-	shapeAny                  // as what is in it; it can only be written
+	shapeNone shape = iota // unsupported, such as a function
+	shapeString
+	shapeText  // a string with MarshalText or UnmarshalText
+	shapeBytes // a string of base64
+	shapeBoolean
+	shapeInt // a number, signed in Go
+	shapeUint
+	shapeFloat
+	shapeObject // a struct
+	shapeMap
+	shapeList    // a slice
+	shapeArray   // a list of fixed length
+	shapeRaw     // any value with MarshalJSON or UnmarshalJSON
+	shapePointer // the target's shape; nil is null
+	shapeAny     // the dynamic value's shape; write only
 )
 
 // shapeKinds maps a shape to the kind of JSON value that it accepts, or to 0.
@@ -37,7 +37,7 @@ var shapeKinds = [shapeAny + 1]Kind{
 	shapeList: Array, shapeArray: Array,
 }
 
-// String returns what JSON calls it, for errors.
+// String returns the JSON term, for errors.
 func (s shape) String() string {
 	switch {
 	case s == shapeBytes:
@@ -48,20 +48,20 @@ func (s shape) String() string {
 	return shapeKinds[s].String()
 }
 
-// A plan is what is known of one Go type. Plans are made once a type and then only read.
+// A plan describes how to encode and decode one Go type. It is built once and is then read-only.
 type plan struct {
 	shape   shape
 	members []member       // of an object, in the order of the fields
 	named   map[string]int // index of each member
 	key     *plan          // of a map: shapeString or shapeText
 	element *plan          // of a map, list, array or pointer
-	hasZero bool           // the type says itself whether it is zero
+	hasZero bool           // the type has an IsZero method
 }
 
-// A member is a field of a struct, or of one embedded in it without a name of its own.
+// A member is a field of a struct or of an untagged embedded struct.
 type member struct {
 	name  string
-	index []int // as reflect.Value.FieldByIndex takes it
+	index []int // for reflect.Value.FieldByIndex
 	plan  *plan
 	zero  bool // left out when it is zero
 	empty bool // left out when its JSON is null, "", {} or []
@@ -98,7 +98,7 @@ func planOf(t reflect.Type) *plan {
 	return makePlan(t)
 }
 
-// makePlan is called with the lock held, so that nobody sees a plan that is half done. A type may lead to itself.
+// makePlan requires the write lock, which hides incomplete plans. Types may be recursive.
 func makePlan(t reflect.Type) *plan {
 	if p := plans.of[t]; p != nil {
 		return p
@@ -151,8 +151,7 @@ func (p *plan) fill(t reflect.Type) {
 	}
 }
 
-// addFields adds the members of t, which stands at index; those of an embedded struct without a name of its own belong to
-// the outer object.
+// addFields adds the fields of t, which is at the index path at. It flattens untagged embedded structs.
 func (p *plan) addFields(t reflect.Type, at []int) {
 	for field := range t.Fields() {
 		tag := field.Tag.Get("json")

@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-// read reads a value of the shape that p says into v.
+// read decodes the next value into v according to p.
 func (s *scanner) read(p *plan, v reflect.Value) error {
 	for p.shape == shapePointer {
 		if v.IsNil() {
@@ -68,7 +68,7 @@ func (s *scanner) readString(p shape, v reflect.Value) error {
 	return nil
 }
 
-// readBytes takes the one encoding of a byte string. Other readers skip line breaks or ignore the unused bits.
+// readBytes accepts only canonical base64. Other decoders skip line breaks or ignore the unused bits.
 func (s *scanner) readBytes(content []byte, v reflect.Value) error {
 	if bytes.ContainsAny(content, "\r\n") {
 		return s.errorf("line break inside base64")
@@ -88,8 +88,7 @@ func (s *scanner) readBytes(content []byte, v reflect.Value) error {
 	return nil
 }
 
-// whole takes 0 and what starts with another digit and has digits only, up to 2^53 − 1. The fault does not repeat the number:
-// it may be somebody's.
+// integer consumes a number from 0 to 2^53 − 1 in plain digits. The error omits the number, which may be personal data.
 func (s *scanner) integer() (uint64, error) {
 	text, err := s.number()
 	if err != nil {
@@ -195,7 +194,7 @@ func (s *scanner) readList(p *plan, v reflect.Value) error {
 	return nil
 }
 
-// readRaw hands a value as it stands to its type, once it keeps to all rules that need no type.
+// readRaw checks the type-independent rules and passes the raw value to its UnmarshalJSON.
 func (s *scanner) readRaw(v reflect.Value) error {
 	start := s.at
 	if err := s.skip(); err != nil {
@@ -211,7 +210,7 @@ func (s *scanner) readRaw(v reflect.Value) error {
 	return nil
 }
 
-// skip reads a value of any shape: no null, whole numbers only, no name twice.
+// skip consumes any value. It rejects null, non-integers and duplicate names.
 func (s *scanner) skip() error {
 	kind, err := s.kind()
 	if err != nil {

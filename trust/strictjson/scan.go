@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// A scanner reads the pieces of one JSON text (RFC 8259) and knows where it is, for errors.
+// A scanner tokenizes one JSON text (RFC 8259) and tracks its path for errors.
 type scanner struct {
 	text  []byte
 	at    int
@@ -17,23 +17,23 @@ type scanner struct {
 	depth int    // objects and lists around it
 }
 
-// A step is a member's name or, where index is not below 0, a place in a list.
+// A step is a field name or, if index ≥ 0, an array index.
 type step struct {
 	name  []byte
 	index int
 }
 
-// fault returns an error at the value that is being read.
+// errorf returns an error with the path of the current value.
 func (s *scanner) errorf(format string, args ...any) error {
 	return fmt.Errorf("%s: %w", pathOf(s.path), fmt.Errorf(format, args...))
 }
 
-// syntax returns an error at a byte: the text is no JSON.
+// syntax returns a syntax error with the path and the byte offset.
 func (s *scanner) syntax(format string, args ...any) error {
 	return fmt.Errorf("%s: %s (at byte %d)", pathOf(s.path), fmt.Sprintf(format, args...), s.at)
 }
 
-// next skips white space and returns the byte behind it without taking it; 0: the text has ended.
+// next skips white space and returns the next byte without consuming it. It returns 0 at the end.
 func (s *scanner) next() byte {
 	for ; s.at < len(s.text); s.at++ {
 		switch c := s.text[s.at]; c {
@@ -45,7 +45,7 @@ func (s *scanner) next() byte {
 	return 0
 }
 
-// take takes the next byte if it is c.
+// take consumes the next byte if it is c.
 func (s *scanner) take(c byte) bool {
 	if s.next() != c || c == 0 {
 		return false
@@ -54,7 +54,7 @@ func (s *scanner) take(c byte) bool {
 	return true
 }
 
-// end refuses whatever follows the value.
+// end rejects trailing data.
 func (s *scanner) end() error {
 	if s.next(); s.at < len(s.text) {
 		return errors.New("text after the end of the value")
@@ -62,7 +62,7 @@ func (s *scanner) end() error {
 	return nil
 }
 
-// kind returns what the next value is, without taking it.
+// kind returns the kind of the next value without consuming it.
 func (s *scanner) kind() (Kind, error) {
 	switch c := s.next(); c {
 	case '"':
@@ -85,7 +85,7 @@ func (s *scanner) kind() (Kind, error) {
 	return 0, s.syntax("want a value")
 }
 
-// word takes true, false or null.
+// word consumes true, false or null.
 func (s *scanner) word() (string, error) {
 	for _, word := range []string{"true", "false", "null"} {
 		if strings.HasPrefix(string(s.text[s.at:min(len(s.text), s.at+len(word))]), word) {
@@ -96,7 +96,7 @@ func (s *scanner) word() (string, error) {
 	return "", s.syntax("want a value")
 }
 
-// number takes a number as it is written.
+// number consumes a number and returns its literal text.
 func (s *scanner) number() (string, error) {
 	start := s.at
 	digits := func() (n int) {
@@ -127,8 +127,7 @@ func (s *scanner) number() (string, error) {
 	return string(s.text[start:s.at]), nil
 }
 
-// chars takes a string and returns what it says. It is a part of the text where that has no escapes, so it must be copied
-// by who keeps it.
+// chars consumes a string and returns its decoded content. The result may alias the input.
 func (s *scanner) chars() ([]byte, error) {
 	s.at++             // the quotation mark
 	var decoded []byte // the content before start; nil until the first escape
@@ -165,7 +164,7 @@ const (
 	escaped = "\"\\/\b\f\n\r\t"
 )
 
-// escape takes one escape, or the two of a surrogate pair.
+// escape consumes one escape sequence or a surrogate pair.
 func (s *scanner) escape() (rune, error) {
 	if s.at+1 < len(s.text) {
 		if i := strings.IndexByte(escapes, s.text[s.at+1]); i >= 0 {
@@ -187,7 +186,7 @@ func (s *scanner) escape() (rune, error) {
 	return r, nil
 }
 
-// unit takes \uXXXX.
+// unit consumes \uXXXX.
 func (s *scanner) unit() (rune, bool) {
 	if s.at+6 > len(s.text) || s.text[s.at] != '\\' || s.text[s.at+1] != 'u' {
 		return 0, false
@@ -200,7 +199,7 @@ func (s *scanner) unit() (rune, bool) {
 	return rune(n), true
 }
 
-// eachMember takes an object and calls read with each name, at its value.
+// eachMember consumes an object. It calls read with each name, positioned at the value.
 func (s *scanner) eachMember(read func(name []byte) error) error {
 	if err := s.open(); err != nil {
 		return err
@@ -210,7 +209,7 @@ func (s *scanner) eachMember(read func(name []byte) error) error {
 			return s.syntax("want a comma or the end of the object")
 		}
 		if s.next() != '"' {
-			return s.syntax("want a member's name")
+			return s.syntax("want a field name")
 		}
 		name, err := s.chars()
 		if err != nil {
@@ -229,7 +228,7 @@ func (s *scanner) eachMember(read func(name []byte) error) error {
 	return nil
 }
 
-// eachItem takes a list and calls read at each item.
+// eachItem consumes an array and calls read at each item.
 func (s *scanner) eachItem(read func(i int) error) error {
 	if err := s.open(); err != nil {
 		return err
@@ -248,7 +247,7 @@ func (s *scanner) eachItem(read func(i int) error) error {
 	return nil
 }
 
-// open takes the bracket of an object or list.
+// open consumes the opening bracket of an object or array.
 func (s *scanner) open() error {
 	s.at++
 	if s.depth++; s.depth > MaxDepth {

@@ -1,14 +1,11 @@
-// Package strictjson reads and writes every JSON text of Hutong that is signed, configures trust or comes from outside.
+// Package strictjson reads and writes all JSON that is signed, configures trust or is untrusted (docs/formats/envelope.md).
 //
-// It promises that a text is either exactly what its Go type says or refused with the path of the first fault, such
-// as provinces[3].code: no unknown, missing or repeated member, no other letter case, no null, no number but an
-// integer in [0, 2^53−1] written in digits alone, no bad UTF-8, nothing after the value, at most 32 levels.
-// docs/formats/envelope.md has the rules. It sets no limit on size: the caller has done that before.
+// A text must match its Go type exactly. The reader rejects unknown, missing and duplicate fields, different letter case, null, invalid
+// UTF-8, trailing data and more than 32 levels. Numbers must be integers in [0, 2^53−1] in plain digits. An error has the path of the
+// first problem, such as provinces[3].code. The caller limits the size and checks ranges and references.
 //
-// Reader and writer are this package's own. What nodes agree on rests on what was read, so all builds must read alike; the JSON
-// of the Go library, and libraries that turn into it, change with the toolchain.
-//
-// It does not say what a value means; ranges and references are checked by the package whose value it is.
+// The package has its own parser because all builds must parse alike for replicas to agree. encoding/json, and libraries that delegate
+// to it, change with the toolchain.
 package strictjson
 
 import (
@@ -16,22 +13,21 @@ import (
 	"reflect"
 )
 
-// MaxDepth is how many objects and arrays may stand inside one another.
+// MaxDepth limits the nesting of objects and arrays.
 const MaxDepth = 32
 
-// MaxInteger is the largest number: 2^53 − 1, the last one that every JSON reader holds exactly.
+// MaxInteger is the largest accepted number. Every JSON parser represents integers up to it exactly.
 const MaxInteger = 1<<53 - 1
 
-// Unmarshal reads data into v, a pointer. On success *v is replaced as a whole; on an error it is as it was.
-// The size of data must have been limited before. It is safe for concurrent use.
+// Unmarshal decodes data into the pointer v. It replaces *v entirely on success and leaves it unchanged on error. The caller must limit
+// the size of data. It is safe for concurrent use.
 //
-// A struct field is required unless its tag has omitzero or omitempty. Types with UnmarshalText are strings, []byte
-// is canonical standard base64 with padding. What goes into a type with its own UnmarshalJSON is checked by all rules but
-// those that need a Go type. An interface cannot be read into.
+// A struct field is required unless it is tagged omitzero or omitempty. Types with UnmarshalText are strings, and []byte is canonical
+// padded standard base64. Values for types with UnmarshalJSON must pass the type-independent rules. Interfaces are not supported.
 func Unmarshal(data []byte, v any) error {
 	target := reflect.ValueOf(v)
 	if target.Kind() != reflect.Pointer || target.IsNil() {
-		return fmt.Errorf("reading JSON into %T: want a pointer that is set", v)
+		return fmt.Errorf("reading JSON into %T: want a non-nil pointer", v)
 	}
 	value := reflect.New(target.Type().Elem()).Elem()
 	s := scanner{text: data}
@@ -46,9 +42,8 @@ func Unmarshal(data []byte, v any) error {
 	return nil
 }
 
-// Marshal writes v: members in the order of the struct's fields, map keys sorted, no white space, a nil slice as [].
-// The same value always gives the same bytes. It does not check that Unmarshal would take them: nil pointers and
-// numbers out of range are written as they are.
+// Marshal encodes v deterministically: fields in struct order, map keys sorted, no white space, and a nil slice as []. It writes nil
+// pointers and out-of-range numbers, although Unmarshal rejects them.
 func Marshal(v any) ([]byte, error) {
 	if v == nil {
 		return []byte("null"), nil

@@ -37,7 +37,7 @@ type list struct {
 	hidden    int
 }
 
-// A raw value is any JSON as it stands.
+// A raw value is arbitrary unparsed JSON.
 type raw string
 
 func (r raw) MarshalJSON() ([]byte, error) { return []byte(r), nil }
@@ -46,7 +46,7 @@ func (r *raw) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Base is embedded: its members are the outer object's.
+// Base is embedded, so its fields belong to the outer object.
 type Base struct {
 	Version int `json:"version"`
 }
@@ -56,7 +56,7 @@ type province struct {
 	Name string         `json:"name"`
 }
 
-// minimal is a list with all required members and a place for more.
+// minimal returns a list with all required fields, followed by more.
 func minimal(more string) string {
 	return `{"version":1,"name":"n","sequence":0,"current":false,"issued":"2026-11-22T08:00:00Z","data":"","provinces":[]` + more + `}`
 }
@@ -98,7 +98,7 @@ func TestRefuses(t *testing.T) {
 		{"list instead of object", `[]`, "value: is a list, want an object"},
 		{"string instead of object", `"x"`, "value: is a string, want an object"},
 		{"null as a whole", `null`, "value: is null"},
-		// Members.
+		// Fields.
 		{"unknown", minimal(`,"extension":1`), "extension: unknown member"},
 		{"unknown in a list", minimal(`,"contact":{"address":"","port":1}`), "contact.port: unknown member"},
 		{"other letter case", strings.Replace(minimal(``), `"sequence"`, `"Sequence"`, 1), "Sequence: unknown member"},
@@ -305,7 +305,7 @@ func FuzzUnmarshal(f *testing.F) {
 		if strictjson.Unmarshal(data, &l) != nil {
 			return
 		}
-		// What was taken can be written, is taken again, and is the same.
+		// Accepted input must round-trip.
 		again, err := strictjson.Marshal(l)
 		if err != nil {
 			t.Fatalf("Marshal after Unmarshal(%q) = %v", data, err)

@@ -2,7 +2,7 @@ package strictjson
 
 import "fmt"
 
-// A Kind is what a Value is.
+// A Kind is the JSON type of a Value.
 type Kind byte
 
 // The kinds.
@@ -15,7 +15,7 @@ const (
 	Array   Kind = '['
 )
 
-// String returns what JSON calls it, for errors.
+// String returns the JSON term, for errors.
 func (k Kind) String() string {
 	switch k {
 	case Null:
@@ -34,24 +34,22 @@ func (k Kind) String() string {
 	return "no value"
 }
 
-// A Value is a JSON value of somebody else's form, kept as a tree: what a token says that has claims of any name and
-// shape. The zero Value is none.
+// A Value is a JSON tree without a schema, such as the claims of a token. The zero Value means none.
 type Value struct {
 	Kind    Kind
-	Text    string   // of a String what it says; of a Number and a Boolean the JSON text
-	Members []Member // of an Object, in the order in which they stand; no name twice
+	Text    string   // the content of a String, or the literal of a Number or Boolean
+	Members []Member // of an Object, in input order, with unique names
 	Items   []Value  // of an Array
 }
 
-// A Member is a name of an object with its value.
+// A Member is a field of an object.
 type Member struct {
 	Name  string
 	Value Value
 }
 
-// ReadValue reads one JSON text that may hold what Unmarshal refuses: null, fractions and names that no type knows. It
-// refuses all else that Unmarshal refuses: repeated names, bad UTF-8, text after the value, more than 32 levels.
-// The size of data must have been limited before; the tree takes up to about 50 times as much memory.
+// ReadValue parses any JSON value, including null and fractions. Like Unmarshal, it rejects duplicate names, invalid UTF-8, trailing
+// data and more than 32 levels. The caller must limit the size of data, because the tree needs up to about 50 times as much memory.
 func ReadValue(data []byte) (Value, error) {
 	s := scanner{text: data}
 	v, err := s.readValue()
@@ -91,7 +89,7 @@ func (s *scanner) readValue() (v Value, err error) {
 	return v, err
 }
 
-// fewMembers is up to how many members of an object are compared one by one.
+// fewMembers is the number of fields up to which duplicates are found by linear search.
 const fewMembers = 16
 
 func (s *scanner) readMembers(v *Value) error {
@@ -123,7 +121,7 @@ func (s *scanner) readMembers(v *Value) error {
 	})
 }
 
-// Member returns the member of an object with a name. Found is false where there is none, or v is no object.
+// Member returns the named field. found is false if it is missing or v is not an object.
 func (v *Value) Member(name string) (member *Value, found bool) {
 	if v.Kind != Object {
 		return nil, false
@@ -136,7 +134,7 @@ func (v *Value) Member(name string) (member *Value, found bool) {
 	return nil, false
 }
 
-// AppendTo appends v as JSON without white space, members in their order, numbers as they were written.
+// AppendTo appends v as JSON without white space. It preserves field order and number literals.
 func (v *Value) AppendTo(dst []byte) []byte {
 	switch v.Kind {
 	case String:

@@ -55,7 +55,7 @@ func appendValue(dst []byte, p *plan, v reflect.Value) ([]byte, error) {
 	case shapeList, shapeArray:
 		return appendList(dst, p, v)
 	}
-	return dst, fmt.Errorf("%s has no JSON", v.Type())
+	return dst, fmt.Errorf("%s has no JSON encoding", v.Type())
 }
 
 // addressed returns v as an interface with the methods of its pointer.
@@ -77,7 +77,7 @@ func bytesOf(v reflect.Value) []byte {
 	return b
 }
 
-// appendRaw appends what a type writes itself, without its white space.
+// appendRaw appends the output of MarshalJSON without white space.
 func appendRaw(dst []byte, v reflect.Value) ([]byte, error) {
 	writer, ok := addressed(v).(rawWriter)
 	if !ok {
@@ -94,10 +94,10 @@ func appendRaw(dst []byte, v reflect.Value) ([]byte, error) {
 	return value.AppendTo(dst), nil
 }
 
-// appendFloat writes the shortest form that reads back the same, with an exponent only where it spares many zeros.
+// appendFloat writes the shortest form that round-trips. It uses an exponent only for very large or small values.
 func appendFloat(dst []byte, f float64) ([]byte, error) {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
-		return dst, fmt.Errorf("%v is no number of JSON", f)
+		return dst, fmt.Errorf("%v is not a JSON number", f)
 	}
 	format := byte('f')
 	if size := math.Abs(f); size != 0 && (size < 1e-6 || size >= 1e21) {
@@ -148,7 +148,7 @@ func emptyText(b []byte) bool {
 	return false
 }
 
-// appendMap writes the members in ascending order of their names.
+// appendMap writes the entries sorted by name.
 func appendMap(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
 	type entry struct {
 		name  string

@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 )
 
-// A vector is one list of the draft, and what it says.
+// A vector is a list of the draft with its expected statuses.
 type vector struct {
 	Name    string
 	Bits    int

@@ -15,7 +15,7 @@ import (
 // sign1Tag is CBOR tag 18, with which a COSE_Sign1 begins. No JWT begins with this byte.
 const sign1Tag = 0xD2
 
-// algorithms are COSE's numbers of the algorithms. That of SM2 is private, the same as in codes.
+// algorithms maps COSE identifiers to names. SM2 has the same private-use identifier as in QR codes.
 var algorithms = map[int64]string{-70001: "SM2", -7: "ES256", -37: "PS256"}
 
 // The parts of a CWT (RFC 8392, RFC 9052, and section 5.2 of the draft) as they are read. A NumericDate may be a float.
@@ -55,7 +55,7 @@ var (
 	deterministic, _ = cbor.CoreDetEncOptions().EncMode() // RFC 8949, section 4.2.1
 )
 
-// readCWT reads the form of section 5.2 of the draft. Claims and labels that it does not name are passed over.
+// readCWT parses the form of section 5.2 of the draft. It ignores unknown claims and labels.
 func readCWT(token []byte) (*Token, error) {
 	var s sign1
 	var protected headerCWT
@@ -76,9 +76,9 @@ func readCWT(token []byte) (*Token, error) {
 	algorithm := algorithms[protected.Algorithm]
 	switch {
 	case protected.Critical != nil || s.Unprotected.Critical != nil:
-		return nil, trust.Refuse(trust.Malformed, "crit of a status list names what is not understood")
+		return nil, trust.Refuse(trust.Malformed, "crit in a status list is not supported")
 	case protected.Type != TypeCWT:
-		return nil, trust.Refuse(trust.Malformed, "type (16) of a status list is another one, want %s", TypeCWT)
+		return nil, trust.Refuse(trust.Malformed, "type (16) of a status list is wrong, want %s", TypeCWT)
 	case algorithm == "":
 		return nil, trust.Refuse(trust.Malformed, "the algorithm of a status list is none of SM2, ES256, PS256")
 	}
@@ -119,7 +119,7 @@ func toSign(protected, payload []byte) ([]byte, error) {
 	return deterministic.Marshal([]any{"Signature1", protected, []byte{}, payload})
 }
 
-// CWT returns the list as a signed CWT. What Parse would refuse is refused.
+// CWT returns the list as a signed CWT. It rejects the same lists as Parse.
 func (l *List) CWT(s Signer) ([]byte, error) { return l.encode(l.writeCWT, s) }
 
 func (l *List) writeCWT(s Signer) ([]byte, error) {

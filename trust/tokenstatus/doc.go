@@ -1,7 +1,6 @@
-// Package tokenstatus reads and writes Status List Tokens (IETF OAuth, draft-ietf-oauth-status-list): signed lists in which an issuer keeps
-// the status of credentials that name an address and an index. docs/formats/status-list.md says what of the draft is read.
+// Package tokenstatus reads and writes Status List Tokens (draft-ietf-oauth-status-list): signed lists with the status of credentials
+// that name an address and an index. docs/formats/status-list.md describes the supported subset.
 //
-// It promises strict reading within limits that hold before anything is unpacked, and that both forms, JWT and CWT, say the same when they
-// are written from one List. It believes nothing: whose key may sign a list, and how old one may be, is package verdict's and the fetching
-// node's matter.
+// Parsing is strict and decompression is bounded. The JWT and the CWT of one List are equivalent. Callers must check the signer and the
+// age.
 package tokenstatus

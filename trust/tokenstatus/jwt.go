@@ -12,7 +12,7 @@ import (
 
 const typJWT = "statuslist+jwt"
 
-// readJWT reads the form of section 5.1 of the draft. Claims and header parameters that it does not name are passed over.
+// readJWT parses the form of section 5.1 of the draft. It ignores unknown claims and header parameters.
 func readJWT(token []byte) (*Token, error) {
 	j, err := jws.Read(token, MaxSize, "a status list")
 	if err != nil {
@@ -23,7 +23,7 @@ func readJWT(token []byte) (*Token, error) {
 		return nil, err
 	}
 	if typ != typJWT {
-		return nil, trust.Refuse(trust.Malformed, "typ of a status list is another one, want %s", typJWT)
+		return nil, trust.Refuse(trust.Malformed, "typ of a status list is wrong, want %s", typJWT)
 	}
 	t := &Token{Algorithm: j.Algorithm, Message: j.Message, Signature: j.Signature}
 	if sub, found := j.Payload.Member("sub"); found && sub.Kind == strictjson.String {
@@ -50,14 +50,14 @@ func readJWT(token []byte) (*Token, error) {
 func (t *Token) readStatuses(payload *strictjson.Value) error {
 	list, _ := payload.Member("status_list")
 	if list == nil || list.Kind != strictjson.Object {
-		return trust.Refuse(trust.Malformed, "status_list is missing or no object")
+		return trust.Refuse(trust.Malformed, "status_list is missing or not an object")
 	}
 	if bits, found := list.Member("bits"); found && bits.Kind == strictjson.Number && len(bits.Text) == 1 {
 		t.Bits = int(bits.Text[0] - '0')
 	}
 	lst, _ := list.Member("lst")
 	if lst == nil || lst.Kind != strictjson.String {
-		return trust.Refuse(trust.Malformed, "lst of a status list is missing or no text")
+		return trust.Refuse(trust.Malformed, "lst of a status list is missing or not a string")
 	}
 	compressed, err := jws.Decode([]byte(lst.Text), "lst of a status list")
 	if err != nil {
@@ -67,7 +67,7 @@ func (t *Token) readStatuses(payload *strictjson.Value) error {
 	return err
 }
 
-// spanOf reads a number of seconds, whose fraction is dropped.
+// ttlOf validates a ttl and truncates it to whole seconds.
 func ttlOf(seconds float64) (time.Duration, error) {
 	if !(seconds >= 1 && seconds <= MaxTTL.Seconds()) {
 		return 0, trust.Refuse(trust.Malformed, "ttl of a status list is not 1 to %d seconds", int(MaxTTL/time.Second))
@@ -75,7 +75,7 @@ func ttlOf(seconds float64) (time.Duration, error) {
 	return time.Duration(math.Floor(seconds)) * time.Second, nil
 }
 
-// JWT returns the list as a signed JWT. What Parse would refuse is refused.
+// JWT returns the list as a signed JWT. It rejects the same lists as Parse.
 func (l *List) JWT(s Signer) ([]byte, error) { return l.encode(l.writeJWT, s) }
 
 func (l *List) writeJWT(s Signer) ([]byte, error) {

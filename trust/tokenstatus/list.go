@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/characters"
 )
 
-// The media types of the two forms. Without "application/" that of the JWT is its typ.
+// The media types of the two forms. The JWT's typ is its media type without "application/".
 const (
 	TypeJWT = "application/statuslist+jwt"
 	TypeCWT = "application/statuslist+cwt"
@@ -16,23 +16,23 @@ const (
 
 // Limits of a list, in bytes unless said otherwise.
 const (
-	MaxSize         = 1 << 20              // of a token as carried
-	MaxDecompressed = 2 << 20              // of all statuses: eight million that may be suspended, sixteen million that may not
+	MaxSize         = 1 << 20              // of an encoded token
+	MaxDecompressed = 2 << 20              // eight million 2-bit or sixteen million 1-bit statuses
 	MaxAddress      = 512                  // of the list's own address
-	MaxTTL          = 366 * 24 * time.Hour // how long an issuer may ask for a copy to be kept
+	MaxTTL          = 366 * 24 * time.Hour // longest cache lifetime
 )
 
-// A Status is what a list says about one credential (section 7.1 of the draft). Others than these are the issuer's own.
+// A Status is the status of one credential (section 7.1 of the draft).
 type Status byte
 
-// The statuses that have a meaning for everybody.
+// The standard statuses. Other values are specific to the issuer.
 const (
 	Valid     Status = 0
-	Invalid   Status = 1 // revoked, for good
+	Invalid   Status = 1 // permanently revoked
 	Suspended Status = 2
 )
 
-// A List is what a Status List Token says.
+// A List is the content of a Status List Token.
 type List struct {
 	Address string        // sub: the https address that credentials name
 	Issued  trust.Time    // iat
@@ -45,7 +45,7 @@ type List struct {
 // Len returns how many statuses the list has. Some at the end may belong to no credential.
 func (l *List) Len() int { return len(l.Packed) * 8 / l.Bits }
 
-// At returns the status at an index. The error is a trust.Refusal: the list ends before it.
+// At returns the status at index, or a trust.Refusal if index is out of range.
 func (l *List) At(index uint64) (Status, error) {
 	if n := l.Len(); index >= uint64(n) {
 		return 0, trust.Refuse(trust.Malformed, "index %d of a status list with %d entries", index, n)
@@ -54,19 +54,19 @@ func (l *List) At(index uint64) (Status, error) {
 	return Status(l.Packed[first/8]>>(first%8)) & (1<<l.Bits - 1), nil
 }
 
-// Set changes the status at an index below Len, for who makes a list. A status that does not fit into Bits is cut.
+// Set changes the status at an index below Len. It truncates s to Bits.
 func (l *List) Set(index int, s Status) {
 	first := index * l.Bits
 	mask := byte(1<<l.Bits-1) << (first % 8)
 	l.Packed[first/8] = l.Packed[first/8]&^mask | byte(s)<<(first%8)&mask
 }
 
-// SameStatuses reports whether both lists say the same of every credential.
+// SameStatuses reports whether both lists contain the same statuses.
 func (l *List) SameStatuses(other *List) bool {
 	return l.Bits == other.Bits && bytes.Equal(l.Packed, other.Packed)
 }
 
-// Stricter reports whether l calls nothing valid that other does not call valid, and something else not valid.
+// Stricter reports whether l invalidates a credential compared with other, and makes none valid.
 func (l *List) Stricter(other *List) bool {
 	stricter := false
 	for i := range uint64(max(l.Len(), other.Len())) {
@@ -86,7 +86,7 @@ func (l *List) Stricter(other *List) bool {
 func (l *List) check() error {
 	switch {
 	case len(l.Address) > MaxAddress || !characters.ValidHTTPS(l.Address):
-		return trust.Refuse(trust.Malformed, "sub of a status list is no https address of at most %d bytes", MaxAddress)
+		return trust.Refuse(trust.Malformed, "sub of a status list is not an https address of at most %d bytes", MaxAddress)
 	case l.Issued.IsZero():
 		return trust.Refuse(trust.Malformed, "a status list lacks iat")
 	case !l.Expires.IsZero() && l.Expires <= l.Issued:
@@ -98,34 +98,34 @@ func (l *List) check() error {
 	case len(l.Packed) == 0:
 		return trust.Refuse(trust.Malformed, "a status list without a status")
 	case len(l.Packed) > MaxDecompressed:
-		return trust.Refuse(trust.TooLarge, "a status list unpacks to more than %d bytes", MaxDecompressed)
+		return trust.Refuse(trust.TooLarge, "a status list decompresses to more than %d bytes", MaxDecompressed)
 	}
 	return nil
 }
 
-// CheckTime refuses a list that was issued more than skew seconds after now, with FromFuture, and one that ended as long before, with Expired.
+// CheckTime checks iat and exp against now with a tolerance of skew seconds. Refusals: FromFuture, Expired.
 func (l *List) CheckTime(now trust.Time, skew int) error {
 	switch {
 	case l.Issued > now+trust.Time(skew):
 		return trust.Refuse(trust.FromFuture, "status list %s of %s, now %s", l.Address, l.Issued, now)
 	case !l.Expires.IsZero() && l.Expires+trust.Time(skew) < now:
-		return trust.Refuse(trust.Expired, "status list %s ended %s", l.Address, l.Expires)
+		return trust.Refuse(trust.Expired, "status list %s expired %s", l.Address, l.Expires)
 	}
 	return nil
 }
 
-// Replaces reports whether l takes the place of the list from before. The same issuer may hand out a JWT and a CWT of one moment that were made
-// from different states: then what is not valid counts. Refusals: Rollback, Equivocation.
+// Replaces reports whether l supersedes before. An issuer may produce a JWT and a CWT with the same iat from different states. The
+// stricter one then wins. Refusals: Rollback, Equivocation.
 func (l *List) Replaces(before *List) (news bool, err error) {
 	switch {
 	case l.Issued > before.Issued:
 		return true, nil
 	case l.Issued < before.Issued:
-		return false, trust.Refuse(trust.Rollback, "status list %s of %s, one of %s is held", l.Address, l.Issued, before.Issued)
+		return false, trust.Refuse(trust.Rollback, "status list %s of %s is older than the stored one of %s", l.Address, l.Issued, before.Issued)
 	case l.SameStatuses(before):
 		return false, nil
 	case l.Stricter(before):
 		return true, nil
 	}
-	return false, trust.Refuse(trust.Equivocation, "two status lists %s of %s say different things", l.Address, l.Issued)
+	return false, trust.Refuse(trust.Equivocation, "two status lists %s of %s contradict each other", l.Address, l.Issued)
 }

@@ -17,7 +17,7 @@ import (
 type Token struct {
 	List
 	Algorithm string // "SM2", "ES256" or "PS256", as the token claims it; the key decides
-	// Message is what was signed, Signature the raw signature over it.
+	// Message is the signed data, and Signature the raw signature over it.
 	Message, Signature []byte
 }
 
@@ -38,7 +38,7 @@ func Parse(token []byte) (*Token, error) {
 	return t, t.check()
 }
 
-// unpack returns what a zlib stream holds, which ends where packed ends. Not more than MaxUnpacked and a byte is ever unpacked.
+// decompress inflates a zlib stream and rejects trailing data. It inflates at most MaxDecompressed + 1 bytes.
 func decompress(compressed []byte) ([]byte, error) {
 	source := bytes.NewReader(compressed)
 	stream, err := zlib.NewReader(source)
@@ -50,7 +50,7 @@ func decompress(compressed []byte) ([]byte, error) {
 	case err != nil:
 		return nil, trust.Refuse(trust.Malformed, "lst of a status list: %v", err)
 	case len(data) > MaxDecompressed:
-		return nil, trust.Refuse(trust.TooLarge, "a status list unpacks to more than %d bytes", MaxDecompressed)
+		return nil, trust.Refuse(trust.TooLarge, "a status list decompresses to more than %d bytes", MaxDecompressed)
 	case source.Len() > 0:
 		return nil, trust.Refuse(trust.Malformed, "lst of a status list has %d bytes after the zlib stream", source.Len())
 	}
@@ -59,8 +59,8 @@ func decompress(compressed []byte) ([]byte, error) {
 
 func compress(data []byte) []byte {
 	var compressed bytes.Buffer
-	stream, _ := zlib.NewWriterLevel(&compressed, zlib.DefaultCompression) // the best takes four times as long for a tenth less; fails for unknown levels only
-	_, _ = stream.Write(data)                                              // a buffer takes everything
+	stream, _ := zlib.NewWriterLevel(&compressed, zlib.DefaultCompression) // the best level is 4× slower and saves 10%
+	_, _ = stream.Write(data)                                              // writing to a buffer cannot fail
 	_ = stream.Close()
 	return compressed.Bytes()
 }
@@ -68,11 +68,11 @@ func compress(data []byte) []byte {
 // A Signer signs lists.
 type Signer struct {
 	Algorithm string                               // "SM2" or "ES256"
-	KeyID     string                               // kid, which helps others to find the key; "": none
+	KeyID     string                               // optional kid
 	Sign      func(message []byte) ([]byte, error) // returns r ‖ s in 64 bytes
 }
 
-// SM2Signer signs with SM2 and SM3, which programs outside China hardly know. kid is the key's id in hexadecimal.
+// SM2Signer signs with SM2 and SM3, which little software outside China supports. kid is the key id in hexadecimal.
 func SM2Signer(key *sm2sig.PrivateKey) Signer {
 	return Signer{Algorithm: "SM2", KeyID: key.Public().ID().String(), Sign: key.SignRaw}
 }
@@ -92,7 +92,7 @@ func ES256Signer(key *ecdsa.PrivateKey, keyID string) Signer {
 	}}
 }
 
-// sealed returns what write made, unless Parse would refuse it.
+// encode returns the output of write, unless Parse would reject it.
 func (l *List) encode(write func(Signer) ([]byte, error), s Signer) ([]byte, error) {
 	if err := l.check(); err != nil {
 		return nil, fmt.Errorf("writing a status list: %w", err)

@@ -37,7 +37,7 @@ func newKey(t testing.TB) *sm2sig.PrivateKey {
 	return key
 }
 
-// TestBothForms: JWT and CWT of one list, under either algorithm, say the same, and the signature is over the message.
+// The JWT and the CWT of a list have the same content and valid signatures under both algorithms.
 func TestBothForms(t *testing.T) {
 	key := newKey(t)
 	partner, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -137,7 +137,7 @@ func checkStatuses(t *testing.T, text []byte, want []tokenstatus.Status) *tokens
 	return token
 }
 
-// TestStricter: only where nothing becomes valid, and something ceases to be.
+// A list is stricter only if it invalidates a credential and makes none valid.
 func TestStricter(t *testing.T) {
 	list := func(packed ...byte) *tokenstatus.List { return &tokenstatus.List{Bits: 2, Packed: packed} }
 	for _, row := range []struct {
@@ -194,7 +194,7 @@ func TestWritingRefuses(t *testing.T) {
 	}
 }
 
-// TestMutate: no byte can be changed without a refusal, another message or another signature.
+// Changing any byte causes a refusal, a different message or a different signature.
 func TestMutate(t *testing.T) {
 	key := newKey(t)
 	for name, write := range map[string]func(tokenstatus.Signer) ([]byte, error){"JWT": sample().JWT, "CWT": sample().CWT} {
@@ -216,7 +216,7 @@ func TestMutate(t *testing.T) {
 				}
 				continue
 			}
-			sealed := bytes.Equal(got.Message, original.Message) && bytes.Equal(got.Signature, original.Signature) // all but an unsigned kid is
+			sealed := bytes.Equal(got.Message, original.Message) && bytes.Equal(got.Signature, original.Signature) // only the unsigned kid may change
 			if sealed && (got.Address != original.Address || !got.SameStatuses(&original.List)) {
 				t.Errorf("%s, byte %d: changed unnoticed", name, i)
 			}

@@ -1,5 +1,5 @@
-// Package bolt stands in for github.com/boltdb/bolt, which was given up in 2018 and does not compile for loong64. raft-boltdb imports it for
-// one function, which copies a file of that time; bbolt reads such files.
+// Package bolt replaces github.com/boltdb/bolt, which was abandoned in 2018 and does not compile for loong64. raft-boltdb imports it
+// only to migrate old files, which bbolt can read.
 package bolt
 
 import (
@@ -8,10 +8,10 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Options are bbolt's.
+// Options is bbolt.Options.
 type Options = bbolt.Options
 
-// Open is bbolt's.
+// Open calls bbolt.Open.
 func Open(path string, mode os.FileMode, options *Options) (*bbolt.DB, error) {
 	return bbolt.Open(path, mode, options)
 }

@@ -1,5 +1,5 @@
-// Package zstd stands in for github.com/DataDog/zstd, the C library that Pebble takes where a C compiler is at hand. Compiling it took a newcomer
-// more time than all of this project. Tables are compressed by github.com/klauspost/compress instead, as in builds without C.
+// Package zstd replaces github.com/DataDog/zstd, the C library that Pebble uses when cgo is available. That library takes longer to
+// compile than this whole project. The replacement uses github.com/klauspost/compress, as Pebble does without cgo.
 package zstd
 
 import (
@@ -8,7 +8,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// CompressBound returns how many bytes a compressed text of so many may have.
+// CompressBound returns the maximum compressed length of size bytes.
 func CompressBound(size int) int { return size + size>>7 + 128 }
 
 // A Ctx compresses and decompresses. It is for one goroutine at a time.
@@ -38,7 +38,7 @@ func (c *context) CompressLevel(dst, src []byte, level int) (_ []byte, err error
 	return c.encoder.EncodeAll(src, dst[:0]), nil
 }
 
-// DecompressInto fills dst, and fails where src has more.
+// DecompressInto decompresses src into dst. It fails if dst is too short.
 func (c *context) DecompressInto(dst, src []byte) (_ int, err error) {
 	if c.decoder == nil {
 		if c.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1)); err != nil {

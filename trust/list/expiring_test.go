@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 )
 
-// An anchor whose certificate ends soon is named while it is granted, and no longer once it has been withdrawn.
-func TestEnding(t *testing.T) {
+// An expiring anchor is reported while it is granted, but not after its withdrawal.
+func TestExpiring(t *testing.T) {
 	l := list1()
 	e := list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
 	if len(e.Anchors) == 0 {
@@ -21,11 +21,11 @@ func TestEnding(t *testing.T) {
 		}
 	}
 	if got := e.Expiring(first); len(got) != 0 {
-		t.Errorf("Ending(the last second) = %d anchors, want none: it is still in force", len(got))
+		t.Errorf("Expiring(the last second) = %d anchors, want none: it is still in force", len(got))
 	}
 	got := e.Expiring(first + 1)
 	if len(got) == 0 {
-		t.Fatal("Ending(a second later) = no anchor, want the first that ends")
+		t.Fatal("Expiring(a second later) = no anchor, want the first that ends")
 	}
 	for i := range l.Anchors {
 		a := &l.Anchors[i]
@@ -34,6 +34,6 @@ func TestEnding(t *testing.T) {
 	}
 	e = list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
 	if got := e.Expiring(first + 1); len(got) != 0 {
-		t.Errorf("Ending(of withdrawn anchors) = %d, want none", len(got))
+		t.Errorf("Expiring(of withdrawn anchors) = %d, want none", len(got))
 	}
 }
