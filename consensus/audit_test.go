@@ -110,7 +110,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		"the trust list in force": {func(c *cluster, m *node) []byte {
 			return store.ListKey(own, m.View().Provinces[own].List.Digest)
 		}, 40, "trust list"},
-		"what was found out about a trust list": {func(*cluster, *node) []byte { return store.FactsKey(own) }, 1, "what is known of trust list"},
+		"what was found out about a trust list": {func(*cluster, *node) []byte { return store.FactsKey(own) }, 1, "the findings of trust list"},
 		"a foreign head":                        {func(*cluster, *node) []byte { return store.HeadKey(consensustest.Foreign) }, 40, "head"},
 	} {
 		t.Run(name, func(t *testing.T) {

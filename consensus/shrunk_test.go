@@ -32,7 +32,7 @@ func TestListThatEmptiesItselfIsShown(t *testing.T) {
 			t.Errorf("Shrunk after the first list = %q, want nothing", got)
 		}
 		whole := p.Lists[0].Anchors
-		if got := adopt(func(l *list.List) { l.Anchors = nil }); !strings.Contains(got, "anchor labour vanished") {
+		if got := adopt(func(l *list.List) { l.Anchors = nil }); !strings.Contains(got, "anchor labour was removed") {
 			t.Errorf("Shrunk after an empty list = %q, want the first anchor that vanished", got)
 		}
 		if got := adopt(func(l *list.List) { l.Anchors = whole[1:] }); !strings.Contains(got, "trust list 3 against 1") {

@@ -190,7 +190,7 @@ func TestForeignServers(t *testing.T) {
 		{"a page", "<html>hello</html>", 200},
 		{"an empty answer", "", 200},
 		{"an object of something else", `{"result":"valid"}`, 200},
-		{"a verdict with an unknown member", verdictWith(`,"extra":1`), 200},
+		{"a verdict with an unknown field", verdictWith(`,"extra":1`), 200},
 		{"a verdict twice", verdictWith("") + verdictWith(""), 200},
 		{"an error page", "<html>bad gateway</html>", 502},
 		{"an error of something else", `{"error":"no"}`, 500},

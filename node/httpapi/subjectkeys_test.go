@@ -172,7 +172,7 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 		{"blank in an event's identifier", k.said("a b", "revoked"), http.StatusBadRequest, "malformed"},
 		{"handle and identifier", body(fmt.Sprintf(`{"province":"310000","handle":"%s","identifier":"1"}`, handle)), http.StatusBadRequest, "malformed"},
 		{"bad handle", body(`{"province":"310000","handle":"12"}`), http.StatusBadRequest, "malformed"},
-		{"unknown member", body(`{"province":"310000","identifier":"1","x":1}`), http.StatusBadRequest, "malformed"},
+		{"unknown field", body(`{"province":"310000","identifier":"1","x":1}`), http.StatusBadRequest, "malformed"},
 		{"unknown province", body(`{"province":"990000","identifier":"1"}`), http.StatusForbidden, "unknown-province"},
 		{"keys without a token", request{path: "/v1/subject-keys"}, http.StatusUnauthorized, "unauthorized"},
 		{"keys, one not held", request{path: "/v1/subject-keys", token: k.ownToken}, http.StatusServiceUnavailable, "subject-key-missing"},

@@ -23,7 +23,7 @@ func TestRead(t *testing.T) {
 	}{
 		"nothing":        {`{}`, trust.Malformed},
 		"no JSON":        {`x`, trust.Malformed},
-		"unknown member": {`{"x":1}`, trust.Malformed},
+		"unknown field": {`{"x":1}`, trust.Malformed},
 		"two members":    {`{"nationalList":"AQ==","header":{"formatVersion":1,"province":"310000","exported":"2026-11-22T08:00:00Z"}}`, trust.Malformed},
 		"newer version":  {`{"header":{"formatVersion":2,"province":"310000","exported":"2026-11-22T08:00:00Z"}}`, trust.Malformed},
 		"too long":       {string(make([]byte, bundle.MaxLineBytes+1)), trust.TooLarge},

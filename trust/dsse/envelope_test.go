@@ -79,7 +79,7 @@ func TestParseRefuses(t *testing.T) {
 		{"65 signatures", change(`[`, `[`+many), "signatures: 65, want at most 64"},
 		{"no keyid", change(`"keyid":"k",`, ``), "signatures[0].keyid: missing"},
 		{"no sig", change(`,"sig":"AA=="`, ``), "signatures[0].sig: missing"},
-		{"unknown member", change(`"sig"`, `"cert":"x","sig"`), "signatures[0].cert: unknown"},
+		{"unknown field", change(`"sig"`, `"cert":"x","sig"`), "signatures[0].cert: unknown"},
 		{"other letter case", change(`"keyid"`, `"keyID"`), "signatures[0].keyID: unknown"},
 		{"text after", good + good, "text after the end"},
 	} {

@@ -128,7 +128,7 @@ func TestReadIsStrict(t *testing.T) {
 		{"too large", make([]byte, head.MaxBytes+1), trust.TooLarge},
 		{"a list's payload type", enveloped(list.PayloadType, payload), trust.Malformed},
 		{"text after the payload", enveloped(head.PayloadType, payload+" 1"), trust.Malformed},
-		{"unknown member", replace(`"sequence"`, `"custom":1,"sequence"`), trust.Malformed},
+		{"unknown field", replace(`"sequence"`, `"custom":1,"sequence"`), trust.Malformed},
 		{"missing member", replace(`"sequence":100,`, ``), trust.Malformed},
 		{"member twice", replace(`"sequence":100`, `"sequence":100,"sequence":100`), trust.Malformed},
 		{"other letter case", replace(`"sequence"`, `"Sequence"`), trust.Malformed},

@@ -112,7 +112,7 @@ func TestDiff(t *testing.T) {
 	if lines := national.Diff(nil, &first.List); !slices.Contains(lines, "AT host: 310000") || !slices.Contains(lines, "threshold: 2 of 3") {
 		t.Errorf("Diff(nil, list) = %q, want the whole list", lines)
 	}
-	if lines := national.Diff(&first.List, &national.List{}); !slices.Contains(lines, "AT vanishes, which no reader will accept") {
+	if lines := national.Diff(&first.List, &national.List{}); !slices.Contains(lines, "AT is removed, which no node will accept") {
 		t.Errorf("Diff(list, empty) = %q, want that AT vanishes", lines)
 	}
 }

@@ -125,9 +125,9 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 		i, known := p.named[string(name)]
 		switch {
 		case !known:
-			return s.errorf("unknown member")
+			return s.errorf("unknown field")
 		case seen[i]:
-			return s.errorf("duplicate member")
+			return s.errorf("duplicate field")
 		}
 		seen[i] = true
 		m := &p.members[i]
@@ -157,7 +157,7 @@ func (s *scanner) readMap(p *plan, v reflect.Value) error {
 			key.SetString(string(name))
 		}
 		if v.MapIndex(key).IsValid() {
-			return s.errorf("duplicate member")
+			return s.errorf("duplicate field")
 		}
 		element := reflect.New(v.Type().Elem()).Elem()
 		if err := s.read(p.element, element); err != nil {
@@ -231,7 +231,7 @@ func (s *scanner) skip() error {
 		seen := map[string]bool{}
 		err = s.eachMember(func(name []byte) error {
 			if seen[string(name)] {
-				return s.errorf("duplicate member")
+				return s.errorf("duplicate field")
 			}
 			seen[string(name)] = true
 			return s.skip()

@@ -109,7 +109,7 @@ func (s *scanner) readMembers(v *Value) error {
 			seen[m.Name] = true
 		}
 		if found {
-			return s.errorf("duplicate member")
+			return s.errorf("duplicate field")
 		}
 		var err error
 		m.Value, err = s.readValue()

@@ -135,7 +135,7 @@ func TestReadRefuses(t *testing.T) {
 		}
 	}
 	for _, c := range []struct{ name, text string }{
-		{"no JSON", "handle,status\n"}, {"an array", "[]\n"}, {"an unknown member", `{"handle":"` + handle + `","status":"revoked","colour":"red"}`},
+		{"no JSON", "handle,status\n"}, {"an array", "[]\n"}, {"an unknown field", `{"handle":"` + handle + `","status":"revoked","colour":"red"}`},
 		{"a member twice", `{"handle":"` + handle + `","handle":"` + handle + `","status":"revoked"}`}, {"two objects in a line", `{} {}`}, {"an empty line", "\n"},
 		{"a subject beside the handle", `{"handle":"` + handle + `","subject":"` + subject + `","status":"revoked"}`},
 	} {

@@ -107,7 +107,7 @@ func TestJSONIsStrict(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := keydir.ReadJSON(path, &got); err == nil || !strings.Contains(err.Error(), path) {
-		t.Errorf("ReadJSON(unknown member) = %v, want an error that names the file", err)
+		t.Errorf("ReadJSON(unknown field) = %v, want an error that names the file", err)
 	}
 }
 
