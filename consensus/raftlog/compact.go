@@ -49,7 +49,8 @@ func Compact(path string) (s Sizes, err error) {
 	}
 	copied, err := l.copyTo(compacting(path))
 	if err == nil && copied != s.Content {
-		err = fmt.Errorf("the copy has %d records from %d to %d with digest %s, want %d from %d to %d with %s", copied.Records, copied.First, copied.Last,
+		err = fmt.Errorf("the copy has %d records from %d to %d with digest %s, want %d from %d to %d with %s",
+			copied.Records, copied.First, copied.Last,
 			copied.Digest.Short(), s.Content.Records, s.Content.First, s.Content.Last, s.Content.Digest.Short())
 	}
 	if err == nil {

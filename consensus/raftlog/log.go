@@ -192,7 +192,8 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	last := entries[len(entries)-1].Index
 	for _, e := range entries {
 		if e.Index == 0 || e.Index > last || len(e.Extensions) > 0 {
-			return fmt.Errorf("storing entry %d before %d with %d bytes of extensions: want ascending entries without extensions", e.Index, last, len(e.Extensions))
+			return fmt.Errorf("storing entry %d before %d with %d bytes of extensions: want ascending entries without extensions",
+				e.Index, last, len(e.Extensions))
 		}
 	}
 	return l.store(entries, last)

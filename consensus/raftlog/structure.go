@@ -182,7 +182,8 @@ func (s *structure) elements(name string, part func(from, n uint64) ([]byte, err
 		if keys[i], err = part(from+pos, length); err != nil {
 			return err
 		}
-		if length == 0 || bytes.Compare(keys[i], low) < 0 || high != nil && bytes.Compare(keys[i], high) >= 0 || i > 0 && bytes.Compare(keys[i], keys[i-1]) <= 0 {
+		if length == 0 || bytes.Compare(keys[i], low) < 0 || high != nil && bytes.Compare(keys[i], high) >= 0 ||
+			i > 0 && bytes.Compare(keys[i], keys[i-1]) <= 0 {
 			return fmt.Errorf("%s has its keys out of order", name)
 		}
 	}

@@ -228,7 +228,8 @@ func EventSubject(key []byte) trust.Subject {
 // EventPosition returns the position and index that an event's key ends with.
 func EventPosition(key []byte) (position uint64, index uint32, err error) {
 	if len(key) != eventKey || key[0] != tableEvent {
-		return 0, 0, fmt.Errorf("reading the key of an event: %d bytes in table %q, want %d in %q", len(key), key[:min(1, len(key))], eventKey, tableEvent)
+		return 0, 0, fmt.Errorf("reading the key of an event: %d bytes in table %q, want %d in %q",
+			len(key), key[:min(1, len(key))], eventKey, tableEvent)
 	}
 	at := key[eventPrefix+authoritySize:]
 	return binary.BigEndian.Uint64(at), binary.BigEndian.Uint32(at[8:]), nil

@@ -65,7 +65,9 @@ type Update struct {
 
 // Registry converts u to a registry.Update.
 func (u *Update) Registry() registry.Update {
-	return registry.Update{Province: u.Province, Head: u.Head, List: u.List, Generation: u.Generation, From: u.From, Leaves: u.Leaves, Compaction: u.Compaction}
+	return registry.Update{
+		Province: u.Province, Head: u.Head, List: u.List, Generation: u.Generation, From: u.From, Leaves: u.Leaves, Compaction: u.Compaction,
+	}
 }
 
 // Read parses a line and checks only its form. Refusals: TooLarge, Malformed.

@@ -21,12 +21,12 @@ func TestRead(t *testing.T) {
 		line string
 		want trust.RefusalCode
 	}{
-		"nothing":        {`{}`, trust.Malformed},
-		"no JSON":        {`x`, trust.Malformed},
+		"nothing":       {`{}`, trust.Malformed},
+		"no JSON":       {`x`, trust.Malformed},
 		"unknown field": {`{"x":1}`, trust.Malformed},
-		"two members":    {`{"nationalList":"AQ==","header":{"formatVersion":1,"province":"310000","exported":"2026-11-22T08:00:00Z"}}`, trust.Malformed},
-		"newer version":  {`{"header":{"formatVersion":2,"province":"310000","exported":"2026-11-22T08:00:00Z"}}`, trust.Malformed},
-		"too long":       {string(make([]byte, bundle.MaxLineBytes+1)), trust.TooLarge},
+		"two members":   {`{"nationalList":"AQ==","header":{"formatVersion":1,"province":"310000","exported":"2026-11-22T08:00:00Z"}}`, trust.Malformed},
+		"newer version": {`{"header":{"formatVersion":2,"province":"310000","exported":"2026-11-22T08:00:00Z"}}`, trust.Malformed},
+		"too long":      {string(make([]byte, bundle.MaxLineBytes+1)), trust.TooLarge},
 	} {
 		_, err := bundle.Read([]byte(test.line))
 		if r, ok := trust.AsRefusal(err); !ok || r.Code != test.want {

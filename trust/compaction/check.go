@@ -116,7 +116,8 @@ func (s *Statement) Check(log Log, l *list.List) error {
 	case err != nil:
 		return err
 	case before.Size() != s.Old.Size || before.Root() != s.Old.Root:
-		return trust.Refuse(trust.RootMismatch, "compaction of a log of %s with root %s, but the stored log has %s", s.Province, s.Old.Root.Short(), before.Root().Short())
+		return trust.Refuse(trust.RootMismatch, "compaction of a log of %s with root %s, but the stored log has %s",
+			s.Province, s.Old.Root.Short(), before.Root().Short())
 	case after.Size() != s.New.Size || after.Root() != s.New.Root:
 		return trust.Refuse(trust.RootMismatch, "compaction of %s results in %d leaves with root %s, but states %d with %s",
 			s.Province, after.Size(), after.Root().Short(), s.New.Size, s.New.Root.Short())
@@ -128,7 +129,8 @@ func (s *Statement) Check(log Log, l *list.List) error {
 func (s *Statement) checkCounts(all, kept *count) error {
 	for _, position := range slices.Sorted(maps.Keys(all.uncounted)) {
 		if kept.uncounted[position] != all.uncounted[position] {
-			return trust.Refuse(trust.WrongDrop, "compaction of %s changes position %d, which does not count (%s)", s.Province, position, all.uncounted[position])
+			return trust.Refuse(trust.WrongDrop, "compaction of %s changes position %d, which does not count (%s)",
+				s.Province, position, all.uncounted[position])
 		}
 	}
 	if len(kept.uncounted) != len(all.uncounted) {

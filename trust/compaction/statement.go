@@ -137,12 +137,14 @@ func (s *Statement) CheckFollows(prev *Statement) error {
 	case s.Province != prev.Province:
 		return trust.Refuse(trust.ForeignProvince, "compaction of the log of %s, want of %s", s.Province, prev.Province)
 	case s.Old.Generation != prev.New.Generation:
-		return trust.Refuse(trust.WrongSuccession, "compaction of generation %d of the log of %s, but the stored generation is %d", s.Old.Generation, s.Province, prev.New.Generation)
+		return trust.Refuse(trust.WrongSuccession, "compaction of generation %d of the log of %s, but the stored generation is %d",
+			s.Old.Generation, s.Province, prev.New.Generation)
 	case s.Session < prev.Session || s.HistoryFrom < prev.HistoryFrom:
 		return trust.Refuse(trust.Rollback, "compaction of the log of %s in session %d from %s, the one before was in session %d from %s",
 			s.Province, s.Session, s.HistoryFrom, prev.Session, prev.HistoryFrom)
 	case s.Issued < prev.Issued+MinInterval:
-		return trust.Refuse(trust.FastForward, "compaction of the log of %s issued %s, want at least %d s after the one before (%s)", s.Province, s.Issued, MinInterval, prev.Issued)
+		return trust.Refuse(trust.FastForward, "compaction of the log of %s issued %s, want at least %d s after the one before (%s)",
+			s.Province, s.Issued, MinInterval, prev.Issued)
 	}
 	return nil
 }

@@ -128,15 +128,18 @@ func Contradiction(a, b *head.Document, fork *statuslog.Fork) (why string, err e
 		if why, yes := head.Contradicts(a, b); yes {
 			return why, nil
 		}
-		return "", trust.Refuse(trust.Malformed, "heads %d of session %d and %d of session %d do not contradict each other", a.Sequence, a.Session, b.Sequence, b.Session)
+		return "", trust.Refuse(trust.Malformed, "heads %d of session %d and %d of session %d do not contradict each other",
+			a.Sequence, a.Session, b.Sequence, b.Session)
 	}
 	if a.Province != b.Province || a.Session != b.Session {
-		return "", trust.Refuse(trust.Malformed, "heads of session %d of %s and of session %d of %s prove nothing against each other", a.Session, a.Province, b.Session, b.Province)
+		return "", trust.Refuse(trust.Malformed, "heads of session %d of %s and of session %d of %s prove nothing against each other",
+			a.Session, a.Province, b.Session, b.Province)
 	}
 	if err := fork.Check(a.Log, b.Log); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("heads %d and %d pin logs with different leaves at index %d of generation %d", a.Sequence, b.Sequence, fork.Index, a.Log.Generation), nil
+	return fmt.Sprintf("heads %d and %d pin logs with different leaves at index %d of generation %d",
+		a.Sequence, b.Sequence, fork.Index, a.Log.Generation), nil
 }
 
 func (p *Proof) checkLists(n *national.Document) (why string, err error) {

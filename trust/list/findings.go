@@ -187,7 +187,8 @@ func (f *Findings) Check(others *Findings) error {
 	switch {
 	case f.ListKeysRevoked != others.ListKeysRevoked:
 		return fmt.Errorf("listKeysRevoked is %v, want %v", f.ListKeysRevoked, others.ListKeysRevoked)
-	case ours.Pinned != theirs.Pinned, !slices.EqualFunc(ours.Refused, theirs.Refused, same), !slices.EqualFunc(ours.Paths, theirs.Paths, slices.Equal[[]uint32]):
+	case ours.Pinned != theirs.Pinned, !slices.EqualFunc(ours.Refused, theirs.Refused, same),
+		!slices.EqualFunc(ours.Paths, theirs.Paths, slices.Equal[[]uint32]):
 		return fmt.Errorf("the outcomes differ: %d anchors count and %d do not, want %d and %d", f.Counting, f.Refused, others.Counting, others.Refused)
 	}
 	return nil

@@ -64,7 +64,8 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 	case s.Number == prev.Number+1 && s.Previous != prev.Digest:
 		return trust.Refuse(trust.WrongSuccession, "previous of trust list %d of %s is %s, want %s", s.Number, s.Province, s.Previous, prev.Digest)
 	case s.Issued < prev.Issued:
-		return trust.Refuse(trust.Rollback, "trust list %d of %s issued %s, before list %d (%s)", s.Number, s.Province, s.Issued, prev.Number, prev.Issued)
+		return trust.Refuse(trust.Rollback, "trust list %d of %s issued %s, before list %d (%s)",
+			s.Number, s.Province, s.Issued, prev.Number, prev.Issued)
 	}
 	return nil
 }

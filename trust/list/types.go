@@ -93,7 +93,7 @@ type Period struct {
 
 // An Anchor grants one certificate some roles for some credential types. Several anchors may share an authority.
 type Anchor struct {
-	ID               string       `json:"id"`        // unique in the list for ever, 1–64 of [a-z0-9.-]
+	ID               string       `json:"id"`        // unique in the list forever, 1–64 of [a-z0-9.-]
 	Name             string       `json:"name"`      // display name
 	Authority        string       `json:"authority"` // 统一社会信用代码, or a partner's own code
 	Roles            []Role       `json:"roles"`

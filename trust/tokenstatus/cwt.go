@@ -49,8 +49,9 @@ type (
 // The options are constant and valid, so these calls cannot fail.
 var (
 	strictCBOR, _ = cbor.DecOptions{
-		DupMapKey: cbor.DupMapKeyEnforcedAPF, TagsMd: cbor.TagsForbidden, UTF8: cbor.UTF8RejectInvalid, FieldNameMatching: cbor.FieldNameMatchingCaseSensitive,
-		NaN: cbor.NaNDecodeForbidden, Inf: cbor.InfDecodeForbidden, MaxNestedLevels: 16, MaxArrayElements: 64, MaxMapPairs: 64,
+		DupMapKey: cbor.DupMapKeyEnforcedAPF, TagsMd: cbor.TagsForbidden, UTF8: cbor.UTF8RejectInvalid,
+		FieldNameMatching: cbor.FieldNameMatchingCaseSensitive,
+		NaN:               cbor.NaNDecodeForbidden, Inf: cbor.InfDecodeForbidden, MaxNestedLevels: 16, MaxArrayElements: 64, MaxMapPairs: 64,
 	}.DecMode()
 	deterministic, _ = cbor.CoreDetEncOptions().EncMode() // RFC 8949, section 4.2.1
 )
