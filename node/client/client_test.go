@@ -164,7 +164,7 @@ func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client,
 		t.Fatal(err)
 	}
 	server := httptest.NewServer(httpapi.New(httpapi.Config{
-		Node: "sample", Province: sample.Code, Reader: p.Registry, Lists: p.Registry, StatusLog: p.Registry,
+		Node: "sample", Province: sample.Code, Reader: p.Registry, Consistency: p.Registry, Lists: p.Registry, StatusLog: p.Registry,
 		Tokens: tokens, Gate: gate, Logger: slog.New(slog.DiscardHandler), Clock: time.Now,
 	}))
 	t.Cleanup(server.Close)

@@ -23,7 +23,9 @@ func TestAnchorTerms(t *testing.T) {
 	}
 	w.sign(1, now)
 	_, changes, err := w.province.List.ChangeTerms("police", province.AnchorTerms{AddTypes: []string{"other"}, DropTypes: []string{licence}, Coverage: list.CoverageNone}, now+1)
-	if err != nil || len(changes) != 3 || !slices.ContainsFunc(changes, func(s string) bool { return strings.Contains(s, "− type "+licence+": what it has issued") }) {
+	if err != nil || len(changes) != 3 || !slices.ContainsFunc(changes, func(s string) bool {
+		return strings.Contains(s, "− type "+licence+": such credentials that it has already issued")
+	}) {
 		t.Errorf("AnchorTerms = %q, %v, want three changes, one of them with what becomes of issued credentials", changes, err)
 	}
 	const address = "https://lists.example.org/1"
