@@ -164,7 +164,7 @@ func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client,
 		t.Fatal(err)
 	}
 	server := httptest.NewServer(httpapi.New(httpapi.Config{
-		Node: "sample", Province: sample.Code, Reader: p.Registry, Lists: p.Registry, StatusLog: p.Registry,
+		Node: "sample", Province: sample.Code, Reader: p.Registry, Consistency: p.Registry, Lists: p.Registry, StatusLog: p.Registry,
 		Tokens: tokens, Gate: gate, Logger: slog.New(slog.DiscardHandler), Clock: time.Now,
 	}))
 	t.Cleanup(server.Close)
@@ -190,7 +190,7 @@ func TestForeignServers(t *testing.T) {
 		{"a page", "<html>hello</html>", 200},
 		{"an empty answer", "", 200},
 		{"an object of something else", `{"result":"valid"}`, 200},
-		{"a verdict with an unknown member", verdictWith(`,"extra":1`), 200},
+		{"a verdict with an unknown field", verdictWith(`,"extra":1`), 200},
 		{"a verdict twice", verdictWith("") + verdictWith(""), 200},
 		{"an error page", "<html>bad gateway</html>", 502},
 		{"an error of something else", `{"error":"no"}`, 500},

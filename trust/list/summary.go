@@ -7,8 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust/national"
 )
 
-// A Summary is a list without its anchors and status keys. A cluster keeps it beside the list, so that most questions do not
-// need the list itself.
+// A Summary is a list without its anchors and status keys. A cluster stores it separately, so that most reads need not load the list.
 type Summary struct {
 	_                  struct{} `cbor:",toarray"`
 	Province           trust.Province
@@ -65,7 +64,8 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 	case s.Number == prev.Number+1 && s.Previous != prev.Digest:
 		return trust.Refuse(trust.WrongSuccession, "previous of trust list %d of %s is %s, want %s", s.Number, s.Province, s.Previous, prev.Digest)
 	case s.Issued < prev.Issued:
-		return trust.Refuse(trust.Rollback, "trust list %d of %s issued %s, before list %d (%s)", s.Number, s.Province, s.Issued, prev.Number, prev.Issued)
+		return trust.Refuse(trust.Rollback, "trust list %d of %s issued %s, before list %d (%s)",
+			s.Number, s.Province, s.Issued, prev.Number, prev.Issued)
 	}
 	return nil
 }
