@@ -43,6 +43,8 @@ var only = map[string][]string{
 	"golang.org/x/image":                  {"trust/credential/photo"},
 	"github.com/prometheus/client_golang": {"consensus", "federation", "node"},
 	"github.com/chromedp":                 {"node/console"},
+	"github.com/coreos/go-oidc":           {"node/openid"},
+	"golang.org/x/oauth2":                 {"node/openid"},
 	"github.com/spf13/cobra":              {"cmd"},
 }
 

@@ -53,6 +53,10 @@ api:
   tokens: access.yaml                # of the authorities that push status changes: `hutong province token add`
   # statusLists: https://status.example/v1/status-lists # public address of this route, the same on all nodes: docs/formats/status-list.md
   rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; perSecond 0: no limit
+  # HTTPS, proxies and single sign-on: docs/console/signin.md
+  # tls: {certificate: api.crt, key: keys/api.key, selfSigned: [10.31.0.1]} # omit selfSigned if a CA issues the certificate
+  # trustedProxies: [10.31.0.250/32] # front ends that set X-Forwarded-For and X-Forwarded-Proto
+  # oidc: {issuer: "https://id.example", clientID: hutong, redirectURL: "https://hutong.example/v1/session/oidc/callback", roles: [{group: platform, role: operator}]}
 
 keys:
   head: [keys/head.pem]              # shared by the cluster

@@ -2,8 +2,10 @@ package node
 
 import (
 	"crypto/elliptic"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"os"
 
 	"github.com/hutong-project/hutong/node/clustertls"
 	"github.com/hutong-project/hutong/node/config"
@@ -80,4 +82,20 @@ func openCertificate(cfg *config.Config, passphrase []byte, log *slog.Logger) (*
 		Province: cfg.Code(), Node: cfg.Node, Certificate: t.Certificate, Key: t.Key, CA: t.CA,
 		Passphrase: passphrase, Logger: log.With("part", "consensus"),
 	})
+}
+
+// readRoots reads the PEM certificates in the file that a setting names. Without a file it returns nil, which means the system's roots.
+func readRoots(setting, file string) (*x509.CertPool, error) {
+	if file == "" {
+		return nil, nil
+	}
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", setting, err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("reading %s: %s contains no usable PEM certificate", setting, file)
+	}
+	return roots, nil
 }

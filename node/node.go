@@ -8,6 +8,7 @@ package node
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation"
+	"github.com/hutong-project/hutong/node/apitls"
 	"github.com/hutong-project/hutong/node/clustertls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/expiry"
@@ -53,6 +55,7 @@ type Node struct {
 	records     *records.Keeper // nil if records are off
 	api         *httpapi.Server
 	listener    net.Listener
+	https       *apitls.Files     // nil without api.tls
 	certificate *clustertls.Files // nil without cluster.tls
 	clock       func() time.Time
 	service     *sdnotify.Service // nil without a service manager
@@ -66,6 +69,9 @@ func (n *Node) now() trust.Time { return trust.TimeOf(n.clock()) }
 // deadlines returns the expiry times of the lists, heads and certificates that the node depends on.
 func (n *Node) deadlines() []expiry.Deadline {
 	all := expiry.Of(registryAdapter{n.registry}.View(), n.now())
+	if n.https != nil {
+		all = append(all, n.https.Deadline(n.cfg.Code()))
+	}
 	if n.certificate != nil {
 		all = append(all, n.certificate.Deadlines()...)
 	}
@@ -202,8 +208,12 @@ func (n *Node) alive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	transport := &http.Transport{DisableKeepAlives: true}
+	if n.https != nil { // the probe carries no data, and a restart would not fix a bad certificate
+		req.URL.Scheme, transport.TLSClientConfig = "https", &tls.Config{InsecureSkipVerify: true}
+	}
 	// A new connection also tests the listener. Any status counts, because api.allow may exclude the node's own address.
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return fmt.Errorf("probing this node: %w", err)
 	}

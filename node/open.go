@@ -2,12 +2,10 @@ package node
 
 import (
 	"cmp"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
 	"syscall"
 	"time"
@@ -26,6 +24,7 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/knownkeys"
+	"github.com/hutong-project/hutong/node/openid"
 	"github.com/hutong-project/hutong/node/ownlists"
 	"github.com/hutong-project/hutong/node/packs"
 	"github.com/hutong-project/hutong/node/records"
@@ -47,6 +46,7 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 		{"setting up access control", s.openAccess},
 		{"setting up sessions", s.openSessions},
 		{"listening for HTTP on api.listen", s.listen}, // the most common failure; nothing has been written yet
+		{"setting up api.tls", s.openHTTPS},
 		{"setting up cluster.tls", s.openCertificate},
 		{"opening the registry", s.openRegistry},
 		{"setting up the caches", s.openCaches},
@@ -69,6 +69,7 @@ type startup struct {
 	keys       keys
 	tokens     *access.Tokens
 	gate       *access.Gate
+	oidc       *openid.Client // nil without api.oidc
 	metrics    *prometheus.Registry
 	witnesses  *witnesses
 }
@@ -151,17 +152,10 @@ func (s *startup) openCaches() (err error) {
 	return errors.Join(s.known.Register(s.metrics), s.metrics.Register(s.subjects.Collector()))
 }
 
-func (s *startup) openStatusLists() error {
+func (s *startup) openStatusLists() (err error) {
 	settings := statuslists.Config{Registry: registryAdapter{s.registry}, Allow: s.cfg.StatusLists.Ranges(), Logger: s.log.With("part", "statuslists")}
-	if file := s.cfg.StatusLists.CA; file != "" {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return fmt.Errorf("reading statusLists.ca: %w", err)
-		}
-		settings.Roots = x509.NewCertPool()
-		if !settings.Roots.AppendCertsFromPEM(text) {
-			return fmt.Errorf("reading statusLists.ca: %s contains no usable PEM certificate", file)
-		}
+	if settings.Roots, err = readRoots("statusLists.ca", s.cfg.StatusLists.CA); err != nil {
+		return err
 	}
 	s.lists = statuslists.New(settings)
 	return nil
@@ -226,7 +220,7 @@ func (s *startup) openAPI() error {
 		Compactor:   s.registry,
 		LogShrunk:   s.cfg.Federation.LogShrunk,
 		Publication: &s.cluster, Backups: s.registry, Health: s.registry,
-		Tokens: s.tokens, Sessions: s.cluster.sessions, Gate: s.gate, SubjectKeys: s.subjects,
+		Tokens: s.tokens, Sessions: s.cluster.sessions, OIDC: s.oidc, Proxies: s.cfg.API.Proxies(), Gate: s.gate, SubjectKeys: s.subjects,
 		Metrics:  promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}),
 		Verdicts: verdicts,
 		Logger:   s.log, Clock: s.clock,
@@ -240,6 +234,9 @@ func (s *startup) openAPI() error {
 	if s.cfg.API.StatusLists != "" {
 		lists := ownlists.New(ownlists.Config{Own: s.cfg.Code(), Source: s.registry, Signer: s.keys.lists, Clock: s.clock})
 		c.PublicLists = publicLists{s.registry, lists}
+	}
+	if s.https != nil {
+		c.TLS = s.https.ServerConfig()
 	}
 	s.api = httpapi.New(c)
 	return nil

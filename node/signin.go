@@ -2,8 +2,15 @@ package node
 
 import (
 	"context"
+	"errors"
+	"log/slog"
+	"strings"
 	"sync"
 
+	"github.com/hutong-project/hutong/node/apitls"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/openid"
 	"github.com/hutong-project/hutong/node/session"
 )
 
@@ -14,6 +21,14 @@ func (s *startup) clusterKey(purpose string) session.Key {
 
 func (s *startup) openSessions() error {
 	c := session.Config{Key: s.clusterKey("session"), Tokens: s.tokens, Announce: s.announceSignOut, Clock: s.clock}
+	if o := s.cfg.API.OIDC; o != nil {
+		provider, err := readOIDC(o)
+		if err != nil {
+			return err
+		}
+		provider.Key, provider.Clock = s.clusterKey("oidc"), s.clock
+		s.oidc, c.Grants = openid.New(provider), o.Roles
+	}
 	s.cluster.sessions = session.New(c)
 	return nil
 }
@@ -34,4 +49,48 @@ func (n *Node) announceSignOut(ctx context.Context, out session.SignOut) {
 func (c *cluster) serveSignOut(_ context.Context, out session.SignOut) (bool, error) {
 	c.sessions.Record(out)
 	return true, nil
+}
+
+func (s *startup) openHTTPS() (err error) {
+	t := s.cfg.API.TLS
+	if t == nil {
+		return nil
+	}
+	files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Logger: s.log}
+	if len(t.SelfSigned) > 0 && files.Missing() {
+		if err := apitls.Create(files, t.SelfSigned); err != nil {
+			return err
+		}
+	}
+	s.https, err = apitls.Open(files)
+	return err
+}
+
+// readOIDC reads the files that o names. The result lacks Key and Clock.
+func readOIDC(o *config.OIDC) (c openid.Config, err error) {
+	c = openid.Config{Issuer: o.Issuer, ClientID: o.ClientID, RedirectURL: o.RedirectURL, Scopes: o.Scopes, NameClaim: o.NameClaim, GroupsClaim: o.GroupsClaim}
+	if o.ClientSecretFile != "" {
+		secret, err := keyfile.Read(o.ClientSecretFile)
+		if err != nil {
+			return c, err
+		}
+		c.ClientSecret = strings.TrimSpace(string(secret))
+	}
+	c.Roots, err = readRoots("api.oidc.ca", o.CA)
+	return c, err
+}
+
+// checkSignIn reads the files of api.oidc and api.tls, and creates none.
+func checkSignIn(api config.API) error {
+	var oidcErr, tlsErr error
+	if api.OIDC != nil {
+		_, oidcErr = readOIDC(api.OIDC)
+	}
+	if t := api.TLS; t != nil {
+		files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Logger: slog.New(slog.DiscardHandler)}
+		if len(t.SelfSigned) == 0 || !files.Missing() {
+			_, tlsErr = apitls.Open(files)
+		}
+	}
+	return errors.Join(oidcErr, tlsErr)
 }

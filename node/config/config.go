@@ -126,6 +126,10 @@ type API struct {
 	Allow  []string `yaml:"allow"`  // address ranges of clients; default: loopback only
 	Tokens string   `yaml:"tokens"` // file of access token digests (SM3); required for pushing events
 	Rate   Rate     `yaml:"rate"`
+	// TrustedProxies lists the address ranges of reverse proxies. Allow and the limits then apply to the client in X-Forwarded-For.
+	TrustedProxies []string `yaml:"trustedProxies,omitempty"`
+	TLS            *HTTPS   `yaml:"tls,omitempty"`  // nil means plain HTTP
+	OIDC           *OIDC    `yaml:"oidc,omitempty"` // nil means that people sign in only with tokens
 	// StatusLists is the public https address of the cluster's GET /v1/status-lists, without a list number. If it is empty, credentials get
 	// no slots in such lists. It must be the same on all nodes.
 	StatusLists string `yaml:"statusLists,omitempty"`
@@ -324,6 +328,14 @@ func (c *Config) resolve(dir string) {
 		abs(&t.Certificate)
 		abs(&t.Key)
 		abs(&t.CA)
+	}
+	if t := c.API.TLS; t != nil {
+		abs(&t.Certificate)
+		abs(&t.Key)
+	}
+	if o := c.API.OIDC; o != nil {
+		abs(&o.ClientSecretFile)
+		abs(&o.CA)
 	}
 	for i := range c.Keys.Head {
 		abs(&c.Keys.Head[i])

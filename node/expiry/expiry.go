@@ -26,6 +26,7 @@ const (
 	Anchor             Kind = "anchor"
 	ClusterCertificate Kind = "cluster-certificate"
 	ClusterCA          Kind = "cluster-ca"
+	APICertificate     Kind = "api-certificate"
 	StatusList         Kind = "status-list"
 )
 

@@ -2,15 +2,17 @@ package httpapi
 
 import (
 	"container/list"
+	"crypto/tls"
 	"net"
 	"net/http"
 	"net/netip"
 	"sync"
 
 	"github.com/hutong-project/hutong/federation/subscriber"
+	"github.com/hutong-project/hutong/node/access"
 )
 
-// Default limits on open connections. All clients behind a reverse proxy share one address.
+// Default limits on open connections.
 const (
 	maxConnections = 4096
 	maxPerAddress  = 1024
@@ -21,6 +23,7 @@ const (
 // that has fewer connections, so a few slow senders cannot lock others out.
 type connections struct {
 	limit, limitPerAddress int
+	proxies                access.Proxies // exempt from limitPerAddress, because they carry many clients
 
 	mu     sync.Mutex
 	open   map[net.Conn]*connection
@@ -63,9 +66,10 @@ func (b limitedListener) Accept() (net.Conn, error) {
 // admit registers conn, evicting another connection if necessary. It returns false if conn must be closed.
 func (c *connections) admit(conn net.Conn) bool {
 	from := clientPrefix(conn.RemoteAddr().String())
+	direct := !c.proxies.Contains(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.counts[from] >= c.limitPerAddress && !c.evict(c.idle, func(o *connection) bool { return o.from == from }) {
+	if direct && c.counts[from] >= c.limitPerAddress && !c.evict(c.idle, func(o *connection) bool { return o.from == from }) {
 		return false
 	}
 	if len(c.open) >= c.limit && !c.evict(c.idle, func(o *connection) bool { return c.counts[o.from]+1 >= c.counts[from] }) {
@@ -115,6 +119,9 @@ func (c *connections) forget(o *connection) {
 
 // track implements http.Server.ConnState.
 func (c *connections) track(conn net.Conn, state http.ConnState) {
+	if encrypted, ok := conn.(*tls.Conn); ok {
+		conn = encrypted.NetConn() // the one that admit saw
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o := c.open[conn]

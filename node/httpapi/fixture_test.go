@@ -110,6 +110,7 @@ func gate(t testing.TB, allow []string, perSecond float64, burst int) *access.Ga
 type front struct {
 	*Server
 	log *bytes.Buffer
+	t   testing.TB
 }
 
 // front returns a server for the world's registry.
@@ -118,7 +119,7 @@ func (w *world) front(t testing.TB) *front { return w.frontWith(t, func(*Config)
 // frontWith is front with a modified configuration.
 func (w *world) frontWith(t testing.TB, change func(*Config)) *front {
 	t.Helper()
-	f := &front{log: &bytes.Buffer{}}
+	f := &front{t: t, log: &bytes.Buffer{}}
 	cfg := Config{
 		Node: "sample", Province: sample.Code, Reader: w.Registry, Consistency: w.Registry, Lists: w.Registry, StatusLog: w.Registry,
 		Tokens: w.tokens, Gate: everybody(t), Logger: slog.New(slog.NewTextHandler(f.log, nil)), Clock: time.Now, Verdicts: NewVerdicts(),
@@ -138,7 +139,7 @@ type request struct {
 	header       http.Header
 }
 
-// send passes a request to ServeHTTP.
+// send passes a request to ServeHTTP and checks the response against the OpenAPI document.
 func (f *front) send(r request) *httptest.ResponseRecorder {
 	if r.method == "" {
 		r.method = http.MethodGet
@@ -155,6 +156,10 @@ func (f *front) send(r request) *httptest.ResponseRecorder {
 	}
 	out := httptest.NewRecorder()
 	f.ServeHTTP(out, in)
+	_, pattern := f.mux.Handler(in)
+	if err := fitsOpenAPI(pattern, out); err != nil {
+		f.t.Errorf("the response to %s does not fit openapi.json: %v", pattern, err)
+	}
 	return out
 }
 

@@ -8,7 +8,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"net/http"
 	"os"
 	"reflect"
 	"regexp"
@@ -24,18 +23,19 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var writeOpenAPI = flag.Bool("openapi", false, "regenerate docs/openapi.json")
+var writeOpenAPI = flag.Bool("openapi", false, "regenerate openapi.json")
 
-const openAPIFile = "../../docs/openapi.json"
+const openAPIFile = "openapi.json"
 
-// A routeDoc describes one route for docs/openapi.json.
+// A routeDoc describes one route for openapi.json.
 type routeDoc struct {
 	pattern string // as in the table of routes
 	zh, en  string
 	query   string // space-separated parameters
+	header  string // an optional request header
 	media   string // space-separated media types of the body, other than the JSON of in
-	in, out any    // if out is nil, answer must be set
-	answer  string // media type of a response without a schema
+	in, out any    // without out and answer, the route redirects
+	answer  string // space-separated media types of a response without a schema
 	token   string // whose access token it needs; empty: none
 }
 
@@ -44,22 +44,23 @@ var verifyParameters = strings.Trim(fmt.Sprint(allParameters), "[]")
 var routeDocs = []routeDoc{
 	{pattern: "POST /v1/verify", zh: "核验一份证照", en: "Verify one credential", query: verifyParameters,
 		media: "text/plain application/dc+sd-jwt application/ofd image/png image/jpeg image/webp multipart/form-data", out: verdict.Verdict{}},
-	{pattern: "POST /v1/verify/batch", zh: "核验多份证照,一行一份", en: "Verify many credentials, one per line", query: verifyParameters, media: "application/x-ndjson", out: LineResponse{}},
+	{pattern: "POST /v1/verify/batch", zh: "核验多份证照，一行一份", en: "Verify many credentials, one per line", query: verifyParameters, media: "application/x-ndjson", out: LineResponse{}},
 	{pattern: "POST /v1/verify/receipt", zh: "核验一份证照并签发回执", en: "Verify one credential and sign a receipt", query: verifyParameters,
 		media: "text/plain application/octet-stream multipart/form-data", out: SignedVerdict{}},
-	{pattern: "POST /v1/status-batches", zh: "提交状态变更", en: "Push changes of status", query: "wait", in: Events{}, out: Receipt{}, token: "authority"},
+	{pattern: "POST /v1/status-batches", zh: "提交状态变更", en: "Push changes of status", query: "wait", header: "Idempotency-Key", in: Events{}, out: Receipt{}, token: "authority"},
 	{pattern: "POST /v1/crls", zh: "导入证书吊销列表", en: "Import a CRL of the authority's CA", query: "plan", media: "application/pkix-crl", out: CRLImport{}, token: "authority"},
 	{pattern: "GET /v1/credentials/status", zh: "查询证照状态", en: "Look up a credential's status", query: "province handle consistency index", out: CredentialStatus{}},
-	{pattern: "POST /v1/credentials/status", zh: "查询证照状态(可用证照标识)", en: "Look up a credential's status, by identifier too", in: StatusRequest{}, out: CredentialStatus{}, token: "authority or operator, by identifier"},
+	{pattern: "POST /v1/credentials/status", zh: "查询证照状态（可用证照标识）", en: "Look up a credential's status, by identifier too", in: StatusRequest{}, out: CredentialStatus{}, token: "authority or operator, by identifier"},
 	{pattern: "POST /v1/credentials/uses", zh: "查询用证记录", en: "Look up where a credential was verified", in: UsesRequest{}, out: Uses{}, token: "authority or holder platform"},
 	{pattern: "POST /v1/status-places", zh: "申请状态列表中的位置", en: "Assign positions in the status lists that the province publishes", in: PlacesRequest{}, out: Places{}, token: "authority"},
-	{pattern: "GET /v1/status-lists/{number}", zh: "读取状态列表(Token Status List)", en: "Read a Token Status List", answer: "application/statuslist+jwt"},
+	{pattern: "GET /v1/status-lists/{number}", zh: "读取状态列表（Token Status List）", en: "Read a Token Status List", header: "If-None-Match",
+		answer: "application/statuslist+jwt application/statuslist+cwt"},
 	{pattern: "GET /v1/subject-keys", zh: "读取主体密钥", en: "Read the province's subject keys", out: SubjectKeys{}, token: "authority or operator"},
-	{pattern: "GET /v1/national-list", zh: "读取国家信任列表", en: "Read the national list", query: "sequence", answer: "application/json"},
+	{pattern: "GET /v1/national-list", zh: "读取国家信任列表", en: "Read the national list", query: "sequence", header: "If-None-Match", answer: "application/json"},
 	{pattern: "POST /v1/national-list", zh: "发布国家信任列表", en: "Publish a national list", media: "application/json", out: Adopted{}},
 	{pattern: "GET /v1/trust-lists", zh: "各省信任列表的状态", en: "State of each province's trust list", out: []ProvinceState{}},
 	{pattern: "POST /v1/trust-lists", zh: "发布省级信任列表", en: "Publish a trust list", media: "application/json", out: Adopted{}},
-	{pattern: "GET /v1/trust-lists/{province}", zh: "读取某省信任列表", en: "Read a province's trust list", answer: "application/json"},
+	{pattern: "GET /v1/trust-lists/{province}", zh: "读取某省信任列表", en: "Read a province's trust list", header: "If-None-Match", answer: "application/json"},
 	{pattern: "GET /v1/heads", zh: "各省最新签名头", en: "Each province's newest head", out: []HeadState{}},
 	{pattern: "GET /v1/compaction", zh: "生成压缩声明草稿", en: "Plan a compaction of the province's log", query: "retention", answer: "application/json", token: "operator"},
 	{pattern: "POST /v1/compaction", zh: "压缩状态日志", en: "Compact the province's log", media: "application/json", out: Adopted{}},
@@ -67,9 +68,9 @@ var routeDocs = []routeDoc{
 	{pattern: "GET /v1/federation", zh: "与各省的互通情况", en: "State of the exchange with each province", out: FederationState{}},
 	{pattern: "GET /v1/federation/evidence", zh: "自相矛盾的证据", en: "Proofs of equivocation", answer: "application/json"},
 	{pattern: "POST /v1/offline-pack", zh: "下载离线数据", en: "Download an offline pack", in: PackRequest{}, answer: "application/vnd.hutong.offline-pack+cbor"},
-	{pattern: "GET /v1/federation/export", zh: "导出全部签名数据", en: "Export all signed data", answer: "application/x-ndjson", token: "operator"},
+	{pattern: "GET /v1/federation/export", zh: "导出全部签名数据", en: "Export all signed data", answer: "application/jsonl", token: "operator"},
 	{pattern: "POST /v1/federation/import", zh: "导入一行签名数据", en: "Import one line of an export", media: "application/json", out: Imported{}, token: "operator"},
-	{pattern: "GET /v1/snapshot", zh: "备份", en: "Take a backup", answer: "application/octet-stream", token: "operator"},
+	{pattern: "GET /v1/snapshot", zh: "备份", en: "Take a backup", answer: "application/vnd.hutong.backup", token: "operator"},
 	{pattern: "GET /v1/cluster/members", zh: "集群成员", en: "The nodes of the cluster", out: Cluster{}, token: "operator"},
 	{pattern: "POST /v1/cluster/join-tokens", zh: "签发入群令牌", en: "Create a join token", in: TokenRequest{}, out: JoinToken{}, token: "operator"},
 	{pattern: "POST /v1/cluster/promote", zh: "授予成员投票权", en: "Make a member a voter", in: MemberChange{}, out: Done{}, token: "operator"},
@@ -82,6 +83,9 @@ var routeDocs = []routeDoc{
 	{pattern: "POST /v1/session", zh: "用访问口令登录", en: "Sign in with an access token", out: SessionState{}, token: "any"},
 	{pattern: "POST /v1/session/renew", zh: "延长登录", en: "Renew the session", out: SessionState{}, token: "session"},
 	{pattern: "POST /v1/session/end", zh: "退出登录", en: "Sign out", out: SessionState{}, token: "session"},
+	{pattern: "GET /v1/session/oidc", zh: "转到统一身份认证", en: "Begin signing in with OpenID Connect", query: "role"},
+	{pattern: "GET /v1/session/oidc/callback", zh: "从统一身份认证返回", en: "Finish signing in with OpenID Connect", query: "code state error"},
+	{pattern: "GET /v1/openapi.json", zh: "本接口文档", en: "This description", answer: "application/json"},
 	{pattern: "GET /livez", zh: "进程存活", en: "Liveness of the process", answer: "text/plain"},
 	{pattern: "GET /readyz", zh: "是否可依赖本节点的结论", en: "Whether this node's verdicts can be relied on", query: "verbose", answer: "text/plain"},
 	{pattern: "GET /metrics", zh: "指标", en: "Prometheus metrics", answer: "text/plain"},
@@ -250,13 +254,17 @@ func openAPI(t *testing.T) []byte {
 	paths := object{}
 	for _, r := range routeDocs {
 		method, path, _ := strings.Cut(r.pattern, " ")
-		operation := object{"summary": r.zh + " " + r.en}
+		id := strings.ToLower(method) + strings.NewReplacer("/v1", "", "/", "-", ".", "-", "{", "", "}", "").Replace(path)
+		operation := object{"operationId": id, "summary": r.en, "x-summary-zh": r.zh, "tags": []string{tagOf(path)}}
 		var parameters []object
 		for _, name := range strings.Fields(r.query) {
 			parameters = append(parameters, object{"name": name, "in": "query", "schema": object{"type": "string"}})
 		}
 		for _, m := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
 			parameters = append(parameters, object{"name": m[1], "in": "path", "required": true, "schema": object{"type": "string"}})
+		}
+		if r.header != "" {
+			parameters = append(parameters, object{"name": r.header, "in": "header", "schema": object{"type": "string"}})
 		}
 		if parameters != nil {
 			operation["parameters"] = parameters
@@ -285,15 +293,14 @@ func openAPI(t *testing.T) []byte {
 			}
 			content[kind] = object{"schema": refTo(r.out)}
 		default:
-			content[r.answer] = object{}
+			for _, kind := range strings.Fields(r.answer) {
+				content[kind] = object{}
+			}
 		}
-		operation["responses"] = object{
-			"200":     object{"description": "done", "content": content},
-			"default": object{"description": "RFC 9457", "content": object{"application/problem+json": object{"schema": refTo(Problem{})}}},
-		}
+		operation["responses"] = r.responses(content)
 		if r.token != "" {
-			operation["security"] = []object{{"token": []string{}}}
-			operation["description"] = "Access token 令牌: " + r.token
+			operation["security"] = r.security()
+			operation["description"] = "访问口令 Access token: " + r.token
 		}
 		if paths[path] == nil {
 			paths[path] = object{}
@@ -304,13 +311,21 @@ func openAPI(t *testing.T) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var tags []object
+	for _, tag := range openAPITags {
+		tags = append(tags, object{"name": tag.en, "x-name-zh": tag.zh})
+	}
 	text, err := json.MarshalIndent(object{
 		"openapi": "3.1.0",
 		"info":    object{"title": "Hutong 互通", "version": "1", "description": "docs/http-api.md explains the fields and lists the error codes."},
 		"paths":   paths,
+		"tags":    tags,
 		"components": object{
-			"schemas":         json.RawMessage(bytes.ReplaceAll(components, []byte("#/$defs/"), []byte("#/components/schemas/"))),
-			"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}},
+			"schemas": json.RawMessage(bytes.ReplaceAll(components, []byte("#/$defs/"), []byte("#/components/schemas/"))),
+			"securitySchemes": object{
+				"token":   object{"type": "http", "scheme": "bearer"},
+				"session": object{"type": "apiKey", "in": "header", "name": SessionHeader, "description": "SessionUser.id, together with the session cookie"},
+			},
 		},
 	}, "", " ")
 	if err != nil {
@@ -319,7 +334,7 @@ func openAPI(t *testing.T) []byte {
 	return append(text, '\n')
 }
 
-// TestOpenAPI checks that docs/openapi.json matches the code and describes every route.
+// TestOpenAPI checks that openapi.json matches the code and describes every route.
 func TestOpenAPI(t *testing.T) {
 	text := openAPI(t)
 	if *writeOpenAPI {
@@ -328,7 +343,7 @@ func TestOpenAPI(t *testing.T) {
 		}
 	}
 	if held, err := os.ReadFile(openAPIFile); err != nil || !bytes.Equal(held, text) {
-		t.Errorf("docs/openapi.json is out of date (%v); regenerate it: go test ./node/httpapi -run TestOpenAPI -openapi", err)
+		t.Errorf("openapi.json is out of date (%v); regenerate it: go test ./node/httpapi -run TestOpenAPI -openapi", err)
 	}
 	served := map[string]bool{}
 	for _, r := range newHandlers(t.Context(), Config{}).routes() {
@@ -345,41 +360,50 @@ func TestOpenAPI(t *testing.T) {
 	}
 }
 
-// TestResponsesFitOpenAPI validates real responses against the schemas.
-func TestResponsesFitOpenAPI(t *testing.T) {
-	w := open(t)
-	f := w.front(t)
-	var roots []reflect.Type
-	for _, r := range routeDocs {
-		if r.out != nil {
-			roots = append(roots, reflect.TypeOf(r.out))
-		}
+// openAPITags groups the routes. A route belongs to the first group that matches its path.
+var openAPITags = []struct{ zh, en, paths string }{
+	{"核验", "Verification", "^/v1/(verify|offline)"},
+	{"证照状态", "Credential status", "^/v1/(credentials|status|crls|subject|approval|proposal|authorit)"},
+	{"信任列表与各省互通", "Lists and federation", "^/v1/(national|trust|heads|compaction|federation)"},
+	{"登录", "Sessions", "^/v1/session"},
+	{"节点与集群", "Node and cluster", ""},
+}
+
+func tagOf(path string) string {
+	i := 0
+	for !regexp.MustCompile(openAPITags[i].paths).MatchString(path) {
+		i++
 	}
-	all := schemas(t, append(roots, reflect.TypeFor[Problem]()))
-	for _, c := range []struct {
-		r      request
-		form   string
-		status int
-	}{
-		{request{path: "/v1/node"}, "NodeState", http.StatusOK},
-		{request{path: "/v1/federation"}, "FederationState", http.StatusOK},
-		{request{path: "/v1/credentials/status?province=310000&handle=000102030405060708090a0b0c0d0e0f"}, "CredentialStatus", http.StatusOK},
-		{request{method: http.MethodPost, path: "/v1/verify", body: "HT1:X"}, "Verdict", http.StatusOK},
-		{request{path: "/v1/nowhere"}, "Problem", http.StatusNotFound},
-	} {
-		root := &jsonschema.Schema{Ref: "#/$defs/" + c.form, Defs: all}
-		resolved, err := root.CloneSchemas().Resolve(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := f.send(c.r)
-		var value any
-		if err := json.Unmarshal(got.Body.Bytes(), &value); err != nil || got.Code != c.status {
-			t.Errorf("%s: %d %s, %v, want %d", c.r.path, got.Code, got.Body, err, c.status)
-			continue
-		}
-		if err := resolved.Validate(value); err != nil {
-			t.Errorf("%s answers %s, which is no %s: %v", c.r.path, got.Body, c.form, err)
-		}
+	return openAPITags[i].en
+}
+
+// security returns the alternative ways to authorize a route that has a token.
+func (r routeDoc) security() []object {
+	token, session := object{"token": []string{}}, object{"session": []string{}}
+	switch {
+	case r.token == "session":
+		return []object{session}
+	case r.token == "any" || r.token == "join token":
+		return []object{token}
+	case strings.HasSuffix(r.token, "by identifier"):
+		return []object{{}, token, session}
 	}
+	return []object{token, session}
+}
+
+// responses returns all responses of a route, given the content of a success.
+func (r routeDoc) responses(content object) object {
+	all := object{"default": object{"description": "RFC 9457", "content": object{"application/problem+json": object{"schema": refTo(Problem{})}}}}
+	if len(content) == 0 {
+		all["303"] = object{"description": "See Other"}
+	} else {
+		all["200"] = object{"description": "OK", "content": content}
+	}
+	if r.header == "If-None-Match" {
+		all["304"] = object{"description": "Not Modified"}
+	}
+	if r.pattern == "GET /readyz" {
+		all["503"] = object{"description": "Not ready", "content": content}
+	}
+	return all
 }

@@ -47,6 +47,8 @@ func (h *handlers) routes() []route {
 		{"POST /v1/session", ownPages, h.session.signIn, sessions},
 		{"POST /v1/session/renew", ownPages, h.session.renew, sessions},
 		{"POST /v1/session/end", ownPages, h.session.signOut, sessions},
+		{"GET /v1/session/oidc", ownPages, h.session.beginOIDC, h.session.oidc != nil},
+		{"GET /v1/session/oidc/callback", ownPages, h.session.finishOIDC, h.session.oidc != nil},
 
 		{"POST /v1/verify", anyone, h.verify.single, always},
 		{"POST /v1/verify/batch", anyone, h.verify.batch, always},
@@ -88,6 +90,7 @@ func (h *handlers) routes() []route {
 		{"POST /v1/cluster/join", anyone, h.cluster.join, cluster}, // the cluster checks the join token
 
 		{"GET /v1/node", anyone, h.node.state, always},
+		{"GET /v1/openapi.json", anyone, serveOpenAPI, always},
 		{"GET /livez", anyone, livez, always},
 		{"GET /readyz", anyone, h.node.readyz, always},
 		{"GET /metrics", anyone, mount(h.metrics), h.metrics != nil},
@@ -102,7 +105,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 	listBodies := newBodyQuota(maxListBodies, maxListBodies/4)
 	verifyBodies := newBodyQuota(maxVerifyBodies, maxVerifyBodies/4)
 	return &handlers{
-		session: &sessionHandler{province: cfg.Province, sessions: cfg.Sessions},
+		session: &sessionHandler{province: cfg.Province, sessions: cfg.Sessions, oidc: cfg.OIDC},
 		verify: &verifyHandler{
 			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies, signer: receiptSigner{cfg.Province, cfg.Node, cfg.HeadKeys},
 			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, health: cfg.Health, records: cfg.Records, verdicts: cfg.Verdicts},

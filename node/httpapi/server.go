@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/openid"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -37,6 +39,8 @@ type Config struct {
 	Gate        *access.Gate
 	Proxies     access.Proxies   // may be nil
 	Sessions    *session.Manager // nil disables signing in
+	OIDC        *openid.Client   // nil disables OpenID Connect; needs Sessions
+	TLS         *tls.Config      // nil means plain HTTP
 	Compactor   Compactor        // nil disables the compaction routes
 	LogShrunk   float64          // fraction of a log that a compaction may drop without a warning; default DefaultLogShrunk
 	Records     Records          // nil disables records of use
@@ -80,6 +84,7 @@ type Server struct {
 	connections *connections
 	gate        *access.Gate
 	proxies     access.Proxies
+	tls         *tls.Config
 	handlers    *handlers
 	console     Console
 	mux         *http.ServeMux
@@ -91,8 +96,10 @@ func New(cfg Config) *Server {
 	stopping, stop := context.WithCancel(context.Background())
 	s := &Server{
 		connections: newConnections(cmp.Or(cfg.Connections, maxConnections), cmp.Or(cfg.PerAddress, maxPerAddress)),
-		gate:        cfg.Gate, proxies: cfg.Proxies, handlers: newHandlers(stopping, cfg), mux: http.NewServeMux(), log: cfg.Logger,
+		gate:        cfg.Gate, proxies: cfg.Proxies, tls: cfg.TLS,
+		handlers: newHandlers(stopping, cfg), mux: http.NewServeMux(), log: cfg.Logger,
 	}
+	s.connections.proxies = cfg.Proxies
 	var tokens access.Authenticator = cfg.Tokens
 	if cfg.Sessions != nil {
 		tokens = cfg.Sessions
@@ -123,7 +130,11 @@ func New(cfg Config) *Server {
 
 // Serve serves requests on l. It returns nil after Shutdown.
 func (s *Server) Serve(l net.Listener) error {
-	if err := s.http.Serve(limitedListener{l, s.connections}); !errors.Is(err, http.ErrServerClosed) {
+	l = limitedListener{l, s.connections}
+	if s.tls != nil {
+		l = tls.NewListener(l, s.tls)
+	}
+	if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil

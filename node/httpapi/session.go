@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/openid"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -43,6 +44,7 @@ type SessionUser struct {
 type sessionHandler struct {
 	province trust.Province
 	sessions *session.Manager
+	oidc     *openid.Client // may be nil
 }
 
 // secureContext reports whether the browser uses HTTPS or addresses its own machine (W3C Secure Contexts, section 3.1). A client that
@@ -154,7 +156,7 @@ func (h *sessionHandler) store(c *call, s session.Session) error {
 }
 
 func (h *sessionHandler) describe(c *call, s session.Session) error {
-	state := SessionState{Secure: secureContext(c.r)}
+	state := SessionState{Secure: secureContext(c.r), OIDC: h.oidc != nil}
 	if p := s.Principal; s.Ticket != "" {
 		state.User = &SessionUser{
 			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Authority,

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/access"
@@ -20,10 +19,10 @@ func (p *Page) SignIn(token string) {
 	p.Wait(`!document.querySelector("#signin-token")`)
 }
 
-// EndSession deletes the session cookie. The node then responds as it does after the session has expired.
+// EndSession ends the session without telling the page. The node then responds as it does after the session has expired.
 func (p *Page) EndSession() {
 	p.t.Helper()
-	p.Run(network.ClearBrowserCookies())
+	p.Eval(`import("/console/lib/session.js").then((session) => session.signOut())`, nil)
 }
 
 // Token adds an access token to the cluster of n and returns it. An empty authority makes it an operator's token. A node that has looked

@@ -1,0 +1,111 @@
+package httpapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"mime"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/google/jsonschema-go/jsonschema"
+)
+
+// A description is the part of the served OpenAPI document that describes responses.
+type description struct {
+	Paths map[string]map[string]struct {
+		Responses map[string]struct{ Content map[string]*bodySchema }
+	}
+	Components struct{ Schemas map[string]*jsonschema.Schema }
+}
+
+type bodySchema struct {
+	Schema *jsonschema.Schema
+
+	once     sync.Once
+	resolved *jsonschema.Resolved
+	err      error
+}
+
+var servedDescription = sync.OnceValues(func() (*description, error) {
+	d := new(description)
+	return d, json.Unmarshal(bytes.ReplaceAll(openAPIDocument, []byte("#/components/schemas/"), []byte("#/$defs/")), d)
+})
+
+// fitsOpenAPI checks the status, media type and body of a route's response. front.send calls it for every response.
+func fitsOpenAPI(pattern string, got *httptest.ResponseRecorder) error {
+	d, err := servedDescription()
+	method, path, isRoute := strings.Cut(pattern, " ")
+	if err != nil || !isRoute || path == consolePath {
+		return err
+	}
+	status := strconv.Itoa(got.Code)
+	responses := d.Paths[path][strings.ToLower(method)].Responses
+	response, ok := responses[status]
+	if !ok && got.Code >= http.StatusBadRequest {
+		response, ok = responses["default"]
+	}
+	if ok && response.Content == nil && got.Body.Len() == 0 {
+		return nil
+	}
+	kind, _, _ := mime.ParseMediaType(got.Header().Get("Content-Type"))
+	schema := response.Content[kind]
+	if schema == nil {
+		return fmt.Errorf("status %s with media type %q is not described", status, kind)
+	}
+	if kind == LinesType {
+		return schema.validate(d, slices.Collect(bytes.Lines(got.Body.Bytes()))...)
+	}
+	return schema.validate(d, got.Body.Bytes())
+}
+
+func (b *bodySchema) validate(d *description, texts ...[]byte) error {
+	if b.Schema == nil {
+		return nil
+	}
+	b.once.Do(func() {
+		b.Schema.Defs = d.Components.Schemas
+		b.resolved, b.err = b.Schema.CloneSchemas().Resolve(nil)
+	})
+	if b.err != nil {
+		return b.err
+	}
+	for _, text := range texts {
+		var value any
+		if err := json.Unmarshal(text, &value); err != nil {
+			return err
+		}
+		if err := b.resolved.Validate(value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func TestFitsOpenAPI(t *testing.T) {
+	const good = `{"secure":true,"oidc":false}`
+	for _, c := range []struct {
+		status     int
+		kind, body string
+		fits       bool
+	}{
+		{200, jsonType, good, true},
+		{201, jsonType, good, false},
+		{200, "text/plain", good, false},
+		{400, "application/problem+json", good, false},
+		{200, jsonType, `{"secure":true}`, false},
+		{200, jsonType, `{"secure":1,"oidc":false}`, false},
+		{200, jsonType, `{"secure":true,"oidc":false,"more":1}`, false},
+	} {
+		got := &httptest.ResponseRecorder{Code: c.status, Body: bytes.NewBufferString(c.body)}
+		got.Header().Set("Content-Type", c.kind)
+		if err := fitsOpenAPI("GET /v1/session", got); (err == nil) != c.fits {
+			t.Errorf("fitsOpenAPI(%+v) = %v", c, err)
+		}
+	}
+}

@@ -1,0 +1,38 @@
+package openid
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net/http"
+	"time"
+)
+
+// Limits of one request to the provider. Finish makes at most four, which fit into the API's write timeout.
+const (
+	requestTimeout = 6 * time.Second
+	maxResponse    = 1 << 20
+)
+
+func newHTTPClient(roots *x509.CertPool) *http.Client {
+	base := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true, MaxConnsPerHost: 16}
+	return &http.Client{
+		Transport: strictTransport{base}, Timeout: requestTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}
+
+// A strictTransport allows only HTTPS and limits the size of responses.
+type strictTransport struct{ base http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (t strictTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Scheme != "https" {
+		return nil, errors.New("the address does not use https")
+	}
+	resp, err := t.base.RoundTrip(r)
+	if err == nil {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponse)
+	}
+	return resp, err
+}

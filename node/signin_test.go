@@ -1,0 +1,116 @@
+package node_test
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/cookiejar"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/apitls"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/nodetest"
+)
+
+// startWithOperator starts one cluster without lists and returns an operator's token.
+func startWithOperator(t *testing.T, plan nodetest.ClusterPlan) ([]*nodetest.Node, string) {
+	f, err := nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = f.Close() })
+	token, err := access.AddOperatorToken(f.Nodes()[0].Config.API.Tokens, "duty")
+	if err := errors.Join(err, f.Start()); err != nil {
+		t.Fatal(err)
+	}
+	return f.Nodes(), token
+}
+
+// A session writes at the leader and at a follower, and signing out at one node voids a copy of the cookie at the other.
+func TestSessionAtEveryNode(t *testing.T) {
+	nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home, Nodes: 2})
+	jar, _ := cookiejar.New(nil)
+	header := http.Header{"Authorization": {"Bearer " + token}}
+	post := func(n *nodetest.Node, path string, want int) (body []byte) {
+		t.Helper()
+		err := localnet.Retry(t.Context(), path, time.Minute, func(ctx context.Context) error {
+			req, _ := http.NewRequestWithContext(ctx, http.MethodPost, n.Client.Base()+path, strings.NewReader(`{"seconds":60}`))
+			req.Header = header.Clone()
+			resp, err := (&http.Client{Jar: jar}).Do(req)
+			if err != nil {
+				return err
+			}
+			defer resp.Body.Close()
+			if body, err = io.ReadAll(resp.Body); resp.StatusCode == http.StatusServiceUnavailable {
+				return errors.New(string(body))
+			}
+			if resp.StatusCode != want {
+				t.Errorf("POST %s = %d %s, want %d", req.URL, resp.StatusCode, body, want)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return body
+	}
+	var state httpapi.SessionState
+	if err := json.Unmarshal(post(nodes[0], "/v1/session", http.StatusOK), &state); err != nil || state.User == nil {
+		t.Fatalf("signing in: %+v, %v", state, err)
+	}
+	header = http.Header{httpapi.SessionHeader: {state.User.ID}}
+	for _, n := range nodes {
+		post(n, "/v1/cluster/join-tokens", http.StatusOK)
+	}
+	site := &url.URL{Scheme: "http", Host: "127.0.0.1"}
+	copied := jar.Cookies(site)
+	post(nodes[0], "/v1/session/end", http.StatusOK)
+	jar.SetCookies(site, copied)
+	post(nodes[1], "/v1/session/renew", http.StatusUnauthorized)
+}
+
+// A node creates a certificate on request, and serves a new one without a restart.
+func TestHTTPS(t *testing.T) {
+	dir, hosts := t.TempDir(), []string{"127.0.0.1"}
+	files := apitls.Config{Certificate: filepath.Join(dir, "api.crt"), Key: filepath.Join(dir, "api.key")}
+	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Configure: func(c *config.Config) {
+		c.API.TLS = &config.HTTPS{Certificate: files.Certificate, Key: files.Key, SelfSigned: hosts}
+	}})
+	// servesFile trusts only the certificate that is in the file now.
+	servesFile := func(context.Context) error {
+		text, _ := os.ReadFile(files.Certificate)
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM(text)
+		client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
+		resp, err := client.Get("https://" + nodes[0].API() + "/metrics")
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		if body, _ := io.ReadAll(resp.Body); !strings.Contains(string(body), `what="api-certificate"`) {
+			return errors.New("the metrics lack the certificate's expiry")
+		}
+		return nil
+	}
+	if err := localnet.Retry(t.Context(), "the first certificate", time.Minute, servesFile); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(os.Remove(files.Certificate), os.Remove(files.Key), apitls.Create(files, hosts)); err != nil {
+		t.Fatal(err)
+	}
+	if err := localnet.Retry(t.Context(), "the second certificate", time.Minute, servesFile); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,15 @@
+package sm2sig
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/sm3"
+)
+
+func TestDeriveKey(t *testing.T) {
+	scalar := "00" + strings.Repeat("17", 31) // the leading zero must count
+	if got, want := fixedKey(t, scalar).DeriveKey("a"), sm3.HMAC(unhex(t, scalar), []byte("a")); got != want {
+		t.Errorf("DeriveKey(a) = %x, want %x", got, want)
+	}
+}
