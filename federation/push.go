@@ -38,6 +38,7 @@ type target struct {
 	waiting map[trust.Province]*head.Document // the newest head that has not been sent
 	offered map[trust.Province]trust.Digest   // the last head that was queued
 	has     map[trust.Province]estimate
+	marks   map[trust.Province][]mark // in ascending order of size
 	running bool
 }
 
@@ -62,6 +63,7 @@ func (p *pusher) target(code trust.Province) *target {
 			waiting: make(map[trust.Province]*head.Document),
 			offered: make(map[trust.Province]trust.Digest),
 			has:     make(map[trust.Province]estimate),
+			marks:   make(map[trust.Province][]mark),
 		}
 	}
 	return p.targets[code]
@@ -231,6 +233,7 @@ func (p *pusher) observe(code trust.Province, ours *head.Document, theirs wire.P
 	has := estimate{theirs.Generation, theirs.Size, t.has[ours.Province].list}
 	if theirs.Digest == ours.Digest {
 		has.list = ours.TrustList.Digest
+		t.mark(ours)
 	}
 	t.has[ours.Province] = has
 }
@@ -240,6 +243,7 @@ func (p *pusher) confirm(t *target, doc *head.Document) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t.has[doc.Province] = estimate{doc.Log.Generation, doc.Log.Size, doc.TrustList.Digest}
+	t.mark(doc)
 	if known := p.confirmed[doc.Province]; known == nil || older(known, doc) {
 		p.confirmed[doc.Province] = doc
 		close(p.changed)

@@ -22,10 +22,11 @@ import (
 
 // The calls that this package adds to those of consensus. docs/cluster.md lists all of them.
 const (
-	callPublished  = "published"
-	callUses       = "uses"
-	callSubjectKey = "subject-key"
-	callSignOut    = "sign-out"
+	callConfirmations = "confirmations"
+	callPublished     = "published"
+	callUses          = "uses"
+	callSubjectKey    = "subject-key"
+	callSignOut       = "sign-out"
 )
 
 const (
@@ -47,6 +48,7 @@ type cluster struct {
 
 func (c *cluster) table() (t calls.Table) {
 	calls.Handle(&t, callPublished, membersOnly(c, c.servePublished))
+	calls.Handle(&t, callConfirmations, membersOnly(c, c.serveConfirmations))
 	calls.Handle(&t, callUses, membersOnly(c, c.serveUses))
 	calls.Handle(&t, callSubjectKey, membersOnly(c, c.serveSubjectKey))
 	calls.Handle(&t, callSignOut, membersOnly(c, c.serveSignOut))

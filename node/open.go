@@ -221,6 +221,7 @@ func (s *startup) openAPI() error {
 		LogShrunk:   s.cfg.Federation.LogShrunk,
 		Publication: &s.cluster, Backups: s.registry, Health: s.registry,
 		Tokens: s.tokens, Sessions: s.cluster.sessions, OIDC: s.oidc, Proxies: s.cfg.API.Proxies(), Gate: s.gate, SubjectKeys: s.subjects,
+		Proposals: s.registry, SecondOfficer: s.cfg.API.SecondOfficer, Confirmations: &s.cluster,
 		Metrics:  promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}),
 		Verdicts: verdicts,
 		Logger:   s.log, Clock: s.clock,

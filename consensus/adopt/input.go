@@ -15,7 +15,7 @@ import (
 type Input struct {
 	_      struct{} `cbor:",toarray"`
 	Kind   Kind
-	Raws   [][]byte        // signed documents; for KindPlaces, a request that needs an access token
+	Raws   [][]byte        // signed documents; for places and proposals, a request that needs an access token
 	Update *Update         // of a foreign province
 	Proof  *evidence.Proof // of equivocation
 
@@ -37,6 +37,8 @@ const (
 	KindProof             Kind = 8  // Proof
 	KindPlaces            Kind = 9  // Raws: one placesRequest
 	KindStatusList        Kind = 10 // Raws: the province whose trust list names it, and the status list
+	KindOpenProposal      Kind = 20 // Raws: one state.OpenProposal
+	KindDecideProposal    Kind = 21 // Raws: one state.DecideProposal
 )
 
 // An Update is the wire form of a registry.Update.
@@ -71,6 +73,10 @@ func (in *Input) malformed() error {
 
 // Authority returns the authority whose access token the input requires. It is empty if the input's signatures suffice.
 func (in *Input) Authority() (string, error) {
+	if in.isProposal() {
+		_, authority, err := in.readProposal(0)
+		return authority, err
+	}
 	if in.Kind != KindPlaces {
 		return "", nil
 	}
@@ -97,6 +103,8 @@ func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err e
 		reply, err = a.adoptProof(ctx, *in.Proof)
 	case kind == KindPlaces && raws == 1:
 		reply, err = a.drawPlaces(ctx, in.Raws[0])
+	case in.isProposal():
+		reply, err = a.takeProposal(ctx, in)
 	case kind == KindStatusList && raws == 2:
 		reply, err = a.adoptStatusList(ctx, trust.Province(in.Raws[0]), in.Raws[1])
 	case (kind == KindUpdate || kind == KindLeaves || kind == KindForeignCompaction) && in.Update != nil:

@@ -61,9 +61,10 @@ var covered = [256]covering{
 	'b': bySummary, 's': bySummary, 'i': bySummary, 'I': bySummary, 'd': bySummary, // the root of the log, and which leaves do not count
 	'a': bySummary, // each digest includes the previous one
 	'c': byMembers, 't': byMembers, 'y': byMembers,
-	'L': byCommand, // copies of status lists
-	'j': byCommand, // pieces of a command that has no effect yet
-	'u': byCommand, // leaves that are set aside
+	'L': byCommand,                 // copies of status lists
+	'j': byCommand,                 // pieces of a command that has no effect yet
+	'u': byCommand,                 // leaves that are set aside
+	'A': byCommand, 'E': byCommand, // proposals
 	// The command lists the places, and the outcome shows whether they were assigned.
 	'T': byCommand, 'P': byCommand, 'S': byCommand,
 	'e': byDecision, 'k': byDecision, 'o': byDecision,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -194,4 +195,15 @@ func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 		}
 	}
 	return nil
+}
+
+// LeafAt returns the leaf with a position in p's log, and its index. The leaf is nil if the log has no such position.
+func LeafAt(r store.Reader, p *registry.Province, position uint64) (index uint64, _ *statuslog.Leaf, _ error) {
+	s := logStore{p.Code, p.Log.Generation}
+	index, k, err := s.find(r, position, 0, p.Log.Size)
+	if err != nil || k == nil {
+		return 0, nil, err
+	}
+	leaf, err := s.leaf(r, index)
+	return index, &leaf, err
 }

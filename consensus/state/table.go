@@ -37,6 +37,8 @@ var commands = []definition{
 	define[SetReader](28, checks{notRemoved}, onRoster(roster.setReader)),
 	define[ResetTime](29, nil, (*Machine).resetTime),
 	define[Relocate](30, checks{notRemoved}, onRoster(roster.relocate)),
+	define[OpenProposal](40, checks{notRecovering}, openProposal),
+	define[DecideProposal](41, checks{notRecovering}, decideProposal),
 }
 
 // A definition is one row of the table.

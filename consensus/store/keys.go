@@ -38,6 +38,8 @@ const (
 	tableDecided      = 'a' // ring slot → digest of the decisions up to an entry
 	tableStatus       = 'L' // province, address → status list that the province's trust list names
 	tablePublic       = 'T' // number → Token Status List that the province publishes
+	tableProposal     = 'A' // digest of authority, id → proposal for a second officer
+	tableProposed     = 'E' // id → events of an open proposal
 	tablePlace        = 'P' // number, index → owner of that slot in the list
 	tablePlaced       = 'S' // digest of authority and subject → its slot
 	tableUsed         = 'k' // digest of authority and idempotency key → the write that used it
@@ -323,3 +325,17 @@ func KeyQueueKey(authority trust.Digest) []byte {
 func KeyQueueEntry(authority trust.Digest, serial uint64) []byte {
 	return binary.BigEndian.AppendUint64(KeyQueueKey(authority), serial)
 }
+
+// ProposalKey returns the key of a proposal. authority is the digest of the authority's code.
+func ProposalKey(authority, id trust.Digest) []byte {
+	return append(append([]byte{tableProposal}, authority[:]...), id[:]...)
+}
+
+// Proposals are the bounds of an authority's proposals.
+func Proposals(authority trust.Digest) (lower, upper []byte) {
+	lower = append([]byte{tableProposal}, authority[:]...)
+	return lower, append(bytes.Clone(lower), bytes.Repeat([]byte{0xff}, trust.HashSize+1)...)
+}
+
+// ProposedKey returns the key of a proposal's events.
+func ProposedKey(id trust.Digest) []byte { return append([]byte{tableProposed}, id[:]...) }

@@ -14,7 +14,6 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
 // BatchType is the media type of a batch that the authority signed.
@@ -54,6 +53,8 @@ type eventHandler struct {
 	keys              keyring
 	statusLog         StatusLog
 	publication       Publication // may be nil
+	proposals         Proposals   // may be nil
+	secondOfficer     bool
 	publishTimeout    time.Duration
 	now               func() trust.Time
 	stopping          context.Context
@@ -162,26 +163,14 @@ func (h *eventHandler) appendBatch(c *call) (none consensus.Receipt, _ []statusl
 		receipt, err := h.statusLog.AppendSigned(ctx, batch)
 		return receipt, batch.Events, err
 	case jsonType:
-		var in Events
-		if err := strictjson.Unmarshal(body, &in); err != nil {
-			return none, nil, malformed("", err)
-		}
-		if in.Authority != c.principal.Authority {
-			return none, nil, errOtherAuthority
-		}
-		reading := h.source.Reading()
-		defer reading.Close()
-		events, err := in.read(func(identifier string) (trust.Subject, error) {
-			subjects, err := h.keys.subjects(reading.View, h.province, identifier)
-			if err != nil {
-				return trust.Subject{}, err
-			}
-			return subjectInUse(reading, h.province, in.Authority, subjects)
-		})
+		events, key, err := h.readEvents(c, body, key)
 		if err != nil {
 			return none, nil, err
 		}
-		receipt, err := h.statusLog.AppendOnce(ctx, in.Authority, key, events)
+		if slices.ContainsFunc(events, h.needsApproval) {
+			return none, nil, errApprovalRequired
+		}
+		receipt, err := h.statusLog.AppendOnce(ctx, c.principal.Authority, key, events)
 		return receipt, events, err
 	}
 	return none, nil, errMediaType

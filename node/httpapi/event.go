@@ -15,6 +15,9 @@ import (
 type Events struct {
 	Authority string  `json:"authority"` // 统一社会信用代码
 	Events    []Event `json:"events"`    // 1 to 4,096
+	// Revision makes a single event conditional: it is appended only if the credential's history still has this revision. It also
+	// serves as the idempotency key.
+	Revision trust.Digest `json:"revision,omitzero"`
 }
 
 // An Event is one change of status. Exactly one of Handle, Identifier and Subject must be set.
@@ -84,11 +87,11 @@ func (in *Events) read(subjectOf func(string) (trust.Subject, error)) ([]statusl
 	return events, nil
 }
 
-// eventOf is the inverse of Read for events about certificates and CRLs.
+// eventOf is the inverse of Read.
 func eventOf(e *statuslog.Event) Event {
 	out := Event{
 		Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode,
-		Expires: e.Expires,
+		Expires: e.Expires, Predecessor: (*Link)(e.Predecessor), Successor: (*Link)(e.Successor),
 	}
 	if !e.Effective.IsZero() {
 		out.Effective = &e.Effective

@@ -10,6 +10,7 @@ import (
 	"regexp"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
@@ -75,6 +76,8 @@ var refusalStatus = map[trust.RefusalCode]int{
 	trust.Behind:           http.StatusConflict,
 	trust.WrongDrop:        http.StatusConflict,
 	trust.Baseless:         http.StatusConflict,
+	state.Conflict:         http.StatusConflict,
+	state.SameOfficer:      http.StatusForbidden,
 }
 
 // errorTable maps errors of other packages to responses. The first match wins. ErrUnknownOutcome is first because it wraps its cause,

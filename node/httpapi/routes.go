@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"runtime"
 
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 )
@@ -24,6 +25,7 @@ type handlers struct {
 	events      *eventHandler
 	status      *statusHandler
 	uses        *usesHandler
+	progress    *progressHandler
 	publicLists *publicListHandler
 	lists       *listHandler
 	compaction  *compactionHandler
@@ -39,6 +41,7 @@ type handlers struct {
 // openapi_test.go and docs/http-api.md.
 func (h *handlers) routes() []route {
 	const always = true
+	proposals := h.events.proposals != nil
 	publicLists, compaction := h.publicLists.lists != nil, h.compaction.compactor != nil
 	bundles, cluster := h.bundles.bundles != nil, h.cluster.members != nil
 	sessions := h.session.sessions != nil
@@ -62,6 +65,16 @@ func (h *handlers) routes() []route {
 		{"POST /v1/crls", authorityOnly, h.events.importCRL, always},
 		{"POST /v1/status-places", authorityOnly, h.publicLists.assign, publicLists},
 		{"GET /v1/status-lists/{number}", anyone, h.publicLists.list, publicLists},
+
+		{"GET /v1/authority", authorityOnly, h.events.profile, always},
+		{"POST /v1/credentials/history", authorityOnly, h.status.history, always},
+		{"POST /v1/status-previews", authorityOnly, h.events.preview, always},
+		{"GET /v1/status-progress/{position}", authorityOnly, h.progress.show, h.progress.confirmations != nil},
+		{"POST /v1/status-proposals", authorityOnly, h.events.propose, proposals},
+		{"GET /v1/status-proposals", authorityOnly, h.events.listProposals, proposals},
+		{"GET /v1/status-proposals/{id}", authorityOnly, h.events.showProposal, proposals},
+		{"POST /v1/status-proposals/{id}/approve", authorityOnly, h.events.decide(state.StageApproved), proposals},
+		{"POST /v1/status-proposals/{id}/reject", authorityOnly, h.events.decide(state.StageRejected), proposals},
 
 		// Lists and compaction statements need no token: their signatures authorize them.
 		{"GET /v1/national-list", anyone, h.lists.nationalList, always},
@@ -114,10 +127,12 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		events: &eventHandler{
 			province: cfg.Province, source: src, keys: keys, statusLog: cfg.StatusLog, now: now,
 			publication: cfg.Publication, publishTimeout: publishTimeout, stopping: stopping,
+			proposals: cfg.Proposals, secondOfficer: cfg.SecondOfficer,
 			bodies: tokenBodies, crlBodies: newBodyQuota(2*certs.MaxCRLSize, 2*certs.MaxCRLSize),
 		},
 		status:      &statusHandler{province: cfg.Province, source: src, keys: keys, now: now, bodies: verifyBodies},
 		uses:        &usesHandler{province: cfg.Province, source: src, keys: keys, records: cfg.Records, now: now, bodies: tokenBodies},
+		progress:    &progressHandler{province: cfg.Province, source: src, confirmations: cfg.Confirmations},
 		publicLists: &publicListHandler{lists: cfg.PublicLists, bodies: tokenBodies},
 		lists:       &listHandler{source: src, lists: cfg.Lists, bodies: listBodies},
 		compaction:  &compactionHandler{compactor: cfg.Compactor, bodies: listBodies},

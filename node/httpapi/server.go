@@ -59,6 +59,10 @@ type Config struct {
 
 	Connections int // maximum of open connections; default 4,096
 	PerAddress  int // maximum of open connections per address; default 1,024
+
+	Proposals     Proposals     // nil disables the routes of proposals
+	SecondOfficer bool          // final changes that the cluster signs need an approved proposal
+	Confirmations Confirmations // nil disables the progress route
 }
 
 // Limits of a request's size.

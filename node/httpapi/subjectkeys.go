@@ -89,3 +89,14 @@ func subjectInUse(reading *consensus.Reading, code trust.Province, authority str
 	}
 	return subjects[0], nil
 }
+
+// resolver returns a function that converts an identifier to the subject that the authority uses for it.
+func (k keyring) resolver(reading *consensus.Reading, code trust.Province, authority string) func(string) (trust.Subject, error) {
+	return func(identifier string) (trust.Subject, error) {
+		subjects, err := k.subjects(reading.View, code, identifier)
+		if err != nil {
+			return trust.Subject{}, err
+		}
+		return subjectInUse(reading, code, authority, subjects)
+	}
+}

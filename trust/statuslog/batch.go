@@ -53,7 +53,7 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	if key == nil {
 		return nil, errors.New("signing a status batch: no key was set")
 	}
-	if err := b.check(); err != nil {
+	if err := b.Check(); err != nil {
 		return nil, fmt.Errorf("signing a status batch: %w", err)
 	}
 	id := key.Public().ID()

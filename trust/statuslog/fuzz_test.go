@@ -28,7 +28,7 @@ func FuzzReadBatch(f *testing.F) {
 			}
 			return
 		}
-		if err := b.check(); err != nil {
+		if err := b.Check(); err != nil {
 			t.Fatalf("ReadBatch(%x) took what its own rules refuse: %v", raw, err)
 		}
 		protected := encode(&protectedMap{Algorithm: Algorithm, KeyID: b.KeyID[:], Type: PayloadType})

@@ -126,7 +126,7 @@ func decodeBatch(payload []byte) (Batch, error) {
 			return Batch{}, err
 		}
 	}
-	return b, b.check()
+	return b, b.Check()
 }
 
 func (m *eventMap) into(e *Event, i int) error {

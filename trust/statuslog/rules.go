@@ -14,8 +14,8 @@ const (
 	maxTime trust.Time = 253402300799
 )
 
-// check validates a single batch, for both Sign and ReadBatch.
-func (b *Batch) check() error {
+// Check validates a single batch, as Sign and ReadBatch do. It returns Malformed or Contradiction.
+func (b *Batch) Check() error {
 	if !b.Province.Valid() {
 		return trust.Refuse(trust.Malformed, "province %.20q of a status batch is not a province code", string(b.Province))
 	}

@@ -1,0 +1,61 @@
+package state
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+func TestProposalsExpireAndAreBounded(t *testing.T) {
+	s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	b := s.NewBatch()
+	proposal := func(n int) *OpenProposal {
+		return &OpenProposal{Now: 1, Authority: "A", Officer: "li", Events: []statuslog.Event{{Subject: trust.Subject{byte(n), byte(n >> 8)}}}}
+	}
+	decide := func(n int, stage Stage, now trust.Time) error {
+		return decideProposal(nil, b, &DecideProposal{Now: now, Authority: "A", Officer: "wang", ID: proposal(n).ID(), Stage: stage})
+	}
+	want := func(what string, err error, code trust.RefusalCode) {
+		t.Helper()
+		if reply, fatal := Refusal(err); fatal != nil || reply.Code != code {
+			t.Fatalf("%s = %v, want %q", what, err, code)
+		}
+	}
+	for n := range MaxProposals {
+		want("opening", openProposal(nil, b, proposal(n)), "")
+	}
+	want("opening one too many", openProposal(nil, b, proposal(MaxProposals)), trust.TooLarge)
+	want("recording without approval", decide(0, StageRecorded, 1), Conflict)
+	want("approving too late", decide(0, StageApproved, 2+pendingLife), Conflict)
+	want("approving", decide(1, StageApproved, 1), "")
+	want("rejecting after approval", decide(1, StageRejected, 1), Conflict)
+	want("resuming", decide(1, StageApproved, 2), "")
+	want("resuming when the key may be gone", decide(1, StageApproved, keysKept), Conflict)
+	want("rejecting", decide(2, StageRejected, 1), "")
+	want("approving after rejection", decide(2, StageApproved, 1), Conflict)
+	want("opening in its place", openProposal(nil, b, proposal(MaxProposals)), "")
+	if p, _, err := ProposalOf(b, "A", proposal(2).ID()); p != nil || err != nil {
+		t.Errorf("ProposalOf(the rejected one) = %v, %v, want it evicted", p, err)
+	}
+}
+
+// Proposals store events under the names of their Go fields. Renaming a field would drop it from stored proposals.
+func TestProposedEventsKeepTheirEncoding(t *testing.T) {
+	raw := encode(statuslog.Event{Successor: &statuslog.Link{}, Corrects: &statuslog.EventRef{}})
+	for _, name := range strings.Fields("Kind Subject Status Reason SourceCode Effective Expires Predecessor Successor Corrects province subject position index") {
+		if !bytes.Contains(raw, encode(name)) {
+			t.Errorf("encode(event) = %q, want the field %s", raw, name)
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/strictjson"
+)
+
+// An AuthorityProfile tells how the calling authority changes statuses.
+type AuthorityProfile struct {
+	Authority     string `json:"authority"`
+	Name          string `json:"name,omitzero"` // of its last anchor; absent if the trust list has none
+	Operated      bool   `json:"operated"`      // the cluster signs its events
+	SecondOfficer bool   `json:"secondOfficer"` // final changes need approval
+}
+
+// An EventPreview tells what one event would do if it were appended now, alone.
+type EventPreview struct {
+	Fault    string           `json:"fault,omitzero"` // why it would be rejected; the other fields are then absent
+	Subject  trust.Subject    `json:"subject,omitzero"`
+	Status   statuslog.Status `json:"status,omitzero"`   // in force afterwards; not the event's if another event prevails
+	Approval bool             `json:"approval,omitzero"` // it must be sent as a proposal
+}
+
+func (h *eventHandler) profile(c *call) error {
+	return c.writePrivateJSON(h.profileOf(h.source.view(), c.principal.Authority))
+}
+
+func (h *eventHandler) profileOf(v *registry.View, authority string) AuthorityProfile {
+	out := AuthorityProfile{Authority: authority, SecondOfficer: h.secondOfficer}
+	if own := v.Provinces[h.province]; own != nil && own.List != nil {
+		for _, a := range own.List.Evaluated().List.Anchors {
+			if a.Authority == authority {
+				out.Name, out.Operated = a.Name, out.Operated || a.StatusSigner == list.SignerOperator
+			}
+		}
+	}
+	return out
+}
+
+// needsApproval reports whether one officer may not append e. A correction undoes a final status, and an expiry date lets a compaction
+// drop one, so both count as final changes.
+func (h *eventHandler) needsApproval(e statuslog.Event) bool {
+	return h.secondOfficer && (e.Status.Final() || e.Corrects != nil || !e.Expires.IsZero())
+}
+
+// readEvents parses a body of type Events. It returns the events and their idempotency key, which is key unless they have a revision.
+func (h *eventHandler) readEvents(c *call, body []byte, key string) ([]statuslog.Event, string, error) {
+	var in Events
+	if err := strictjson.Unmarshal(body, &in); err != nil {
+		return nil, "", malformed("", err)
+	}
+	if in.Authority != c.principal.Authority {
+		return nil, "", errOtherAuthority
+	}
+	reading := h.source.Reading()
+	defer reading.Close()
+	events, err := in.read(h.keys.resolver(reading, h.province, in.Authority))
+	if err != nil || in.Revision == (trust.Digest{}) {
+		return events, key, err
+	}
+	if len(events) != 1 || key != "" && key != in.Revision.String() {
+		return nil, "", trust.Refuse(trust.Malformed, "revision: want one event, and no other %s", IdempotencyKey)
+	}
+	return events, in.Revision.String(), h.checkRevision(c.r.Context(), in.Authority, events[0], in.Revision)
+}
+
+// checkRevision rejects an event that was decided on an outdated history. Two concurrent requests may both pass. They share the
+// revision as their idempotency key, so the log takes only one.
+func (h *eventHandler) checkRevision(ctx context.Context, authority string, e statuslog.Event, revision trust.Digest) error {
+	reading, err := h.source.readingAt(ctx, linearizable, 0)
+	if err != nil {
+		return err
+	}
+	defer reading.Close()
+	entries, err := reading.Events(h.province, authority, e.Kind, e.Subject)
+	if err != nil || revisionOf(e.Subject, entries) == revision {
+		return err
+	}
+	if own := reading.View.Provinces[h.province]; own != nil && !h.needsApproval(e) {
+		prior, err := state.PriorResultOf(reading.Store(), h.province, own.Log.Generation, authority, revision.String())
+		if err != nil || prior != nil { // possibly a repeated request; the key decides
+			return err
+		}
+	}
+	return trust.Refuse(state.Conflict, "the credential's history has changed; read it again")
+}
+
+// checkEvents applies the rules that the leader applies to the content of a batch.
+func (h *eventHandler) checkEvents(v *registry.View, authority string, events ...statuslog.Event) error {
+	if v.National == nil {
+		return trust.Refuse(trust.NotReady, "no national list has been adopted")
+	}
+	b := statuslog.Batch{Province: h.province, Authority: authority, Number: 1, Time: h.now(), Events: slices.Clone(events)}
+	for i := range b.Events {
+		b.Events[i].Effective = cmp.Or(b.Events[i].Effective, b.Time)
+	}
+	return cmp.Or(b.Check(), b.CheckNew(), b.CheckTime(b.Time, time.Duration(v.National.Policy.Skew)*time.Second))
+}
+
+func (h *eventHandler) preview(c *call) error {
+	var in Events
+	if err := c.readJSON(h.bodies, statuslog.MaxBatchBytes, &in); err != nil {
+		return err
+	}
+	if in.Authority != c.principal.Authority {
+		return errOtherAuthority
+	}
+	if len(in.Events) > statuslog.MaxEvents {
+		return trust.Refuse(trust.Malformed, "events: %d, want at most %d", len(in.Events), statuslog.MaxEvents)
+	}
+	reading, err := h.source.readingAt(c.r.Context(), linearizable, 0)
+	if err != nil {
+		return err
+	}
+	defer reading.Close()
+	resp := make([]EventPreview, len(in.Events))
+	for i := range resp {
+		resp[i], err = h.previewOne(reading, &Events{Authority: in.Authority, Events: in.Events[i : i+1]})
+		if r, refused := trust.AsRefusal(err); refused && r.Code != trust.NotReady {
+			resp[i].Fault = r.Detail
+		} else if err := cmp.Or(err, c.r.Context().Err()); err != nil {
+			return err
+		}
+	}
+	return c.writePrivateJSON(resp)
+}
+
+func (h *eventHandler) previewOne(reading *consensus.Reading, in *Events) (none EventPreview, _ error) {
+	events, err := in.read(h.keys.resolver(reading, h.province, in.Authority))
+	if err != nil {
+		return none, err
+	}
+	e, now := events[0], max(h.now(), reading.View.Newest)
+	if err := h.checkEvents(reading.View, in.Authority, e); err != nil {
+		return none, err
+	}
+	entries, err := reading.Events(h.province, in.Authority, e.Kind, e.Subject)
+	e.Effective = cmp.Or(e.Effective, now)
+	after := statuslog.Fold(append(slices.Clip(entries), statuslog.Entry{Authority: in.Authority, Event: e}), max(now, e.Effective))
+	return EventPreview{Subject: e.Subject, Status: after.Status, Approval: h.needsApproval(e)}, err
+}

@@ -1,0 +1,167 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// Proposals stores changes that wait for a second officer. Both methods are idempotent and return once the cluster has committed.
+type Proposals interface {
+	OpenProposal(context.Context, *state.OpenProposal) error
+	DecideProposal(context.Context, *state.DecideProposal) error
+}
+
+// A Proposal is a change of status that one officer proposes and another approves.
+type Proposal struct {
+	ID       trust.Digest `json:"id"`
+	Stage    string       `json:"stage"` // pending, approved (approve again to finish), recorded, rejected or expired
+	Proposer string       `json:"proposer"`
+	Proposed trust.Time   `json:"proposed"`
+	Own      bool         `json:"own"` // the caller is the proposer
+	Decider  string       `json:"decider,omitzero"`
+	Decided  trust.Time   `json:"decided,omitzero"`
+	Count    uint32       `json:"count"`             // number of events
+	Events   []Event      `json:"events"`            // only the first in a list of proposals, and once recorded or rejected
+	Position *uint64      `json:"position,omitzero"` // in the status log, once recorded
+}
+
+var errApprovalRequired = problem(http.StatusForbidden, "approval-required", "This province requires a second officer for final changes",
+	"send the events to POST /v1/status-proposals, or use the console")
+
+func (h *eventHandler) propose(c *call) error {
+	body, err := c.readBody(h.bodies, statuslog.MaxBatchBytes)
+	if err != nil {
+		return err
+	}
+	q := &state.OpenProposal{Authority: c.principal.Authority, Officer: c.principal.Name}
+	if q.Key, err = idempotencyKey(c.r); err != nil {
+		return err
+	}
+	if q.Events, q.Key, err = h.readEvents(c, body, q.Key); err != nil {
+		return err
+	}
+	if q.Key == "" {
+		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", IdempotencyKey)
+	}
+	view := h.source.view()
+	if err := h.checkEvents(view, q.Authority, q.Events...); err != nil {
+		return err
+	}
+	if !h.profileOf(view, q.Authority).Operated {
+		return trust.Refuse(trust.UnknownKey, "the cluster does not sign for this authority")
+	}
+	ctx, cancel := c.proposing()
+	defer cancel()
+	if err := h.proposals.OpenProposal(ctx, q); err != nil {
+		return err
+	}
+	return h.writeProposal(c, q.ID())
+}
+
+func (h *eventHandler) listProposals(c *call) error {
+	reading, err := h.source.readingAt(c.r.Context(), linearizable, 0)
+	if err != nil {
+		return err
+	}
+	defer reading.Close()
+	all, err := state.Proposals(reading.Store(), c.principal.Authority)
+	if err != nil {
+		return err
+	}
+	resp := []Proposal{}
+	for _, p := range slices.Backward(all) {
+		resp = append(resp, h.proposalOf(c, &p, nil))
+	}
+	return c.writePrivateJSON(resp)
+}
+
+func (h *eventHandler) showProposal(c *call) error {
+	id, err := trust.ParseDigest(c.r.PathValue("id"))
+	if err != nil {
+		return malformed("id", err)
+	}
+	return h.writeProposal(c, id)
+}
+
+// decide returns the handler that moves a proposal to a stage. The state machine enforces who may do so, and that one decision wins.
+func (h *eventHandler) decide(stage state.Stage) func(*call) error {
+	return func(c *call) error {
+		id, err := trust.ParseDigest(c.r.PathValue("id"))
+		if err != nil {
+			return malformed("id", err)
+		}
+		if _, _, err := h.loadProposal(c, id); err != nil {
+			return err
+		}
+		ctx, cancel := c.proposing()
+		defer cancel()
+		q := state.DecideProposal{Authority: c.principal.Authority, Officer: c.principal.Name, ID: id, Stage: stage}
+		if err := h.proposals.DecideProposal(ctx, &q); err != nil {
+			return err
+		}
+		if err := h.appendApproved(ctx, c, q); err != nil {
+			return err
+		}
+		return h.writeProposal(c, id)
+	}
+}
+
+// appendApproved appends the events of a proposal if it is approved. Its ID is the idempotency key, so any node may repeat this.
+func (h *eventHandler) appendApproved(ctx context.Context, c *call, q state.DecideProposal) error {
+	p, events, err := h.loadProposal(c, q.ID)
+	if err != nil || p.Stage != state.StageApproved {
+		return err
+	}
+	receipt, err := h.statusLog.AppendOnce(ctx, q.Authority, q.ID.String(), events)
+	if err != nil {
+		return err
+	}
+	c.log.Info("appended an approved proposal", "proposer", p.Proposer, "approver", p.Decider, "position", receipt.Position)
+	q.Stage, q.Position = state.StageRecorded, receipt.Position
+	if err := h.proposals.DecideProposal(ctx, &q); err != nil {
+		return fmt.Errorf("%w: closing a proposal whose events are in the log: %v", consensus.ErrUnknownOutcome, err)
+	}
+	return nil
+}
+
+func (h *eventHandler) loadProposal(c *call, id trust.Digest) (*state.Proposal, []statuslog.Event, error) {
+	reading, err := h.source.readingAt(c.r.Context(), linearizable, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer reading.Close()
+	p, events, err := state.ProposalOf(reading.Store(), c.principal.Authority, id)
+	if err == nil && p == nil {
+		err = notFound("This authority has no such proposal")
+	}
+	return p, events, err
+}
+
+func (h *eventHandler) writeProposal(c *call, id trust.Digest) error {
+	p, events, err := h.loadProposal(c, id)
+	if err != nil {
+		return err
+	}
+	return c.writePrivateJSON(h.proposalOf(c, p, events))
+}
+
+func (h *eventHandler) proposalOf(c *call, p *state.Proposal, events []statuslog.Event) Proposal {
+	out := Proposal{
+		ID: p.ID, Stage: string(p.StageAt(h.now())), Proposer: p.Proposer, Proposed: p.Proposed, Own: p.Proposer == c.principal.Name,
+		Decider: p.Decider, Decided: p.Decided, Count: p.Count, Events: []Event{eventOf(&p.First)},
+	}
+	for i := 1; i < len(events); i++ {
+		out.Events = append(out.Events, eventOf(&events[i]))
+	}
+	if p.Stage == state.StageRecorded {
+		out.Position = &p.Position
+	}
+	return out
+}

@@ -1,0 +1,223 @@
+package node_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// An officer calls one node with one token.
+type officer struct {
+	t     *testing.T
+	node  *nodetest.Node
+	token string
+}
+
+// call returns "ok" or the code of the problem. It uses GET if in is nil, and repeats the request while the cluster is unavailable.
+func (o officer) call(path string, in, out any) string {
+	method, body := http.MethodGet, []byte(nil)
+	if in != nil {
+		method, body = http.MethodPost, trusttest.Must(strictjson.Marshal(in))
+	}
+	problem := httpapi.Problem{}
+	o.until(path+" is available", func() bool {
+		r := trusttest.Must(http.NewRequest(method, "http://"+o.node.API()+"/v1/"+path, bytes.NewReader(body)))
+		r.Header = http.Header{"Authorization": {"Bearer " + o.token}, "Content-Type": {"application/json"}}
+		r.Close = true
+		resp := trusttest.Must(http.DefaultClient.Do(r))
+		defer resp.Body.Close()
+		into := any(&problem)
+		if resp.StatusCode == http.StatusOK {
+			problem.Code, into = "ok", &out
+		}
+		if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
+			o.t.Errorf("%s: %v", path, err)
+		}
+		return resp.StatusCode != http.StatusServiceUnavailable
+	})
+	return problem.Code
+}
+
+func (o officer) until(what string, done func() bool) {
+	ctx, cancel := context.WithTimeout(o.t.Context(), time.Minute)
+	defer cancel()
+	if err := nodetest.Until(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
+		o.t.Error(err)
+	}
+}
+
+func (o officer) want(code, path string, in, out any) {
+	o.t.Helper()
+	if got := o.call(path, in, out); got != code {
+		o.t.Fatalf("%s at %s = %s, want %s", path, o.node.Name, got, code)
+	}
+}
+
+// atOnce runs the calls concurrently and returns their results in order.
+func atOnce(calls ...func() string) []string {
+	var group sync.WaitGroup
+	results := make([]string, len(calls))
+	for i, call := range calls {
+		group.Go(func() { results[i] = call() })
+	}
+	group.Wait()
+	return results
+}
+
+// officers are three officers of one authority, each at another node of a province that requires approval.
+type officers struct {
+	*testing.T
+	authority               *trusttest.Authority
+	li, wang, zhao, foreign officer
+}
+
+func TestOfficers(t *testing.T) {
+	f := start(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+		{Province: home, Nodes: 3, Configure: func(c *config.Config) { c.API.SecondOfficer = true }, Authorities: []trusttest.Grant{
+			{ID: "police", Types: []string{licence}, Operated: true}, {ID: "hospital", Types: []string{health}, Operated: true},
+		}},
+		{Province: elsewhere},
+	}})
+	nodes, authorities := f.Clusters[0].Nodes, f.Provinces[home].Authorities
+	add := func(name string, n *nodetest.Node) officer {
+		return officer{t, n, trusttest.Must(access.AddToken(n.Config.API.Tokens, name, authorities[0].Code))}
+	}
+	o := officers{t, authorities[0], add("li", nodes[0]), add("wang", nodes[1]), add("zhao", nodes[2]), officer{t, nodes[0], authorities[1].Token}}
+	if err := f.PublishAll(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range nodes {
+		o.li.until("the tokens are loaded", func() bool { return officer{t, n, o.zhao.token}.call("authority", nil, nil) == "ok" })
+	}
+	position := o.approval()
+	for range 5 {
+		o.decisionsAtOnce()
+		o.changesAtOnce()
+	}
+	o.outdatedRevision()
+
+	var progress httpapi.Progress
+	confirmed := func(at officer, position uint64) bool {
+		return at.call(fmt.Sprint("status-progress/", position), nil, &progress) == "ok" && progress.Provinces[0].Confirmed
+	}
+	for _, at := range []officer{o.li, o.wang, o.zhao} {
+		at.until("the other province confirms", func() bool { return confirmed(at, position) })
+	}
+	there := f.Clusters[1].Nodes[0]
+	if held, _, err := there.ProvinceState(t.Context(), home); err != nil || held.Log.Size <= position {
+		t.Errorf("the province that confirmed has %d leaves, %v, want more than %d", held.Log.Size, err, position)
+	}
+	if err := there.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	var receipt httpapi.Receipt
+	o.li.want("ok", "status-batches", o.change(o.credential(), "suspended"), &receipt)
+	if confirmed(o.li, receipt.Position) || progress.Position != receipt.Position || len(progress.Provinces) != 1 {
+		t.Errorf("progress with a stopped province = %+v, want one that has not confirmed", progress)
+	}
+	o.li.want("not-found", fmt.Sprint("status-progress/", receipt.Position+1), nil, nil)
+}
+
+func (o officers) credential() (h httpapi.History) {
+	_, handle := o.authority.Issue()
+	o.li.want("ok", "credentials/history", httpapi.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
+	return h
+}
+
+func (o officers) change(h httpapi.History, status string) httpapi.Events {
+	return httpapi.Events{Authority: o.authority.Code, Revision: h.Revision, Events: []httpapi.Event{{Subject: &h.Subject, Status: status}}}
+}
+
+func (o officers) wantEvents(h httpapi.History, want int) (now httpapi.History) {
+	o.Helper()
+	o.zhao.want("ok", "credentials/history", httpapi.HistoryRequest{Subject: &h.Subject}, &now)
+	if len(now.Events) != want {
+		o.Fatalf("history = %+v, want %d events", now.Events, want)
+	}
+	return now
+}
+
+func (o officers) propose(in httpapi.Events) (path string) {
+	var p httpapi.Proposal
+	o.li.want("ok", "status-proposals", in, &p)
+	return "status-proposals/" + p.ID.String()
+}
+
+// approval tries every way around the second officer, and returns the position of the approved revocation.
+func (o officers) approval() uint64 {
+	h := o.credential()
+	for _, e := range []httpapi.Event{
+		{Status: "吊销"}, {Status: "04"}, {Status: "rescinded"}, {Status: "lapsed"}, {Status: "superseded"}, {Kind: "certificate", Status: "revoked"},
+		{Status: "valid", Corrects: &httpapi.Position{}}, {Status: "valid", Expires: trust.TimeOf(time.Now().Add(time.Hour))},
+	} {
+		e.Subject = &h.Subject
+		in := httpapi.Events{Authority: o.authority.Code, Events: []httpapi.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, e}}
+		o.li.want("approval-required", "status-batches", in, nil)
+	}
+	path := o.propose(o.change(h, "revoked"))
+	o.wang.want("ok", "status-proposals", o.change(h, "revoked"), nil) // a repetition leaves li the proposer
+	o.wang.want("conflict", "status-proposals", o.change(h, "cancelled"), nil)
+	officer{o.T, o.wang.node, o.li.token}.want("same-officer", path+"/approve", "", nil)
+	o.foreign.want("not-found", path+"/approve", "", nil)
+	o.foreign.want("not-found", path, nil, nil)
+	o.wantEvents(h, 0)
+
+	var p httpapi.Proposal
+	got := atOnce(func() string { return o.wang.call(path+"/approve", "", &p) }, func() string { return o.zhao.call(path+"/approve", "", nil) })
+	if !slices.Equal(got, []string{"ok", "ok"}) || p.Stage != "recorded" || p.Proposer != "li" {
+		o.Fatalf("two approvals = %v, %+v, want both to see li's proposal recorded", got, p)
+	}
+	o.li.want("conflict", path+"/reject", "", nil)
+	var previews []httpapi.EventPreview
+	in := o.change(o.wantEvents(h, 1), "valid")
+	in.Events = append(in.Events, httpapi.Event{Handle: "1", Status: "valid"})
+	if o.li.want("ok", "status-previews", in, &previews); previews[0].Status != statuslog.StatusRevoked || previews[1].Fault == "" {
+		o.Errorf("previews = %+v, want still revoked, and a fault", previews)
+	}
+	return *p.Position
+}
+
+func (o officers) decisionsAtOnce() {
+	h := o.credential()
+	path := o.propose(o.change(h, "revoked"))
+	got := atOnce(func() string { return o.zhao.call(path+"/reject", "", nil) }, func() string { return o.wang.call(path+"/approve", "", nil) })
+	if !slices.Contains(got, "ok") || !slices.Contains(got, "conflict") {
+		o.Fatalf("rejection and approval at once = %v, want one conflict", got)
+	}
+	o.wantEvents(h, slices.Index(got, "ok"))
+}
+
+func (o officers) changesAtOnce() {
+	h := o.credential()
+	in := []httpapi.Events{o.change(h, "suspended"), o.change(h, "not-active")}
+	got := atOnce(func() string { return o.li.call("status-batches", in[0], nil) }, func() string { return o.wang.call("status-batches", in[1], nil) })
+	if !slices.Contains(got, "ok") || !slices.Contains(got, "key-reused") {
+		o.Fatalf("two changes at once = %v, want one rejected", got)
+	}
+	o.zhao.want("ok", "status-batches", in[slices.Index(got, "ok")], nil)
+	o.wantEvents(h, 1)
+}
+
+func (o officers) outdatedRevision() {
+	h := o.credential()
+	o.wang.want("ok", "status-batches", o.change(httpapi.History{Subject: h.Subject}, "suspended"), nil)
+	o.li.want("conflict", "status-batches", o.change(h, "valid"), nil)
+	o.li.want("conflict", "status-proposals", o.change(h, "revoked"), nil)
+	o.wantEvents(h, 1)
+}
