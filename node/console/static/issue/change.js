@@ -1,0 +1,98 @@
+// The Change screen: the form, and beside it the sentence that the country will get.
+
+import { $, button, download, fill, h, notice, sign } from "../lib/dom.js";
+import { t } from "../lib/text.js";
+import { parseTime, toCSV } from "./csv.js";
+import { declare, persist, preview, profile } from "./requests.js";
+import { crumb, field, firstButton, go } from "./screen.js";
+import { confirmation, ownSignature, speaker, statement, unknownOutcome } from "./statement.js";
+import { reasonFault, sentence, statuses, verbOf } from "./words.js";
+
+/** Shows the form for a credential of the Credential screen, with a status chosen. A final status in force makes it a correction. */
+export function changeScreen({ page, show }, credential, chosen) {
+  const before = credential.current?.event.status ?? "valid";
+  const corrects = statuses[before].final ? credential.current.position : undefined;
+  const form = changeForm(before, chosen);
+  const draft = () => readForm(form, { subject: credential.subject, corrects });
+  const needsApproval = (event) => profile.operated && profile.secondOfficer && Boolean(corrects || statuses[event.status].final);
+
+  async function action(report) {
+    const { event, fault } = draft();
+    const retrying = () => report(notice("open", t("节点没有应答，还没有发出，正在重试。", "The node does not respond. Nothing was sent; retrying.")));
+    const objection = fault || objectionTo(event, (await persist(() => preview([event]), retrying))[0]);
+    if (objection) return report(notice("no", t("没有发出。", "Nothing was sent. "), objection));
+    const change = { events: [event], approval: needsApproval(event), revision: credential.revision };
+    const result = await persist(() => declare(change), () => report(unknownOutcome()));
+    if (change.approval) go("approval", result.id, credential);
+    else go("progress", result.position, { credential, event, index: result.first, overruled: result.overruled?.length });
+  }
+
+  const cancel = button(t("不改变", "Change nothing"), () => go("credential", credential.query));
+  const ending = profile.operated ? confirmation({ subject: credential.subject, action }, cancel) : fileEnding(draft, cancel);
+  const says = h("div", { "aria-live": "polite" });
+  function update() {
+    const { event, fault } = draft();
+    const verb = verbOf(event);
+    fill(says, speaker(), fault ? notice("no", fault) : statement(sentence(event, credential.typeName)), effect(event, needsApproval(event)));
+    $(".final", ending)?.replaceChildren(needsApproval(event) ? t(`提请复核${verb}`, `Ask for approval: ${verb}`) : t(`向全国声明${verb}`, `Say nationwide: ${verb}`));
+  }
+  form.addEventListener("input", update);
+  update();
+  page.classList.add("narrow");
+  show(crumb(credential), h("h1", { tabindex: -1 }, corrects ? t("更正证照状态", "Correct the status") : t("改变证照状态", "Change the status")),
+    h("div.two", form, h("section.says", says, ending)));
+}
+
+function changeForm(before, chosen) {
+  const choice = (name) => h("div.choice", h("input", { type: "radio", name: "status", id: name, value: name, checked: name === chosen }),
+    h("label", { for: name }, statuses[name].verb), h("span", statuses[name].hint ?? t("证照可以继续使用", "It can be used again")));
+  const choices = ["valid", "suspended", "revoked", "cancelled", "rescinded"].filter((name) => name !== before);
+  return h("form", { autocomplete: "off", onsubmit: (event) => event.preventDefault() },
+    h("fieldset.field", h("legend", t("改为", "Change")), choices.map(choice)),
+    field(t("原因", "Reason"), h("input", { id: "reason", type: "text" }),
+      t("全国各省都能看到。不要写姓名、证号和案情。", "Every province can read it. Give no names, numbers or details of the case.")),
+    field(t("生效时间", "Effective from"), h("input", { id: "effective", type: "text", value: t("立即", "now") }),
+      t("“立即”，或过去的时间，如 2026-01-31 08:00", "“now”, or a past time such as 2026-01-31 08:00")));
+}
+
+// Returns the event, and a fault if it must not be sent.
+function readForm({ elements }, base) {
+  const [reason, time] = [elements.reason.value.trim(), elements.effective.value.normalize("NFKC").trim()];
+  const event = { ...base, status: elements.status.value, reason: reason || undefined };
+  const why = reasonFault(reason);
+  if (why) return { event, fault: t(`原因${why}，请改写。`, `Rewrite the reason. ${why}.`) };
+  if (["", "立即", "now"].includes(time)) return { event };
+  event.effective = parseTime(`${time.replace(" ", "T")}:00`);
+  const past = event.effective && new Date(event.effective) <= Date.now();
+  return { event, fault: !past && t("生效时间应是“立即”或过去的时间。", "The effective time must be “now” or in the past.") };
+}
+
+function objectionTo(event, { fault, status }) {
+  if (fault || status === event.status) return fault;
+  if (event.corrects && statuses[status].final) return ""; // Several final events are corrected one by one.
+  const { state } = statuses[status];
+  return t(`另一条声明优先，证照仍会是“${state}”。请返回查看状态记录。`, `Another statement prevails, so it would stay “${state}”. Go back and read the history.`);
+}
+
+function effect(event, approval) {
+  const status = statuses[event.status];
+  return [
+    h("p.lead", approval ? t("另一位经办人复核后，各省核验这个证照都会显示：", "After a second officer approves, a check in any province shows:")
+      : t("各省收到后，核验这个证照都会显示：", "Once a province has it, a check there shows:")),
+    h("p.shown.lead", sign(status.sign), " ", h("b", status.shown ? t("无效", "Invalid") : status.state), "　",
+      status.shown ?? t("前提是未过期，也没有其他问题", "unless it has expired or has another fault")),
+  ];
+}
+
+// Only NDJSON can express a correction.
+function fileEnding(draft, cancel) {
+  const file = draft().event.corrects ? "status.ndjson" : "status.csv";
+  const save = () => {
+    const { event, fault } = draft();
+    const columns = ["subject", "status", "reason", "effective"];
+    if (fault) $("#reason").focus();
+    else if (event.corrects) download(file, "application/x-ndjson", `${JSON.stringify(event)}\n`);
+    else download(file, "text/csv", toCSV([columns, columns.map((name) => event[name])]));
+  };
+  return h("div", ownSignature(file), h("div.buttons", firstButton(t(`下载 ${file}`, `Download ${file}`), save), cancel));
+}

@@ -1,0 +1,113 @@
+// The Credential screen: a credential's status, its history and where it was used.
+
+import { $, button, fill, h, notice, sign } from "../lib/dom.js";
+import { provinceName } from "../lib/shell.js";
+import { date, t, when } from "../lib/text.js";
+import { isOpen, proposalList } from "./approval.js";
+import { ask } from "./requests.js";
+import { firstButton, go, sheet, state, table } from "./screen.js";
+import { searchForm } from "./search.js";
+import { explain, numberOf, statuses, verbOf } from "./words.js";
+
+/** Shows the credential that query names. Without a query it shows the authority's proposals. */
+export async function credentialScreen({ page, show, signal }, query) {
+  const result = h("div", { "aria-live": "polite" });
+  show(searchForm(signal), result);
+  $("#q", page).focus();
+  try {
+    const [proposals, history] = await Promise.all([ask("status-proposals"), query && ask("credentials/history", query)]);
+    fill(result, history ? describe(query, history, proposals) : proposalList(proposals));
+  } catch (error) {
+    if (error.status === undefined) throw error;
+    fill(result, notice("open", explain(error)));
+  }
+}
+
+const message = (reason) => t(reason.zh, reason.en) ?? reason.code;
+
+function describe(query, history, proposals) {
+  const { verdict, subject, events } = history;
+  if (history.foreign) {
+    const issuer = verdict?.issuer.name;
+    const detail = issuer ? t(`只有${issuer}能改变它的状态。`, `Only ${issuer} can change its status.`)
+      : t("只有其他机关声明过它的状态。如确属本机关，请扫码查找。", "Only other authorities have stated its status. If it is yours, scan it.");
+    return state("open", t("不是本机关签发的", "Not issued by this authority"), detail);
+  }
+  if (!subject) return state("unread", t("没有认出这个证照", "The credential was not recognised"), verdict?.reasons.map(message).join(" "));
+
+  const current = events.find((e) => e.inForce);
+  const status = statuses[current?.event.status ?? "valid"];
+  const { typeName, expires, issued, presentation } = verdict?.credential ?? {};
+  const credential = { query, subject, typeName, current, number: numberOf(subject), revision: history.revision };
+  const facts = [
+    typeName, t("编号 ", "number ") + credential.number, expires && !presentation && t("有效期至 ", "expires ") + date(expires),
+    query.handle && t("状态编号 ", "handle ") + query.handle, query.identifier && t("证照标识 ", "identifier ") + query.identifier,
+  ];
+  const title = current ? status.state : t("没有状态记录，按签发时的状态", "No status was stated; it stands as issued");
+  const waiting = proposals.find((p) => isOpen(p) && p.count === 1 && p.events[0].subject === subject);
+  const known = current || verdict;
+  return [
+    state(known ? status.sign : "open", title, facts.filter(Boolean).join(t("，", ", ")), actions(credential, status)),
+    !known && notice("open", t("输错的号码也会这样显示。改变状态前请核对。", "A mistyped number looks the same. Check it before you change the status.")),
+    verdict && verdict.result !== "valid" && status === statuses.valid &&
+      notice("open", t("现在核验不会显示有效：", "A check does not show it as valid: "), message(verdict.reasons[0])),
+    waiting && notice("open", t(`${waiting.proposer} 已提请${verbOf(waiting.events[0])}，等待复核。`, `A proposal by ${waiting.proposer} awaits approval. `),
+      button(t("查看", "Open"), () => go("approval", waiting.id, credential))),
+    h("div.two", story(credential, events, !presentation && issued), uses(query.identifier ? query : { subject })),
+  ];
+}
+
+function actions(credential, status) {
+  const change = (to) => () => go("change", credential, to);
+  if (status.final) return button(t("更正", "Correct"), change("valid"));
+  return [
+    status === statuses.valid ? button(statuses.suspended.verb, change("suspended"))
+      : firstButton(status === statuses.suspended ? t("解除暂扣", "Reinstate") : statuses.valid.verb, change("valid")),
+    button(t("吊销、注销或撤销", "Revoke, cancel or rescind"), change("revoked")),
+  ];
+}
+
+function story(credential, events, issued) {
+  const item = ({ event, position, recorded }) => {
+    const corrected = events.some(({ event: { corrects } }) => corrects?.position === position.position && corrects.index === position.index);
+    const details = [when(event.effective), event.reason, when(recorded) !== when(event.effective) && t("记录于 ", "recorded ") + when(recorded)];
+    const onclick = (click) => {
+      click.preventDefault();
+      go("progress", position.position, { credential, event, index: position.index });
+    };
+    return h("li", sign(statuses[event.status].sign), h("b", verbOf(event), corrected && t("（已被更正）", " (corrected)")),
+      h("span", details.filter(Boolean).join(t("，", ", ")), " ", h("a", { href: `#progress=${position.position}`, onclick }, t("进度", "Progress"))));
+  };
+  return sheet(t("状态记录", "History"), t("最近的在上面", "Newest first"),
+    h("ol.story", events.map(item).reverse(), issued && h("li", sign("ok"), h("b", t("签发", "Issued")), h("span", date(issued)))));
+}
+
+const results = { valid: ["ok", t("有效", "Valid")], invalid: ["no", t("无效", "Invalid")], indeterminate: ["open", t("无法判定", "Undecided")] };
+
+function useRow({ time, province, result, reasons }) {
+  const [kind, word] = results[result];
+  return [when(time), provinceName(province), [sign(kind), " ", word, kind !== "ok" && reasons[0] && t("：", ": ") + message(reasons[0])]];
+}
+
+// The records load by themselves, because a silent node delays them for seconds.
+function uses(query) {
+  const [note, body] = [h("span"), h("div", h("p.pad.muted", t("正在读取…", "Loading…")))];
+  async function load(earlier, silent, before) {
+    try {
+      const page = await ask("credentials/uses", { ...query, before });
+      const [all, missing] = [[...earlier, ...page.uses], new Set([...silent, ...(page.missing ?? [])])];
+      const [days, n] = [Math.round((Date.now() - new Date(page.since)) / 86_400_000), all.length + (page.next ? "+" : "")];
+      fill(note, t(`最近 ${days} 天 ${n} 次，其他机关看不到`, `${n} in the last ${days} days; hidden from other authorities`));
+      fill(body,
+        missing.size > 0 && notice("open", t(`${missing.size} 个节点没有应答，记录可能不全`, `${missing.size} of the nodes did not respond; records may be missing`)),
+        all.length > 0 && table([t("时间", "Time"), t("核验地", "Checked in"), t("结果", "Result")], all.map(useRow)),
+        page.next && h("p.pad", button(t("更早的记录", "Earlier records"), () => load(all, missing, page.next))));
+    } catch (error) {
+      if (error.status === undefined) throw error;
+      fill(body, h("p.pad", error.status === 404 ? t("本省不保存用证记录。", "This province keeps no records of use.") : explain(error)));
+    }
+  }
+  load([], []);
+  return sheet(t("用证记录", "Records of use"), note, body,
+    h("p.pad.muted.small", t("记录不含姓名和具体地点。查看本页会留下查询日志。", "Records contain no names or exact places. Opening this page is logged.")));
+}

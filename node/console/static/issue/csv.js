@@ -1,0 +1,87 @@
+// Reads files of events (docs/formats/events.md) and names their faults by line and column. The node checks each event again.
+
+import { t } from "../lib/text.js";
+import { reasonFault, statuses } from "./words.js";
+
+const names = ["handle", "identifier", "subject"];
+const columns = [...names, "kind", "status", "reason", "sourceCode", "effective", "expires"];
+const exportAgain = t("从签发系统重新导出这一行", "Export this line again");
+const lostDigits = { problem: t("表格软件把它当作数字，丢了位数", "A spreadsheet rounded it"), remedy: t("把这一列设为文本后重填", "Format the column as text and fill it again") };
+const statusByWord = new Map(Object.entries(statuses).flatMap(([name, s]) => [name, s.zh, ...s.also].map((word) => [word, name])));
+
+/** Encodes rows, with the byte order mark that spreadsheets need. */
+export const toCSV = (rows) => `\ufeff${rows.map((row) => row.map((v) => `"${String(v ?? "").replaceAll('"', '""')}"`).join(",")).join("\r\n")}\r\n`;
+
+/** Converts RFC 3339 to whole seconds in UTC, or returns undefined. A time without a zone is local. */
+export function parseTime(text) {
+  const [, day] = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?$/.exec(text) ?? [];
+  if (!day || !new Date(day).toJSON()?.startsWith(day)) return undefined; // Date turns 30 February into March.
+  return new Date(text).toJSON()?.replace(/\.\d+/, "");
+}
+
+function decode(bytes) {
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch {
+    return new TextDecoder("gb18030").decode(bytes);
+  }
+}
+
+// Returns the fields of a line, or null if it is too long, undecodable or wrongly quoted.
+function split(line) {
+  if (line.length > 8192 || line.includes("\ufffd")) return null;
+  const pattern = /(?:"((?:[^"]|"")*)"|([^",]*))(,|$)/y;
+  for (let fields = [], match; (match = pattern.exec(line)); ) {
+    fields.push(match[1]?.replaceAll('""', '"') ?? match[2]);
+    if (!match[3]) return fields;
+  }
+  return null;
+}
+
+const hexadecimal = (digits) => (text) => {
+  if (text.length !== digits) return { problem: t(`有 ${text.length} 位，应为 ${digits} 位`, `${text.length} digits, not ${digits}`) };
+  return /^[0-9a-f]+$/i.test(text) ? text.toLowerCase() : { problem: t("只能有 0–9 和 a–f", "Only 0–9 and a–f are allowed") };
+};
+const time = (text) => (/(Z|[+-]\d\d:\d\d)$/.test(text) && parseTime(text)) ||
+  { problem: t("不是带时区的时间", "Not a time with a zone"), remedy: t("写成 ", "Write it like ") + "2026-01-31T08:00:00+08:00" };
+
+// Each returns a column's value, or a fault.
+const readers = {
+  handle: hexadecimal(32),
+  subject: hexadecimal(64),
+  effective: time,
+  expires: time,
+  identifier: (text) => (/^\d+([.,]\d+)?e\+\d+$/i.test(text) ? lostDigits : text),
+  status: (text) => statusByWord.get(text) ??
+    { problem: t("没有这种状态", "No such status"), remedy: t("填“注销”“吊销”“撤销”“失效”“暂扣”或“有效”", "Use cancelled, revoked, rescinded, lapsed, suspended or valid") },
+  reason: (text) => (reasonFault(text) ? { problem: reasonFault(text), remedy: t("改写。原因在全国可见", "Rewrite it: every province can read it") } : text),
+};
+
+// A fault quotes its field unless that may be personal data.
+function readLine(header, fields) {
+  if (fields?.length !== header.length) return { problem: t(`读不出 ${header.length} 列`, `It does not have ${header.length} readable columns`) };
+  const event = {};
+  for (const [i, column] of header.entries()) {
+    const text = fields[i];
+    if (!text && column !== "status") continue;
+    const value = readers[column]?.(text) ?? text;
+    if (value.problem) return { ...value, column, content: column === "identifier" || reasonFault(text) ? t("（不显示）", "(hidden)") : text.slice(0, 40) };
+    event[column] = value;
+  }
+  if (names.filter((name) => event[name]).length === 1) return { event };
+  return { problem: t("handle、identifier、subject 应恰好填一个", "Give exactly one of handle, identifier and subject") };
+}
+
+/** Returns one row for each line that is not empty: { line, remedy }, and either event or { problem, column, content }. */
+export function readEvents(bytes) {
+  const [header, ...lines] = decode(bytes).split(/\r?\n/).map(split);
+  const known = header?.every((name, i) => columns.includes(name) && header.indexOf(name) === i);
+  if (!known || !header.includes("status") || !names.some((name) => header.includes(name))) {
+    return [{ line: 1, problem: t("列名不对", "Wrong column names"), remedy: t("存为 CSV，第一行如 ", "Save as CSV with a first line like ") + "handle,status,reason" }];
+  }
+  const rows = lines.flatMap((fields, i) => (fields?.every((f) => !f) ? [] : { line: i + 2, remedy: exportAgain, ...readLine(header, fields) }));
+  const long = rows.filter((row) => /^\d{18,}$/.test(row.event?.identifier));
+  const rounded = long.filter((row) => /^\d{15}0+$/.test(row.event.identifier));
+  if (rounded.length * 100 > long.length) for (const row of rounded) Object.assign(row, lostDigits, { column: "identifier" });
+  return rows;
+}

@@ -1,0 +1,40 @@
+// The officer's requests. Every write is idempotent, so it is repeated until its outcome is known.
+
+import { api } from "../lib/api.js";
+import { authorized } from "../lib/session.js";
+import { pause } from "./screen.js";
+
+/** The response of GET /v1/authority. main.js fills it. */
+export const profile = {};
+
+/** Calls the API below /v1/. It posts json, if given. If the session has ended, it waits for the user to sign in again. */
+export const ask = (path, json, headers) => api(`/v1/${path}`, { json, headers, send: authorized });
+
+/** Returns for each event what it would do. */
+export const preview = (events) => ask("status-previews", { authority: profile.authority, events });
+
+/** Reports whether a request may succeed, or may have succeeded, despite an error. */
+export const transient = ({ status }) => status === 0 || status === 408 || status === 429 || status >= 500;
+
+/** Repeats request() until the node accepts or rejects it, and calls onUnknown() before each repetition. */
+export async function persist(request, onUnknown) {
+  const warn = (event) => event.preventDefault();
+  addEventListener("beforeunload", warn);
+  try {
+    for (let wait = 500; ; wait = Math.min(2 * wait, 5000)) {
+      try {
+        return await request();
+      } catch (error) {
+        if (!transient(error)) throw error;
+      }
+      onUnknown();
+      await pause(wait);
+    }
+  } finally {
+    removeEventListener("beforeunload", warn);
+  }
+}
+
+/** Sends events under a key or a revision. It returns a proposal if approval is set, and a receipt otherwise. */
+export const declare = ({ events, approval, revision, key = revision }) =>
+  ask(approval ? "status-proposals" : "status-batches", { authority: profile.authority, events, revision }, { "Idempotency-Key": key });

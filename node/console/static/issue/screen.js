@@ -1,0 +1,58 @@
+// Shows one screen at a time, and has the parts that the screens share.
+
+import { $, button, fill, h, sign } from "../lib/dom.js";
+import { t } from "../lib/text.js";
+import { explain } from "./words.js";
+
+/** The screens by name. Each is a function of a view and its own arguments. main.js fills the table. */
+export const screens = {};
+
+let leaving = new AbortController();
+
+/**
+ * Opens a screen. Its view has page, the element; show(...children), which fills it; and signal, which aborts when the user leaves.
+ * A screen that was left has a detached element, so a late response never appears under another credential.
+ */
+export async function go(name, ...args) {
+  leaving.abort();
+  leaving = new AbortController();
+  history.replaceState(null, "", location.pathname);
+  const page = h("div.page", h("p.muted", { role: "status" }, t("正在读取…", "Loading…")));
+  fill($("#main"), page);
+  const show = (...children) => $("h1", fill(page, children))?.focus();
+  try {
+    await screens[name]({ page, show, signal: leaving.signal }, ...args);
+  } catch (error) {
+    if (error.status === undefined) throw error;
+    show(crumb(), state("open", t("没有完成", "Not completed"), explain(error), button(t("再试一次", "Try again"), () => go(name, ...args))));
+  }
+}
+
+/** Creates the way back to a credential, or to the start. */
+export function crumb(credential) {
+  const text = credential ? t("返回证照 ", "Back to credential ") + credential.number : t("返回证照状态", "Back to credential status");
+  return h("p.crumb.noprint", h("button", { type: "button", onclick: () => go("credential", credential?.query) }, text));
+}
+
+/** Creates the sign and the sentence on top of a screen. */
+export const state = (kind, title, detail, ...buttons) =>
+  h("div.state", sign(kind), h("div", h("h1", { tabindex: -1 }, title), h("p", detail)), h("div.buttons", buttons));
+
+/** Creates a titled sheet. */
+export const sheet = (title, note, ...children) => h("section.sheet", h("div.head", h("h2", title), h("span.muted", note)), children);
+
+/** Creates a table that becomes cards on a phone. */
+export const table = (heads, rows) =>
+  h("table.stack", h("thead", h("tr", heads.map((text) => h("th", text)))), h("tbody", rows.map((row) => h("tr", row.map((cell) => h("td", cell))))));
+
+/** Creates a labelled field around an input that has an id. */
+export function field(label, input, hint) {
+  if (hint) input.setAttribute("aria-describedby", `${input.id}-hint`);
+  return h("div.field", h("label", { for: input.id }, label), hint && h("p.hint", { id: `${input.id}-hint` }, hint), input);
+}
+
+/** Creates the main button of a screen. */
+export const firstButton = (text, onclick) => h("button.button.first", { type: "button", onclick }, text);
+
+/** Resolves after a number of milliseconds. */
+export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
