@@ -19,7 +19,7 @@ import (
 
 const issueMarkup = "<img src=x>"
 
-// issueEndSession ends the session at the node. Deleting the cookie would race with a renewal.
+// issueEndSession ends the session at the node.
 const issueEndSession = `import("/console/lib/session.js").then((session) => session.signOut())`
 
 // issueNetwork lets a test hold or lose the responses to status batches. The node still receives and executes every request.
@@ -28,7 +28,7 @@ const issueNetwork = `{
 	window.batches = { pass: Infinity, hold: null };
 	window.fetch = async (path, init) => {
 		const response = await real(path, init);
-		if (path !== "/v1/status-batches") return response;
+		if (path !== "/v1/status-batches" || !response.ok) return response;
 		await batches.hold;
 		if (batches.pass-- <= 0) throw new TypeError("lost");
 		return response;

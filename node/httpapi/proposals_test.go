@@ -1,0 +1,81 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A shakyLog fails its first append without effect, and its second after it has taken effect.
+type shakyLog struct {
+	StatusLog
+	calls int
+}
+
+func (l *shakyLog) AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (r consensus.Receipt, err error) {
+	if l.calls++; l.calls > 1 {
+		r, err = l.StatusLog.AppendOnce(ctx, authority, key, events)
+	}
+	if l.calls <= 2 {
+		err = consensus.ErrUnknownOutcome
+	}
+	return r, err
+}
+
+type noConfirmations struct{}
+
+func (noConfirmations) Confirmed(context.Context, LogPrefix) (map[trust.Province]int64, error) {
+	return nil, nil
+}
+
+func TestInterruptedApprovalAppendsOnce(t *testing.T) {
+	w, file := open(t), filepath.Join(t.TempDir(), "access.yaml")
+	li, wang := trusttest.Must(access.AddToken(file, "li", w.operated.Code)), trusttest.Must(access.AddToken(file, "wang", w.operated.Code))
+	f := w.frontWith(t, func(c *Config) {
+		c.Tokens, c.StatusLog = trusttest.Must(access.OpenTokens(file)), &shakyLog{StatusLog: c.StatusLog}
+		c.Proposals, c.SecondOfficer, c.Confirmations = w.Registry, true, noConfirmations{}
+	})
+	get := func(path string, out any) { read(t, f.send(request{path: path, token: li}), out) }
+	post := func(token, path string, in any) *httptest.ResponseRecorder {
+		return f.send(request{method: http.MethodPost, path: path, kind: jsonType, token: token, body: string(trusttest.Must(strictjson.Marshal(in)))})
+	}
+	var profile AuthorityProfile
+	if get("/v1/authority", &profile); !profile.Operated || !profile.SecondOfficer {
+		t.Errorf("profile = %+v, want operated, with a second officer", profile)
+	}
+	code, _ := w.operated.Issue()
+	var before, after History
+	read(t, post(li, "/v1/credentials/history", HistoryRequest{Credential: code}), &before)
+	in := Events{Authority: w.operated.Code, Revision: before.Revision, Events: []Event{{Subject: &before.Subject, Status: "revoked"}}}
+	var previews []EventPreview
+	if read(t, post(li, "/v1/status-previews", in), &previews); !previews[0].Approval {
+		t.Errorf("previews = %+v, want a need for approval", previews)
+	}
+	var p Proposal
+	read(t, post(li, "/v1/status-proposals", in), &p)
+	path := "/v1/status-proposals/" + p.ID.String()
+	for range 2 {
+		wantProblem(t, post(wang, path+"/approve", "").Result(), http.StatusServiceUnavailable, "unknown-outcome")
+		wantProblem(t, post(li, path+"/reject", "").Result(), http.StatusConflict, "conflict")
+	}
+	get("/v1/status-proposals", new([]Proposal))
+	if get(path, &p); p.Stage != "approved" {
+		t.Errorf("stage = %s, want approved", p.Stage)
+	}
+	read(t, post(li, path+"/approve", ""), &p) // the proposer may finish what another officer has approved
+	read(t, post(li, "/v1/credentials/history", HistoryRequest{Credential: code}), &after)
+	if len(after.Events) != 1 || p.Stage != "recorded" || p.Decider != "wang" {
+		t.Fatalf("events = %+v, proposal = %+v, want one event that wang approved", after.Events, p)
+	}
+	get(fmt.Sprint("/v1/status-progress/", *p.Position), new(Progress))
+}
