@@ -70,7 +70,7 @@ func TestSignInWithToken(t *testing.T) {
 	p.Fill("#signin-token", other)
 	p.Keys(kb.Enter)
 	p.WaitText(".notice", "只有 <b>值班</b> 能继续")
-	p.Wait(`main.hidden && !window.statuses && document.forms.length === 1`)
+	p.Wait(`main.hidden && document.querySelector(".account").hidden && !window.statuses && document.forms.length === 1`)
 	p.Audit("signin-ended")
 	p.SignIn(token)
 	p.Wait(`window.statuses === "200,200" && document.activeElement.value === "typed"`)

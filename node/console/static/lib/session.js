@@ -32,6 +32,7 @@ export async function requireSession(role) {
       h("h1", t("登录", "Sign in")),
       h("p.lead", t("核验不用登录。改变证照状态和管理节点需要登录。", "Checking needs no sign-in. Changing a status and managing nodes do.")),
       signInForm(next, { role, objection, onDone }),
+      h("p", h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference"))),
     ]);
   }
   adopt(next);
@@ -130,12 +131,12 @@ async function cover(render) {
   for (const type of ["keydown", "paste", "drop"]) screen.addEventListener(type, (event) => event.stopPropagation());
   const result = await new Promise((done) => {
     screen.append(h("div.page.narrow", render(done)));
-    content.hidden = true;
+    content.hidden = $(".bar .account").hidden = true; // Following that link would lose what was typed.
     content.after(screen);
     $("input, button", screen)?.focus();
   });
   screen.remove();
-  content.hidden = false;
+  content.hidden = $(".bar .account").hidden = false;
   focused?.focus();
   scrollTo(0, top);
   return result;
