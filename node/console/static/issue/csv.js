@@ -43,7 +43,7 @@ const hexadecimal = (digits) => (text) => {
   return /^[0-9a-f]+$/i.test(text) ? text.toLowerCase() : { problem: t("只能有 0–9 和 a–f", "Only 0–9 and a–f are allowed") };
 };
 const time = (text) => (/(Z|[+-]\d\d:\d\d)$/.test(text) && parseTime(text)) ||
-  { problem: t("不是带时区的时间", "Not a time with a zone"), remedy: t("写成 ", "Write it like ") + "2026-01-31T08:00:00+08:00" };
+  { problem: t("没有这个时间，或缺少时区", "Not a real time with a zone"), remedy: t("写成 ", "Write it like ") + "2026-01-31T08:00:00+08:00" };
 
 // Each returns a column's value, or a fault.
 const readers = {

@@ -59,11 +59,11 @@ export const ownSignature = (file) => [
   h("p.lead", h("code", `hutong issuer status --dir DIR --node ${location.origin} --file ${file}`)),
 ];
 
-/** Creates the totals by status, and a table of the first events. */
+/** Creates the totals by status, and a table of the first events. An event may have an origin to show. */
 export function summary(events, limit) {
   const totals = Object.entries(statuses).map(([name, { verb }]) => [verb, events.filter((e) => e.status === name).length]);
   const row = (e) => [
-    [e.kind && e.kind !== "credential" && `${e.kind} `, h("span.mono", numberOf(e.subject))], verbOf(e), e.reason ?? "–",
+    [e.kind && e.kind !== "credential" && `${e.kind} `, h("span.mono", numberOf(e.subject)), e.origin && h("span.muted", " ", e.origin)], verbOf(e), e.reason ?? "–",
     [e.effective ? moment(e.effective) : t("声明时", "when said"), e.expires && t("，有效期至 ", ", expires ") + moment(e.expires)],
   ];
   const rest = events.length - limit;

@@ -18,6 +18,7 @@ const maxBytes = 1000 << 10; // of a batch's events; a request and a signed batc
 const maxFaults = 200; // on the screen
 
 const utf8 = (value) => new TextEncoder().encode(JSON.stringify(value));
+const withOrigin = ({ event, subject, line }) => ({ ...event, subject, origin: t(`第 ${line} 行 `, `line ${line} `) + (event.handle ?? "") });
 
 function chooser(text) {
   const input = h("input", { type: "file", id: "file", accept: ".csv", hidden: true, onchange: () => go("upload", input.files[0]) });
@@ -40,7 +41,7 @@ export async function uploadScreen(view, file) {
   const good = rows.filter((row) => !row.problem && !row.repeated);
   const [n, repeated] = [count(good.length), rows.length - faults.length - good.length];
   const totals = good.length > 0 && sheet(faults.length > 0 ? t(`其余 ${n} 行将声明`, `The other ${n} lines`) : t(`${n} 行将声明`, `${n} lines to say`),
-    repeated > 0 && t(`略过重复的 ${repeated} 行`, `${repeated} repeated lines are skipped`), summary(good.map((row) => ({ ...row.event, subject: row.subject })), 3));
+    repeated > 0 && t(`略过重复的 ${repeated} 行`, `${repeated} repeated lines are skipped`), summary(good.map(withOrigin), 3));
   if (faults.length > 0) return view.show(crumb(), describeFaults(file, rows.length, faults), totals);
 
   const approval = good.some((row) => row.approval);
@@ -73,7 +74,8 @@ async function checkAtNode(rows) {
     for (const [i, { fault, subject, status, approval }] of (await preview(batch.map((row) => row.event))).entries()) {
       const [row, earlier] = [Object.assign(batch[i], { subject, approval }), seen.get(subject)];
       const remove = (problem) => Object.assign(row, { problem, remedy: t("删去这一行，单独办理", "Remove the line and handle it separately") });
-      if (fault) row.problem = t("节点不接受：", "The node rejects it: ") + fault;
+      if (fault && new Date(row.event.effective) > Date.now()) remove(t("生效时间还没有到", "The effective time is in the future"));
+      else if (fault) row.problem = t("节点不接受：", "The node rejects it: ") + fault;
       else if (earlier && JSON.stringify(earlier.event) === JSON.stringify(row.event)) row.repeated = true;
       else if (earlier) remove(t(`与第 ${earlier.line} 行是同一个证照`, `Line ${earlier.line} is about the same credential`));
       else if (status !== row.event.status) remove(t(`证照仍会是“${statuses[status].state}”`, `It would stay “${statuses[status].state}”`));

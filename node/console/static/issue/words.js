@@ -58,7 +58,7 @@ const namePattern = new RegExp(`姓名\\s*:|先生|女士|${surname}某|(^|[\\s,
 /** Returns why a reason must not be published, or "". It catches slips; it cannot recognise every name. */
 export function reasonFault(reason) {
   const plain = reason.normalize("NFKC");
-  if (/(\d[ -]?){7}/.test(plain.replace(/\b\d{4}-\d\d-\d\d\b/g, "/"))) return t("像是含有证号或电话", "It seems to contain an ID or phone number");
+  if (/(\d[ -]?){7}/.test(plain.replace(/\b\d{4}-\d\d-\d\d(?!\d)/g, "/"))) return t("像是含有证号或电话", "It seems to contain an ID or phone number");
   if (namePattern.test(plain)) return t("像是含有姓名", "It seems to contain a name");
   if (new TextEncoder().encode(reason).length > 256) return t("太长，最多 85 个汉字", "It is longer than 256 bytes");
   return "";
