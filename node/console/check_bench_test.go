@@ -34,7 +34,7 @@ func loadCheckPage(p *browsertest.Page, url string) (load pageLoad) {
 // scanTimer sets window.latency to the milliseconds from the last key event until the frame with a valid result has been drawn.
 const scanTimer = `{
 	let last;
-	addEventListener("keydown", (event) => { last = event.timeStamp; window.latency = 0; }, true);
+	addEventListener("keydown", (event) => { last = event.timeStamp; if (event.key !== "Enter") window.latency = 0; }, true);
 	new MutationObserver(() => {
 		if (document.querySelector(".verdict.ok")) requestAnimationFrame(() => setTimeout(() => (window.latency = performance.now() - last)));
 	}).observe(document.querySelector("#result"), { childList: true });
