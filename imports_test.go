@@ -24,6 +24,7 @@ var rooms = map[string][]string{
 	"node":       {"node", "consensus", "federation", "trust"},
 	"cmd":        {"cmd", "node", "consensus", "federation", "trust"},
 	"configs":    {"configs", "node", "trust"},
+	"docs":       {},
 	"deploy":     {"deploy", "node", "trust"},
 	".":          {},
 }

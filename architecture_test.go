@@ -1,0 +1,99 @@
+package hutong_test
+
+import (
+	"go/ast"
+	"go/types"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const maxMethods = 40
+
+func TestArchitecture(t *testing.T) {
+	program := loadReach(t, "./cmd/hutong")
+	page, err := os.ReadFile("docs/architecture.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Run("types are small", func(t *testing.T) {
+		for _, p := range program.packages {
+			for _, name := range p.Scope().Names() {
+				if o, ok := p.Scope().Lookup(name).(*types.TypeName); ok {
+					if named, ok := o.Type().(*types.Named); ok && named.NumMethods() > maxMethods {
+						t.Errorf("%s declares %d methods, want at most %d", short(o), named.NumMethods(), maxMethods)
+					}
+				}
+			}
+		}
+	})
+	t.Run("the map lists every package", func(t *testing.T) {
+		for path := range program.packages {
+			if link := "](.." + strings.TrimPrefix(path, module) + ")"; !strings.Contains(string(page), link) {
+				t.Errorf("docs/architecture.md has no link to %s", path)
+			}
+		}
+	})
+	for _, title := range []string{"A revocation", "A check"} {
+		_, section, _ := strings.Cut(string(page), "\n## "+title+"\n")
+		section, _, _ = strings.Cut(section, "\n## ")
+		t.Run(title, func(t *testing.T) { checkJourney(t, program, section) })
+	}
+}
+
+// journeyStep matches a list item such as "  - [`Type.method`](../package/file.go)".
+var journeyStep = regexp.MustCompile("(?m)^( *)- \\[`([\\w.]+)`\\]\\(\\.\\.(/.+?\\.go)\\)")
+
+// checkJourney checks that each function is declared in the linked file, and that its parent in the list calls it.
+func checkJourney(t *testing.T, program *reach, section string) {
+	steps := journeyStep.FindAllStringSubmatch(section, -1)
+	if items := strings.Count(section, "- ["); len(steps) < 5 || len(steps) != items {
+		t.Fatalf("recognized %d of %d steps, want all and at least 5", len(steps), items)
+	}
+	var parents []types.Object
+	files := map[string]bool{}
+	for _, step := range steps {
+		depth, name, file := len(step[1])/2, step[2], step[3]
+		f := program.declared(file, name)
+		if f == nil {
+			t.Fatalf("%s does not declare %s", file, name)
+		}
+		if depth > 0 && !program.calls(parents[depth-1], f, 3) {
+			t.Errorf("%s does not call %s, directly or through two other functions", short(parents[depth-1]), short(f))
+		}
+		parents, files[file] = append(parents[:depth], f), true
+	}
+	t.Logf("%d functions in %d files", len(steps), len(files))
+}
+
+// declared returns the function or method with this name in file, or nil.
+func (r *reach) declared(file, name string) types.Object {
+	for o := range r.bodies {
+		if strings.HasSuffix(r.files.Position(o.Pos()).Filename, file) && strings.HasSuffix(strings.ReplaceAll(short(o), ")", ""), "."+name) {
+			return o
+		}
+	}
+	return nil
+}
+
+// calls reports whether a chain of at most n references leads from one function to another.
+func (r *reach) calls(from, to types.Object, n int) bool {
+	r.from, r.queue = map[types.Object]types.Object{}, []types.Object{from}
+	for range n {
+		callers := r.queue
+		r.queue = nil
+		for _, caller := range callers {
+			for node := range ast.Preorder(r.bodies[caller]) {
+				if id, ok := node.(*ast.Ident); ok && r.info.Uses[id] != nil {
+					r.use(r.info.Uses[id], caller)
+				}
+			}
+		}
+		if slices.Contains(r.queue, to) {
+			return true
+		}
+	}
+	return false
+}

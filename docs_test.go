@@ -1,0 +1,68 @@
+package hutong_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var (
+	relativeLink = regexp.MustCompile(`\]\(([\w./-]*)(?:#([^)]+))?\)`)
+	citedTest    = regexp.MustCompile("`(?:\\w+\\.)?((?:Test|Fuzz)[A-Z]\\w*|[\\w-]+\\.txtar)`")
+	declaredTest = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)`)
+	heading      = regexp.MustCompile(`(?m)^#+ (.*)`)
+	notInAnchor  = regexp.MustCompile(`[^\pL\pN _-]`)
+)
+
+// The pages link only to files and headings that exist, and cite only tests that exist.
+func TestPagesReferToWhatExists(t *testing.T) {
+	pages, exists := map[string]string{}, map[string]bool{}
+	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if path == ".git" && d.IsDir() {
+			return filepath.SkipDir
+		}
+		exists[path] = true
+		var text []byte
+		switch {
+		case strings.HasSuffix(path, ".txtar"):
+			exists[d.Name()] = true
+		case strings.HasSuffix(path, "_test.go"):
+			text, err = os.ReadFile(path)
+			for _, m := range declaredTest.FindAllStringSubmatch(string(text), -1) {
+				exists[m[1]] = true
+			}
+		case strings.HasSuffix(path, ".md"):
+			text, err = os.ReadFile(path)
+			pages[path] = string(text)
+			for _, m := range heading.FindAllStringSubmatch(pages[path], -1) {
+				exists[path+"#"+strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
+			}
+		}
+		return err
+	})
+	if err != nil || len(pages) < 10 {
+		t.Fatalf("found %d pages, want at least 10: %v", len(pages), err)
+	}
+	for path, text := range pages {
+		for _, m := range relativeLink.FindAllStringSubmatch(text, -1) {
+			target := path
+			if m[1] != "" {
+				target = filepath.Join(filepath.Dir(path), m[1])
+			}
+			if target = strings.TrimSuffix(target+"#"+m[2], "#"); !exists[target] {
+				t.Errorf("%s links to %s, which does not exist", path, target)
+			}
+		}
+		for _, m := range citedTest.FindAllStringSubmatch(text, -1) {
+			if !exists[m[1]] {
+				t.Errorf("%s cites %s, which does not exist", path, m[1])
+			}
+		}
+	}
+}
