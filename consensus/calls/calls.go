@@ -20,7 +20,7 @@ import (
 const (
 	// maxRequest bounds a request: the largest command and its framing.
 	maxRequest = state.MaxCommandBytes + 1<<10
-	// maxAnswer bounds the response to a call. A full page of records of use must fit.
+	// maxResponse bounds the response to a call. A full page of records of use must fit.
 	maxResponse = 2 << 20
 )
 
@@ -37,7 +37,11 @@ type Link interface {
 // A Table maps kinds of calls to handlers. The zero value is empty.
 type Table struct {
 	handlers map[string]handler
+	removed  func(id string) bool
 }
+
+// Exclude makes the table reject every call of a removed node, which may still have an open connection. It must precede Open.
+func (t *Table) Exclude(removed func(id string) bool) { t.removed = removed }
 
 // A handler serves a call of the authenticated member from.
 type handler func(ctx context.Context, from string, request []byte) (response []byte, err error)
@@ -84,6 +88,9 @@ func Ask[A any](ctx context.Context, link Link, to, kind string, q any) (a A, er
 
 // Serve dispatches a call of the member from. Every Link delivers to it.
 func (t *Table) Serve(ctx context.Context, from, kind string, request []byte) ([]byte, error) {
+	if t.removed != nil && t.removed(from) {
+		return nil, trust.Refuse(trust.NotReady, "%s was removed from the cluster", from)
+	}
 	handle := t.handlers[kind]
 	if handle == nil {
 		return nil, trust.Refuse(trust.Malformed, "there is no call %.100q", kind)
@@ -105,7 +112,9 @@ type Endpoint struct {
 }
 
 // NewEndpoint returns an Endpoint with a copy of t. link may be nil.
-func NewEndpoint(t Table, link Link) *Endpoint { return &Endpoint{Table{maps.Clone(t.handlers)}, link} }
+func NewEndpoint(t Table, link Link) *Endpoint {
+	return &Endpoint{Table{handlers: maps.Clone(t.handlers)}, link}
+}
 
 // Table returns the handlers.
 func (e *Endpoint) Table() *Table { return &e.table }

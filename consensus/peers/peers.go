@@ -79,6 +79,7 @@ func (n *Node) Listen() (_ raft.Transport, err error) {
 	if err != nil {
 		return nil, err
 	}
+	n.endpoint.Table().Exclude(n.records.Removed)
 	n.calls = calls.Open(n.endpoint.Table(), n.Connect, c.Logger)
 	n.endpoint.SetLink(n.calls)
 	n.traffic = transport.NewTraffic(streamLayer{n.port, n}, transport.Members(n.Servers), c.Logger)
