@@ -35,7 +35,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if _, err := openKeys(cfg, passphrase); err != nil {
 		return false, err
 	}
-	if _, err := keyfile.LoadIdentity(cfg.Federation.Identity, passphrase); err != nil {
+	if _, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, passphrase); err != nil {
 		return false, err
 	}
 	certificate, err := openCertificate(cfg, passphrase, slog.New(slog.DiscardHandler))

@@ -187,7 +187,7 @@ func (s *startup) openFederation() (err error) {
 		Listen: f.Listen, Own: s.cfg.Code(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects, Allow: f.Ranges(),
 		Exchange: time.Duration(f.Exchange), Clock: s.clock, Logger: s.log.With("part", "federation"), Registerer: s.metrics,
 	}
-	if c.Identity, err = keyfile.LoadIdentity(f.Identity, s.passphrase); err != nil {
+	if c.Identity, err = keyfile.LoadIdentity(f.Identity, s.cfg.Node, s.passphrase); err != nil {
 		return err
 	}
 	if f.NetworkKey != "" {

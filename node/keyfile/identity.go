@@ -3,19 +3,23 @@ package keyfile
 import (
 	"crypto/ed25519"
 	"fmt"
+	"strings"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
+// ownerPrefix starts the line before the PEM block (RFC 7468, 5.2) that names the node of a peer key.
+const ownerPrefix = "Node: "
+
 // NewIdentity generates a node's libp2p key, stores it in a new file and returns its peer id. libp2p has no SM2 identities, so the
 // national list binds the peer id to the province.
-func NewIdentity(path string, passphrase []byte) (peer.ID, error) {
+func NewIdentity(path, node string, passphrase []byte) (peer.ID, error) {
 	_, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return "", fmt.Errorf("generating a peer key: %w", err)
 	}
-	if err := savePKCS8(path, private, passphrase); err != nil {
+	if err := savePKCS8(path, ownerPrefix+node+"\n", private, passphrase); err != nil {
 		return "", err
 	}
 	key, err := crypto.UnmarshalEd25519PrivateKey(private)
@@ -25,9 +29,15 @@ func NewIdentity(path string, passphrase []byte) (peer.ID, error) {
 	return peer.IDFromPrivateKey(key)
 }
 
-// LoadIdentity opens a node's libp2p key.
-func LoadIdentity(path string, passphrase []byte) (crypto.PrivKey, error) {
-	private, err := load(path, passphrase, decryptPKCS8[ed25519.PrivateKey]("Ed25519"))
+// LoadIdentity opens a node's libp2p key. It rejects a file that names another node; an empty node accepts any.
+func LoadIdentity(path, node string, passphrase []byte) (crypto.PrivKey, error) {
+	private, err := load(path, passphrase, func(data, passphrase []byte) (ed25519.PrivateKey, error) {
+		line, _, _ := strings.Cut(string(data), "\n")
+		if owner, named := strings.CutPrefix(strings.TrimSpace(line), ownerPrefix); named && node != "" && owner != node {
+			return nil, fmt.Errorf("the key belongs to %.64s, but this node is %s", owner, node)
+		}
+		return decryptPKCS8[ed25519.PrivateKey]("Ed25519")(data, passphrase)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -35,8 +45,8 @@ func LoadIdentity(path string, passphrase []byte) (crypto.PrivKey, error) {
 }
 
 // PeerID returns the peer id of the libp2p key in a file.
-func PeerID(path string, passphrase []byte) (peer.ID, error) {
-	key, err := LoadIdentity(path, passphrase)
+func PeerID(path, node string, passphrase []byte) (peer.ID, error) {
+	key, err := LoadIdentity(path, node, passphrase)
 	if err != nil {
 		return "", err
 	}

@@ -60,14 +60,14 @@ func TestRefusesExposedFiles(t *testing.T) {
 
 func TestIdentityRoundTrip(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "peer.pem")
-	id, err := NewIdentity(path, []byte("secret"))
+	id, err := NewIdentity(path, "a", []byte("secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := PeerID(path, []byte("secret")); err != nil || got != id {
+	if got, err := PeerID(path, "a", []byte("secret")); err != nil || got != id {
 		t.Errorf("PeerID = %v, %v, want %v", got, err, id)
 	}
-	if _, err := LoadIdentity(path, []byte("other")); err == nil {
+	if _, err := LoadIdentity(path, "a", []byte("other")); err == nil {
 		t.Error("LoadIdentity with a wrong passphrase = nil, want an error")
 	}
 	sm2 := filepath.Join(t.TempDir(), "sm2.pem")
@@ -78,7 +78,7 @@ func TestIdentityRoundTrip(t *testing.T) {
 	if err := SaveSM2(sm2, k, []byte("secret")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := LoadIdentity(sm2, []byte("secret")); err == nil {
+	if _, err := LoadIdentity(sm2, "a", []byte("secret")); err == nil {
 		t.Error("LoadIdentity of an SM2 key = nil, want an error")
 	}
 }

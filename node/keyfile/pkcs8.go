@@ -13,7 +13,7 @@ const pemType = "ENCRYPTED PRIVATE KEY"
 
 // SaveECDSA stores an ECDSA key in a new file. TLS within a cluster does not support SM2.
 func SaveECDSA(path string, key *ecdsa.PrivateKey, passphrase []byte) error {
-	return savePKCS8(path, key, passphrase)
+	return savePKCS8(path, "", key, passphrase)
 }
 
 // LoadECDSA opens an ECDSA key.
@@ -21,7 +21,7 @@ func LoadECDSA(path string, passphrase []byte) (*ecdsa.PrivateKey, error) {
 	return load(path, passphrase, decryptPKCS8[*ecdsa.PrivateKey]("ECDSA"))
 }
 
-func savePKCS8(path string, key any, passphrase []byte) error {
+func savePKCS8(path, preamble string, key any, passphrase []byte) error {
 	if len(passphrase) == 0 {
 		return ErrNoPassphrase
 	}
@@ -30,7 +30,7 @@ func savePKCS8(path string, key any, passphrase []byte) error {
 	if err != nil {
 		return fmt.Errorf("encrypting the key for %s: %w", path, err)
 	}
-	return Write(path, pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}))
+	return Write(path, append([]byte(preamble), pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der})...))
 }
 
 // decryptPKCS8 returns a decoder for keys of type K. CBC has no integrity check, so a wrong passphrase looks like a damaged file.

@@ -27,7 +27,7 @@ func TestSubjectKeyFile(t *testing.T) {
 	if _, err := LoadSubjectKey(path, []byte("another")); !errors.Is(err, errSubject) {
 		t.Errorf("LoadSubjectKey with another passphrase = %v, want %v", err, errSubject)
 	}
-	if _, err := LoadIdentity(path, passphrase); err == nil {
+	if _, err := LoadIdentity(path, "a", passphrase); err == nil {
 		t.Error("LoadIdentity of a subject key = no error")
 	}
 	data, err := os.ReadFile(path)

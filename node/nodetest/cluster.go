@@ -119,7 +119,7 @@ func addNodes(c *localnet.Cluster, cfg config.Config, ips []string) (peers []nat
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return nil, err
 		}
-		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.Identity), []byte(Passphrase))
+		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.Identity), cfg.Node, []byte(Passphrase))
 		if err != nil {
 			return nil, err
 		}

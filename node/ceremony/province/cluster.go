@@ -70,12 +70,13 @@ func (c *Cluster) AddNode(a Addresses, passphrase []byte, now time.Time) (file s
 	if err := keydir.Create(filepath.Join(c.dir, nodeName(i))); err != nil {
 		return "", err
 	}
-	id, err := keyfile.NewIdentity(filepath.Join(c.dir, peerFile(i)), passphrase)
+	name := fmt.Sprintf("%s-%d", c.state.Code, i+1)
+	id, err := keyfile.NewIdentity(filepath.Join(c.dir, peerFile(i)), name, passphrase)
 	if err != nil {
 		return "", err
 	}
 	s := *c.state
-	s.Nodes = append(append([]Node{}, s.Nodes...), Node{ID: fmt.Sprintf("%s-%d", c.state.Code, i+1), Peer: id.String(), Addresses: a})
+	s.Nodes = append(append([]Node{}, s.Nodes...), Node{ID: name, Peer: id.String(), Addresses: a})
 	if err := makeCertificate(c.dir, passphrase, &s, ca, i, now); err != nil {
 		return "", err
 	}

@@ -121,7 +121,7 @@ func populate(dir string, passphrase []byte, s *State, o Options) error {
 	}
 	s.Operator = []*sm2sig.PublicKey{operator.Public()}
 	for i := range s.Nodes {
-		id, err := keyfile.NewIdentity(filepath.Join(dir, peerFile(i)), passphrase)
+		id, err := keyfile.NewIdentity(filepath.Join(dir, peerFile(i)), s.Nodes[i].ID, passphrase)
 		if err != nil {
 			return err
 		}

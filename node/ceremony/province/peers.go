@@ -44,7 +44,7 @@ func (c *Cluster) RotatePeer(node string, passphrase []byte) (*Rotation, error) 
 	if keydir.Exists(filepath.Join(c.dir, file)) { // left by an interrupted call
 		open = keyfile.PeerID
 	}
-	id, err := open(filepath.Join(c.dir, file), passphrase)
+	id, err := open(filepath.Join(c.dir, file), n.ID, passphrase)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +85,7 @@ func (c *Cluster) FinishPeer(node string, passphrase []byte) (*Rotation, error) 
 
 // tryPassphrase decrypts a peer key, if it exists, to detect a wrong passphrase before anything changes.
 func (c *Cluster) tryPassphrase(file string, passphrase []byte) error {
-	_, err := keyfile.LoadIdentity(filepath.Join(c.dir, file), passphrase)
+	_, err := keyfile.LoadIdentity(filepath.Join(c.dir, file), "", passphrase)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
