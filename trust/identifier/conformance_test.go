@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/identifier"
@@ -30,6 +31,12 @@ type vectors struct {
 			FormatOK, CheckOK, OrgCodeCheckOK                                bool
 		}
 	}
+	CitizenID struct {
+		Vectors []struct {
+			Number, Why                              string
+			FormatOK, CheckOK, DateOK, ProvinceKnown bool
+		}
+	}
 }
 
 func readVectors(t *testing.T) (v vectors) {
@@ -44,7 +51,7 @@ func readVectors(t *testing.T) (v vectors) {
 	if err := json.Unmarshal(data, &v); err != nil {
 		t.Fatal(err)
 	}
-	if len(v.ELicence.Vectors)+len(v.UnifiedSocialCreditCode.Vectors) == 0 {
+	if len(v.ELicence.Vectors)+len(v.UnifiedSocialCreditCode.Vectors)+len(v.CitizenID.Vectors) == 0 {
 		t.Fatal("identifiers.json has no vector of a kind that is known")
 	}
 	return v
@@ -119,6 +126,25 @@ func TestConformanceCreditCodes(t *testing.T) {
 		}
 		if again, err := identifier.MakeUSCC(c.Code[:2], c.Code[2:8], c.Code[8:16]); c.OrgCodeCheckOK && (err != nil || again != u) {
 			t.Errorf("MakeUSCC of the parts of %s = %s, %v", c.Code, again, err)
+		}
+	}
+}
+
+func TestConformanceCitizenNumbers(t *testing.T) {
+	for _, c := range readVectors(t).CitizenID.Vectors {
+		want := identifier.CitizenChecks{Form: c.FormatOK, Check: c.CheckOK, Date: c.DateOK, Province: c.ProvinceKnown}
+		if got := identifier.CheckCitizen(c.Number); got != want {
+			t.Errorf("CheckCitizen = %+v, want %+v: %s", got, want, c.Why)
+		}
+		n, err := identifier.ParseCitizen(c.Number)
+		if (err == nil) != want.OK() {
+			t.Errorf("ParseCitizen = %v, want accepted: %v: %s", err, want.OK(), c.Why)
+		}
+		if err == nil && n.Number() != c.Number {
+			t.Errorf("Number() is not what was parsed: %s", c.Why)
+		}
+		if err != nil && c.Number != "" && strings.Contains(err.Error(), c.Number) {
+			t.Errorf("the error repeats the number: %s", c.Why)
 		}
 	}
 }

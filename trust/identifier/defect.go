@@ -15,6 +15,8 @@ const (
 	VersionZero         Defect = "version-000"           // versions start at 001
 	WrongCheckCharacter Defect = "wrong-check-character" // does not match the rest
 	MalformedCode       Defect = "malformed-code"        // wrong length or characters
+	WrongDate           Defect = "wrong-date"            // not a calendar day
+	UnknownProvince     Defect = "unknown-province"      // no province has these digits
 )
 
 // Defects that are reported but accepted, because authorities have issued such identifiers.

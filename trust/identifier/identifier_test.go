@@ -1,6 +1,7 @@
 package identifier_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -20,6 +21,8 @@ var published = []string{
 	"1.2.156.3005.2.11100000000013338W087.11370800MB28559184.37080001202411010001.001.3",
 	"1.2.156.3005.2.11100000MB03271699022.340100.000000016.001.9",
 }
+
+const specimen = "11010519491231002X" // printed in GB 11643
 
 func TestParseLicenceAccepts(t *testing.T) {
 	for i, s := range published {
@@ -138,6 +141,52 @@ func TestLicencePrintsWithoutSerial(t *testing.T) {
 	}
 }
 
+func TestCitizenIsMasked(t *testing.T) {
+	c, err := identifier.ParseCitizen(specimen)
+	if err != nil || c.Number() != specimen || c.Province() != "110000" {
+		t.Fatalf("ParseCitizen of the specimen: %v, province %s", err, c.Province())
+	}
+	type holder struct{ citizen identifier.Citizen }
+	var log strings.Builder
+	slog.New(slog.NewTextHandler(&log, nil)).Info("read", "citizen", c, "holder", holder{c})
+	slog.New(slog.NewJSONHandler(&log, nil)).Info("read", "citizen", c, "holder", struct{ C identifier.Citizen }{c})
+	asJSON, _ := json.Marshal(struct{ C identifier.Citizen }{c})
+	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
+		fmt.Fprintf(&log, verb+verb, c, holder{c})
+	}
+	printed := log.String() + string(asJSON)
+	for _, secret := range []string{specimen, "19491231", fmt.Sprintf("%x", specimen)} {
+		if strings.Contains(printed, secret) {
+			t.Errorf("printing shows %s", secret)
+		}
+	}
+	if _, err := json.Marshal(c); err == nil {
+		t.Error("json.Marshal of a citizen number succeeded, want an error")
+	}
+}
+
+func TestParseCitizenRefuses(t *testing.T) {
+	for _, c := range []struct {
+		number string
+		want   identifier.Defect
+	}{
+		{"", identifier.MalformedCode},
+		{"11010519491231002x", identifier.MalformedCode},
+		{"110105194912310021", identifier.WrongCheckCharacter},
+		{"330000180002300013", identifier.WrongDate},
+		{"999999180001010016", identifier.UnknownProvince},
+	} {
+		_, err := identifier.ParseCitizen(c.number)
+		refused := new(identifier.RefusedError)
+		if !errors.As(err, &refused) || refused.Defect != c.want {
+			t.Errorf("ParseCitizen = %v, want %s", err, c.want)
+		}
+	}
+	if got := (identifier.Citizen{}); got.Number() != "" || got.Province() != "" {
+		t.Error("the zero Citizen has a number or a province")
+	}
+}
+
 func TestProvinces(t *testing.T) {
 	all := identifier.Provinces()
 	if len(all) != 35 {
@@ -190,6 +239,17 @@ func FuzzParseUSCC(f *testing.F) {
 		again, err := identifier.MakeUSCC(s[:2], s[2:8], s[8:16])
 		if u.OrganizationCodeOK() != (err == nil && again == u) {
 			t.Fatalf("MakeUSCC of the parts of %q = %q, %v", s, again, err)
+		}
+	})
+}
+
+func FuzzParseCitizen(f *testing.F) {
+	f.Add(specimen)
+	f.Add("330000180002300013")
+	f.Fuzz(func(t *testing.T, s string) {
+		c, err := identifier.ParseCitizen(s)
+		if err == nil && (c.Number() != s || c.Province() == "") {
+			t.Fatal("an accepted number is changed, or has no province")
 		}
 	})
 }
