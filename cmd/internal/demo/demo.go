@@ -1,9 +1,8 @@
-// Package demo lets a whole federation live for a minute: a national coordinator with two of three keys, three provinces
-// of three nodes each, their issuing authorities, and the life of a few credentials.
+// Package demo runs a whole federation for about a minute: a national coordinator that signs with two of three keys, three provinces of
+// three nodes each, their issuing authorities, and a few credentials.
 //
-// Everything is real: the folders and ceremonies are those of the commands, each node is a process of its own with its own
-// data folder and TCP on loopback, and every question goes over HTTP. What it makes lies in one temporary folder and is
-// removed at the end. Several demos can run at once: ports are looked for.
+// The demo uses the same ceremonies as the commands. Each node is a separate process with its own data directory, and all requests use
+// HTTP on loopback. All files are in one temporary directory. The demo picks free ports, so several demos can run at once.
 package demo
 
 import (
@@ -14,49 +13,52 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"github.com/hutong-project/hutong/node/localnet"
 )
 
-// ErrDiffers is returned when a verdict was not the expected one. The lines say which.
+// ErrDiffers is returned when a verdict is not the expected one. The output marks the line.
 var ErrDiffers = errors.New("a verdict differs from the expected one")
 
-// Options say how the demo runs.
+// Options configures the demo.
 type Options struct {
-	Binary string // this program, which is started again for each node
-	JSON   bool   // one object a line instead of a table
-	Serve  bool   // keep the provinces up until ctx ends
-	Keep   string // folder to write the documents of the story into, to try with; empty: none
+	Binary string // path of this program, which also runs the nodes
+	JSON   bool   // print one JSON object per line instead of a table
+	Serve  bool   // keep the nodes running until the context is done
+	Keep   string // if set, save the story's documents in this directory
 	Out    io.Writer
 }
 
-// Run tells the story. It returns ErrDiffers when a verdict differs, and any other error when something could not be
-// done. All nodes have stopped and the folder is gone when it returns.
+// Run plays the story. It returns ErrDiffers if a verdict is unexpected, and another error if a step fails. It stops all nodes and removes
+// the temporary directory before it returns.
 func Run(ctx context.Context, o Options) (err error) {
 	dir, err := os.MkdirTemp("", "hutong-demo-")
 	if err != nil {
-		return fmt.Errorf("making a folder for the demo: %w", err)
+		return fmt.Errorf("creating a directory for the demo: %w", err)
 	}
-	w, err := newWorld(dir, o.Binary)
-	if err != nil {
-		return errors.Join(err, os.RemoveAll(dir))
-	}
-	defer func() { err = errors.Join(err, w.Close()) }()
-
-	s := &story{world: w, report: &report{out: o.Out, json: o.JSON}, papers: map[*member]paper{}, keep: o.Keep}
-	begun := time.Now()
-	if err := s.found(ctx); err != nil {
+	s := &story{world: new(world), report: &report{out: o.Out, json: o.JSON}, valid: map[*member]issued{}, keep: o.Keep}
+	defer func() {
+		_ = s.Close() // after an interrupt, nodes that are still starting do not exit cleanly
+		err = errors.Join(err, os.RemoveAll(dir))
+	}()
+	if err := s.create(dir, o.Binary); err != nil {
 		return err
 	}
-	if err := s.tell(ctx); err != nil {
-		return err
+	start := time.Now()
+	for _, chapter := range []func(context.Context) error{
+		s.found, s.judgedEverywhere, s.documents, s.rejected, s.revoked, s.suspendedAndReinstated, s.used, s.leaderKilled, s.issuerWithdrawn,
+	} {
+		if err := chapter(ctx); err != nil {
+			return err
+		}
 	}
-	if err := s.summary(time.Since(begun)); err != nil {
-		return err
+	if err = s.summary(time.Since(start)); err == nil && o.Serve {
+		s.printNodes()
+		for err == nil && localnet.Sleep(ctx, time.Second) == nil {
+			err = s.Exited()
+		}
 	}
-	if o.Serve {
-		s.invite()
-		return errors.Join(s.outcome(), s.serve(ctx))
-	}
-	return s.outcome()
+	return errors.Join(s.outcome(), err)
 }
 
 func (s *story) outcome() error {
@@ -66,18 +68,18 @@ func (s *story) outcome() error {
 	return nil
 }
 
-// A Summary closes the lines of --json.
+// A Summary is the last line of the story in JSON output.
 type Summary struct {
-	Line          // step "summary"; ms is how long the story took
+	Line          // step is "summary"; ms is the duration of the story
 	Lines int     `json:"lines"`
 	Wrong int     `json:"wrong"`
 	P50   float64 `json:"p50ms"`   // from an acknowledgement in one province to the verdict in another
-	Worst float64 `json:"worstms"` //
+	Worst float64 `json:"worstms"` // maximum of the same delays
 }
 
-// An Address is a node that --serve keeps up.
+// An Address is a node that --serve keeps running.
 type Address struct {
-	Line        // step "serving", at: the province
+	Line        // step is "serving"; at is the province
 	URL  string `json:"url"`
 }
 
@@ -94,43 +96,29 @@ func (s *story) summary(took time.Duration) error {
 	return err
 }
 
-// invite prints what can be tried by hand.
-func (s *story) invite() {
-	if s.json {
-		for _, m := range s.members {
-			for i, n := range m.State.Nodes {
-				if m.Processes[i] != nil {
-					_ = json.NewEncoder(s.out).Encode(Address{Line: Line{Step: "serving", At: string(m.Code)}, URL: n.URL()})
-				}
+// printNodes prints the running nodes and some commands to try.
+func (s *story) printNodes() {
+	s.heading("节点 nodes")
+	for _, m := range s.members {
+		for _, n := range m.cluster.Nodes {
+			switch {
+			case !n.Running():
+			case s.json:
+				_ = json.NewEncoder(s.out).Encode(Address{Line: Line{Step: "serving", At: string(m.Code)}, URL: n.Client.Base()})
+			default:
+				fmt.Fprintf(s.out, "  %s  %s  %s\n", m.short, n.Name, n.Client.Base())
 			}
 		}
+	}
+	if s.json {
 		return
 	}
-	fmt.Fprintf(s.out, "\n节点 nodes\n")
-	for _, m := range s.members {
-		for i, n := range m.State.Nodes {
-			if m.Processes[i] != nil {
-				fmt.Fprintf(s.out, "  %s  %s  %s\n", m.short, n.ID, n.URL())
-			}
-		}
+	s.heading("试试 try")
+	at := s.Clusters[2].Nodes[0].Client.Base()
+	if s.keep != "" {
+		fmt.Fprintf(s.out, "  hutong verify --node %s %s/*\n", at, s.keep)
 	}
-	at := s.members[2].Clients[0].Base()
-	fmt.Fprintf(s.out, "\n试试 try\n%s  curl -s '%s/readyz?verbose'\n  curl -s %s/v1/node\n  curl -s -H 'Content-Type: text/plain' %s/v1/verify --data-raw \\\n    '%s'\n\nCtrl-C 结束 ends it.\n",
-		s.documentsToTry(at), at, at, at, s.papers[s.members[0]].text)
-}
-
-// serve keeps the nodes up until ctx ends. A node that ends by itself ends it too.
-func (s *story) serve(ctx context.Context) error {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			if err := s.Ended(); err != nil {
-				return err
-			}
-		}
-	}
+	fmt.Fprintf(s.out, "  curl -s '%s/readyz?verbose'\n  curl -s %s/v1/node\n", at, at)
+	fmt.Fprintf(s.out, "  curl -s -H 'Content-Type: text/plain' %s/v1/verify --data-raw \\\n    '%s'\n", at, s.valid[s.members[0]].text)
+	s.heading("Ctrl-C 结束 stops the demo.")
 }

@@ -76,15 +76,15 @@ func TestForgedCredentialReadsAndDoesNotVerify(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ended := now() - 1
+	expiry := now() - 1
 	text, err := sdjwt.Issue(rand.Reader, sdjwt.Contents{
 		Province: "310000", Anchor: "issuer-1", Type: typeIdentity, Authority: "11310000000000003L", Handle: [16]byte{1},
-		Issued: ended - 60, Expires: ended,
+		Issued: expiry - 60, Expires: expiry,
 	}, key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	forged, err := prolong(string(text), ended)
+	forged, err := prolong(string(text), expiry)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,8 +92,8 @@ func TestForgedCredentialReadsAndDoesNotVerify(t *testing.T) {
 	if err != nil {
 		t.Fatalf("Read(forged) = %v, want a readable credential", err)
 	}
-	if c.Expires != ended.Add(year) {
-		t.Errorf("the forged credential ends at %v, want %v", c.Expires, ended.Add(year))
+	if c.Expires != expiry.Add(year) {
+		t.Errorf("the forged credential ends at %v, want %v", c.Expires, expiry.Add(year))
 	}
 	if key.Public().VerifyRaw(c.Message, c.Signature) {
 		t.Error("the forged credential verifies")

@@ -20,21 +20,21 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// documents: what people hold beside a code's text, judged in another province.
+// documents verifies a photo, an SD-JWT and an OFD file in another province.
 func (s *story) documents(ctx context.Context) error {
-	s.heading("各种证照文件 · a photo, a credential shown in part, a sealed document")
+	s.heading("各种证照文件 · a photo, a selective disclosure, a sealed document")
 	from, at := s.members[0], s.members[1]
-	photo, err := photograph(s.papers[from].text)
+	photo, err := photograph(s.valid[from].text)
 	if err != nil {
 		return err
 	}
 	if err := s.keepDocument("photo.jpg", photo); err != nil {
 		return err
 	}
-	if err := s.ask(ctx, "拍照亮证码 photo of a code", from, verdict.Request{Credential: photo}, at, expect{"valid", ""}); err != nil {
+	if err := s.verify(ctx, "拍照亮证码 photo of a code", from, verdict.Request{Credential: photo}, at, expect{"valid", ""}); err != nil {
 		return err
 	}
-	if err := s.ask(ctx, "只拍到网址 a link, no credential", from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {
+	if err := s.verify(ctx, "只拍到网址 a link, no credential", from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {
 		return err
 	}
 	if err := s.presented(ctx, from, at); err != nil {
@@ -47,13 +47,13 @@ func (s *story) documents(ctx context.Context) error {
 	if err := errors.Join(s.keepDocument("sealed.ofd", good), s.keepDocument("altered.ofd", altered)); err != nil {
 		return err
 	}
-	if err := s.ask(ctx, "电子印章 OFD sealed OFD", from, verdict.Request{Credential: good}, at, expect{"valid", "coverage-none"}); err != nil {
+	if err := s.verify(ctx, "电子印章 OFD sealed OFD", from, verdict.Request{Credential: good}, at, expect{"valid", "coverage-none"}); err != nil {
 		return err
 	}
-	return s.ask(ctx, "版面被改 OFD, page altered", from, verdict.Request{Credential: altered}, at, expect{"invalid", "content-altered"})
+	return s.verify(ctx, "版面被改 OFD, page altered", from, verdict.Request{Credential: altered}, at, expect{"invalid", "content-altered"})
 }
 
-// keepDocument writes a document of the story for who wants to try with it.
+// keepDocument saves a document if Options.Keep is set.
 func (s *story) keepDocument(name, content string) error {
 	if s.keep == "" {
 		return nil
@@ -64,15 +64,7 @@ func (s *story) keepDocument(name, content string) error {
 	return os.WriteFile(filepath.Join(s.keep, name), []byte(content), 0o600)
 }
 
-// documentsToTry is a line that judges them by the node at; empty where none are kept.
-func (s *story) documentsToTry(at string) string {
-	if s.keep == "" {
-		return ""
-	}
-	return fmt.Sprintf("  hutong verify --node %s %s/*\n", at, s.keep)
-}
-
-// presented: a holder shows one claim of two and proves to one verifier that the credential is his.
+// presented discloses one of two claims and proves possession to one verifier.
 func (s *story) presented(ctx context.Context, from, at *member) error {
 	const nonce, hall, other = "n-20261122", "service-hall", "somebody-else"
 	key, err := sm2sig.Generate(nil)
@@ -99,14 +91,14 @@ func (s *story) presented(ctx context.Context, from, at *member) error {
 		{"无持有证明 without a proof", p.text, hall, expect{"invalid", "holder-proof-absent"}},
 	} {
 		q := verdict.Request{Credential: c.text, Nonce: nonce, Audience: c.audience}
-		if err := s.ask(ctx, c.step, from, q, at, c.expected); err != nil {
+		if err := s.verify(ctx, c.step, from, q, at, c.expected); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// photograph draws a code as a camera sees it: on a desk, not quite white, as a JPEG.
+// photograph returns a JPEG of the code on an off-white desk.
 func photograph(text string) (string, error) {
 	drawn, err := qrcode.PNG(text)
 	if err != nil {

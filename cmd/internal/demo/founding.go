@@ -4,134 +4,151 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"os"
+	"path/filepath"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/cluster"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/list"
 )
 
-// found lets the federation come to be: admission, the national list with two of three signatures, nine nodes, trust
-// lists, and every node knowing every province.
-func (s *story) found(ctx context.Context) error {
-	s.heading("联邦成立 · the federation comes to be")
-	s.head()
-	begun := time.Now()
+// Validity of the lists.
+const nationalDays, listDays = 30, 7
+
+// found admits the provinces, starts the nodes, publishes all lists and waits until every node knows every province.
+func (s *story) found(ctx context.Context) (err error) {
+	s.heading("联邦成立 · founding the federation")
+	s.columnHeadings()
+	step := func(name string, at trust.Province, do func() error) { // skipped after the first error
+		if err != nil {
+			return
+		}
+		start := time.Now()
+		if err = do(); err == nil {
+			s.add(Line{Step: name, At: string(at), MS: ms(time.Since(start))})
+		}
+	}
 	for _, m := range s.members {
-		if err := m.Admit(m.typeCode); err != nil {
-			return err
-		}
-		s.add(Line{Step: "接纳 admit " + m.short + " " + string(m.Code), At: string(m.Code), MS: ms(time.Since(begun))})
-		begun = time.Now()
+		step("接纳 admit "+m.short+" "+string(m.Code), m.Code, func() error { return s.admit(m) })
 	}
-	if err := s.Sign(); err != nil {
-		return err
+	step("国家清单 national list 2 of 3", "", s.signNational)
+	step("九个节点 nine nodes run", "", func() error { return s.launch(ctx) })
+	step("国家清单送达 list adopted", "", func() error {
+		return localnet.Parallel(s.Clusters, func(c *localnet.Cluster) error { return c.PublishNational(ctx, s.national) })
+	})
+	for _, m := range s.members {
+		step("信任清单 trust list of "+m.short, m.Code, func() error { return s.publishFirstList(ctx, m) })
 	}
-	s.add(Line{Step: "国家清单 national list 2 of 3", MS: ms(time.Since(begun))})
-	for _, step := range []func(context.Context) error{s.launchAll, s.publishNational, s.publishTrustLists, s.acquainted} {
-		if err := step(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
+	step("互通 all nodes in sync", "", func() error { return s.Await(ctx, "to know every province", localnet.Timeout, knowsAll) })
+	return err
 }
 
-func (s *story) launchAll(ctx context.Context) error {
-	begun := time.Now()
-	for _, m := range s.members {
-		if err := m.Launch(func(cfg *config.Config) {
-			cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(heartbeat), config.Duration(exchange)
-		}); err != nil {
-			return err
-		}
-	}
-	for _, m := range s.members {
-		for i := range m.Clients {
-			if err := s.Until(ctx, "node "+m.State.Nodes[i].ID+" to know its leader", time.Minute, func(ctx context.Context) error {
-				state, err := m.Clients[i].Node(ctx)
-				if err == nil && state.Leader == "" {
-					err = errors.New("it knows none")
-				}
-				return err
-			}); err != nil {
-				return err
-			}
-		}
-	}
-	s.add(Line{Step: "九个节点 nine nodes run", MS: ms(time.Since(begun))})
-	return nil
-}
-
-func (s *story) publishNational(ctx context.Context) error {
-	begun := time.Now()
-	for _, m := range s.members {
-		if err := m.PublishNational(ctx); err != nil {
-			return err
-		}
-	}
-	s.add(Line{Step: "国家清单送达 list adopted", MS: ms(time.Since(begun))})
-	return nil
-}
-
-func (s *story) publishTrustLists(ctx context.Context) error {
-	for _, m := range s.members {
-		begun := time.Now()
-		grant := province.AnchorGrant{Types: []string{m.typeCode}, Formats: []string{authority.FormatCode, authority.FormatSDJWT}}
-		if err := m.Grant(m.authority, grant); err != nil {
-			return err
-		}
-		if m.sealing != nil {
-			if err := m.grantSealing(); err != nil {
-				return err
-			}
-		}
-		if err := m.PublishList(ctx); err != nil {
-			return err
-		}
-		s.add(Line{Step: "信任清单 trust list of " + m.short, At: string(m.Code), MS: ms(time.Since(begun))})
-	}
-	return nil
-}
-
-// acquainted waits until every node has a fresh head of every province.
-func (s *story) acquainted(ctx context.Context) error {
-	begun := time.Now()
-	for _, m := range s.members {
-		for i := range m.Clients {
-			what := "node " + m.State.Nodes[i].ID + " to know every province"
-			if err := s.Until(ctx, what, time.Minute, func(ctx context.Context) error {
-				return s.knowsAll(ctx, m.Clients[i])
-			}); err != nil {
-				return err
-			}
-		}
-	}
-	s.add(Line{Step: "互通 every node knows all", MS: ms(time.Since(begun))})
-	return nil
-}
-
-func (s *story) knowsAll(ctx context.Context, c *client.Client) error {
-	state, err := c.Node(ctx)
+func (w *world) admit(m *member) error {
+	request, err := os.ReadFile(filepath.Join(m.Dir(), province.RequestFile))
 	if err != nil {
 		return err
 	}
-	var missing []string
-	known := 0
-	for _, p := range state.Provinces {
-		switch {
-		case p.Freshness != "fresh" || p.List == 0:
-			missing = append(missing, string(p.Province)+" "+p.Freshness+" "+p.LastError)
-		case len(p.Refused) > 0:
-			return cluster.Final(fmt.Errorf("an anchor of %s is refused: %s", p.Province, p.Refused[0].Detail))
-		default:
-			known++
+	_, err = w.coordinator.Admit(request, coordinator.Terms{Types: []string{m.typeCode}}, w.passphrase, now())
+	return err
+}
+
+func (w *world) signNational() error {
+	for i := range w.coordinator.Draft.Threshold {
+		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), w.passphrase, now(), nationalDays); err != nil {
+			return err
 		}
 	}
-	if known == len(s.members) {
-		return nil
+	signed, err := w.coordinator.ToPublish()
+	if err != nil {
+		return err
 	}
-	return errors.New("missing: " + strings.Join(missing, ", "))
+	w.national = signed.Raw
+	return w.coordinator.Published()
+}
+
+// launch gives each province the national list and its CA certificate, starts the nodes, and waits until each node knows its leader.
+func (w *world) launch(ctx context.Context) error {
+	for _, m := range w.members {
+		ca, err := os.ReadFile(w.coordinator.CertificateFile(m.Code))
+		if err != nil {
+			return err
+		}
+		files, err := m.ImportNational(w.national, ca)
+		if err != nil {
+			return err
+		}
+		for i, n := range m.cluster.Nodes {
+			n.Name, n.ConfigFile, n.Config = m.State.Nodes[i].ID, files[i], m.Cluster.NodeConfig(i)
+			n.Config.Cluster.Heartbeat, n.Config.Federation.Exchange = config.Duration(heartbeat), config.Duration(exchange)
+			if err := errors.Join(n.Configure(), n.Start()); err != nil {
+				return err
+			}
+		}
+	}
+	return w.Await(ctx, "to know its leader", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
+		state, err := n.Client.Node(ctx)
+		if err == nil && state.Leader == "" {
+			err = errors.New("no leader yet")
+		}
+		return err
+	})
+}
+
+// publishFirstList grants the authorities of m. Sealed documents have no status log, which their verdicts report.
+func (w *world) publishFirstList(ctx context.Context, m *member) error {
+	types, sealed := []string{m.typeCode}, []string{ofd.Format}
+	grants := map[*issuer]province.AnchorGrant{m.authority: {Types: types, Formats: []string{authority.FormatCode, authority.FormatSDJWT}}}
+	if m.sealer != nil {
+		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Coverage: list.CoverageNone}
+		grants[m.sealMaker] = province.AnchorGrant{Roles: []list.Role{list.RoleSealMaker}, Formats: sealed, Coverage: list.CoverageNone}
+	}
+	for a, g := range grants {
+		request, err := os.ReadFile(filepath.Join(m.Dir(), a.ID, authority.RequestFile))
+		if err != nil {
+			return err
+		}
+		g.Since = now().Add(-10 * time.Minute)
+		anchor, err := m.List.AddAnchor(request, g, w.passphrase, now())
+		if err != nil {
+			return err
+		}
+		a.certificate = anchor.Certificate
+	}
+	return w.publishList(ctx, m)
+}
+
+// publishList signs and publishes the next trust list of m.
+func (w *world) publishList(ctx context.Context, m *member) error {
+	if _, err := m.List.Sign(m.ListKeyFile(0), w.passphrase, now(), listDays); err != nil {
+		return err
+	}
+	signed, err := m.List.ToPublish()
+	if err != nil {
+		return err
+	}
+	if err := m.cluster.PublishList(ctx, signed.Raw); err != nil {
+		return err
+	}
+	return m.List.Published()
+}
+
+// knowsAll returns an error unless n has a trust list and a fresh head of every province.
+func knowsAll(n *localnet.Node, ctx context.Context) error {
+	for _, c := range cast {
+		switch p, _, err := n.ProvinceState(ctx, c.code); {
+		case err != nil:
+			return err
+		case p.Freshness != "fresh" || p.List == 0:
+			return fmt.Errorf("missing: %s %s %s", p.Province, p.Freshness, p.LastError)
+		case len(p.Refused) > 0:
+			return localnet.Permanent(fmt.Errorf("an anchor of %s is rejected: %s", p.Province, p.Refused[0].Detail))
+		}
+	}
+	return nil
 }

@@ -9,36 +9,36 @@ import (
 	"time"
 )
 
-// A Line is one event of the story. With --json it is printed as one object, all members present.
+// A Line is one step of the story. With --json, it is printed as one object with all fields present.
 type Line struct {
 	Step           string  `json:"step"`
-	From           string  `json:"from"`           // province code that issued
-	At             string  `json:"at"`             // province code where it was judged, or where the step took place
-	Verdict        string  `json:"verdict"`        // valid, invalid, indeterminate, not-read; empty: no verdict in this step
+	From           string  `json:"from"`           // code of the issuing province
+	At             string  `json:"at"`             // code of the province where the step ran
+	Verdict        string  `json:"verdict"`        // valid, invalid, indeterminate or not-read; empty if the step has no verdict
 	Reason         string  `json:"reason"`         // code of the first reason
 	Expected       string  `json:"expected"`       // verdict
-	ExpectedReason string  `json:"expectedReason"` // empty: any
-	MS             float64 `json:"ms"`             // how long it took, or, of a change of status, from its acknowledgement on
+	ExpectedReason string  `json:"expectedReason"` // empty accepts any reason
+	MS             float64 `json:"ms"`             // duration; for a status change, measured from its acknowledgement
 }
 
-// expect is what a line should say: a verdict, and a reason where that matters.
+// expect is an expected verdict with an optional reason.
 type expect struct{ verdict, reason string }
 
-// wrong reports whether the verdict, or its reason, differs from what was expected.
+// wrong reports whether the verdict or its reason is unexpected.
 func (l Line) wrong() bool {
 	return l.Expected != "" && l.Verdict != l.Expected || l.ExpectedReason != "" && l.Reason != l.ExpectedReason
 }
 
-// A report prints lines as they come and remembers what was wrong.
+// A report prints lines immediately and records the wrong ones.
 type report struct {
 	out    io.Writer
 	json   bool
 	lines  int
 	wrongs []Line
-	delays []float64 // from the acknowledgement of a change of status to its verdict elsewhere
+	delays []float64 // from the acknowledgement of a status change to the verdict in another province
 }
 
-// Columns of the table: 80 in all.
+// Column widths. The table is 80 columns wide.
 const (
 	stepWidth    = 31
 	verdictWidth = 13
@@ -51,7 +51,7 @@ func (r *report) heading(text string) {
 	}
 }
 
-func (r *report) head() {
+func (r *report) columnHeadings() {
 	if !r.json {
 		fmt.Fprintf(r.out, "%s %s %s %8s\n", pad("步骤 step", stepWidth+3), pad("判定 verdict", verdictWidth), pad("理由 reason", reasonWidth), "ms")
 		fmt.Fprintln(r.out, strings.Repeat("─", 80))
@@ -65,7 +65,7 @@ func (r *report) add(l Line) {
 	}
 	if r.json {
 		l.Step = strings.TrimSpace(l.Step)
-		_ = json.NewEncoder(r.out).Encode(l) // a broken pipe shows in the next write's absence of a reader
+		_ = json.NewEncoder(r.out).Encode(l) // writing the summary reports a broken pipe
 		return
 	}
 	mark := " "
@@ -80,13 +80,13 @@ func (r *report) add(l Line) {
 	}
 }
 
-// delayed adds a line whose delay counts from the acknowledgement of a change of status.
+// delayed adds a line and records its duration as a propagation delay.
 func (r *report) delayed(l Line) {
 	r.delays = append(r.delays, l.MS)
 	r.add(l)
 }
 
-// percentile returns the p-th part of the delays, 0 ≤ p ≤ 1.
+// percentile returns the p-quantile of the delays, 0 ≤ p ≤ 1.
 func (r *report) percentile(p float64) float64 {
 	if len(r.delays) == 0 {
 		return 0
@@ -95,7 +95,7 @@ func (r *report) percentile(p float64) float64 {
 	return sorted[int(p*float64(len(sorted)-1)+0.5)]
 }
 
-// pad fills s with blanks to a width in columns, in which a Chinese character takes two, and cuts what is longer.
+// pad pads or truncates s to width terminal columns.
 func pad(s string, width int) string {
 	used := 0
 	for i, c := range s {
@@ -108,7 +108,7 @@ func pad(s string, width int) string {
 	return s + strings.Repeat(" ", width-used)
 }
 
-// columns returns how many columns of a terminal a character takes (Unicode TR11: the wide blocks that occur here).
+// columns returns the terminal width of a character. It covers the wide blocks of Unicode TR11 that occur here.
 func columns(c rune) int {
 	if c >= 0x1100 && (c <= 0x115f || c >= 0x2e80 && c <= 0xa4cf || c >= 0xac00 && c <= 0xd7a3 ||
 		c >= 0xf900 && c <= 0xfaff || c >= 0xfe30 && c <= 0xfe6f || c >= 0xff00 && c <= 0xff60 || c >= 0xffe0 && c <= 0xffe6) {

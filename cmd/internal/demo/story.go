@@ -1,16 +1,19 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/cluster"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/list"
@@ -24,81 +27,63 @@ const (
 	spreadWithin = 20 * time.Second
 )
 
-// holder is who holds the demo's credentials: nobody real.
+// holder is the fictitious holder of all credentials.
 const holder = "张某某"
 
-// A paper is a credential that an authority issued.
-type paper struct {
+// An issued is a credential with its province and status handle.
+type issued struct {
 	from   *member
 	text   string
 	handle []byte
 }
 
-// A story tells what happens in a world, line by line.
+// A story runs the demo's chapters on a world and reports them.
 type story struct {
 	*world
 	*report
-	papers map[*member]paper // one good credential of each province
-	keep   string            // folder for documents; empty: none are kept
+	valid map[*member]issued // one valid credential per province
+	keep  string             // Options.Keep
 }
 
-func (s *story) tell(ctx context.Context) error {
-	for _, chapter := range []func(context.Context) error{
-		s.judgedEverywhere, s.documents, s.refusedEverywhere, s.revoked, s.suspendedAndReinstated, s.used, s.leaderKilled, s.issuerWithdrawn,
-	} {
-		if err := chapter(ctx); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// issue makes a credential of m. Its face shows nobody real.
-func (s *story) issue(m *member, c authority.Claims) (paper, error) {
-	if c.Type == "" {
-		c.Type = m.typeCode
-	}
-	if c.Issued.IsZero() {
-		c.Issued = now()
-	}
-	if c.Expires.IsZero() {
-		c.Expires = c.Issued.Add(10 * year)
-	}
+// issue issues a credential of m. Unset claims get defaults.
+func (s *story) issue(m *member, c authority.Claims) (issued, error) {
+	c.Type, c.Issued = cmp.Or(c.Type, m.typeCode), cmp.Or(c.Issued, now())
+	c.Expires = cmp.Or(c.Expires, c.Issued.Add(10*year))
 	c.Face = []credential.Claim{{Name: "证照名称", Value: m.kind}, {Name: "持证主体", Value: holder}}
 	text, handle, err := m.authority.Issue(c)
 	if err != nil {
-		return paper{}, fmt.Errorf("issuing in %s: %w", m.Code, err)
+		return issued{}, fmt.Errorf("issuing in %s: %w", m.Code, err)
 	}
-	return paper{from: m, text: text, handle: handle[:]}, nil
+	return issued{from: m, text: text, handle: handle[:]}, nil
 }
 
-// judge asks at a counter of a province and adds the line.
-func (s *story) judge(ctx context.Context, step string, p paper, at *member, expected expect) error {
-	return s.ask(ctx, step, p.from, verdict.Request{Credential: p.text}, at, expected)
+// judge verifies a credential in a province and reports the verdict.
+func (s *story) judge(ctx context.Context, step string, p issued, at *member, expected expect) error {
+	return s.verify(ctx, step, p.from, verdict.Request{Credential: p.text}, at, expected)
 }
 
-// ask is judge with a question of one's own.
-func (s *story) ask(ctx context.Context, step string, from *member, q verdict.Request, at *member, expected expect) error {
+// verify is like judge, but takes a complete request.
+func (s *story) verify(ctx context.Context, step string, from *member, q verdict.Request, at *member, expected expect) error {
 	counter := at.counter(ctx)
-	begun := time.Now()
+	start := time.Now()
 	v, err := counter.Verify(ctx, q)
 	if err != nil {
 		return fmt.Errorf("judging at %s: %w", at.Code, err)
 	}
-	line := Line{Step: step, From: string(from.Code), At: string(at.Code), Expected: expected.verdict, ExpectedReason: expected.reason, MS: ms(time.Since(begun))}
-	line.take(v)
+	line := Line{Step: step, From: string(from.Code), At: string(at.Code), Expected: expected.verdict, ExpectedReason: expected.reason, MS: ms(time.Since(start))}
+	line.setVerdict(v)
 	s.add(line)
 	return nil
 }
 
-func (l *Line) take(v *verdict.Verdict) {
+func (l *Line) setVerdict(v *verdict.Verdict) {
 	l.Verdict, l.Reason = string(v.Result), ""
 	if len(v.Reasons) > 0 {
 		l.Reason = string(v.Reasons[0].Code)
 	}
 }
 
-// judgedEverywhere: every province's credential is valid in every other one.
+// judgedEverywhere shows that each province's credential is valid in the other provinces.
 func (s *story) judgedEverywhere(ctx context.Context) error {
 	s.heading("各省证照，外省判定 · every credential judged in every other province")
 	for _, m := range s.members {
@@ -106,11 +91,8 @@ func (s *story) judgedEverywhere(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.papers[m] = p
-		for _, at := range s.members {
-			if at == m {
-				continue
-			}
+		s.valid[m] = p
+		for _, at := range s.others(m) {
 			if err := s.judge(ctx, m.short+m.kind+" → "+at.short, p, at, expect{"valid", ""}); err != nil {
 				return err
 			}
@@ -119,29 +101,29 @@ func (s *story) judgedEverywhere(ctx context.Context) error {
 	return nil
 }
 
-// refusedEverywhere: the credentials that must not pass.
-func (s *story) refusedEverywhere(ctx context.Context) error {
+// rejected shows three invalid credentials.
+func (s *story) rejected(ctx context.Context) error {
 	s.heading("不应通过的证照 · credentials that must not pass")
 	shanghai, zhejiang, guangdong := s.members[0], s.members[1], s.members[2]
 	wrongType, err := s.issue(guangdong, authority.Claims{Type: typeIdentity})
 	if err != nil {
 		return err
 	}
-	ended := now() - 1
-	expired, err := s.issue(zhejiang, authority.Claims{Issued: now() - 60, Expires: ended})
+	expiry := now() - 1
+	expired, err := s.issue(zhejiang, authority.Claims{Issued: now() - 60, Expires: expiry})
 	if err != nil {
 		return err
 	}
-	forged, err := s.issue(shanghai, authority.Claims{Format: authority.FormatSDJWT, Issued: now() - 60, Expires: ended})
+	forged, err := s.issue(shanghai, authority.Claims{Format: authority.FormatSDJWT, Issued: now() - 60, Expires: expiry})
 	if err != nil {
 		return err
 	}
-	if forged.text, err = prolong(forged.text, ended); err != nil {
+	if forged.text, err = prolong(forged.text, expiry); err != nil {
 		return err
 	}
 	for _, c := range []struct {
 		step     string
-		p        paper
+		p        issued
 		at       *member
 		expected expect
 	}{
@@ -156,72 +138,55 @@ func (s *story) refusedEverywhere(ctx context.Context) error {
 	return nil
 }
 
-// prolong writes a later end into an SD-JWT, as a forger would: only the signature can tell.
-func prolong(text string, ended trust.Time) (string, error) {
+// prolong forges a later expiry into an SD-JWT. Only the signature reveals the change.
+func prolong(text string, expiry trust.Time) (string, error) {
 	part := strings.Split(text, ".") // header, payload, signature with disclosures
 	payload, err := base64.RawURLEncoding.DecodeString(part[1])
 	if err != nil {
 		return "", fmt.Errorf("forging an SD-JWT: %w", err)
 	}
-	forged := strings.Replace(string(payload), fmt.Sprintf(`"exp":%d`, ended), fmt.Sprintf(`"exp":%d`, ended.Add(year)), 1)
+	forged := strings.Replace(string(payload), fmt.Sprintf(`"exp":%d`, expiry), fmt.Sprintf(`"exp":%d`, expiry.Add(year)), 1)
 	part[1] = base64.RawURLEncoding.EncodeToString([]byte(forged))
 	return strings.Join(part, "."), nil
 }
 
-// change pushes one event about a credential and waits in every other province until the verdict is the expected one.
-// The delays count from the acknowledgement.
-func (s *story) change(ctx context.Context, what string, p paper, status statuslog.Status, expected expect) error {
+// change pushes a status change and waits for the expected verdict in every other province. Delays are measured from the
+// acknowledgement.
+func (s *story) change(ctx context.Context, what string, p issued, status statuslog.Status, expected expect) error {
 	event := statuslog.Event{
 		Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(p.handle), Status: status, Effective: now(),
 	}
-	begun := time.Now()
+	start := time.Now()
 	if err := s.push(ctx, p.from, event); err != nil {
 		return err
 	}
 	acknowledged := time.Now()
-	s.add(Line{Step: p.from.short + what, From: string(p.from.Code), At: string(p.from.Code), MS: ms(acknowledged.Sub(begun))})
+	s.add(Line{Step: p.from.short + what, From: string(p.from.Code), At: string(p.from.Code), MS: ms(acknowledged.Sub(start))})
 
-	type answer struct {
-		line Line
-		err  error
-	}
-	answers := make(chan answer, len(s.members))
-	waiting := 0
-	for _, at := range s.members {
-		if at == p.from {
-			continue
+	var reporting sync.Mutex
+	return localnet.Parallel(s.others(p.from), func(at *member) error {
+		line, err := s.await(ctx, p, at, expected)
+		line.MS = ms(time.Since(acknowledged))
+		reporting.Lock()
+		defer reporting.Unlock()
+		if err == nil {
+			s.delayed(line)
 		}
-		waiting++
-		go func() {
-			line, err := s.await(ctx, p, at, expected)
-			line.MS = ms(time.Since(acknowledged))
-			answers <- answer{line, err}
-		}()
-	}
-	var failure error
-	for range waiting {
-		a := <-answers
-		if a.err != nil {
-			failure = a.err
-			continue
-		}
-		s.delayed(a.line)
-	}
-	return failure
+		return err
+	})
 }
 
-// await asks at a counter until the verdict is the expected one. A verdict that does not come in time is no error but a
-// line that differs.
-func (s *story) await(ctx context.Context, p paper, at *member, expected expect) (Line, error) {
+// await polls a province until it returns the expected verdict. A timeout results in a wrong line, not in an error.
+func (s *story) await(ctx context.Context, p issued, at *member, expected expect) (Line, error) {
 	line := Line{Step: "  → " + at.short, From: string(p.from.Code), At: string(at.Code), Expected: expected.verdict, ExpectedReason: expected.reason}
 	counter := at.counter(ctx)
-	err := s.Until(ctx, "the verdict at "+string(at.Code), spreadWithin, func(ctx context.Context) error {
+	err := s.retry(ctx, "the verdict at "+string(at.Code), spreadWithin, func(ctx context.Context) error {
 		v, err := counter.Verify(ctx, verdict.Request{Credential: p.text})
 		if err != nil {
 			return err
 		}
-		if line.take(v); line.wrong() {
-			return errors.New("it is another one")
+		if line.setVerdict(v); line.wrong() {
+			return errors.New("unexpected verdict")
 		}
 		return nil
 	})
@@ -231,66 +196,32 @@ func (s *story) await(ctx context.Context, p paper, at *member, expected expect)
 	return line, err
 }
 
-// push sends one event, again while the province has no leader.
+// push sends one event and retries while the province has no leader.
 func (s *story) push(ctx context.Context, m *member, event statuslog.Event) error {
-	return s.Until(ctx, "the cluster of "+string(m.Code)+" to take a status batch", spreadWithin, func(ctx context.Context) error {
+	return s.retry(ctx, "the cluster of "+string(m.Code)+" to accept a status batch", spreadWithin, func(ctx context.Context) error {
 		counter := m.counter(ctx)
 		_, err := m.authority.Push([]statuslog.Event{event}, now(), func(signed []byte) error {
-			_, err := counter.PushBatch(ctx, m.authority.Token, signed)
+			_, err := counter.PushBatch(ctx, m.authority.token, signed)
 			return authority.Outcome(err)
 		})
 		if _, refused := trust.AsRefusal(err); refused {
-			return cluster.Final(err)
+			return localnet.Permanent(err)
 		}
 		return err
 	})
 }
 
 func (s *story) revoked(ctx context.Context) error {
-	s.heading("吊销与传播 · revoked, and how fast the others know")
+	s.heading("吊销与传播 · revocation and its propagation")
 	for _, m := range s.members {
-		p, err := s.issue(m, authority.Claims{})
-		if err != nil {
-			return err
-		}
-		if err := s.change(ctx, "吊销 revoke", p, statuslog.StatusRevoked, expect{"invalid", "credential-revoked"}); err != nil {
+		if err := s.revokeNew(ctx, m); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *story) suspendedAndReinstated(ctx context.Context) error {
-	s.heading("暂扣与发还 · suspended and reinstated")
-	p := s.papers[s.members[1]]
-	if err := s.change(ctx, "暂扣 suspend", p, statuslog.StatusSuspended, expect{"invalid", "credential-suspended"}); err != nil {
-		return err
-	}
-	return s.change(ctx, "发还 reinstate", p, statuslog.StatusValid, expect{"valid", ""})
-}
-
-// leaderKilled: the leader's process is killed; the counters are served all the while, and a revocation still spreads.
-func (s *story) leaderKilled(ctx context.Context) error {
-	s.heading("领导节点被杀 · a leader is killed")
-	m, other := s.members[1], s.members[0]
-	i, err := m.Leader(ctx)
-	if err != nil {
-		return err
-	}
-	m.Processes[i].Kill()
-	m.Processes[i] = nil
-	killed := time.Now()
-	s.add(Line{Step: "kill -9 " + m.State.Nodes[i].ID, At: string(m.Code)})
-	if err := s.judge(ctx, m.short+"窗口照常 still served", s.papers[other], m, expect{"valid", ""}); err != nil {
-		return err
-	}
-	if err := s.Until(ctx, "a new leader in "+string(m.Code), spreadWithin, func(ctx context.Context) error {
-		_, err := m.Leader(ctx)
-		return err
-	}); err != nil {
-		return err
-	}
-	s.add(Line{Step: m.short + "新领导 new leader", At: string(m.Code), MS: ms(time.Since(killed))})
+func (s *story) revokeNew(ctx context.Context, m *member) error {
 	p, err := s.issue(m, authority.Claims{})
 	if err != nil {
 		return err
@@ -298,24 +229,64 @@ func (s *story) leaderKilled(ctx context.Context) error {
 	return s.change(ctx, "吊销 revoke", p, statuslog.StatusRevoked, expect{"invalid", "credential-revoked"})
 }
 
-// issuerWithdrawn: an issuer is withdrawn; what it issued before stays valid, what it issues after does not pass.
+func (s *story) suspendedAndReinstated(ctx context.Context) error {
+	s.heading("暂扣与发还 · suspended and reinstated")
+	p := s.valid[s.members[1]]
+	if err := s.change(ctx, "暂扣 suspend", p, statuslog.StatusSuspended, expect{"invalid", "credential-suspended"}); err != nil {
+		return err
+	}
+	return s.change(ctx, "发还 reinstate", p, statuslog.StatusValid, expect{"valid", ""})
+}
+
+// leaderKilled kills a leader. Verification continues during the election, and a revocation propagates afterwards.
+func (s *story) leaderKilled(ctx context.Context) error {
+	s.heading("领导节点被杀 · a leader is killed")
+	m, other := s.members[1], s.members[0]
+	leader, err := m.cluster.WaitLeader(ctx)
+	if err != nil {
+		return err
+	}
+	if err := leader.Kill(); err != nil {
+		return err
+	}
+	killed := time.Now()
+	s.add(Line{Step: "kill -9 " + leader.Name, At: string(m.Code)})
+	if err := s.judge(ctx, m.short+"窗口照常 still served", s.valid[other], m, expect{"valid", ""}); err != nil {
+		return err
+	}
+	electing, cancel := context.WithTimeout(ctx, spreadWithin)
+	defer cancel()
+	if _, err := m.cluster.WaitLeader(electing); err != nil {
+		return err
+	}
+	s.add(Line{Step: m.short + "新领导 new leader", At: string(m.Code), MS: ms(time.Since(killed))})
+	return s.revokeNew(ctx, m)
+}
+
+// others returns all members except m.
+func (s *story) others(m *member) []*member {
+	return slices.DeleteFunc(slices.Clone(s.members), func(other *member) bool { return other == m })
+}
+
+// issuerWithdrawn withdraws an issuer. Its earlier credentials stay valid, and later ones are invalid.
 func (s *story) issuerWithdrawn(ctx context.Context) error {
 	s.heading("签发机构被撤销授权 · an issuer is withdrawn")
 	m, at := s.members[2], s.members[0]
-	if err := nextSecond(ctx); err != nil { // signed times have whole seconds: "before" and "at" must differ
+	// Signed times are whole seconds. Wait for the next one, so that the withdrawal is later than the earlier credential.
+	if err := localnet.Sleep(ctx, time.Until((now() + 1).Std())); err != nil {
 		return err
 	}
 	since := now()
-	begun := time.Now()
+	start := time.Now()
 	change := province.AnchorChange{Status: list.Withdrawn, Since: since, Reason: "demo"}
 	if _, err := m.List.ChangeAnchor(m.authority.ID, change, since); err != nil {
 		return err
 	}
-	if err := m.PublishList(ctx); err != nil {
+	if err := s.publishList(ctx, m); err != nil {
 		return err
 	}
 	published := time.Now()
-	s.add(Line{Step: m.short + "撤销授权 withdraw " + m.authority.ID, At: string(m.Code), MS: ms(published.Sub(begun))})
+	s.add(Line{Step: m.short + "撤销授权 withdraw " + m.authority.ID, At: string(m.Code), MS: ms(published.Sub(start))})
 	later, err := s.issue(m, authority.Claims{})
 	if err != nil {
 		return err
@@ -326,16 +297,5 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 	}
 	line.Step, line.MS = "  其后签发 issued after → "+at.short, ms(time.Since(published))
 	s.delayed(line)
-	return s.judge(ctx, "  此前签发 issued before → "+at.short, s.papers[m], at, expect{"valid", "anchor-withdrawn-later"})
-}
-
-// nextSecond waits until the clock shows another whole second.
-func nextSecond(ctx context.Context) error {
-	at := time.Now().Truncate(time.Second).Add(time.Second)
-	select {
-	case <-time.After(time.Until(at)):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return s.judge(ctx, "  此前签发 issued before → "+at.short, s.valid[m], at, expect{"valid", "anchor-withdrawn-later"})
 }

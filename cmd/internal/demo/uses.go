@@ -9,24 +9,24 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 )
 
-// toldWithin bounds the wait for records of use, which are there long since as a rule.
-const toldWithin = time.Minute
+// recordsWithin bounds the wait for records of use. They have usually arrived already.
+const recordsWithin = time.Minute
 
-// used: the authority sees where its credential was judged in the first chapter.
+// used shows an authority where its first credential was verified.
 func (s *story) used(ctx context.Context) error {
 	s.heading("用证记录 · the issuer sees where its credential was used")
 	m := s.members[0]
-	p := s.papers[m]
+	p := s.valid[m]
 	verdicts := map[string]string{} // by province
-	begun := time.Now()
-	err := s.Until(ctx, "the records of use at "+string(m.Code), toldWithin, func(ctx context.Context) error {
-		uses, err := m.counter(ctx).Uses(ctx, m.authority.Token, httpapi.UsesRequest{Handle: hex.EncodeToString(p.handle)})
+	start := time.Now()
+	err := s.retry(ctx, "the records of use at "+string(m.Code), recordsWithin, func(ctx context.Context) error {
+		uses, err := m.counter(ctx).Uses(ctx, m.authority.token, httpapi.UsesRequest{Handle: hex.EncodeToString(p.handle)})
 		for _, u := range uses.Uses {
 			verdicts[string(u.Province)] = string(u.Result)
 		}
 		for _, at := range s.members[1:] {
 			if err == nil && verdicts[string(at.Code)] == "" {
-				err = errors.New("none of " + at.short)
+				err = errors.New("no record from " + at.short)
 			}
 		}
 		return err
@@ -37,7 +37,7 @@ func (s *story) used(ctx context.Context) error {
 	for _, at := range s.members[1:] {
 		s.add(Line{
 			Step: "用于" + at.short + " used in " + at.short, From: string(m.Code), At: string(at.Code), Verdict: verdicts[string(at.Code)],
-			Expected: "valid", MS: ms(time.Since(begun)),
+			Expected: "valid", MS: ms(time.Since(start)),
 		})
 	}
 	return nil

@@ -4,23 +4,31 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"path/filepath"
+	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/cluster"
+	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/identifier"
 )
 
 const (
 	nodesEach = 3
-	// heartbeat is short, so that the loss of a leader is seen within the patience of somebody who watches.
+	// heartbeat is short, so that the viewer does not wait long for a new leader.
 	heartbeat = 400 * time.Millisecond
 	exchange  = 2 * time.Second
 )
 
-// The cast: three provinces, in each an authority that may issue what it issues. The codes are made up, with right check
-// characters, except for those of the ministries that define the types.
+// cast lists the provinces, each with one authority and its credential type. The authorities' codes are fictitious but have valid check
+// characters. The type codes contain the real codes of the defining ministries.
 var cast = []struct {
 	code           trust.Province
 	short          string
@@ -39,60 +47,91 @@ const (
 	typeTitle    = "11100000MB03271699001" // 不动产权证
 )
 
-// A world is a running federation in one folder.
+// A world is a federation in one directory. It is created by the same ceremonies that the commands use.
 type world struct {
-	*cluster.World
-	members []*member
+	localnet.Federation
+	passphrase  []byte // of all keys
+	coordinator *coordinator.Coordinator
+	national    []byte // envelope of the national list
+	members     []*member
 }
 
-// A member is one province with its authority and its nodes.
+// A member is a province with its nodes and authorities.
 type member struct {
-	*cluster.Province
-	short     string
-	kind      string
-	typeCode  string
-	authority *cluster.Authority
-	sealing   *sealing // who seals documents there; nil: nobody
+	*province.Province
+	cluster           *localnet.Cluster
+	short             string
+	kind, typeCode    string // of its credentials
+	authority         *issuer
+	sealer, sealMaker *issuer // only in the first province
 }
 
-// newWorld makes all folders and keys. Nothing runs yet.
-func newWorld(dir, binary string) (*world, error) {
-	made, err := cluster.CreateWorld(dir, binary, rand.Text(), coordinator.Options{Operator: "Hutong demo", Keys: 3, Threshold: 2})
+// An issuer is an authority that its province has granted.
+type issuer struct {
+	*authority.Authority
+	token       string
+	certificate []byte
+}
+
+// create creates the coordinator and the provinces with their keys and authorities. The nodes will be processes of binary.
+func (w *world) create(dir, binary string) (err error) {
+	w.passphrase = []byte(rand.Text())
+	options := coordinator.Options{Operator: "Hutong demo", Keys: 3, Threshold: 2}
+	if w.coordinator, err = coordinator.Create(filepath.Join(dir, "national"), w.passphrase, options, now()); err != nil {
+		return err
+	}
+	for _, c := range cast {
+		cluster := &localnet.Cluster{Province: c.code, Dir: filepath.Join(dir, string(c.code))}
+		m := &member{cluster: cluster, short: c.short, kind: c.kind, typeCode: c.typeCode}
+		w.members, w.Clusters = append(w.members, m), append(w.Clusters, cluster)
+		ports, err := freeports.Take(3 * nodesEach)
+		if err != nil {
+			return err
+		}
+		options := province.Options{Code: c.code}
+		for p := range slices.Chunk(ports, 3) {
+			options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2]})
+			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: []string{keyfile.PassphraseVariable + "=" + string(w.passphrase)}})
+		}
+		if m.Province, err = province.Create(cluster.Dir, w.passphrase, options); err != nil {
+			return err
+		}
+		if m.authority, err = w.createIssuer(m, 0, "issuer-1", c.name); err != nil {
+			return err
+		}
+	}
+	first := w.members[0]
+	if first.sealer, err = w.createIssuer(first, 1, "issuer-2", "电子文件签发机构"); err != nil {
+		return err
+	}
+	first.sealMaker, err = w.createIssuer(first, 2, "seal-maker", "电子印章制章机构")
+	return err
+}
+
+// createIssuer creates an authority's directory and access token. number must be unique within the province.
+func (w *world) createIssuer(m *member, number int, id, name string) (*issuer, error) {
+	code, err := identifier.MakeUSCC("11", string(m.Code), fmt.Sprintf("%08d", number))
 	if err != nil {
 		return nil, err
 	}
-	w := &world{World: made}
-	for _, c := range cast {
-		m := &member{short: c.short, kind: c.kind, typeCode: c.typeCode}
-		nodes, err := cluster.Loopback(nodesEach)
-		if err != nil {
-			return nil, err
-		}
-		if m.Province, err = w.Province(c.code, nodes); err != nil {
-			return nil, err
-		}
-		if m.authority, err = m.Establish(0, "issuer-1", c.name); err != nil {
-			return nil, fmt.Errorf("establishing %s: %w", c.name, err)
-		}
-		if len(w.members) == 0 {
-			if m.sealing, err = establishSealing(m); err != nil {
-				return nil, fmt.Errorf("establishing who seals in %s: %w", c.code, err)
-			}
-		}
-		w.members = append(w.members, m)
+	a := new(issuer)
+	if a.Authority, err = authority.Create(filepath.Join(m.Dir(), id), w.passphrase, m.Code, string(code), name, id); err != nil {
+		return nil, err
 	}
-	return w, nil
+	a.token, err = access.AddToken(m.TokensFile(), id, string(code))
+	return a, err
 }
 
-// counter returns a node of m that runs and does not lead, as a service counter would find it.
+// counter returns the client of a running follower, which plays the node behind a service counter.
 func (m *member) counter(ctx context.Context) *client.Client {
-	leader, err := m.Leader(ctx)
-	for i, c := range m.Clients {
-		if m.Processes[i] != nil && (err != nil || i != leader) {
-			return c
-		}
-	}
-	return m.Clients[0]
+	leader, _ := m.cluster.Leader(ctx) // nil during an election
+	i := slices.IndexFunc(m.cluster.Nodes, func(n *localnet.Node) bool { return n.Running() && n != leader })
+	return m.cluster.Nodes[i].Client
+}
+
+// retry is localnet.Retry that watches all nodes.
+func (w *world) retry(ctx context.Context, what string, within time.Duration, try func(context.Context) error) error {
+	return localnet.Retry(ctx, what, within, try, w.Nodes()...)
 }
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }

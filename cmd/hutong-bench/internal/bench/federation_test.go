@@ -124,7 +124,7 @@ func TestPercentilesOfFew(t *testing.T) {
 		}
 		p50, p99 := latencies(took).percentiles(1, 0)
 		if int(p50) != test.p50 || int(p99) != test.p99 {
-			t.Errorf("percentiles of 1 to %d = %d, %d; want %d, %d", test.n, p50, p99, test.p50, test.p99)
+			t.Errorf("percentiles of 1 to %d = %v, %v; want %d, %d", test.n, p50, p99, test.p50, test.p99)
 		}
 	}
 }

@@ -14,7 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
+	"github.com/hutong-project/hutong/consensus"
 	hutong "github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 )
@@ -74,9 +75,9 @@ func TestHistories(t *testing.T) {
 	if *long > 0 {
 		o.For, o.Faults, o.Dense = longRun, longFaults, false
 	}
-	o.Cuts, o.FullDisk = may(t, "CUT THE NETWORK", tryMesh), may(t, "FILL A DISK", tryMount)
-	begun, total := time.Now(), 0
-	for runs := 0; *long > 0 && time.Since(begun) < *long || *long == 0 && runs < shortRuns; runs++ {
+	o.Cuts, o.FullDisk = may(t, "CUT THE NETWORK", tryLab), may(t, "FILL A DISK", tryMount)
+	start, total := time.Now(), 0
+	for runs := 0; *long > 0 && time.Since(start) < *long || *long == 0 && runs < shortRuns; runs++ {
 		dir, err := os.MkdirTemp("", "hutong-chaos-")
 		if err != nil {
 			t.Fatal(err)
@@ -102,7 +103,7 @@ func TestHistories(t *testing.T) {
 	if *long == 0 && total < shortTotal && o.Cuts && o.FullDisk {
 		t.Errorf("%d faults, want at least %d", total, shortTotal)
 	}
-	t.Logf("%d faults in %s", total, time.Since(begun).Round(time.Second))
+	t.Logf("%d faults in %s", total, time.Since(start).Round(time.Second))
 }
 
 // may reports whether this machine allows a kind of fault, and says so where it does not.
@@ -118,20 +119,20 @@ func may(t *testing.T, what string, try func(*testing.T) error) bool {
 	return err == nil
 }
 
-func tryMesh(*testing.T) error {
-	m, err := newMesh(1)
+func tryLab(*testing.T) error {
+	lab, err := netlab.New(1)
 	if err != nil {
 		return err
 	}
-	return m.close()
+	return lab.Close()
 }
 
 func tryMount(t *testing.T) error {
-	dir := t.TempDir()
-	if err := mountSmall(dir, smallDiskBytes); err != nil {
+	unmount, err := netlab.MountSmall(t.TempDir(), smallDiskBytes)
+	if err != nil {
 		return err
 	}
-	return unmount(dir)
+	return unmount()
 }
 
 // program returns the program to run: HUTONG_BINARY, or one that is built now.

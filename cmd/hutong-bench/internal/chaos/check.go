@@ -3,22 +3,16 @@ package chaos
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
+	"sort"
 	"time"
 )
 
-// check returns everything in the history that one log, ending as e, cannot explain. It is empty when all is well.
-func (h *history) check(e end) []error {
-	var wrong []error
-	wrong = append(wrong, h.checkReceipts()...)
-	wrong = append(wrong, h.checkEnd(e)...)
-	wrong = append(wrong, h.checkReads(e)...)
-	wrong = append(wrong, h.checkOrderOfReads()...)
-	wrong = append(wrong, h.checkOwnWrites()...)
-	wrong = append(wrong, h.checkLinear()...)
-	for text, n := range h.others {
-		wrong = append(wrong, fmt.Errorf("an answer that no node should give, %d times: %s", n, text))
+// check returns all violations: the parts of the history that a single log with the final state e cannot explain.
+func (h *history) check(e finalLog) []error {
+	wrong := slices.Concat(h.checkReceipts(), h.checkFinalLog(e), h.checkReads(e), h.checkFreshness())
+	for text, n := range h.unexpected {
+		wrong = append(wrong, fmt.Errorf("a response that no node should give, %d times: %s", n, text))
 	}
 	if len(wrong) == 0 {
 		if err := linearizable(h.writes, e.positions, checkWithin); err != nil {
@@ -28,16 +22,14 @@ func (h *history) check(e end) []error {
 	return wrong
 }
 
-// patience is how long a node waits for its own copy of a write: four election timeouts.
-const patience = 4 * heartbeat
+// applyWait is how long a node waits to apply a write locally before it acknowledges the write: four election timeouts.
+const applyWait = 4 * heartbeat
 
-// checkWithin bounds the search for an order of the writes.
+// checkWithin bounds the search for a linearization.
 const checkWithin = 2 * time.Minute
 
-// checkReads: a log of one size has one root, everywhere and always, which is that of its batches; a node shows what its
-// log holds and nothing else; and one that has applied an acknowledged write's index shows that write.
-func (h *history) checkReads(e end) (wrong []error) {
-	highest := acknowledgedBy(h.writes)
+// checkReads checks that every read shows a prefix of the final log: the root of that prefix, and exactly its events.
+func (h *history) checkReads(e finalLog) (wrong []error) {
 	for _, r := range h.reads {
 		if r.size > e.size() {
 			wrong = append(wrong, fmt.Errorf("node %d showed %d batches, in the end there are %d", r.node+1, r.size, e.size()))
@@ -46,98 +38,87 @@ func (h *history) checkReads(e end) (wrong []error) {
 		if root := e.roots[r.size]; root != r.root {
 			wrong = append(wrong, fmt.Errorf("node %d: root %s of %d batches, those of the log have %s", r.node+1, r.root, r.size, root))
 		}
-		final, there := e.positions[r.handle]
-		want := there && final.position < r.size
+		final, found := e.positions[r.handle]
+		want := found && final.position < r.size
 		if r.present != want || want && (r.position != final.position || r.times != 1) {
-			wrong = append(wrong, fmt.Errorf("node %d with %d batches: event %x present %v, position %d, %d times; in the end present %v, position %d",
-				r.node+1, r.size, r.handle[:4], r.present, r.position, r.times, there, final.position))
-		}
-		if least := highest(r.applied); r.size < least {
-			wrong = append(wrong, fmt.Errorf("node %d has applied %d and shows %d batches, want %d", r.node+1, r.applied, r.size, least))
+			wrong = append(wrong, fmt.Errorf("node %d with %d batches: event %s present %v, position %d, %d times; in the end present %v, position %d",
+				r.node+1, r.size, r.handle, r.present, r.position, r.times, found, final.position))
 		}
 	}
 	return wrong
 }
 
-// acknowledgedBy returns a function that says how many batches a node that has applied an index must at least have.
-func acknowledgedBy(writes []write) func(index uint64) uint64 {
-	least := map[uint64]uint64{}
-	for _, w := range writes {
-		if w.outcome == done {
-			least[w.receipt.index] = max(least[w.receipt.index], w.receipt.position+1)
-		}
-	}
-	indexes := slices.Sorted(maps.Keys(least))
-	for i := 1; i < len(indexes); i++ {
-		least[indexes[i]] = max(least[indexes[i]], least[indexes[i-1]])
-	}
-	return func(index uint64) uint64 {
-		i, found := slices.BinarySearch(indexes, index)
-		if !found {
-			i--
-		}
-		if i < 0 {
-			return 0
-		}
-		return least[indexes[i]]
-	}
-}
-
-// checkOrderOfReads: a process never shows less than it has shown before.
-func (h *history) checkOrderOfReads() (wrong []error) {
+// checkFreshness checks four lower bounds on the log size that a read shows:
+//
+//   - A node that has applied the Raft index of an acknowledged write shows that write.
+//   - A process never shows less than it has shown before.
+//   - A process shows the writes that it has acknowledged, unless the acknowledgement took longer than applyWait.
+//   - A linearizable read shows everything that any node acknowledged or showed before the read started.
+func (h *history) checkFreshness() (wrong []error) {
 	type process struct {
 		node int
-		life life
+		boot boot
 	}
-	byProcess := map[process][]read{}
-	for _, r := range h.reads {
-		byProcess[process{r.node, r.life}] = append(byProcess[process{r.node, r.life}], r)
-	}
-	for p, calls := range byProcess {
-		returns := slices.Clone(calls)
-		slices.SortFunc(calls, func(a, b read) int { return cmp.Compare(a.call, b.call) })
-		slices.SortFunc(returns, func(a, b read) int { return cmp.Compare(a.ret, b.ret) })
-		shown, next := uint64(0), 0
-		for _, r := range calls {
-			for next < len(returns) && returns[next].ret < r.call {
-				shown = max(shown, returns[next].size)
-				next++
-			}
-			if r.size < shown {
-				wrong = append(wrong, fmt.Errorf("node %d showed %d batches, then %d in the same life", p.node+1, shown, r.size))
-			}
-		}
-	}
-	return wrong
-}
-
-// checkOwnWrites: a node that has acknowledged a write shows it from then on, as long as it lives. The node waits for
-// that before it answers, but not for ever: an answer that took longer than its patience proves nothing here.
-func (h *history) checkOwnWrites() (wrong []error) {
-	type process struct {
-		node int
-		life life
-	}
-	acknowledged := map[process][]write{}
+	var byIndex, known sizes
+	shown, acknowledged := map[process]sizes{}, map[process]sizes{}
 	for _, w := range h.writes {
-		if w.outcome == done && w.ret-w.call < patience {
-			acknowledged[process{w.node, w.life}] = append(acknowledged[process{w.node, w.life}], w)
+		if w.outcome != done {
+			continue
+		}
+		p, s := process{w.node, w.boot}, sizeAt{int64(w.ret), w.receipt.position + 1}
+		byIndex, known = append(byIndex, sizeAt{int64(w.receipt.index), s.size}), append(known, s)
+		if w.ret-w.call < applyWait {
+			acknowledged[p] = append(acknowledged[p], s)
 		}
 	}
-	for p, ws := range acknowledged {
-		slices.SortFunc(ws, func(a, b write) int { return cmp.Compare(a.ret, b.ret) })
-		for i := 1; i < len(ws); i++ { // each carries the highest position so far
-			ws[i].receipt.position = max(ws[i].receipt.position, ws[i-1].receipt.position)
+	for _, r := range h.reads {
+		p, s := process{r.node, r.boot}, sizeAt{int64(r.ret), r.size}
+		known, shown[p] = append(known, s), append(shown[p], s)
+	}
+	byIndex.accumulate()
+	known.accumulate()
+	for p := range shown {
+		shown[p].accumulate()
+		acknowledged[p].accumulate()
+	}
+	for _, r := range h.reads {
+		p, call := process{r.node, r.boot}, int64(r.call)
+		if want := byIndex.before(int64(r.applied) + 1); r.size < want {
+			wrong = append(wrong, fmt.Errorf("node %d has applied %d and shows %d batches, want %d", r.node+1, r.applied, r.size, want))
 		}
-		for _, r := range h.reads {
-			if r.node != p.node || r.life != p.life {
-				continue
-			}
-			i, _ := slices.BinarySearchFunc(ws, r.call, func(w write, at time.Duration) int { return cmp.Compare(w.ret, at) })
-			if i > 0 && r.size <= ws[i-1].receipt.position {
-				wrong = append(wrong, fmt.Errorf("node %d acknowledged position %d, then showed %d batches", p.node+1, ws[i-1].receipt.position, r.size))
-			}
+		if want := shown[p].before(call); r.size < want {
+			wrong = append(wrong, fmt.Errorf("node %d showed %d batches, then %d without a restart", r.node+1, want, r.size))
+		}
+		if want := acknowledged[p].before(call); r.size < want {
+			wrong = append(wrong, fmt.Errorf("node %d acknowledged position %d, then showed %d batches", r.node+1, want-1, r.size))
+		}
+		if want := known.before(call); r.linear && r.size < want {
+			wrong = append(wrong, fmt.Errorf("node %d showed %d batches to a linearizable read at %s; %d were already known", r.node+1, r.size, r.call, want))
 		}
 	}
 	return wrong
+}
+
+// A sizeAt is a log size at a time or at a Raft index.
+type sizeAt struct {
+	at   int64
+	size uint64
+}
+
+type sizes []sizeAt
+
+// accumulate sorts s and replaces each size with the maximum so far.
+func (s sizes) accumulate() {
+	slices.SortFunc(s, func(a, b sizeAt) int { return cmp.Compare(a.at, b.at) })
+	for i := 1; i < len(s); i++ {
+		s[i].size = max(s[i].size, s[i-1].size)
+	}
+}
+
+// before returns the largest size strictly before at, or 0. It requires accumulate.
+func (s sizes) before(at int64) uint64 {
+	if i := sort.Search(len(s), func(i int) bool { return s[i].at >= at }); i > 0 {
+		return s[i-1].size
+	}
+	return 0
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// checkReceipts: one write has one receipt however often it is sent (but for the index); one digest has one receipt, and
-// one position and one number of an authority have one digest. Only writes that the cluster signs share a batch.
+// checkReceipts checks that receipts are unique. Apart from the Raft index, each write and each digest has one receipt. Each position
+// and each batch number of an authority has one digest. Only operated writes share a batch.
 func (h *history) checkReceipts() (wrong []error) {
 	type place struct {
 		authority string
@@ -45,10 +45,10 @@ func oneOwner[K, V comparable](what string, owners map[K]V, key K, owner V) []er
 	return nil
 }
 
-// checkEnd: what was acknowledged stands whole, and once, in the batch that the receipt describes; what did not happen
-// stands nowhere; no event stands twice; and the log holds nothing else.
-func (h *history) checkEnd(e end) (wrong []error) {
-	possible := map[handle]write{} // by each handle that may stand in the log; of several writes of it the last
+// checkFinalLog checks that every acknowledged write is complete and in the batch that its receipt describes. The log must not contain
+// rejected writes, duplicate events, or events that no client sent.
+func (h *history) checkFinalLog(e finalLog) (wrong []error) {
+	possible := map[handle]write{} // the last write of each handle that may be in the log
 	for _, w := range h.writes {
 		if w.outcome == done || w.outcome == unknown {
 			for _, one := range w.handles() {
@@ -67,44 +67,44 @@ func (h *history) checkEnd(e end) (wrong []error) {
 				wrong = append(wrong, fmt.Errorf("event %x counted twice: at positions %d and %d", one[:4], was, position))
 			}
 			seen[one] = position
-			w, asked := possible[one]
-			if !asked {
-				wrong = append(wrong, fmt.Errorf("position %d holds event %x, which nobody asked for", position, one[:4]))
+			w, sent := possible[one]
+			if !sent {
+				wrong = append(wrong, fmt.Errorf("position %d contains event %x, which no client sent", position, one[:4]))
 				continue
 			}
 			writes[w.handle] = true
 			if b.authority != w.authority || b.operator != w.operated() || !w.operated() && b.number != w.number {
-				wrong = append(wrong, fmt.Errorf("position %d holds number %d of %s, operator %v; write %x in it has number %d of %s",
+				wrong = append(wrong, fmt.Errorf("position %d contains number %d of %s, operator %v; write %x in it has number %d of %s",
 					position, b.number, b.authority, b.operator, w.handle[:4], w.number, w.authority))
 			}
 			for _, other := range w.handles() {
 				if !slices.Contains(b.handles, other) {
-					wrong = append(wrong, fmt.Errorf("position %d holds event %x and not event %x of the same write", position, one[:4], other[:4]))
+					wrong = append(wrong, fmt.Errorf("position %d contains event %x and not event %x of the same write", position, one[:4], other[:4]))
 				}
 			}
 		}
 		if !b.operator && len(writes) > 1 {
-			wrong = append(wrong, fmt.Errorf("position %d holds %d writes in a batch that an authority signed", position, len(writes)))
+			wrong = append(wrong, fmt.Errorf("position %d contains %d writes in a batch that an authority signed", position, len(writes)))
 		}
 	}
 	return wrong
 }
 
-// checkWrite looks for one write in the log.
-func (e *end) checkWrite(w *write, possible map[handle]write) (wrong []error) {
+// checkWrite compares the outcome of one write with the log.
+func (e *finalLog) checkWrite(w *write, possible map[handle]write) (wrong []error) {
 	for _, one := range w.handles() {
-		final, there := e.positions[one]
+		final, found := e.positions[one]
 		final.index = w.receipt.index
 		_, may := possible[one]
 		switch {
-		case w.outcome == done && !there:
+		case w.outcome == done && !found:
 			wrong = append(wrong, fmt.Errorf("event %x was acknowledged at position %d and is lost", one[:4], w.receipt.position))
 		case w.outcome == done && final.position != w.receipt.position:
-			wrong = append(wrong, fmt.Errorf("event %x was acknowledged at position %d and stands at %d", one[:4], w.receipt.position, final.position))
+			wrong = append(wrong, fmt.Errorf("event %x was acknowledged at position %d but is at %d", one[:4], w.receipt.position, final.position))
 		case w.outcome == done && final != w.receipt:
-			wrong = append(wrong, fmt.Errorf("event %x stands in batch %+v, its receipt says %+v", one[:4], final, w.receipt))
-		case !may && there:
-			wrong = append(wrong, fmt.Errorf("event %x stands at position %d although the answer was %s (%s)", one[:4], final.position, w.outcome, w.why))
+			wrong = append(wrong, fmt.Errorf("event %x is in batch %+v, its receipt says %+v", one[:4], final, w.receipt))
+		case !may && found:
+			wrong = append(wrong, fmt.Errorf("event %x is at position %d although the outcome was %s (%s)", one[:4], final.position, w.outcome, w.why))
 		}
 	}
 	return wrong

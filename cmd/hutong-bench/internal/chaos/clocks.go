@@ -6,41 +6,24 @@ import (
 	"time"
 )
 
-// ClockOf returns how far ahead of the machine's clock the node with this configuration is to go. A test's node asks it with each look at
-// its clock; the released program has no such thing.
+// ClockOf returns the clock offset of the node with the given configuration file. A test node calls it on every clock reading. The
+// released program has no such hook.
 func ClockOf(config string) time.Duration {
-	text, err := os.ReadFile(clockFile(config))
-	if err != nil {
-		return 0
-	}
-	ahead, err := time.ParseDuration(string(text))
-	if err != nil {
-		return 0 // it is being written
-	}
-	return ahead
+	text, _ := os.ReadFile(clockFile(config))
+	offset, _ := time.ParseDuration(string(text)) // 0 if the file is missing or still being written
+	return offset
 }
 
 func clockFile(config string) string { return config + ".clock" }
 
-// jumpClocks puts the clock of one node forward or back by minutes or hours, and right again, until ctx ends. One node at a time: the
-// others are the majority that a cluster goes by.
-func (t *tormentor) jumpClocks(ctx context.Context) error {
-	for t.next(ctx, t.pause/8, t.pause) {
-		n, leads := t.victim(ctx)
-		by := []time.Duration{2 * time.Minute, 10 * time.Minute, 8 * time.Hour, -2 * time.Minute, -time.Hour, -8 * time.Hour}[t.rng.IntN(6)]
-		if err := os.WriteFile(clockFile(n.config), []byte(by.String()), 0o600); err != nil {
-			return err
-		}
-		t.count(jump)
-		if leads {
-			t.tally.mu.Lock()
-			t.leaders++
-			t.tally.mu.Unlock()
-		}
-		t.wait(ctx, t.last, 4*t.last)
-		if err := os.Remove(clockFile(n.config)); err != nil {
-			return err
-		}
+// jumpClock shifts one node's clock for a while. The other nodes keep the correct time, because a cluster follows the majority.
+func (t *injector) jumpClock(ctx context.Context) error {
+	n, leads := t.victim(ctx)
+	offset := []string{"2m", "10m", "8h", "-2m", "-1h", "-8h"}[t.rng.IntN(6)]
+	if err := os.WriteFile(clockFile(n.ConfigFile), []byte(offset), 0o600); err != nil {
+		return err
 	}
-	return nil
+	t.count(jump, leads)
+	sleep(ctx, t.rng, t.last, 4*t.last)
+	return os.Remove(clockFile(n.ConfigFile))
 }

@@ -1,254 +1,217 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
+	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	nodeproc "github.com/hutong-project/hutong/cmd/internal/cluster"
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// startWithin bounds the wait for a node or the cluster to come up.
-const startWithin = 60 * time.Second
+const (
+	code      = trust.Province("310000")
+	nodes     = 3
+	heartbeat = 300 * time.Millisecond // short, so that a run of seconds has many elections
+)
 
-// A cluster is the running province.
+// A cluster is the province under test.
 type cluster struct {
-	binary    string // hutong
-	runs      string // what runs the nodes: binary, or a program whose clock can be moved
-	world     *nodeproc.World
-	province  *nodeproc.Province // its nodes are those below
-	operator  string             // the access token of who runs the cluster
-	configs   []string
-	nodes     []*node
-	mesh      *mesh               // nil: all are on the loopback device
-	smallDisk int                 // the node whose disk can be filled, where one can
-	signs     *nodeproc.Authority // signs what it says
-	signed    *nodeproc.Authority // the cluster signs for it
-	liar      *liar               // who lies in the name of one node; nil: nobody
-	backup    savedBackup
-	stopped   bool
+	*nodetest.Federation
+	options  Options
+	nodes    []*node
+	signer   *trusttest.Authority // signs its own batches
+	operated *trusttest.Authority // the cluster signs its batches
+	operator string               // access token
+	lab      *netlab.Lab          // nil if the nodes run on loopback
+	liar     *liar                // may be nil
+	unmount  func() error         // removes the small disk
+	saved    savedBackup
 }
 
-// A node is one of the cluster's processes, through all its lives.
+// A node is a member of the cluster, across restarts.
 type node struct {
-	number  int
-	id      string
-	config  string
-	client  *client.Client
-	data    string // folder of its state
-	host    *host  // where it runs; nil: here
-	mounted bool   // data is a file system of its own
-
-	life atomic.Int64
-	most atomic.Uint64 // the longest log that it has shown or acknowledged in all its lives
-
-	turn    sync.Mutex // held by who does something to the process
-	process *nodeproc.Process
-	down    bool // the process was ended on purpose
+	*localnet.Node
+	number int
+	host   *netlab.Host
+	starts atomic.Int64
+	shown  maximum    // largest log size that it has shown or acknowledged
+	busy   sync.Mutex // held while a fault controls the process
 }
 
-// begin starts the process. The caller has the turn, or nobody else knows the node yet.
-func (n *node) begin(binary string) error {
-	n.life.Add(1)
-	return n.inside(func() error {
-		p, err := nodeproc.Start(binary, n.config, passphrase)
-		if err != nil {
+// start creates the province, starts its nodes and publishes the lists. The caller must call close, even if start fails.
+func (c *cluster) start(ctx context.Context) (err error) {
+	o, types := c.options, []string{"11100000000013127D001"} // 居民身份证
+	plan := nodetest.ClusterPlan{
+		Province: code, Nodes: nodes, TLS: true,
+		Authorities: []trusttest.Grant{{ID: "issuer-1", Types: types}, {ID: "issuer-2", Types: types, Operated: true}},
+		Configure: func(cfg *config.Config) {
+			cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(heartbeat), config.Duration(10*time.Second)
+			cfg.Disk = config.Disk{ReserveMiB: new(reserveMiB)}
+		},
+	}
+	if o.Cuts {
+		if c.lab, err = netlab.New(2 * nodes); err != nil { // the second half is for a restore
 			return err
 		}
-		n.process, n.down = p, false
-		return nil
-	})
-}
-
-// inside calls f where the node runs.
-func (n *node) inside(f func() error) error {
-	if n.host == nil {
-		return f()
+		plan.IPs = []string{netlab.IP(1), netlab.IP(2), netlab.IP(3)}
 	}
-	return n.host.within(f)
-}
-
-// now returns the node's present life.
-func (n *node) now() life { return life(n.life.Load()) }
-
-// showed remembers that the node has shown a log of this size.
-func (n *node) showed(size uint64) {
-	for {
-		was := n.most.Load()
-		if size <= was || n.most.CompareAndSwap(was, size) {
-			return
+	c.Federation, err = nodetest.New(nodetest.Plan{
+		Dir: o.Dir, Binary: cmp.Or(o.Clocks, o.Binary), Policy: national.DefaultPolicy(), Clusters: []nodetest.ClusterPlan{plan},
+	})
+	if err != nil {
+		return err
+	}
+	c.signer, c.operated = c.Provinces[code].Authorities[0], c.Provinces[code].Authorities[1]
+	for i, n := range c.Nodes() {
+		c.nodes = append(c.nodes, &node{Node: n, number: i})
+		if o.Cuts {
+			c.nodes[i].host = c.lab.Host(i + 1)
 		}
 	}
+	if c.operator, err = access.AddOperatorToken(c.nodes[0].Config.API.Tokens, "operator"); err != nil {
+		return err
+	}
+	if o.Liar {
+		if c.liar, err = newLiar(c, c.nodes[(o.Seed+1)%nodes]); err != nil {
+			return err
+		}
+	}
+	if o.FullDisk {
+		if c.unmount, err = netlab.MountSmall(c.smallDisk().DataDir(), smallDiskBytes); err != nil {
+			return err
+		}
+	}
+	for _, n := range c.nodes {
+		if err := errors.Join(n.configure(), n.start()); err != nil {
+			return err
+		}
+	}
+	for _, step := range []func(context.Context) error{c.PublishNational, c.PublishAll, c.waitReady} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// ready returns why the node does not say that it is ready.
-func (n *node) ready(ctx context.Context) error {
-	ok, text, err := n.client.Ready(ctx)
-	if err == nil && !ok {
-		err = fmt.Errorf("not ready: %s", strings.TrimSpace(text))
+// close stops the nodes and releases all resources.
+func (c *cluster) close() (err error) {
+	if c.Federation != nil {
+		err = c.Close()
+	}
+	if c.unmount != nil {
+		err = errors.Join(err, c.unmount())
+	}
+	if c.liar != nil {
+		err = errors.Join(err, c.liar.close())
+	}
+	if c.lab != nil {
+		err = errors.Join(err, c.lab.Close())
 	}
 	return err
 }
 
-// log returns what the node says of itself, and of the log.
-func (n *node) log(ctx context.Context) (httpapi.NodeState, httpapi.LogState, error) {
-	state, err := n.client.Node(ctx)
-	if err != nil {
-		return state, httpapi.LogState{}, err
-	}
-	for _, p := range state.Provinces {
-		if p.Province == code {
-			return state, p.Log, nil
-		}
-	}
-	return state, httpapi.LogState{}, fmt.Errorf("node %s does not know its own province", n.id)
+// smallDisk returns the node whose disk can be filled.
+func (c *cluster) smallDisk() *node { return c.nodes[c.options.Seed%nodes] }
+
+func (c *cluster) waitReady(ctx context.Context) error {
+	return c.Await(ctx, "to be ready", localnet.Timeout, (*localnet.Node).Ready)
 }
 
-// snapshot writes the node's state, as the operator gets it.
-func (n *node) snapshot(ctx context.Context, token string) func(io.Writer) (int64, error) {
-	return func(w io.Writer) (int64, error) { return n.client.Snapshot(ctx, token, w) }
-}
-
-// stopped reports whether the system has stopped the process, as SIGSTOP does.
-func (n *node) stopped() (bool, error) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.process.PID()))
-	if err != nil {
-		return false, err
+// command runs hutong with the configuration of n.
+func (c *cluster) command(n *node, args ...string) error {
+	if out, err := exec.Command(c.options.Binary, append(args, "--config", n.ConfigFile)...).CombinedOutput(); err != nil {
+		return fmt.Errorf("running hutong %s for node %s: %w: %s", strings.Join(args, " "), n.Name, err, out)
 	}
-	_, after, found := strings.Cut(string(stat), ") ")
-	return found && strings.HasPrefix(after, "T"), nil
+	return nil
 }
 
-// leader returns the node that says it leads, or nil.
+// leader returns the leader, or nil if no node claims to be the leader within 200 ms.
 func (c *cluster) leader(ctx context.Context) *node {
 	ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
-	found := make(chan *node, len(c.nodes))
-	for _, n := range c.nodes {
-		go func() {
-			state, err := n.client.Node(ctx)
-			if err == nil && state.Leading {
-				found <- n
-				return
-			}
-			found <- nil
-		}()
-	}
-	for range c.nodes {
-		if n := <-found; n != nil {
-			return n
-		}
+	if n, err := c.Clusters[0].Leader(ctx); err == nil {
+		return c.nodes[slices.Index(c.Nodes(), n)]
 	}
 	return nil
 }
 
-// ended returns an error when a node has ended that nobody ended.
-func (c *cluster) ended() error {
-	for _, n := range c.nodes {
-		n.turn.Lock()
-		down, p := n.down, n.process
-		n.turn.Unlock()
-		if down || p == nil {
-			continue
-		}
-		if err := p.Ended(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// An agreement is the state that all nodes have in common.
+// An agreement is the state that all nodes share.
 type agreement struct {
 	applied  uint64
-	sequence uint64 // of the own head
+	sequence uint64 // of the head
 	log      httpapi.LogState
 	digest   trust.Digest // of the trust list
 }
 
-// agree waits until all nodes are ready and hold the same state.
-func (c *cluster) agree(ctx context.Context, within time.Duration) (a agreement, err error) {
-	err = c.world.Until(ctx, "all nodes to hold the same state", within, func(ctx context.Context) error {
-		if err := c.ended(); err != nil {
-			return err
-		}
-		var all []agreement
-		for _, n := range c.nodes {
-			if err := n.ready(ctx); err != nil {
-				return fmt.Errorf("node %s: %w", n.id, err)
-			}
-			state, log, err := n.log(ctx)
-			if err != nil {
+// agree waits until all nodes are ready and have the same state.
+func (c *cluster) agree(ctx context.Context) (a agreement, err error) {
+	err = localnet.Retry(ctx, "all nodes to have the same state", healWithin, func(ctx context.Context) error {
+		for i, n := range c.nodes {
+			p, applied, err := n.ProvinceState(ctx, code)
+			if err := errors.Join(err, n.Ready(ctx)); err != nil {
 				return err
 			}
-			found := agreement{applied: state.Applied, log: log}
-			for _, p := range state.Provinces {
-				if p.Province == code {
-					found.sequence, found.digest = p.Sequence, p.ListDigest
-				}
+			found := agreement{applied, p.Sequence, p.Log, p.ListDigest}
+			if i > 0 && found != a {
+				return fmt.Errorf("nodes differ: %+v and %+v", a, found)
 			}
-			all = append(all, found)
+			a = found
 		}
-		for _, other := range all[1:] {
-			if other != all[0] {
-				return fmt.Errorf("nodes differ: %+v and %+v", all[0], other)
-			}
-		}
-		a = all[0]
 		return nil
-	})
+	}, c.Nodes()...)
 	return a, err
 }
 
-// close stops what still runs and gives back what was made.
-func (c *cluster) close() error {
-	errs := []error{c.stop()}
-	for _, n := range c.nodes {
-		if n.mounted {
-			errs = append(errs, unmount(n.data))
-		}
-	}
-	if c.liar != nil {
-		errs = append(errs, c.liar.close())
-	}
-	if c.mesh != nil {
-		errs = append(errs, c.mesh.close())
-	}
-	return errors.Join(errs...)
+// configure writes the configuration. Clients connect over the host's loopback device, so network faults do not affect them.
+func (n *node) configure() error {
+	err := n.Configure()
+	n.Client.DialWith(n.host.Dial)
+	return err
 }
 
-// stop stops all nodes, once. A node that does not end in order is an error.
-func (c *cluster) stop() error {
-	if c.stopped {
+func (n *node) start() error {
+	n.starts.Add(1)
+	return n.host.Do(n.Start)
+}
+
+func (n *node) boot() boot { return boot(n.starts.Load()) }
+
+// member returns the node's ID and the address that the other nodes dial. All configurations share this value.
+func (n *node) member() *config.Member { return &n.Config.Cluster.Members[n.number] }
+
+// waitServing waits until the node responds over HTTP or ctx is done.
+func (n *node) waitServing(ctx context.Context) error {
+	err := localnet.Retry(ctx, "it to serve", localnet.Timeout, func(ctx context.Context) error {
+		_, err := n.Client.Node(ctx)
+		return err
+	}, n.Node)
+	if ctx.Err() != nil {
 		return nil
 	}
-	c.stopped = true
-	ctx, cancel := context.WithTimeout(context.Background(), nodeproc.StopWithin)
-	defer cancel()
-	var stopping sync.WaitGroup
-	failures := make([]error, len(c.nodes))
-	for i, n := range c.nodes {
-		n.client.Close()
-		if n.process == nil {
-			continue
-		}
-		_ = n.process.Continue() // it may be stopped, or gone
-		stopping.Go(func() {
-			n.process.Stop(ctx)
-			if exit := n.process.Exit(); !n.down && !exit.Success() {
-				failures[i] = fmt.Errorf("node %s did not end in order: %s", n.id, exit)
-			}
-		})
+	return err
+}
+
+// A maximum is the largest value passed to raise. It is safe for concurrent use.
+type maximum struct{ atomic.Uint64 }
+
+func (m *maximum) raise(v uint64) {
+	for old := m.Load(); v > old && !m.CompareAndSwap(old, v); {
+		old = m.Load()
 	}
-	stopping.Wait()
-	return errors.Join(failures...)
 }

@@ -1,15 +1,12 @@
-// Package chaos tries a province's cluster on real processes: clients write and read over HTTP while nodes are killed,
-// stopped and frozen, cut off from each other, out of room on their disks, wrong about the time, lied to by one of them,
-// or restored elsewhere from a backup, and what the clients saw must be what one log, which loses nothing, could have
-// shown them.
+// Package chaos tests a province's cluster of real processes under faults. Clients write and read over HTTP while nodes are killed,
+// stopped, frozen, partitioned, given full disks or wrong clocks, attacked by another member, or restored from a backup. A single log
+// that loses nothing must be able to explain everything that the clients observed.
 //
-// Run brings up one province of three nodes on real folders, drives it, heals it, stops it, reads its log from the disks,
-// and returns a Report. Every operation is recorded with the times of its call and its return; what the client cannot
-// know stays unknown. The writes are checked against a model by a linearizability checker (porcupine); reads are checked
-// one by one against the log. A run that proves nothing, because there was too little load or a fault that did not
-// really happen, is void, which is an error.
+// Run starts three nodes, applies load and faults, waits for recovery, stops the nodes and reads the log from their disks. Every
+// operation is recorded with its call and return time, and its outcome may be unknown. A linearizability checker (porcupine) checks the
+// writes against a model. Each read is checked against the final log. A run with too little load or too few effective faults is void,
+// which is an error.
 //
-// Cutting networks and filling disks takes root on Linux. What the package does not do: lose what the operating system
-// has taken (that needs a power cut; the tests of consensus/store do it with file systems in memory), or let a leader
-// lie to Raft.
+// Network and disk faults require root on Linux. The package does not simulate power loss; the tests of consensus/store do that with
+// in-memory file systems. It also does not falsify Raft messages.
 package chaos

@@ -1,60 +1,65 @@
 package chaos
 
 import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// An outcome is what a client knows about a write when its call has returned.
+// An outcome is a client's knowledge about a write after the call has returned.
 type outcome uint8
 
 const (
-	unknown     outcome = iota // it may have taken effect, or still take effect
-	done                       // there is a receipt
-	nothing                    // the node says that nothing happened, or could not be reached at all
-	wrongNumber                // refused: the log expects another number
+	unknown     outcome = iota // it may have taken effect, or may do so later
+	done                       // acknowledged with a receipt
+	nothing                    // the node was unreachable or reported that nothing happened
+	wrongNumber                // rejected because the log expects another batch number
 )
 
 func (o outcome) String() string {
 	return [...]string{"unknown", "done", "nothing", "wrong-number"}[o]
 }
 
-// A handle names a credential. Each write speaks of some that no other write speaks of, so its first names the write too.
+// A handle identifies a credential. Every write uses new handles, so its first handle also identifies the write.
 type handle [16]byte
 
-// String is how findings name it.
+// String returns a prefix of the handle.
 func (h handle) String() string { return fmt.Sprintf("%x", h[:4]) }
 
-// A write is one POST of a status batch, or of events that the cluster signs, which may share a batch with those of other
-// writes. What is sent again is another write of the same handles.
+// A write is one POST of a signed batch, or of events for the cluster to sign. A retry is another write with the same handles.
 type write struct {
 	client    int
 	node      int
-	call      time.Duration // since the run began
+	call      time.Duration // since the start of the history
 	ret       time.Duration
 	authority string
 	handle    handle   // of its first event
 	more      []handle // of its other events
-	number    uint64   // that the authority gave it; 0: signed by the cluster for the authority
-	life      life     // of the node when the call began
+	number    uint64   // batch number; 0 if the cluster signs the write
+	boot      boot     // of the node at the call
 
 	outcome  outcome
-	why      string // what came instead of a receipt
+	why      string // error text
 	expected uint64 // with wrongNumber
 	receipt  receipt
 }
 
-// handles returns those of all its events.
+// handles returns the handles of all events.
 func (w *write) handles() []handle { return append([]handle{w.handle}, w.more...) }
 
-// operated reports whether the cluster signs it.
+// operated reports whether the cluster signs the write.
 func (w *write) operated() bool { return w.number == 0 }
 
-// restored reports whether it was written before the history began, and stood in the backup with which that began.
+// restored reports whether the write is from the backup with which the history started.
 func (w *write) restored() bool { return w.call < 0 }
 
 type receipt struct {
@@ -65,44 +70,74 @@ type receipt struct {
 	digest   trust.Digest
 }
 
-// A life counts the starts of a node's process. What was begun and ended in the same life was answered by one process.
-type life int
+// A boot counts a node's starts. If it is the same at call and return, a single process served the request.
+type boot int
 
-// A read is a look at one handle at one node: GET /v1/credentials/status, in one of three ways.
+// A read is one GET /v1/credentials/status.
 type read struct {
-	client  int
 	node    int
 	call    time.Duration
 	ret     time.Duration
-	life    life
+	boot    boot
 	handle  handle
-	linear  bool   // asked with consistency=linearizable
-	applied uint64 // that the node named before (GET /v1/node), or that was asked for with index=; 0: neither
+	linear  bool   // sent with consistency=linearizable
+	applied uint64 // Raft index that the node reported before the read, or that index= requested; otherwise 0
 
-	size     uint64 // of the log in the second answer
+	size     uint64 // of the log in the response
 	root     trust.Digest
 	present  bool
 	position uint64
-	times    int // how many events the node shows of it
+	times    int // events shown for the handle
 }
 
-// A history is what all clients saw. It may be written to by all of them.
+// A history records the operations of all clients. Its recording methods are safe for concurrent use.
 type history struct {
-	mu       sync.Mutex
-	begun    time.Time
-	writes   []write
-	reads    []read
-	missed   int            // reads that got no answer
-	receipts atomic.Int64   // how many writes have got
-	others   map[string]int // answers that no node should give, by text
+	start    time.Time
+	missed   atomic.Int64 // reads without a usable response
+	receipts atomic.Int64 // acknowledged writes
+
+	mu         sync.Mutex
+	writes     []write
+	reads      []read
+	unexpected map[string]int // counts unexpected responses by text
 }
 
-func newHistory() *history { return &history{begun: time.Now(), others: map[string]int{}} }
+func (h *history) beginRead(n *node, of handle) read {
+	return read{node: n.number, handle: of, boot: n.boot(), call: h.now()}
+}
 
-// now is the time since the run began, on the monotonic clock.
-func (h *history) now() time.Duration { return time.Since(h.begun) }
+// finishRead sends a read and records the response. A read that spans a restart proves nothing and fails.
+func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness client.Freshness) error {
+	s, err := n.Client.StatusAt(ctx, code, hex.EncodeToString(r.handle[:]), freshness)
+	if err != nil || r.boot != n.boot() {
+		return cmp.Or(err, errors.New("the node restarted during the read"))
+	}
+	r.ret, r.size, r.root, r.times = h.now(), s.Log.Size, s.Log.Root, len(s.Statuses)
+	if r.times > 0 {
+		r.present, r.position = true, s.Statuses[0].Position.Position
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.reads = append(h.reads, *r)
+	return nil
+}
 
-func (h *history) wrote(w write) {
+// noteError records err if it is a response that no fault justifies.
+func (h *history) noteError(err error) {
+	p, ok := errors.AsType[*client.ProblemError](err)
+	if errors.Is(err, client.ErrResponse) || ok && p.Status != 503 && p.Code != "wrong-number" && p.Code != "from-future" {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.unexpected[err.Error()]++
+	}
+}
+
+func newHistory() *history { return &history{start: time.Now(), unexpected: map[string]int{}} }
+
+// now returns the monotonic time since the start of the history.
+func (h *history) now() time.Duration { return time.Since(h.start) }
+
+func (h *history) addWrite(w write) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.writes = append(h.writes, w)
@@ -111,25 +146,7 @@ func (h *history) wrote(w write) {
 	}
 }
 
-func (h *history) saw(r read) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.reads = append(h.reads, r)
-}
-
-func (h *history) miss() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.missed++
-}
-
-func (h *history) strange(text string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.others[text]++
-}
-
-// acknowledged counts the writes with a receipt that was there before a moment.
+// acknowledged counts the writes acknowledged before the given time.
 func (h *history) acknowledged(before time.Duration) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -142,21 +159,29 @@ func (h *history) acknowledged(before time.Duration) int {
 	return n
 }
 
-// shared counts the writes that share a batch with another one.
+// shared counts the writes that share a batch with another write. Only operated writes can, and they are never repeated.
 func (h *history) shared() (n int) {
-	batches := map[uint64]map[handle]bool{}
+	byPosition := map[uint64]int{}
 	for _, w := range h.writes {
 		if w.outcome == done && w.operated() && !w.restored() {
-			if batches[w.receipt.position] == nil {
-				batches[w.receipt.position] = map[handle]bool{}
-			}
-			batches[w.receipt.position][w.handle] = true
+			byPosition[w.receipt.position]++
 		}
 	}
-	for _, writes := range batches {
-		if len(writes) > 1 {
-			n += len(writes)
+	for _, writes := range byPosition {
+		if writes > 1 {
+			n += writes
 		}
 	}
 	return n
+}
+
+// handles returns all written handles by subject.
+func (h *history) handles() map[trust.Subject]handle {
+	all := map[trust.Subject]handle{}
+	for _, w := range h.writes {
+		for _, one := range w.handles() {
+			all[statuslog.HandleSubject(one[:])] = one
+		}
+	}
+	return all
 }

@@ -3,6 +3,7 @@ package chaos
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"crypto/tls"
 	"encoding/binary"
 	"io"
@@ -19,63 +20,57 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/clustertls"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A liar stands at the address of one node and has its certificate, as whoever broke into that machine would. What the other nodes send
-// goes on to the node itself, which listens elsewhere and is honest, and its answers go back; while the liar lies, it changes some of them:
-// what a greeting is answered, what the clock shows, what was decided. Raft's own messages it leaves alone: Raft is for nodes that fail,
-// not for nodes that lie. What it says on its own account is in lies.go.
+// A liar imitates an attacker who controls one node's machine. It listens on that node's address and proxies connections to the real,
+// honest node. While lying, it falsifies handshake results, clock readings and decision digests. It does not modify Raft messages,
+// because Raft does not tolerate Byzantine faults. Its own requests are in lies.go.
 //
-// To hand a connection on under its sender's name, it has the certificates of all nodes. That is a means of the test and tells it nothing
-// that its own node would not.
+// The liar has the certificates of all nodes, but uses those of the others only to proxy their connections.
 type liar struct {
 	*cluster
-	node     *node
-	behind   string // where the node itself listens
-	listener net.Listener
-	names    map[string]*tls.Certificate // by node id
-	lying    atomic.Bool
-	told     atomic.Int64 // lies
+	node         *node
+	listener     net.Listener
+	certificates map[string]*tls.Certificate // by node ID
+	lying        atomic.Bool
+	told         atomic.Int64 // lies delivered
 
 	open sync.WaitGroup
 }
 
 const (
-	behindHost = "127.0.0.3" // where a node listens whose address the liar has
-	// dialWithin bounds how long the liar tries to reach a node.
+	behindHost = "127.0.0.3" // the real node listens here
+	// dialWithin bounds connecting to a node.
 	dialWithin = 2 * time.Second
 )
 
-// What connections between nodes are for, and answers to a greeting: docs/cluster.md.
+// Connection purposes and handshake results; see docs/cluster.md.
 const (
 	forRoll, forCall               = 2, 3
-	welcome, firstWorst, lastWorst = 0, 3, 6 // removed, wiped, twin, elsewhere
+	welcome, firstFatal, lastFatal = 0, 3, 6 // removed, wiped, twin, elsewhere
 )
 
-// newLiar takes the address of a node that has not been started yet.
+// newLiar takes over the address of a node that has not been started, and moves the node's listener.
 func newLiar(c *cluster, n *node) (*liar, error) {
-	l := &liar{cluster: c, node: n, names: map[string]*tls.Certificate{}}
-	for i := range c.configs {
-		cfg := c.province.Cluster.NodeConfig(i)
-		in := func(file string) string { return filepath.Join(c.province.Dir(), file) }
+	l := &liar{cluster: c, node: n, certificates: map[string]*tls.Certificate{}}
+	for _, member := range c.nodes {
+		id, paths := member.Config.Node, member.Config.Cluster.TLS
 		files, err := clustertls.Open(clustertls.Config{
-			Province: code, Node: cfg.Node, Certificate: in(cfg.Cluster.TLS.Certificate), Key: in(cfg.Cluster.TLS.Key), CA: in(cfg.Cluster.TLS.CA),
-			Passphrase: []byte(passphrase), Logger: slog.New(slog.DiscardHandler),
+			Province: code, Node: id, Certificate: paths.Certificate, Key: paths.Key, CA: paths.CA,
+			Passphrase: []byte(nodetest.Passphrase), Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
 			return nil, err
 		}
-		if l.names[cfg.Node], _, err = files.Current(); err != nil {
+		if l.certificates[id], _, err = files.Current(); err != nil {
 			return nil, err
 		}
 	}
-	_, port, err := net.SplitHostPort(c.announced(n.number))
-	if err != nil {
-		return nil, err
-	}
-	l.behind = net.JoinHostPort(behindHost, port)
-	if err := n.inside(func() error {
-		l.listener, err = net.Listen("tcp", c.announced(n.number))
+	n.Config.Cluster.Listen = withIP(n.member().Address, behindHost)
+	if err := n.host.Do(func() (err error) {
+		l.listener, err = net.Listen("tcp", n.member().Address)
 		return err
 	}); err != nil {
 		return nil, err
@@ -84,7 +79,7 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 	return l, nil
 }
 
-// close ends the liar. The nodes have ended, and with them all connections.
+// close stops the liar. The nodes must have exited, so that all connections are closed.
 func (l *liar) close() error {
 	err := l.listener.Close()
 	l.open.Wait()
@@ -99,37 +94,37 @@ func (l *liar) accept() {
 		}
 		l.open.Go(func() {
 			defer conn.Close()
-			_ = l.pass(conn) // who was cut off tries again
+			_ = l.relay(conn) // the peer reconnects
 		})
 	}
 }
 
-// pass hands on what another node sends, and what it is answered, until either ends.
-func (l *liar) pass(raw net.Conn) error {
+// relay proxies one connection until either side closes it.
+func (l *liar) relay(raw net.Conn) error {
 	raw.SetDeadline(time.Now().Add(dialWithin))
-	there := tls.Server(raw, &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*l.names[l.node.id]}, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
+	peer := tls.Server(raw, &tls.Config{
+		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*l.certificates[l.node.Config.Node]}, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
 	})
-	if err := there.Handshake(); err != nil {
+	if err := peer.Handshake(); err != nil {
 		return err
 	}
-	name := filepath.Base(there.ConnectionState().PeerCertificates[0].URIs[0].Path)
-	here, err := l.dial(l.behind, name)
+	name := filepath.Base(peer.ConnectionState().PeerCertificates[0].URIs[0].Path)
+	backend, err := l.dial(l.node.Config.Cluster.Listen, name)
 	if err != nil {
 		return err
 	}
-	defer here.Close()
-	purpose, answer, err := l.passGreeting(there, here)
-	if err != nil || answer != welcome {
+	defer backend.Close()
+	purpose, result, err := l.relayHandshake(peer, backend)
+	if err != nil || result != welcome {
 		return err
 	}
 	raw.SetDeadline(time.Time{})
-	here.SetDeadline(time.Time{})
+	backend.SetDeadline(time.Time{})
 	if purpose == forCall {
-		return l.passCalls(there, here)
+		return l.relayCalls(peer, backend)
 	}
 	ended := make(chan struct{}, 2)
-	for _, way := range [][2]net.Conn{{there, here}, {here, there}} {
+	for _, way := range [][2]net.Conn{{peer, backend}, {backend, peer}} {
 		l.open.Go(func() {
 			_, _ = io.Copy(way[0], way[1])
 			ended <- struct{}{}
@@ -139,45 +134,45 @@ func (l *liar) pass(raw net.Conn) error {
 	return nil
 }
 
-// passCalls hands on calls, one after the other, and their answers.
-func (l *liar) passCalls(there, here net.Conn) error {
-	asked, answered := bufio.NewReader(there), bufio.NewReader(here)
+// relayCalls proxies calls and their responses, one at a time.
+func (l *liar) relayCalls(peer, backend net.Conn) error {
+	requests, responses := bufio.NewReader(peer), bufio.NewReader(backend)
 	for {
-		q, err := http.ReadRequest(asked)
+		req, err := http.ReadRequest(requests)
 		if err != nil {
 			return err
 		}
-		if err := q.Write(here); err != nil {
+		if err := req.Write(backend); err != nil {
 			return err
 		}
-		next := make(chan struct{}) // closed when the caller asks on, or has given up
+		next := make(chan struct{}) // closed when the caller sends its next request or disconnects
 		l.open.Go(func() {
 			defer close(next)
-			if _, err := asked.Peek(1); err != nil {
-				here.Close()
+			if _, err := requests.Peek(1); err != nil {
+				backend.Close()
 			}
 		})
-		a, err := http.ReadResponse(answered, q)
+		resp, err := http.ReadResponse(responses, req)
 		if err != nil {
 			return err
 		}
-		body, err := io.ReadAll(a.Body)
+		body, err := io.ReadAll(resp.Body)
 		if err != nil {
 			return err
 		}
-		if l.lying.Load() && a.StatusCode == http.StatusOK {
-			body = l.twist(q.URL.Path, body)
+		if l.lying.Load() && resp.StatusCode == http.StatusOK {
+			body = l.falsify(req.URL.Path, body)
 		}
-		a.Body, a.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-		if err := a.Write(there); err != nil {
+		resp.Body, resp.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+		if err := resp.Write(peer); err != nil {
 			return err
 		}
 		<-next
 	}
 }
 
-// twist returns another answer to a call about which the liar lies: what the clock shows, and what was decided.
-func (l *liar) twist(kind string, body []byte) []byte {
+// falsify modifies clock readings and decision digests. It returns other responses unchanged.
+func (l *liar) falsify(kind string, body []byte) []byte {
 	var clock [1]int64
 	var decided state.Decided
 	var lie any
@@ -191,72 +186,67 @@ func (l *liar) twist(kind string, body []byte) []byte {
 	default:
 		return body
 	}
-	twisted, err := cbor.Marshal(lie)
-	if err != nil {
-		return body
-	}
 	l.told.Add(1)
-	return twisted
+	return trusttest.Must(cbor.Marshal(lie))
 }
 
-// dial connects to a port of the cluster with the certificate of a node.
+// dial connects to a cluster port with the certificate of the named node.
 func (l *liar) dial(address, name string) (*tls.Conn, error) {
-	var conn net.Conn
-	err := l.node.inside(func() (err error) {
-		conn, err = net.DialTimeout("tcp", address, dialWithin)
-		return err
-	})
+	ctx, cancel := context.WithTimeout(context.Background(), dialWithin)
+	defer cancel()
+	conn, err := l.node.host.Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
 	conn.SetDeadline(time.Now().Add(dialWithin))
-	return tls.Client(conn, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*l.names[name]}, InsecureSkipVerify: true}), nil
+	return tls.Client(conn, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*l.certificates[name]}, InsecureSkipVerify: true}), nil
 }
 
-// passGreeting hands on the four messages of a greeting, and changes the last one when the liar lies. Greetings for Raft it leaves alone.
-func (l *liar) passGreeting(there, here net.Conn) (purpose, answer uint64, err error) {
-	var hello [12]cbor.RawMessage
-	var end [2]any
-	for i, way := range []struct{ from, to net.Conn }{{there, here}, {here, there}, {there, here}, {here, there}} {
-		raw, err := readFrame(way.from)
-		if err != nil {
-			return 0, 0, err
-		}
-		switch i {
-		case 0:
-			if err = cbor.Unmarshal(raw, &hello); err == nil {
-				err = cbor.Unmarshal(hello[1], &purpose)
-			}
-		case 3:
-			if err = cbor.Unmarshal(raw, &end); err == nil {
-				answer, _ = end[0].(uint64)
-				if purpose == forRoll && l.lying.Load() {
-					raw, err = cbor.Marshal([2]any{firstWorst + rand.N(lastWorst-firstWorst+1), "a lie"})
-					l.told.Add(1)
-				}
-			}
-		}
-		if err != nil {
-			return 0, 0, err
-		}
-		if err := writeFrame(way.to, raw); err != nil {
-			return 0, 0, err
-		}
+// relayHandshake relays the four messages of a handshake and returns the node's real result. While lying, it falsifies the result of a
+// roll call.
+func (l *liar) relayHandshake(peer, backend net.Conn) (purpose, result uint64, err error) {
+	var f frames
+	var first hello
+	var opaque cbor.RawMessage
+	var last handshakeResult
+	f.read(peer, &first)
+	f.write(backend, first)
+	f.read(backend, &opaque)
+	f.write(peer, opaque)
+	f.read(peer, &opaque)
+	f.write(backend, opaque)
+	f.read(backend, &last)
+	result = last.Code
+	if f.err == nil && first.Purpose == forRoll && l.lying.Load() {
+		last.Code, last.Text = firstFatal+rand.Uint64N(lastFatal-firstFatal+1), "a lie"
+		l.told.Add(1)
 	}
-	return purpose, answer, nil
+	f.write(peer, last)
+	return first.Purpose, result, f.err
 }
 
-func readFrame(r io.Reader) ([]byte, error) {
-	var length [2]byte
-	if _, err := io.ReadFull(r, length[:]); err != nil {
-		return nil, err
+type handshakeResult struct {
+	_    struct{} `cbor:",toarray"`
+	Code uint64
+	Text string
+}
+
+// frames reads and writes CBOR messages with a two-byte length prefix. After the first error, it does nothing.
+type frames struct{ err error }
+
+func (f *frames) read(r io.Reader, v any) {
+	var length uint16
+	if f.err == nil {
+		f.err = binary.Read(r, binary.BigEndian, &length)
 	}
-	body := make([]byte, binary.BigEndian.Uint16(length[:]))
-	_, err := io.ReadFull(r, body)
-	return body, err
+	if f.err == nil {
+		f.err = cbor.NewDecoder(io.LimitReader(r, int64(length))).Decode(v)
+	}
 }
 
-func writeFrame(w io.Writer, body []byte) error {
-	_, err := w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(body))), body...))
-	return err
+func (f *frames) write(w io.Writer, v any) {
+	if f.err == nil {
+		body := trusttest.Must(cbor.Marshal(v))
+		_, f.err = w.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(body))), body...))
+	}
 }

@@ -2,84 +2,64 @@ package chaos
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 )
 
-// A log is the state of the model: the batches in the order of their positions, as a list that shares its tail. The nil
-// log is empty.
+// A log is the state of the model: an immutable linked list of batches, newest first.
 type log struct {
 	before    *log
 	size      uint64
 	handle    handle
 	authority string
 	number    uint64
-	counts    map[string]uint64 // batches of each authority so far; never changed
+	counts    map[string]uint64 // batches per authority
 	sum       uint64            // a hash of all handles and their order
 }
 
-func (l *log) length() uint64 {
-	if l == nil {
-		return 0
-	}
-	return l.size
-}
-
-func (l *log) count(authority string) uint64 {
-	if l == nil {
-		return 0
-	}
-	return l.counts[authority]
-}
-
 func (l *log) append(authority string, h handle) *log {
-	next := &log{before: l, size: l.length() + 1, handle: h, authority: authority, number: l.count(authority) + 1, counts: map[string]uint64{}}
-	if l != nil {
-		next.sum = l.sum
-		for a, n := range l.counts {
-			next.counts[a] = n
-		}
-	}
+	next := &log{before: l, size: l.size + 1, handle: h, authority: authority, number: l.counts[authority] + 1, counts: maps.Clone(l.counts), sum: l.sum}
 	next.counts[authority] = next.number
 	for _, b := range h {
-		next.sum = (next.sum ^ uint64(b)) * 1099511628211
+		next.sum = (next.sum ^ uint64(b)) * 1099511628211 // FNV prime
 	}
 	return next
 }
 
-// at returns the entry at a position, nil where there is none.
+// at returns the entry at a position, or nil.
 func (l *log) at(position uint64) *log {
-	for l != nil && l.size > position+1 {
+	for l.size > position+1 {
 		l = l.before
 	}
-	if l == nil || l.size != position+1 {
+	if l.size != position+1 {
 		return nil
 	}
 	return l
 }
 
-// model says what a province's log may answer to writes that come one after the other: a batch of the expected number
-// gets the next position, the same batch gets its position again, another number is refused with the expected one, and
-// the cluster numbers what it signs. The output is a write; there is no input.
+// model specifies the log for sequential writes. A batch with the expected number gets the next position. A repeated batch gets the
+// same position again. Any other number is rejected with the expected one. The cluster numbers the batches that it signs. An
+// operation's output is a write, and it has no input.
 func model() porcupine.Model {
 	return porcupine.Model{
-		Init: func() any { return (*log)(nil) },
+		Init: func() any { return &log{counts: map[string]uint64{}} },
 		Step: func(state, _, output any) (bool, any) {
 			l, w := state.(*log), output.(write)
 			switch w.outcome {
-			case done, unknown: // an unknown one has the receipt that the log has in the end
+			case done, unknown: // an unknown write has its receipt from the final log
 				return step(l, w)
 			case wrongNumber:
-				want := l.count(w.authority) + 1
+				want := l.counts[w.authority] + 1
 				return w.number != want && w.expected == want, l
 			}
 			return true, l
 		},
 		Equal: func(a, b any) bool {
 			x, y := a.(*log), b.(*log)
-			return x == y || x != nil && y != nil && x.size == y.size && x.sum == y.sum
+			return x.size == y.size && x.sum == y.sum
 		},
 		DescribeOperation: func(_, output any) string {
 			w := output.(write)
@@ -92,7 +72,7 @@ func step(l *log, w write) (bool, *log) {
 	r := w.receipt
 	if held := l.at(r.position); held != nil {
 		again := held.handle == w.handle && held.authority == w.authority && held.number == r.number
-		return again && w.number != 0, l // what the cluster signs it signs anew each time
+		return again && w.number != 0, l // an operated write cannot be repeated
 	}
 	next := l.append(w.authority, w.handle)
 	if next.size != r.position+1 || next.number != r.number || w.number != 0 && w.number != r.number {
@@ -101,21 +81,20 @@ func step(l *log, w write) (bool, *log) {
 	return true, next
 }
 
-// operations makes of the writes what the checker reads. positions is the log in the end, by handle: a write of unknown
-// outcome that is not in it never took effect; one that is in it did so at any time after its call. Writes that share a
-// batch took effect at one moment, so they are one operation: it begins when the last of them was called and ends when
-// the first was answered.
+// operations converts writes for the checker. positions is the final log. A write with an unknown outcome is omitted if it is not in
+// that log, and otherwise may have taken effect at any time after its call. Writes that share a batch took effect together, so they
+// become one operation from the latest call to the earliest return.
 func operations(writes []write, positions map[handle]receipt) []porcupine.Operation {
 	var all []porcupine.Operation
-	shared := map[uint64]int{} // where the operation of a batch that the cluster signed stands in all, by position
+	shared := map[uint64]int{} // index in all of each operated batch, by position
 	for _, w := range writes {
 		ret := w.ret
 		switch w.outcome {
 		case nothing:
-			continue // checked by checkEnd: nothing happened
+			continue // checkFinalLog covers it
 		case unknown:
-			final, there := positions[w.handle]
-			if !there {
+			final, found := positions[w.handle]
+			if !found {
 				continue
 			}
 			w.receipt, ret = final, math.MaxInt64
@@ -132,19 +111,19 @@ func operations(writes []write, positions map[handle]receipt) []porcupine.Operat
 	return all
 }
 
-// linearizable checks the writes, at most for a while.
+// linearizable checks the writes. It returns ErrVoid if the check times out.
 func linearizable(writes []write, positions map[handle]receipt, within time.Duration) error {
 	all := operations(writes, positions)
 	for _, o := range all {
 		if o.Call > o.Return {
-			return fmt.Errorf("checking the writes: no order of them explains the answers: position %d holds a write that was called after another one in it was answered", o.Output.(write).receipt.position)
+			return fmt.Errorf("the writes are not linearizable: a write at position %d was called after another one in its batch returned", o.Output.(write).receipt.position)
 		}
 	}
 	switch porcupine.CheckOperationsTimeout(model(), all, within) {
 	case porcupine.Ok:
 		return nil
 	case porcupine.Unknown:
-		return fmt.Errorf("checking the writes: no answer within %s: %w", within, ErrVoid)
+		return fmt.Errorf("checking the writes: no result within %s: %w", within, ErrVoid)
 	}
-	return fmt.Errorf("checking the writes: no order of them explains the answers")
+	return fmt.Errorf("the writes are not linearizable")
 }

@@ -4,116 +4,95 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 )
 
-const (
-	backupFile = "province.backup"
-	// movedFrom and movedTo are the loopback addresses of the nodes where there is no mesh.
-	movedFrom, movedTo = "127.0.0.1", "127.0.0.2"
-)
-
-// A savedBackup is what was saved while clients wrote and nodes were harmed.
+// A savedBackup is a backup that was taken under load and faults.
 type savedBackup struct {
-	file  string // empty: none yet
-	least uint64 // batches that the node had shown before it was asked for it
-	label backup.Label
-	size  uint64 // batches in it
+	file  string // empty until a backup has succeeded
+	least uint64 // batches that the node had shown before the request
+	index uint64 // Raft index
+	size  uint64 // batches
 	root  trust.Digest
 }
 
-// save has any node save a backup, once the history is half over, and again until one does.
-func (t *tormentor) save(ctx context.Context, half time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(half):
-	}
-	for tries := 0; ctx.Err() == nil; tries++ {
-		n := t.nodes[t.rng.IntN(len(t.nodes))]
-		b := savedBackup{file: filepath.Join(t.province.Dir(), fmt.Sprint(tries, ".", backupFile))}
-		_, log, err := n.log(ctx)
-		if err == nil {
-			b.least = log.Size
-			b.label, _, err = backup.Save(store.Disk, b.file, n.snapshot(ctx, t.operator))
+// save waits for the given time, and then requests backups from random nodes until one succeeds.
+func (t *injector) save(ctx context.Context, after time.Duration) {
+	_ = localnet.Sleep(ctx, after) // the loop checks ctx
+	for attempt := 0; t.saved.file == "" && sleep(ctx, t.rng, 5, 50); attempt++ {
+		n, file := t.nodes[t.rng.IntN(nodes)], filepath.Join(t.options.Dir, fmt.Sprint(attempt, ".backup"))
+		p, _, err := n.ProvinceState(ctx, code)
+		if err != nil {
+			continue
 		}
+		label, _, err := consensus.SaveBackup(store.Disk, file, func(w io.Writer) (int64, error) { return n.Client.Snapshot(ctx, t.operator, w) })
 		if err == nil {
-			t.backup = b
-			return nil
+			t.saved = savedBackup{file: file, least: p.Log.Size, index: label.Index}
 		}
-		t.wait(ctx, 5, 50)
 	}
-	return nil // the run is void
 }
 
-// restore takes all data from the nodes, which have ended, and makes them anew from the backup, each at another address.
-// It returns the history that begins with what the backup holds.
-func (c *cluster) restore(ctx context.Context, h *history, e end) (*history, error) {
-	b := c.backup
+// restore checks the backup against the final log e, deletes the data of the stopped nodes, and restores them at new addresses.
+func (c *cluster) restore(ctx context.Context, e finalLog) error {
+	b := &c.saved
 	if b.file == "" {
-		return nil, fmt.Errorf("%w: no node saved a backup", ErrVoid)
+		return fmt.Errorf("%w: no node saved a backup", ErrVoid)
 	}
 	if err := b.inspect(); err != nil {
-		return nil, err
+		return err
 	}
 	if b.size < b.least || b.size > e.size() || b.root != e.roots[b.size] {
-		return nil, fmt.Errorf("%w: the backup holds %d batches with root %s; its node had shown %d, and in the end there were %d", ErrWrong, b.size, b.root, b.least, e.size())
+		return fmt.Errorf("%w: the backup has %d batches with root %s; its node had shown %d, and the final log has %d",
+			ErrWrong, b.size, b.root, b.least, e.size())
+	}
+	if c.unmount != nil {
+		if err := c.unmount(); err != nil {
+			return err
+		}
 	}
 	var members []string
 	for _, n := range c.nodes {
-		if n.mounted {
-			if err := unmount(n.data); err != nil {
-				return nil, err
-			}
-			n.mounted = false
+		ip, m := "127.0.0.2", n.member()
+		if c.lab != nil {
+			n.host = c.lab.Host(n.host.Number + nodes)
+			ip = netlab.IP(n.host.Number)
 		}
-		if err := os.RemoveAll(n.data); err != nil {
-			return nil, err
-		}
-		host := movedTo
-		if c.mesh != nil {
-			n.host = c.mesh.hosts[nodes+n.number]
-			host = n.host.address.String()
-		}
-		if _, _, err := c.province.Cluster.MoveNode(n.id, host, "", []byte(passphrase)); err != nil {
-			return nil, err
-		}
-		members = append(members, n.id+"="+c.announced(n.number))
+		m.Address, n.Config.Federation.Listen = withIP(m.Address, ip), withIP(n.Config.Federation.Listen, ip)
+		n.Config.Cluster.Listen = "" // no longer behind a liar
+		members = append(members, m.ID+"="+m.Address)
 	}
 	for _, n := range c.nodes {
-		if err := c.configure(n); err != nil {
-			return nil, err
+		if err := errors.Join(os.RemoveAll(n.DataDir()), n.configure()); err != nil {
+			return err
 		}
-		out, err := exec.Command(c.binary, "snapshot", "restore", "--config", n.config, "--no-other-province", "--members", strings.Join(members, ","), b.file).CombinedOutput()
-		if err != nil {
-			return nil, fmt.Errorf("%w: restoring node %s: %w: %s", ErrWrong, n.id, err, out)
+		if err := c.command(n, "snapshot", "restore", "--no-other-province", "--members", strings.Join(members, ","), b.file); err != nil {
+			return fmt.Errorf("%w: %w", ErrWrong, err)
 		}
+		n.shown.Store(b.size)
 	}
-	c.stopped = false
-	for _, n := range c.nodes {
-		n.most.Store(b.size)
-		if err := n.begin(c.runs); err != nil {
-			return nil, err
-		}
+	if err := localnet.Parallel(c.nodes, (*node).start); err != nil {
+		return err
 	}
-	for _, n := range c.nodes {
-		if err := c.world.Until(ctx, "restored node "+n.id+" to be ready", startWithin, func(ctx context.Context) error {
-			return errors.Join(n.ready(ctx), n.process.Ended())
-		}); err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrWrong, err)
-		}
+	if err := c.waitReady(ctx); err != nil {
+		return fmt.Errorf("%w: %w", ErrWrong, err)
 	}
-	return h.after(e, b), nil
+	return nil
 }
 
-// inspect reads what the file holds.
+// withIP replaces the host of an IPv4 address with a port.
+func withIP(address, ip string) string { return ip + address[strings.IndexByte(address, ':'):] }
+
+// inspect reads size and root from the file.
 func (b *savedBackup) inspect() error {
 	f, err := os.Open(b.file)
 	if err != nil {
@@ -134,20 +113,20 @@ func (b *savedBackup) inspect() error {
 	return nil
 }
 
-// after returns a history in which what a backup holds was written, batch by batch, before it began. It must still be there with the
-// positions, times and digests that it had; what was written after the backup is gone, and must not come back.
-func (h *history) after(e end, b savedBackup) *history {
+// after returns a new history that starts with the writes in the backup. They must keep their positions, times and digests. Later
+// writes must not reappear.
+func (h *history) after(e finalLog, b savedBackup) *history {
 	next := newHistory()
 	taken := map[handle]bool{}
 	for _, w := range h.writes {
-		r, there := e.positions[w.handle]
-		if !there || r.position >= b.size || taken[w.handle] {
+		r, found := e.positions[w.handle]
+		if !found || r.position >= b.size || taken[w.handle] {
 			continue
 		}
 		taken[w.handle] = true
-		r.index = b.label.Index
-		w.outcome, w.receipt, w.why, w.life = done, r, "", 0
-		w.call = 2 * (time.Duration(r.position) - time.Duration(b.size)) // one after the other
+		r.index = b.index
+		w.outcome, w.receipt, w.why, w.boot = done, r, "", 0
+		w.call = 2 * (time.Duration(r.position) - time.Duration(b.size)) // sequential, before time 0
 		w.ret = w.call + 1
 		next.writes = append(next.writes, w)
 	}

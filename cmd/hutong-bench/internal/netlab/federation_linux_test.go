@@ -5,14 +5,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/cluster"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
 )
@@ -22,51 +21,29 @@ var (
 	away = flag.Duration("federation.away", 2*time.Second, "how long a province is cut off from all others")
 )
 
-const (
-	passphrase = "netlab"
-	licence    = "11100000000013338W011"
-)
-
 var codes = []trust.Province{"310000", "330000", "440000", "510000"}
 
-// A site is one province of one node in its namespace.
+// A site is a single-node province on its own host.
 type site struct {
-	t      *testing.T
+	*bed
 	number int
 	code   trust.Province
-	dir    string // of the federation; commands run in it
-	script string
 	url    string
-	node   *cluster.Process
+	node   *localnet.Node
 	events int
 }
 
-// hutong runs a command inside the site's namespace and returns what it printed.
+const licence = "11100000000013338W011"
+
+// hutong runs a command on the site's host and returns its standard output.
 func (s *site) hutong(args ...string) string {
 	s.t.Helper()
-	out, err := s.try(args...)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return out
-}
-
-func (s *site) try(args ...string) (string, error) {
-	cmd := exec.Command(s.script, args...)
-	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), "HUTONG_PASSPHRASE="+passphrase)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("hutong %s at %s: %w: %s", strings.Join(args, " "), s.code, err, stderr.String())
-	}
-	return strings.TrimSpace(string(out)), nil
+	return s.on(s.number, args...)
 }
 
 // state returns what the site's node believes.
 func (s *site) state() (*httpapi.NodeState, error) {
-	text, err := s.try("status", "--node", s.url, "-o", "json")
+	text, err := s.try(s.number, "status", "--node", s.url, "-o", "json")
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +70,7 @@ func (s *site) event() {
 func (s *site) path(name string) string { return string(s.code) + "-" + name }
 
 // beliefs returns in one line what the node holds of each province, and of the national list.
-func (s *site) beliefs() (string, error) {
+func (s *site) summary() (string, error) {
 	state, err := s.state()
 	if err != nil || state.National == nil {
 		return "", err
@@ -135,13 +112,13 @@ func (f *federation) within(what string, condition func() bool) {
 	began := time.Now()
 	for !condition() {
 		for _, s := range f.sites {
-			if err := s.node.Ended(); err != nil {
+			if err := s.node.Exited(); err != nil {
 				f.t.Fatal(err)
 			}
 		}
 		if time.Since(began) > limit {
 			for _, s := range f.sites {
-				text, err := s.beliefs()
+				text, err := s.summary()
 				f.t.Logf("%s: %s %v", s.code, text, err)
 			}
 			f.t.Fatalf("%s: not within %s", what, limit)
@@ -155,12 +132,12 @@ func (f *federation) within(what string, condition func() bool) {
 func (f *federation) converge(when string) {
 	f.t.Helper()
 	f.within("all believe the same "+when, func() bool {
-		first, err := f.sites[0].beliefs()
+		first, err := f.sites[0].summary()
 		if err != nil {
 			return false
 		}
 		for _, s := range f.sites[1:] {
-			if text, err := s.beliefs(); err != nil || text != first {
+			if text, err := s.summary(); err != nil || text != first {
 				return false
 			}
 		}
@@ -185,9 +162,6 @@ func (f *federation) eventEverywhere() {
 func TestFederationOnBadNetworks(t *testing.T) {
 	if !*long {
 		t.Skip("run it with -federation.net, as root")
-	}
-	if err := Needs(); err != nil {
-		t.Skipf("NOT RUN: the federation on bad networks: %v", err)
 	}
 	f := build(t)
 	a, b, d := f.sites[0], f.sites[1], f.sites[3]
@@ -227,39 +201,12 @@ func TestFederationOnBadNetworks(t *testing.T) {
 	f.converge("after D came back")
 }
 
-func buildHutong(t *testing.T, dir string) string {
-	t.Helper()
-	binary := filepath.Join(dir, "hutong")
-	if out, err := exec.Command("go", "build", "-o", binary, "github.com/hutong-project/hutong/cmd/hutong").CombinedOutput(); err != nil {
-		t.Fatalf("building hutong: %v\n%s", err, out)
-	}
-	return binary
-}
-
 // build makes four provinces that run, know each other and have an authority each.
 func build(t *testing.T) *federation {
-	dir := t.TempDir()
-	binary := buildHutong(t, dir)
-	lab, err := New(len(codes))
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := &federation{t: t, lab: lab}
-	t.Cleanup(func() {
-		for _, s := range f.sites {
-			if s.node != nil {
-				s.node.Kill()
-			}
-		}
-		if err := lab.Close(); err != nil {
-			t.Errorf("Close() = %v", err)
-		}
-	})
+	b := newBed(t, len(codes))
+	f := &federation{t: t, lab: b.lab}
 	for i, code := range codes {
-		s := &site{t: t, number: i + 1, code: code, dir: dir, url: fmt.Sprintf("http://10.77.0.%d:8101", i+1)}
-		if s.script, err = lab.Script(dir, s.number, binary); err != nil {
-			t.Fatal(err)
-		}
+		s := &site{bed: b, number: i + 1, code: code, url: fmt.Sprintf("http://10.77.0.%d:8101", i+1)}
 		f.sites = append(f.sites, s)
 	}
 	one := f.sites[0]
@@ -295,9 +242,7 @@ func (s *site) launch() {
 	if err := os.WriteFile(file, []byte(paced), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	if s.node, err = cluster.Start(s.script, file, passphrase); err != nil {
-		s.t.Fatal(err)
-	}
+	s.node = s.startNode(s.number, file)
 }
 
 // establish gives the site an authority with a credential whose status it may change.

@@ -1,92 +1,36 @@
 package netlab
 
 import (
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/cluster"
+	"github.com/hutong-project/hutong/node/localnet"
 )
 
-// A hall is one province whose nodes are on machines of their own: each in a namespace, with an address that is not
-// loopback, so that the nodes need the cluster's certificates.
-type hall struct {
-	t       *testing.T
-	dir     string
-	scripts []string // that run hutong on each machine, by number − 1
-	running map[int]*cluster.Process
-	token   string // an operator's
+// A machines is a province whose nodes run on separate hosts. Their addresses are not loopback, so they need the cluster's certificates.
+type machines struct {
+	*bed
+	running map[int]*localnet.Node
 }
 
-func newHall(t *testing.T, machines int) *hall {
+func newMachines(t *testing.T, n int) *machines {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts real nodes")
 	}
-	if err := Needs(); err != nil {
-		t.Skipf("NOT RUN: a cluster on several machines: %v", err)
-	}
-	h := &hall{t: t, dir: t.TempDir(), running: map[int]*cluster.Process{}}
-	binary := buildHutong(t, h.dir)
-	lab, err := New(machines)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		for _, node := range h.running {
-			node.Kill()
-		}
-		if err := lab.Close(); err != nil {
-			t.Errorf("Close() = %v", err)
-		}
-	})
-	for i := 1; i <= machines; i++ {
-		script, err := lab.Script(h.dir, i, binary)
-		if err != nil {
-			t.Fatal(err)
-		}
-		h.scripts = append(h.scripts, script)
-	}
-	return h
+	return &machines{newBed(t, n), map[int]*localnet.Node{}}
 }
-
-func host(machine int) string { return fmt.Sprintf("10.77.0.%d", machine) }
 
 // url is where node i is asked that runs on a machine.
-func url(i, machine int) string { return fmt.Sprintf("http://%s:%d", host(machine), 8100+i) }
-
-// on runs a command on a machine and returns what it printed.
-func (h *hall) on(machine int, args ...string) string {
-	h.t.Helper()
-	out, err := h.try(machine, args...)
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	return out
-}
-
-func (h *hall) try(machine int, args ...string) (string, error) {
-	cmd := exec.Command(h.scripts[machine-1], args...)
-	cmd.Dir = h.dir
-	cmd.Env = append(os.Environ(), "HUTONG_PASSPHRASE="+passphrase, "HUTONG_TOKEN="+h.token)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("hutong %s on machine %d: %w: %s", strings.Join(args, " "), machine, err, stderr.String())
-	}
-	return strings.TrimSpace(string(out)), nil
-}
+func url(i, machine int) string { return fmt.Sprintf("http://%s:%d", IP(machine), 8100+i) }
 
 // eventually repeats a command until it succeeds.
-func (h *hall) eventually(machine int, args ...string) string {
+func (h *machines) eventually(machine int, args ...string) string {
 	h.t.Helper()
 	out, err := h.try(machine, args...)
 	for end := time.Now().Add(limit); err != nil; out, err = h.try(machine, args...) {
@@ -99,10 +43,10 @@ func (h *hall) eventually(machine int, args ...string) string {
 }
 
 // found makes a province of three nodes on machines 1 to 3 that are ready to start.
-func (h *hall) found() {
+func (h *machines) found() {
 	h.t.Helper()
 	h.on(1, "national", "init", "--dir", "national", "--operator", "netlab")
-	h.on(1, "province", "init", "--dir", "sh", "--code", "310000", "--host", strings.Join([]string{host(1), host(2), host(3)}, ","))
+	h.on(1, "province", "init", "--dir", "sh", "--code", "310000", "--host", strings.Join([]string{IP(1), IP(2), IP(3)}, ","))
 	h.on(1, "national", "admit", "--dir", "national", "sh/request.json")
 	for _, key := range []string{"1", "2"} {
 		h.on(1, "national", "sign", "--dir", "national", "--key", "national/keys/national-"+key+".pem", "--yes")
@@ -114,30 +58,17 @@ func (h *hall) found() {
 func config(i int) string { return fmt.Sprintf("sh/node-%d.yaml", i) }
 
 // start runs node i on a machine.
-func (h *hall) start(i, machine int) {
+func (h *machines) start(i, machine int) {
 	h.t.Helper()
-	node, err := cluster.Start(h.scripts[machine-1], filepath.Join(h.dir, config(i)), passphrase)
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	h.running[i] = node
+	h.running[i] = h.startNode(machine, filepath.Join(h.dir, config(i)))
 }
 
-func (h *hall) stop(nodes ...int) {
-	ctx, cancel := context.WithTimeout(context.Background(), cluster.StopWithin)
-	defer cancel()
-	var stopping sync.WaitGroup
-	for _, i := range nodes {
-		stopping.Go(func() { h.running[i].Stop(ctx) })
-	}
-	stopping.Wait()
-	for _, i := range nodes {
-		delete(h.running, i)
-	}
+func (h *machines) stop(nodes ...int) {
+	_ = localnet.Parallel(nodes, func(i int) error { return h.running[i].Stop() }) // a removed node exits with an error
 }
 
 // members returns the ids of the nodes that the cluster has, as node i on a machine says.
-func (h *hall) members(i, machine int) (ids []string) {
+func (h *machines) members(i, machine int) (ids []string) {
 	h.t.Helper()
 	for _, line := range strings.Split(h.eventually(machine, "cluster", "members", "--node", url(i, machine)), "\n")[1:] {
 		ids = append(ids, strings.Fields(line)[0])
@@ -149,7 +80,7 @@ func (h *hall) members(i, machine int) (ids []string) {
 // lost, and goes on from one node after the loss of the others. Both commands work on the files of stopped nodes: they
 // need none of what the traffic between machines needs.
 func TestClusterOfMachinesComesBack(t *testing.T) {
-	h := newHall(t, 3)
+	h := newMachines(t, 3)
 	h.found()
 	for i := 1; i <= 3; i++ {
 		h.start(i, i)
@@ -182,7 +113,7 @@ func TestClusterOfMachinesComesBack(t *testing.T) {
 // TestClusterWithOtherNodesComesBack: a restore needs no configuration that knows who belongs to the cluster. First a node was replaced since the
 // configurations were written; then all machines are new, and the operator names them once.
 func TestClusterWithOtherNodesComesBack(t *testing.T) {
-	h := newHall(t, 6)
+	h := newMachines(t, 6)
 	h.found()
 	old := map[int][]byte{}
 	for i := 1; i <= 3; i++ {
@@ -229,7 +160,7 @@ func TestClusterWithOtherNodesComesBack(t *testing.T) {
 		t.Errorf("restoring a node that the backup does not know = %v, want an error that names --members", err)
 	}
 	for _, i := range []int{5, 6} {
-		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "--members", "310000-5="+host(5)+":7105,310000-6="+host(6)+":7106", "sh.backup")
+		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "--members", "310000-5="+IP(5)+":7105,310000-6="+IP(6)+":7106", "sh.backup")
 		h.start(i, i)
 	}
 	if got, want := h.members(5, 5), []string{"310000-5", "310000-6"}; !slices.Equal(got, want) {
@@ -239,13 +170,13 @@ func TestClusterWithOtherNodesComesBack(t *testing.T) {
 }
 
 // add makes node i, which is to run on the machine of its number.
-func (h *hall) add(i int) {
+func (h *machines) add(i int) {
 	h.t.Helper()
-	h.on(1, "province", "add-node", "--dir", "sh", "--host", host(i))
+	h.on(1, "province", "add-node", "--dir", "sh", "--host", IP(i))
 }
 
 // lose removes the data of node i.
-func (h *hall) lose(i int) {
+func (h *machines) lose(i int) {
 	h.t.Helper()
 	if err := os.RemoveAll(filepath.Join(h.dir, fmt.Sprintf("sh/node-%d/data", i))); err != nil {
 		h.t.Fatal(err)

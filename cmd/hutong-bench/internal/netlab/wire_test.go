@@ -22,10 +22,10 @@ func TestWire(t *testing.T) {
 		w.set(2, 1, Link{Cut: true})
 		w.set(1, 3, Link{Loss: 1})
 		for i := range byte(5) {
-			w.carry(1, 2, []byte{i})
-			w.carry(2, 1, []byte{i})
-			w.carry(1, 3, []byte{i})
-			w.carry(3, 1, []byte{i})
+			w.send(1, 2, []byte{i})
+			w.send(2, 1, []byte{i})
+			w.send(1, 3, []byte{i})
+			w.send(3, 1, []byte{i})
 		}
 		synctest.Wait()
 		if got := string(arrived[1]); got != "\x00\x01\x02\x03\x04" || len(arrived[2]) != 0 {

@@ -13,10 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// An end is the log as the nodes hold it when all is over.
-type end struct {
+// A finalLog is the log on the nodes' disks after a run.
+type finalLog struct {
 	batches   []batch        // by position
-	roots     []trust.Digest // of the first n batches, at n
+	roots     []trust.Digest // roots[n] is the root of the first n batches
 	positions map[handle]receipt
 }
 
@@ -27,13 +27,13 @@ type batch struct {
 	operator  bool // signed by the cluster
 	recorded  trust.Time
 	digest    trust.Digest
-	handles   []handle // of its events; the zero handle for one that no client ever spoke of
+	handles   []handle // one per event; zero if no client sent the event
 }
 
-func (e *end) size() uint64 { return uint64(len(e.batches)) }
+func (e *finalLog) size() uint64 { return uint64(len(e.batches)) }
 
-// locate notes where each handle stands; one that is there twice, where it stands first.
-func (e *end) locate() {
+// locate fills positions with the first occurrence of each handle.
+func (e *finalLog) locate() {
 	e.positions = map[handle]receipt{}
 	for position, b := range e.batches {
 		for _, one := range b.handles {
@@ -44,15 +44,15 @@ func (e *end) locate() {
 	}
 }
 
-// end reads the log from the disks of all nodes, which must have ended. A write of unknown outcome may have taken effect
-// after the nodes agreed, so one may hold more than another; none holds anything else, nor less than was agreed.
-func (c *cluster) end(h *history, a agreement) (end, error) {
+// readFinalLog reads the log from the disks of the stopped nodes. A write with an unknown outcome can take effect after the nodes
+// agreed, so the lengths may differ. Each log must be a prefix of the longest one and at least as long as agreed.
+func (c *cluster) readFinalLog(h *history, a agreement) (finalLog, error) {
 	var longest [][]byte
 	logs := make([][][]byte, len(c.nodes))
 	for i, n := range c.nodes {
-		leaves, err := readLeaves(filepath.Join(n.data, "state"))
+		leaves, err := readLeaves(filepath.Join(n.DataDir(), "state"))
 		if err != nil {
-			return end{}, fmt.Errorf("reading the log of node %s from its disk: %w", n.id, err)
+			return finalLog{}, fmt.Errorf("reading the log of node %s from its disk: %w", n.Name, err)
 		}
 		if logs[i] = leaves; len(leaves) > len(longest) {
 			longest = leaves
@@ -61,33 +61,27 @@ func (c *cluster) end(h *history, a agreement) (end, error) {
 	var wrong []error
 	for i, leaves := range logs {
 		if uint64(len(leaves)) < a.log.Size {
-			wrong = append(wrong, fmt.Errorf("node %d holds %d batches on its disk, all nodes had agreed on %d", i+1, len(leaves), a.log.Size))
+			wrong = append(wrong, fmt.Errorf("node %d has %d batches on disk, but all nodes had agreed on %d", i+1, len(leaves), a.log.Size))
 		}
 		for position, leaf := range leaves {
 			if !bytes.Equal(leaf, longest[position]) {
-				wrong = append(wrong, fmt.Errorf("node %d holds another leaf at position %d than others", i+1, position))
+				wrong = append(wrong, fmt.Errorf("node %d has a different leaf at position %d", i+1, position))
 				break
 			}
 		}
 	}
 	if len(wrong) > 0 {
-		return end{}, fmt.Errorf("%w: %w", ErrWrong, errors.Join(wrong...))
+		return finalLog{}, fmt.Errorf("%w: %w", ErrWrong, errors.Join(wrong...))
 	}
-	e, err := endOf(longest, h)
+	e, err := parseFinalLog(longest, h)
 	if err == nil && e.roots[a.log.Size] != a.log.Root {
-		err = fmt.Errorf("%w: the root of %d batches is %s, all nodes had said %s", ErrWrong, a.log.Size, e.roots[a.log.Size], a.log.Root)
+		err = fmt.Errorf("%w: the root of %d batches is %s, but all nodes had reported %s", ErrWrong, a.log.Size, e.roots[a.log.Size], a.log.Root)
 	}
 	return e, err
 }
 
-// endOf makes an end of the leaves of a log.
-func endOf(leaves [][]byte, h *history) (e end, err error) {
-	known := map[trust.Subject]handle{}
-	for _, w := range h.writes {
-		for _, one := range w.handles() {
-			known[statuslog.HandleSubject(one[:])] = one
-		}
-	}
+func parseFinalLog(leaves [][]byte, h *history) (e finalLog, err error) {
+	known := h.handles()
 	tree := statuslog.NewTree()
 	e.roots = append(e.roots, tree.Root())
 	for _, raw := range leaves {
@@ -123,9 +117,9 @@ func readLeaves(dir string) (leaves [][]byte, err error) {
 		return nil, err
 	}
 	defer v.Close()
-	l, there, err := state.LogOf(v, code)
-	if err != nil || !there {
-		return nil, fmt.Errorf("the database has a log of %s: %v: %w", code, there, err)
+	l, found, err := state.LogOf(v, code)
+	if err != nil || !found {
+		return nil, fmt.Errorf("reading the log of %s (found: %v): %w", code, found, err)
 	}
 	size := l.Tree.Size()
 	err = v.Scan(store.LeafKey(code, l.Generation, 0), store.LeafKey(code, l.Generation, size), func(_, raw []byte) error {
@@ -133,7 +127,7 @@ func readLeaves(dir string) (leaves [][]byte, err error) {
 		return nil
 	})
 	if err == nil && uint64(len(leaves)) != size {
-		err = fmt.Errorf("the database holds %d leaves, want %d", len(leaves), size)
+		err = fmt.Errorf("the database has %d leaves, want %d", len(leaves), size)
 	}
 	return leaves, err
 }

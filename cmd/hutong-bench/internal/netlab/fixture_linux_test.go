@@ -1,0 +1,85 @@
+package netlab
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/localnet"
+)
+
+const passphrase = "HUTONG_PASSPHRASE=netlab"
+
+// A bed runs hutong's commands and nodes on the hosts of a lab, all in one directory.
+type bed struct {
+	t      *testing.T
+	lab    *Lab
+	dir    string
+	binary string
+	token  string // passed to commands if set
+}
+
+func newBed(t *testing.T, hosts int) *bed {
+	t.Helper()
+	lab, err := New(hosts)
+	if errors.Is(err, ErrUnavailable) {
+		t.Skipf("NOT RUN: %v", err)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := lab.Close(); err != nil {
+			t.Errorf("Close() = %v", err)
+		}
+	})
+	b := &bed{t: t, lab: lab, dir: t.TempDir(), binary: os.Getenv("HUTONG_BINARY")}
+	if b.binary == "" {
+		b.binary = filepath.Join(b.dir, "hutong")
+		if out, err := exec.Command("go", "build", "-o", b.binary, "github.com/hutong-project/hutong/cmd/hutong").CombinedOutput(); err != nil {
+			t.Fatalf("building hutong: %v\n%s", err, out)
+		}
+	}
+	return b
+}
+
+// try runs a command on a host and returns its standard output.
+func (b *bed) try(host int, args ...string) (string, error) {
+	cmd := exec.Command(b.binary, args...)
+	cmd.Dir, cmd.Env = b.dir, append(os.Environ(), passphrase, "HUTONG_TOKEN="+b.token)
+	var stdout, stderr strings.Builder
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	if err := b.lab.Host(host).Do(cmd.Run); err != nil {
+		return "", fmt.Errorf("hutong %s on host %d: %w: %s", strings.Join(args, " "), host, err, &stderr)
+	}
+	return strings.TrimSpace(stdout.String()), nil
+}
+
+// on is like try, but the command must succeed.
+func (b *bed) on(host int, args ...string) string {
+	b.t.Helper()
+	out, err := b.try(host, args...)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return out
+}
+
+// startNode starts a node on a host. It is killed at the end of the test.
+func (b *bed) startNode(host int, configFile string) *localnet.Node {
+	b.t.Helper()
+	n := &localnet.Node{Name: configFile, ConfigFile: configFile, Binary: b.binary, Env: []string{passphrase}}
+	if err := b.lab.Host(host).Do(n.Start); err != nil {
+		b.t.Fatal(err)
+	}
+	b.t.Cleanup(func() {
+		if n.Running() {
+			_ = n.Kill() // it may have exited already
+		}
+	})
+	return n
+}
