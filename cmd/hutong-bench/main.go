@@ -1,5 +1,5 @@
-// Command hutong-bench measures this machine and prints figures; it judges none. docs/performance.md says what they mean. It is apart from
-// hutong, which provinces run, since it also makes what attackers would send.
+// Command hutong-bench measures Hutong on this machine. docs/performance.md explains the figures. It is separate from hutong because it
+// also builds hostile inputs, which provinces do not need.
 package main
 
 import (
@@ -27,13 +27,13 @@ func main() {
 		err = errors.New("interrupted")
 	}
 	fmt.Fprintln(os.Stderr, "hutong-bench:", err)
-	os.Exit(3) // as hutong ends when something could not run
+	os.Exit(3) // hutong's exit code for a command that could not run
 }
 
 func root() *cobra.Command {
 	c := &cobra.Command{Use: "hutong-bench", Short: "Measure this machine", SilenceErrors: true, SilenceUsage: true}
 	c.PersistentFlags().StringP("output", "o", "table", "table or json (one object on standard output)")
-	c.PersistentFlags().Bool("json", false, "one JSON object, as with -o json")
+	c.PersistentFlags().Bool("json", false, "same as -o json")
 	c.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if o := c.Flag("output").Value.String(); o != "table" && o != "json" {
 			return fmt.Errorf("-o %.20q, want table or json", o)

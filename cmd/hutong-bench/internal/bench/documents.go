@@ -26,10 +26,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// documentsEach is how many documents of a format there are.
+// documentsEach is the number of documents per format.
 var documentsEach = map[string]int{"qr": 512, "sd-jwt": 512, "ofd": 32}
 
-// What a verifier asks of whoever shows an SD-JWT.
+// The verifier's challenge for an SD-JWT.
 const (
 	benchNonce    = "n-0001"
 	benchAudience = "https://hall.example"
@@ -177,7 +177,7 @@ func pageOfText(lines int, text string) []byte {
 	return []byte(page.String())
 }
 
-// noise returns n random bytes of the bits in mask: with fewer bits they pack.
+// noise returns n random bytes limited to the bits of mask. Fewer bits make them compressible.
 func noise(n int, mask byte) []byte {
 	data := make([]byte, n)
 	_, _ = rand.Read(data)

@@ -17,14 +17,14 @@ import (
 	"github.com/hutong-project/hutong/trust/identifier"
 )
 
-// FederationOptions say how Federation measures.
+// FederationOptions configures Federation.
 type FederationOptions struct {
-	Provinces []int              // numbers of provinces of one node each, 2 to MaxProvinces, measured one after the other
-	Samples   int                // revocations followed to every node, idle and again under load, for each number
-	Events    []int              // numbers of events that a province that was away catches up with, one after the other
-	Singles   int                // single events that it catches up with
-	CacheMiB  int                // of each node that catches up or is caught up with; 0: the default of the configuration
-	Progress  func(stage string) // told what is begun, and the main figures of what is done, as a long run may be cut off
+	Provinces []int              // federation sizes to measure, 2 to MaxProvinces
+	Samples   int                // revocations timed per size, idle and again under load
+	Events    []int              // catch-up sizes to measure
+	Singles   int                // single-event batches in each catch-up
+	CacheMiB  int                // per node during the catch-up; 0 means the default
+	Progress  func(stage string) // also receives intermediate figures, in case a long run is interrupted
 }
 
 func (o FederationOptions) check() error {
@@ -37,18 +37,17 @@ func (o FederationOptions) check() error {
 	)
 }
 
-// MaxProvinces is how many provinces there are.
+// MaxProvinces is the number of provinces in GB/T 2260.
 const MaxProvinces = 34
 
 const (
 	auditShare    = 0.03 // of a core, for all nodes together
-	loadPerSecond = 1000 // events nationwide while the second half of the samples is taken
+	loadPerSecond = 1000 // events nationwide
 	loadBatch     = 32
 	syncWithin    = 5 * time.Minute
 )
 
-// A FederationReport is what `hutong-bench federation` prints. Figures and ratios are those of the last number of provinces
-// and of the last number of events.
+// A FederationReport is the output of `hutong-bench federation`. Figures and Ratios repeat the last Spread and the last CatchUp.
 type FederationReport struct {
 	Bench    string            `json:"bench"`
 	Figures  FederationFigures `json:"figures"`
@@ -57,14 +56,14 @@ type FederationReport struct {
 	CatchUps []*CatchUp        `json:"catchups"`
 }
 
-// FederationFigures are what was measured. All nodes, and those who ask them over HTTP, are in one process.
+// FederationFigures are absolute results. All nodes and their HTTP clients share one process.
 type FederationFigures struct {
 	Spread
 	CatchUp
 	Cores int `json:"cores"`
 }
 
-// FederationRatios are what does not depend on the machine's speed alone.
+// FederationRatios are results that depend less on the machine's speed.
 type FederationRatios struct {
 	Wire           float64 `json:"wire_over_encoded"`
 	CatchUp        float64 `json:"catchup_over_local"`
@@ -147,7 +146,7 @@ func waitLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node
 
 // Print writes the report as two tables of at most 100 columns.
 func (r *FederationReport) Print(w io.Writer) {
-	fmt.Fprintf(w, "Provinces of one node, all in this process, on %d cores\n\n", r.Figures.Cores)
+	fmt.Fprintf(w, "Single-node provinces, all in this process, on %d cores\n\n", r.Figures.Cores)
 	fmt.Fprintf(w, "%-58s", "provinces")
 	for _, s := range r.Spreads {
 		fmt.Fprintf(w, " %9d", s.Provinces)
@@ -160,23 +159,23 @@ func (r *FederationReport) Print(w io.Writer) {
 		}
 		fmt.Fprintln(w)
 	}
-	line("from the start until all are in step, s", "%.1f", func(s *Spread) float64 { return s.InStep })
+	line("from the start until all are in sync, s", "%.1f", func(s *Spread) float64 { return s.InSync })
 	line("from the receipt until invalid everywhere, idle, p50, ms", "%.0f", func(s *Spread) float64 { return s.IdleP50 })
 	line("  p99", "%.0f", func(s *Spread) float64 { return s.IdleP99 })
-	line(fmt.Sprintf("  under a load of %d events a second nationwide, p50, ms", loadPerSecond), "%.0f", func(s *Spread) float64 { return s.LoadedP50 })
+	line(fmt.Sprintf("  at %d events per second nationwide, p50, ms", loadPerSecond), "%.0f", func(s *Spread) float64 { return s.LoadedP50 })
 	line("  p99", "%.0f", func(s *Spread) float64 { return s.LoadedP99 })
-	line("events a second that were taken under load", "%.0f", func(s *Spread) float64 { return s.Loaded })
-	line("bytes on the wire an event and receiver", "%.1f", func(s *Spread) float64 { return s.WirePerEvent })
-	line("  over the encoded event", "%.2f", (*Spread).wire)
-	line("CPU an event, all provinces, µs", "%.0f", func(s *Spread) float64 { return s.CPUPerEvent })
-	line("  a province, µs", "%.1f", func(s *Spread) float64 { return s.CPUPerProvince })
-	line("memory a node, MiB", "%.1f", func(s *Spread) float64 { return s.RSS })
-	line("goroutines a node", "%.0f", func(s *Spread) float64 { return s.Goroutines })
+	line("events per second accepted under load", "%.0f", func(s *Spread) float64 { return s.Loaded })
+	line("bytes on the wire per event and receiver", "%.1f", func(s *Spread) float64 { return s.WirePerEvent })
+	line("  relative to the encoded event", "%.2f", (*Spread).wire)
+	line("CPU per event, all provinces, µs", "%.0f", func(s *Spread) float64 { return s.CPUPerEvent })
+	line("  per province, µs", "%.1f", func(s *Spread) float64 { return s.CPUPerProvince })
+	line("memory per node, MiB", "%.1f", func(s *Spread) float64 { return s.RSS })
+	line("goroutines per node", "%.0f", func(s *Spread) float64 { return s.Goroutines })
 
-	fmt.Fprintf(w, "\n%-34s %10s %10s %6s %11s %9s %9s\n", "events a second", "own", "catch-up", "×", "before, MiB", "highest", "mapped")
+	fmt.Fprintf(w, "\n%-34s %10s %10s %6s %11s %9s %9s\n", "events per second", "own", "catch-up", "×", "before, MiB", "highest", "mapped")
 	for _, c := range r.CatchUps {
 		fmt.Fprintf(w, "%-34s %10.0f %10.0f %6.2f %11.0f %9.0f %9.0f\n", fmt.Sprintf("%d in batches of %d", c.Events, smallBatch),
 			c.LocalBulk, c.Bulk, c.overLocal(), c.MemoryBefore, c.MemoryPeak, c.MappedPeak)
-		fmt.Fprintf(w, "%-34s %10.0f %10.0f %6.2f\n", fmt.Sprintf("%d single ones", c.Singles), c.LocalSingles, c.BulkSingles, c.singlesOverLocal())
+		fmt.Fprintf(w, "%-34s %10.0f %10.0f %6.2f\n", fmt.Sprintf("%d single events", c.Singles), c.LocalSingles, c.BulkSingles, c.singlesOverLocal())
 	}
 }

@@ -11,19 +11,19 @@ import (
 	"github.com/hutong-project/hutong/node/nodetest"
 )
 
-// A CatchUp is what was measured of one catch-up.
+// A CatchUp is the result of one catch-up.
 type CatchUp struct {
 	Events       int     `json:"catchup_events"`
 	Singles      int     `json:"catchup_singles"`
-	LocalBulk    float64 `json:"local_bulk_events_per_s"` // the receiver's own, batches of 1,000
-	Bulk         float64 `json:"catchup_events_per_s"`    // the same number of events from zero
-	LocalSingles float64 `json:"local_singles_per_s"`     // the receiver's own, batches of one event
+	LocalBulk    float64 `json:"local_bulk_events_per_s"` // written by the receiver itself, in batches of 1,000
+	Bulk         float64 `json:"catchup_events_per_s"`    // adopting the same number of events into an empty log
+	LocalSingles float64 `json:"local_singles_per_s"`     // written by the receiver itself, in batches of one
 	BulkSingles  float64 `json:"catchup_singles_per_s"`
 
-	// Of the process with both nodes, without mapped files: when the receiver began to catch up, and at its highest until it had.
+	// Anonymous memory of the process with both nodes, at the start of the catch-up and at its peak.
 	MemoryBefore float64 `json:"catchup_memory_mib_before"`
 	MemoryPeak   float64 `json:"catchup_memory_mib_highest"`
-	MappedPeak   float64 `json:"catchup_mapped_mib_highest"` // the files besides: the Raft logs and the program
+	MappedPeak   float64 `json:"catchup_mapped_mib_highest"` // mapped files: the Raft logs and the program
 
 	curve []point // seconds, leaves
 }

@@ -36,32 +36,32 @@ const (
 	loadingIssuer = 1
 )
 
-// A Spread is what was measured with one number of provinces.
+// A Spread is the propagation result for one number of provinces.
 type Spread struct {
 	Provinces int `json:"provinces"`
 	Samples   int `json:"samples"`
 
-	InStep float64 `json:"in_step_s"` // from the start of all nodes until each is connected with all and holds all lists
+	InSync float64 `json:"in_step_s"` // from the start until all nodes are connected and have all lists
 
 	IdleP50   float64 `json:"everywhere_p50_ms_idle"` // from the receipt of a revocation until the last node's verdict is invalid
 	IdleP99   float64 `json:"everywhere_p99_ms_idle"`
 	LoadedP50 float64 `json:"everywhere_p50_ms_loaded"`
 	LoadedP99 float64 `json:"everywhere_p99_ms_loaded"`
-	Loaded    float64 `json:"loaded_events_per_s"` // that were acknowledged nationwide meanwhile
+	Loaded    float64 `json:"loaded_events_per_s"` // acknowledged nationwide during the loaded samples
 
-	WirePerEvent    float64 `json:"wire_bytes_per_event"`    // of the loaded phase: sent by all nodes, an event and receiver
-	EncodedPerEvent float64 `json:"encoded_bytes_per_event"` // of a leaf with a batch of 32, an event
+	WirePerEvent    float64 `json:"wire_bytes_per_event"`    // sent under load, per event and receiver
+	EncodedPerEvent float64 `json:"encoded_bytes_per_event"` // in a leaf with 32 events
 
-	CPUPerEvent    float64 `json:"cpu_us_per_event"` // of the process, under load while nobody asks; 0 where the system does not say
+	CPUPerEvent    float64 `json:"cpu_us_per_event"` // of the process, under load without samples; 0 if unavailable
 	CPUPerProvince float64 `json:"cpu_us_per_event_and_province"`
 
-	RSS        float64 `json:"rss_mib_per_node"` // after the loaded phase, of the process, by the number of nodes
+	RSS        float64 `json:"rss_mib_per_node"` // of the process after the load, divided by the number of nodes
 	Goroutines float64 `json:"goroutines_per_node"`
 
-	idle, loaded latencies // of each sample, until the last node said invalid
+	idle, loaded latencies // one per sample
 }
 
-// wire is what went over the wire in relation to the leaves, as encoded, times their receivers.
+// wire returns the ratio of bytes sent to encoded bytes, per receiver.
 func (s *Spread) wire() float64 { return round(s.WirePerEvent/s.EncodedPerEvent, 2) }
 
 // measureSpread starts n provinces, follows revocations to every node, idle and under load, and records the size of the process.
@@ -70,7 +70,7 @@ func measureSpread(ctx context.Context, n int, o FederationOptions) (*Spread, er
 	o.Progress(fmt.Sprintf("%d provinces, start-up", n))
 	start := time.Now()
 	return s, withProvinces(ctx, n, 2, 0, func(f *nodetest.Federation) (err error) {
-		s.InStep = round(time.Since(start).Seconds(), 1)
+		s.InSync = round(time.Since(start).Seconds(), 1)
 		o.Progress(fmt.Sprintf("%d provinces, revocations, idle", n))
 		if s.idle, err = sampleAll(ctx, f, o.Samples); err != nil {
 			return err

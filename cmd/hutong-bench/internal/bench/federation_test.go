@@ -77,7 +77,7 @@ func TestFederationOfTwo(t *testing.T) {
 	}
 	f, q := report.Figures, report.Ratios
 	for name, value := range map[string]float64{
-		"in_step_s": f.InStep, "everywhere_p99_ms_idle": f.IdleP99, "everywhere_p99_ms_loaded": f.LoadedP99, "loaded_events_per_s": f.Loaded,
+		"in_step_s": f.InSync, "everywhere_p99_ms_idle": f.IdleP99, "everywhere_p99_ms_loaded": f.LoadedP99, "loaded_events_per_s": f.Loaded,
 		"wire_bytes_per_event": f.WirePerEvent, "encoded_bytes_per_event": f.EncodedPerEvent, "goroutines_per_node": f.Goroutines,
 		"local_bulk_events_per_s": f.LocalBulk, "catchup_events_per_s": f.Bulk, "wire_over_encoded": q.Wire, "catchup_over_local": q.CatchUp,
 	} {
@@ -88,21 +88,21 @@ func TestFederationOfTwo(t *testing.T) {
 	if q.Wire < 1 {
 		t.Errorf("wire_over_encoded = %v, want at least 1: every leaf went to the other province", q.Wire)
 	}
-	told, err := json.Marshal(report)
+	encoded, err := json.Marshal(report)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var read struct{ Figures, Ratios map[string]float64 }
-	if err := json.Unmarshal(told, &read); err != nil {
+	if err := json.Unmarshal(encoded, &read); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"everywhere_p99_ms_idle", "everywhere_p99_ms_loaded", "rss_mib_per_node", "provinces", "samples", "cores"} {
-		if _, told := read.Figures[name]; !told {
+		if _, ok := read.Figures[name]; !ok {
 			t.Errorf("the JSON object has no figures.%s", name)
 		}
 	}
 	for _, name := range []string{"wire_over_encoded", "catchup_over_local", "catchup_singles_over_local"} {
-		if _, told := read.Ratios[name]; !told {
+		if _, ok := read.Ratios[name]; !ok {
 			t.Errorf("the JSON object has no ratios.%s", name)
 		}
 	}

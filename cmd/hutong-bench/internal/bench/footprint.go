@@ -37,14 +37,13 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// processorTime returns what a process has used of all cores so far, in hundredths of a second, as Linux counts it; 0 where the
-// system does not say.
+// processorTime returns the CPU time of a process with a resolution of 10 ms, or 0 on systems without /proc.
 func processorTime(pid int) time.Duration {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0
 	}
-	const inUser, inSystem = 11, 12 // fields after the name, which stands in parentheses and may hold blanks
+	const inUser, inSystem = 11, 12 // indexes after the name, which is in parentheses and may contain spaces
 	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
 	if len(fields) <= inSystem {
 		return 0
@@ -54,9 +53,9 @@ func processorTime(pid int) time.Duration {
 	return time.Duration(user+system) * 10 * time.Millisecond
 }
 
-// diskBytes returns the sizes of all files below a folder together.
-func diskBytes(folder string) (total int64, err error) {
-	err = filepath.WalkDir(folder, func(_ string, d fs.DirEntry, err error) error {
+// diskBytes returns the total size of the files below a directory.
+func diskBytes(dir string) (total int64, err error) {
+	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}

@@ -15,20 +15,20 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// Formats are what VerifyFormats measures, in the order in which it tells of them.
+// Formats lists the measured formats in report order.
 var Formats = []string{"qr", "sd-jwt", "ofd"}
 
-// FormatFigures is what was measured of one format.
+// FormatFigures is the result for one format.
 type FormatFigures struct {
-	Raw     float64 `json:"raw_per_second"`     // the operations that a verdict cannot avoid, and nothing else
+	Raw     float64 `json:"raw_per_second"`     // only the operations that no verdict can avoid
 	Verdict float64 `json:"verdict_per_second"` // from the bytes to the verdict
 	P50     float64 `json:"p50_us"`
 	P99     float64 `json:"p99_us"`
 
-	Bytes      int `json:"bytes"`      // of the first document
-	Signatures int `json:"signatures"` // SM2 verifications of it
-	Hashed     int `json:"sm3_bytes"`  // beside what the signatures are over
-	Unpacked   int `json:"unpacked_bytes,omitzero"`
+	Bytes        int `json:"bytes"`      // of the first document
+	Signatures   int `json:"signatures"` // SM2 verifications per document
+	Hashed       int `json:"sm3_bytes"`  // in addition to the signed messages
+	Uncompressed int `json:"unpacked_bytes,omitzero"`
 }
 
 func (r *VerifyReport) printFormats(w io.Writer) {
@@ -91,7 +91,7 @@ func (s *fixture) measureDocuments(ctx context.Context, documents []*document, d
 	if err := alternate(ctx, d, raw, verdicts); err != nil {
 		return f, 0, err
 	}
-	f = FormatFigures{Raw: raw.rate(), Verdict: verdicts.rate(), Bytes: len(first.text), Signatures: len(first.signatures), Unpacked: first.uncompressed}
+	f = FormatFigures{Raw: raw.rate(), Verdict: verdicts.rate(), Bytes: len(first.text), Signatures: len(first.signatures), Uncompressed: first.uncompressed}
 	f.Hashed = len(slices.Concat(first.hashed...))
 	for _, part := range first.deflated {
 		f.Hashed += part.hashed

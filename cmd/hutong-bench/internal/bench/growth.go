@@ -14,28 +14,28 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// GrowthOptions say for how much the cost of a verdict is measured.
+// GrowthOptions configures Growth.
 type GrowthOptions struct {
 	Issuers  []int         // numbers of issuers, measured with few events; 1 to MaxIssuers
-	Events   []int         // numbers of status events, measured with the usual issuers; 1,000 to MaxGrowth
+	Events   []int         // numbers of status events, measured with 8 issuers; 1,000 to MaxGrowth
 	Duration time.Duration // for each number
 	Progress func(stage string)
 }
 
-// The largest numbers that can be asked for.
+// Limits of GrowthOptions.
 const (
 	MaxIssuers = 1000
 	MaxGrowth  = 200_000_000
 )
 
-// A GrowthReport is what `hutong-bench verify` prints with --issuers or --events.
+// A GrowthReport is the output of `hutong-bench verify` with --issuers or --events.
 type GrowthReport struct {
 	Bench   string        `json:"bench"`
 	Figures GrowthFigures `json:"figures"`
 	Ratios  GrowthRatios  `json:"ratios"`
 }
 
-// GrowthFigures are the rows.
+// GrowthFigures has one row for each measured number.
 type GrowthFigures struct {
 	Issuers []*IssuersRow `json:"issuers"`
 	Events  []*EventsRow  `json:"events"`
@@ -43,15 +43,15 @@ type GrowthFigures struct {
 	Seconds float64       `json:"seconds"` // for each row
 }
 
-// A Cost is what a verdict takes inside the process.
+// A Cost is the time of an in-process verdict.
 type Cost struct {
 	Microseconds float64 `json:"verdict_us"`      // of one core
-	OverRaw      float64 `json:"verdict_per_raw"` // the same, over one verification by the SM2 library in the same turns
+	OverRaw      float64 `json:"verdict_per_raw"` // relative to one verification by the SM2 library in the same rounds
 	P50          float64 `json:"p50_us"`
 	P99          float64 `json:"p99_us"`
 }
 
-// An IssuersRow is the cost with so many issuers in turn.
+// An IssuersRow is the cost for one number of issuers, which are used in turn.
 type IssuersRow struct {
 	Issuers int `json:"issuers"`
 	Cost
@@ -59,16 +59,16 @@ type IssuersRow struct {
 	AllTables *Cost `json:"all_tables,omitzero"`
 }
 
-// An EventsRow is the cost with so many events in the status log.
+// An EventsRow is the cost for one size of the status log.
 type EventsRow struct {
 	Events int `json:"events"`
 	Cost
 	FillSeconds float64 `json:"fill_s"`
 	Disk        int64   `json:"disk_mib"`
-	Memory      int64   `json:"memory_mib"` // by which the process grew
+	Memory      int64   `json:"memory_mib"` // growth of the process
 }
 
-// GrowthRatios relate the last row to the first one, each over raw verifications of its own turns, or nothing where there is one row.
+// GrowthRatios divide the last row's OverRaw by the first row's. They are zero with fewer than two rows.
 type GrowthRatios struct {
 	Issuers float64 `json:"issuers_last_over_first,omitzero"`
 	Events  float64 `json:"events_last_over_first,omitzero"`
@@ -195,10 +195,10 @@ func (r *GrowthReport) Print(w io.Writer) {
 	if r.Ratios.Events > 0 {
 		fmt.Fprintf(w, "With the last number of events a verdict costs %.2f times the first.\n", r.Ratios.Events)
 	}
-	fmt.Fprintf(w, "Inside the process, %d cores, %g s each; every answer was checked.\n", r.Figures.Cores, r.Figures.Seconds)
+	fmt.Fprintf(w, "In process, %d cores, %g s each; every result was checked.\n", r.Figures.Cores, r.Figures.Seconds)
 }
 
-// Plot writes one SVG: what a verdict costs against the numbers of issuers and of status events, both as powers of ten.
+// Plot writes an SVG of the cost of a verdict by number of issuers and of events, on logarithmic x axes.
 func (r *GrowthReport) Plot(w io.Writer) error {
 	power := func(n int) float64 { return math.Log10(float64(n)) }
 	var plots []plot
@@ -222,7 +222,7 @@ func (r *GrowthReport) Plot(w io.Writer) error {
 		}
 		plots = append(plots,
 			plot{title: "A verdict with more status events", x: "events, as a power of ten", y: "of one raw SM2 verification", curves: []curve{cost}},
-			plot{title: "Memory by which the process grew", x: "events, as a power of ten", y: "MiB", curves: []curve{memory}})
+			plot{title: "Memory growth of the process", x: "events, as a power of ten", y: "MiB", curves: []curve{memory}})
 	}
 	return writePlots(w, plots)
 }

@@ -17,32 +17,32 @@ import (
 )
 
 const (
-	hostileTogether = 2               // of each thing are sent at a time while others wait
-	hostileIdle     = 3 * time.Second // how long the cluster is watched at rest
-	hostileWithin   = 3 * time.Minute // for all of it
+	hostileTogether = 2               // concurrent attacks while latencies are measured
+	hostileIdle     = 3 * time.Second // how long the idle cluster is measured
+	hostileWithin   = 3 * time.Minute // for the whole benchmark
 )
 
-// A HostileReport is what `hutong-bench hostile` prints.
+// A HostileReport is the output of `hutong-bench hostile`.
 type HostileReport struct {
-	Bench  string         `json:"bench"`
-	Calm   HostileWaits   `json:"calm"` // with nothing hostile under way
-	Things []HostileThing `json:"things"`
-	Nodes  int            `json:"nodes"`
-	Cores  int            `json:"cores"` // GOMAXPROCS; the clients are on the same ones
+	Bench string       `json:"bench"`
+	Idle  HostileWaits `json:"calm"` // without attacks
+	Rows  []HostileRow `json:"things"`
+	Nodes int          `json:"nodes"`
+	Cores int          `json:"cores"` // GOMAXPROCS; shared with the clients
 }
 
-// HostileWaits are the longest times that others waited.
+// HostileWaits are the longest latencies of ordinary requests.
 type HostileWaits struct {
-	Revocation float64 `json:"revocation_ms"` // for the receipt of one event of the own province
-	Code       float64 `json:"code_ms"`       // for the verdict on a code, at the same node
+	Revocation float64 `json:"revocation_ms"` // until the receipt of a local event
+	Code       float64 `json:"code_ms"`       // until the verdict on a code, at the attacked node
 }
 
-// A HostileThing is the costliest thing of its kind that this program can make.
-type HostileThing struct {
-	Name   string  `json:"name"`
-	Bytes  int     `json:"bytes"`
-	CPU    float64 `json:"cpu_s"`  // of all nodes of the cluster together, for one
-	Answer string  `json:"answer"` // what became of it
+// A HostileRow is the result for one kind of attack.
+type HostileRow struct {
+	Name    string  `json:"name"`
+	Bytes   int     `json:"bytes"`
+	CPU     float64 `json:"cpu_s"`  // of all nodes, for one attack
+	Outcome string  `json:"answer"` // summary of the response
 	HostileWaits
 }
 
@@ -74,18 +74,18 @@ func Hostile(ctx context.Context, binary string, progress func(stage string)) (*
 			return err
 		}
 		h.idle = cpu / hostileIdle.Seconds()
-		if report.Calm, err = h.waitsDuring(ctx, rest); err != nil {
+		if report.Idle, err = h.waitsDuring(ctx, rest); err != nil {
 			return fmt.Errorf("measuring the idle cluster: %w", err)
 		}
 		for _, kind := range hostileKinds {
 			progress(kind.name)
 			row, err := h.measure(ctx, kind)
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) { // on a busy machine, still report the earlier rows
-				row = HostileThing{Name: kind.name, Answer: "not measured: timed out"}
+				row = HostileRow{Name: kind.name, Outcome: "not measured: timed out"}
 			} else if err != nil {
 				return fmt.Errorf("measuring %s: %w", kind.name, err)
 			}
-			report.Things = append(report.Things, row)
+			report.Rows = append(report.Rows, row)
 		}
 		return nil
 	})
@@ -104,11 +104,11 @@ func newHostileRun(ctx context.Context, c *cluster, anchors int) (*hostileRun, e
 }
 
 // measure sends one input to measure its CPU time, and then several concurrently to measure the delay of other requests.
-func (h *hostileRun) measure(ctx context.Context, kind hostileKind) (row HostileThing, err error) {
+func (h *hostileRun) measure(ctx context.Context, kind hostileKind) (row HostileRow, err error) {
 	first := kind.build(h)
-	row = HostileThing{Name: kind.name, Bytes: first.size}
+	row = HostileRow{Name: kind.name, Bytes: first.size}
 	row.CPU, err = h.cpuDuring(func() (err error) {
-		if row.Answer, err = first.outcome(ctx); err == nil && kind.replicated {
+		if row.Outcome, err = first.outcome(ctx); err == nil && kind.replicated {
 			err = h.waitApplied(ctx)
 		}
 		return err
@@ -192,14 +192,14 @@ func (h *hostileRun) cpuDuring(work func() error) (float64, error) {
 
 // Print writes the report as a table.
 func (r *HostileReport) Print(w io.Writer) {
-	fmt.Fprintf(w, "%-28s %10s %7s %12s %9s  %s\n", "", "bytes", "CPU s", "revocation", "code", "answer")
+	fmt.Fprintf(w, "%-28s %10s %7s %12s %9s  %s\n", "", "bytes", "CPU s", "revocation", "code", "outcome")
 	row := func(name string, size int, cpu float64, waits HostileWaits, answer string) {
 		fmt.Fprintf(w, "%-28s %10d %7.2f %9.1f ms %6.1f ms  %s\n", name, size, cpu, waits.Revocation, waits.Code, answer)
 	}
-	row("at rest", 0, 0, r.Calm, "")
-	for i := range r.Things {
-		t := &r.Things[i]
-		row(t.Name, t.Bytes, t.CPU, t.HostileWaits, t.Answer)
+	row("idle", 0, 0, r.Idle, "")
+	for i := range r.Rows {
+		t := &r.Rows[i]
+		row(t.Name, t.Bytes, t.CPU, t.HostileWaits, t.Outcome)
 	}
-	fmt.Fprintf(w, "\nCPU of %d nodes together for one; the longest waits while %d were under way, on %d cores with the clients.\n", r.Nodes, hostileTogether, r.Cores)
+	fmt.Fprintf(w, "\nCPU of all %d nodes for one input; longest latencies with %d inputs in flight; %d cores, shared with the clients.\n", r.Nodes, hostileTogether, r.Cores)
 }

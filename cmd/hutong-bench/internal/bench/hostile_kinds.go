@@ -46,10 +46,10 @@ func (a attack) outcome(ctx context.Context) (string, error) {
 	return summary, err
 }
 
-// How much is in the things that could have more of it: as much as passes, or as fits into the time of the benchmark.
+// Sizes of the attacks: the most that a node accepts, or that fits into the benchmark's time.
 const (
 	hostileElements = 190_000 // in each of four files of an OFD
-	hostilePasses   = 20      // of a JPEG over its pixels
+	hostilePasses   = 20      // scans of a JPEG
 	hostileValues   = 28_000  // in an SD-JWT's claims
 	hostileRevoked  = 100_000 // certificates in a CRL
 	hostileAnchors  = 100     // in a trust list

@@ -85,7 +85,7 @@ func (h *server) singles(codes []*document) *workload {
 	return newWorkload(clients, 1, func(worker int) func() error { return cycle(codes, worker*stride, h.clients[worker].expectValid) })
 }
 
-// ownRecords are those of a cluster of one node.
+// ownRecords adapts the records of a single node to the HTTP API.
 type ownRecords struct{ *records.Keeper }
 
 func (r ownRecords) Find(ctx context.Context, q wire.UseQuery) (found []wire.Use, missing []string, err error) {
@@ -93,7 +93,7 @@ func (r ownRecords) Find(ctx context.Context, q wire.UseQuery) (found []wire.Use
 	return found, nil, err
 }
 
-// A plainClient does no more than it must, so that what is measured is mostly the server, with which it shares the cores.
+// A plainClient is a minimal HTTP client. It shares the cores with the server and should use as little of them as possible.
 type plainClient struct {
 	conn   net.Conn
 	reader *bufio.Reader
@@ -101,7 +101,7 @@ type plainClient struct {
 	body   []byte
 }
 
-// startsValid is how the answer to a good credential without a note begins; result and reasons are its first members.
+// startsValid is the prefix of a valid verdict without reasons.
 var startsValid = []byte(`{"result":"valid","reasons":[],`)
 
 func (c *plainClient) expectValid(d *document) error {
@@ -120,7 +120,7 @@ func checkResponse(body, prefix []byte, d *document) error {
 	return nil
 }
 
-// verify posts a credential's text and returns the verdict; the bytes are good until the next call.
+// verify posts a credential and returns the response body, which is valid until the next call.
 func (c *plainClient) verify(text string) ([]byte, error) {
 	c.send = fmt.Appendf(c.send[:0], "POST /v1/verify HTTP/1.1\r\nHost: bench\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s", len(text), text)
 	if _, err := c.conn.Write(c.send); err != nil {
@@ -137,8 +137,7 @@ func (c *plainClient) verify(text string) ([]byte, error) {
 
 const maxResponse = 1 << 20
 
-// readHead reads the status line and the header fields and returns the length of the body. It takes what the node
-// sends to such a request and nothing else: status 200 and a length.
+// readHead reads the response header and returns the body length. It requires status 200 and a Content-Length.
 func (c *plainClient) readHead() (size int, err error) {
 	status, err := c.reader.ReadSlice('\n')
 	if err != nil {

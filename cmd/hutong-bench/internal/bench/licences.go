@@ -8,29 +8,29 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 )
 
-// A Mix says what the licences of one measurement have in common. Each has some 400 KB unpacked, of which the holder's photo and text are a
-// tenth.
+// A Mix names the parts that a set of licences shares. Each licence is about 400 KB uncompressed, and the holder's photo and text are a
+// tenth of that.
 type Mix string
 
 // The mixes.
 const (
-	MixShared   Mix = "shared"   // all but photo and text, by 8 templates
-	MixOwnFont  Mix = "own_font" // the same, and each licence has the subset of a font that its text needs
+	MixShared   Mix = "shared"   // everything except photo and text, from 8 templates
+	MixOwnFont  Mix = "own_font" // like MixShared, but each licence has its own font subset
 	MixUnshared Mix = "unshared" // nothing
 )
 
-// mixes are in the order in which they are measured.
+// mixes lists the mixes in measurement order.
 var mixes = []Mix{MixShared, MixOwnFont, MixUnshared}
 
 const templates = 8
 
-// licences is how many there are of a mix: enough for a photo to be out of the processor's caches when its turn comes again.
+// licences is the number of licences per mix. It is large enough to evict a photo from the CPU caches before it is used again.
 var licences = map[Mix]int{MixShared: 1000, MixOwnFont: 240, MixUnshared: 240}
 
-// A template is what the licences of a type have in common.
+// A template is the content that licences of one type share.
 type template struct{ font, background, page []byte }
 
-// Of a font's bytes 6 bits are random: subsets of fonts pack to about three quarters. Pictures do not pack.
+// newFont returns bytes with 6 random bits each, because font subsets compress to about three quarters.
 func newFont() []byte { return noise(200<<10, 0x3f) }
 
 func newTemplate(n int) template {

@@ -20,13 +20,13 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// MaxLists and MaxAnchors bound what is measured: every other province, and as many anchors as fit into a trust list.
+// Limits of Lists: all other provinces, and as many anchors as fit into a trust list.
 const (
 	MaxLists   = 33
 	MaxAnchors = 8000
 )
 
-// ListsReport is what a node pays for the trust lists of other provinces.
+// A ListsReport is the output of `hutong-bench lists`.
 type ListsReport struct {
 	Bench   string `json:"bench"`
 	Lists   int    `json:"lists"`
@@ -35,13 +35,13 @@ type ListsReport struct {
 	Cores   int    `json:"cores"`
 
 	Adopting float64 `json:"adopting_s"`    // from the first update until all are adopted
-	Applying float64 `json:"apply_ms"`      // of all lists together: how long they hold up the writes of a cluster
-	Longest  float64 `json:"apply_max_ms"`  // of the entry that took longest
-	Loading  float64 `json:"start_ms"`      // at a start: until the state is there from which questions are answered
-	Opening  float64 `json:"open_ms"`       // a whole node: log and state compared, Raft started
-	One      float64 `json:"first_one_ms"`  // the first question after a start about a credential of one province
-	Any      float64 `json:"first_any_ms"`  // the first that may be about any
-	Again    float64 `json:"second_any_ms"` // the one after it
+	Applying float64 `json:"apply_ms"`      // of all lists; the cluster's writes are blocked for this time
+	Longest  float64 `json:"apply_max_ms"`  // of the slowest entry
+	Loading  float64 `json:"start_ms"`      // loading the state at start-up
+	Opening  float64 `json:"open_ms"`       // opening a whole node, including the log comparison and Raft
+	One      float64 `json:"first_one_ms"`  // first anchor search after start-up, in one province
+	Any      float64 `json:"first_any_ms"`  // first search in all provinces
+	Again    float64 `json:"second_any_ms"` // second search in all provinces
 }
 
 // Lists measures what it costs a single node to adopt the trust lists of other provinces.
@@ -130,16 +130,16 @@ func (r *ListsReport) restart(cfg consensus.Config, one trust.Province) error {
 	return errors.Join(search(one, &r.One), search("", &r.Any), search("", &r.Again), reading.Close(), reopened.Close())
 }
 
-// Print writes the report for people.
+// Print writes the report as a table.
 func (r *ListsReport) Print(w io.Writer) {
 	fmt.Fprintf(w, "%d trust lists of %d anchors, %.1f MiB each, on %d cores\n\n", r.Lists, r.Anchors, float64(r.Bytes)/(1<<20), r.Cores)
 	for _, line := range []struct {
 		what string
 		ms   float64
 	}{
-		{"adopting them", 1000 * r.Adopting}, {"  of that, every write of the cluster waits", r.Applying}, {"  for one of them at most", r.Longest},
-		{"a start loads the state in", r.Loading}, {"a whole node opens in", r.Opening},
-		{"first question about one province", r.One}, {"first question about any", r.Any}, {"the next", r.Again},
+		{"adopting them", 1000 * r.Adopting}, {"  of that, writes are blocked", r.Applying}, {"  by the slowest list", r.Longest},
+		{"loading the state at start-up", r.Loading}, {"opening a whole node", r.Opening},
+		{"first search in one province", r.One}, {"first search in all provinces", r.Any}, {"second search in all provinces", r.Again},
 	} {
 		fmt.Fprintf(w, "%-46s %10.1f ms\n", line.what, line.ms)
 	}

@@ -60,15 +60,15 @@ func (m *registryRun) lookUp(ctx context.Context) (err error) {
 	return err
 }
 
-// An expectation is a subject and what the log must say about it; no authority: nothing.
+// An expectation is the expected result of a look-up. An empty authority means that the subject has no event.
 type expectation struct {
 	subject   trust.Subject
-	ref       statuslog.EventRef // of what the operator signed: the position alone
+	ref       statuslog.EventRef // for operated events, only the position is known
 	authority string
 	operator  bool
 }
 
-// openStopped opens the folder of a node that was stopped, in this process.
+// openStopped opens the registry of a stopped node in this process.
 func openStopped(file string) (*consensus.Registry, error) {
 	cfg, err := config.Load(file)
 	if err != nil {
@@ -84,7 +84,7 @@ func openStopped(file string) (*consensus.Registry, error) {
 	return consensus.Open(c)
 }
 
-// expect looks one subject up, as a verdict does, and checks what the log says.
+// expect looks up a subject as a verdict does, and checks the result.
 func expect(r *consensus.Registry, want expectation) error {
 	d := r.Reading()
 	defer d.Close()
@@ -103,7 +103,7 @@ func expect(r *consensus.Registry, want expectation) error {
 		e.Ref.Index = 0
 	}
 	if e.Ref != want.ref || e.Authority != want.authority || e.Operator != want.operator || e.Status != statuslog.StatusRevoked {
-		return fmt.Errorf("%w: an event stands at %+v by %s, want %+v by %s", errWrongResult, e.Ref, e.Authority, want.ref, want.authority)
+		return fmt.Errorf("%w: found an event at %+v by %s, want %+v by %s", errWrongResult, e.Ref, e.Authority, want.ref, want.authority)
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 )
 
-// A point is one value at one place of a plot.
 type point struct{ x, y float64 }
 
 // A plot is one diagram of curves.
@@ -28,14 +27,13 @@ const (
 	plotLeft, plotBottom  = 70, 45
 	plotRight, plotTop    = 20, 35
 
-	fewPoints = 10 // of a curve are marked one by one
+	fewPoints = 10 // shorter curves get a marker for each point
 )
 
 var plotColours = []string{"#1b6ca8", "#c0392b", "#27802b", "#8e44ad"}
 
-// Plot writes diagrams as one SVG: against the number of provinces, how long a revocation takes to be everywhere and what
-// an event costs; of the last number of provinces, which share of the revocations was everywhere after how long; and how
-// the log of the province that was away grew.
+// Plot writes an SVG with four diagrams: propagation time and CPU time by number of provinces, the distribution of propagation times in
+// the last federation, and the progress of each catch-up.
 func (r *FederationReport) Plot(w io.Writer) error {
 	against := func(of func(*Spread) float64) (points []point) {
 		for _, s := range r.Spreads {
@@ -44,7 +42,7 @@ func (r *FederationReport) Plot(w io.Writer) error {
 		return points
 	}
 	last := r.Spreads[len(r.Spreads)-1]
-	loaded := fmt.Sprintf("%d events a second", loadPerSecond)
+	loaded := fmt.Sprintf("%d events per second", loadPerSecond)
 	plots := []plot{
 		{
 			title: "From a revocation's receipt until invalid everywhere", x: "provinces", y: "milliseconds",
@@ -56,14 +54,14 @@ func (r *FederationReport) Plot(w io.Writer) error {
 			},
 		},
 		{
-			title: "CPU time of one event", x: "provinces", y: "microseconds a province",
-			curves: []curve{{"all that a province does", against(func(s *Spread) float64 { return s.CPUPerProvince })}},
+			title: "CPU time of one event", x: "provinces", y: "microseconds per province",
+			curves: []curve{{"all work of a province", against(func(s *Spread) float64 { return s.CPUPerProvince })}},
 		},
 		{
 			title: fmt.Sprintf("From a revocation's receipt until invalid at all %d provinces", last.Provinces), x: "milliseconds", y: "share, %",
-			curves: []curve{{"idle", shares(last.idle)}, {fmt.Sprintf("%.0f events a second", last.Loaded), shares(last.loaded)}},
+			curves: []curve{{"idle", shares(last.idle)}, {fmt.Sprintf("%.0f events per second", last.Loaded), shares(last.loaded)}},
 		},
-		{title: fmt.Sprintf("Catching up, in batches of %d", smallBatch), x: "seconds", y: "leaves held, counted or staged"},
+		{title: fmt.Sprintf("Catching up, in batches of %d", smallBatch), x: "seconds", y: "leaves adopted or staged"},
 	}
 	for _, c := range r.CatchUps {
 		p := &plots[len(plots)-1]
@@ -72,7 +70,7 @@ func (r *FederationReport) Plot(w io.Writer) error {
 	return writePlots(w, plots)
 }
 
-// writePlots writes diagrams below each other as one SVG.
+// writePlots stacks the diagrams in one SVG.
 func writePlots(w io.Writer, plots []plot) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="12">`+"\n", plotWidth, plotHeight*len(plots))
@@ -87,7 +85,7 @@ func writePlots(w io.Writer, plots []plot) error {
 	return err
 }
 
-// shares turns durations into the share of them that had ended by then.
+// shares returns the cumulative distribution of the durations, in percent.
 func shares(took []time.Duration) (points []point) {
 	sorted := slices.Sorted(slices.Values(took))
 	for i, d := range sorted {
@@ -137,7 +135,7 @@ func (p plot) draw(b *strings.Builder) {
 	}
 }
 
-// label writes a value at an axis without an exponent.
+// label formats an axis value without an exponent.
 func label(v float64) string {
 	if v >= 1000 {
 		return strconv.FormatFloat(v, 'f', 0, 64)

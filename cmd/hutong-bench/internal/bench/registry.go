@@ -28,24 +28,23 @@ const (
 // MaxEvents bounds the events of `hutong-bench registry`.
 const MaxEvents = 20_000_000
 
-// RegistryOptions say how Registry measures.
+// RegistryOptions configures Registry.
 type RegistryOptions struct {
-	Binary   string // this program, which is started for each node
-	Events   int    // in bulk batches, up to MaxEvents; the single events come on top
+	Binary   string // program that runs the nodes
+	Events   int    // in bulk batches, 1,000 to MaxEvents; single events are additional
 	Progress func(stage string)
 }
 
-// A RegistryReport is what `hutong-bench registry` prints.
+// A RegistryReport is the output of `hutong-bench registry`.
 type RegistryReport struct {
 	Bench   string          `json:"bench"`
 	Figures RegistryFigures `json:"figures"`
 	Ratios  RegistryRatios  `json:"ratios"`
 }
 
-// RegistryFigures are what was measured. All of it goes over HTTP to the leader of three processes but the look-ups,
-// which are made in this process on the folder of a node that was stopped.
+// RegistryFigures are absolute results. Writes use HTTP to the leader. Look-ups run in this process on a stopped node's data directory.
 type RegistryFigures struct {
-	FsyncP50 float64 `json:"fsync_p50_us"` // an append of 4 KiB and its fsync, beside the leader's data
+	FsyncP50 float64 `json:"fsync_p50_us"` // a 4 KiB append with fsync in the leader's data directory
 	FsyncP99 float64 `json:"fsync_p99_us"`
 
 	CommitP50          float64 `json:"commit_p50_us"` // one event of one writer, signed by the operator
@@ -61,28 +60,28 @@ type RegistryFigures struct {
 	PresentRate float64 `json:"lookup_present_per_s"` // subjects with an event, on all cores
 	PresentP50  float64 `json:"lookup_present_p50_us"`
 	PresentP99  float64 `json:"lookup_present_p99_us"`
-	AbsentRate  float64 `json:"lookup_absent_per_s"` // subjects without
+	AbsentRate  float64 `json:"lookup_absent_per_s"` // subjects without an event
 	AbsentP50   float64 `json:"lookup_absent_p50_us"`
 	AbsentP99   float64 `json:"lookup_absent_p99_us"`
 
-	RSS           float64 `json:"rss_mib"`               // of the largest node, after the writes; 0: the system does not say
-	PeakRSS       float64 `json:"rss_peak_mib"`          // at its highest
-	BytesPerEvent float64 `json:"bytes_per_event"`       // a node's whole data folder after the bulk batches
+	RSS           float64 `json:"rss_mib"`               // of the largest node after the writes; 0 if unavailable
+	PeakRSS       float64 `json:"rss_peak_mib"`          // its peak
+	BytesPerEvent float64 `json:"bytes_per_event"`       // a node's whole data directory after the bulk batches
 	StateBytes    float64 `json:"state_bytes_per_event"` // without the Raft log and its snapshots
-	Calm          float64 `json:"calm_s"`                // until compactions came to rest after the bulk
+	Compactions   float64 `json:"calm_s"`                // from the end of the bulk until compactions finished
 	Restart       float64 `json:"restart_s"`             // from the start of the process until it is ready, median of 3
 
 	SnapshotFigures
 
-	Events      int `json:"events"` // in the log at the end, the single ones included
-	Leaves      int `json:"leaves"` // batches in the log at the end
+	Events      int `json:"events"` // in the final log, including single events
+	Leaves      int `json:"leaves"` // batches in the final log
 	Nodes       int `json:"nodes"`
-	Cores       int `json:"cores"` // GOMAXPROCS; the clients are on the same ones
+	Cores       int `json:"cores"` // GOMAXPROCS; shared with the clients
 	Writers     int `json:"writers"`
 	BulkSenders int `json:"bulk_senders"`
 }
 
-// RegistryRatios relate commits of one writer to the floor that was measured between them.
+// RegistryRatios divide a single writer's commit latency by the fsync latency measured between its commits.
 type RegistryRatios struct {
 	CommitP50          float64 `json:"commit_p50_over_fsync"` // median over median
 	CommitP99          float64 `json:"commit_p99_over_fsync"` // 99th percentile over 99th percentile
@@ -178,7 +177,7 @@ func (m *registryRun) waitCompactions(ctx context.Context) error {
 			last, changed = debt, time.Now()
 		}
 	}
-	m.figures.Calm = round(changed.Sub(start).Seconds(), 1)
+	m.figures.Compactions = round(changed.Sub(start).Seconds(), 1)
 	return nil
 }
 
@@ -288,29 +287,29 @@ func (r *RegistryReport) Print(w io.Writer) {
 	latency := func(what string, p50, p99, over50, over99 float64) {
 		fmt.Fprintf(w, "%-43s %9.0f %9.0f %7.1f %8.1f\n", what, p50, p99, over50, over99)
 	}
-	latency("fsync of a 4 KiB append (the floor, ×)", f.FsyncP50, f.FsyncP99, 1, 1)
+	latency("fsync of a 4 KiB append (baseline, ×)", f.FsyncP50, f.FsyncP99, 1, 1)
 	latency("one event, one writer, operator signs", f.CommitP50, f.CommitP99, q.CommitP50, q.CommitP99)
 	latency("one event, one writer, authority signs", f.AuthorityCommitP50, f.AuthorityCommitP99, q.AuthorityCommitP50, q.AuthorityCommitP99)
-	fmt.Fprintf(w, "\n%-43s %9s %9s %7s\n", "", "a second", "p50 µs", "p99 µs")
+	fmt.Fprintf(w, "\n%-43s %9s %9s %7s\n", "", "rate /s", "p50 µs", "p99 µs")
 	rate := func(what string, perSecond float64) { fmt.Fprintf(w, "%-43s %9.0f\n", what, perSecond) }
 	rate(fmt.Sprintf("single events, %d writers, operator signs", f.Writers), f.Singles)
 	rate(fmt.Sprintf("single events, %d writers, authorities sign", f.Writers), f.AuthoritySingles)
 	rate(fmt.Sprintf("events in batches of %d, %d authorities", statuslog.MaxEvents, f.BulkSenders), f.Bulk)
 	rate(fmt.Sprintf("events in batches of %d, %d authorities", smallBatch, f.BulkSenders), f.SmallBulk)
 	fmt.Fprintf(w, "%-43s %9.0f %9.1f %7.1f\n", "look-ups of a subject with an event", f.PresentRate, f.PresentP50, f.PresentP99)
-	fmt.Fprintf(w, "%-43s %9.0f %9.1f %7.1f\n", "look-ups of a subject without", f.AbsentRate, f.AbsentP50, f.AbsentP99)
+	fmt.Fprintf(w, "%-43s %9.0f %9.1f %7.1f\n", "look-ups of a subject without an event", f.AbsentRate, f.AbsentP50, f.AbsentP99)
 	fmt.Fprintf(w, "\n%-43s %9.0f, at most %.0f\n", "memory of a node, MiB", f.RSS, f.PeakRSS)
-	fmt.Fprintf(w, "%-43s %9.0f, of them %.0f the state\n", "bytes an event in a node's folder", f.BytesPerEvent, f.StateBytes)
-	fmt.Fprintf(w, "%-43s %9.1f\n", "seconds of compactions after the bulk", f.Calm)
+	fmt.Fprintf(w, "%-43s %9.0f, of which state %.0f\n", "bytes per event in the data directory", f.BytesPerEvent, f.StateBytes)
+	fmt.Fprintf(w, "%-43s %9.1f\n", "seconds of compactions after the bulk", f.Compactions)
 	fmt.Fprintf(w, "%-43s %9.2f\n", "seconds from a node's start until ready", f.Restart)
-	fmt.Fprintf(w, "\n%d events in %d batches at the end; every answer was checked.\n", f.Events, f.Leaves)
+	fmt.Fprintf(w, "\n%d events in %d batches at the end; every response was checked.\n", f.Events, f.Leaves)
 	fmt.Fprintf(w, "%d nodes and their clients on the same %d cores.\n", f.Nodes, f.Cores)
 }
 
-// SnapshotFigures say what Raft's snapshots of the state cost, on the folder of a node that was stopped.
+// SnapshotFigures is the cost of a Raft snapshot, measured on a stopped node's data directory.
 type SnapshotFigures struct {
-	Take      float64 `json:"snapshot_s"`             // what a node does every 8,192 entries: make the state durable
-	Send      float64 `json:"snapshot_send_s"`        // reading all of the state as the archive that a node far behind gets
+	Take      float64 `json:"snapshot_s"`             // making the state durable, which a node does every 8,192 entries
+	Send      float64 `json:"snapshot_send_s"`        // reading the whole state as the archive for a lagging node
 	SentBytes uint64  `json:"snapshot_bytes"`         // of that archive
-	RSS       float64 `json:"snapshot_extra_rss_mib"` // by which memory grew meanwhile; 0: the system does not say
+	RSS       float64 `json:"snapshot_extra_rss_mib"` // memory growth during both; 0 if unavailable
 }

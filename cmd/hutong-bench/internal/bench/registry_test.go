@@ -102,7 +102,7 @@ func TestRetryable(t *testing.T) {
 	}
 }
 
-func TestSampleKnowsWhereEventsStand(t *testing.T) {
+func TestSamplePositions(t *testing.T) {
 	var w writer
 	where := map[trust.Subject]statuslog.EventRef{}
 	for i, p := range w.plan(signers(2), 10, 4) {
@@ -146,7 +146,7 @@ func TestDiskBytes(t *testing.T) {
 	}
 }
 
-func TestRegistryRefusesEvents(t *testing.T) {
+func TestRegistryRejectsEvents(t *testing.T) {
 	for _, n := range []int{-1, 0, MaxEvents + 1} {
 		if _, err := Registry(t.Context(), RegistryOptions{Events: n}); err == nil {
 			t.Errorf("Registry with %d events = nil error", n)

@@ -119,13 +119,13 @@ func (g *syntheticLog) verify(d *document) error {
 	return nil
 }
 
-// A grownReading is the newest moment of the registry with the made-up log in the place of its own.
+// A syntheticReading is a Reading whose credential events come from a synthetic log.
 type syntheticReading struct {
 	*consensus.Reading
 	log *store.View
 }
 
-// Events is registry.StatusReader.Events.
+// Events implements registry.StatusReader.
 func (r syntheticReading) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
 	if kind != statuslog.KindCredential {
 		return r.Reading.Events(p, authority, kind, s)

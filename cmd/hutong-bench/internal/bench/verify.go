@@ -20,29 +20,29 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// clients is how many keep-alive connections ask over HTTP.
+// clients is the number of keep-alive HTTP connections.
 const clients = 16
 
-// A VerifyReport is what `hutong-bench verify` prints.
+// A VerifyReport is the output of `hutong-bench verify`.
 type VerifyReport struct {
 	Bench   string        `json:"bench"`
 	Figures VerifyFigures `json:"figures"`
 	Ratios  VerifyRatios  `json:"ratios"`
 }
 
-// VerifyFigures are the rates, each the median of its turns, and what they were measured on. Latencies are those of
-// a worker or client that asks again as soon as it has its answer, so they contain the wait for a core.
+// VerifyFigures are median rates and the parameters of the run. Workers and clients run in a closed loop, so latencies include the wait
+// for a core.
 type VerifyFigures struct {
-	Raw       float64 `json:"raw_per_second,omitzero"`        // the SM2 library's own whole verification
-	Signature float64 `json:"signature_per_second,omitzero"`  // the same signatures as a verdict verifies them
+	Raw       float64 `json:"raw_per_second,omitzero"`        // verifications by the SM2 library alone
+	Signature float64 `json:"signature_per_second,omitzero"`  // the same signatures, verified as in a verdict
 	InProcess float64 `json:"in_process_per_second,omitzero"` // verdicts from the credential's text
 	HTTP      float64 `json:"http_per_second,omitzero"`       // verdicts over HTTP
-	HTTPBatch float64 `json:"http_batch_per_second,omitzero"` // verdicts over HTTP, 1,024 a request
-	Neighbour float64 `json:"neighbour_per_second,omitzero"`  // EU codes decoded and verified, without a verdict
+	HTTPBatch float64 `json:"http_batch_per_second,omitzero"` // verdicts over HTTP, 1,024 per request
+	EU        float64 `json:"neighbour_per_second,omitzero"`  // EU codes decoded and verified, without a verdict
 
 	KnownKey    float64 `json:"known_key_per_second,omitzero"`     // signatures of one issuer whose key has a table
 	KnownKeys64 float64 `json:"known_keys_64_per_second,omitzero"` // of 64 such issuers in turn
-	Batch       float64 `json:"batch_per_second,omitzero"`         // of the one issuer, 64 together
+	Batch       float64 `json:"batch_per_second,omitzero"`         // of one issuer, in batches of 64
 
 	InProcessP50 float64 `json:"in_process_p50_us,omitzero"`
 	InProcessP99 float64 `json:"in_process_p99_us,omitzero"`
@@ -51,15 +51,15 @@ type VerifyFigures struct {
 
 	Cores        int     `json:"cores"`            // GOMAXPROCS
 	Clients      int     `json:"clients,omitzero"` // keep-alive, on the same cores
-	Seconds      float64 `json:"seconds"`          // for each of the nine
+	Seconds      float64 `json:"seconds"`          // per workload
 	Issuers      int     `json:"issuers,omitzero"`
 	Credentials  int     `json:"credentials,omitzero"`
 	StatusEvents int     `json:"status_events,omitzero"`
-	MessageBytes int     `json:"message_bytes,omitzero"` // what is signed, of the first credential
+	MessageBytes int     `json:"message_bytes,omitzero"` // signed bytes of the first credential
 
 	Formats   map[string]FormatFigures `json:"formats,omitzero"`
 	Licences  map[Mix]FormatFigures    `json:"ofd_licences,omitzero"`
-	OFDMemory float64                  `json:"ofd_memory_over_unpacked,omitzero"` // asked for in reading one, by what it unpacks to
+	OFDMemory float64                  `json:"ofd_memory_over_unpacked,omitzero"` // bytes allocated for parsing, per uncompressed byte
 }
 
 // VerifyRatios relate verdicts to raw verifications.
@@ -68,17 +68,17 @@ type VerifyRatios struct {
 	InProcess float64 `json:"in_process,omitzero"`
 	HTTP      float64 `json:"http,omitzero"`
 	HTTPBatch float64 `json:"http_batch,omitzero"`
-	Neighbour float64 `json:"in_process_over_neighbour,omitzero"`
+	EU        float64 `json:"in_process_over_neighbour,omitzero"`
 
 	KnownKey    float64 `json:"known_key_over_gmsm,omitzero"`
 	KnownKeys64 float64 `json:"known_keys_64_over_gmsm,omitzero"`
 	Batch       float64 `json:"batch_over_gmsm,omitzero"`
 
-	OFDShared   float64 `json:"ofd_shared_over_raw,omitzero"` // licences by what they have in common: see Mix
+	OFDShared   float64 `json:"ofd_shared_over_raw,omitzero"` // see Mix
 	OFDOwnFont  float64 `json:"ofd_own_font_over_raw,omitzero"`
 	OFDUnshared float64 `json:"ofd_unshared_over_raw,omitzero"`
 
-	VerdictOverRaw map[string]float64 `json:"verdict_over_raw,omitzero"` // by format, over what a verdict cannot avoid
+	VerdictOverRaw map[string]float64 `json:"verdict_over_raw,omitzero"` // by format
 }
 
 // Verify measures verification on all cores, for d per workload. An empty format measures HT1 codes in detail and then each of Formats,
@@ -138,7 +138,7 @@ func (r *VerifyReport) measureCodes(ctx context.Context, s *fixture, h *server, 
 	f.KnownKey, q.KnownKey = oneKey.rate(), oneKey.over(raw)
 	f.KnownKeys64, q.KnownKeys64 = manyKeys.rate(), manyKeys.over(raw)
 	f.Batch, q.Batch = batch.rate(), batch.over(raw)
-	f.Neighbour, q.Neighbour = eu.rate(), inProcess.over(eu)
+	f.EU, q.EU = eu.rate(), inProcess.over(eu)
 	f.InProcessP50, f.InProcessP99 = inProcess.latencies().percentiles(time.Microsecond, 0)
 	f.HTTPP50, f.HTTPP99 = overHTTP.latencies().percentiles(time.Microsecond, 0)
 	f.Clients, f.Issuers, f.Credentials = clients, issuers, credentials
@@ -176,17 +176,17 @@ func (r *VerifyReport) printCodes(w io.Writer) {
 		}
 		fmt.Fprintln(w)
 	}
-	fmt.Fprintf(w, "%-38s %9s %8s %9s %9s\n", "", "a second", "ratio", "p50 µs", "p99 µs")
+	fmt.Fprintf(w, "%-38s %9s %8s %9s %9s\n", "", "rate /s", "ratio", "p50 µs", "p99 µs")
 	line(fmt.Sprintf("SM2 of the library, %d bytes", f.MessageBytes), f.Raw, 1, 0, 0)
 	line("SM2, one known key", f.KnownKey, r.Ratios.KnownKey, 0, 0)
 	line("SM2, 64 known keys in turn", f.KnownKeys64, r.Ratios.KnownKeys64, 0, 0)
 	line("SM2, one known key, batches of 64", f.Batch, r.Ratios.Batch, 0, 0)
-	line("SM2 as a verdict verifies", f.Signature, r.Ratios.Signature, 0, 0)
-	line("verdicts inside the process", f.InProcess, r.Ratios.InProcess, f.InProcessP50, f.InProcessP99)
+	line("SM2 as in a verdict", f.Signature, r.Ratios.Signature, 0, 0)
+	line("verdicts in process", f.InProcess, r.Ratios.InProcess, f.InProcessP50, f.InProcessP99)
 	line(fmt.Sprintf("verdicts over HTTP, %d clients", f.Clients), f.HTTP, r.Ratios.HTTP, f.HTTPP50, f.HTTPP99)
-	line(fmt.Sprintf("verdicts over HTTP, %d a request", httpBatch), f.HTTPBatch, r.Ratios.HTTPBatch, 0, 0)
-	line("EU codes, decoded and verified alone", f.Neighbour, f.Neighbour/f.Raw, 0, 0)
-	fmt.Fprintf(w, "Verdicts inside the process are %.2f times as many as those.\n", r.Ratios.Neighbour)
-	fmt.Fprintf(w, "\n%d cores, clients on the same; %d credentials, %d issuers, %d status events.\n", f.Cores, f.Credentials, f.Issuers, f.StatusEvents)
-	fmt.Fprintf(w, "%g s each, in %d turns that alternate; medians; every answer was checked.\n", f.Seconds, turnsEach)
+	line(fmt.Sprintf("verdicts over HTTP, %d per request", httpBatch), f.HTTPBatch, r.Ratios.HTTPBatch, 0, 0)
+	line("EU codes, only decoded and verified", f.EU, f.EU/f.Raw, 0, 0)
+	fmt.Fprintf(w, "In-process verdicts run at %.2f times the rate of EU codes.\n", r.Ratios.EU)
+	fmt.Fprintf(w, "\n%d cores, including clients; %d credentials, %d issuers, %d status events.\n", f.Cores, f.Credentials, f.Issuers, f.StatusEvents)
+	fmt.Fprintf(w, "%g s each, in %d alternating turns; medians; every result was checked.\n", f.Seconds, turnsEach)
 }
