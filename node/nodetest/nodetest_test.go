@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestTwoProvinces builds what the package is for: a credential issued in one province is valid in the other.
+// A credential issued in one province is valid in the other.
 func TestTwoProvinces(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

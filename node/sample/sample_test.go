@@ -56,7 +56,7 @@ func judge(t *testing.T, p *sample.Province, text string) *verdict.Verdict {
 	return verdict.Judge(reading.View, reading, c, verdict.Input{Now: trust.TimeOf(time.Now())})
 }
 
-// TestCertificateRevoked: what is remembered about an anchor's certificates does not outlive the state that it is of.
+// The cached status of an anchor's certificates is dropped when the state changes.
 func TestCertificateRevoked(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -73,7 +73,7 @@ func TestCertificateRevoked(t *testing.T) {
 	text, _ := is.Issue()
 	before := p.Registry.Reading()
 	defer before.Close()
-	for range 2 { // looked up, then remembered
+	for range 2 { // looked up, then cached
 		if got := judge(t, p, text); got.Result != verdict.Valid {
 			t.Fatalf("a fresh credential is %s %v, want valid", got.Result, got.Reasons)
 		}
@@ -96,6 +96,6 @@ func TestCertificateRevoked(t *testing.T) {
 		}
 	}
 	if entries, err := before.Events(sample.Code, "", statuslog.KindCertificate, subject); err != nil || len(entries) != 0 {
-		t.Errorf("the reading of before tells %d events, %v, want none", len(entries), err)
+		t.Errorf("the earlier reading has %d events, %v, want none", len(entries), err)
 	}
 }

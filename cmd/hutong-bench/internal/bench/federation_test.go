@@ -64,7 +64,7 @@ func TestPlotIsSVG(t *testing.T) {
 	}
 }
 
-// The smallest federation goes through all stages, and every figure is told.
+// The smallest federation runs all stages and reports every figure.
 func TestFederationOfTwo(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts nodes")
@@ -115,7 +115,7 @@ func TestFederationOfTwo(t *testing.T) {
 	}
 }
 
-// With few pieces the 99th percentile is the longest; the one before it was exceeded by more than one of a hundred.
+// With fewer than 100 samples, the 99th percentile is the maximum.
 func TestPercentilesOfFew(t *testing.T) {
 	for _, test := range []struct{ n, p50, p99 int }{{1, 1, 1}, {2, 1, 2}, {12, 6, 12}, {100, 50, 99}, {1000, 500, 990}} {
 		var took []time.Duration

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// TestGrowth runs the whole measurement in small: that it works, not how fast anything is.
+// TestGrowth runs a small measurement. It does not check speed.
 func TestGrowth(t *testing.T) {
 	var stages []string
 	r, err := Growth(t.Context(), GrowthOptions{

@@ -62,14 +62,14 @@ func TestSignedPushesAreReadableBatches(t *testing.T) {
 		}
 		for i, e := range s.Events {
 			if seen[e.Subject] || e.Subject != p.expectation(uint64(i)).subject {
-				t.Errorf("event %d of batch %d has a subject that stands twice or is not the expected one", i, p.number)
+				t.Errorf("event %d of batch %d has a subject that is duplicated or is not the expected one", i, p.number)
 			}
 			seen[e.Subject] = true
 		}
 	}
 }
 
-// TestReceiptsAreChecked shows that a receipt for anything but the batch that was sent is noticed.
+// A receipt for a different batch is an error.
 func TestReceiptsAreChecked(t *testing.T) {
 	p := &push{by: &trusttest.Authority{Province: sample.Code, Grant: trusttest.Grant{Code: "A"}}, number: 7, digest: trust.Digest{1}}
 	good := httpapi.Receipt{Province: sample.Code, Authority: "A", Number: 7, Position: 3, Index: 9, Digest: trust.Digest{1}}
@@ -98,7 +98,7 @@ func TestRetryable(t *testing.T) {
 		}
 	}
 	if retryable(nil) || retryable(os.ErrClosed) {
-		t.Error("what is no problem of a node is retryable")
+		t.Error("an error that is not a problem response is retryable")
 	}
 }
 
@@ -142,7 +142,7 @@ func TestDiskBytes(t *testing.T) {
 		t.Errorf("diskBytes = %d, %v, want 100", got, err)
 	}
 	if _, err := diskBytes(filepath.Join(dir, "none")); err == nil {
-		t.Error("diskBytes of a folder that is not there = nil error")
+		t.Error("diskBytes of a missing directory = nil error")
 	}
 }
 

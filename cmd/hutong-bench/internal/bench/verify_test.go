@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// TestVerify runs the whole measurement, only shorter: it says that all of it works, not how fast it is.
+// TestVerify runs a short measurement. It does not check speed.
 func TestVerify(t *testing.T) {
 	r, err := Verify(t.Context(), 120*time.Millisecond, "")
 	if err != nil {
@@ -54,7 +54,7 @@ func TestVerify(t *testing.T) {
 	t.Logf("\n%s", table.String())
 }
 
-// TestLicences measures licences, as few and as shortly as can be.
+// TestLicences runs a short measurement with few licences.
 func TestLicences(t *testing.T) {
 	defer func(all map[Mix]int) { licences = all }(licences)
 	licences = map[Mix]int{MixShared: 4 * templates, MixOwnFont: 4 * templates, MixUnshared: 4 * templates}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
 	hutong "github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 )
@@ -24,7 +24,7 @@ var (
 	short = flag.Bool("chaos.short", false, "four runs with fixed seeds, at least 200 faults and at most five minutes together")
 	long  = flag.Duration("chaos.long", 0, "run for this long, one seed after the other (with -timeout 0)")
 	seed  = flag.Uint64("chaos.seed", 1, "the first seed")
-	cuts  = flag.Bool("chaos.cuts", false, "fail where the network cannot be cut or a disk not be filled, instead of going without")
+	cuts  = flag.Bool("chaos.cuts", false, "fail where the network cannot be cut or a disk not be filled, instead of skipping those faults")
 )
 
 const (
@@ -33,7 +33,7 @@ const (
 	longRun, longFaults              = 25 * time.Second, 20
 )
 
-// TestMain makes this program a node when it is started like one: `hutong node --config FILE`, with a clock that the test moves.
+// TestMain runs a node with an adjustable clock if the test binary is started with `node --config FILE`.
 func TestMain(m *testing.M) {
 	if len(os.Args) == 4 && os.Args[1] == "node" && os.Args[2] == "--config" {
 		os.Exit(runNode(os.Args[3]))
@@ -54,7 +54,7 @@ func runNode(file string) int {
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		if stop := (*lifecycle.StopError)(nil); errors.As(err, &stop) { // as the program itself ends
+		if stop := (*lifecycle.StopError)(nil); errors.As(err, &stop) { // same exit code as hutong
 			return stop.Code
 		}
 		return 1
@@ -62,10 +62,10 @@ func runNode(file string) int {
 	return 0
 }
 
-// TestHistories is the real thing: processes, faults, histories. See docs/reliability.md.
+// TestHistories runs real processes under faults. See docs/reliability.md.
 func TestHistories(t *testing.T) {
 	if !*short && *long == 0 {
-		t.Skip("it takes its time: give -chaos.short or -chaos.long 1h")
+		t.Skip("slow: run with -chaos.short or -chaos.long 1h")
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -94,7 +94,7 @@ func TestHistories(t *testing.T) {
 		t.Log(report)
 		total += report.Total()
 		if err != nil {
-			t.Errorf("seed %d (folders and logs stay in %s): %v", o.Seed, dir, err)
+			t.Errorf("seed %d (files and logs remain in %s): %v", o.Seed, dir, err)
 		} else if err := os.RemoveAll(dir); err != nil {
 			t.Error(err)
 		}
@@ -106,7 +106,7 @@ func TestHistories(t *testing.T) {
 	t.Logf("%d faults in %s", total, time.Since(start).Round(time.Second))
 }
 
-// may reports whether this machine allows a kind of fault, and says so where it does not.
+// may reports whether this machine supports a kind of fault, and logs the reason if it does not.
 func may(t *testing.T, what string, try func(*testing.T) error) bool {
 	t.Helper()
 	err := try(t)
@@ -135,7 +135,7 @@ func tryMount(t *testing.T) error {
 	return unmount()
 }
 
-// program returns the program to run: HUTONG_BINARY, or one that is built now.
+// program returns HUTONG_BINARY, or builds hutong if that is unset.
 func program(t *testing.T) string {
 	t.Helper()
 	if path := os.Getenv("HUTONG_BINARY"); path != "" {

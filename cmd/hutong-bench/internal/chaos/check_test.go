@@ -15,9 +15,9 @@ const (
 	operated = "authority that is signed for"
 )
 
-// sample is a history in which all is well: batch 1 twice; writes 2 and 7 signed by the cluster, sharing a batch; batch 3
-// with an unknown outcome that took effect, write 4 with one that did not; batch 5 refused for its number, batch 6 that
-// did not happen; write 8 of two events, alone in its batch.
+// sample returns a correct history. Batch 1 is sent twice. Writes 2 and 7 are operated and share a batch. Batch 3 and write 4 have
+// unknown outcomes, and only batch 3 took effect. Batch 5 has a wrong number. Batch 6 did not happen. Write 8 has two events and its
+// own batch.
 func sample() (*history, finalLog) {
 	h := newHistory()
 	r := func(number, position, index uint64) receipt {
@@ -53,7 +53,7 @@ func sample() (*history, finalLog) {
 
 func root(n byte) trust.Digest { return trust.Digest{0xa0 + n} }
 
-// findings is the check as it is after a run.
+// findings runs the checks as Run does.
 func findings(h *history, e finalLog) []error {
 	e.locate()
 	return h.check(e)
@@ -71,7 +71,7 @@ func TestCheckPasses(t *testing.T) {
 	}
 }
 
-// TestCheckFinds: each thing that a cluster must not do is found in a history of which it is the only fault.
+// Each violation is detected in a history that is otherwise correct.
 func TestCheckFinds(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -79,20 +79,20 @@ func TestCheckFinds(t *testing.T) {
 		want  string
 	}{
 		{"an acknowledged batch is lost", func(h *history, e *finalLog) { e.batches[0].handles[0] = handle{5} }, "is lost"},
-		{"an acknowledged batch stands elsewhere", func(h *history, e *finalLog) { e.batches[0], e.batches[2] = e.batches[2], e.batches[0] }, "but is at"},
+		{"an acknowledged batch has moved", func(h *history, e *finalLog) { e.batches[0], e.batches[2] = e.batches[2], e.batches[0] }, "but is at"},
 		{"an acknowledged batch has other bytes", func(h *history, e *finalLog) { e.batches[0].digest[9]++ }, "its receipt says"},
-		{"a receipt tells another time", func(h *history, e *finalLog) { e.batches[0].recorded++ }, "its receipt says"},
+		{"a receipt has another time", func(h *history, e *finalLog) { e.batches[0].recorded++ }, "its receipt says"},
 		{"a number is another one", func(h *history, e *finalLog) { e.batches[2].number++ }, "position 2 contains number 3"},
-		{"what did not happen happened", func(h *history, e *finalLog) {
+		{"a failed write took effect", func(h *history, e *finalLog) {
 			e.grow(batch{authority: self, number: 3, handles: []handle{{6}}})
 		}, "although the outcome was nothing"},
-		{"what was refused happened", func(h *history, e *finalLog) {
+		{"a rejected write took effect", func(h *history, e *finalLog) {
 			e.grow(batch{authority: self, number: 3, handles: []handle{{5}}})
 		}, "although the outcome was wrong-number"},
 		{"a batch counted twice", func(h *history, e *finalLog) {
 			e.grow(batch{authority: self, number: 3, digest: trust.Digest{9}, handles: []handle{{3}}})
 		}, "counted twice"},
-		{"a batch of nobody", func(h *history, e *finalLog) {
+		{"a batch that no client sent", func(h *history, e *finalLog) {
 			e.grow(batch{authority: self, number: 3, handles: []handle{{}}})
 		}, "which no client sent"},
 		{"an event of a write is missing in the shared batch", func(h *history, e *finalLog) { e.batches[1].handles = []handle{{7}, {2}} }, "is lost"},
@@ -102,8 +102,8 @@ func TestCheckFinds(t *testing.T) {
 			e.batches[3].handles = e.batches[3].handles[:1]
 			h.reads = h.reads[:5]
 		}, "and not event 08010000"},
-		{"an event stands twice in the shared batch", func(h *history, e *finalLog) { e.batches[1].handles = append(e.batches[1].handles, handle{2}) }, "counted twice"},
-		{"the shared batch holds what nobody asked for", func(h *history, e *finalLog) { e.batches[1].handles = append(e.batches[1].handles, handle{}) }, "which no client sent"},
+		{"an event appears twice in the shared batch", func(h *history, e *finalLog) { e.batches[1].handles = append(e.batches[1].handles, handle{2}) }, "counted twice"},
+		{"the shared batch has an event that no client sent", func(h *history, e *finalLog) { e.batches[1].handles = append(e.batches[1].handles, handle{}) }, "which no client sent"},
 		{"an authority's batches are merged", func(h *history, e *finalLog) {
 			h.writes[2].number = 1
 			e.batches[0].handles = append(e.batches[0].handles, handle{3})
@@ -132,7 +132,7 @@ func TestCheckFinds(t *testing.T) {
 			h.writes[2].outcome = done
 			h.writes[2].receipt = receipt{number: 2, position: 2, index: 12, digest: e.batches[2].digest}
 		}, "not linearizable"},
-		{"a later write stands before an earlier one", func(h *history, e *finalLog) {
+		{"a later write is ordered before an earlier one", func(h *history, e *finalLog) {
 			h.writes[0].call, h.writes[0].ret = 20, 21
 			h.writes[6] = h.writes[7]
 			h.reads = h.reads[:4]
@@ -159,7 +159,7 @@ func TestCheckFinds(t *testing.T) {
 		{"a node forgets what it acknowledged", func(h *history, e *finalLog) {
 			h.reads = append(h.reads, read{node: 0, boot: 1, call: 3, ret: 5, handle: handle{4}, root: root(0)})
 		}, "acknowledged position 0"},
-		{"an answer of no node", func(h *history, e *finalLog) { h.noteError(client.ErrResponse) }, "no node should give"},
+		{"an unexpected response", func(h *history, e *finalLog) { h.noteError(client.ErrResponse) }, "no node should give"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			h, e := sample()
@@ -171,7 +171,7 @@ func TestCheckFinds(t *testing.T) {
 	}
 }
 
-// TestAGoingBackInAnotherLife: a process that was killed may show less when it lives again.
+// A killed process may show a shorter log after its restart.
 func TestRestartedNodeMayShowLess(t *testing.T) {
 	h, e := sample()
 	h.reads = append(h.reads, read{node: 1, boot: 2, call: 7, ret: 8, handle: handle{4}, applied: 10, size: 1, root: root(1)})
@@ -180,7 +180,7 @@ func TestRestartedNodeMayShowLess(t *testing.T) {
 	}
 }
 
-// TestAnUnknownOutcomeMayComeLate: a write of unknown outcome may take effect after its call has ended, not before it began.
+// A write with an unknown outcome may take effect after its return, but not before its call.
 func TestUnknownOutcomeMayTakeEffectLate(t *testing.T) {
 	h, e := sample()
 	for i, at := range map[int]time.Duration{1: 30, 7: 30, 8: 60} {
@@ -233,7 +233,7 @@ func TestCheckCoverage(t *testing.T) {
 	}
 }
 
-// TestAfterARestore: what the backup holds has to be there as it was, and what came after it may not come back.
+// After a restore, the writes in the backup must be unchanged, and later writes must not reappear.
 func TestAfterARestore(t *testing.T) {
 	h, e := sample()
 	e.locate()

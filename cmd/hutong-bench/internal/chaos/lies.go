@@ -182,7 +182,7 @@ func (l *liar) hello() (g hello, err error) {
 	if err := json.Unmarshal(raw, &id); err != nil {
 		return g, err
 	}
-	g = hello{Version: 1, Purpose: forCall, Cluster: id.Cluster, ID: l.node.Config.Node, Address: l.node.member().Address, Admitted: true}
+	g = hello{Version: 2, Purpose: forCall, Cluster: id.Cluster, ID: l.node.Config.Node, Address: l.node.member().Address, Admitted: true}
 	_, err = hex.Decode(g.Incarnation[:], []byte(id.Incarnation))
 	return g, err
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
-	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
@@ -35,7 +35,7 @@ func (t *injector) save(ctx context.Context, after time.Duration) {
 		if err != nil {
 			continue
 		}
-		label, _, err := consensus.SaveBackup(store.Disk, file, func(w io.Writer) (int64, error) { return n.Client.Snapshot(ctx, t.operator, w) })
+		label, _, err := backup.Save(store.Disk, file, func(w io.Writer) (int64, error) { return n.Client.Snapshot(ctx, t.operator, w) })
 		if err == nil {
 			t.saved = savedBackup{file: file, least: p.Log.Size, index: label.Index}
 		}

@@ -41,7 +41,7 @@ func (s *site) hutong(args ...string) string {
 	return s.on(s.number, args...)
 }
 
-// state returns what the site's node believes.
+// state returns the state of the site's node.
 func (s *site) state() (*httpapi.NodeState, error) {
 	text, err := s.try(s.number, "status", "--node", s.url, "-o", "json")
 	if err != nil {
@@ -56,7 +56,7 @@ func (s *site) state() (*httpapi.NodeState, error) {
 	return out.Nodes[0].State, nil
 }
 
-// event pushes one change of status, which makes the province's log one leaf longer.
+// event pushes a status change, which adds one leaf to the province's log.
 func (s *site) event() {
 	s.t.Helper()
 	verb := "suspend"
@@ -69,7 +69,7 @@ func (s *site) event() {
 
 func (s *site) path(name string) string { return string(s.code) + "-" + name }
 
-// beliefs returns in one line what the node holds of each province, and of the national list.
+// summary describes the node's national list, trust lists and logs in one line.
 func (s *site) summary() (string, error) {
 	state, err := s.state()
 	if err != nil || state.National == nil {
@@ -89,8 +89,8 @@ type federation struct {
 	sites []*site
 }
 
-// holds reports whether at's log of of has all of of's events.
-func (f *federation) holds(at, of *site) bool {
+// has reports whether the site at has all events of the site of.
+func (f *federation) has(at, of *site) bool {
 	state, err := at.state()
 	if err != nil {
 		return false
@@ -103,7 +103,7 @@ func (f *federation) holds(at, of *site) bool {
 	return false
 }
 
-// limit bounds each wait. The log tells how long it was.
+// limit bounds each wait.
 const limit = 2 * time.Minute
 
 // within waits for a condition.
@@ -128,10 +128,10 @@ func (f *federation) within(what string, condition func() bool) {
 	f.t.Logf("%s: after %s", what, time.Since(began).Round(100*time.Millisecond))
 }
 
-// converge waits until all sites hold all events and believe the same.
+// converge waits until all sites have all events and the same summary.
 func (f *federation) converge(when string) {
 	f.t.Helper()
-	f.within("all believe the same "+when, func() bool {
+	f.within("all agree "+when, func() bool {
 		first, err := f.sites[0].summary()
 		if err != nil {
 			return false
@@ -142,7 +142,7 @@ func (f *federation) converge(when string) {
 			}
 		}
 		for _, of := range f.sites {
-			if !f.holds(f.sites[0], of) {
+			if !f.has(f.sites[0], of) {
 				return false
 			}
 		}
@@ -157,8 +157,7 @@ func (f *federation) eventEverywhere() {
 	}
 }
 
-// TestFederationOnBadNetworks: partitions around which data flows, slow, lossy and one-sided links, and a province that is
-// away; each time all provinces believe the same afterwards.
+// All provinces converge after a partial partition, after slow, lossy and one-way links, and after a province was isolated.
 func TestFederationOnBadNetworks(t *testing.T) {
 	if !*long {
 		t.Skip("run it with -federation.net, as root")
@@ -171,17 +170,17 @@ func TestFederationOnBadNetworks(t *testing.T) {
 	f.lab.SetBoth(1, 2, Link{Cut: true})
 	a.event()
 	b.event()
-	f.within("A and B, cut from each other, hold each other's events", func() bool { return f.holds(a, b) && f.holds(b, a) })
+	f.within("A and B, cut from each other, have each other's events", func() bool { return f.has(a, b) && f.has(b, a) })
 	f.lab.SetBoth(1, 2, Link{})
 	f.converge("after the cut between A and B")
 
-	f.lab.SetAll(Link{Delay: 100 * time.Millisecond, Loss: 0.05}) // 200 ms there and back
+	f.lab.SetAll(Link{Delay: 100 * time.Millisecond, Loss: 0.05}) // 200 ms round trip
 	f.eventEverywhere()
-	f.converge("with 200 ms there and back and 5 % of packets lost")
+	f.converge("with 200 ms round trip and 5 % of packets lost")
 
 	f.lab.SetAll(Link{})
 	for i := 2; i <= len(f.sites); i++ {
-		f.lab.Set(1, i, Link{Delay: 300 * time.Millisecond, Loss: 0.1}) // what A sends suffers, what it gets does not
+		f.lab.Set(1, i, Link{Delay: 300 * time.Millisecond, Loss: 0.1}) // affects only A's outgoing packets
 	}
 	f.lab.Set(2, 4, Link{Cut: true}) // B cannot send to D, D can send to B
 	f.eventEverywhere()
@@ -192,16 +191,16 @@ func TestFederationOnBadNetworks(t *testing.T) {
 		f.lab.SetBoth(i, 4, Link{Cut: true})
 	}
 	f.eventEverywhere()
-	f.within("A and B hold each other's events while D is away", func() bool { return f.holds(a, b) && f.holds(b, a) })
-	time.Sleep(*away) // of real networks: nothing shall happen meanwhile
-	if f.holds(d, a) {
+	f.within("A and B have each other's events while D is away", func() bool { return f.has(a, b) && f.has(b, a) })
+	time.Sleep(*away) // real time, in which nothing may reach D
+	if f.has(d, a) {
 		t.Error("D, away from everybody, holds A's last event: the cut does not cut")
 	}
 	f.lab.SetAll(Link{})
 	f.converge("after D came back")
 }
 
-// build makes four provinces that run, know each other and have an authority each.
+// build starts four provinces with one authority each.
 func build(t *testing.T) *federation {
 	b := newBed(t, len(codes))
 	f := &federation{t: t, lab: b.lab}
@@ -229,7 +228,7 @@ func build(t *testing.T) *federation {
 	return f
 }
 
-// launch configures the site's node for a test's pace and starts it.
+// launch shortens the node's exchange interval and starts it.
 func (s *site) launch() {
 	s.t.Helper()
 	s.hutong("province", "nodes", "--dir", string(s.code), "--national", "national/national.json", "--ca", "national/certificates/"+string(s.code)+"-ca.pem")
@@ -245,7 +244,7 @@ func (s *site) launch() {
 	s.node = s.startNode(s.number, file)
 }
 
-// establish gives the site an authority with a credential whose status it may change.
+// establish gives the site an authority and a credential.
 func (s *site) establish() {
 	s.t.Helper()
 	uscc, err := identifier.MakeUSCC("11", string(s.code), "00000001")

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestMesh: what one host sends reaches the other, unless the link is cut in that direction, and again once it is healed.
+// A cut link blocks data, and the data arrives once the link is restored.
 func TestLab(t *testing.T) {
 	m, err := New(2)
 	if errors.Is(err, ErrUnavailable) {

@@ -26,7 +26,7 @@ func newMachines(t *testing.T, n int) *machines {
 	return &machines{newBed(t, n), map[int]*localnet.Node{}}
 }
 
-// url is where node i is asked that runs on a machine.
+// url returns the API address of node i on a machine.
 func url(i, machine int) string { return fmt.Sprintf("http://%s:%d", IP(machine), 8100+i) }
 
 // eventually repeats a command until it succeeds.
@@ -37,12 +37,12 @@ func (h *machines) eventually(machine int, args ...string) string {
 		if time.Now().After(end) {
 			h.t.Fatalf("not within %s: %v", limit, err)
 		}
-		time.Sleep(200 * time.Millisecond) // between two questions to real processes
+		time.Sleep(200 * time.Millisecond) // polls real processes
 	}
 	return out
 }
 
-// found makes a province of three nodes on machines 1 to 3 that are ready to start.
+// found creates a province with three nodes for machines 1 to 3.
 func (h *machines) found() {
 	h.t.Helper()
 	h.on(1, "national", "init", "--dir", "national", "--operator", "netlab")
@@ -67,7 +67,7 @@ func (h *machines) stop(nodes ...int) {
 	_ = localnet.Parallel(nodes, func(i int) error { return h.running[i].Stop() }) // a removed node exits with an error
 }
 
-// members returns the ids of the nodes that the cluster has, as node i on a machine says.
+// members returns the member IDs that node i on a machine reports.
 func (h *machines) members(i, machine int) (ids []string) {
 	h.t.Helper()
 	for _, line := range strings.Split(h.eventually(machine, "cluster", "members", "--node", url(i, machine)), "\n")[1:] {
@@ -76,10 +76,9 @@ func (h *machines) members(i, machine int) (ids []string) {
 	return ids
 }
 
-// TestClusterOfMachinesComesBack: a cluster whose nodes are on different machines is restored from a backup after all its data is
-// lost, and goes on from one node after the loss of the others. Both commands work on the files of stopped nodes: they
-// need none of what the traffic between machines needs.
-func TestClusterOfMachinesComesBack(t *testing.T) {
+// A cluster on several machines is restored from a backup, and then recovered from a single node. Both commands use only the files of
+// stopped nodes.
+func TestRestoreAndRecoverOnMachines(t *testing.T) {
 	h := newMachines(t, 3)
 	h.found()
 	for i := 1; i <= 3; i++ {
@@ -110,9 +109,9 @@ func TestClusterOfMachinesComesBack(t *testing.T) {
 	h.eventually(2, "status", "--ready", "--node", url(2, 2))
 }
 
-// TestClusterWithOtherNodesComesBack: a restore needs no configuration that knows who belongs to the cluster. First a node was replaced since the
-// configurations were written; then all machines are new, and the operator names them once.
-func TestClusterWithOtherNodesComesBack(t *testing.T) {
+// A restore does not need current membership in the configurations. In the first case, a node was replaced after they were written. In
+// the second, all machines are new and the operator lists them with --members.
+func TestRestoreWithOtherNodes(t *testing.T) {
 	h := newMachines(t, 6)
 	h.found()
 	old := map[int][]byte{}
@@ -169,7 +168,7 @@ func TestClusterWithOtherNodesComesBack(t *testing.T) {
 	h.eventually(6, "status", "--ready", "--node", url(6, 6))
 }
 
-// add makes node i, which is to run on the machine of its number.
+// add creates node i for machine i.
 func (h *machines) add(i int) {
 	h.t.Helper()
 	h.on(1, "province", "add-node", "--dir", "sh", "--host", IP(i))

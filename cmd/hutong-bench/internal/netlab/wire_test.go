@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestWire: each direction is delayed, lossy or cut by itself, and what arrives is in order.
+// Each direction is delayed, lossy or cut independently, and packets arrive in order.
 func TestWire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
