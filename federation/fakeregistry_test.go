@@ -399,7 +399,7 @@ func (r *fakeRegistry) setList(edit func(*list.List)) {
 	}
 	l.Issued, l.NextUpdate = now, now.Add(240*time.Hour)
 	edit(&l)
-	doc := must(list.Read(must(l.Sign(key("l" + string(r.own))))))
+	doc := must(list.Read(must(l.Sign(key(string(r.own) + " list")))))
 	r.lists[doc.Digest] = doc.Raw
 	evaluated := list.Evaluate(doc, held.Entry, r.view.National.Roots).Held()
 	r.change(r.own, func(p *registry.Province) { p.List = evaluated })

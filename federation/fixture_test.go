@@ -2,7 +2,6 @@ package federation
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,65 +21,31 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
-
-// keys are made once; all worlds share them.
-var (
-	keysMu sync.Mutex
-	keys   = make(map[string]*sm2sig.PrivateKey)
-	proofs = make(map[string]national.Key)
-	rootCA []byte
-)
-
-func key(name string) *sm2sig.PrivateKey {
-	keysMu.Lock()
-	defer keysMu.Unlock()
-	if keys[name] == nil {
-		keys[name] = must(sm2sig.Generate(nil))
-	}
-	return keys[name]
-}
 
 func proved(name string, role national.Role, code trust.Province) national.Key {
-	k := key(name)
-	keysMu.Lock()
-	defer keysMu.Unlock()
-	if _, ok := proofs[name]; !ok {
-		proofs[name] = must(national.NewKey(k, role, code))
-	}
-	return proofs[name]
+	return must(national.NewKey(key(name), role, code))
 }
 
-func rootDER(t testing.TB) []byte {
-	k := key("root")
-	keysMu.Lock()
-	defer keysMu.Unlock()
-	if rootCA == nil {
-		now := trust.TimeOf(time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC))
-		var err error
-		rootCA, err = certs.SelfSigned(rand.Reader, certs.Template{CommonName: "test root", CA: true, NotBefore: now, NotAfter: now.Add(30 * 365 * 24 * time.Hour)}, k)
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	return rootCA
-}
+// keys is shared by all worlds.
+var keys trusttest.Keyring
+
+func key(name string) *sm2sig.PrivateKey { return keys.Key(name) }
 
 // A world is a few provinces with one node each, and the coordinator.
 type world struct {
-	t        *testing.T
-	mn       mocknet.Mocknet
-	national []national.List // by sequence − 1
-	chain    [][]byte
-	at       map[trust.Province]*cluster
-	order    []trust.Province
+	*trusttest.World
+	t     *testing.T
+	mn    mocknet.Mocknet
+	at    map[trust.Province]*cluster
+	order []trust.Province
 }
 
 // A cluster is one province's node with a registry in memory.
@@ -118,52 +82,26 @@ var codes = []trust.Province{"310000", "330000", "440000", "510000"}
 // newWorld makes provinces with registries that hold each other's national list, but starts no node.
 func newWorld(t *testing.T, provinces ...trust.Province) *world {
 	w := &world{t: t, mn: mocknet.New(), at: make(map[trust.Province]*cluster), order: provinces}
+	w.World = trusttest.NewWorld(trusttest.Config{Keys: &keys})
 	for i, code := range provinces {
 		identity := identityOf(string(code))
 		c := &cluster{w: w, code: code, identity: identity, id: must(peer.IDFromPublicKey(identity.GetPublic())),
 			addr: fmt.Sprintf("/ip4/10.0.0.%d/tcp/4001", i+1)}
 		w.at[code] = c
+		w.Admit(code).Entry.Peers = []national.Peer{{ID: c.id.String(), Addrs: []string{c.addr}}}
 	}
 	w.publishNational(func(*national.List) {})
 	for _, code := range provinces {
-		w.at[code].reg = newFakeRegistry(code, w.chain[0])
+		w.at[code].reg = newFakeRegistry(code, w.Chain[0].Raw)
 		w.at[code].reg.setList(func(*list.List) {})
 	}
 	t.Cleanup(func() { _ = w.mn.Close() })
 	return w
 }
 
-// publishNational signs the next national list, the last one as change leaves it.
+// publishNational signs the next national list after applying change.
 func (w *world) publishNational(change func(*national.List)) []byte {
-	now := trust.TimeOf(time.Now())
-	var l national.List
-	if len(w.national) == 0 {
-		l = national.List{
-			Version: 1, Operator: "test", Threshold: 2, Policy: national.DefaultPolicy(), Roots: [][]byte{rootDER(w.t)},
-			Keys: []national.Key{proved("n0", national.RoleNational, ""), proved("n1", national.RoleNational, ""), proved("n2", national.RoleNational, "")},
-		}
-		for _, code := range slices.Sorted(slices.Values(w.order)) {
-			c := w.at[code]
-			l.Provinces = append(l.Provinces, national.Province{
-				Code: code, NameZH: "省", NameEN: "Province", Status: national.Admitted, Since: now.Add(-1000 * time.Hour),
-				ListKeys: []national.Key{proved("l"+string(code), national.RoleList, code)}, ListThreshold: 1,
-				HeadKeys: []national.Key{proved("h"+string(code), national.RoleHead, code)}, Session: 1,
-				Anchoring: national.Chained, Algorithms: []string{"SM2"}, Types: []string{"*"},
-				Peers: []national.Peer{{ID: c.id.String(), Addrs: []string{c.addr}}},
-			})
-		}
-	} else {
-		l = w.national[len(w.national)-1]
-		l.Provinces = slices.Clone(l.Provinces)
-		l.Previous = must(national.Read(w.chain[len(w.chain)-1])).Digest
-	}
-	l.Sequence++
-	l.Issued, l.NextUpdate = now, now.Add(30*24*time.Hour)
-	change(&l)
-	raw := must(l.Sign(key("n0"), key("n1")))
-	w.national = append(w.national, l)
-	w.chain = append(w.chain, raw)
-	return raw
+	return w.NextNational(change).Raw
 }
 
 func suspend(code trust.Province) func(*national.List) {
@@ -336,7 +274,7 @@ func leaf(position uint64, size int) []byte {
 }
 
 func issueHead(h head.Head, code trust.Province) []byte {
-	return must(h.Sign(key("h" + string(code))))
+	return must(h.Sign(key(string(code) + " head")))
 }
 
 var _ Registry = (*fakeRegistry)(nil)

@@ -155,7 +155,7 @@ func TestFalseProofsAreRefused(t *testing.T) {
 			"heads that agree":   file(good),
 			"one head twice":     file(evidence.Proof{Kind: evidence.Heads, Province: sh, A: one.Raw, B: one.Raw}),
 			"a stranger's heads": file(evidence.Proof{Kind: evidence.Heads, Province: sh, A: one.Raw, B: must(two.Sign(key("x")))}),
-			"national lists":     file(evidence.Proof{Kind: evidence.NationalLists, A: w.chain[0], B: w.chain[0]}),
+			"national lists":     file(evidence.Proof{Kind: evidence.NationalLists, A: w.Chain[0].Raw, B: w.Chain[0].Raw}),
 		} {
 			answerWith(w.at[gd], wire.EvidenceProtocol, func(*wire.EvidenceRequest) wire.Message { return &wire.EvidenceResponse{File: answer} })
 			w.at[zj].node.exchanger.fetcher.fetchProofs(t.Context(), w.at[gd].id, docs)

@@ -117,7 +117,7 @@ func (r *fakeRegistry) shorten(size int, drop ...uint64) {
 	}
 	s.New = stateOf(kept)
 	s.Old.Generation, s.New.Generation = held.Log.Generation, held.Log.Generation+1
-	r.compact(r.own, must(compaction.Read(must(s.Sign(key("l"+string(r.own)))))), len(r.leaves[r.own]))
+	r.compact(r.own, must(compaction.Read(must(s.Sign(key(string(r.own)+" list"))))), len(r.leaves[r.own]))
 }
 
 func leavesFrom(from, to uint64) (all [][]byte) {

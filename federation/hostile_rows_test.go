@@ -96,7 +96,7 @@ func signatureRows() []hostileRow {
 			raw := x.forged(func(*head.Head) {})
 			e := must(dsse.Parse(raw, 1<<20))
 			as := dsse.New(list.PayloadType, e.Payload)
-			if err := as.Sign(key("h" + string(gd))); err != nil {
+			if err := as.Sign(key(string(gd) + " head")); err != nil {
 				panic(err)
 			}
 			as.PayloadType = head.PayloadType
@@ -106,7 +106,7 @@ func signatureRows() []hostileRow {
 			x.pushHead(must(x.next2().Sign(key("h-retired"))))
 		})(refusedWith(trust.UnknownKey)),
 		row("a trust list under the stolen head key [snapshot_has_too_few_keys]", func(x *hostile) {
-			x.forgedList(func(l *list.List) []byte { return must(l.Sign(key("h" + string(gd)))) })
+			x.forgedList(func(l *list.List) []byte { return must(l.Sign(key(string(gd) + " head"))) })
 		})(refusedWith(trust.ThresholdMissed)),
 		row("a trust list without signatures [snapshot_does_not_meet_threshold]", func(x *hostile) {
 			x.forgedList(func(l *list.List) []byte { return must(l.Sign()) })
@@ -146,7 +146,7 @@ func shapeRows() []hostileRow {
 	payload := func(x *hostile, edit func([]byte) []byte) {
 		e := must(dsse.Parse(x.forged(func(*head.Head) {}), 1<<20))
 		changed := dsse.New(head.PayloadType, edit(e.Payload))
-		if err := changed.Sign(key("h" + string(gd))); err != nil {
+		if err := changed.Sign(key(string(gd) + " head")); err != nil {
 			panic(err)
 		}
 		x.pushHead(must(changed.Marshal()))
@@ -208,10 +208,10 @@ func nationalRows() []hostileRow {
 	grab := func(l *national.List) { l.Provinces = l.Provinces[2:] } // 440000 alone is left
 	return []hostileRow{
 		row("a national list under one key instead of two [snapshot_does_not_meet_threshold]", func(x *hostile) {
-			lure(x, x.nationalList(grab, "n0"))
+			lure(x, x.nationalList(grab, "national 0"))
 		})(refusedWith(trust.ThresholdMissed)),
 		row("a national list that one key signed twice [duplicate_sig_keyids]", func(x *hostile) {
-			lure(x, resigned(x.nationalList(grab, "n0"), func(e *dsse.Envelope) { e.Signatures = append(e.Signatures, e.Signatures[0]) }))
+			lure(x, resigned(x.nationalList(grab, "national 0"), func(e *dsse.Envelope) { e.Signatures = append(e.Signatures, e.Signatures[0]) }))
 		})(refusedWith(trust.ThresholdMissed)),
 		row("a national list under the peer's own keys [invalid_initial_root]", func(x *hostile) {
 			lure(x, x.nationalList(func(l *national.List) {
@@ -223,10 +223,10 @@ func nationalRows() []hostileRow {
 			lure(x, x.nationalList(grab))
 		})(refusedWith(trust.ThresholdMissed)),
 		row("a national list that skips a number [url_and_metadata_version_mismatch]", func(x *hostile) {
-			lure(x, x.nationalList(func(l *national.List) { l.Sequence++ }, "n0", "n1"))
+			lure(x, x.nationalList(func(l *national.List) { l.Sequence++ }, "national 0", "national 1"))
 		})(refusedWith(trust.Incomplete)),
 		row("a national list that follows another one", func(x *hostile) {
-			lure(x, x.nationalList(func(l *national.List) { l.Previous = trust.Digest{8} }, "n0", "n1"))
+			lure(x, x.nationalList(func(l *national.List) { l.Previous = trust.Digest{8} }, "national 0", "national 1"))
 		})(refusedWith(trust.WrongSuccession)),
 		row("garbage in place of a national list", func(x *hostile) {
 			lure(x, []byte("{}"))
@@ -237,7 +237,7 @@ func nationalRows() []hostileRow {
 		{name: "a number that nobody can show [snapshot_404]", silent: true, does: func(x *hostile) { lure(x) }},
 		{name: "the old list again and again", silent: true, does: func(x *hostile) {
 			for range 10 {
-				lure(x, x.w.chain[0])
+				lure(x, x.w.Chain[0].Raw)
 			}
 		}},
 	}
@@ -245,10 +245,9 @@ func nationalRows() []hostileRow {
 
 // nationalList returns a list that follows the one in force, as edit leaves it, under so many signatures.
 func (x *hostile) nationalList(edit func(*national.List), signers ...string) []byte {
-	last := len(x.w.national) - 1
-	l := x.w.national[last]
+	l := x.w.National().List
 	l.Provinces = slices.Clone(l.Provinces)
-	l.Previous, l.Sequence, l.Issued = must(national.Read(x.w.chain[last])).Digest, l.Sequence+1, trust.TimeOf(time.Now())
+	l.Previous, l.Sequence, l.Issued = x.w.National().Digest, l.Sequence+1, trust.TimeOf(time.Now())
 	edit(&l)
 	e := dsse.New(national.PayloadType, must(l.Payload()))
 	for _, name := range signers {

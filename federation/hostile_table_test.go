@@ -50,7 +50,7 @@ func (x *hostile) next() head.Head {
 func (x *hostile) forged(edit func(*head.Head)) []byte {
 	h := x.next()
 	edit(&h)
-	return must(h.Sign(key("h" + string(gd))))
+	return must(h.Sign(key(string(gd) + " head")))
 }
 
 func (x *hostile) push(m wire.Push) {

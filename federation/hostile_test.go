@@ -156,7 +156,7 @@ func TestLyingSource(t *testing.T) {
 	other := func(r *fakeRegistry) []byte {
 		l := r.View().Provinces[sh].List.Evaluated().List
 		l.Number, l.Previous = l.Number+1, trust.Digest{1}
-		return must(l.Sign(key("l" + string(sh))))
+		return must(l.Sign(key(string(sh) + " list")))
 	}
 	lies := map[string]func(liar *cluster, truth *fakeRegistry){
 		"leaves altered": func(liar *cluster, truth *fakeRegistry) {

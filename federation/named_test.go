@@ -21,7 +21,7 @@ func (w *world) names(at, c trust.Province, ids ...peer.ID) {
 	for _, id := range ids {
 		l.Peers = append(l.Peers, national.Peer{ID: id.String()})
 	}
-	doc := must(list.Read(must(l.Sign(key("l" + string(c))))))
+	doc := must(list.Read(must(l.Sign(key(string(c) + " list")))))
 	w.at[at].reg.change(c, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).Held() })
 }
 

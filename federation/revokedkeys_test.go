@@ -24,7 +24,7 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 					}
 				}
 			}
-			old, next := "l"+string(sh), "next list key"
+			old, next := string(sh)+" list", "next list key"
 			publish := func(raw []byte) {
 				for _, code := range []trust.Province{sh, zj, gd} {
 					if err := w.at[code].reg.AdoptNational(t.Context(), [][]byte{raw}); err != nil {

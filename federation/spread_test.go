@@ -152,7 +152,7 @@ func TestRivalNationalListIsShown(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		second := w.publishNational(func(*national.List) {})
-		w.national, w.chain = w.national[:1], w.chain[:1]
+		w.Chain = w.Chain[:1]
 		rival := w.publishNational(func(l *national.List) { l.Operator = "another" })
 		if err := errors.Join(w.at[sh].reg.AdoptNational(t.Context(), [][]byte{second}), w.at[zj].reg.AdoptNational(t.Context(), [][]byte{rival})); err != nil {
 			t.Fatal(err)

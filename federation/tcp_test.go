@@ -117,7 +117,7 @@ func unlistedGetsNothing(t *testing.T, c *cluster) {
 
 func TestConfigIsChecked(t *testing.T) {
 	good := func() Config {
-		return Config{Identity: identityOf("x"), Listen: "127.0.0.1:0", Own: sh, Registry: newFakeRegistry(sh, newWorld(t, sh).chain[0])}
+		return Config{Identity: identityOf("x"), Listen: "127.0.0.1:0", Own: sh, Registry: newFakeRegistry(sh, newWorld(t, sh).Chain[0].Raw)}
 	}
 	if _, err := good().complete(); err != nil {
 		t.Fatalf("complete() of a good configuration = %v", err)
