@@ -34,7 +34,7 @@ func (s *story) documents(ctx context.Context) error {
 	if err := s.verify(ctx, "拍照亮证码 photo of a code", from, verdict.Request{Credential: photo}, at, expect{"valid", ""}); err != nil {
 		return err
 	}
-	if err := s.verify(ctx, "只拍到网址 a link, no credential", from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {
+	if err := s.verify(ctx, "只拍到网址 only a link", from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {
 		return err
 	}
 	if err := s.presented(ctx, from, at); err != nil {
