@@ -17,7 +17,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -60,7 +59,7 @@ func Open(ctx context.Context, cfg Config) (*Province, error) {
 		return nil, err
 	}
 	p := &Province{Registry: r, CA: w.Provinces[Code].CA, Issuers: w.Provinces[Code].Authorities, world: w}
-	p.Known = knownkeys.New(p, knownkeys.DefaultBudget, slog.New(slog.DiscardHandler))
+	p.Known = knownkeys.New(r, knownkeys.DefaultBudget, slog.New(slog.DiscardHandler))
 	p.close = Background(p.Known.Run, stop)
 	if err := p.publish(ctx, p.TrustList(1, trust.Digest{}, nil)); err != nil {
 		return nil, errors.Join(err, p.Close())
@@ -87,18 +86,10 @@ func newWorld(cfg Config) *trusttest.World {
 // Close stops the registry and returns its error, if any. It keeps the data directory and is idempotent.
 func (p *Province) Close() error { return p.close() }
 
-// View returns the registry's current view.
-func (p *Province) View() *registry.View {
-	reading := p.Registry.Reading()
-	defer reading.Close()
-	return reading.View
-}
-
-// Changed returns a channel that is closed when the view changes.
-func (p *Province) Changed() <-chan struct{} { return p.Registry.Changed() }
-
 // NextNational returns the envelope of a national list that follows the one in force.
-func (p *Province) NextNational() []byte { return p.world.Successor(p.View().National, nil).Raw }
+func (p *Province) NextNational() []byte {
+	return p.world.Successor(p.Registry.View().National, nil).Raw
+}
 
 // TrustList returns the envelope of a trust list with the initial anchors. previous is zero for number 1. change, which may be nil,
 // edits the list before it is signed.
@@ -114,7 +105,7 @@ func (p *Province) TrustList(number uint64, previous trust.Digest, change func(*
 
 // Publish publishes the next TrustList and waits until a head covers it.
 func (p *Province) Publish(ctx context.Context, change func(*list.List)) error {
-	current := p.View().Provinces[Code].List
+	current := p.Registry.View().Provinces[Code].List
 	return p.publish(ctx, p.TrustList(current.Number+1, current.Digest, change))
 }
 
@@ -128,7 +119,7 @@ func (p *Province) publish(ctx context.Context, envelope []byte) error {
 // WaitHead waits until a signed head covers the current national list, trust list and log.
 func (p *Province) WaitHead(ctx context.Context) error {
 	for {
-		changed, v := p.Changed(), p.View()
+		changed, v := p.Registry.Changed(), p.Registry.View()
 		if own := v.Provinces[Code]; own != nil && own.List != nil && own.Head != nil && own.Head.TrustList.Digest == own.List.Digest &&
 			own.Head.Head.Log.Size == own.Log.Size && own.Head.NationalList.Digest == v.National.Digest {
 			return nil
