@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// steady are the packages outside this module whose answer follows from what they are asked, in every build and on every machine.
-// Versions of modules are pinned; of the standard library it has been made sure. instead has exceptions.
-var steady = []string{
+// deterministic lists external packages whose results depend only on their inputs, in every build and on every machine.
+// Modules are pinned, and the standard packages were reviewed. forbidden lists exceptions.
+var deterministic = []string{
 	"bytes", "cmp", "encoding", "encoding/base64", "encoding/binary", "encoding/hex", "errors", "fmt", "hash", "io", "maps", "math/big", "math/bits", "reflect",
 	"slices", "sort", "strconv", "strings", "sync", "sync/atomic", "time", "unicode/utf16", "unicode/utf8",
 	"crypto", "crypto/ecdsa", "crypto/elliptic", "crypto/rsa", "crypto/sha256", "crypto/sha512", // mathematics, within the bounds of trust/certs
@@ -19,16 +19,16 @@ var steady = []string{
 }
 
 const (
-	tables  = "it asks the Go toolchain's tables of Unicode, which grow; use trust/characters, or compare bytes"
+	tables  = "it uses the toolchain's Unicode tables, which grow; use trust/characters, or compare bytes"
 	clock   = "nodes apply at different times; the command carries its own"
 	zone    = "the time zone is the machine's; use trust.Time"
 	order   = "equal elements come in an order that changes with the toolchain; use slices.SortStableFunc"
-	parsing = "what it takes changes with the toolchain and its settings (GODEBUG)"
-	ranged  = "a map has another order each time; sort the keys (slices.Sorted(maps.Keys(m)))"
+	parsing = "the accepted input changes with the toolchain and its settings (GODEBUG)"
+	ranged  = "map order is random; sort the keys (slices.Sorted(maps.Keys(m)))"
 )
 
-// instead says why something may not be used below apply, and what may: whole packages, functions and variables.
-var instead = map[string]string{
+// forbidden maps the packages, functions and variables that apply must not use to the reason and the alternative.
+var forbidden = map[string]string{
 	"unicode": tables, "golang.org/x/text/unicode/norm": tables, "golang.org/x/text/cases": tables, "golang.org/x/text/width": tables,
 	"strings.ToLower": tables, "strings.ToUpper": tables, "strings.ToTitle": tables, "strings.Title": tables, "strings.EqualFold": tables, "strings.Fields": tables,
 	"strings.TrimSpace": tables, "strings.FieldsSeq": tables, "bytes.ToLower": tables, "bytes.ToUpper": tables, "bytes.ToTitle": tables, "bytes.Title": tables,
@@ -41,29 +41,29 @@ var instead = map[string]string{
 	"net/url": parsing + "; use trust/characters", "net/netip": parsing + "; use trust/characters", "net": parsing + "; use trust/characters", "net/mail": parsing, "mime": parsing,
 	"encoding/json": parsing + "; use trust/strictjson", "encoding/json/v2": parsing + "; use trust/strictjson", "encoding/xml": parsing, "regexp": parsing, "text/template": parsing,
 	"crypto/x509": parsing + "; use trust/certs", "github.com/emmansun/gmsm/smx509": parsing + "; use trust/certs", "encoding/asn1.Unmarshal": parsing + "; use cryptobyte",
-	"os": "the environment, the disk and the process are this node's alone", "runtime": "it tells of this machine", "hash/maphash": "it is seeded anew in each process",
-	"math/rand": "each node throws other dice", "math/rand/v2": "each node throws other dice", "crypto/rand": "each node throws other dice",
+	"os": "the environment, the disk and the process are this node's alone", "runtime": "it depends on the machine", "hash/maphash": "it is seeded anew in each process",
+	"math/rand": "random values differ between nodes", "math/rand/v2": "random values differ between nodes", "crypto/rand": "random values differ between nodes",
 	"maps.Keys": ranged, "maps.Values": ranged, "maps.All": ranged, "(reflect.Value).MapRange": ranged, "(reflect.Value).MapKeys": ranged,
 }
 
-// harmless are functions that do what is not allowed elsewhere, and why their result does not show it.
+// harmless maps exempt functions to the reason why their results are deterministic.
 var harmless = map[string]string{
 	"trust/strictjson.appendMap":             "sorts",
-	"(*trust/statuslog.Kind).UnmarshalText":  "each name stands once",
+	"(*trust/statuslog.Kind).UnmarshalText":  "names are unique",
 	"consensus/state.byKey":                  "no two are equal",
-	"(*trust/sm2sig.Tables).wakeUp":          "how fast a signature is verified is chance, the answer is not",
+	"(*trust/sm2sig.Tables).wakeUp":          "randomness affects only the speed",
 	"trust/certs.canonicalRDN":               "equal ones are the same bytes",
-	"(*trust/budget.Budget).Err":             "nobody ends a budget within apply: it is made with nil",
+	"(*trust/budget.Budget).Err":             "apply's budgets cannot be canceled",
 	"trust/certs.pssHashes":                  "fills another map",
-	"consensus/state.DecompressList":         "a frame holds the same bytes for every reader (RFC 8878); applying hands on how to read a list, and reads none",
-	"trust/strictjson.appendValue":           "writes fractions for the output of commands; no signed form has any",
-	"trust/strictjson.appendFloat":           "writes fractions for the output of commands; no signed form has any",
-	"(*trust/strictjson.scanner).readNumber": "takes whole numbers alone",
+	"consensus/state.DecompressList":         "decompression is deterministic (RFC 8878); apply passes this function on without calling it",
+	"trust/strictjson.appendValue":           "only command output has floats; signed formats have none",
+	"trust/strictjson.appendFloat":           "only command output has floats; signed formats have none",
+	"(*trust/strictjson.scanner).readNumber": "accepts only integers",
 }
 
-// TestApplyRestsOnStateAndCommand: what the replicas of a cluster agree on follows from the log alone. Whatever the state machine can
-// call is looked at: nothing may ask the toolchain's tables, the environment, the clock, the order of a map, fractions or parsers
-// that change. The nodes of a cluster have different builds while they are upgraded, and one that decides otherwise splits it.
+// TestApplyRestsOnStateAndCommand checks that the replicated state depends only on the log. Code reachable from apply must not use
+// Unicode tables, the environment, the clock, map order, floating point or unstable parsers. Nodes run different builds during an
+// upgrade, and a different result would split the cluster.
 func TestApplyRestsOnStateAndCommand(t *testing.T) {
 	r := loadReach(t, "./consensus/state", "consensus/store")
 	r.start(t, "consensus/state.Load")
@@ -94,7 +94,7 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 			}
 		case *ast.Ident:
 			if used := r.info.Uses[n]; !sorted[n] {
-				if why := unsteady(used, r.packages); why != "" {
+				if why := whyForbidden(used, r.packages); why != "" {
 					fault(short(used), why)
 				}
 			}
@@ -111,8 +111,8 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 	}
 }
 
-// unsteady says why an object of another module or of the standard library may not be used; empty: it may.
-func unsteady(used types.Object, own map[string]*types.Package) string {
+// whyForbidden returns the reason why apply must not use an external object, or "" if it may.
+func whyForbidden(used types.Object, own map[string]*types.Package) string {
 	if used == nil || used.Pkg() == nil || own[used.Pkg().Path()] != nil {
 		return ""
 	}
@@ -125,14 +125,14 @@ func unsteady(used types.Object, own map[string]*types.Package) string {
 }
 
 func why(name, path string) string {
-	if why := instead[name]; why != "" {
+	if why := forbidden[name]; why != "" {
 		return why
 	}
-	if why := instead[path]; why != "" {
+	if why := forbidden[path]; why != "" {
 		return why
 	}
-	if contains(steady, path) || strings.HasPrefix(name, "(encoding/asn1.") || name == "encoding/asn1.NullBytes" {
+	if contains(deterministic, path) || strings.HasPrefix(name, "(encoding/asn1.") || name == "encoding/asn1.NullBytes" {
 		return ""
 	}
-	return "nobody has made sure that it answers alike in every build; do so and add its package to `steady`, or use another"
+	return "not reviewed; check that it behaves the same in every build and add its package to `deterministic`"
 }

@@ -15,9 +15,9 @@ import (
 
 const module = "github.com/hutong-project/hutong"
 
-// rooms lists, for each part of the house, which other parts it may import. Imports run one way:
-// cmd → node → {consensus, federation} → trust; consensus and federation do not know each other.
-var rooms = map[string][]string{
+// layers maps each top-level directory to those it may import. Imports run one way:
+// cmd → node → {consensus, federation} → trust; consensus and federation do not import each other.
+var layers = map[string][]string{
 	"trust":      {"trust"},
 	"consensus":  {"consensus", "trust"},
 	"federation": {"federation", "trust"},
@@ -29,8 +29,8 @@ var rooms = map[string][]string{
 	".":          {},
 }
 
-// only lists who may import a library that must stay behind one door. A test file counts like any other.
-var only = map[string][]string{
+// importers maps a restricted library to the directories that may import it, tests included.
+var importers = map[string][]string{
 	"github.com/emmansun/gmsm":            {"trust/sm3", "trust/sm2sig", "trust/certs", "node/keyfile"},
 	"github.com/hashicorp/raft":           {"consensus"},
 	"github.com/hashicorp/raft-autopilot": {"consensus"},
@@ -46,8 +46,8 @@ var only = map[string][]string{
 	"github.com/spf13/cobra":              {"cmd"},
 }
 
-// pure lists what nothing under trust may import outside its tests: no I/O, no clock of its own, no network.
-var pure = []string{"os", "net", "net/http", "io/ioutil", "os/exec", "database/sql"}
+// ioPackages lists the packages that trust may import only in tests.
+var ioPackages = []string{"os", "net", "net/http", "io/ioutil", "os/exec", "database/sql"}
 
 func TestImportsRunOneWay(t *testing.T) {
 	files := 0
@@ -81,10 +81,10 @@ func checkFile(t *testing.T, path string) error {
 		return err
 	}
 	dir := filepath.ToSlash(filepath.Dir(path))
-	room, _, _ := strings.Cut(dir, "/")
-	allowed, known := rooms[room]
+	layer, _, _ := strings.Cut(dir, "/")
+	allowed, known := layers[layer]
 	if !known {
-		t.Errorf("%s: %q is not a room of the house; DESIGN lists them", path, room)
+		t.Errorf("%s: %q is not a known top-level directory; see docs/architecture.md", path, layer)
 		return nil
 	}
 	for _, imp := range parsed.Imports {
@@ -95,36 +95,35 @@ func checkFile(t *testing.T, path string) error {
 		if rest, own := strings.CutPrefix(name, module+"/"); own {
 			target, _, _ := strings.Cut(rest, "/")
 			if !contains(allowed, target) {
-				t.Errorf("%s imports %s: %s may import %v", path, name, room, allowed)
+				t.Errorf("%s imports %s: %s may import %v", path, name, layer, allowed)
 			}
 			continue
 		}
-		checkDoors(t, path, dir, name)
+		checkLibrary(t, path, dir, name)
 	}
 	return nil
 }
 
-func checkDoors(t *testing.T, path, dir, name string) {
-	for library, doors := range only {
+func checkLibrary(t *testing.T, path, dir, name string) {
+	for library, owners := range importers {
 		if name != library && !strings.HasPrefix(name, library+"/") {
 			continue
 		}
 		open := false
-		for _, door := range doors {
-			open = open || dir == door || strings.HasPrefix(dir, door+"/")
+		for _, owner := range owners {
+			open = open || dir == owner || strings.HasPrefix(dir, owner+"/")
 		}
 		if !open {
-			t.Errorf("%s imports %s: only %v may", path, name, doors)
+			t.Errorf("%s imports %s: only %v may", path, name, owners)
 		}
 	}
 	inTest := strings.HasSuffix(path, "_test.go") || strings.HasPrefix(dir, "trust/trusttest")
-	if strings.HasPrefix(dir, "trust") && !inTest && contains(pure, name) {
+	if strings.HasPrefix(dir, "trust") && !inTest && contains(ioPackages, name) {
 		t.Errorf("%s imports %s: trust does no I/O", path, name)
 	}
 }
 
-// TestWhatShips: every build compiles what the program imports, and every node carries it. libp2p.New alone would bring QUIC and WebRTC.
-// Nothing that this module has for its tests, measurements and faults belongs there.
+// TestWhatShips checks that the program imports no test helpers, benchmarks or unused transports. libp2p.New would add QUIC and WebRTC.
 func TestWhatShips(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./cmd/hutong").Output()
 	if err != nil {
@@ -151,8 +150,7 @@ func TestWhatShips(t *testing.T) {
 	}
 }
 
-// TestDirectDependenciesAreDocumented holds docs/dependencies.md to go.mod: each direct dependency has a line with the
-// version in use.
+// TestDirectDependenciesAreDocumented checks that docs/dependencies.md lists each direct dependency with its version.
 func TestDirectDependenciesAreDocumented(t *testing.T) {
 	mod, err := os.ReadFile("go.mod")
 	if err != nil {

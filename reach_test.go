@@ -15,8 +15,8 @@ import (
 	"testing"
 )
 
-// A reach is what some functions of this module can call, found in the source. Where it can't tell it says more, not less: a
-// method called through an interface stands for all methods of that name, and a type for its methods that libraries call.
+// A reach is the code reachable from some functions of this module. It overestimates: an interface call reaches all methods of that
+// name, and a type reaches the methods that libraries call implicitly.
 type reach struct {
 	files    *token.FileSet
 	packages map[string]*types.Package // of this module, by path
@@ -27,11 +27,10 @@ type reach struct {
 	queue    []types.Object
 }
 
-// called are methods that readers and writers of JSON and CBOR, and fmt, find by themselves.
+// called lists the methods that fmt and the JSON and CBOR codecs call implicitly.
 var called = []string{"UnmarshalText", "MarshalText", "UnmarshalJSON", "MarshalJSON", "UnmarshalCBOR", "MarshalCBOR", "IsZero", "String", "Error"}
 
-// loadReach reads a package of this module and all that it imports. Where something outside the module or in the packages beyond leads
-// is not followed.
+// loadReach loads a package and its imports. It does not follow calls into other modules or into the packages in beyond.
 func loadReach(t *testing.T, root string, beyond ...string) *reach {
 	t.Helper()
 	const form = "{{.ImportPath}}\t{{.Export}}\t{{.Dir}}\t{{join .GoFiles \",\"}}"
@@ -108,7 +107,7 @@ func (r *reach) addFile(file *ast.File) {
 	}
 }
 
-// add puts a function or variable of this module into the reach; by uses it.
+// add records that by uses o, a function or variable of this module.
 func (r *reach) add(o, by types.Object) {
 	if f, ok := o.(*types.Func); ok {
 		o = f.Origin()
@@ -134,7 +133,7 @@ func (r *reach) start(t *testing.T, name string) {
 	t.Fatalf("there is no %s: the test looks in the wrong place", name)
 }
 
-// walk goes through all that is reached and calls visit with each node of its source.
+// walk calls visit for each syntax node of the reachable code.
 func (r *reach) walk(visit func(in types.Object, n ast.Node)) {
 	for len(r.queue) > 0 {
 		o := r.queue[0]
@@ -176,7 +175,7 @@ func (r *reach) use(used, by types.Object) {
 	}
 }
 
-// path tells how o is reached.
+// path returns the chain of references that leads to o.
 func (r *reach) path(o types.Object) string {
 	steps := []string{short(o)}
 	for o = r.from[o]; o != nil; o = r.from[o] {

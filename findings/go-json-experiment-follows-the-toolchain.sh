@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# What: github.com/go-json-experiment/json v0.0.0-20260820222146-c27c302e5fc3 under Go 1.26.8 and Go 1.27.0.
+# Software: github.com/go-json-experiment/json v0.0.0-20260820222146-c27c302e5fc3 under Go 1.26.8 and Go 1.27.0.
 # Behaviour: pinning the module does not pin the parser. Built with Go 1.27, or with GOEXPERIMENT=jsonv2, the module is a list of aliases for the
 #   toolchain's encoding/json/v2 and jsontext; only an older toolchain compiles the module's own code.
-# Who meets it: programs that must decide alike on several machines, such as replicas of a state machine or verifiers of signed JSON lists. Two
+# Affects: programs that must decide alike on several machines, such as replicas of a state machine or verifiers of signed JSON lists. Two
 #   builds of one commit with one go.sum read documents with two different parsers, and a fix in the module reaches only one of them.
-# Needs: Go (it fetches both toolchains as modules). Works in a temporary folder.
+# Needs: Go (it fetches both toolchains as modules). Works in a temporary directory.
 set -euo pipefail
 cd "$(mktemp -d)"; trap 'rm -rf "$PWD"' EXIT
 cat >main.go <<'GO'

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# What: OpenSSL 3.0.20 (Debian libssl-dev 3.0.20-1~deb12u2), ASN1_BIT_STRING_set and i2d_ASN1_BIT_STRING.
+# Software: OpenSSL 3.0.20 (Debian libssl-dev 3.0.20-1~deb12u2), ASN1_BIT_STRING_set and i2d_ASN1_BIT_STRING.
 # Behaviour: a BIT STRING that is made of whole bytes loses the zero bits at its end. The last byte 0x80 is written with 7 unused bits, and a last
-#   byte 0x00 is not written at all. Only with the flag ASN1_STRING_FLAG_BITS_LEFT does the value stay what it was.
-# Who meets it: whoever reads electronic seals (GB/T 38540, GM/T 0031) or other signed values in a BIT STRING that software on OpenSSL wrote without
-#   that flag. An expert expects "0 unused bits" and as many bytes as went in, so a strict reader refuses every second such value; one in 256
+#   byte 0x00 is not written at all. The flag ASN1_STRING_FLAG_BITS_LEFT preserves the value.
+# Affects: readers of electronic seals (GB/T 38540, GM/T 0031) or other signed values in a BIT STRING that software on OpenSSL wrote without
+#   that flag. A strict reader expects 0 unused bits and the full length, so it rejects half of these values; one in 256
 #   is a byte short.
-# Needs: Debian 12, apt-get, gcc. Works in a temporary folder and installs nothing.
+# Needs: Debian 12, apt-get, gcc. Works in a temporary directory and installs nothing.
 set -euo pipefail
 version=3.0.20-1~deb12u2
 cd "$(mktemp -d)"; trap 'rm -rf "$PWD"' EXIT

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// issuerStatus returns revoke, suspend or reinstate. If choices is not empty, it is the help of --status.
+// issuerChange returns revoke, suspend or reinstate. If choices is not empty, it is the help of --status.
 func issuerChange(verb, short string, status statuslog.Status, choices string) *cobra.Command {
 	e := statuslog.Event{Kind: statuslog.KindCredential}
 	name := status.String()

@@ -51,8 +51,8 @@ load() {
   set +a
 }
 
-# settle chooses names and addresses and records them first, so that down can clean up a partial start.
-settle() {
+# choose_names chooses names and addresses and records them first, so that down can clean up a partial start.
+choose_names() {
   [ ! -e "$dir" ] || [ -z "$(ls -A "$dir")" ] || die "$dir is not empty; \`up.sh down $dir\` removes a federation"
   mkdir -p "$dir"
   [ -O "$dir" ] || die "$dir is another user's"
@@ -223,7 +223,7 @@ if [ "$command" = down ]; then
   exit
 fi
 docker version >/dev/null 2>&1 || die "no Docker engine answers"
-settle
+choose_names
 trap '[ $? -eq 0 ] || say "not all of it came up; remove what did with: $here/up.sh down $dir" >&2' EXIT
 say "building the image"
 image

@@ -39,7 +39,7 @@ const linearizable = "linearizable"
 // catchUpTimeout limits how long a request waits for the consistency that it demands.
 const catchUpTimeout = 5 * time.Second
 
-// readWish reads the parameters consistency (local or linearizable) and index; empty ones are absent.
+// checkConsistency validates the consistency parameter: local, linearizable or empty.
 func checkConsistency(level string) error {
 	if level != "" && level != "local" && level != linearizable {
 		return trust.Refuse(trust.Malformed, "consistency: want local or linearizable")

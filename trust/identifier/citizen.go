@@ -10,25 +10,24 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Citizen is a citizen number (公民身份号码). No way of printing or encoding it shows the number: only Number does.
-// Two Citizens are compared by Number.
+// A Citizen is a citizen number (公民身份号码). Printing and encoding never reveal it.
+// Use Number to read or compare it.
 type Citizen struct {
-	// A pointer, as fmt walks into unexported fields of an enclosing struct without calling our methods, and stops
-	// at a pointer.
+	// fmt prints unexported fields of an enclosing struct without calling their methods, but it does not follow this pointer.
 	number *[18]byte
 }
 
 const maskedCitizen = "******************"
 
-// CitizenChecks are the rules for a citizen number, each by itself.
+// CitizenChecks has the result of each rule for a citizen number.
 type CitizenChecks struct {
 	Form     bool // 17 digits and a digit or capital X
 	Check    bool // form, and the check character of ISO 7064 MOD 11-2
-	Date     bool // the birth date is a day of the calendar
+	Date     bool // the birth date exists
 	Province bool // the first two digits are a province's, or those of a residence permit
 }
 
-// OK reports whether all rules hold.
+// OK reports whether all checks passed.
 func (c CitizenChecks) OK() bool { return c.Form && c.Check && c.Date && c.Province }
 
 // CheckCitizen tests s against each rule.
@@ -45,8 +44,8 @@ func CheckCitizen(s string) (c CitizenChecks) {
 	return c
 }
 
-// ParseCitizen reads a number for which all rules hold; else the error is a *RefusedError. Lower-case x is refused,
-// as is the form of 15 digits, which is no longer in use.
+// ParseCitizen parses a citizen number. It returns a *RefusedError if a check fails. It rejects a lower-case x and the obsolete
+// 15-digit form.
 func ParseCitizen(s string) (Citizen, error) {
 	const what = "citizen number"
 	switch c := CheckCitizen(s); {
@@ -78,8 +77,8 @@ func (c Citizen) Province() trust.Province {
 	return citizenProvince(c.Number())
 }
 
-// citizenProvince reads the province off an area code. 81, 82 and 83 also begin the numbers on residence permits of
-// Hong Kong, Macao and Taiwan residents, the last of which has no entry of its own in GB/T 2260.
+// citizenProvince returns the province of an area code. Residence permits for Hong Kong, Macao and Taiwan start with 81, 82 and 83.
+// GB/T 2260 has no entry for 83.
 func citizenProvince(number string) trust.Province {
 	if number[:2] == "83" {
 		return "710000"
@@ -100,19 +99,19 @@ func citizenCheck(first17 string) byte {
 	return "10X98765432"[sum%11]
 }
 
-// String returns stars.
+// String returns asterisks.
 func (c Citizen) String() string { return maskedCitizen }
 
-// GoString returns stars.
+// GoString returns asterisks.
 func (c Citizen) GoString() string { return maskedCitizen }
 
-// Format writes stars, whatever the verb.
+// Format writes asterisks, whatever the verb.
 func (c Citizen) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, maskedCitizen) }
 
-// LogValue returns stars.
+// LogValue returns asterisks.
 func (c Citizen) LogValue() slog.Value { return slog.StringValue(maskedCitizen) }
 
-// MarshalText refuses: a citizen number is not written by accident.
+// MarshalText always fails, to prevent accidental disclosure.
 func (c Citizen) MarshalText() ([]byte, error) {
-	return nil, errors.New("writing a citizen number as text: it may only be written on purpose, through Number")
+	return nil, errors.New("writing a citizen number as text: call Number explicitly")
 }
