@@ -18,6 +18,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -26,7 +28,7 @@ import (
 
 const (
 	backoff       = 30 * time.Second // after a failed fetch
-	maxConcurrent = 4                // fetches
+	maxConcurrent = 4                // fetches for one province
 	extension     = ".pem"           // follows the key's SM3 in a file name
 )
 
@@ -55,15 +57,27 @@ type Keeper struct {
 	cfg Config
 	own map[trust.Digest]bool
 
+	files sync.Mutex // serializes keep and forget, so that a forgotten key leaves no file; locked before mu
+
 	mu   sync.RWMutex
 	held map[trust.Digest]*statuslog.SubjectKey
+	busy map[trust.Province]bool // provinces with a running fetchAll
 
-	tried map[trust.Digest]time.Time // owned by Run
+	tried map[listing]time.Time // owned by Run
+}
+
+// A listing is a key that a province's trust list names. Several provinces may name the same key.
+type listing struct {
+	province trust.Province
+	digest   trust.Digest
 }
 
 // Open loads previously fetched keys. It removes unreadable ones, which Run fetches again.
 func Open(cfg Config) (*Keeper, error) {
-	k := &Keeper{cfg: cfg, own: map[trust.Digest]bool{}, held: map[trust.Digest]*statuslog.SubjectKey{}, tried: map[trust.Digest]time.Time{}}
+	k := &Keeper{
+		cfg: cfg, own: map[trust.Digest]bool{}, held: map[trust.Digest]*statuslog.SubjectKey{},
+		busy: map[trust.Province]bool{}, tried: map[listing]time.Time{},
+	}
 	for _, key := range cfg.Own {
 		k.held[key.Digest()], k.own[key.Digest()] = key, true
 	}
@@ -114,15 +128,20 @@ func (k *Keeper) Missing() int {
 	return missing
 }
 
-// Run fetches missing keys and drops unlisted ones until ctx ends.
+// Run fetches missing keys and drops unlisted ones until ctx ends. Provinces are fetched independently, so a slow one delays only its
+// own keys.
 func (k *Keeper) Run(ctx context.Context, from Source) error {
 	pace := time.NewTicker(backoff / 2)
 	defer pace.Stop()
+	var fetchers sync.WaitGroup
+	defer fetchers.Wait()
 	for {
 		changed := k.cfg.Registry.Changed() // before the view is read, so that no change is missed
 		view := k.cfg.Registry.View()
 		k.forget(view)
-		k.fetch(ctx, view, from)
+		for code, digests := range k.claimDue(view) {
+			fetchers.Go(func() { k.fetchAll(ctx, from, code, digests) })
+		}
 		select {
 		case <-ctx.Done():
 			return nil
@@ -139,41 +158,44 @@ func (k *Keeper) Run(ctx context.Context, from Source) error {
 	}
 }
 
-// wanted maps each listed key to the first province that lists it.
-func wanted(view *registry.View) map[trust.Digest]trust.Province {
-	named := map[trust.Digest]trust.Province{}
-	for _, code := range view.Codes() {
-		p := view.Provinces[code]
+// wanted maps each listed key to the provinces that list it.
+func wanted(view *registry.View) map[trust.Digest][]trust.Province {
+	named := map[trust.Digest][]trust.Province{}
+	for code, p := range view.Provinces {
 		if p.List == nil {
 			continue
 		}
 		for _, digest := range p.List.SubjectKeys() {
-			if _, known := named[digest]; !known {
-				named[digest] = code
-			}
+			named[digest] = append(named[digest], code)
 		}
 	}
 	return named
 }
 
-// fetch requests each missing key that is not in backoff.
-func (k *Keeper) fetch(ctx context.Context, view *registry.View, from Source) {
-	now := time.Now()
-	slots := make(chan struct{}, maxConcurrent)
-	var group sync.WaitGroup
-	defer group.Wait()
-	for digest, code := range wanted(view) {
-		if k.SubjectKey(digest) != nil || now.Sub(k.tried[digest]) < backoff {
-			continue
+// claimDue returns the missing keys that are not in backoff, and marks their provinces as busy. It skips provinces that are already busy.
+func (k *Keeper) claimDue(view *registry.View) map[trust.Province][]trust.Digest {
+	named, due := wanted(view), map[trust.Province][]trust.Digest{}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for digest, codes := range named {
+		for _, code := range codes {
+			if at := (listing{code, digest}); k.held[digest] == nil && !k.busy[code] && time.Since(k.tried[at]) >= backoff {
+				due[code], k.tried[at] = append(due[code], digest), time.Now()
+			}
 		}
-		k.tried[digest] = now
-		select {
-		case slots <- struct{}{}:
-		case <-ctx.Done():
-			return
-		}
-		group.Go(func() {
-			defer func() { <-slots }()
+	}
+	for code := range due {
+		k.busy[code] = true
+	}
+	return due
+}
+
+// fetchAll fetches keys of one province and then clears its busy mark.
+func (k *Keeper) fetchAll(ctx context.Context, from Source, code trust.Province, digests []trust.Digest) {
+	var group errgroup.Group
+	group.SetLimit(maxConcurrent)
+	for _, digest := range digests {
+		group.Go(func() error {
 			key, err := from.SubjectKey(ctx, code, digest)
 			if err == nil {
 				err = k.keep(digest, key)
@@ -181,8 +203,13 @@ func (k *Keeper) fetch(ctx context.Context, view *registry.View, from Source) {
 			if err != nil && ctx.Err() == nil {
 				k.cfg.Logger.Debug("a subject key cannot be fetched yet", "province", code, "digest", digest.Short(), "error", err)
 			}
+			return nil
 		})
 	}
+	_ = group.Wait() // the tasks log their errors
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.busy, code)
 }
 
 // keep stores a fetched key. If the write fails, the key stays in memory until the node stops.
@@ -190,6 +217,8 @@ func (k *Keeper) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	if key.Digest() != digest {
 		return trust.Refuse(trust.Contradiction, "a subject key does not have the requested SM3")
 	}
+	k.files.Lock()
+	defer k.files.Unlock()
 	k.mu.Lock()
 	k.held[digest] = key
 	k.mu.Unlock()
@@ -206,11 +235,13 @@ func (k *Keeper) forget(view *registry.View) {
 		return
 	}
 	named := wanted(view)
-	maps.DeleteFunc(k.tried, func(d trust.Digest, _ time.Time) bool { return named[d] == "" })
+	maps.DeleteFunc(k.tried, func(at listing, _ time.Time) bool { return named[at.digest] == nil })
+	k.files.Lock()
+	defer k.files.Unlock()
 	k.mu.Lock()
 	var gone []trust.Digest
 	for digest := range k.held {
-		if named[digest] == "" && !k.own[digest] {
+		if named[digest] == nil && !k.own[digest] {
 			gone = append(gone, digest)
 			delete(k.held, digest)
 		}

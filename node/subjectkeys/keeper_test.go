@@ -207,3 +207,41 @@ func TestInvalidStoredKeys(t *testing.T) {
 		t.Errorf("files left = %v, %v, want the one that is no key's", left, err)
 	}
 }
+
+// stalling is a Source that responds only for the province there.
+type stalling struct{ *source }
+
+func (s stalling) SubjectKey(ctx context.Context, code trust.Province, d trust.Digest) (*statuslog.SubjectKey, error) {
+	if code != there {
+		<-ctx.Done()
+	}
+	return s.source.SubjectKey(ctx, code, d)
+}
+
+// A province that never responds does not delay the key of another, even if it lists that key too.
+func TestStallingProvince(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slow trust.Province = "110000"
+		b, one := &beliefs{}, key(1)
+		b.name(one, key(2), key(3), key(4), key(5))
+		stalled := &registry.Province{Code: slow, List: b.view.Provinces[there].List}
+		b.name(one)
+		both := registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{slow: stalled, there: b.view.Provinces[there]}})
+		b.view = registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{slow: stalled}})
+		s := &source{gives: map[trust.Digest]*statuslog.SubjectKey{one.Digest(): one}}
+		k, stop := running(t, Config{Dir: t.TempDir(), Passphrase: []byte("p"), Registry: b, Logger: slog.New(slog.DiscardHandler)}, stalling{s})
+		later(time.Second)
+		b.mu.Lock()
+		b.view = both
+		b.mu.Unlock()
+		later(backoff / 2)
+		if k.SubjectKey(one.Digest()) == nil {
+			t.Error("the key is missing while another province stalls")
+		}
+		later(10 * backoff)
+		stop()
+		if s.asked > 6 {
+			t.Errorf("%d requests, want at most one for each of the 6 listings", s.asked)
+		}
+	})
+}
