@@ -89,15 +89,15 @@ func TestListWithRevokedKeysAdmitsNobody(t *testing.T) {
 func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
-		mate := w.unlisted("mate")
-		mate.code, mate.reg = sh, w.at[sh].reg
+		sibling := w.unlisted("sibling")
+		sibling.code, sibling.reg = sh, w.at[sh].reg
 		w.at[sh].addHost()
 		w.at[zj].addHost() // and never answers
 		w.linkAll()
-		w.names(sh, zj, mate.id)
-		w.names(sh, sh, mate.id)
+		w.names(sh, zj, sibling.id)
+		w.names(sh, sh, sibling.id)
 		w.at[sh].start()
-		mate.start()
+		sibling.start()
 		later(time.Second)
 		w.at[sh].reg.cut(leaf(0, 10))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -106,4 +106,49 @@ func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 			t.Errorf("AwaitPublished() while no other province answers = %v, want a deadline", err)
 		}
 	})
+}
+
+// Another province's trust list names two of our nodes that no own list names. They admit each other, but neither speaks for the own
+// province, so a push between them is refused and confirms nothing.
+func TestUnlistedOwnNodesDoNotConfirm(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t, sh, zj)
+		a, b := w.unlisted("a"), w.unlisted("b")
+		a.code, a.reg = sh, w.at[sh].reg
+		b.code, b.reg = sh, w.at[sh].reg
+		w.at[zj].addHost() // and never answers
+		w.linkAll()
+		w.names(sh, zj, a.id, b.id)
+		a.start()
+		b.start()
+		later(time.Second)
+		a.reg.cut(leaf(0, 10))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := a.node.AwaitPublished(ctx, sh, 0, 1); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("AwaitPublished() while no other province answers = %v, want a deadline", err)
+		}
+		if s := b.node.status(zj, nil); s.Refused[trust.ForeignProvince] == 0 {
+			t.Errorf("the second node refused no push: %+v", s)
+		}
+	})
+}
+
+// A peer id has several spellings, so the national list can name one peer for two provinces. Suspending one must not cut off the other.
+func TestSuspensionSparesOtherEntryPeers(t *testing.T) {
+	w := newWorld(t, sh, zj, gd)
+	next := w.publishNational(func(l *national.List) {
+		suspend(gd)(l)
+		for i := range l.Provinces {
+			if p := &l.Provinces[i]; p.Code == gd {
+				p.Peers = append(p.Peers, national.Peer{ID: peer.ToCid(w.at[zj].id).String()})
+			}
+		}
+	})
+	if err := w.at[sh].reg.AdoptNational(t.Context(), [][]byte{next}); err != nil {
+		t.Fatal(err)
+	}
+	if !admission.Derive(w.at[sh].reg.View(), sh, w.at[sh].id).SpeaksFor(w.at[zj].id, zj) {
+		t.Error("the entry peer of an admitted province is rejected because a suspended province names it")
+	}
 }

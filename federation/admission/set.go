@@ -30,7 +30,7 @@ type Set struct {
 // A Peer is an admitted peer.
 type Peer struct {
 	Addrs []multiaddr.Multiaddr
-	// Provinces are those that name the peer. There may be several: hosted provinces name their host's nodes.
+	// Provinces are those that name the peer. There may be several: the trust lists of hosted provinces name their host's nodes.
 	Provinces []trust.Province
 	// Account is charged for the peer's streams. It combines all clusters that name the peer, so a province that names another's node
 	// cannot spend that province's budget.
@@ -59,13 +59,16 @@ func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 			}
 		}
 	}
-	var foreign []*national.Province
+	var foreign, excluded []*national.Province
 	for i := range view.National.Provinces {
 		entry := &view.National.Provinces[i]
-		if entry.Status == national.Admitted && entry.Code != own && entry.Signer() != own {
-			foreign = append(foreign, entry)
-		} else {
+		switch {
+		case entry.Code == own || entry.Signer() == own:
 			bar(entry.Code, entry.Peers)
+		case entry.Status == national.Admitted:
+			foreign = append(foreign, entry)
+		default:
+			excluded = append(excluded, entry)
 		}
 	}
 	for _, entry := range foreign {
@@ -73,6 +76,9 @@ func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 	}
 	for _, m := range a.Peers {
 		m.entry = true
+	}
+	for _, entry := range excluded { // only now: it may name another province's entry peer in a different spelling
+		bar(entry.Code, entry.Peers)
 	}
 	if p := view.Provinces[own]; p != nil && p.List != nil {
 		bar(own, p.List.Peers)
