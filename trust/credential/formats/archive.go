@@ -84,8 +84,12 @@ func extract(file string, entry *zip.File, b *budget.Budget) (string, error) {
 	}
 	compressed := strings.NewReader(file[begin:end])
 	content := io.Reader(compressed)
-	if entry.Method != zip.Store {
+	switch entry.Method {
+	case zip.Store:
+	case zip.Deflate:
 		content = flate.NewReader(compressed) // entry.Open would not report bytes that hide after the stream
+	default:
+		return "", damaged
 	}
 	data, err := io.ReadAll(io.LimitReader(content, int64(entry.UncompressedSize64)+1))
 	if err != nil || compressed.Len() > 0 || uint64(len(data)) != entry.UncompressedSize64 || crc32.ChecksumIEEE(data) != entry.CRC32 {

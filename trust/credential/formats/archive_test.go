@@ -1,0 +1,30 @@
+package formats
+
+import (
+	"archive/zip"
+	"compress/flate"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/budget"
+)
+
+// An entry with another compression method is rejected even if it inflates, because an archiver would extract other bytes.
+func TestArchiveCompressionMethod(t *testing.T) {
+	const deflate64 = 9
+	for _, method := range []uint16{zip.Deflate, deflate64} {
+		var file strings.Builder
+		w := zip.NewWriter(&file)
+		w.RegisterCompressor(method, func(w io.Writer) (io.WriteCloser, error) { return flate.NewWriter(w, flate.BestSpeed) })
+		if _, err := w.CreateHeader(&zip.FileHeader{Name: "a.ofd", Method: method}); err != nil {
+			t.Fatal(err)
+		}
+		if err := w.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := inArchive(file.String(), budget.New(1<<30, nil)); (err == nil) != (method == zip.Deflate) {
+			t.Errorf("inArchive() with method %d = %v, want only Deflate accepted", method, err)
+		}
+	}
+}
