@@ -96,7 +96,7 @@ var about = map[verdict.Step]string{
 		"- In a sealed document (OFD), the signature must reference all displayed content and the metadata, and every referenced part must be unchanged. All other signatures in the file must be valid too.\n" +
 		"- The seal must be valid at the signing time, list the signer, and be made under a `sealMaker` anchor of the issuer's province.\n" +
 		"- A time stamp over the issuer's signature counts if a `timeStamp` anchor of the province made it. That anchor must be an end entity, granted and in force at that time, and never revoked. An untrusted time stamp has no effect.",
-	verdict.StepDates: "`clock-in-doubt` means that the cluster has committed a time more than `skew` ahead of the verifier's clock. It also ends step 9.",
+	verdict.StepDates: "`clock-in-doubt` means that the cluster has committed a time more than `skew` ahead of the verifier's clock, or that the cluster's voters contradict that clock. It also ends step 9.",
 	verdict.StepStatus: "For the credential:\n\n" +
 		"- Only events of the anchor's own authority count. They count even outside the log's coverage.\n" +
 		"- The absence of events passes from the coverage's `since` on. A province therefore declares `since` only if the log includes all earlier revocations.\n" +
