@@ -28,12 +28,12 @@ func (m *member) writeTokens(dir string) error {
 	}
 	return errors.Join(
 		keyfile.Write(filepath.Join(dir, "operator.token"), []byte(operator+"\n")),
-		keyfile.Write(filepath.Join(dir, "officer.token"), []byte(m.authority.Token+"\n")))
+		keyfile.Write(filepath.Join(dir, "officer.token"), []byte(m.authority.token+"\n")))
 }
 
 // showConsole prints where m's console is and what to try there. It names localhost, which browsers treat as secure.
 func (s *story) showConsole(m *member, tokens string) error {
-	url := strings.Replace(m.Clients[0].Base(), "127.0.0.1", "localhost", 1) + console.Path
+	url := strings.Replace(m.cluster.Nodes[0].Client.Base(), "127.0.0.1", "localhost", 1) + console.Path
 	if s.json {
 		return json.NewEncoder(s.out).Encode(Console{Line: Line{Step: "console", At: string(m.Code)}, URL: url, Documents: s.keep, Tokens: tokens})
 	}
@@ -50,7 +50,7 @@ func (s *story) showConsole(m *member, tokens string) error {
 登录口令 tokens to sign in with: %s
   operator.token, officer.token
 
-Ctrl-C 结束 ends it.
+Ctrl-C 结束 stops the demo.
 `, url, s.keep, tokens)
 	return err
 }

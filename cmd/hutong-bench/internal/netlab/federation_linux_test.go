@@ -5,14 +5,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/cmd/internal/cluster"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
 )
@@ -22,51 +21,29 @@ var (
 	away = flag.Duration("federation.away", 2*time.Second, "how long a province is cut off from all others")
 )
 
-const (
-	passphrase = "netlab"
-	licence    = "11100000000013338W011"
-)
-
 var codes = []trust.Province{"310000", "330000", "440000", "510000"}
 
-// A site is one province of one node in its namespace.
+// A site is a single-node province on its own host.
 type site struct {
-	t      *testing.T
+	*bed
 	number int
 	code   trust.Province
-	dir    string // of the federation; commands run in it
-	script string
 	url    string
-	node   *cluster.Process
+	node   *localnet.Node
 	events int
 }
 
-// hutong runs a command inside the site's namespace and returns what it printed.
+const licence = "11100000000013338W011"
+
+// hutong runs a command on the site's host and returns its standard output.
 func (s *site) hutong(args ...string) string {
 	s.t.Helper()
-	out, err := s.try(args...)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return out
+	return s.on(s.number, args...)
 }
 
-func (s *site) try(args ...string) (string, error) {
-	cmd := exec.Command(s.script, args...)
-	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), "HUTONG_PASSPHRASE="+passphrase)
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("hutong %s at %s: %w: %s", strings.Join(args, " "), s.code, err, stderr.String())
-	}
-	return strings.TrimSpace(string(out)), nil
-}
-
-// state returns what the site's node believes.
+// state returns the state of the site's node.
 func (s *site) state() (*httpapi.NodeState, error) {
-	text, err := s.try("status", "--node", s.url, "-o", "json")
+	text, err := s.try(s.number, "status", "--node", s.url, "-o", "json")
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +56,7 @@ func (s *site) state() (*httpapi.NodeState, error) {
 	return out.Nodes[0].State, nil
 }
 
-// event pushes one change of status, which makes the province's log one leaf longer.
+// event pushes a status change, which adds one leaf to the province's log.
 func (s *site) event() {
 	s.t.Helper()
 	verb := "suspend"
@@ -92,8 +69,8 @@ func (s *site) event() {
 
 func (s *site) path(name string) string { return string(s.code) + "-" + name }
 
-// beliefs returns in one line what the node holds of each province, and of the national list.
-func (s *site) beliefs() (string, error) {
+// summary describes the node's national list, trust lists and logs in one line.
+func (s *site) summary() (string, error) {
 	state, err := s.state()
 	if err != nil || state.National == nil {
 		return "", err
@@ -112,8 +89,8 @@ type federation struct {
 	sites []*site
 }
 
-// holds reports whether at's log of of has all of of's events.
-func (f *federation) holds(at, of *site) bool {
+// has reports whether the site at has all events of the site of.
+func (f *federation) has(at, of *site) bool {
 	state, err := at.state()
 	if err != nil {
 		return false
@@ -126,7 +103,7 @@ func (f *federation) holds(at, of *site) bool {
 	return false
 }
 
-// limit bounds each wait. The log tells how long it was.
+// limit bounds each wait.
 const limit = 2 * time.Minute
 
 // within waits for a condition.
@@ -135,13 +112,13 @@ func (f *federation) within(what string, condition func() bool) {
 	began := time.Now()
 	for !condition() {
 		for _, s := range f.sites {
-			if err := s.node.Ended(); err != nil {
+			if err := s.node.Exited(); err != nil {
 				f.t.Fatal(err)
 			}
 		}
 		if time.Since(began) > limit {
 			for _, s := range f.sites {
-				text, err := s.beliefs()
+				text, err := s.summary()
 				f.t.Logf("%s: %s %v", s.code, text, err)
 			}
 			f.t.Fatalf("%s: not within %s", what, limit)
@@ -151,21 +128,21 @@ func (f *federation) within(what string, condition func() bool) {
 	f.t.Logf("%s: after %s", what, time.Since(began).Round(100*time.Millisecond))
 }
 
-// converge waits until all sites hold all events and believe the same.
+// converge waits until all sites have all events and the same summary.
 func (f *federation) converge(when string) {
 	f.t.Helper()
-	f.within("all believe the same "+when, func() bool {
-		first, err := f.sites[0].beliefs()
+	f.within("all agree "+when, func() bool {
+		first, err := f.sites[0].summary()
 		if err != nil {
 			return false
 		}
 		for _, s := range f.sites[1:] {
-			if text, err := s.beliefs(); err != nil || text != first {
+			if text, err := s.summary(); err != nil || text != first {
 				return false
 			}
 		}
 		for _, of := range f.sites {
-			if !f.holds(f.sites[0], of) {
+			if !f.has(f.sites[0], of) {
 				return false
 			}
 		}
@@ -180,14 +157,10 @@ func (f *federation) eventEverywhere() {
 	}
 }
 
-// TestFederationOnBadNetworks: partitions around which data flows, slow, lossy and one-sided links, and a province that is
-// away; each time all provinces believe the same afterwards.
+// All provinces converge after a partial partition, after slow, lossy and one-way links, and after a province was isolated.
 func TestFederationOnBadNetworks(t *testing.T) {
 	if !*long {
 		t.Skip("run it with -federation.net, as root")
-	}
-	if err := Needs(); err != nil {
-		t.Skipf("NOT RUN: the federation on bad networks: %v", err)
 	}
 	f := build(t)
 	a, b, d := f.sites[0], f.sites[1], f.sites[3]
@@ -197,17 +170,17 @@ func TestFederationOnBadNetworks(t *testing.T) {
 	f.lab.SetBoth(1, 2, Link{Cut: true})
 	a.event()
 	b.event()
-	f.within("A and B, cut from each other, hold each other's events", func() bool { return f.holds(a, b) && f.holds(b, a) })
+	f.within("A and B, cut from each other, have each other's events", func() bool { return f.has(a, b) && f.has(b, a) })
 	f.lab.SetBoth(1, 2, Link{})
 	f.converge("after the cut between A and B")
 
-	f.lab.SetAll(Link{Delay: 100 * time.Millisecond, Loss: 0.05}) // 200 ms there and back
+	f.lab.SetAll(Link{Delay: 100 * time.Millisecond, Loss: 0.05}) // 200 ms round trip
 	f.eventEverywhere()
-	f.converge("with 200 ms there and back and 5 % of packets lost")
+	f.converge("with 200 ms round trip and 5 % of packets lost")
 
 	f.lab.SetAll(Link{})
 	for i := 2; i <= len(f.sites); i++ {
-		f.lab.Set(1, i, Link{Delay: 300 * time.Millisecond, Loss: 0.1}) // what A sends suffers, what it gets does not
+		f.lab.Set(1, i, Link{Delay: 300 * time.Millisecond, Loss: 0.1}) // affects only A's outgoing packets
 	}
 	f.lab.Set(2, 4, Link{Cut: true}) // B cannot send to D, D can send to B
 	f.eventEverywhere()
@@ -218,48 +191,21 @@ func TestFederationOnBadNetworks(t *testing.T) {
 		f.lab.SetBoth(i, 4, Link{Cut: true})
 	}
 	f.eventEverywhere()
-	f.within("A and B hold each other's events while D is away", func() bool { return f.holds(a, b) && f.holds(b, a) })
-	time.Sleep(*away) // of real networks: nothing shall happen meanwhile
-	if f.holds(d, a) {
+	f.within("A and B have each other's events while D is away", func() bool { return f.has(a, b) && f.has(b, a) })
+	time.Sleep(*away) // real time, in which nothing may reach D
+	if f.has(d, a) {
 		t.Error("D, away from everybody, holds A's last event: the cut does not cut")
 	}
 	f.lab.SetAll(Link{})
 	f.converge("after D came back")
 }
 
-func buildHutong(t *testing.T, dir string) string {
-	t.Helper()
-	binary := filepath.Join(dir, "hutong")
-	if out, err := exec.Command("go", "build", "-o", binary, "github.com/hutong-project/hutong/cmd/hutong").CombinedOutput(); err != nil {
-		t.Fatalf("building hutong: %v\n%s", err, out)
-	}
-	return binary
-}
-
-// build makes four provinces that run, know each other and have an authority each.
+// build starts four provinces with one authority each.
 func build(t *testing.T) *federation {
-	dir := t.TempDir()
-	binary := buildHutong(t, dir)
-	lab, err := New(len(codes))
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := &federation{t: t, lab: lab}
-	t.Cleanup(func() {
-		for _, s := range f.sites {
-			if s.node != nil {
-				s.node.Kill()
-			}
-		}
-		if err := lab.Close(); err != nil {
-			t.Errorf("Close() = %v", err)
-		}
-	})
+	b := newBed(t, len(codes))
+	f := &federation{t: t, lab: b.lab}
 	for i, code := range codes {
-		s := &site{t: t, number: i + 1, code: code, dir: dir, url: fmt.Sprintf("http://10.77.0.%d:8101", i+1)}
-		if s.script, err = lab.Script(dir, s.number, binary); err != nil {
-			t.Fatal(err)
-		}
+		s := &site{bed: b, number: i + 1, code: code, url: fmt.Sprintf("http://10.77.0.%d:8101", i+1)}
 		f.sites = append(f.sites, s)
 	}
 	one := f.sites[0]
@@ -282,7 +228,7 @@ func build(t *testing.T) *federation {
 	return f
 }
 
-// launch configures the site's node for a test's pace and starts it.
+// launch shortens the node's exchange interval and starts it.
 func (s *site) launch() {
 	s.t.Helper()
 	s.hutong("province", "nodes", "--dir", string(s.code), "--national", "national/national.json", "--ca", "national/certificates/"+string(s.code)+"-ca.pem")
@@ -295,12 +241,10 @@ func (s *site) launch() {
 	if err := os.WriteFile(file, []byte(paced), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	if s.node, err = cluster.Start(s.script, file, passphrase); err != nil {
-		s.t.Fatal(err)
-	}
+	s.node = s.startNode(s.number, file)
 }
 
-// establish gives the site an authority with a credential whose status it may change.
+// establish gives the site an authority and a credential.
 func (s *site) establish() {
 	s.t.Helper()
 	uscc, err := identifier.MakeUSCC("11", string(s.code), "00000001")
