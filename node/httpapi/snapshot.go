@@ -3,7 +3,9 @@ package httpapi
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"sync"
+	"time"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/backup"
@@ -25,6 +27,9 @@ type snapshotHandler struct {
 
 // stream sends a backup of the whole state. The digest at its end lets the client detect truncation.
 func (h *snapshotHandler) stream(c *call) error {
+	if err := refuseHead(c); err != nil {
+		return err
+	}
 	if !h.saving.TryLock() {
 		return fmt.Errorf("%w: another snapshot is being written", consensus.ErrBusy)
 	}
@@ -39,6 +44,17 @@ func (h *snapshotHandler) stream(c *call) error {
 		return err
 	default:
 		c.log.Warn("a snapshot was interrupted", "bytes", out.n, "error", err)
+		// Break the connection. A browser does not check the digest, and would report a complete download.
+		_ = http.NewResponseController(c.w).SetWriteDeadline(time.Unix(1, 0))
 	}
 	return nil
+}
+
+// refuseHead rejects HEAD, which matches every GET route. The server would discard the backup and still count it as sent.
+func refuseHead(c *call) error {
+	if c.r.Method != http.MethodHead {
+		return nil
+	}
+	c.w.Header().Set("Allow", http.MethodGet)
+	return errMethod
 }
