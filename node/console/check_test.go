@@ -39,6 +39,7 @@ func TestCheck(t *testing.T) {
 	})
 	run("results", c.testResults)
 	run("scanner", c.testScanner)
+	run("leftovers", c.testLeftovers)
 	run("privacy", c.testPrivacy)
 	run("receipt", c.testReceipt)
 	run("files", c.testFiles)
@@ -78,6 +79,19 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	counterPaste(p, c.undecided)
 	p.WaitText(".word", "Undecided")
 	p.Audit("check-undecided-en")
+}
+
+// testLeftovers checks that a result survives neither a camera that returns no photo nor the device's sleep.
+func (c *counter) testLeftovers(_ *testing.T, p *browsertest.Page) {
+	for _, script := range []string{
+		`document.querySelector("input[capture]").dispatchEvent(new Event("click"))`,
+		`{ const later = Date.now() + 3600_000; Date.now = () => later; document.dispatchEvent(new Event("visibilitychange")); }`,
+	} {
+		counterPaste(p, c.valid)
+		p.WaitText(".verdict.ok", "有效")
+		p.Eval(script, nil)
+		p.Wait(`!document.querySelector(".verdict")`)
+	}
 }
 
 func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {

@@ -99,6 +99,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	f := open()
+	version, _ := offlineVersion()
+	w.Header().Set(VersionHeader, version)
 	w.Header().Set("Content-Type", mediaTypes[path.Ext(name)])
 	w.Header().Set("ETag", f.etag)
 	w.Header().Set("Vary", "Accept-Encoding")

@@ -216,6 +216,12 @@ func TestPatrolBadInput(t *testing.T) {
 	p.Go(address)
 	p.WaitText("#age > p", "离线数据") // after an automatic update
 	p.scan(good, "ok", "有效")
+	var stays bool
+	p.Eval(`Object.defineProperty(document, "hidden", { value: true }); document.dispatchEvent(new Event("visibilitychange"));
+		Boolean(document.querySelector(".verdict"))`, &stays)
+	if stays {
+		t.Error("the result stays while the phone is locked")
+	}
 
 	p.Press("删除数据")
 	p.Press("确认删除")

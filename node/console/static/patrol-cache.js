@@ -7,8 +7,14 @@ const prefix = "patrol-";
 const cacheName = prefix + version;
 const paths = files.map((name) => new URL(name, location).pathname);
 
+// If it fails, the installed version stays, and the browser tries again at the next update.
 async function install() {
-  await (await caches.open(cacheName)).addAll(paths); // all or nothing
+  const cache = await caches.open(cacheName);
+  await Promise.all(paths.map(async (path) => {
+    const response = await fetch(path);
+    if (!response.ok || response.headers.get("Hutong-Console") !== version) throw new Error(`${path} is not of version ${version}`);
+    await cache.put(path, response);
+  }));
   await skipWaiting();
 }
 
@@ -19,7 +25,7 @@ async function removeOldVersions() {
 }
 
 addEventListener("install", (event) => event.waitUntil(install()));
-addEventListener("activate", (event) => event.waitUntil(removeOldVersions()));
+addEventListener("activate", (event) => event.waitUntil(removeOldVersions().then(() => clients.claim())));
 addEventListener("fetch", (event) => {
   const { pathname } = new URL(event.request.url);
   if (!paths.includes(pathname)) return;

@@ -17,11 +17,13 @@ const field = $("#code");
 let view; // a Result, a Batch or a message; each has an element
 let timer; // belongs to the view
 let batch = null; // survives scans, so that a stray key does not discard hundreds of results
+let shownAt; // by the wall clock
 let lost = false;
 
 function show(next) {
   clearTimeout(timer);
   view = next;
+  shownAt = Date.now();
   fill($("#result"), view.element);
   field.placeholder = view instanceof Result ? t("可以扫下一个", "Ready for the next one") : t("可以扫码了", "Ready to scan");
   return view;
@@ -106,8 +108,11 @@ document.addEventListener("click", ({ target }) => target.closest(".button") && 
 document.addEventListener("node", showConnection);
 $("#desk").addEventListener("input", showWaiting); // A scan that lands there must not leave the last result standing.
 addEventListener("pagehide", showWaiting); // The Back button must not bring back a result.
+// Timers stop while a device sleeps.
+document.addEventListener("visibilitychange", () => view instanceof Result && Date.now() - shownAt > resultLifetime && showWaiting());
 for (const input of document.querySelectorAll("input[type=file]")) {
   $(`[data-opens=${input.id}]`).onclick = () => input.click();
+  input.onclick = () => view instanceof Result && showWaiting(); // If the camera fails, the last result must not pass for the next.
   input.onchange = () => {
     checkFiles([...input.files].filter((file) => !input.webkitdirectory || !isSystemFile(file)));
     input.value = "";

@@ -1,6 +1,6 @@
 // The offline page (docs/console/patrol.md).
 
-import { $, fill, sign } from "../lib/dom.js";
+import { $, button, fill, h, notice, sign } from "../lib/dom.js";
 import { listenForDrops } from "../lib/files.js";
 import { listenForScans } from "../lib/scanner.js";
 import { startShell } from "../lib/shell.js";
@@ -8,6 +8,22 @@ import { t } from "../lib/text.js";
 import { describe, startData } from "./data.js";
 import { chosen } from "./pack.js";
 import { check, showMessage, showWaiting } from "./result.js";
+
+const upgradeInterval = 60 * 60_000;
+
+// A page may stay open for weeks, and browsers look for a new version only when it loads. Reloading unasked could lose a photo.
+function watchForUpgrades(workers) {
+  const offer = h("div", { id: "upgrade" }, notice("open", t("核验程序有新版本。", "There is a new version of the verifier. "),
+    button(t("立即启用", "Use it now"), () => location.reload())));
+  let installed = Boolean(workers.controller);
+  workers.addEventListener("controllerchange", () => {
+    if (installed) $("#age").before(offer);
+    installed = true;
+  });
+  const look = async () => (await workers.ready).update().catch(() => {}); // It fails without a network.
+  setInterval(look, upgradeInterval);
+  addEventListener("online", look);
+}
 
 // Stores the page itself, and says so only when that has succeeded.
 async function install() {
@@ -33,6 +49,8 @@ function listen() {
   $("#code").placeholder = t("可以扫码了", "Ready to scan");
   listenForScans($("#code"), { onStart: showWaiting, onScan: (text) => check(new Blob([text])) });
   listenForDrops(checkFiles);
+  // Timers stop while a phone sleeps, so the last person's result would still stand when it wakes.
+  document.addEventListener("visibilitychange", () => document.hidden && $(".verdict") && showWaiting());
   for (const opener of document.querySelectorAll("[data-opens]")) {
     const input = $(`#${opener.dataset.opens}`);
     opener.addEventListener("click", () => {
@@ -58,6 +76,7 @@ function dataChanged() {
   showWaiting();
 }
 
+if (navigator.serviceWorker) watchForUpgrades(navigator.serviceWorker);
 await startShell({ title: t("离线核验", "Offline"), watch: false });
 if (isSecureContext) {
   showMessage(t("正在准备", "Getting ready"), t("第一次打开要下载核验程序。", "The first visit downloads the verifier."));
