@@ -90,6 +90,12 @@ func TestStatusListReachesTheOtherProvince(t *testing.T) {
 		if v := judge(n, 4); v.Result != verdict.Invalid || !v.Has(verdict.CredentialRevoked) {
 			t.Errorf("at %s place 4 is %s %v, want %s", n.Name, v.Result, v.Reasons, verdict.CredentialRevoked)
 		}
+		if v := judgeOffline(t, n, placed(t, p.police, address, 3), 0); v.Result != verdict.Valid {
+			t.Errorf("with a pack of %s place 3 is %s %v, want valid", n.Name, v.Result, v.Reasons)
+		}
+		if v := judgeOffline(t, n, placed(t, p.police, address, 4), 0); v.Result != verdict.Indeterminate || !v.Has(verdict.AskOnline) {
+			t.Errorf("with a pack of %s place 4 is %s %v, want %s", n.Name, v.Result, v.Reasons, verdict.AskOnline)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -39,6 +40,11 @@ type packHandler struct {
 	source    source
 	packs     Packs
 	downloads *fairQueue
+	addresses *slots // limits only each address, because a slow reader keeps its place in downloads for minutes
+}
+
+func newPackHandler(src source, packs Packs) *packHandler {
+	return &packHandler{source: src, packs: packs, downloads: newFairQueue(maxPacks), addresses: newSlots(math.MaxInt, maxPacks/4)}
 }
 
 func (h *packHandler) download(c *call) error {
@@ -53,6 +59,11 @@ func (h *packHandler) download(c *call) error {
 	if len(chosen) == 0 || len(chosen) != len(in.Provinces) {
 		return trust.Refuse(trust.Malformed, "provinces: want at least one, and each once")
 	}
+	slot := h.addresses.acquire(c.r.RemoteAddr, func() {})
+	if slot == nil {
+		return fmt.Errorf("%w: this address is already receiving offline packs", consensus.ErrBusy)
+	}
+	defer h.addresses.release(slot)
 	ctx, cancel := context.WithTimeout(c.r.Context(), maxWaiting)
 	defer cancel()
 	if err := h.source.await(ctx, "", 0); err != nil {

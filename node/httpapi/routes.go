@@ -137,7 +137,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		lists:       &listHandler{source: src, lists: cfg.Lists, bodies: listBodies},
 		compaction:  &compactionHandler{compactor: cfg.Compactor, bodies: listBodies},
 		bundles:     &bundleHandler{province: cfg.Province, source: src, bundles: cfg.Bundles, now: now},
-		packs:       &packHandler{source: src, packs: cfg.Packs, downloads: newFairQueue(maxPacks)},
+		packs:       newPackHandler(src, cfg.Packs),
 		snapshots:   &snapshotHandler{backups: cfg.Backups},
 		cluster:     &clusterHandler{members: cfg.Members, now: now},
 		node: &nodeHandler{

@@ -55,7 +55,7 @@ func New(cfg Config) *Maker {
 func (m *Maker) Make(ctx context.Context, chosen map[trust.Province][]string, from uint64) ([]byte, error) {
 	select {
 	case m.turn <- struct{}{}:
-		defer func() { <-m.turn }()
+		defer m.pause(time.Now())
 	case <-ctx.Done():
 		return nil, trust.Refuse(trust.NotReady, "other offline packs are being made")
 	}
@@ -81,6 +81,14 @@ func (m *Maker) Make(ctx context.Context, chosen map[trust.Province][]string, fr
 	slices.SortFunc(p.Provinces, func(a, b pack.Province) int { return cmp.Compare(a.Code, b.Code) })
 	p.Issued = m.now(r.View) // after the scans, because the phone compares its clock with it
 	return p.Sign(key)
+}
+
+// maxPause is well below the time for which a request waits.
+const maxPause = 3 * time.Second
+
+// pause passes the turn on after three times as long as the work took, so that a flood of requests gets a quarter of one core.
+func (m *Maker) pause(started time.Time) {
+	time.AfterFunc(min(3*time.Since(started), maxPause), func() { <-m.turn })
 }
 
 func (m *Maker) now(v *registry.View) trust.Time { return max(trust.TimeOf(m.cfg.Clock()), v.Newest) }
@@ -117,7 +125,7 @@ func (m *Maker) chain(from, last uint64) ([][]byte, error) {
 	return chain[:min(uint64(len(chain)), last-from+1)], nil
 }
 
-// province returns nil if the node has no usable data of the province.
+// province returns nil if the node has no usable data of the province, or knows none of the chosen authorities.
 func (m *Maker) province(r *reading.Reading, code trust.Province, authorities []string) (*pack.Province, error) {
 	entry, _, err := r.View.Member(code)
 	if err != nil {
@@ -129,6 +137,11 @@ func (m *Maker) province(r *reading.Reading, code trust.Province, authorities []
 	}
 	if p.List.Digest != p.Head.TrustList.Digest {
 		return nil, trust.Refuse(trust.NotReady, "no head pins the new trust list yet")
+	}
+	if len(authorities) > 0 {
+		if authorities = listed(p, authorities); len(authorities) == 0 {
+			return nil, nil
+		}
 	}
 	s, err := m.scanned(r, p, now)
 	if err != nil {
@@ -143,6 +156,15 @@ func (m *Maker) province(r *reading.Reading, code trust.Province, authorities []
 	}
 	part.StatusLists, err = m.statusLists(p, wanted)
 	return part, err
+}
+
+// listed returns the chosen authorities that are in p's trust list. The head key must not sign text that a client made up.
+func listed(p *registry.Province, chosen []string) []string {
+	known := map[string]bool{}
+	for _, a := range p.List.Evaluated().List.Anchors {
+		known[a.Authority] = true
+	}
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(chosen))), func(authority string) bool { return !known[authority] })
 }
 
 // statusLists returns the stored Status List Tokens of the wanted authorities.

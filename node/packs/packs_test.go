@@ -85,6 +85,12 @@ func TestPacksFollowTheLog(t *testing.T) {
 	push(trade, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: f.Now()})
 	expect("certificate revoked", 2, permit, verdict.AskOnline)
 
+	for chosen, provinces := range map[string]int{`"made up"`: 0, `"made up","` + trade.Code + `"`: 1} {
+		_, raw := download(n, `{"provinces":[{"province":"310000","authorities":[`+chosen+`]}]}`)
+		if s := trusttest.Must(pack.Verify(raw)).Summary(pack.Clock{}); len(s.Provinces) != provinces || strings.Contains(string(raw), "made up") {
+			t.Errorf("authorities %s: %+v, want %d provinces and no unlisted authority", chosen, s, provinces)
+		}
+	}
 	for request, want := range map[string]int{
 		`{"provinces":[]}`: http.StatusBadRequest,
 		`{"provinces":[{"province":"310000"},{"province":"310000"}]}`: http.StatusBadRequest,

@@ -1,0 +1,64 @@
+package node_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/big"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/pack"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// judgeOffline downloads a pack of the home province from n, and judges a credential as a phone would some time later.
+func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.Duration) *verdict.Verdict {
+	t.Helper()
+	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
+	response := trusttest.Must(http.Post("http://"+n.API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
+	defer response.Body.Close()
+	p, err := pack.Verify(trusttest.Must(io.ReadAll(response.Body)))
+	if err != nil {
+		t.Fatalf("status %d: %v", response.StatusCode, err)
+	}
+	now := trust.TimeOf(time.Now())
+	return p.Judge(verdict.Request{Credential: credential, AcceptStale: true}, pack.Clock{Now: now.Add(later), Received: now})
+}
+
+func TestImportedCRLReachesThePack(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
+	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}}})
+	check(err)
+	defer f.Close()
+	n, police := f.Nodes()[0], f.Provinces[home].Authorities[0]
+	check(f.PublishAll(ctx))
+	check(f.WaitLists(ctx, n))
+	text, _ := police.Issue()
+	hold := []certs.RevokedEntry{{SerialDER: police.Certificate.SerialDER, Revoked: f.Now() - 100, Reason: certs.CertificateHold}}
+	for i, entries := range [][]certs.RevokedEntry{nil, hold, nil} {
+		crl := certs.CRLTemplate{Number: big.NewInt(int64(i + 1)), ThisUpdate: f.Now() + trust.Time(i-10), NextUpdate: f.Now().Add(time.Hour), Entries: entries}
+		trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.CRL(crl), false))
+		check(nodetest.Until(ctx, fmt.Sprint("the pack follows CRL ", i+1), func() (bool, error) {
+			v := judgeOffline(t, n, text, 0)
+			return v.Has(verdict.AskOnline) == (entries != nil) && (v.Result == verdict.Valid) == (entries == nil), nil
+		}))
+	}
+	if v := judgeOffline(t, n, text, 2*time.Hour); !v.Has(verdict.CRLStale) {
+		t.Errorf("after the CRL's next update: %s %v, want %s", v.Result, v.Reasons, verdict.CRLStale)
+	}
+}
