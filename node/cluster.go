@@ -27,6 +27,8 @@ const (
 	callUses          = "uses"
 	callSubjectKey    = "subject-key"
 	callSignOut       = "sign-out"
+	callVitals        = "vitals"
+	callTicket        = "backup-ticket"
 )
 
 const (
@@ -36,13 +38,14 @@ const (
 )
 
 // A cluster makes and serves the calls between the nodes of a cluster that concern data outside the registry: confirmations of other
-// provinces, records of use, subject keys and sign-outs.
+// provinces, records of use, subject keys, sign-outs, reports and backup tickets.
 type cluster struct {
 	serving    atomic.Bool // the other fields are set; the Raft port opens before that
 	registry   *consensus.Registry
 	federation *federation.Node
 	subjects   *subjectkeys.Keeper
 	sessions   *session.Manager
+	operations operations
 	records    *records.Keeper // nil if records are off
 }
 
@@ -52,6 +55,8 @@ func (c *cluster) table() (t calls.Table) {
 	calls.Handle(&t, callUses, membersOnly(c, c.serveUses))
 	calls.Handle(&t, callSubjectKey, membersOnly(c, c.serveSubjectKey))
 	calls.Handle(&t, callSignOut, membersOnly(c, c.serveSignOut))
+	calls.Handle(&t, callVitals, membersOnly(c, c.operations.serveReport))
+	calls.Handle(&t, callTicket, membersOnly(c, c.operations.serveTicket))
 	return t
 }
 

@@ -90,6 +90,8 @@ func (n *Node) Run(ctx context.Context) error {
 		func() error { return n.lists.Run(work, n.federation) },
 		func() error { return n.ahead.run(work) },
 		func() error { return n.known.Run(work) },
+		func() error { return n.cluster.operations.history.Run(work) },
+		func() error { return n.cluster.operations.timePublications(work) },
 		func() error { return expiry.Watch(work, n.deadlines, n.now, n.log) },
 		func() error { return n.api.Serve(n.listener) },
 	}

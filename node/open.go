@@ -52,6 +52,7 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 		{"setting up the caches", s.openCaches},
 		{"setting up the status lists", s.openStatusLists},
 		{"opening the records of use", s.openRecords},
+		{"setting up the reports", s.openOperations},
 		{"starting the federation", s.openFederation},
 		{"setting up the HTTP interface", s.openAPI},
 	} {
@@ -204,8 +205,7 @@ func (s *startup) openFederation() (err error) {
 }
 
 func (s *startup) openAPI() error {
-	verdicts := httpapi.NewVerdicts()
-	s.metrics.MustRegister(verdicts, expiry.Collector(s.deadlines))
+	s.metrics.MustRegister(expiry.Collector(s.deadlines))
 	s.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	c := httpapi.Config{
 		Node: s.cfg.Node, Province: s.cfg.Code(),
@@ -219,12 +219,12 @@ func (s *startup) openAPI() error {
 		Packs:       packs.New(packs.Config{Own: s.cfg.Code(), Source: s.registry, HeadKeys: s.keys.head, Clock: s.clock}),
 		Compactor:   s.registry,
 		LogShrunk:   s.cfg.Federation.LogShrunk,
-		Publication: &s.cluster, Backups: s.registry, Health: s.registry,
+		Publication: &s.cluster, Backups: s.cluster.operations.journal, Health: s.registry,
 		Tokens: s.tokens, Sessions: s.cluster.sessions, OIDC: s.oidc, Proxies: s.cfg.API.Proxies(), Gate: s.gate, SubjectKeys: s.subjects,
 		Proposals: s.registry, SecondOfficer: s.cfg.API.SecondOfficer, Confirmations: &s.cluster,
-		Metrics:  promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}),
-		Verdicts: verdicts,
-		Logger:   s.log, Clock: s.clock,
+		Metrics: promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}),
+		Usage:   httpapi.NewUsage(s.metrics), Operations: &s.cluster.operations,
+		Logger: s.log, Clock: s.clock,
 	}
 	if s.certificate != nil {
 		c.Certificate = s.certificate

@@ -19,6 +19,7 @@ type call struct {
 	w         http.ResponseWriter
 	r         *http.Request
 	log       *slog.Logger
+	usage     *Usage
 	tokens    access.Authenticator
 	principal access.Principal // zero unless a policy has checked a token
 	claim     *claim           // memory of the body, released when the handler returns; nil if none was claimed
@@ -36,7 +37,9 @@ func (c *call) serve(rt *route) {
 		err = rt.handle(c)
 	}
 	if err != nil {
-		writeProblem(c.w, loggedProblem(c.log, rt.pattern, err))
+		problem := loggedProblem(c.log, rt.pattern, err)
+		c.usage.failed(problem.Status)
+		writeProblem(c.w, problem)
 	}
 }
 

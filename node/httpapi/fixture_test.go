@@ -122,7 +122,7 @@ func (w *world) frontWith(t testing.TB, change func(*Config)) *front {
 	f := &front{t: t, log: &bytes.Buffer{}}
 	cfg := Config{
 		Node: "sample", Province: sample.Code, Reader: w.Registry, Consistency: w.Registry, Lists: w.Registry, StatusLog: w.Registry,
-		Tokens: w.tokens, Gate: everybody(t), Logger: slog.New(slog.NewTextHandler(f.log, nil)), Clock: time.Now, Verdicts: NewVerdicts(),
+		Tokens: w.tokens, Gate: everybody(t), Logger: slog.New(slog.NewTextHandler(f.log, nil)), Clock: time.Now, Usage: NewUsage(nil),
 		PublicLists: w.lists,
 	}
 	change(&cfg)

@@ -87,8 +87,9 @@ const maxMemberBody = 4 << 10
 
 // clusterHandler lists and changes the members of the cluster.
 type clusterHandler struct {
-	members Members
-	now     func() trust.Time
+	members    Members
+	operations Operations
+	now        func() trust.Time
 }
 
 func (h *clusterHandler) list(c *call) error {

@@ -45,6 +45,7 @@ func (h *handlers) routes() []route {
 	publicLists, compaction := h.publicLists.lists != nil, h.compaction.compactor != nil
 	bundles, cluster := h.bundles.bundles != nil, h.cluster.members != nil
 	sessions := h.session.sessions != nil
+	links := h.snapshots.backups != nil && h.snapshots.operations != nil
 	return []route{
 		{"GET /v1/session", anyone, h.session.state, sessions},
 		{"POST /v1/session", ownPages, h.session.signIn, sessions},
@@ -93,6 +94,9 @@ func (h *handlers) routes() []route {
 		{"POST /v1/federation/import", operatorOnly, h.bundles.importLine, bundles},
 
 		{"GET /v1/snapshot", operatorOnly, h.snapshots.stream, h.snapshots.backups != nil},
+		{"POST /v1/snapshot-links", operatorOnly, h.snapshots.newLink, links},
+		{"GET /v1/snapshot-links/{ticket}", anyone, h.snapshots.followLink, links}, // the ticket authorizes it
+		{"GET /v1/cluster/reports", operatorOnly, h.cluster.reports, h.cluster.operations != nil},
 		{"GET /v1/cluster/members", operatorOnly, h.cluster.list, cluster},
 		{"POST /v1/cluster/join-tokens", operatorOnly, h.cluster.newJoinToken, cluster},
 		{"POST /v1/cluster/promote", operatorOnly, h.cluster.change, cluster},
@@ -121,7 +125,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		session: &sessionHandler{province: cfg.Province, sessions: cfg.Sessions, oidc: cfg.OIDC},
 		verify: &verifyHandler{
 			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies, signer: receiptSigner{cfg.Province, cfg.Node, cfg.HeadKeys},
-			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, health: cfg.Health, records: cfg.Records, verdicts: cfg.Verdicts},
+			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, health: cfg.Health, records: cfg.Records, usage: cfg.Usage},
 			files: newFairQueue(maxFiles), batches: newSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		},
 		events: &eventHandler{
@@ -138,8 +142,8 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		compaction:  &compactionHandler{compactor: cfg.Compactor, bodies: listBodies},
 		bundles:     &bundleHandler{province: cfg.Province, source: src, bundles: cfg.Bundles, now: now},
 		packs:       newPackHandler(src, cfg.Packs),
-		snapshots:   &snapshotHandler{backups: cfg.Backups},
-		cluster:     &clusterHandler{members: cfg.Members, now: now},
+		snapshots:   &snapshotHandler{backups: cfg.Backups, operations: cfg.Operations},
+		cluster:     &clusterHandler{members: cfg.Members, operations: cfg.Operations, now: now},
 		node: &nodeHandler{
 			id: cfg.Node, province: cfg.Province, source: src, peers: cfg.Peers, health: cfg.Health, certificate: cfg.Certificate,
 			statusLists: cfg.StatusLists, tokens: cfg.Tokens, prepared: cfg.Prepared, shrinkLimit: cfg.LogShrunk, now: now,

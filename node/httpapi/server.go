@@ -53,7 +53,8 @@ type Config struct {
 	StatusLists StatusLists      // may be nil
 	Console     Console          // nil disables the web console
 	Metrics     http.Handler
-	Verdicts    Verdicts // the zero value counts nothing
+	Usage       *Usage     // may be nil
+	Operations  Operations // nil disables reports and backup links
 	Logger      *slog.Logger
 	Clock       func() time.Time
 
@@ -92,6 +93,7 @@ type Server struct {
 	handlers    *handlers
 	console     Console
 	mux         *http.ServeMux
+	usage       *Usage
 	log         *slog.Logger
 }
 
@@ -101,7 +103,7 @@ func New(cfg Config) *Server {
 	s := &Server{
 		connections: newConnections(cmp.Or(cfg.Connections, maxConnections), cmp.Or(cfg.PerAddress, maxPerAddress)),
 		gate:        cfg.Gate, proxies: cfg.Proxies, tls: cfg.TLS,
-		handlers: newHandlers(stopping, cfg), mux: http.NewServeMux(), log: cfg.Logger,
+		handlers: newHandlers(stopping, cfg), mux: http.NewServeMux(), log: cfg.Logger, usage: cfg.Usage,
 	}
 	s.connections.proxies = cfg.Proxies
 	var tokens access.Authenticator = cfg.Tokens
@@ -110,9 +112,9 @@ func New(cfg Config) *Server {
 	}
 	for _, rt := range append(s.handlers.routes(), route{"/", anyone, s.noRoute, true}) {
 		if rt.enabled {
-			s.mux.HandleFunc(rt.pattern, func(w http.ResponseWriter, r *http.Request) {
-				(&call{w: w, r: r, log: cfg.Logger, tokens: tokens}).serve(&rt)
-			})
+			s.mux.HandleFunc(rt.pattern, s.usage.measure(func(w http.ResponseWriter, r *http.Request) {
+				(&call{w: w, r: r, log: cfg.Logger, tokens: tokens, usage: s.usage}).serve(&rt)
+			}))
 		}
 	}
 	if s.console = cfg.Console; s.console != nil {
@@ -152,14 +154,17 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer func() {
 		if v := recover(); v != nil {
 			s.log.Error("handling a request: panic", "route", r.Pattern, "panic", v, "stack", string(debug.Stack()))
+			s.usage.failed(http.StatusInternalServerError)
 			writeProblem(w, errInternal.Problem)
 		}
 	}()
 	r = s.proxies.Resolve(r)
 	switch s.gate.Admit(r) {
 	case http.StatusForbidden:
+		s.usage.failed(http.StatusForbidden)
 		s.forbid(w, r)
 	case http.StatusTooManyRequests:
+		s.usage.failed(http.StatusTooManyRequests)
 		writeProblem(w, errRateLimited.Problem)
 	default:
 		authorized, err := s.handlers.session.asBearer(r)

@@ -21,8 +21,9 @@ type Backups interface {
 
 // snapshotHandler serves backups, one at a time.
 type snapshotHandler struct {
-	backups Backups
-	saving  sync.Mutex
+	backups    Backups
+	operations Operations
+	saving     sync.Mutex
 }
 
 // stream sends a backup of the whole state. The digest at its end lets the client detect truncation.

@@ -45,7 +45,7 @@ func TestSnapshot(t *testing.T) {
 	asked := false
 	slow = w.frontWith(t, func(c *Config) {
 		c.Tokens = must[*access.Tokens](t)(access.OpenTokens(path))
-		c.Backups = backups(func(io.Writer) {
+		c.Backups = fakeBackups(func(io.Writer) {
 			asked = true
 			wantProblem(t, slow.send(get).Result(), http.StatusServiceUnavailable, "busy")
 		})
@@ -55,10 +55,10 @@ func TestSnapshot(t *testing.T) {
 	}
 }
 
-// backups calls a function instead of writing a backup.
-type backups func(io.Writer)
+// fakeBackups calls a function instead of writing a backup.
+type fakeBackups func(io.Writer)
 
-func (b backups) WriteBackup(w io.Writer) (backup.Label, error) {
+func (b fakeBackups) WriteBackup(w io.Writer) (backup.Label, error) {
 	b(w)
 	return backup.Label{}, nil
 }

@@ -36,22 +36,26 @@ type Verifier struct {
 	health    Health  // may be nil
 	records   Records // may be nil
 	requester string  // the authority to name in records of use, if any
-	verdicts  Verdicts
+	usage     *Usage
 }
 
 // conclude returns the verdict on c, or on the error from parsing it. Every verdict of the API is made, recorded and counted here.
 func (v *Verifier) conclude(in verdict.Input, c *credential.Credential, parseErr error) (out *verdict.Verdict) {
+	start, format := time.Now(), "none"
 	in.Now, in.SubjectKeys = v.Now(), v.SubjectKeys
 	in.ClockInDoubt = v.health != nil && v.health.ClockInDoubt()
 	if parseErr != nil {
 		out = verdict.Unreadable(v.View, parseErr, in)
 	} else {
 		out = verdict.Judge(v.View, v.Status, c, in)
+		if c != nil {
+			format = c.Format
+		}
 		if v.records != nil {
 			v.records.Judged(out, v.requester)
 		}
 	}
-	v.verdicts.count(out.Result)
+	v.usage.judged(out.Result, format, time.Since(start))
 	return out
 }
 

@@ -1,0 +1,82 @@
+# Scrape each cluster as one job whose name begins with "hutong". See docs/metrics.md.
+groups:
+  - name: hutong
+    rules:
+      - record: hutong:due:days
+        expr: (min by (job, what, province) (hutong_runs_out_timestamp_seconds) - time()) / 86400
+      - record: hutong:due:days
+        expr: (max by (job) (hutong_backup_due_timestamp_seconds) - time()) / 86400
+        labels: {what: backup}
+
+      - alert: HutongNodeDown
+        expr: up{job=~"hutong.*"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "A node is silent.", summary_zh: "节点没有响应。"}
+
+      - alert: HutongNoLeader
+        expr: max by (job) (hutong_raft_leader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "The cluster has no leader, so no status can change.", summary_zh: "集群没有领导节点，不能更新证照状态。"}
+
+      - alert: HutongNoSpareVoter
+        expr: hutong_cluster_failure_tolerance == 0 and hutong_cluster_healthy == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "No further node may fail.", summary_zh: "不能再坏任何节点。"}
+
+      - alert: HutongNodesDisagree
+        expr: hutong_cluster_split == 1
+        labels: {severity: critical}
+        annotations: {summary: "The nodes disagree.", summary_zh: "各节点的数据不一致。"}
+
+      - alert: HutongProvinceStale
+        expr: min by (job, province) (hutong_head_age_seconds) > 900
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "A province's data is over 15 minutes old.", summary_zh: "某省数据滞后超过 15 分钟。"}
+
+      - alert: HutongProvinceDisputed
+        expr: hutong_equivocation == 1 or hutong_log_diverged == 1 or hutong_list_shrunk == 1 or hutong_log_dropped_share > 0.5
+        labels: {severity: critical}
+        annotations: {summary: "A province's data conflicts or shrank. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}
+
+      - alert: HutongListDue
+        expr: hutong:due:days{what=~"national-list|trust-list"} < 2
+        labels: {severity: critical}
+        annotations: {summary: "A list expires within two days.", summary_zh: "清单将在两天内到期。"}
+
+      - alert: HutongCertificateDue
+        expr: hutong:due:days{what=~"anchor|cluster-ca|.*-certificate"} < 30
+        labels: {severity: warning}
+        annotations: {summary: "A certificate expires within 30 days.", summary_zh: "证书将在 30 天内到期。"}
+
+      - alert: HutongOverdue
+        expr: hutong:due:days{what=~"backup|head|status-list"} < 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "A backup, head or status list is overdue.", summary_zh: "备份、声明或状态列表已逾期。"}
+
+      - alert: HutongDiskFilling
+        expr: hutong_disk_free_bytes / hutong_disk_size_bytes < 0.2
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Less than a fifth of the disk is free.", summary_zh: "磁盘剩余不足五分之一。"}
+
+      - alert: HutongDiskFailing
+        expr: increase(hutong_state_background_errors_total[15m]) > 0 or increase(hutong_state_slow_disk_total[15m]) > 0
+        labels: {severity: critical}
+        annotations: {summary: "The disk fails or stalls.", summary_zh: "磁盘出错或卡顿。"}
+
+      - alert: HutongServerErrors
+        expr: sum by (job) (rate(hutong_http_errors_total{status=~"5.."}[5m])) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Requests keep failing.", summary_zh: "请求持续出错。"}
+
+      - alert: HutongManyUndecided
+        expr: sum by (job) (rate(hutong_verdicts_total{result="indeterminate"}[5m])) / sum by (job) (rate(hutong_verdicts_total[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Over a tenth of all checks are undecided.", summary_zh: "超过一成的核验无法判定。"}

@@ -1,0 +1,138 @@
+# Each alert must be silent in the first hour and fire in the second.
+rule_files: [rules.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="hutong"}', values: 1x59 0x60}
+    alert_rule_test:
+      - {alertname: HutongNodeDown, eval_time: 59m}
+      - alertname: HutongNodeDown
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning}
+            exp_annotations: {summary: "A node is silent.", summary_zh: "节点没有响应。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_raft_leader{job="hutong"}', values: 1x59 0x60}
+    alert_rule_test:
+      - {alertname: HutongNoLeader, eval_time: 59m}
+      - alertname: HutongNoLeader
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "The cluster has no leader, so no status can change.", summary_zh: "集群没有领导节点，不能更新证照状态。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_cluster_failure_tolerance{job="hutong"}', values: 0x59 0x60}
+      - {series: 'hutong_cluster_healthy{job="hutong"}', values: 1x59 0x60}
+    alert_rule_test:
+      - {alertname: HutongNoSpareVoter, eval_time: 59m}
+      - alertname: HutongNoSpareVoter
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "No further node may fail.", summary_zh: "不能再坏任何节点。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_cluster_split{job="hutong"}', values: 0x59 1x60}
+    alert_rule_test:
+      - {alertname: HutongNodesDisagree, eval_time: 59m}
+      - alertname: HutongNodesDisagree
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "The nodes disagree.", summary_zh: "各节点的数据不一致。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_head_age_seconds{job="hutong"}', values: 900x59 901x60}
+    alert_rule_test:
+      - {alertname: HutongProvinceStale, eval_time: 59m}
+      - alertname: HutongProvinceStale
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning}
+            exp_annotations: {summary: "A province's data is over 15 minutes old.", summary_zh: "某省数据滞后超过 15 分钟。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_equivocation{job="hutong"}', values: 0x59 0x60}
+      - {series: 'hutong_log_diverged{job="hutong"}', values: 0x59 1x60}
+    alert_rule_test:
+      - {alertname: HutongProvinceDisputed, eval_time: 59m}
+      - alertname: HutongProvinceDisputed
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "A province's data conflicts or shrank. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="trust-list"}', values: 259200x59 172800x60}
+    alert_rule_test:
+      - {alertname: HutongListDue, eval_time: 59m}
+      - alertname: HutongListDue
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical, what: trust-list}
+            exp_annotations: {summary: "A list expires within two days.", summary_zh: "清单将在两天内到期。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_runs_out_timestamp_seconds{job="hutong",what="anchor"}', values: 2678400x59 2592000x60}
+    alert_rule_test:
+      - {alertname: HutongCertificateDue, eval_time: 59m}
+      - alertname: HutongCertificateDue
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning, what: anchor}
+            exp_annotations: {summary: "A certificate expires within 30 days.", summary_zh: "证书将在 30 天内到期。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_backup_due_timestamp_seconds{job="hutong",instance="a"}', values: 4000x59 4000x60}
+      - {series: 'hutong_backup_due_timestamp_seconds{job="hutong",instance="b"}', values: 0x59 0x60}
+    alert_rule_test:
+      - {alertname: HutongOverdue, eval_time: 59m}
+      - alertname: HutongOverdue
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning, what: backup}
+            exp_annotations: {summary: "A backup, head or status list is overdue.", summary_zh: "备份、声明或状态列表已逾期。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_disk_free_bytes{job="hutong"}', values: 20x59 19x60}
+      - {series: 'hutong_disk_size_bytes{job="hutong"}', values: 100x59 100x60}
+    alert_rule_test:
+      - {alertname: HutongDiskFilling, eval_time: 59m}
+      - alertname: HutongDiskFilling
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning}
+            exp_annotations: {summary: "Less than a fifth of the disk is free.", summary_zh: "磁盘剩余不足五分之一。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_state_slow_disk_total{job="hutong"}', values: 0x59 0+1x60}
+    alert_rule_test:
+      - {alertname: HutongDiskFailing, eval_time: 59m}
+      - alertname: HutongDiskFailing
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "The disk fails or stalls.", summary_zh: "磁盘出错或卡顿。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_http_errors_total{job="hutong",status="500"}', values: 0x59 0+60x60}
+    alert_rule_test:
+      - {alertname: HutongServerErrors, eval_time: 59m}
+      - alertname: HutongServerErrors
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning}
+            exp_annotations: {summary: "Requests keep failing.", summary_zh: "请求持续出错。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_verdicts_total{job="hutong",result="indeterminate"}', values: 0x59 0+20x60}
+      - {series: 'hutong_verdicts_total{job="hutong",result="valid"}', values: 0+60x59 3600+60x60}
+    alert_rule_test:
+      - {alertname: HutongManyUndecided, eval_time: 59m}
+      - alertname: HutongManyUndecided
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning}
+            exp_annotations: {summary: "Over a tenth of all checks are undecided.", summary_zh: "超过一成的核验无法判定。"}

@@ -1,0 +1,47 @@
+package backups
+
+import (
+	"crypto/rand"
+	"crypto/subtle"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// TicketLife is how long a ticket is valid.
+const TicketLife = time.Minute
+
+// Tickets holds the 16 newest tickets in memory. The zero value is ready for concurrent use.
+type Tickets struct {
+	mu   sync.Mutex
+	ring [16]ticket
+	next int
+}
+
+type ticket struct {
+	secret  string
+	expires trust.Time
+}
+
+// Issue returns a new ticket: at least 128 random bits in base32.
+func (t *Tickets) Issue(now trust.Time) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.next = (t.next + 1) % len(t.ring)
+	t.ring[t.next] = ticket{rand.Text(), now.Add(TicketLife)}
+	return t.ring[t.next].secret
+}
+
+// Redeem reports whether secret is a valid ticket, and invalidates it.
+func (t *Tickets) Redeem(secret string, now trust.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i, held := range t.ring {
+		if now < held.expires && subtle.ConstantTimeCompare([]byte(held.secret), []byte(secret)) == 1 {
+			t.ring[i] = ticket{}
+			return true
+		}
+	}
+	return false
+}

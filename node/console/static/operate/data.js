@@ -1,0 +1,36 @@
+// Loads the state of the cluster and the federation.
+
+import { api } from "../lib/api.js";
+import { authorized } from "../lib/session.js";
+
+/** Calls the API as the signed-in operator. */
+export const ask = (path, options) => api(`/v1/${path}`, { send: authorized, ...options });
+
+/** Returns the payload of a signed list, which the node has verified. */
+export async function signedList(path) {
+  const { payload } = await api(`/v1/${path}`, { timeout: 30_000 });
+  return JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
+}
+
+async function failedChecks() {
+  const response = await fetch("/readyz?verbose", { signal: AbortSignal.timeout(10_000) });
+  const text = await response.text();
+  if (!text.endsWith("ready\n")) throw new Error(`HTTP ${response.status}`);
+  return [...text.matchAll(/^\[-\] ([\w-]+): (.*)$/gm)].map(([, name, detail]) => ({ name, detail }));
+}
+
+/** Returns what the screens show. age(time) counts seconds by the node's clock; spare is the number of voters that may fail. */
+export async function load() {
+  const [node, failed, federation, { nodes: members }, reports] =
+    await Promise.all([api("/v1/node"), failedChecks(), ask("federation"), ask("cluster/members"), ask("cluster/reports")]);
+  const now = Date.parse(reports.now);
+  const voters = members.filter((m) => m.voter);
+  const healthy = voters.filter((m) => m.reachable && m.health !== "unhealthy").length;
+  return {
+    node, failed, members, now, healthy, voters: voters.length, spare: healthy - Math.floor(voters.length / 2) - 1,
+    contested: federation.contested, reports: reports.nodes, missing: reports.missing,
+    provinces: federation.provinces.map((p) => ({ ...node.provinces.find((q) => q.province === p.province), ...p })),
+    backup: reports.nodes.map((r) => r.backup).filter((b) => b.last).sort((a, b) => b.last.localeCompare(a.last))[0],
+    age: (time) => (now - Date.parse(time)) / 1000,
+  };
+}

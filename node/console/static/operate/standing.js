@@ -1,0 +1,28 @@
+// Words for the standing of a province.
+
+import { provinceName } from "../lib/shell.js";
+import { duration, t } from "../lib/text.js";
+
+const undecided = t("恢复之前，核验该省证照的结果是“无法判定”；已知吊销的仍为“无效”。", "Its credentials are undecided for now; known revocations still count.");
+const coordinator = t("请立即联系国家协调方。", "Call the national coordinator now.");
+const decided = t("这是国家协调方的决定，本省无需处理。", "The national coordinator decided this. There is nothing to do here.");
+
+const standings = {
+  fresh: ["ok", t("数据及时", "fresh"), t("该省证照可以正常核验。", "Its credentials can be checked.")],
+  stale: ["open", t("数据滞后", "stale"), undecided],
+  expired: ["no", t("数据过期", "expired"), t("核验方即使同意接受旧数据也无法判定。", "Its credentials are undecided even for those who accept old data.")],
+  unavailable: ["open", t("从未收到", "no data"), t("收到该省数据之前，其证照“无法判定”。", "Its credentials are undecided until its data arrives.")],
+  suspended: ["open", t("已暂停", "suspended"), decided],
+  withdrawn: ["no", t("已退出", "withdrawn"), decided],
+  equivocating: ["no", t("声明矛盾", "conflict"), coordinator],
+  diverged: ["no", t("日志分叉", "diverged"), coordinator],
+};
+
+/** Describes a province. disputed means that only the coordinator can help, and late that its data does not arrive. */
+export function standing(p) {
+  const shrunk = p.shrunk ?? p.logShrunk;
+  const [kind, word, text] = shrunk && p.standing === "fresh" ? ["open", t("数据缩减", "shrank"), coordinator] : standings[p.standing];
+  const title = provinceName(p.province) + t("：", ": ") + word + (p.standing === "stale" ? ` ${duration(p.ageSeconds)}` : "");
+  const late = ["stale", "expired", "unavailable"].includes(p.standing);
+  return { kind, word, text, title, late, disputed: Boolean(shrunk) || text === coordinator, href: `#province=${p.province}` };
+}

@@ -1,0 +1,140 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/node/backups"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/vitals"
+)
+
+// publicationLimit is the longest time that hutong_publication_seconds records.
+const publicationLimit = time.Minute
+
+// operations implements httpapi.Operations.
+type operations struct {
+	node         *Node
+	history      *vitals.History
+	journal      *backups.Journal
+	tickets      backups.Tickets
+	publications prometheus.Histogram
+}
+
+func (s *startup) openOperations() error {
+	o, f := &s.cluster.operations, promauto.With(s.metrics)
+	o.node, o.history = s.Node, vitals.New(s.metrics, s.clock)
+	o.journal = backups.Open(filepath.Join(s.cfg.DataDir, "last-backup.json"), s.registry.WriteBackup, s.now, s.log)
+	o.publications = f.NewHistogram(prometheus.HistogramOpts{
+		Name: "hutong_publication_seconds", Help: "Time from applying a status change until another province confirmed it.",
+		Buckets: prometheus.ExponentialBuckets(0.025, 2, 13),
+	})
+	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "hutong_disk_size_bytes", Help: "Size of the disk of the data directory."},
+		func() float64 { return float64(o.diskSize()) })
+	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "hutong_backup_due_timestamp_seconds", Help: "Two days after this node's last backup."},
+		func() float64 { return float64(o.journal.State().Last.Add(backups.Interval)) })
+	return nil
+}
+
+func (o *operations) diskSize() uint64 {
+	usage, _ := store.Disk.GetDiskUsage(o.node.cfg.DataDir) // zero means unknown
+	return usage.TotalBytes
+}
+
+// Reports asks all members at once.
+func (o *operations) Reports(ctx context.Context) httpapi.Reports {
+	all := httpapi.Reports{Now: o.node.now(), Nodes: []httpapi.Report{o.report()}, Missing: []string{}}
+	ids := o.node.cluster.Others()
+	reports, errs := make([][]byte, len(ids)), make([]error, len(ids))
+	var group sync.WaitGroup
+	for i, id := range ids {
+		group.Go(func() { reports[i], errs[i] = call[[]byte](ctx, &o.node.cluster, id, callVitals, true) })
+	}
+	group.Wait()
+	for i, id := range ids {
+		var r httpapi.Report
+		if errs[i] == nil && json.Unmarshal(reports[i], &r) == nil {
+			all.Nodes = append(all.Nodes, r)
+		} else {
+			all.Missing = append(all.Missing, id)
+		}
+	}
+	return all
+}
+
+// serveReport responds in JSON, so that nodes of different versions can read each other's reports.
+func (o *operations) serveReport(context.Context, bool) ([]byte, error) {
+	return json.Marshal(o.report())
+}
+
+func (o *operations) report() httpapi.Report {
+	r := httpapi.Report{ID: o.node.cfg.Node, DiskSize: o.diskSize(), Backup: o.journal.State(), Samples: o.history.Samples()}
+	if build, ok := debug.ReadBuildInfo(); ok {
+		r.Version = build.Main.Version
+	}
+	now := o.node.now()
+	for _, d := range o.node.deadlines() {
+		r.Deadlines = append(r.Deadlines, httpapi.DeadlineState{
+			What: string(d.Kind), Province: d.Province, Until: d.Until, Due: d.Due(now), Detail: d.Text(now),
+		})
+	}
+	return r
+}
+
+// IssueTicket returns a ticket that names this node.
+func (o *operations) IssueTicket() string {
+	return o.tickets.Issue(o.node.now()) + "." + o.node.cfg.Node
+}
+
+// RedeemTicket asks the member that issued the ticket. It returns false if that member does not respond.
+func (o *operations) RedeemTicket(ctx context.Context, ticket string) bool {
+	secret, issuer, _ := strings.Cut(ticket, ".")
+	if len(secret) > 64 || !slices.Contains(o.node.cluster.Others(), issuer) {
+		return issuer == o.node.cfg.Node && o.tickets.Redeem(secret, o.node.now())
+	}
+	valid, err := call[bool](ctx, &o.node.cluster, issuer, callTicket, secret)
+	return err == nil && valid
+}
+
+func (o *operations) serveTicket(_ context.Context, secret string) (bool, error) {
+	return o.tickets.Redeem(secret, o.node.now()), nil
+}
+
+// timePublications measures, on the leader and for one change at a time, how soon another province confirms the own log.
+func (o *operations) timePublications(ctx context.Context) error {
+	n, registry := o.node, registryAdapter{o.node.registry}
+	position := func() (generation, size uint64) {
+		if p := registry.View().Provinces[n.cfg.Code()]; p != nil {
+			return p.Log.Generation, p.Log.Size
+		}
+		return 0, 0
+	}
+	leads := func() bool { _, _, self := n.registry.Leader(); return self }
+	for {
+		changed := registry.Changed()
+		_, before := position()
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		}
+		if generation, size := position(); size > before && leads() {
+			start := time.Now()
+			wait, cancel := context.WithTimeout(ctx, publicationLimit)
+			if n.federation.AwaitPublished(wait, n.cfg.Code(), generation, size) == nil || wait.Err() != nil && leads() {
+				o.publications.Observe(time.Since(start).Seconds())
+			}
+			cancel()
+		}
+	}
+}

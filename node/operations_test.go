@@ -1,0 +1,55 @@
+package node_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// TestAlertsUseRealMetrics checks that a node times a change, and exports the metrics that the rules and the dashboard name.
+func TestAlertsUseRealMetrics(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	p := startPair(t, ctx, 1)
+	n := p.Clusters[0].Nodes[0]
+	if _, err := n.Client.PushPublished(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))); err != nil {
+		t.Fatal(err)
+	}
+	read := func(response *http.Response, err error) string {
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		body, _ := io.ReadAll(response.Body)
+		return string(body)
+	}
+	read(http.Post("http://"+n.API()+"/v1/verify", "text/plain", strings.NewReader("HT1:X")))
+	read(http.Post("http://"+n.API()+"/v1/snapshot-links", "", nil))
+	want := []string{"hutong_publication_seconds_count 1", `hutong_http_errors_total{status="401"}`}
+	for _, path := range []string{"../deploy/prometheus/rules.yml", "../deploy/grafana/hutong.json"} {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want = append(want, regexp.MustCompile(`hutong_\w+`).FindAllString(string(text), -1)...)
+	}
+	for _, name := range want {
+		if name == "hutong_log_dropped_share" { // absent until a compaction
+			continue
+		}
+		if err := nodetest.Until(ctx, name, func() (bool, error) {
+			return strings.Contains(read(http.Get("http://"+n.API()+"/metrics")), "\n"+name), nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+// Package vitals keeps the last 24 hours of a few of a node's metrics in memory, for the console's plots.
+package vitals
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Step is the interval between samples. Intervals begin at multiples of it, so those of different nodes match.
+const Step = 5 * time.Minute
+
+const kept = int(24 * time.Hour / Step)
+
+// A Sample summarizes one interval.
+type Sample struct {
+	From          trust.Time `json:"from"`
+	Seconds       int64      `json:"seconds"` // length of the interval; at least 1
+	Verdicts      uint64     `json:"verdicts"`
+	VerdictMicros int64      `json:"verdictMicros,omitzero"` // upper bound of the histogram bucket with the 99th percentile
+	PublishMicros int64      `json:"publishMicros,omitzero"` // the same for the time until another province confirmed a change
+	DiskFree      uint64     `json:"diskFreeBytes"`          // at the end of the interval
+}
+
+// A History samples metrics. It is safe for concurrent use.
+type History struct {
+	metrics prometheus.Gatherer
+	clock   func() time.Time
+
+	mu      sync.Mutex
+	last    reading
+	samples []Sample
+}
+
+// New returns an empty history. The histograms of metrics must still be empty.
+func New(metrics prometheus.Gatherer, clock func() time.Time) *History {
+	return &History{metrics: metrics, clock: clock, last: reading{at: trust.TimeOf(clock())}}
+}
+
+// Run takes a sample every Step until ctx is done. It returns nil.
+func (h *History) Run(ctx context.Context) error {
+	for {
+		now := h.clock()
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(now.Truncate(Step).Add(Step).Sub(now)):
+			h.sample()
+		}
+	}
+}
+
+func (h *History) sample() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r := h.read()
+	h.samples = append(h.samples, r.since(h.last))
+	h.samples, h.last = h.samples[max(0, len(h.samples)-kept):], r
+}
+
+// Samples returns the samples, oldest first. The last one covers the unfinished interval.
+func (h *History) Samples() []Sample {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return append(slices.Clone(h.samples), h.read().since(h.last))
+}
+
+// A reading holds the values of the metrics at one time.
+type reading struct {
+	at                     trust.Time
+	verdicts, publications histogram
+	diskFree               uint64
+}
+
+func (h *History) read() reading {
+	r := reading{at: trust.TimeOf(h.clock())}
+	histograms := map[string]*histogram{"hutong_verdict_seconds": &r.verdicts, "hutong_publication_seconds": &r.publications}
+	families, _ := h.metrics.Gather() // after an error, the other metrics are still there
+	for _, f := range families {
+		if f.GetName() == "hutong_disk_free_bytes" {
+			r.diskFree = uint64(f.Metric[0].GetGauge().GetValue())
+		}
+		if sum := histograms[f.GetName()]; sum != nil {
+			sum.buckets = map[float64]uint64{}
+			for _, m := range f.Metric {
+				sum.count += m.GetHistogram().GetSampleCount()
+				for _, b := range m.GetHistogram().GetBucket() {
+					sum.buckets[b.GetUpperBound()] += b.GetCumulativeCount()
+				}
+			}
+		}
+	}
+	return r
+}
+
+func (r reading) since(old reading) Sample {
+	return Sample{
+		From: old.at, Seconds: max(1, int64(r.at-old.at)), Verdicts: r.verdicts.count - old.verdicts.count, DiskFree: r.diskFree,
+		VerdictMicros: r.verdicts.p99(old.verdicts), PublishMicros: r.publications.p99(old.publications),
+	}
+}
+
+type histogram struct {
+	count   uint64
+	buckets map[float64]uint64 // cumulative counts by upper bound in seconds
+}
+
+// p99 returns the 99th percentile since old in microseconds, capped at the highest bound. It returns 0 if nothing was observed.
+func (h histogram) p99(old histogram) (micros int64) {
+	count := h.count - old.count
+	if count == 0 {
+		return 0
+	}
+	for _, bound := range slices.Sorted(maps.Keys(h.buckets)) {
+		micros = int64(bound * 1e6)
+		if (h.buckets[bound]-old.buckets[bound])*100 >= count*99 {
+			break
+		}
+	}
+	return micros
+}

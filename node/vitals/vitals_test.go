@@ -1,0 +1,27 @@
+package vitals
+
+import (
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+func TestSamples(t *testing.T) {
+	metrics := prometheus.NewRegistry()
+	seconds := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "hutong_verdict_seconds", Buckets: []float64{1, 2, 4}})
+	metrics.MustRegister(seconds)
+	h := New(metrics, time.Now)
+	for range 2 * kept {
+		seconds.Observe(3)
+		h.sample()
+	}
+	for range 99 {
+		seconds.Observe(1.5)
+	}
+	seconds.Observe(3)
+	all := h.Samples()
+	if last := all[len(all)-1]; len(all) != kept+1 || last.Verdicts != 100 || last.VerdictMicros != 2e6 || last.PublishMicros != 0 {
+		t.Errorf("got %d samples ending in %+v, want %d ending in 100 verdicts within 2 s", len(all), last, kept+1)
+	}
+}
