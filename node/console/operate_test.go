@@ -54,6 +54,7 @@ func TestOperateCluster(t *testing.T) {
 
 	var link struct{ Path string }
 	p.Eval(`import("/console/operate/data.js").then((m) => m.ask("snapshot-links", { method: "POST" }))`, &link)
+	trusttest.Must(http.Head("http://" + nodes[0].API() + link.Path)).Body.Close() // a download manager's probe must not use it up
 	for i, want := range []int{200, 404, 404} {
 		response, err := http.Get("http://" + nodes[2-i].API() + link.Path)
 		if err != nil {

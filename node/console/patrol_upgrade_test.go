@@ -60,6 +60,7 @@ func TestPatrolUpgrade(t *testing.T) {
 	finished.Store(true)
 	p.Eval(`dispatchEvent(new Event("online"))`, nil)
 	p.WaitText("#upgrade", "新版本")
+	p.WaitText("#installed", "没有网络也能打开")
 	p.Audit("patrol-upgrade")
 	if err := f.Nodes()[0].Stop(); err != nil {
 		t.Fatal(err)

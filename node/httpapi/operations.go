@@ -49,6 +49,9 @@ func (h *snapshotHandler) newLink(c *call) error {
 
 func (h *snapshotHandler) followLink(c *call) error {
 	c.w.Header().Set("Cache-Control", "no-store")
+	if err := refuseHead(c); err != nil {
+		return err
+	}
 	if !h.operations.RedeemTicket(c.r.Context(), c.r.PathValue("ticket")) {
 		return notFound("The link is unknown, used or expired")
 	}

@@ -34,7 +34,7 @@ async function install() {
     navigator.serviceWorker.ready.then(() => fill($("#installed"),
       t("本页没有网络也能打开。可在浏览器菜单中把它添加到主屏幕。", "This page opens without a network. The browser's menu can add it to the home screen.")));
     const { installing, active } = await navigator.serviceWorker.register("patrol-cache.js", { scope: "patrol" });
-    if (!active) installing?.addEventListener("statechange", () => installing.state === "redundant" && failed());
+    if (!active) installing?.addEventListener("statechange", () => installing.state === "redundant" && failed(), { once: true });
   } catch {
     if (!navigator.serviceWorker?.controller) failed();
   }
