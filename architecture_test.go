@@ -29,6 +29,17 @@ func TestArchitecture(t *testing.T) {
 			}
 		}
 	})
+	t.Run("the store hides Pebble's types", func(t *testing.T) { // see consensus/store/opaque.go
+		store := program.packages[module+"/consensus/store"]
+		for _, o := range program.info.Defs {
+			if o == nil || o.Pkg() != store {
+				continue
+			}
+			if fieldOrMethod := o.Parent() == nil && o.Name() != "_"; fieldOrMethod && strings.Contains(o.Type().String(), "pebble/v2.") {
+				t.Errorf("%s names a type of Pebble, which slows the build of every importer", o)
+			}
+		}
+	})
 	t.Run("the map lists every package", func(t *testing.T) {
 		for path := range program.packages {
 			if link := "](.." + strings.TrimPrefix(path, module) + ")"; !strings.Contains(string(page), link) {

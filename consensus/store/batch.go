@@ -17,7 +17,7 @@ var appliedKey = MetaKey("applied")
 // Commit fail, so a partial entry is never written.
 type Batch struct {
 	store *Store
-	b     *pebble.Batch
+	b     opaque // *pebble.Batch
 	err   error
 	wrote [256]bool // by table, since the last call of Tables
 }
@@ -35,7 +35,7 @@ type Reader interface {
 func (b *Batch) Set(key, value []byte) {
 	if b.err == nil {
 		b.wrote[key[0]] = true
-		b.err = b.b.Set(key, value, nil)
+		b.err = batchOf(b).Set(key, value, nil)
 	}
 }
 
@@ -43,7 +43,7 @@ func (b *Batch) Set(key, value []byte) {
 func (b *Batch) Delete(key []byte) {
 	if b.err == nil {
 		b.wrote[key[0]] = true
-		b.err = b.b.Delete(key, nil)
+		b.err = batchOf(b).Delete(key, nil)
 	}
 }
 
@@ -51,7 +51,7 @@ func (b *Batch) Delete(key []byte) {
 func (b *Batch) DeleteRange(lower, upper []byte) {
 	if b.err == nil {
 		b.wrote[lower[0]] = true
-		b.err = b.b.DeleteRange(lower, upper, nil)
+		b.err = batchOf(b).DeleteRange(lower, upper, nil)
 	}
 }
 
@@ -68,29 +68,29 @@ func (b *Batch) Tables() (tables []byte) {
 
 // NewBulkBatch returns a separate write-only batch for keys that are too many for b. Commit it before b. Nothing may read the keys
 // until b is committed. If b is lost, replay writes them again.
-func (b *Batch) NewBulkBatch() *Batch { return &Batch{store: b.store, b: b.store.db.db.NewBatch()} }
+func (b *Batch) NewBulkBatch() *Batch { return &Batch{store: b.store, b: dbOf(b.store.db).NewBatch()} }
 
 // NewBulkBatch returns a write-only batch for many keys that have no readers yet. It may be used concurrently with the state machine.
 func (s *Store) NewBulkBatch() *Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &Batch{store: s, b: s.db.db.NewBatch()}
+	return &Batch{store: s, b: dbOf(s.db).NewBatch()}
 }
 
 // Bytes returns the size of the batch.
-func (b *Batch) Bytes() int { return b.b.Len() }
+func (b *Batch) Bytes() int { return batchOf(b).Len() }
 
 // Load implements Reader. It sees the batch's own writes.
-func (b *Batch) Load(key []byte) ([]byte, error) { return load(b.b, key) }
+func (b *Batch) Load(key []byte) ([]byte, error) { return load(batchOf(b), key) }
 
 // Scan implements Reader. It sees the batch's writes from before the call.
 func (b *Batch) Scan(lower, upper []byte, f func(key, value []byte) error) error {
-	return scan(b.b, lower, upper, f)
+	return scan(batchOf(b), lower, upper, f)
 }
 
 // ScanBack is Scan from the last key to the first.
 func (b *Batch) ScanBack(lower, upper []byte, f func(key, value []byte) error) error {
-	return walk(b.b, lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
+	return walk(batchOf(b), lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
 }
 
 // SetApplied records the last Raft entry that the batch applies.
@@ -103,18 +103,18 @@ func (b *Batch) SetApplied(index, term uint64) {
 
 // Commit writes the batch atomically. It becomes durable with the next Checkpoint or flush; until then the Raft log covers it.
 func (b *Batch) Commit() error {
-	defer b.b.Close()
+	defer batchOf(b).Close()
 	if b.err != nil {
 		return fmt.Errorf("collecting a batch: %w", b.err)
 	}
-	if err := b.b.Commit(pebble.NoSync); err != nil {
+	if err := batchOf(b).Commit(pebble.NoSync); err != nil {
 		return fmt.Errorf("committing a batch: %w", damage(err))
 	}
 	return nil
 }
 
 // Drop discards the batch.
-func (b *Batch) Drop() { b.b.Close() }
+func (b *Batch) Drop() { batchOf(b).Close() }
 
 func loadApplied(r pebble.Reader) (index, term uint64, err error) {
 	v, err := load(r, appliedKey)

@@ -40,7 +40,7 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 	if err := s.cfg.FS.RemoveAll(dir); err != nil {
 		return nil, fmt.Errorf("making a checkpoint: %w", err)
 	}
-	if err = v.handle.db.Checkpoint(dir, pebble.WithFlushedWAL()); err == nil {
+	if err = dbOf(v.handle).Checkpoint(dir, pebble.WithFlushedWAL()); err == nil {
 		err = c.inspect(keys)
 	}
 	if err != nil {
@@ -52,7 +52,7 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 
 // inspect reads the applied index and the values of keys without modifying the checkpoint.
 func (c *Checkpoint) inspect(keys [][]byte) error {
-	o := c.store.options()
+	o := optionsOf(c.store)
 	o.ReadOnly, o.CacheSize = true, 1<<20
 	db, err := pebble.Open(c.dir, o)
 	if err != nil {

@@ -31,7 +31,7 @@ func TestDamagedBlock(t *testing.T) {
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.db.db.Flush(); err != nil {
+	if err := dbOf(s.db).Flush(); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {

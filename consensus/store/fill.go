@@ -18,8 +18,8 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte) error) erro
 	if err != nil {
 		return fmt.Errorf("filling the state: %w", err)
 	}
-	db := s.db.db
-	o := s.options()
+	db := dbOf(s.db)
+	o := optionsOf(s)
 	o.EnsureDefaults()
 	w := sstable.NewWriter(objstorageprovider.NewFileWritable(file), o.MakeWriterOptions(len(o.Levels)-1, db.TableFormat()))
 	if err := cmp.Or(f(w.Set), w.Close()); err != nil {

@@ -29,7 +29,7 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	db := s.db.db
+	db := dbOf(s.db)
 	if err := db.Compact(t.Context(), []byte{0}, []byte{0xff}, false); err != nil {
 		t.Fatal(err)
 	}

@@ -23,9 +23,9 @@ type Incoming struct {
 	pipe   *io.PipeWriter
 	done   chan struct{} // closed when extraction ends
 
-	head Header     // once done is closed
-	err  error      // once done is closed
-	db   *pebble.DB // once finished
+	head Header  // once done is closed
+	err  error   // once done is closed
+	db   *handle // once finished
 
 	received, expected atomic.Uint64
 }
@@ -68,11 +68,13 @@ func (in *Incoming) Finish() (Header, error) {
 	if err == nil && in.received.Load() != in.head.Size {
 		err = fmt.Errorf("%d bytes, the archive says %d", in.received.Load(), in.head.Size)
 	}
+	var db *pebble.DB
 	if err == nil {
-		in.db, err = in.store.open(in.number, true)
+		db, err = openDB(in.store, in.number, true)
 	}
 	if err == nil {
-		err = checkRestored(in.db, in.head)
+		in.db = newHandle(db)
+		err = checkRestored(db, in.head)
 	}
 	if err != nil {
 		in.Drop()
@@ -92,7 +94,7 @@ func (in *Incoming) Drop() {
 		return
 	}
 	if in.db != nil {
-		in.db.Close()
+		in.db.release()
 		in.db = nil
 	}
 	in.store.cfg.FS.RemoveAll(in.store.path(in.number))
@@ -102,14 +104,14 @@ func (in *Incoming) Drop() {
 func (s *Store) Adopt(in *Incoming) error {
 	if err := s.writePointer(in.number); err != nil {
 		// The next Open finds out which database CURRENT names.
-		in.db.Close()
+		in.db.release()
 		err = fmt.Errorf("restoring the state at entry %d: %w", in.head.Index, err)
 		s.cfg.Fatal(err)
 		return err
 	}
 	s.mu.Lock()
 	old, oldPath := s.db, s.path(s.number)
-	s.db, s.number = newHandle(in.db), in.number
+	s.db, s.number = in.db, in.number
 	s.restored++
 	s.mu.Unlock()
 	s.durable.Store(in.head.Index)

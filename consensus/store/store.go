@@ -109,7 +109,7 @@ func (s *Store) load() error {
 			return fmt.Errorf("creating the state in %s: %w", cfg.Dir, err)
 		}
 	}
-	db, err := s.open(number, !fresh)
+	db, err := openDB(s, number, !fresh)
 	if err != nil {
 		return fmt.Errorf("opening the state in %s: %w", s.path(number), err)
 	}
@@ -167,7 +167,7 @@ func (s *Store) create() error {
 		if err := s.cfg.FS.RemoveAll(unfinished); err != nil {
 			return err
 		}
-		db, err := pebble.Open(unfinished, s.options())
+		db, err := pebble.Open(unfinished, optionsOf(s))
 		if err != nil {
 			return err
 		}
@@ -192,7 +192,7 @@ func (s *Store) Sync() error {
 	if err != nil {
 		return err
 	}
-	if err := v.handle.db.LogData(nil, pebble.Sync); err != nil {
+	if err := dbOf(v.handle).LogData(nil, pebble.Sync); err != nil {
 		return fmt.Errorf("syncing the state: %w", err)
 	}
 	if err := s.seal(false); err != nil {
@@ -243,10 +243,10 @@ func (s *Store) Applied() (index, term uint64, err error) {
 func (s *Store) NewBatch() *Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return &Batch{store: s, b: s.db.db.NewIndexedBatch()}
+	return &Batch{store: s, b: dbOf(s.db).NewIndexedBatch()}
 }
 
-func (s *Store) options() *pebble.Options {
+func optionsOf(s *Store) *pebble.Options {
 	fs := &dirSyncFS{s.watched, s.cfg.Fatal} // a pointer, because Pebble compares file systems on ingestion
 	o := &pebble.Options{
 		FS:                 fs,
@@ -260,7 +260,7 @@ func (s *Store) options() *pebble.Options {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 		o.Levels[i].FilterType = pebble.TableFilter
 	}
-	o.EventListener = s.listener()
+	o.EventListener = listenerOf(s)
 	return o
 }
 
@@ -286,8 +286,8 @@ func (s *Store) size(path string) (total int64) {
 	return total
 }
 
-// open opens one database. If sealed is set, it checks the seal and reports a missing or unreadable database as damaged.
-func (s *Store) open(number uint64, sealed bool) (db *pebble.DB, err error) {
+// openDB opens one database. If sealed is set, it checks the seal and reports a missing or unreadable database as damaged.
+func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
 	path := s.path(number)
 	defer func() {
 		if p := recover(); p != nil { // Pebble panics on some corrupt files
@@ -299,7 +299,7 @@ func (s *Store) open(number uint64, sealed bool) (db *pebble.DB, err error) {
 			return nil, err
 		}
 	}
-	o := s.options()
+	o := optionsOf(s)
 	if s.cfg.Cache == 0 {
 		o.CacheSize = max(minCache, s.size(path)/stateByCache)
 	}

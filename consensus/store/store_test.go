@@ -74,7 +74,7 @@ func TestScanPrefixFindsOneSubject(t *testing.T) {
 	for i := len(keys) - 1; i >= 0; i-- {
 		write(t, s, uint64(len(keys)-i), keys[i])
 		if i%7 == 0 { // several tables on disk, so that filters are read
-			if err := s.db.db.Flush(); err != nil {
+			if err := dbOf(s.db).Flush(); err != nil {
 				t.Fatal(err)
 			}
 		}

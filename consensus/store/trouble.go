@@ -41,8 +41,8 @@ func (t *troubles) note(f func(*Trouble)) {
 	f(&t.now)
 }
 
-// listener counts and logs Pebble's events and forwards background errors and corruption.
-func (s *Store) listener() *pebble.EventListener {
+// listenerOf counts and logs Pebble's events and forwards background errors and corruption.
+func listenerOf(s *Store) *pebble.EventListener {
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
 			s.troubles.note(func(t *Trouble) {
@@ -102,7 +102,7 @@ func (s *Store) Size() Size {
 	db.users.Add(1)
 	s.mu.Unlock()
 	defer db.release()
-	m := db.db.Metrics()
+	m := dbOf(db).Metrics()
 	return Size{
 		DiskBytes: m.DiskSpaceUsage(), MemTableBytes: m.MemTable.Size,
 		L0Files: m.Levels[0].TablesCount, CompactionDebt: m.Compact.EstimatedDebt,

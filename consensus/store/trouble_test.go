@@ -44,7 +44,7 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.db.db.Flush(); err != nil {
+	if err := dbOf(s.db).Flush(); err != nil {
 		t.Fatal(err)
 	}
 	select {

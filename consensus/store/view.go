@@ -19,7 +19,7 @@ var ErrClosed = errors.New("the state is closed")
 
 // A handle is a reference-counted database. Each View has a reference, and so does the Store while the database is current.
 type handle struct {
-	db      *pebble.DB
+	db      opaque // *pebble.DB
 	users   atomic.Int64
 	onClose func() // called after the database was closed; may be nil
 }
@@ -34,7 +34,7 @@ func (h *handle) release() error {
 	if h.users.Add(-1) > 0 {
 		return nil
 	}
-	err := h.db.Close()
+	err := dbOf(h).Close()
 	if h.onClose != nil {
 		h.onClose()
 	}
@@ -45,11 +45,11 @@ func (h *handle) release() error {
 // are meant to live for a request, or until the state changes.
 type View struct {
 	handle *handle
-	snap   *pebble.Snapshot
+	snap   opaque // *pebble.Snapshot
 	closed atomic.Bool
 
 	mu   sync.Mutex
-	idle []*pebble.Iterator // reused by ScanPrefix, because creating one costs as much as a scan
+	idle []opaque // of *pebble.Iterator; reused by ScanPrefix, because creating one costs as much as a scan
 }
 
 // maxIdle bounds the iterators that a view keeps.
@@ -63,7 +63,7 @@ func (s *Store) View() (*View, error) {
 		return nil, ErrClosed
 	}
 	s.db.users.Add(1)
-	return &View{handle: s.db, snap: s.db.db.NewSnapshot()}, nil
+	return &View{handle: s.db, snap: dbOf(s.db).NewSnapshot()}, nil
 }
 
 // Close releases the view. It is idempotent.
@@ -77,28 +77,28 @@ func (v *View) Close() error {
 	v.mu.Unlock()
 	var err error
 	for _, it := range idle {
-		err = cmp.Or(err, it.Close())
+		err = cmp.Or(err, it.(*pebble.Iterator).Close())
 	}
-	return cmp.Or(err, v.snap.Close(), v.handle.release())
+	return cmp.Or(err, snapshotOf(v).Close(), v.handle.release())
 }
 
 // Load implements Reader.
-func (v *View) Load(key []byte) ([]byte, error) { return load(v.snap, key) }
+func (v *View) Load(key []byte) ([]byte, error) { return load(snapshotOf(v), key) }
 
 // Scan implements Reader.
 func (v *View) Scan(lower, upper []byte, f func(key, value []byte) error) error {
-	return scan(v.snap, lower, upper, f)
+	return scan(snapshotOf(v), lower, upper, f)
 }
 
 // Applied returns the last entry applied in the view.
 func (v *View) Applied() (index, term uint64, err error) {
-	return loadApplied(v.snap)
+	return loadApplied(snapshotOf(v))
 }
 
 // ScanPrefix calls f for each event under prefix, which must include the whole subject. An absent subject costs only bloom filter
 // checks. Unlike a plain read, it also uses the filters of the last level, which contains nearly all data.
 func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error {
-	it, err := v.iterator()
+	it, err := iteratorOf(v)
 	if err != nil {
 		return err
 	}
@@ -115,22 +115,22 @@ func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error 
 	return damage(err)
 }
 
-// iterator returns an idle or new iterator for exclusive use.
-func (v *View) iterator() (*pebble.Iterator, error) {
+// iteratorOf returns an idle or new iterator for exclusive use.
+func iteratorOf(v *View) (*pebble.Iterator, error) {
 	v.mu.Lock()
 	n := len(v.idle)
 	if n == 0 {
 		v.mu.Unlock()
-		return v.snap.NewIter(&pebble.IterOptions{UseL6Filters: true})
+		return snapshotOf(v).NewIter(&pebble.IterOptions{UseL6Filters: true})
 	}
-	it := v.idle[n-1]
+	it := v.idle[n-1].(*pebble.Iterator)
 	v.idle = v.idle[:n-1]
 	v.mu.Unlock()
 	return it, nil
 }
 
 // keep saves an iterator for reuse. It reports false if the view is closed or has enough.
-func (v *View) keep(it *pebble.Iterator) bool {
+func (v *View) keep(it opaque) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.closed.Load() || len(v.idle) >= maxIdle {

@@ -31,9 +31,10 @@ type Config struct {
 
 // Properties of the sample province.
 const (
-	Code           trust.Province = "310000"                                 // 上海
-	CredentialType                = "11310000000000000X001"                  // the only type that its issuers are granted
-	PublicLists                   = "https://status.example/v1/status-lists" // base URL of its Token Status Lists
+	Code trust.Province = "310000" // 上海
+
+	CredentialType = "11310000000000000X001"                  // the only type that its issuers are granted
+	PublicLists    = "https://status.example/v1/status-lists" // base URL of its Token Status Lists
 )
 
 // A Province is the running sample. Its methods are safe for concurrent use.
