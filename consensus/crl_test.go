@@ -64,7 +64,7 @@ func TestCRLFloor(t *testing.T) {
 		defer d.Close()
 		var subjects []trust.Subject
 		var events []int
-		err := d.Subjects(own, statuslog.KindCertificate, func(s trust.Subject, entries []statuslog.Entry) error {
+		err := d.Subjects(own, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {
 			subjects, events = append(subjects, s), append(events, len(entries))
 			return nil
 		})

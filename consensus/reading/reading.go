@@ -105,13 +105,13 @@ func (d *Reading) Events(p trust.Province, authority string, kind statuslog.Kind
 }
 
 // Subjects calls f for each subject of a kind in p's log, with its events in log order, until f returns an error. f must not retain
-// entries.
-func (d *Reading) Subjects(p trust.Province, kind statuslog.Kind, f func(s trust.Subject, entries []statuslog.Entry) error) error {
+// entries. Subjects ascend, starting at from.
+func (d *Reading) Subjects(p trust.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
 	province := d.View.Provinces[p]
 	if province == nil {
 		return nil
 	}
-	return state.Subjects(d.Store(), province, kind, f)
+	return state.Subjects(d.Store(), province, kind, from, f)
 }
 
 func (m *snapshot) certificateEvents(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {

@@ -82,9 +82,9 @@ func readEvent(key, value []byte, kind statuslog.Kind, subject trust.Subject) (s
 	return e.entry(statuslog.EventRef{Position: position, Index: index}, kind, subject), nil
 }
 
-// Subjects calls f for each subject of a kind with its counting events, in log order. It ignores staged leaves. f must not retain
+// Subjects calls f for each subject of a kind, starting at from, with its counting events, in log order. It ignores staged leaves. f must not retain
 // entries.
-func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, f func(s trust.Subject, entries []statuslog.Entry) error) error {
+func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
 	var entries []statuslog.Entry
 	flush := func() error {
 		if len(entries) == 0 {
@@ -95,7 +95,8 @@ func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, f func(
 		entries = entries[:0]
 		return err
 	}
-	lower, upper := store.EventKeys(p.Code, uint8(kind))
+	_, upper := store.EventKeys(p.Code, uint8(kind))
+	lower := store.EventPrefix(p.Code, uint8(kind), from)
 	err := v.Scan(lower, upper, func(key, value []byte) error {
 		entry, counts, err := countedEvent(p, kind, key, value)
 		if err != nil || !counts {

@@ -151,7 +151,7 @@ func (l authorityLog) Events(kind statuslog.Kind, subject trust.Subject) ([]stat
 }
 
 func (l authorityLog) Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error {
-	return l.reading.Subjects(l.province, statuslog.KindCertificate, func(s trust.Subject, all []statuslog.Entry) error {
+	return l.reading.Subjects(l.province, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, all []statuslog.Entry) error {
 		if own := l.own(all); len(own) > 0 {
 			return f(s, own)
 		}

@@ -1,7 +1,8 @@
 // Package packs makes offline packs (package trust/pack) from a node's registry.
 //
 // Anyone may ask for a pack, and making the sets of a province reads all its events. So a Maker reuses sets while the log is unchanged,
-// and rests after each scan. Reused sets always travel with a head that they cover, so a pack never understates its age.
+// rests after each scan, and spreads a long scan over several requests.
+// Reused sets always travel with a head that they cover, so a pack never understates its age.
 package packs
 
 import (
@@ -13,6 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/pack"
@@ -40,18 +42,22 @@ type Config struct {
 type Maker struct {
 	cfg Config
 
-	turn  chan struct{} // its holder owns scans
-	scans map[trust.Province]*scan
+	turn              chan struct{} // its holder owns the other fields
+	scans, unfinished map[trust.Province]*scan
+	budget            *budget.Budget // of the current request
 }
 
 // New returns a Maker. It does no work until the first request.
 func New(cfg Config) *Maker {
-	return &Maker{cfg: cfg, turn: make(chan struct{}, 1), scans: map[trust.Province]*scan{}}
+	return &Maker{
+		cfg: cfg, turn: make(chan struct{}, 1),
+		scans: map[trust.Province]*scan{}, unfinished: map[trust.Province]*scan{},
+	}
 }
 
 // Make returns a signed pack. chosen maps provinces to authorities, where none means all. The national lists start at sequence from;
 // 0 means the list in force. Provinces without usable data are omitted. ctx bounds only the wait for other calls.
-// Refusals: NotReady, UnknownProvince, TooLarge.
+// Refusals: NotReady, UnknownProvince, TooLarge. After state.ErrBusy, the same call continues the work.
 func (m *Maker) Make(ctx context.Context, chosen map[trust.Province][]string, from uint64) ([]byte, error) {
 	select {
 	case m.turn <- struct{}{}:
@@ -59,6 +65,7 @@ func (m *Maker) Make(ctx context.Context, chosen map[trust.Province][]string, fr
 	case <-ctx.Done():
 		return nil, trust.Refuse(trust.NotReady, "other offline packs are being made")
 	}
+	m.budget = budget.New(budget.Second, nil)
 	r := m.cfg.Source.Reading()
 	defer r.Close()
 	key, err := m.signingKey(r.View)

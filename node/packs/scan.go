@@ -1,12 +1,16 @@
 package packs
 
 import (
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/reading"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/golomb"
 	"github.com/hutong-project/hutong/trust/pack"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -29,6 +33,12 @@ type scan struct {
 	pending bool      // an event was not effective yet, so the sets may shrink without a change of the log
 	events  int
 
+	// The position of an unfinished scan. Each part reads a newer state than the last, so all parts cover head.
+	kinds    []statuslog.Kind           // not yet read completely
+	next     trust.Subject              // of kinds[0]
+	builders map[string]*golomb.Builder // of kinds[0], by authority
+	advanced time.Time
+
 	sets []pack.Set
 	crls []pack.CRL
 }
@@ -37,18 +47,32 @@ type scan struct {
 func (m *Maker) scanned(r *reading.Reading, published *registry.Province, now trust.Time) (*scan, error) {
 	p := r.View.Provinces[published.Code]
 	lists := [3]trust.Digest{r.View.National.Digest, p.List.Digest, published.List.Digest}
-	if s := m.scans[p.Code]; s != nil && s.lists == lists {
-		if s.log == p.Log && !s.pending {
-			s.head = published.Head.Raw
-			return s, nil
-		}
-		if m.cfg.Clock().Before(s.rest) {
-			return s, nil
+	last := m.scans[p.Code]
+	reusable := last != nil && last.lists == lists
+	if reusable && last.log == p.Log && !last.pending {
+		last.head = published.Head.Raw
+		return last, nil
+	}
+	if reusable && m.cfg.Clock().Before(last.rest) {
+		return last, nil
+	}
+	s := m.unfinished[p.Code]
+	delete(m.unfinished, p.Code)
+	if s == nil || s.lists != lists || s.log.Generation != p.Log.Generation || m.cfg.Clock().Sub(s.advanced) > maxRest {
+		s = &scan{
+			lists: lists, log: p.Log, head: published.Head.Raw, builders: map[string]*golomb.Builder{},
+			kinds: []statuslog.Kind{statuslog.KindCredential, statuslog.KindCertificate, statuslog.KindCRL},
 		}
 	}
-	s := &scan{lists: lists, log: p.Log, head: published.Head.Raw}
-	for _, kind := range []statuslog.Kind{statuslog.KindCredential, statuslog.KindCertificate, statuslog.KindCRL} {
-		if err := s.read(r, p.Code, kind, now); err != nil {
+	for s.advanced = m.cfg.Clock(); len(s.kinds) > 0; {
+		switch err := s.read(r, p.Code, now, m.budget); {
+		case errors.Is(err, budget.ErrSpent):
+			m.unfinished[p.Code] = s
+			if reusable && m.cfg.Clock().Before(last.rest.Add(maxRest)) {
+				return last, nil
+			}
+			return nil, fmt.Errorf("%w: the log is long; ask again to continue", state.ErrBusy)
+		case err != nil:
 			return nil, err
 		}
 	}
@@ -57,10 +81,15 @@ func (m *Maker) scanned(r *reading.Reading, published *registry.Province, now tr
 	return s, nil
 }
 
-// read adds the events of one kind. Each authority's events count separately.
-func (s *scan) read(r *reading.Reading, code trust.Province, kind statuslog.Kind, now trust.Time) error {
-	sets := map[string]*golomb.Builder{}
-	err := r.Subjects(code, kind, func(subject trust.Subject, all []statuslog.Entry) error {
+// read adds the remaining events of one kind, until b is spent. Each authority's events count separately.
+func (s *scan) read(r *reading.Reading, code trust.Province, now trust.Time, b *budget.Budget) error {
+	kind, sets := s.kinds[0], s.builders
+	err := r.Subjects(code, kind, s.next, func(subject trust.Subject, all []statuslog.Entry) error {
+		if err := b.Err(); err != nil {
+			s.next = subject
+			return err
+		}
+		_ = b.Take(len(all), budget.Lookup) // stops the next subject, so that every request advances
 		s.events += len(all)
 		byAuthority := map[string][]statuslog.Entry{}
 		for _, e := range all {
@@ -87,6 +116,8 @@ func (s *scan) read(r *reading.Reading, code trust.Province, kind statuslog.Kind
 		count, code := sets[authority].Encode()
 		s.sets = append(s.sets, pack.Set{Authority: authority, Kind: kind, Count: count, Code: code})
 	}
+	s.kinds, s.next = s.kinds[1:], trust.Subject{}
+	clear(sets)
 	return nil
 }
 

@@ -56,11 +56,15 @@ export async function restore() {
   held = { choice: stored.choice, received: stored.received, latest: Number(setting("patrol-clock")) || 0 };
 }
 
-async function download(request) {
+// A node reads a long log in parts, and answers "busy" until the last one.
+async function download(request, signal = AbortSignal.timeout(downloadTimeout)) {
   const response = await fetch("/v1/offline-pack", {
-    method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(request),
-    credentials: "omit", signal: AbortSignal.timeout(downloadTimeout),
+    method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(request), credentials: "omit", signal,
   }).catch(() => Promise.reject(new Failure("network")));
+  if (!response.ok && (await response.json().catch(() => null))?.code === "busy") {
+    await new Promise((resolve) => setTimeout(resolve, 1000));
+    return download(request, signal);
+  }
   if (!response.ok) throw new Failure(response.status === 413 ? "too-large" : "busy");
   const received = now(); // before the body, which may take minutes
   const body = await response.arrayBuffer().catch(() => Promise.reject(new Failure("malformed")));
