@@ -1,4 +1,4 @@
-// Generate builds hutong-wasm and writes it, with Go's JavaScript support file, into the console. The same source gives the same bytes
+// Command generate builds hutong-wasm and writes it, with Go's JavaScript support file, into the console. The same source gives the same bytes
 // on every machine. With -check it writes nothing and fails if the files are stale.
 package main
 
