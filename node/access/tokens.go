@@ -140,6 +140,9 @@ func (t *Tokens) Principal(token string) (Principal, error) {
 func (t *Tokens) ByDigest(digest string) (Principal, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if _, known := t.principals[digest]; !known && !t.failing {
+		t.checked = time.Time{} // the token may just have been added; an unchanged file costs one stat
+	}
 	t.refresh()
 	// The key is the digest of a 256-bit secret, so the lookup time reveals nothing about the secret.
 	if p, ok := t.principals[digest]; ok {
