@@ -252,3 +252,35 @@ func TestFollowerWithAWrongClock(t *testing.T) {
 		check("after the correction", 5*time.Second, nil)
 	})
 }
+
+// A cluster whose clocks are all behind keeps its newest time, which makes its verdicts indeterminate. The other provinces' time arrives late.
+func TestClusterBehindKeepsItsNewestTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clock := new(jumpingClock)
+		var behind atomic.Int64
+		c := startCluster(t, 3, func(cfg *Config) {
+			clock.set(cfg)
+			cfg.PeerClock = func() (time.Duration, bool) { return time.Duration(behind.Load()), true }
+		})
+		c.begin()
+		c.world.Admit("510000")
+		c.world.NextNational(nil)
+		if err := c.leader().AdoptNational(t.Context(), c.world.Raws()); err != nil {
+			t.Fatal(err)
+		}
+		before := c.leader().View().Newest
+		clock.jump(-8 * time.Hour)
+		c.stop(c.leader()) // a new leader looks at the time at once
+		time.Sleep(10 * time.Second)
+		behind.Store(int64(8 * time.Hour))
+		time.Sleep(time.Minute)
+		if newest := c.leader().View().Newest; newest < before {
+			t.Errorf("the newest time is %s, want still %s", newest, before)
+		}
+		behind.Store(0) // the other provinces confirm the clock after all
+		time.Sleep(time.Minute)
+		if newest := c.leader().View().Newest; newest >= before {
+			t.Errorf("the newest time is %s, want a reset", newest)
+		}
+	})
+}

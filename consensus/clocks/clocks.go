@@ -50,6 +50,8 @@ type Clocks struct {
 	asking    sync.Mutex // held while the members are polled
 	asked     time.Time  // start of the last poll
 	resigning sync.Mutex // held during a leadership transfer
+
+	futureSince time.Time // when StateInFuture began to wait for other provinces
 }
 
 // New returns the Clocks of a node that has just started, and registers its call.
@@ -185,8 +187,19 @@ func (c *Clocks) resign(ctx context.Context, to string, ahead time.Duration) {
 	}
 }
 
-// StateInFuture reports whether the registry's latest time is further ahead than any correct leader could have written, and this node's
-// clock is good enough to reset it.
-func (c *Clocks) StateInFuture(ctx context.Context, v *registry.View) bool {
-	return v.Newest > c.cfg.Now()+2*trust.Time(limitOf(v)/time.Second) && c.Check(ctx) == nil
+// StateInFuture reports whether the registry's latest time is further ahead than any correct leader could have written, and whether this
+// clock is good enough to reset it. A whole cluster whose clocks are behind sees the same, and a reset would let it accept expired
+// credentials. So the other provinces first get peerWait to contradict this clock. Only the leader's loop may call it.
+func (c *Clocks) StateInFuture(ctx context.Context, v *registry.View) (future, mayReset bool) {
+	if v.Newest <= c.cfg.Now()+2*trust.Time(limitOf(v)/time.Second) {
+		c.futureSince = time.Time{}
+		return false, false
+	}
+	if c.futureSince.IsZero() {
+		c.futureSince = time.Now()
+	}
+	if c.cfg.PeerClock != nil && v.OtherProvinces() >= enoughPeers && time.Since(c.futureSince) < peerWait {
+		return true, false
+	}
+	return true, c.Doubt(v) == "" && c.Check(ctx) == nil
 }

@@ -134,7 +134,10 @@ func (l *leader) step(ctx context.Context, signer *heads.Signer) time.Duration {
 	if l.clockDoubt = why != ""; l.clockDoubt {
 		return RetryInterval
 	}
-	if l.Clocks.StateInFuture(ctx, d.View) {
+	if future, mayReset := l.Clocks.StateInFuture(ctx, d.View); future {
+		if !mayReset {
+			return RetryInterval
+		}
 		now := l.Settings.Now()
 		_, err := l.Proposer.Commit(ctx, &state.ResetTime{Now: now})
 		l.log.Warn("the registry's time was in the future and has been reset", "was", d.View.Newest, "is", now, "error", err)
