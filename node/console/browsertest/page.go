@@ -10,6 +10,7 @@ import (
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/fetch"
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/cdproto/target"
@@ -164,7 +165,11 @@ func (p *Page) Keys(keys string) {
 func (p *Page) Press(text string) {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf(`audit.focus("button, a[href], summary", %q)`, text))
-	p.Keys(kb.Enter)
+	// Keys would send the character as a separate event, which can activate the element that gets the focus next.
+	enter := func(kind input.KeyType) *input.DispatchKeyEventParams {
+		return input.DispatchKeyEvent(kind).WithKey("Enter").WithCode("Enter").WithWindowsVirtualKeyCode(13)
+	}
+	p.Run(enter(input.KeyDown).WithText(kb.Enter), enter(input.KeyUp))
 }
 
 // Fill waits for the field that matches selector, focuses it and replaces its text.
