@@ -151,10 +151,16 @@ func patrolAskNode(t *testing.T, n *nodetest.Node, r verdict.Request) (v *verdic
 
 // patrolComparable returns the parts of v that depend neither on the status step nor on the moment of the request.
 func patrolComparable(v *verdict.Verdict) verdict.Verdict {
+	reasons := slices.DeleteFunc(slices.Clone(v.Reasons), func(r verdict.Reason) bool { return r.Step == verdict.StepStatus })
+	for i := range reasons {
+		if reasons[i].Code == verdict.HolderProofTime {
+			reasons[i].Detail = "" // it depends on the current second
+		}
+	}
 	return verdict.Verdict{
 		Credential: v.Credential, Issuer: v.Issuer,
 		Checks:  slices.DeleteFunc(slices.Clone(v.Checks), func(c verdict.Check) bool { return c.Step == verdict.StepStatus }),
-		Reasons: slices.DeleteFunc(slices.Clone(v.Reasons), func(r verdict.Reason) bool { return r.Step == verdict.StepStatus }),
+		Reasons: reasons,
 	}
 }
 
