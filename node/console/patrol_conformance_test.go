@@ -157,11 +157,13 @@ func patrolComparable(v *verdict.Verdict) verdict.Verdict {
 			reasons[i].Detail = "" // it depends on the current second
 		}
 	}
-	return verdict.Verdict{
-		Credential: v.Credential, Issuer: v.Issuer,
-		Checks:  slices.DeleteFunc(slices.Clone(v.Checks), func(c verdict.Check) bool { return c.Step == verdict.StepStatus }),
-		Reasons: reasons,
+	checks := slices.DeleteFunc(slices.Clone(v.Checks), func(c verdict.Check) bool { return c.Step == verdict.StepStatus })
+	for i := range checks {
+		if checks[i].Code == verdict.HolderProofTime {
+			checks[i].Detail = ""
+		}
 	}
+	return verdict.Verdict{Credential: v.Credential, Issuer: v.Issuer, Checks: checks, Reasons: reasons}
 }
 
 // TestPatrolEqualsNode gives every file of the conformance data to a node and to the WebAssembly in the browser.
