@@ -1,0 +1,98 @@
+// Package ask defines the questions that one province sends to the home province of a credential, and their answers.
+// docs/formats/ask.md specifies the format.
+package ask
+
+import (
+	"encoding/json"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/identifier"
+)
+
+// An Operation is the kind of a question.
+type Operation string
+
+// The operations. The first four correspond to query, queryinfo, verifyinfo and downloadfile of GB/T 36906.
+const (
+	Search    Operation = "search"    // lists a holder's credentials of one type
+	Info      Operation = "info"      // returns fields of a credential
+	Compare   Operation = "compare"   // compares the asker's fields with the store's
+	Copy      Operation = "copy"      // returns an annotated copy (加注件)
+	Status    Operation = "status"    // returns only the status
+	Identity  Operation = "identity"  // compares a name with a holder's number
+	Consent   Operation = "consent"   // requests the holder's confirmation, or polls for it
+	Objection Operation = "objection" // files an objection, or reads its state
+)
+
+// A Question contains personal data. It must never be logged or stored.
+type Question struct {
+	ID         string            `json:"id"` // 32 random hex digits
+	Time       trust.Time        `json:"time"`
+	From       trust.Province    `json:"from"`
+	Home       trust.Province    `json:"home"`
+	Operation  Operation         `json:"operation"`
+	Authority  identifier.USCC   `json:"authority,omitempty"` // the asker, as authenticated by From
+	Purpose    string            `json:"purpose,omitempty"`
+	Clerk      string            `json:"clerk,omitempty"`      // the asker's reference to its clerk
+	HolderCode string            `json:"holderCode,omitempty"` // the holder's single-use authorisation
+	Identifier string            `json:"identifier,omitempty"` // GB/T 36904
+	Type       string            `json:"type,omitempty"`       // GB/T 36902
+	Holder     Holder            `json:"holder,omitzero"`
+	Wanted     []string          `json:"wanted,omitempty"` // Info: long names of GB/T 36903; empty means all
+	Fields     map[string]string `json:"fields,omitempty"` // Compare
+	Format     string            `json:"format,omitempty"` // Copy: "ofd" or "pdf"
+	Until      trust.Time        `json:"until,omitempty"`  // Copy: the requested expiry
+	Body       json.RawMessage   `json:"body,omitempty"`   // Consent and Objection
+}
+
+// A Holder identifies a person or an organisation.
+type Holder struct {
+	Name       string `json:"name,omitempty"`
+	Number     string `json:"number,omitempty"`
+	NumberType string `json:"numberType,omitempty"` // for example 111 for a citizen's number
+}
+
+// An Outcome says whether the home province answered a question.
+type Outcome string
+
+// The outcomes.
+const (
+	Answered    Outcome = "answered"
+	NotFound    Outcome = "not-found" // the home store said so; never the result of a failure
+	NotAllowed  Outcome = "not-allowed"
+	NotProvided Outcome = "not-provided" // the home province does not offer the operation, or its store's answer was unusable
+	Malformed   Outcome = "malformed"
+	Limited     Outcome = "limited" // a quota is used up
+	TryLater    Outcome = "try-later"
+)
+
+// A Match is the result of Compare and Identity.
+type Match string
+
+// The results of a comparison.
+const (
+	Same       Match = "same"
+	Different  Match = "different"
+	NoRecord   Match = "not-found"
+	CannotTell Match = "cannot-tell"
+)
+
+// An Answer contains personal data. It must never be logged or stored.
+type Answer struct {
+	ID      string            `json:"id"` // of the question
+	Outcome Outcome           `json:"outcome"`
+	Reason  string            `json:"reason,omitempty"` // a fixed code that explains the outcome
+	Status  string            `json:"status,omitempty"` // active, not-yet-valid, suspended, expired, revoked or unknown
+	Match   Match             `json:"match,omitempty"`
+	Found   []Found           `json:"found,omitempty"`
+	Fields  map[string]string `json:"fields,omitempty"`
+	Format  string            `json:"format,omitempty"`
+	File    []byte            `json:"file,omitempty"`
+	Body    json.RawMessage   `json:"body,omitempty"`
+}
+
+// Found is one result of Search.
+type Found struct {
+	Identifier string `json:"identifier"`
+	Name       string `json:"name"` // the credential's title
+}
