@@ -94,13 +94,15 @@ type tokenOutput struct {
 
 func provinceTokenAdd() *cobra.Command {
 	var out tokenOutput
-	var operator, holders bool
-	c := command("add --dir DIR (--authority USCC | --operator | --holders) --name NAME", cobra.NoArgs,
+	var operator, holders, asker bool
+	c := command("add --dir DIR (--authority USCC [--asker] | --operator | --holders) --name NAME", cobra.NoArgs,
 		"Create an access token and print it once; only its digest is stored")
 	c.Flags().StringVar(&out.Authority, "authority", "", "统一社会信用代码 of the authority")
 	c.Flags().BoolVar(&operator, "operator", false, "for a cluster operator, who may take snapshots but not push status changes")
 	c.Flags().StringVar(&out.Name, "name", "", "name of the token, for logs")
-	c.Flags().BoolVar(&holders, "holders", false, "for the holders' platform, which may only look up the uses of credentials")
+	c.Flags().BoolVar(&holders, "holders", false, "for the holders' platform, which looks up the uses of credentials and issues holders' codes")
+	c.Flags().BoolVar(&asker, "asker", false, "with --authority: for an office that only asks questions and issues nothing")
+	c.MarkFlagsMutuallyExclusive("asker", "operator", "holders")
 	exactlyOne(c, "authority", "operator", "holders")
 	require(c, "name")
 	return provinceDir.with(c, func(p *province.Province, _ []string) error {
@@ -114,7 +116,11 @@ func provinceTokenAdd() *cobra.Command {
 			if _, err := identifier.ParseUSCC(out.Authority); err != nil {
 				return fmt.Errorf("--authority %.40q is not a 统一社会信用代码: %w", out.Authority, err)
 			}
-			out.Token, err = access.AddToken(p.TokensFile(), out.Name, out.Authority)
+			add := access.AddToken
+			if asker {
+				add = access.AddAskerToken
+			}
+			out.Token, err = add(p.TokensFile(), out.Name, out.Authority)
 		}
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
@@ -35,14 +36,16 @@ var ErrUnknownToken = errors.New("unknown access token")
 const (
 	RoleAuthority = "authority" // pushes its own status changes; the default
 	RoleOperator  = "operator"  // runs the cluster: takes backups of it
-	RoleHolders   = "holders"   // the holder platform: only reads records of use, on behalf of holders
+	RoleHolders   = "holders"   // the holder platform: acts on behalf of holders
+	RoleAsker     = "asker"     // an office that asks questions and issues nothing
 )
 
 // A Principal is the owner of a token. Only an authority may push status events, and only its own.
 type Principal struct {
 	Name      string `yaml:"name"`                // for logs
-	Role      string `yaml:"role,omitempty"`      // authority (default), operator or holders
+	Role      string `yaml:"role,omitempty"`      // authority (default), operator, holders or asker
 	Authority string `yaml:"authority,omitempty"` // 统一社会信用代码; empty for other roles
+	Office    string `yaml:"office,omitempty"`    // 统一社会信用代码; only with the role asker
 	Digest    string `yaml:"digest"`              // SM3 of the token, hexadecimal; the token itself is stored nowhere
 }
 
@@ -52,19 +55,22 @@ func (p Principal) Operator() bool { return p.Role == RoleOperator }
 // Holders reports whether the principal is the holder platform.
 func (p Principal) Holders() bool { return p.Role == RoleHolders }
 
+// Asker returns the 统一社会信用代码 in whose name the principal may ask questions, or "".
+func (p Principal) Asker() string { return cmp.Or(p.Authority, p.Office) }
+
 // MaySeeUses reports whether the principal may read records of use. An authority reads those of the credentials it issued, the holder
 // platform reads all, and an operator none.
 func (p Principal) MaySeeUses() bool { return p.Authority != "" || p.Holders() }
 
 // complete reports whether the principal has the fields that its role requires.
 func (p Principal) complete() bool {
-	if _, err := trust.ParseDigest(p.Digest); err != nil || p.Name == "" {
+	if _, err := trust.ParseDigest(p.Digest); err != nil || p.Name == "" || (p.Office != "") != (p.Role == RoleAsker) {
 		return false
 	}
 	switch p.Role {
 	case "", RoleAuthority:
 		return p.Authority != ""
-	case RoleOperator, RoleHolders:
+	case RoleOperator, RoleHolders, RoleAsker:
 		return p.Authority == ""
 	}
 	return false
@@ -213,7 +219,7 @@ func readTokens(path string) (*tokenFile, error) {
 	}
 	for i, p := range file.Tokens {
 		if !p.complete() {
-			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d] needs name, the digest of a token, and either an authority or role: operator or holders", path, i)
+			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d] needs name, the digest of a token, and either an authority or role: operator or holders, or role: asker with an office", path, i)
 		}
 	}
 	return &file, nil
@@ -232,6 +238,11 @@ func AddOperatorToken(path, name string) (string, error) {
 // AddHoldersToken is AddToken for the holder platform.
 func AddHoldersToken(path, name string) (string, error) {
 	return addToken(path, Principal{Name: name, Role: RoleHolders})
+}
+
+// AddAskerToken is AddToken for an office that only asks questions.
+func AddAskerToken(path, name, office string) (string, error) {
+	return addToken(path, Principal{Name: name, Role: RoleAsker, Office: office})
 }
 
 func addToken(path string, who Principal) (string, error) {

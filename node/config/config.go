@@ -35,6 +35,7 @@ type Config struct {
 	Federation  Federation  `yaml:"federation"`
 	API         API         `yaml:"api"`
 	Verify      Verify      `yaml:"verify,omitempty"`
+	Services    Services    `yaml:"services,omitempty"`
 	Records     Records     `yaml:"records,omitempty"`
 	StatusLists StatusLists `yaml:"statusLists,omitempty"`
 	Keys        Keys        `yaml:"keys"`

@@ -13,8 +13,10 @@ type policy func(c *call) error
 var (
 	operatorOnly        = requireToken(access.Principal.Operator, errNotOperator)
 	authorityOnly       = requireToken(func(p access.Principal) bool { return p.Authority != "" }, errOtherAuthority)
-	authorityOrOperator = requireToken(func(p access.Principal) bool { return !p.Holders() }, errOnlyUses)
+	authorityOrOperator = requireToken(func(p access.Principal) bool { return p.Authority != "" || p.Operator() }, errOnlyUses)
 	authorityOrHolders  = requireToken(access.Principal.MaySeeUses, errUsesForbidden)
+	askersOnly          = requireToken(func(p access.Principal) bool { return p.Asker() != "" }, forbidden("This requires the access token of an authority or an asker"))
+	holdersOnly         = requireToken(access.Principal.Holders, forbidden("This requires the access token of the holder platform"))
 )
 
 func anyone(*call) error { return nil }

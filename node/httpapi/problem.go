@@ -38,7 +38,7 @@ var (
 	errAddressForbidden  = problem(http.StatusForbidden, "forbidden", "This address is not allowed", "see api.allow in the node's configuration")
 	errNotOperator       = forbidden("This requires an operator's access token")
 	errOtherAuthority    = forbidden("The access token belongs to another authority")
-	errOnlyUses          = forbidden("This access token can only read records of use")
+	errOnlyUses          = forbidden("This requires the access token of an authority or an operator")
 	errUsesForbidden     = forbidden("This requires the access token of an authority or of the holder platform")
 	errRateLimited       = problem(http.StatusTooManyRequests, "too-many-requests", "Too many requests from this address", "")
 	errMethod            = problem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")

@@ -159,7 +159,7 @@ func (h *sessionHandler) describe(c *call, s session.Session) error {
 	state := SessionState{Secure: secureContext(c.r), OIDC: h.oidc != nil}
 	if p := s.Principal; s.Ticket != "" {
 		state.User = &SessionUser{
-			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Authority,
+			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Asker(),
 			SecondsLeft: int(s.Left.Seconds()),
 		}
 	}

@@ -129,10 +129,10 @@ func (h *verifyHandler) verifier(reading *consensus.Reading, requester string) V
 
 // requester returns the authority whose token accompanies the call, or "". Verification needs no token, so a wrong one is ignored.
 func requester(c *call) string {
-	if bearerToken(c.r) == "" || authorityOnly(c) != nil {
+	if bearerToken(c.r) == "" || askersOnly(c) != nil {
 		return ""
 	}
-	return c.principal.Authority
+	return c.principal.Asker()
 }
 
 func (h *verifyHandler) awaitFileSlot(r *http.Request) error {
