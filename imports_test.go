@@ -31,7 +31,7 @@ var layers = map[string][]string{
 
 // importers maps a restricted library to the directories that may import it, tests included.
 var importers = map[string][]string{
-	"github.com/emmansun/gmsm":            {"trust/sm3", "trust/sm2sig", "trust/certs", "node/keyfile"},
+	"github.com/emmansun/gmsm":            {"trust/sm3", "trust/sm4", "trust/sm2sig", "trust/certs", "node/keyfile"},
 	"github.com/hashicorp/raft":           {"consensus"},
 	"github.com/hashicorp/raft-autopilot": {"consensus"},
 	"github.com/cockroachdb/pebble":       {"consensus", "node/records"},

@@ -49,6 +49,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 func readable(cfg *config.Config) error {
 	secret := append([]string{cfg.Keys.Operator, cfg.Keys.PassphraseFile, cfg.Federation.Identity, cfg.Federation.NetworkKey, cfg.API.Tokens}, cfg.Keys.Head...)
 	secret = append(secret, cfg.Keys.Subject...)
+	secret = append(secret, cfg.Keys.Encryption...)
 	var open []string
 	if t := cfg.Cluster.TLS; t != nil {
 		secret, open = append(secret, t.Key), []string{t.Certificate, t.CA}

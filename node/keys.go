@@ -17,10 +17,11 @@ import (
 
 // keys are the private keys that a node holds.
 type keys struct {
-	head     []*sm2sig.PrivateKey
-	operator *sm2sig.PrivateKey
-	subject  []*statuslog.SubjectKey
-	lists    *tokenstatus.Signer // nil: none
+	head       []*sm2sig.PrivateKey
+	operator   *sm2sig.PrivateKey
+	encryption []*sm2sig.PrivateKey
+	subject    []*statuslog.SubjectKey
+	lists      *tokenstatus.Signer // nil: none
 }
 
 func openKeys(cfg *config.Config, passphrase []byte) (held keys, err error) {
@@ -30,6 +31,13 @@ func openKeys(cfg *config.Config, passphrase []byte) (held keys, err error) {
 			return held, err
 		}
 		held.head = append(held.head, key)
+	}
+	for _, file := range cfg.Keys.Encryption {
+		key, err := keyfile.LoadSM2(file, passphrase)
+		if err != nil {
+			return held, err
+		}
+		held.encryption = append(held.encryption, key)
 	}
 	for _, file := range cfg.Keys.Subject {
 		key, err := keyfile.LoadSubjectKey(file, passphrase)

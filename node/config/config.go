@@ -179,6 +179,8 @@ type Keys struct {
 	Head     []string `yaml:"head"`              // head keys of the province and of those that it hosts
 	Subject  []string `yaml:"subject,omitempty"` // subject keys of the province, the present one and earlier ones
 	Operator string   `yaml:"operator"`          // operator status key; none: operator-signed events are refused
+	// Encryption lists the keys that decrypt questions and answers: the one in the trust list, and its neighbors during a rotation.
+	Encryption []string `yaml:"encryption,omitempty"`
 	// StatusLists is the SM2 or P-256 key that signs the lists of api.statusLists. The default is Operator.
 	StatusLists    string `yaml:"statusLists,omitempty"`
 	PassphraseFile string `yaml:"passphraseFile"` // else the environment's HUTONG_PASSPHRASE
@@ -343,6 +345,9 @@ func (c *Config) resolve(dir string) {
 	}
 	for i := range c.Keys.Head {
 		abs(&c.Keys.Head[i])
+	}
+	for i := range c.Keys.Encryption {
+		abs(&c.Keys.Encryption[i])
 	}
 	for i := range c.Keys.Subject {
 		abs(&c.Keys.Subject[i])

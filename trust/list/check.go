@@ -53,6 +53,9 @@ func (l *List) check() error {
 			return trust.BadField(a.at()+".statusLists", "%d including those of earlier anchors, want at most %d", lists, MaxStatusLists)
 		}
 	}
+	if k := l.EncryptionKey; k != nil && keys[k.ID()] != "" {
+		return trust.Inconsistent("encryptionKey", "also appears in %s", keys[k.ID()])
+	}
 	return nil
 }
 

@@ -31,6 +31,8 @@ type List struct {
 	EarlierSubjectKeys []trust.Digest  `json:"earlierSubjectKeys,omitzero"`
 	SupplyPoints       []string        `json:"supplyPoints"` // HTTPS addresses, for verifiers
 	Peers              []national.Peer `json:"peers"`        // day-to-day peers
+	// EncryptionKey receives questions and answers (docs/formats/ask.md). Without it, the province neither asks nor answers.
+	EncryptionKey *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
 }
 
 // Role is a purpose of an anchor's certificate.

@@ -11,7 +11,7 @@ import (
 	"github.com/emmansun/gmsm/sm2"
 )
 
-// A PrivateKey is an SM2 signing key. It is safe for concurrent use. Printing it shows only the public key ID, and only EncryptPEM
+// A PrivateKey is an SM2 key for signing or decryption. It is safe for concurrent use. Printing it shows only the public key ID, and only EncryptPEM
 // exports it. The zero value cannot sign.
 type PrivateKey struct {
 	key    *sm2.PrivateKey

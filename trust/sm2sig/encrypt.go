@@ -1,0 +1,57 @@
+package sm2sig
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"github.com/emmansun/gmsm/sm2"
+)
+
+// An Order is the layout of an SM2 ciphertext. C1 is an uncompressed point with its leading 04, C2 is the encrypted message, and C3 is
+// an SM3 digest.
+type Order int
+
+// The layouts.
+const (
+	C1C3C2 Order = iota // GB/T 32918.4
+	C1C2C3              // the draft of 2010, which deployed systems still use
+)
+
+// CiphertextOverhead is the number of bytes that Encrypt adds to a message.
+const CiphertextOverhead = pointSize + 32
+
+// ErrDecryption is returned when a ciphertext is malformed, altered or for another key.
+var ErrDecryption = errors.New("the SM2 ciphertext is malformed, altered or for another key")
+
+// Encrypt encrypts a non-empty message to k (GB/T 32918.4). It does not authenticate the sender.
+func (k *PublicKey) Encrypt(message []byte, order Order) ([]byte, error) {
+	if k == nil || k.point == nil || len(message) == 0 {
+		return nil, errors.New("encrypting with SM2: want a key and a non-empty message")
+	}
+	layout := sm2.C1C3C2
+	if order == C1C2C3 {
+		layout = sm2.C1C2C3
+	}
+	ciphertext, err := sm2.Encrypt(rand.Reader, k.point, message, sm2.NewPlainEncrypterOpts(sm2.MarshalUncompressed, layout))
+	if err != nil {
+		return nil, fmt.Errorf("encrypting to key %s: %w", k.id.Short(), err)
+	}
+	return ciphertext, nil
+}
+
+// Decrypt reverses Encrypt. It rejects compressed points and ASN.1. Its only error is ErrDecryption.
+func (k *PrivateKey) Decrypt(ciphertext []byte, order Order) ([]byte, error) {
+	if k == nil || k.key == nil || len(ciphertext) <= CiphertextOverhead || ciphertext[0] != 4 {
+		return nil, ErrDecryption
+	}
+	layout := sm2.C1C3C2
+	if order == C1C2C3 {
+		layout = sm2.C1C2C3
+	}
+	message, err := k.key.Decrypt(nil, ciphertext, sm2.NewPlainDecrypterOpts(layout))
+	if err != nil {
+		return nil, ErrDecryption
+	}
+	return message, nil
+}

@@ -1,0 +1,55 @@
+// Package sm4 provides authenticated encryption with SM4 (GB/T 32907) in GCM mode, as in RFC 8998.
+package sm4
+
+import (
+	"crypto/cipher"
+	"crypto/rand"
+	"errors"
+
+	"github.com/emmansun/gmsm/sm4"
+)
+
+// Sizes in bytes.
+const (
+	KeySize   = 16
+	Overhead  = nonceSize + 16 // added by Seal
+	nonceSize = 12
+)
+
+// ErrOpen is returned when a ciphertext is truncated or altered, or was sealed with another key or context.
+var ErrOpen = errors.New("the SM4-GCM ciphertext is altered or for another key")
+
+// A Cipher encrypts under one key. It is safe for concurrent use. Nonces are random, so a key may seal at most 2^32 messages.
+type Cipher struct{ gcm cipher.AEAD }
+
+// New returns the Cipher for a key.
+func New(key [KeySize]byte) *Cipher {
+	block, err := sm4.NewCipher(key[:])
+	if err != nil {
+		panic(err) // the key size is constant
+	}
+	gcm, err := cipher.NewGCM(block)
+	if err != nil {
+		panic(err) // the block size is constant
+	}
+	return &Cipher{gcm}
+}
+
+// Seal returns nonce ‖ ciphertext ‖ tag. It authenticates context but does not include it.
+func (c *Cipher) Seal(plaintext, context []byte) []byte {
+	nonce := make([]byte, nonceSize, len(plaintext)+Overhead)
+	_, _ = rand.Read(nonce) // never fails
+	return c.gcm.Seal(nonce, nonce, plaintext, context)
+}
+
+// Open reverses Seal. Its only error is ErrOpen.
+func (c *Cipher) Open(sealed, context []byte) ([]byte, error) {
+	if len(sealed) < Overhead {
+		return nil, ErrOpen
+	}
+	plaintext, err := c.gcm.Open(nil, sealed[:nonceSize], sealed[nonceSize:], context)
+	if err != nil {
+		return nil, ErrOpen
+	}
+	return plaintext, nil
+}
