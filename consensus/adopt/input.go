@@ -37,6 +37,8 @@ const (
 	KindProof             Kind = 8  // Proof
 	KindPlaces            Kind = 9  // Raws: one placesRequest
 	KindStatusList        Kind = 10 // Raws: the province whose trust list names it, and the status list
+	KindClaimNote         Kind = 50 // Raws: one state.ClaimNote
+	KindCountNotes        Kind = 51 // Raws: one state.CountNotes
 	KindOpenProposal      Kind = 20 // Raws: one state.OpenProposal
 	KindDecideProposal    Kind = 21 // Raws: one state.DecideProposal
 )
@@ -101,6 +103,8 @@ func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err e
 		reply, err = a.compactLog(ctx, in.Raws[0])
 	case kind == KindProof && in.Proof != nil:
 		reply, err = a.adoptProof(ctx, *in.Proof)
+	case (kind == KindClaimNote || kind == KindCountNotes) && raws == 1:
+		reply, err = a.takeNote(ctx, in)
 	case kind == KindPlaces && raws == 1:
 		reply, err = a.drawPlaces(ctx, in.Raws[0])
 	case in.isProposal():

@@ -39,6 +39,8 @@ var commands = []definition{
 	define[Relocate](30, checks{notRemoved}, onRoster(roster.relocate)),
 	define[OpenProposal](40, checks{notRecovering}, openProposal),
 	define[DecideProposal](41, checks{notRecovering}, decideProposal),
+	define[ClaimNote](50, checks{notRecovering}, claimNote),
+	define[CountNotes](51, checks{notRecovering}, countNotes),
 }
 
 // A definition is one row of the table.

@@ -37,6 +37,7 @@ const (
 	tableCount        = 'I' // province → how the leaves of its log count
 	tableDecided      = 'a' // ring slot → digest of the decisions up to an entry
 	tableStatus       = 'L' // province, address → status list that the province's trust list names
+	tableNote         = 'N' // space, expiry, name → short-lived note
 	tablePublic       = 'T' // number → Token Status List that the province publishes
 	tableProposal     = 'A' // digest of authority, id → proposal for a second officer
 	tableProposed     = 'E' // id → events of an open proposal
@@ -74,6 +75,11 @@ func AllPieces() (lower, upper []byte) { return []byte{tablePiece}, []byte{table
 // NationalKey returns the key of the national list with a sequence.
 func NationalKey(sequence uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{tableNational}, sequence)
+}
+
+// NoteKey returns the key of a note. The keys of one space sort by expiry.
+func NoteKey(space byte, expires trust.Time, name [16]byte) []byte {
+	return append(binary.BigEndian.AppendUint64([]byte{tableNote, space}, uint64(expires)), name[:]...)
 }
 
 // RivalKey returns the key of the national list that contests the one in force.
