@@ -71,3 +71,21 @@ func provinceSubjectKeyAdd() *cobra.Command {
 		})
 	})
 }
+
+func provinceEncryptionKeyAdd() *cobra.Command {
+	c := command("add --dir DIR", cobra.NoArgs, "Generate the first or next encryption key and put it in the draft")
+	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
+		out, err := p.AddEncryptionKey(passphrase, now())
+		if err != nil {
+			return err
+		}
+		return emit(c, out, func(w io.Writer) {
+			fmt.Fprintf(w, "encryption key %s in %s\n", out.ID.Short(), out.File)
+			for _, file := range out.Configs {
+				fmt.Fprintf(w, "changed keys.encryption in %s\n", file)
+			}
+			fmt.Fprintln(w, "Copy the key and the configurations to your own nodes or gateway, never to a host, and restart them one by one;")
+			fmt.Fprintln(w, "then sign and publish the trust list.")
+		})
+	})
+}

@@ -151,6 +151,9 @@ func (a *Adopter) publishList(ctx context.Context, raw []byte) (state.Reply, err
 		if !p.Local {
 			return nil, trust.Refuse(trust.ForeignProvince, "the lists of %s come from the cluster of %s, this is the one of %s", doc.Province, entry.Signer(), a.cfg.Own)
 		}
+		if err := doc.CheckFormat(d.View.National.Policy.FormatVersion); err != nil {
+			return nil, err
+		}
 		if err := doc.CheckSigned(entry); err != nil {
 			return nil, err
 		}

@@ -159,6 +159,9 @@ func (a *Adopter) verifyList(d *reading.Reading, p *registry.Province, h *head.D
 	if l.Digest != h.TrustList.Digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", p.Code, l.Digest.Short(), h.TrustList.Digest.Short())
 	}
+	if err := l.CheckFormat(d.View.National.Policy.FormatVersion); err != nil {
+		return nil, err
+	}
 	if err := l.CheckSigned(p.Entry); err != nil {
 		return nil, err
 	}

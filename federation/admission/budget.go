@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -88,6 +89,9 @@ func (a Account) with(cluster trust.Province) Account {
 
 // Budgets tracks the streams and bytes that peers and accounts have used. The zero value is ready for concurrent use.
 type Budgets struct {
+	// Streams is the rate of one peer's streams; zero means 50 a second. Set it before the first use.
+	Streams Rate
+
 	mu sync.Mutex
 	of map[budgetKey]*budget
 }
@@ -114,7 +118,7 @@ func (b *Budgets) Begin(id peer.ID, account Account, now time.Time) bool {
 		}
 	}
 	for _, one := range both {
-		if !one.streams.spend(peerStreams.times(one.share), 1, now) {
+		if !one.streams.spend(cmp.Or(b.Streams, peerStreams).times(one.share), 1, now) {
 			return false
 		}
 	}

@@ -68,11 +68,11 @@ func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
 		},
 		PeerDefault: rcmgr.ResourceLimits{
 			Conns: 8, ConnsInbound: 8, ConnsOutbound: 8, FD: 8,
-			Streams: 192, StreamsInbound: 128, StreamsOutbound: 128,
+			Streams: 256, StreamsInbound: 128, StreamsOutbound: 128,
 			Memory: maxMemory / 4,
 		},
 		ProtocolDefault:     rcmgr.ResourceLimits{Memory: maxMemory},
-		ProtocolPeerDefault: rcmgr.ResourceLimits{Memory: maxMemory / 4},
+		ProtocolPeerDefault: rcmgr.ResourceLimits{StreamsInbound: 112, Memory: maxMemory / 4},
 		Stream:              rcmgr.ResourceLimits{Memory: maxMemory / 4},
 	}.Build(rcmgr.DefaultLimits.AutoScale())
 }

@@ -88,6 +88,17 @@ func (t *Transport) PeersOf(code trust.Province) []peer.ID {
 	return ids
 }
 
+// InTurn returns the peers of a province in list order, rotated by turn. Peers whose latest stream failed within Probation are last.
+func (t *Transport) InTurn(code trust.Province, turn uint32) []peer.ID {
+	ids := t.Admitted().ByProvince[code]
+	first := turn % uint32(max(len(ids), 1))
+	failed, good := partition(slices.Concat(ids[first:], ids[:first]), func(id peer.ID) bool {
+		p := t.State(id)
+		return p.LastFailure.After(p.LastOK) && time.Since(p.LastFailure) < Probation
+	})
+	return append(good, failed...)
+}
+
 // ConnectedOf is like PeersOf but returns only connected peers.
 func (t *Transport) ConnectedOf(code trust.Province) []peer.ID {
 	connected, _ := partition(t.PeersOf(code), t.Connected)

@@ -21,6 +21,9 @@ import (
 // ErrNoHandshake is returned when a peer accepts a TCP connection but the security handshake fails.
 var ErrNoHandshake = errors.New("the peer listens but the handshake fails: its federation.networkKey may differ from this node's, or it rejects this node")
 
+// ErrNoStream is returned when a stream cannot be opened. The peer has then received nothing.
+var ErrNoStream = errors.New("no stream")
+
 // noHandshake is libp2p's text for that case; it has no sentinel. With different network keys the cause varies: a wrong length, EOF
 // or a timeout.
 const noHandshake = "failed to negotiate security protocol"
@@ -77,7 +80,11 @@ func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (re
 		return admission.ReasonNotAdmitted
 	}
 	from := Caller{id, home, a.Peers[id].Account, s.Scope()}
-	if !t.budgets.Begin(id, from.Account, time.Now()) {
+	budgets := &t.budgets
+	if p.ID == wire.AskProtocol.ID {
+		budgets = &t.questions
+	}
+	if !budgets.Begin(id, from.Account, time.Now()) {
 		return admission.ReasonOverBudget
 	}
 	leave, ok := t.streams.Enter(p, id, from.Account)
@@ -90,7 +97,7 @@ func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (re
 	defer resetWhenDone(ctx, s)()
 	counted := &metered{Stream: s}
 	err := handle(ctx, from, counted)
-	t.budgets.Charge(id, from.Account, counted.bytes, time.Now())
+	budgets.Charge(id, from.Account, counted.bytes, time.Now())
 	if err != nil {
 		reason = reasonFor(ctx, err)
 		t.log.Debug("resetting a stream", "protocol", p.ID, "peer", id, "province", home, "reason", reason, "error", err)
@@ -159,7 +166,7 @@ func (t *Transport) runStream(ctx context.Context, id peer.ID, p wire.Protocol, 
 		if strings.Contains(err.Error(), noHandshake) {
 			err = fmt.Errorf("%w: %w", ErrNoHandshake, err)
 		}
-		return err
+		return fmt.Errorf("%w: %w", ErrNoStream, err)
 	}
 	defer resetWhenDone(ctx, s)()
 	if err := fn(s); err != nil {

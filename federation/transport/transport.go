@@ -26,6 +26,9 @@ import (
 // ErrClosed is returned by operations that Close interrupted or that started after it.
 var ErrClosed = errors.New("federation is closed")
 
+// questionRate is the budget of one peer for streams of wire.AskProtocol.
+var questionRate = admission.Rate{PerSecond: 2000, Burst: 20_000}
+
 // Config configures a Transport. federation.Config describes the fields of the same name.
 type Config struct {
 	Identity   crypto.PrivKey
@@ -46,6 +49,7 @@ type Transport struct {
 	gate      *admission.Gate
 	resources *admission.Resources // nil with Config.Host
 	budgets   admission.Budgets
+	questions admission.Budgets // separate, so that questions cannot delay revocations
 	streams   admission.StreamCounts
 	log       *slog.Logger
 	rejected  func(reason string)
@@ -62,7 +66,8 @@ type Transport struct {
 func Open(cfg Config) (t *Transport, err error) {
 	t = &Transport{
 		host: cfg.Host, gate: admission.NewGate(cfg.Allow, cfg.Rejected), log: cfg.Logger, rejected: cfg.Rejected,
-		peers: make(map[peer.ID]PeerState),
+		peers:     make(map[peer.ID]PeerState),
+		questions: admission.Budgets{Streams: questionRate},
 	}
 	if t.host == nil {
 		if t.resources, err = admission.NewResources(cfg.LimitLoopback, cfg.Rejected); err != nil {
@@ -135,6 +140,7 @@ func (t *Transport) Admit(a *admission.Set) {
 		}
 	}
 	t.budgets.Prune(a)
+	t.questions.Prune(a)
 	t.Sweep()
 	t.mu.Lock()
 	defer t.mu.Unlock()

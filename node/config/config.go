@@ -106,6 +106,8 @@ type Federation struct {
 	LogShrunk float64 `yaml:"logShrunk,omitempty"`
 	// NetworkKey is the file of a key that all nodes of the federation share. A peer without it cannot start a handshake.
 	NetworkKey string `yaml:"networkKey,omitempty"`
+	// Guests maps hosted jurisdictions to the URLs of their gateways, which receive their sealed questions.
+	Guests map[string]string `yaml:"guests,omitempty"`
 }
 
 // Ranges returns Allow in parsed form.

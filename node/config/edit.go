@@ -34,6 +34,11 @@ func SetIdentity(path, file string) error {
 	return change(path, func(whole *ast.File) error { return set(whole, "federation", "identity", file) })
 }
 
+// SetEncryptionKeys replaces keys.encryption in the file at path.
+func SetEncryptionKeys(path string, files []string) error {
+	return change(path, func(whole *ast.File) error { return set(whole, "keys", "encryption", files) })
+}
+
 // SetStatusLists sets api.statusLists to published and statusLists.allow to from in the file at path. It skips empty arguments.
 func SetStatusLists(path, published string, from []string) error {
 	return change(path, func(whole *ast.File) error {

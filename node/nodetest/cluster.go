@@ -52,6 +52,12 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	if err != nil {
 		return err
 	}
+	if plan.Questions {
+		shared.Keys.Encryption = []string{filepath.Join(c.Dir, "encryption.pem")}
+		if err := keyfile.SaveSM2(shared.Keys.Encryption[0], p.EncryptionKey(), []byte(Passphrase)); err != nil {
+			return err
+		}
+	}
 	ips := cp.IPs
 	if ips == nil {
 		ips = slices.Repeat([]string{"127.0.0.1"}, max(cp.Nodes, 1))

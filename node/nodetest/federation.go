@@ -31,6 +31,8 @@ type Plan struct {
 	Roots    [][]byte        // DER of the national roots; nil means the world's root, with a CA below it for each cluster
 	Policy   national.Policy // zero means the default policy with a head every 2 s
 	Logger   *slog.Logger    // for in-process nodes; nil discards their logs
+	// Questions gives each cluster an encryption key, which Publish adds to its trust lists.
+	Questions bool
 }
 
 // A ClusterPlan describes a province that has nodes.
@@ -65,6 +67,8 @@ type Node = localnet.Node
 type Federation struct {
 	*trusttest.World
 	localnet.Federation
+
+	questions bool
 }
 
 // New writes all files and signs the first national list. It starts no node.
@@ -73,7 +77,10 @@ func New(plan Plan) (*Federation, error) {
 		plan.Policy = national.DefaultPolicy()
 		plan.Policy.Clocks.HeadInterval = 2
 	}
-	f := &Federation{World: trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots})}
+	if plan.Questions {
+		plan.Policy.FormatVersion = max(plan.Policy.FormatVersion, list.EncryptionFormat)
+	}
+	f := &Federation{questions: plan.Questions, World: trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots})}
 	for _, c := range plan.Clusters {
 		if err := f.addCluster(plan, c); err != nil {
 			return nil, fmt.Errorf("building the cluster of %s: %w", c.Province, err)
@@ -110,6 +117,9 @@ func (f *Federation) PublishNational(ctx context.Context) error {
 // list, the next draft follows it.
 func (f *Federation) Publish(ctx context.Context, l *list.List) error {
 	p := f.Provinces[l.Province]
+	if f.questions && l.EncryptionKey == nil {
+		l.EncryptionKey = p.EncryptionKey().Public()
+	}
 	raw, err := l.Sign(p.ListKey())
 	if err != nil {
 		return fmt.Errorf("signing a trust list of %s: %w", p.Code, err)

@@ -35,6 +35,7 @@ func diff(old, new *list.List) []string {
 	}
 	lines = append(lines, setChanges("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...)
 	lines = append(lines, subjectKeyChanges(old, new)...)
+	lines = append(lines, setChanges("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
 	lines = append(lines, setChanges("supply point", old.SupplyPoints, new.SupplyPoints)...)
 	peers := func(l *list.List) (ids []string) {
 		for _, p := range l.Peers {

@@ -45,6 +45,7 @@ func (c *Cluster) NodeConfig(i int) config.Config {
 		cfg.Cluster.ID = c.state.ClusterID.String()
 	}
 	cfg.Cluster.Members = c.members()
+	cfg.Keys.Encryption = c.encryptionFiles()
 	if n := c.state.Nodes[i]; n.Listen != "" {
 		cfg.Cluster.Listen = n.listenOn(n.Raft)
 	}
@@ -100,6 +101,7 @@ func (c *Cluster) inheritSettings(cfg *config.Config) error {
 	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Keys.StatusLists })
 	inherit(cfg, others, func(cfg *config.Config) *config.StatusLists { return &cfg.StatusLists })
 	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Federation.NetworkKey })
+	inherit(cfg, others, func(cfg *config.Config) *map[string]string { return &cfg.Federation.Guests })
 	inherit(cfg, others, func(cfg *config.Config) *bool { return &cfg.Records.Off })
 	return nil
 }

@@ -45,11 +45,12 @@ func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer, sign
 
 // A Draft holds the parts of the trust list that the operator chooses.
 type Draft struct {
-	Anchors            []list.Anchor    `json:"anchors"` // in ascending order of ID
-	OperatorStatusKeys []list.StatusKey `json:"operatorStatusKeys"`
-	SubjectKeyDigest   trust.Digest     `json:"subjectKeyDigest,omitzero"`
-	EarlierSubjectKeys []trust.Digest   `json:"earlierSubjectKeys,omitzero"`
-	SupplyPoints       []string         `json:"supplyPoints"`
+	Anchors            []list.Anchor     `json:"anchors"` // in ascending order of ID
+	OperatorStatusKeys []list.StatusKey  `json:"operatorStatusKeys"`
+	SubjectKeyDigest   trust.Digest      `json:"subjectKeyDigest,omitzero"`
+	EarlierSubjectKeys []trust.Digest    `json:"earlierSubjectKeys,omitzero"`
+	SupplyPoints       []string          `json:"supplyPoints"`
+	EncryptionKey      *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
 }
 
 func (s *State) firstDraft() Draft {
@@ -109,7 +110,7 @@ func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, er
 	next := &list.List{
 		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Session: 1, Number: 1, Issued: now,
 		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints, Peers: l.peers(),
-		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys,
+		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
 	}
 	if entry := l.enrollment.Entry(); entry != nil {
 		next.Session = entry.Session

@@ -3,6 +3,7 @@
 //	keys/list-1.pem …      sign trust lists; can be kept offline
 //	keys/head.pem          signs heads; every node has it
 //	keys/subject-1.pem …   derive subjects from identifiers; every node has them
+//	keys/encryption-1.pem  decrypts questions and answers; every node has it
 //	keys/operator.pem      signs status batches for authorities that cannot; every node has it
 //	keys/ca.pem            signs the certificates of the issuing authorities
 //	node-1/peer.pem …      each node's identity in the federation
@@ -63,6 +64,8 @@ type State struct {
 	// SubjectFiles are the files of the subject keys, oldest first.
 	SubjectFiles []string `json:"subjectKeyFiles,omitzero"`
 	Founding     int      `json:"founding,omitzero"` // number of Nodes that bootstrap the cluster; 0: all
+	// EncryptionFiles are the files of the encryption keys, oldest first.
+	EncryptionFiles []string `json:"encryptionKeyFiles,omitzero"`
 	// Pin is the digest of the national list that the cluster starts from. It is part of the cluster's identity.
 	Pin trust.Digest `json:"pin,omitzero"`
 }

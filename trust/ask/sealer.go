@@ -1,0 +1,199 @@
+package ask
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/binary"
+	"slices"
+	"sync"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/sm4"
+	"github.com/hutong-project/hutong/trust/strictjson"
+)
+
+const (
+	// keyUses is the number of messages that share an SM4 key. Sharing saves an SM2 encryption and decryption per message.
+	keyUses = 1024
+	// maxUnwrapped bounds the cache of received SM4 keys.
+	maxUnwrapped = 4096
+)
+
+// A Sealer seals and opens the messages of one province. The caller supplies trust lists that it has verified, and checks time and
+// replay. Errors contain no personal data. It is safe for concurrent use.
+type Sealer struct {
+	own        trust.Province
+	signer     *sm2sig.PrivateKey
+	decrypters []*sm2sig.PrivateKey
+
+	mu        sync.Mutex
+	sending   map[trust.Province]*sendingKey
+	unwrapped map[wrappedKey]*sm4.Cipher
+}
+
+type sendingKey struct {
+	recipient trust.KeyID
+	wrapped   wrappedKey
+	cipher    *sm4.Cipher
+	uses      int // guarded by Sealer.mu
+}
+
+// NewSealer returns a Sealer that signs with an operator key and decrypts with any of the encryption keys.
+func NewSealer(own trust.Province, operator *sm2sig.PrivateKey, encryption ...*sm2sig.PrivateKey) *Sealer {
+	return &Sealer{
+		own: own, signer: operator, decrypters: encryption,
+		sending: map[trust.Province]*sendingKey{}, unwrapped: map[wrappedKey]*sm4.Cipher{},
+	}
+}
+
+// Listed reports whether s has the encryption key and an open operator key of its province's trust list.
+func (s *Sealer) Listed(own *list.List) bool {
+	return s.signer != nil && openKey(own, s.signer.Public().ID()) != nil &&
+		own.EncryptionKey != nil && s.decrypter(own.EncryptionKey.ID()) != nil
+}
+
+// SealQuestion seals q for its home province. Refusals: Malformed, TooLarge, ForeignProvince, UnknownKey.
+func (s *Sealer) SealQuestion(q *Question, home *list.List) (*Message, error) {
+	if err := q.checkBetween(s.own, home.Province); err != nil {
+		return nil, err
+	}
+	return s.seal(q, trust.Digest{}, home)
+}
+
+// OpenQuestion verifies, decrypts and validates a question. Refusals: Malformed, DigestMismatch, and those of Message.CheckSigned.
+func (s *Sealer) OpenQuestion(m *Message, asker *list.List) (q Question, err error) {
+	if err := s.open(m, trust.Digest{}, asker, &q); err != nil {
+		return q, err
+	}
+	return q, q.checkBetween(m.From, m.To)
+}
+
+// SealAnswer seals the answer to a question for the asking province. Refusals: Malformed, TooLarge, UnknownKey.
+func (s *Sealer) SealAnswer(a *Answer, question *Message, asker *list.List) (*Message, error) {
+	if err := a.Check(); err != nil {
+		return nil, err
+	}
+	return s.seal(a, question.digest(), asker)
+}
+
+// OpenAnswer is like OpenQuestion. It refuses the answer to another question with DigestMismatch.
+func (s *Sealer) OpenAnswer(m, question *Message, home *list.List) (a Answer, err error) {
+	if err := s.open(m, question.digest(), home, &a); err != nil {
+		return a, err
+	}
+	return a, a.Check()
+}
+
+func (q *Question) checkBetween(from, home trust.Province) error {
+	if q.From != from || q.Home != home {
+		return trust.Refuse(trust.ForeignProvince, "want a question from %s to %s", from, home)
+	}
+	return q.Check()
+}
+
+func (s *Sealer) seal(content any, answers trust.Digest, to *list.List) (*Message, error) {
+	if s.signer == nil || to.EncryptionKey == nil {
+		return nil, trust.Refuse(trust.UnknownKey, "want an operator key of %s and an encryption key of %s", s.own, to.Province)
+	}
+	plain, err := strictjson.Marshal(content)
+	if err != nil {
+		return nil, trust.Refuse(trust.Malformed, "the content has no JSON form") // err may quote the content
+	}
+	plain = append(plain, bytes.Repeat([]byte{' '}, paddingBlock-len(plain)%paddingBlock)...)
+	key, err := s.keyFor(to)
+	if err != nil {
+		return nil, err
+	}
+	h := header{Answers: answers, Signer: s.signer.Public().ID(), Recipient: key.recipient, Key: key.wrapped}
+	copy(h.Magic[:], magic)
+	copy(h.From[:], s.own)
+	copy(h.To[:], to.Province)
+	raw, err := binary.Append(make([]byte, 0, headerSize+len(plain)+sm4.Overhead+signatureSize), binary.BigEndian, &h)
+	if err != nil {
+		return nil, err
+	}
+	// The header is the context, so another province cannot sign an intercepted ciphertext as its own.
+	raw = append(raw, key.cipher.Seal(plain, raw)...)
+	signature, err := s.signer.SignRaw(raw)
+	if err != nil {
+		return nil, err
+	}
+	return ReadMessage(append(raw, signature...))
+}
+
+func (s *Sealer) open(m *Message, answers trust.Digest, sender *list.List, content any) error {
+	if m.To != s.own {
+		return trust.Refuse(trust.ForeignProvince, "message to %s, want to %s", m.To, s.own)
+	}
+	if m.header.Answers != answers {
+		return trust.Refuse(trust.DigestMismatch, "the message belongs to another exchange")
+	}
+	if err := m.CheckSigned(sender); err != nil {
+		return err
+	}
+	cipher, err := s.unwrap(&m.header)
+	if err != nil {
+		return err
+	}
+	plain, err := cipher.Open(m.signed()[headerSize:], m.Raw[:headerSize])
+	if err != nil {
+		return trust.Refuse(trust.Malformed, "%v", err)
+	}
+	if strictjson.Unmarshal(plain, content) != nil {
+		return trust.Refuse(trust.Malformed, "the content is not the expected JSON") // the error may quote the content
+	}
+	return nil
+}
+
+// keyFor returns the SM4 key for one more message to a province.
+func (s *Sealer) keyFor(to *list.List) (*sendingKey, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	k := s.sending[to.Province]
+	if k == nil || k.uses == keyUses || k.recipient != to.EncryptionKey.ID() {
+		var secret [sm4.KeySize]byte
+		_, _ = rand.Read(secret[:]) // never fails
+		wrapped, err := to.EncryptionKey.Encrypt(secret[:], sm2sig.C1C3C2)
+		if err != nil {
+			return nil, err
+		}
+		k = &sendingKey{recipient: to.EncryptionKey.ID(), wrapped: wrappedKey(wrapped), cipher: sm4.New(secret)}
+		s.sending[to.Province] = k
+	}
+	k.uses++
+	return k, nil
+}
+
+func (s *Sealer) unwrap(h *header) (*sm4.Cipher, error) {
+	private := s.decrypter(h.Recipient)
+	if private == nil {
+		return nil, trust.Refuse(trust.UnknownKey, "encryption key %s of %s is not configured", h.Recipient.Short(), s.own)
+	}
+	s.mu.Lock()
+	cipher := s.unwrapped[h.Key]
+	s.mu.Unlock()
+	if cipher != nil {
+		return cipher, nil
+	}
+	secret, err := private.Decrypt(h.Key[:], sm2sig.C1C3C2)
+	if err != nil {
+		return nil, trust.Refuse(trust.Malformed, "%v", err)
+	}
+	cipher = sm4.New([sm4.KeySize]byte(secret))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.unwrapped) >= maxUnwrapped {
+		clear(s.unwrapped)
+	}
+	s.unwrapped[h.Key] = cipher
+	return cipher, nil
+}
+
+func (s *Sealer) decrypter(id trust.KeyID) *sm2sig.PrivateKey {
+	if i := slices.IndexFunc(s.decrypters, func(k *sm2sig.PrivateKey) bool { return k.Public().ID() == id }); i >= 0 {
+		return s.decrypters[i]
+	}
+	return nil
+}
