@@ -52,6 +52,7 @@ type Node struct {
 	known       *knownkeys.Keeper
 	lists       *statuslists.Keeper
 	ahead       *readahead
+	services    questionServices
 	records     *records.Keeper // nil if records are off
 	api         *httpapi.Server
 	listener    net.Listener

@@ -54,6 +54,7 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 		{"opening the records of use", s.openRecords},
 		{"setting up the reports", s.openOperations},
 		{"starting the federation", s.openFederation},
+		{"setting up the services", s.openServices},
 		{"setting up the HTTP interface", s.openAPI},
 	} {
 		if err := step.run(); err != nil {
@@ -210,8 +211,9 @@ func (s *startup) openAPI() error {
 	c := httpapi.Config{
 		Node: s.cfg.Node, Province: s.cfg.Code(),
 		Reader: s.registry, Consistency: s.registry, Lists: s.registry, StatusLog: s.registry, Peers: peerStatus{s.federation},
-		Members:     membership{s.registry.Cluster()},
-		Prepared:    s.ahead.Done,
+		Members:  membership{s.registry.Cluster()},
+		Prepared: s.ahead.Done,
+		Asker:    s.services.asker, Home: s.services.home,
 		StatusLists: s.lists,
 		Console:     console.New(),
 		HeadKeys:    s.keys.head,

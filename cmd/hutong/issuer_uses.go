@@ -36,6 +36,10 @@ func issuerUses() *cobra.Command {
 func printUses(w io.Writer, uses httpapi.Uses) {
 	var rows table
 	for _, u := range uses.Uses {
+		if u.Question != "" {
+			rows.row(u.Time.String(), string(u.Province), u.Asker, u.Operation+": "+u.Outcome, "question "+u.Question+", ground "+u.Ground)
+			continue
+		}
 		why := make([]string, len(u.Reasons))
 		for i, r := range u.Reasons {
 			why[i] = strings.TrimSpace(r.Code + " " + r.ZH)

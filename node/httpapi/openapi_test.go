@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/jsonschema-go/jsonschema"
 
+	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -52,6 +53,11 @@ var routeDocs = []routeDoc{
 	{pattern: "GET /v1/credentials/status", zh: "查询证照状态", en: "Look up a credential's status", query: "province handle consistency index", out: CredentialStatus{}},
 	{pattern: "POST /v1/credentials/status", zh: "查询证照状态（可用证照标识）", en: "Look up a credential's status, by identifier too", in: StatusRequest{}, out: CredentialStatus{}, token: "authority or operator, by identifier"},
 	{pattern: "POST /v1/credentials/uses", zh: "查询用证记录", en: "Look up where a credential was verified", in: UsesRequest{}, out: Uses{}, token: "authority or holder platform"},
+	{pattern: "POST /v1/questions", zh: "向发证省调用证照", en: "Ask a credential's home province", in: Question{}, out: Answer{}, token: "authority or asker"},
+	{pattern: "POST /v1/identity-checks", zh: "身份核验", en: "Check that a name and a number belong together", in: IdentityCheck{}, out: Answer{}, token: "authority or asker"},
+	{pattern: "POST /v1/holder-codes", zh: "签发持证人授权码", en: "Issue a holder's code", in: HolderCodeRequest{}, out: HolderCode{}, token: "holder platform"},
+	{pattern: "GET /v1/consents", zh: "待持证人确认的请求", en: "List the requests that wait for a holder", query: "after", out: Consents{}, token: "holder platform"},
+	{pattern: "POST /v1/consents/{id}", zh: "提交持证人的决定", en: "Store a holder's decision", in: services.ConsentDecision{}, out: services.ConsentDecision{}, token: "holder platform"},
 	{pattern: "POST /v1/status-places", zh: "申请状态列表中的位置", en: "Assign positions in the status lists that the province publishes", in: PlacesRequest{}, out: Places{}, token: "authority"},
 	{pattern: "GET /v1/status-lists/{number}", zh: "读取状态列表（Token Status List）", en: "Read a Token Status List", header: "If-None-Match",
 		answer: "application/statuslist+jwt application/statuslist+cwt"},
@@ -134,7 +140,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 
 // schemas returns the schema of each named type. References have the form #/$defs/NAME.
 func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
-	comments := commentsOf(t, ".", "../../trust/verdict")
+	comments := commentsOf(t, ".", "../services", "../../trust/verdict")
 	known := leaves()
 	var named []reflect.Type
 	var walk func(reflect.Type)
@@ -375,6 +381,7 @@ func TestOpenAPI(t *testing.T) {
 // openAPITags groups the routes. A route belongs to the first group that matches its path.
 var openAPITags = []struct{ zh, en, paths string }{
 	{"核验", "Verification", "^/v1/(verify|offline)"},
+	{"跨省服务", "Services", "^/v1/(questions|identity|holder|consents)"},
 	{"证照状态", "Credential status", "^/v1/(credentials|status|crls|subject|approval|proposal|authorit)"},
 	{"信任列表与各省互通", "Lists and federation", "^/v1/(national|trust|heads|compaction|federation)"},
 	{"登录", "Sessions", "^/v1/session"},

@@ -25,6 +25,7 @@ type handlers struct {
 	events      *eventHandler
 	status      *statusHandler
 	uses        *usesHandler
+	questions   *questionHandler
 	progress    *progressHandler
 	publicLists *publicListHandler
 	lists       *listHandler
@@ -61,6 +62,12 @@ func (h *handlers) routes() []route {
 		{"POST /v1/credentials/status", anyone, h.status.byBody, always}, // a lookup by identifier needs a token
 		{"POST /v1/credentials/uses", authorityOrHolders, h.uses.find, h.uses.records != nil},
 		{"GET /v1/subject-keys", authorityOrOperator, h.status.subjectKeys, always},
+
+		{"POST /v1/questions", askersOnly, h.questions.ask, h.questions.asker != nil},
+		{"POST /v1/identity-checks", askersOnly, h.questions.checkIdentity, h.questions.asker != nil},
+		{"POST /v1/holder-codes", holdersOnly, h.questions.issueCode, h.questions.home != nil},
+		{"GET /v1/consents", holdersOnly, h.questions.listConsents, h.questions.home != nil},
+		{"POST /v1/consents/{id}", holdersOnly, h.questions.decideConsent, h.questions.home != nil},
 
 		{"POST /v1/status-batches", authorityOnly, h.events.push, always},
 		{"POST /v1/crls", authorityOnly, h.events.importCRL, always},
@@ -136,6 +143,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		},
 		status:      &statusHandler{province: cfg.Province, source: src, keys: keys, now: now, bodies: verifyBodies},
 		uses:        &usesHandler{province: cfg.Province, source: src, keys: keys, records: cfg.Records, now: now, bodies: tokenBodies},
+		questions:   &questionHandler{asker: cfg.Asker, home: cfg.Home, bodies: tokenBodies},
 		progress:    &progressHandler{province: cfg.Province, source: src, confirmations: cfg.Confirmations},
 		publicLists: &publicListHandler{lists: cfg.PublicLists, bodies: tokenBodies},
 		lists:       &listHandler{source: src, lists: cfg.Lists, bodies: listBodies},

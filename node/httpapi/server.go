@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/openid"
+	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -57,6 +58,9 @@ type Config struct {
 	Operations  Operations // nil disables reports and backup links
 	Logger      *slog.Logger
 	Clock       func() time.Time
+
+	Asker services.Answerer // nil disables questions
+	Home  *services.Home    // nil disables holders' codes and consents
 
 	Connections int // maximum of open connections; default 4,096
 	PerAddress  int // maximum of open connections per address; default 1,024

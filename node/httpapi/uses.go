@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 
 	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -47,14 +48,19 @@ type Uses struct {
 	Next     string         `json:"next,omitzero"` // present if there may be more records; pass it as before
 }
 
-// A Use records one verification of a credential.
+// A Use records one verification of a credential, or one question about it.
 type Use struct {
 	Time      trust.Time     `json:"time"`
-	Province  trust.Province `json:"province"`       // the verifying province, which alone vouches for the record
-	Asker     string         `json:"asker,omitzero"` // 统一社会信用代码 of the requesting authority, if it sent its token
-	Authority string         `json:"authority"`      // the issuing authority
-	Result    verdict.Result `json:"result"`
+	Province  trust.Province `json:"province"`        // the verifying province, which alone vouches for the record
+	Asker     string         `json:"asker,omitzero"`  // 统一社会信用代码 of the requesting authority, if it sent its token
+	Authority string         `json:"authority"`       // the issuing authority
+	Result    verdict.Result `json:"result,omitzero"` // absent for a question
 	Reasons   []UseReason    `json:"reasons"`
+
+	Question  string `json:"question,omitzero"` // the question's number, as on a copy
+	Operation string `json:"operation,omitzero"`
+	Outcome   string `json:"outcome,omitzero"` // of the question; for a comparison its match
+	Ground    string `json:"ground,omitzero"`  // holder-code, law or none
 }
 
 // A UseReason is a reason of the recorded verdict. The messages are absent if this node does not know the code.
@@ -106,6 +112,10 @@ func (h *usesHandler) find(c *call) error {
 
 func showUse(u *wire.Use) Use {
 	shown := Use{Time: u.Time, Province: u.Verifier, Asker: u.Asker, Authority: u.Authority, Result: useResults[u.Result], Reasons: []UseReason{}}
+	if asked, ok := services.AskedIn(u); ok {
+		shown.Result, shown.Question, shown.Operation, shown.Outcome, shown.Ground = "", asked.Question, asked.Operation, asked.Outcome, asked.Ground
+		return shown
+	}
 	for _, code := range u.Reasons {
 		zh, en, _ := verdict.Message(verdict.Code(code))
 		shown.Reasons = append(shown.Reasons, UseReason{Code: code, ZH: zh, EN: en})

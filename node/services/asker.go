@@ -1,0 +1,136 @@
+package services
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// answerWithin is below the 8 s after which existing clients expect an answer.
+const answerWithin = 7500 * time.Millisecond
+
+// An Asker sends the questions of this province's authorities. It is safe for concurrent use.
+type Asker struct {
+	cfg           Config
+	home, courier Answerer
+	copies        copyChecker
+}
+
+// NewAsker returns an Asker. home answers for the own province, and courier reaches the others.
+func NewAsker(cfg Config, home, courier Answerer) *Asker {
+	return &Asker{cfg, home, courier, newCopyChecker(&cfg)}
+}
+
+// Ask sets ID, Time and From, and sends q to one province: q.Home, or else the one that lists the identifier's issuer, or, without an
+// identifier, the own. The caller must have authenticated q.Authority.
+func (s *Asker) Ask(ctx context.Context, q ask.Question) ask.Answer {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	q.ID, q.Time, q.From = ask.NewID(), s.cfg.Now(), s.cfg.Own
+	a, err := s.send(ctx, q)
+	return s.cfg.conclude(&q, a, err)
+}
+
+func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err error) {
+	if q = normalized(q); q.Home == "" && q.Identifier != "" {
+		if q.Home, err = HomeOf(s.cfg.Registry.View(), q.Identifier); err != nil {
+			return a, err
+		}
+	}
+	if q.Home = cmp.Or(q.Home, s.cfg.Own); q.Home == s.cfg.Own {
+		return s.home.Ask(ctx, q), nil
+	}
+	if err := checkQuestion(&q); err != nil {
+		return a, err
+	}
+	if a = s.courier.Ask(ctx, q); q.Operation == ask.Copy && a.Outcome == ask.Answered {
+		return a, s.copies.check(ctx, &q, a.File)
+	}
+	a.File = nil
+	return a, nil
+}
+
+// HomeOf returns the province whose trust list names the issuer of a credential. Any province can list any authority, so among several
+// the region in the issuer's code decides. It fails if that leaves no single province.
+func HomeOf(v *registry.View, id string) (trust.Province, error) {
+	licence, _, err := identifier.ParseLicence(id)
+	if err != nil {
+		return "", errIdentifier
+	}
+	lists := func(p *registry.Province) bool { return p.Counts() && p.HasAuthority(licence.Issuer) }
+	region, _ := identifier.Home(licence.Issuer)
+	if p := v.Provinces[region]; lists(p) {
+		return region, nil
+	} else if v.National == nil || p != nil && p.Entry != nil && !p.Counts() {
+		return "", errUnavailable
+	}
+	var homes []trust.Province
+	for code, p := range v.Provinces {
+		if lists(p) {
+			homes = append(homes, code)
+		}
+	}
+	if len(homes) != 1 {
+		return "", errNoHome
+	}
+	return homes[0], nil
+}
+
+// normalized fills in defaults. For Compare it makes Holder and Fields agree, so that the limits count the values that are compared.
+func normalized(q ask.Question) ask.Question {
+	switch q.Operation {
+	case ask.Copy:
+		q.Format = cmp.Or(q.Format, "ofd")
+	case ask.Search, ask.Identity:
+		q.Identifier = ""
+	case ask.Compare:
+		fields := map[string]string{}
+		maps.Copy(fields, q.Fields)
+		for name, member := range map[string]*string{fieldName: &q.Holder.Name, fieldNumber: &q.Holder.Number} {
+			if *member = cmp.Or(fields[name], *member); *member != "" {
+				fields[name] = *member
+			}
+		}
+		q.Fields, q.Identifier, q.Type = fields, cmp.Or(fields[fieldIdentifier], q.Identifier), cmp.Or(fields[fieldType], q.Type)
+	}
+	return q
+}
+
+// checkQuestion checks that q has the members that its operation needs.
+func checkQuestion(q *ask.Question) error {
+	if q.Check() != nil {
+		return errForm
+	}
+	if _, _, err := identifier.ParseLicence(q.Identifier); err != nil && q.Identifier != "" {
+		return errIdentifier
+	}
+	complete, person := q.Identifier != "", q.Holder.Number != "" && q.Holder.Name != ""
+	switch q.Operation {
+	case ask.Objection:
+		return nil
+	case ask.Consent:
+		complete = len(q.Body) > 0
+	case ask.Search:
+		complete = q.Type != "" && q.Holder.Number != ""
+	case ask.Identity:
+		complete = person
+	case ask.Compare:
+		complete = complete || person && q.Type != ""
+	}
+	switch {
+	case !complete || q.Authority == "":
+		return errIncomplete
+	case len(q.Authority) > statuslog.MaxAuthorityBytes:
+		return errForm
+	case q.Purpose == "" && (q.Operation == ask.Copy || q.Operation == ask.Identity): // GB/T 36906 has no purpose for the others
+		return errPurpose
+	}
+	return nil
+}

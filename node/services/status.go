@@ -1,0 +1,125 @@
+package services
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// The values of ask.Answer.Status.
+const (
+	active      = "active"
+	notYetValid = "not-yet-valid"
+	suspended   = "suspended"
+	expired     = "expired"
+	revoked     = "revoked"
+	unknown     = "unknown"
+)
+
+func isBarred(status string) bool {
+	return status == notYetValid || status == suspended || status == expired || status == revoked
+}
+
+// A logged is a credential as the status log knows it.
+type logged struct {
+	identifier.Licence
+	subject trust.Subject // under the current subject key
+	status  string        // empty without an event
+	fresh   bool          // the log is recent enough to exclude a revocation
+}
+
+func (c logged) barred() bool { return isBarred(c.status) }
+
+// over combines the log's status with the store's. The result is "active" only if neither contradicts it.
+func (c logged) over(stored string) string {
+	switch {
+	case c.barred() || c.status == unknown:
+		return c.status
+	case c.status == active && (stored == suspended || stored == revoked): // one of the two is outdated
+		return unknown
+	case isBarred(stored):
+		return stored
+	case stored == active && c.fresh:
+		return active
+	}
+	return unknown
+}
+
+// concern looks up a credential in the status log and adds it to the concerns.
+func (in *inquiry) concern(id string) (err error) {
+	var c logged
+	in.cfg.Registry.Read(func(v *registry.View, log registry.StatusReader) { c, err = in.cfg.lookUp(v, log, id) })
+	if err == nil {
+		in.concerns = append(in.concerns, c)
+	}
+	return err
+}
+
+func (c *Config) lookUp(v *registry.View, log registry.StatusReader, id string) (found logged, err error) {
+	if found.Licence, _, err = identifier.ParseLicence(id); err != nil {
+		return found, errIdentifier
+	}
+	p := v.Provinces[c.Own]
+	if !p.Counts() || v.Split != "" {
+		return found, errUnavailable
+	}
+	authority := found.Issuer
+	if !p.HasAuthority(authority) {
+		if _, err := HomeOf(v, id); err == nil {
+			return found, errWrongHome
+		}
+		authority = "" // some identifiers have a region code in place of the issuer
+	}
+	subjects, err := c.subjects(p, id)
+	if err != nil {
+		return found, err
+	}
+	entries, err := verdict.CredentialEvents(log, c.Own, authority, subjects)
+	now := max(c.Now(), v.Newest)
+	found.subject, found.status = subjects[0], statusOf(statuslog.Fold(entries, now), now)
+	found.fresh = v.Recovering == nil && v.Age(c.Own, now).Freshness == registry.Fresh
+	if slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Authority != entries[0].Authority }) {
+		found.status = unknown
+	}
+	return found, err
+}
+
+// subjects returns at least one subject. Without a subject key a credential can have neither a status nor a record of use.
+func (c *Config) subjects(p *registry.Province, id string) (all []trust.Subject, _ error) {
+	for _, digest := range p.List.SubjectKeys() {
+		key := c.SubjectKeys.SubjectKey(digest)
+		if key == nil {
+			return nil, errUnavailable
+		}
+		all = append(all, key.Subject(id))
+	}
+	if len(all) == 0 {
+		return nil, errNotOffered
+	}
+	return all, nil
+}
+
+func statusOf(s statuslog.State, now trust.Time) string {
+	switch s.Status {
+	case 0:
+		return ""
+	case statuslog.StatusValid:
+		if !s.Expires.IsZero() && s.Expires < now {
+			return expired
+		}
+		return active
+	case statuslog.StatusNotActive:
+		return notYetValid
+	case statuslog.StatusSuspended:
+		return suspended
+	case statuslog.StatusLapsed:
+		return expired
+	case statuslog.StatusRescinded, statuslog.StatusCancelled, statuslog.StatusRevoked, statuslog.StatusSuperseded:
+		return revoked
+	}
+	return unknown // a transfer depends on another province's log
+}
