@@ -37,6 +37,7 @@ federation:
   exchange: 10s                      # interval of the exchange with random peers; new heads are pushed immediately
   # allow: [10.0.0.0/8]              # ranges for inbound and outbound connections; default: all
   # networkKey: keys/federation.key   # shared by all nodes of the federation: `hutong national federation-key` makes it
+  # guests: {MO: "http://10.0.0.9:8200"}   # gateways of hosted jurisdictions (`hutong guest`)
 
 records:                             # records of use (docs/records.md)
   # off: true                        # keep none; use the same value on all nodes
@@ -62,6 +63,7 @@ api:
 keys:
   head: [keys/head.pem]              # shared by the cluster
   # subject: [keys/subject-1.pem]    # derive subjects from identifiers; `hutong province subject-key add` creates them
+  # encryption: [keys/encryption-1.pem]   # decrypt questions and answers; `hutong province encryption-key add` creates them
   operator: keys/operator.pem        # signs for authorities that cannot; leave out to refuse such events
   # statusLists: keys/lists.pem      # signs the lists of api.statusLists, with SM2 or on P-256; default: the operator's
   passphraseFile: keys/passphrase    # mode 0600; else the environment's HUTONG_PASSPHRASE

@@ -172,6 +172,11 @@ func (c *Client) Export(ctx context.Context, token string, w io.Writer) (int64, 
 	return c.download(ctx, request{path: "/v1/federation/export", token: token, timeout: noTimeout}, w)
 }
 
+// OfflinePack returns a node's signed offline pack. The caller must verify it.
+func OfflinePack(ctx context.Context, c *Client, content httpapi.PackRequest) ([]byte, error) {
+	return c.read(ctx, request{path: "/v1/offline-pack", json: content})
+}
+
 // Import submits one line of an export. It needs an operator's token.
 func (c *Client) Import(ctx context.Context, token string, line []byte) (httpapi.Imported, error) {
 	return call[httpapi.Imported](ctx, c, request{path: "/v1/federation/import", token: token, body: bytes.NewReader(line)})

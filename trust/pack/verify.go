@@ -126,10 +126,16 @@ func CheckHead(h *head.Document, entry *national.Province, policy national.Polic
 	return cmp.Or(h.CheckSigned(entry), h.CheckFollows(nil, entry, issued, policy))
 }
 
+// View returns the verified lists and heads.
+func (v *Verified) View() *registry.View { return v.view }
+
+// Continues reports whether n is in the pack's chain of national lists.
+func (v *Verified) Continues(n *national.Document) bool { return slices.Contains(v.chain, n.Digest) }
+
 // CheckFollows checks that v may replace prev. Refusals: NotPinned (another federation or signer, or an older national list) and
 // Rollback.
 func (v *Verified) CheckFollows(prev *Verified) error {
-	if v.signer != prev.signer || !slices.Contains(v.chain, prev.view.National.Digest) {
+	if v.signer != prev.signer || !v.Continues(prev.view.National) {
 		return trust.Refuse(trust.NotPinned, "offline pack: want one from %s that continues national list %d", prev.signer, prev.view.National.Sequence)
 	}
 	if v.issued < prev.issued {

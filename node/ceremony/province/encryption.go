@@ -1,12 +1,17 @@
 package province
 
 import (
+	"cmp"
+	"errors"
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // AddedEncryptionKey is the result of AddEncryptionKey.
@@ -43,6 +48,25 @@ func (p *Province) AddEncryptionKey(passphrase []byte, now trust.Time) (*AddedEn
 	draft := p.List.Draft.clone()
 	draft.EncryptionKey = key.Public()
 	return added, p.List.saveDraft(draft, now)
+}
+
+// Sealer decrypts the newest operator key and all encryption keys, for the gateway of a hosted jurisdiction.
+func (p *Province) Sealer(passphrase []byte) (*ask.Sealer, error) {
+	if p.National == nil {
+		return nil, ErrNoNational
+	}
+	var keys []*sm2sig.PrivateKey
+	for _, file := range append([]string{cmp.Or(p.OperatorFile, operatorKey)}, p.Cluster.encryptionFiles()...) {
+		key, err := keyfile.LoadSM2(filepath.Join(p.dir, file), passphrase)
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, key)
+	}
+	if len(keys) == 1 {
+		return nil, errors.New("the directory has no encryption key: run `hutong province encryption-key add`")
+	}
+	return ask.NewSealer(p.Code, keys[0], keys[1:]...), nil
 }
 
 // encryptionFiles omits the keys that the operator has destroyed.

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"errors"
+	"log/slog"
+	"net"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/courier"
+	"github.com/hutong-project/hutong/node/guest"
+	"github.com/hutong-project/hutong/node/loglimit"
+	"github.com/hutong-project/hutong/trust"
+)
+
+func guestCommand() *cobra.Command {
+	c := command("guest --dir DIR --node URL --listen ADDRESS --platform URL --askers CODES", cobra.NoArgs,
+		"Answer questions for a hosted jurisdiction, unreadably for its host")
+	dir := requiredFlag(c, "dir", "the jurisdiction's key directory; the list keys may be absent")
+	node := requiredFlag(c, "node", "address of a node that serves offline packs")
+	listen := requiredFlag(c, "listen", "host:port to which the host posts questions")
+	platform := requiredFlag(c, "platform", "loopback URL of the platform that answers the opened questions")
+	askers := c.Flags().StringSlice("askers", nil, "codes of the provinces that may ask")
+	require(c, "askers")
+	return does(c, func([]string) error {
+		if u, err := url.Parse(*platform); err != nil || !net.ParseIP(u.Hostname()).IsLoopback() {
+			return errors.New("--platform receives personal data: want a loopback address, such as http://127.0.0.1:8300/questions")
+		}
+		p, err := province.Load(*dir)
+		if err != nil {
+			return err
+		}
+		cfg := guest.Config{
+			Own: p.Code, National: p.National, Platform: courier.Platform(*platform),
+			Logger: slog.New(loglimit.New(slog.NewJSONHandler(c.ErrOrStderr(), nil))),
+		}
+		for _, text := range *askers {
+			code, err := trust.ParseProvince(text)
+			if err != nil {
+				return err
+			}
+			cfg.Askers = append(cfg.Askers, code)
+		}
+		passphrase, err := readPassphrase(c)
+		if err != nil {
+			return err
+		}
+		if cfg.Sealer, err = p.Sealer(passphrase); err != nil {
+			return err
+		}
+		if cfg.Node, err = client.New(*node); err != nil {
+			return err
+		}
+		l, err := net.Listen("tcp", *listen)
+		if err != nil {
+			return err
+		}
+		cfg.Logger.Info("serving", "http", l.Addr().String())
+		return guest.Run(c.Context(), l, cfg)
+	})
+}

@@ -1,0 +1,158 @@
+package ask
+
+import (
+	"bytes"
+	"encoding/binary"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+type party struct {
+	*Sealer
+	list *list.List
+}
+
+func newParty(code trust.Province) party {
+	operator, encryption := trusttest.NewKey(), trusttest.NewKey()
+	return party{NewSealer(code, operator, encryption), &list.List{
+		Province: code, OperatorStatusKeys: []list.StatusKey{{Key: operator.Public()}}, EncryptionKey: encryption.Public(),
+	}}
+}
+
+var asker, home, third = newParty("310000"), newParty("MO"), newParty("440000")
+
+func sample() *Question {
+	return &Question{
+		ID: NewID(), Time: 1800000000, From: "310000", Home: "MO", Operation: Identity, Purpose: "示例事项",
+		Holder: Holder{Name: "示例\ue863", Number: "990000199001010017"}, Body: []byte(`{"a":1}`),
+	}
+}
+
+func sealed(q *Question) *Message { return trusttest.Must(asker.SealQuestion(q, home.list)) }
+
+func TestRoundTrip(t *testing.T) {
+	q := sample()
+	m := sealed(q)
+	if got, err := home.OpenQuestion(m, asker.list); err != nil || !reflect.DeepEqual(&got, q) {
+		t.Fatalf("OpenQuestion = %+v, %v, want %+v", got, err, q)
+	}
+	for _, secret := range []string{q.ID, q.Purpose, q.Holder.Name, q.Holder.Number, string(q.Operation)} {
+		if bytes.Contains(m.Raw, []byte(secret)) {
+			t.Errorf("the message shows %s", secret)
+		}
+	}
+	for _, a := range []Answer{
+		{Outcome: Answered, Match: Same}, {Outcome: Answered, Match: Different}, {Outcome: NotFound}, {Outcome: Answered, File: make([]byte, MaxFile)},
+	} {
+		reply := trusttest.Must(home.SealAnswer(&a, m, asker.list))
+		if got, err := asker.OpenAnswer(reply, m, home.list); err != nil || !reflect.DeepEqual(got, a) {
+			t.Errorf("OpenAnswer = %s, %v, want the sealed answer", got.Outcome, err)
+		}
+		if a.File == nil && len(reply.Raw) != 1349 {
+			t.Errorf("a short answer has %d bytes, want 1349", len(reply.Raw))
+		}
+	}
+}
+
+func TestForgeries(t *testing.T) {
+	m := sealed(sample())
+	open := func(by party, m *Message, from *list.List) error { _, err := by.OpenQuestion(m, from); return err }
+	answer := func(by party, to *Message) error {
+		_, err := asker.OpenAnswer(trusttest.Must(by.SealAnswer(&Answer{Outcome: NotFound}, to, asker.list)), m, home.list)
+		return err
+	}
+	h := m.header
+	h.From, h.Signer = [6]byte([]byte(third.own)), third.signer.Public().ID()
+	stolen := append(trusttest.Must(binary.Append(nil, binary.BigEndian, h)), m.signed()[headerSize:]...)
+	stolen = append(stolen, trusttest.Must(third.signer.SignRaw(stolen))...)
+	closed := &list.List{Province: asker.own, OperatorStatusKeys: []list.StatusKey{{Key: asker.signer.Public(), Until: new(uint64(9))}}}
+	for name, c := range map[string]struct {
+		err  error
+		want trust.RefusalCode
+	}{
+		"opened by a host":           {open(third, m, asker.list), trust.ForeignProvince},
+		"opened without the key":     {open(newParty("MO"), m, asker.list), trust.UnknownKey},
+		"signed anew by a host":      {open(home, trusttest.Must(ReadMessage(stolen)), third.list), trust.Malformed},
+		"signed with a closed key":   {open(home, m, closed), trust.UnknownKey},
+		"another asker inside":       {open(home, trusttest.Must(third.seal(sample(), trust.Digest{}, home.list)), third.list), trust.ForeignProvince},
+		"unknown member":             {open(home, trusttest.Must(asker.seal(map[string]int{"示例": 1}, trust.Digest{}, home.list)), asker.list), trust.Malformed},
+		"answered by a host":         {answer(third, m), trust.ForeignProvince},
+		"answered by an impostor":    {answer(newParty("MO"), m), trust.UnknownKey},
+		"answer to another question": {answer(home, sealed(sample())), trust.DigestMismatch},
+	} {
+		if r, ok := trust.AsRefusal(c.err); !ok || r.Code != c.want || strings.Contains(c.err.Error(), "示例") {
+			t.Errorf("%s: %v, want %s without content", name, c.err, c.want)
+		}
+	}
+	for i := 0; i < len(m.Raw); i += 5 {
+		raw := slices.Clone(m.Raw)
+		raw[i] ^= 1
+		if altered, err := ReadMessage(raw); err == nil && open(home, altered, asker.list) == nil {
+			t.Errorf("byte %d can be altered", i)
+		}
+	}
+}
+
+func TestRotation(t *testing.T) {
+	before, key, next := sealed(sample()), trusttest.NewKey(), *home.list
+	next.EncryptionKey = key.Public()
+	after := trusttest.Must(asker.SealQuestion(sample(), &next))
+	for _, m := range []*Message{before, after} {
+		if _, err := NewSealer(home.own, home.signer, home.decrypters[0], key).OpenQuestion(m, asker.list); err != nil {
+			t.Errorf("with both keys: %v", err)
+		}
+	}
+	if _, err := home.OpenQuestion(after, asker.list); err == nil || after.header.Key == before.header.Key {
+		t.Error("the old key opens a message that was sealed under the new list")
+	}
+}
+
+func TestCheckRefuses(t *testing.T) {
+	for member, change := range map[string]func(*Question){
+		"id":        func(q *Question) { q.ID = q.ID[1:] },
+		"time":      func(q *Question) { q.Time = 0 },
+		"home":      func(q *Question) { q.Home = "" },
+		"operation": func(q *Question) { q.Operation = "original" },
+		"purpose":   func(q *Question) { q.Purpose = strings.Repeat("事", MaxPurpose+1) },
+		"holder":    func(q *Question) { q.Holder.Name = "a\u202eb" },
+		"clerk":     func(q *Question) { q.Clerk = "a\nb" },
+		"format":    func(q *Question) { q.Format = "png" },
+	} {
+		q := sample()
+		change(q)
+		if err := q.Check(); err == nil || !strings.Contains(err.Error(), member) {
+			t.Errorf("Check = %v, want a refusal of %s", err, member)
+		}
+	}
+}
+
+func FuzzOpen(f *testing.F) {
+	f.Add(sealed(sample()).Raw)
+	f.Add(trusttest.Must(strictjson.Marshal(sample())))
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		if m, err := ReadMessage(raw); err == nil {
+			if q, err := home.OpenQuestion(m, asker.list); err == nil && q.Holder != sample().Holder {
+				t.Error("a forged question opens")
+			}
+		}
+		var q Question
+		if strictjson.Unmarshal(raw, &q) == nil {
+			_, _ = asker.SealQuestion(&q, home.list)
+		}
+	})
+}
+
+func BenchmarkExchange(b *testing.B) {
+	for b.Loop() {
+		m := sealed(sample())
+		trusttest.Must(home.OpenQuestion(m, asker.list))
+		trusttest.Must(asker.OpenAnswer(trusttest.Must(home.SealAnswer(&Answer{Outcome: Answered}, m, asker.list)), m, home.list))
+	}
+}
