@@ -44,6 +44,17 @@ records:                             # records of use (docs/records.md)
   keep: 4320h                        # 180 days
   maxMiB: 4096                       # approximate limit; beyond it the largest province loses its oldest records
 
+# services:                          # answers about this province's credentials (docs/services.md); the same on all nodes
+#   identityType: 11990000000000001G001   # the credential type that identity checks use
+#   missesPerPerson: 10              # failed comparisons per hour and asking province
+#   missesPerAsker: 300
+#   rights:                          # allowed without the holder's code
+#     - province: "310000"
+#       authority: 11310000002420164J     # or "*" for all askers of that province
+#       operations: [search, info, copy]
+#       types: [11990000000000001G001]    # default: all
+#       law: 个人信息保护法第三十四条
+
 # statusLists:                       # of partners and central authorities (docs/formats/status-list.md), fetched by the leader from public addresses
 #   allow: [10.0.0.0/8]              # and from these ranges, such as the province's intranet
 #   ca: keys/intranet-ca.pem         # trusted server CAs; default: the system's

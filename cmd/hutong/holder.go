@@ -17,7 +17,7 @@ import (
 
 // holderCommand replaces a wallet for trials.
 func holderCommand() *cobra.Command {
-	return group("holder", "For the holder of an SD-JWT: create a key and presentations", holderInit(), holderPresent())
+	return group("holder", "For holders: keys and presentations of SD-JWTs, and codes that allow a question", holderInit(), holderPresent(), holderCode())
 }
 
 type holderInitOutput struct {

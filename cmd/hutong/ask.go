@@ -1,0 +1,141 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+const askerToken = "the asker's access token"
+
+func askCommand() *cobra.Command {
+	return group("ask", "Ask a credential's home province for its status, fields or a copy, or check an identity",
+		askAbout(ask.Status, "Ask for the status of a credential"),
+		askAbout(ask.Compare, "Ask whether fields are those of a credential"),
+		askAbout(ask.Info, "Ask for the fields of a credential"),
+		askAbout(ask.Copy, "Ask for an annotated copy (加注件)"),
+		askIdentity())
+}
+
+func askAbout(op ask.Operation, summary string) *cobra.Command {
+	q, file := httpapi.Question{Operation: op}, new(string)
+	c := command(string(op)+" --node URL IDENTIFIER", cobra.ExactArgs(1), summary)
+	parsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "home province (default: the one that lists the issuer)")
+	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
+	if op == ask.Info || op == ask.Copy {
+		c.Flags().StringVar(&q.HolderCode, "holder-code", "", "the holder's code; not needed with a right by law")
+	}
+	switch op {
+	case ask.Compare:
+		c.Flags().StringToStringVar(&q.Fields, "field", nil, "NAME=VALUE, with a long name of GB/T 36903; repeatable")
+		require(c, "field")
+	case ask.Info:
+		c.Flags().StringSliceVar(&q.Wanted, "wanted", nil, "long names of GB/T 36903 (default: all)")
+	case ask.Copy:
+		file = requiredFlag(c, "out", "file to create; it must not exist")
+		parsedFlag(c, &q.Format, oneOf("ofd", "pdf"), "format", "ofd", "ofd for archives, pdf for people")
+		timeFlag(c, &q.Until, "until", "expiry of the copy (default: in 30 days)")
+		require(c, "purpose")
+	}
+	return withNode(c, askerToken, func(n *client.Client, token string, args []string) (err error) {
+		var out *os.File
+		if op == ask.Copy { // first, because the question spends the code
+			if out, err = os.OpenFile(*file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
+				return err
+			}
+		}
+		q.Identifier = args[0]
+		a, err := n.Ask(c.Context(), token, q)
+		if out != nil {
+			err = errors.Join(err, fillOrRemove(out, a.File))
+		}
+		if err != nil {
+			return err
+		}
+		a.File = nil
+		return emitAnswer(c, a)
+	})
+}
+
+// fillOrRemove writes data to f and closes it. It removes the file if data is empty or the write fails.
+func fillOrRemove(f *os.File, data []byte) error {
+	_, err := f.Write(data)
+	if err = errors.Join(err, f.Close()); err != nil || len(data) == 0 {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return nil
+}
+
+func askIdentity() *cobra.Command {
+	var q httpapi.IdentityCheck
+	c := command("identity --node URL --province CODE --name NAME --number NUMBER --purpose TEXT", cobra.NoArgs,
+		"Ask whether a name and a number belong together")
+	parsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "the province that issued the identity credential")
+	c.Flags().StringVar(&q.Name, "name", "", "the person's name")
+	c.Flags().StringVar(&q.Number, "number", "", "公民身份号码")
+	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
+	require(c, "province", "name", "number", "purpose")
+	return withNode(c, askerToken, func(n *client.Client, token string, _ []string) error {
+		a, err := n.CheckIdentity(c.Context(), token, q)
+		if err != nil {
+			return err
+		}
+		return emitAnswer(c, a)
+	})
+}
+
+// emitAnswer prints an answer and returns its exit code.
+func emitAnswer(c *cobra.Command, a httpapi.Answer) error {
+	err := emit(c, a, func(w io.Writer) {
+		fmt.Fprintf(w, "%s: %s\n%s\n", cmp.Or(string(a.Match), a.Reason, string(a.Outcome)), a.ZH, a.EN)
+		if a.Status != "" {
+			fmt.Fprintln(w, "status", a.Status)
+		}
+		for _, name := range slices.Sorted(maps.Keys(a.Fields)) {
+			fmt.Fprintf(w, "  %q: %q\n", name, a.Fields[name]) // quoted, because another province wrote them
+		}
+		fmt.Fprintln(w, "question", a.ID)
+	})
+	switch {
+	case err != nil:
+		return err
+	case a.Outcome == ask.TryLater || a.Outcome == ask.Limited || a.Outcome == ask.NotProvided || a.Outcome == ask.Malformed:
+		return resultError(exitCouldNotRun)
+	case a.Outcome == ask.NotAllowed || a.Match == ask.Different || !slices.Contains([]string{"", "active", "unknown"}, a.Status):
+		return resultError(exitRefused)
+	case a.Outcome != ask.Answered || a.Status == "unknown" || a.Match != "" && a.Match != ask.Same:
+		return resultError(exitIndeterminate)
+	}
+	return nil
+}
+
+func holderCode() *cobra.Command {
+	var q httpapi.HolderCodeRequest
+	c := command("code --node URL --province CODE --authority USCC --purpose TEXT IDENTIFIER", cobra.ExactArgs(1),
+		"As the holders' platform, allow one question about a credential within ten minutes")
+	parsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "the asker's province")
+	c.Flags().StringVar(&q.Authority, "authority", "", "统一社会信用代码 of the asker")
+	c.Flags().StringVar(&q.Purpose, "purpose", "", "the exact purpose that the asker will state")
+	parsedFlag(c, &q.Operation, oneOf(ask.Info, ask.Copy), "operation", "", "info or copy (default: either)")
+	c.Flags().IntVar(&q.CopyDays, "copy-days", 30, "the longest life of a copy: 1 to 90")
+	require(c, "province", "authority", "purpose")
+	return withNode(c, "the platform's access token", func(n *client.Client, token string, args []string) error {
+		q.Identifier = args[0]
+		code, err := n.HolderCode(c.Context(), token, q)
+		if err != nil {
+			return err
+		}
+		return emitf(c, code, "%s\n", code.HolderCode)
+	})
+}
