@@ -62,6 +62,7 @@ var covered = [256]covering{
 	'a': bySummary, // each digest includes the previous one
 	'c': byMembers, 't': byMembers, 'y': byMembers,
 	'L': byCommand,                 // copies of status lists
+	'N': byCommand,                 // notes
 	'j': byCommand,                 // pieces of a command that has no effect yet
 	'u': byCommand,                 // leaves that are set aside
 	'A': byCommand, 'E': byCommand, // proposals
