@@ -104,7 +104,7 @@ func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err e
 	case kind == KindProof && in.Proof != nil:
 		reply, err = a.adoptProof(ctx, *in.Proof)
 	case (kind == KindClaimNote || kind == KindCountNotes) && raws == 1:
-		reply, err = a.takeNote(ctx, in)
+		reply, err = in.proposeNote(ctx, a)
 	case kind == KindPlaces && raws == 1:
 		reply, err = a.drawPlaces(ctx, in.Raws[0])
 	case in.isProposal():

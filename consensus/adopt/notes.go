@@ -18,7 +18,7 @@ func (c *Client) CountNotes(ctx context.Context, keys []state.NoteKey) error {
 	return c.submitProposal(ctx, KindCountNotes, &state.CountNotes{Keys: keys})
 }
 
-func (a *Adopter) takeNote(ctx context.Context, in *Input) (state.Reply, error) {
+func (in *Input) proposeNote(ctx context.Context, a *Adopter) (state.Reply, error) {
 	claim, count := new(state.ClaimNote), new(state.CountNotes)
 	command, now := any(claim), &claim.Now
 	if in.Kind == KindCountNotes {

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/federation/wire"
@@ -75,7 +73,7 @@ func newFixture(t testing.TB) *fixture {
 	f.other = trusttest.Must(identifier.NewLicence(cardType, f.police.Code, "A2", 1)).Text()
 
 	log := slog.New(slog.DiscardHandler)
-	db := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: log}))
+	db := trusttest.Must(store.Open(store.Config{FS: store.Disk, Dir: t.TempDir(), Logger: log}))
 	empty := trusttest.Must(db.View())
 	defer empty.Close()
 	f.machine, f.batch, f.store = trusttest.Must(state.Load(guangdong, empty)), db.NewBatch(), f.honest
