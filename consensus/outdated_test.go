@@ -14,15 +14,16 @@ import (
 // after an upgrade.
 func TestOutdatedNodeWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		reads := map[string]int{"n1": 2, "n2": 2, "n3": 1}
+		const next = national.NewestFormat + 1
+		reads := map[string]int{"n1": next, "n2": next, "n3": next - 1}
 		c := startCluster(t, 3, func(cfg *Config) { cfg.Reads = reads[cfg.NodeID] })
 		c.begin()
 		old := c.nodes[2]
-		raise := c.world.NextNational(func(l *national.List) { l.Policy.FormatVersion = 2 })
+		raise := c.world.NextNational(func(l *national.List) { l.Policy.FormatVersion = next })
 		if err := c.leader().AdoptNational(t.Context(), [][]byte{raise.Raw}); err != nil && c.leader() != old {
 			t.Fatal(err)
 		}
-		c.eventually("the list on the old node", func() bool { return old.View().UnreadFormat() == 2 })
+		c.eventually("the list on the old node", func() bool { return old.View().UnreadFormat() == next })
 		at := old.View().Applied
 		if err := old.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw); codeOf(err) != trust.NotReady {
 			t.Errorf("PublishList() on an outdated node = %v, want %s", err, trust.NotReady)
@@ -40,7 +41,7 @@ func TestOutdatedNodeWaits(t *testing.T) {
 			t.Errorf("unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs", newer.View().UnreadFormat(), age, old.core.Life().Failure())
 		}
 		c.stop(old)
-		reads["n3"] = 2
+		reads["n3"] = next
 		c.start(old)
 		c.settle()
 		c.checkEqual()

@@ -26,7 +26,8 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	restart(p.here, 2)
+	const next = national.NewestFormat + 1
+	restart(p.here, next)
 	token := issue(t, p.police, p.police.Claims())
 	judged := func(n *nodetest.Node, want verdict.Result, code verdict.Code) func() (bool, error) {
 		return func() (bool, error) {
@@ -47,15 +48,15 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 			return err == nil && len(s.Provinces) == 2 && s.Provinces[0].FormatVersion == here && s.Provinces[1].FormatVersion == there, nil
 		}
 	}
-	wait("what the provinces read, at home", reads(p.here, 2, 1))
-	wait("what the provinces read, elsewhere", reads(p.there, 2, 1))
+	wait("what the provinces read, at home", reads(p.here, next, next-1))
+	wait("what the provinces read, elsewhere", reads(p.there, next, next-1))
 
-	raise := p.NextNational(func(l *national.List) { l.Policy.FormatVersion = 2 })
+	raise := p.NextNational(func(l *national.List) { l.Policy.FormatVersion = next })
 	if _, err := p.here.Client.PublishNational(ctx, raise.Raw); err != nil {
 		t.Fatal(err)
 	}
 	wait("that the older program leaves it open", judged(p.there, verdict.Indeterminate, verdict.FormatNotRead))
 	wait("a verdict of the newer program", judged(p.here, verdict.Valid, ""))
-	restart(p.there, 2)
+	restart(p.there, next)
 	wait("a verdict after the update", judged(p.there, verdict.Valid, ""))
 }

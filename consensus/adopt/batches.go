@@ -71,6 +71,9 @@ func (a *Adopter) verifyBatch(v *registry.View, s *statuslog.SignedBatch) (none 
 	if err := s.CheckTime(a.cfg.Now(), time.Duration(v.National.Policy.Skew)*time.Second); err != nil {
 		return none, err
 	}
+	if err := s.CheckFormat(v.National.Policy.FormatVersion); err != nil {
+		return none, err
+	}
 	if err := s.CheckNew(); err != nil { // apply omits this check, or replicas of earlier builds would diverge
 		return none, err
 	}

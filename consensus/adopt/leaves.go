@@ -25,7 +25,7 @@ type checkedLeaf struct {
 // verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that fail under l. These leaves are
 // stored, within the quota, but do not count. A malformed leaf is a refusal.
 func (a *Adopter) verifyLeaves(d *reading.Reading, p *registry.Province, h *head.Document, l *list.Document, from uint64, leaves [][]byte) ([]uint64, error) {
-	checked, err := checkLeaves(l, leaves)
+	checked, err := checkLeaves(l, leaves, d.View.National.Policy.FormatVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -41,8 +41,8 @@ func (a *Adopter) verifyLeaves(d *reading.Reading, p *registry.Province, h *head
 	return unverified, nil
 }
 
-// checkLeaves reads leaves and verifies their signatures, on all cores.
-func checkLeaves(l *list.Document, leaves [][]byte) ([]checkedLeaf, error) {
+// checkLeaves reads leaves and verifies their signatures, on all cores. format is the version in force.
+func checkLeaves(l *list.Document, leaves [][]byte, format int) ([]checkedLeaf, error) {
 	counter := statuslog.NewCounter(&l.List)
 	checked := make([]checkedLeaf, len(leaves))
 	var group errgroup.Group
@@ -54,6 +54,9 @@ func checkLeaves(l *list.Document, leaves [][]byte) ([]checkedLeaf, error) {
 		}
 		s, err := statuslog.ReadBatch(leaf.Signed)
 		if err != nil {
+			return nil, err
+		}
+		if err := s.CheckFormat(format); err != nil {
 			return nil, err
 		}
 		one := &checked[i]

@@ -27,6 +27,8 @@ type History struct {
 	Subject  trust.Subject    `json:"subject,omitzero"`  // absent if the verdict does not attribute the credential to the caller
 	Revision trust.Digest     `json:"revision,omitzero"` // changes with every event; see the field of the same name in Events
 	Events   []LoggedEvent    `json:"events"`            // in log order
+	// DisputedSince is present while the province examines an objection.
+	DisputedSince trust.Time `json:"disputedSince,omitzero"`
 }
 
 // A LoggedEvent is an event with its place in the log.
@@ -67,7 +69,18 @@ func (h *statusHandler) history(c *call) error {
 		resp.Foreign = len(others) > 0
 	}
 	resp.Revision = revisionOf(resp.Subject, entries)
-	current := statuslog.Fold(entries, max(h.now(), reading.View.Newest))
+	now, subjects := max(h.now(), reading.View.Newest), []trust.Subject{resp.Subject}
+	if in.Identifier != "" { // the dispute may be under another subject key than the events
+		if subjects, err = h.keys.subjects(reading.View, h.province, in.Identifier); err != nil {
+			return err
+		}
+	}
+	if resp.Verdict != nil {
+		resp.DisputedSince = resp.Verdict.DisputedSince
+	} else if resp.DisputedSince, err = verdict.DisputedSince(reading, h.province, subjects, now); err != nil {
+		return err
+	}
+	current := statuslog.Fold(entries, now)
 	for i := range entries {
 		e := &entries[i]
 		resp.Events = append(resp.Events, LoggedEvent{eventOf(&e.Event), Position(e.Ref), e.Recorded, e == current.Entry})

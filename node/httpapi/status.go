@@ -16,6 +16,8 @@ type CredentialStatus struct {
 	Freshness string            `json:"freshness"`
 	Log       LogState          `json:"log"`
 	Statuses  []AuthorityStatus `json:"statuses"`
+	// DisputedSince is present while the province examines an objection. It does not affect the statuses.
+	DisputedSince trust.Time `json:"disputedSince,omitzero"`
 	// Subject is the subject to use in events about the credential. Only an authority of this province gets it, in a lookup by identifier.
 	Subject trust.Subject `json:"subject,omitzero"`
 }
@@ -110,6 +112,9 @@ func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error)
 		return err
 	}
 	out := statusOf(reading.View, p, entries, h.now())
+	if out.DisputedSince, err = verdict.DisputedSince(reading, in.Province, subjects, max(h.now(), reading.View.Newest)); err != nil {
+		return err
+	}
 	if in.Identifier != "" && in.Province == h.province && c.principal.Authority != "" {
 		if out.Subject, err = subjectInUse(reading, in.Province, c.principal.Authority, subjects); err != nil {
 			return err

@@ -123,6 +123,7 @@ func (w *writer) verdict(v *verdict.Verdict) {
 		w.raw(`}`)
 	}
 	w.timeUnlessZero(`,"statusSince":`, v.StatusSince)
+	w.timeUnlessZero(`,"disputedSince":`, v.DisputedSince)
 	w.time(`,"evaluatedAt":`, v.EvaluatedAt)
 	w.time(`,"validAt":`, v.ValidAt)
 	w.evidence(&v.Evidence)

@@ -17,13 +17,14 @@ type rule struct {
 
 // maxSubjectEvents limits the events per authority of a subject that can be dropped. The cost of checking a credential is quadratic in
 // its events. The limit keeps the whole check, which every cluster runs, linear in the log.
-var maxSubjectEvents = map[statuslog.Kind]int{statuslog.KindCredential: 1 << 6, statuslog.KindCRL: 1 << 16}
+var maxSubjectEvents = map[statuslog.Kind]int{statuslog.KindCredential: 1 << 6, statuslog.KindDispute: 1 << 6, statuslog.KindCRL: 1 << 16}
 
 // objection returns the reason why r.drops is not allowed for a subject, or "". entries are one authority's counting events about the
-// subject in log order, including those beyond the compacted part. Events may be dropped in three cases:
+// subject in log order, including those beyond the compacted part. Events may be dropped in four cases:
 //   - The credential is valid or has no status from the cutoff on, and the kept events give the same result.
 //   - The credential expired before the cutoff, and no event about it is kept.
 //   - The subject is a CRL that the newest kept CRL replaced before the cutoff.
+//   - The subject is a dispute that is settled from the cutoff on, with and without the dropped events.
 //
 // Certificates and seals are kept because old signatures depend on them. Links are kept because other provinces' transfers depend on
 // them.
@@ -45,6 +46,8 @@ func (r *rule) objection(kind statuslog.Kind, entries []statuslog.Entry) string 
 	switch {
 	case kind == statuslog.KindCRL:
 		return r.crl(before, kept)
+	case kind == statuslog.KindDispute:
+		return r.dispute(before, kept[:len(kept)-len(entries[end:])])
 	case kind != statuslog.KindCredential:
 		return "is a " + kind.String() + ", which is kept forever"
 	case slices.ContainsFunc(before, func(e statuslog.Entry) bool { return e.Predecessor != nil || e.Successor != nil }):
@@ -97,6 +100,16 @@ func (r *rule) equivalent(all, kept []statuslog.Entry) bool {
 		}
 	}
 	return true
+}
+
+// dispute requires that both the compacted part and its kept events leave no dispute open from the cutoff on.
+func (r *rule) dispute(before, kept []statuslog.Entry) string {
+	for _, at := range r.moments(before) {
+		if !statuslog.DisputedSince(before, at).IsZero() || !statuslog.DisputedSince(kept, at).IsZero() {
+			return "is or would be disputed at " + at.String()
+		}
+	}
+	return ""
 }
 
 // crl requires that each dropped CRL is replaced by the newest kept CRL that was effective at the cutoff.

@@ -28,9 +28,9 @@ const (
 	maxSkew         = 60 * 60
 )
 
-// DefaultPolicy returns the defaults: a head every 30 s, stale after 5 min, a grace of 24 h and a clock skew of 60 s.
+// DefaultPolicy returns the defaults: a head every 30 s, stale after 5 min, a grace of 24 h, a clock skew of 60 s and the newest format.
 func DefaultPolicy() Policy {
-	return Policy{Clocks: Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 86400}, Skew: 60, FormatVersion: 1}
+	return Policy{Clocks: Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 86400}, Skew: 60, FormatVersion: NewestFormat}
 }
 
 // check validates the list, except for the key proofs, and returns its parsed roots.

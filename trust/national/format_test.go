@@ -46,7 +46,9 @@ func TestFormatPage(t *testing.T) {
 	if again := must(d.Payload()); !bytes.Equal(again, payload) {
 		t.Errorf("Payload() = %s, want the page's %s", again, payload)
 	}
-	if d.Policy != national.DefaultPolicy() {
-		t.Errorf("Policy = %v, want the default %v", d.Policy, national.DefaultPolicy())
+	want := national.DefaultPolicy()
+	want.FormatVersion = 1
+	if d.Policy != want {
+		t.Errorf("Policy = %v, want the default %v", d.Policy, want)
 	}
 }

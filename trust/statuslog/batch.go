@@ -145,7 +145,7 @@ func (v VerifiedBatch) Raw() []byte { return v.raw }
 // position yet. Refusals: UnknownAuthority, UnknownKey, BadSignature.
 func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
 	var keys []list.StatusKey
-	known := false
+	known := s.Authority == DisputeAuthority
 	for i := range l.Anchors {
 		if a := &l.Anchors[i]; a.Authority == s.Authority {
 			keys, known = append(keys, a.StatusKeys...), true

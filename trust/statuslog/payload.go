@@ -91,7 +91,7 @@ func decode(b []byte, v any, what string) error {
 
 func encodeBatch(b *Batch) []byte {
 	m := batchMap{
-		Version: FormatVersion, Province: string(b.Province), Authority: b.Authority, Number: b.Number,
+		Version: b.version(), Province: string(b.Province), Authority: b.Authority, Number: b.Number,
 		Time: int64(b.Time), Operator: b.Operator, Events: make([]eventMap, len(b.Events)),
 	}
 	for i := range b.Events {
@@ -114,12 +114,12 @@ func decodeBatch(payload []byte) (Batch, error) {
 	if err := decode(payload, &m, "the payload of a status batch"); err != nil {
 		return Batch{}, err
 	}
-	if m.Version != FormatVersion {
-		return Batch{}, trust.Refuse(trust.Malformed, "version %d of a status batch, want %d", m.Version, FormatVersion)
-	}
 	b := Batch{
 		Province: trust.Province(m.Province), Authority: m.Authority, Number: m.Number, Time: trust.Time(m.Time),
 		Operator: m.Operator, Events: make([]Event, len(m.Events)),
+	}
+	if m.Version != b.version() {
+		return Batch{}, trust.Refuse(trust.Malformed, "version %d of a status batch, want %d", m.Version, b.version())
 	}
 	for i := range m.Events {
 		if err := m.Events[i].into(&b.Events[i], i); err != nil {

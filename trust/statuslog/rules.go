@@ -1,6 +1,7 @@
 package statuslog
 
 import (
+	"cmp"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -32,7 +33,7 @@ func (b *Batch) Check() error {
 		return trust.Refuse(trust.Malformed, "%d events in a status batch, want 1 to %d", len(b.Events), MaxEvents)
 	}
 	for i := range b.Events {
-		if err := b.Events[i].check(b.Province, i); err != nil {
+		if err := cmp.Or(b.Events[i].check(b.Province, i), b.checkDispute(i)); err != nil {
 			return err
 		}
 	}

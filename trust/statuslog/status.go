@@ -15,6 +15,7 @@ const (
 	KindCertificate Kind = 2
 	KindSeal        Kind = 3 // occurs only in old logs; see Event.CheckNew
 	KindCRL         Kind = 4 // an imported CRL of a CA
+	KindDispute     Kind = 5 // an objection (异议) to a credential; it never affects the status
 )
 
 var kindWords = map[Kind]string{
@@ -22,10 +23,11 @@ var kindWords = map[Kind]string{
 	KindCertificate: "certificate",
 	KindSeal:        "seal",
 	KindCRL:         "crl",
+	KindDispute:     "dispute",
 }
 
 // Known reports whether k is one of the kinds.
-func (k Kind) Known() bool { return k >= KindCredential && k <= KindCRL }
+func (k Kind) Known() bool { return k >= KindCredential && k <= KindDispute }
 
 // String returns the kind's name in JSON.
 func (k Kind) String() string {
@@ -38,9 +40,9 @@ func (k Kind) String() string {
 // sealsRejected explains why new events about seals are rejected: a receipt would suggest an effect that they do not have.
 const sealsRejected = "kind seal is not accepted: verdicts check the status of the signer's certificate, not of the seal"
 
-// ParseKind parses the kind of a new event. Like Event.CheckNew, it rejects seals.
+// ParseKind parses the kind of an authority's new event. Like Event.CheckNew, it rejects seals.
 func ParseKind(s string) (k Kind, err error) {
-	if k.UnmarshalText([]byte(s)) != nil {
+	if k.UnmarshalText([]byte(s)) != nil || k == KindDispute {
 		return 0, trust.Refuse(trust.Malformed, "kind %.40q, want credential, certificate or crl", s)
 	}
 	if k == KindSeal {
@@ -82,6 +84,8 @@ const (
 	StatusRevoked     Status = 7  // 吊销
 	StatusSuperseded  Status = 8  // 变更、延续: replaced by a successor
 	StatusNotActive   Status = 9  // 未激活
+	StatusDisputed    Status = 10 // only with KindDispute
+	StatusSettled     Status = 11 // only with KindDispute
 	StatusOther       Status = 99 // 其他
 )
 
@@ -102,6 +106,8 @@ var statusWords = []struct {
 	// 延续 alone is rejected: sources use it for the operation that creates the new, valid record.
 	{StatusSuperseded, "superseded", "已变更", "", []string{"变更", "已延续"}},
 	{StatusNotActive, "not-active", "未激活", "", nil},
+	{StatusDisputed, "disputed", "异议处理中", "", nil},
+	{StatusSettled, "settled", "异议已办结", "", nil},
 	{StatusOther, "other", "其他", "99", nil},
 }
 
@@ -119,16 +125,17 @@ var parsed, printed = func() (map[string]Status, map[Status][2]string) {
 	return in, out
 }()
 
-// ParseStatus parses an exact English name ("revoked"), Chinese name ("吊销") or two-digit certState code ("07").
+// ParseStatus parses an exact English name ("revoked"), Chinese name ("吊销") or two-digit certState code ("07"). It rejects the
+// statuses of a dispute, which an authority cannot set.
 func ParseStatus(s string) (Status, error) {
-	if v, ok := parsed[s]; ok {
+	if v, ok := parsed[s]; ok && !v.ofDispute() {
 		return v, nil
 	}
 	return 0, trust.Refuse(trust.Malformed, "status %.40q, want a word such as revoked or 吊销, or a code of certState, 01 to 07 or 99", s)
 }
 
 // Known reports whether s is one of the statuses.
-func (s Status) Known() bool { return s >= StatusValid && s <= StatusNotActive || s == StatusOther }
+func (s Status) Known() bool { return s >= StatusValid && s <= StatusSettled || s == StatusOther }
 
 // String returns the English name, as in JSON, or "none" for the zero Status.
 func (s Status) String() string {
@@ -170,9 +177,10 @@ func (s Status) MarshalText() ([]byte, error) {
 	return []byte(s.String()), nil
 }
 
-// UnmarshalText accepts the same spellings as ParseStatus.
-func (s *Status) UnmarshalText(text []byte) error {
-	v, err := ParseStatus(string(text))
-	*s = v
+// UnmarshalText accepts the same spellings as ParseStatus, and the statuses of a dispute.
+func (s *Status) UnmarshalText(text []byte) (err error) {
+	if *s = parsed[string(text)]; !s.ofDispute() {
+		*s, err = ParseStatus(string(text))
+	}
 	return err
 }

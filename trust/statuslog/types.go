@@ -12,7 +12,7 @@ const (
 	MaxNumber          = 1<<53 - 1 // any number or position, so that JSON readers keep it exact
 )
 
-// FormatVersion is the only payload version that this package reads and writes.
+// FormatVersion is the payload version of a batch of status changes. See also DisputeFormat.
 const FormatVersion = 1
 
 // PayloadType is both the protected typ and the external_aad of a signed batch.

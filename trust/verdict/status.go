@@ -55,9 +55,22 @@ func (j *judgement) readIdentifier(s *signer, f *statusFacts) {
 
 // CredentialEvents returns the events about all subjects of one credential, in log order. An empty authority selects all authorities.
 // After an error it returns the events read so far. The result may be shared with r and must not be modified.
-func CredentialEvents(r registry.StatusReader, p trust.Province, authority string, subjects []trust.Subject) (all []statuslog.Entry, _ error) {
+func CredentialEvents(r registry.StatusReader, p trust.Province, authority string, subjects []trust.Subject) ([]statuslog.Entry, error) {
+	return mergedEvents(r, p, authority, statuslog.KindCredential, subjects)
+}
+
+// DisputedSince returns the start of the dispute about a credential of p that is open at time at. It returns zero if there is none.
+func DisputedSince(r registry.StatusReader, p trust.Province, subjects []trust.Subject, at trust.Time) (trust.Time, error) {
+	entries, err := mergedEvents(r, p, statuslog.DisputeAuthority, statuslog.KindDispute, subjects)
+	if err != nil {
+		return 0, err
+	}
+	return statuslog.DisputedSince(entries, at), nil
+}
+
+func mergedEvents(r registry.StatusReader, p trust.Province, authority string, kind statuslog.Kind, subjects []trust.Subject) (all []statuslog.Entry, _ error) {
 	for _, subject := range subjects {
-		entries, err := r.Events(p, authority, statuslog.KindCredential, subject)
+		entries, err := r.Events(p, authority, kind, subject)
 		switch {
 		case err != nil:
 			return all, err
@@ -85,6 +98,8 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 		v.report(statusErrorCode(f.err), "")
 		return
 	}
+	// A dispute must not change the result, even if its events are unreadable.
+	v.DisputedSince, _ = DisputedSince(j.status, s.anchor.Province, f.subjects, j.validAt)
 	state := statuslog.Fold(f.entries, j.validAt)
 	if state.Entry != nil && v.Evidence.Log != nil {
 		position := state.Entry.Ref.Position

@@ -110,16 +110,17 @@ type Input struct {
 
 // A Verdict is the result of a verification. Its JSON form is part of the HTTP API.
 type Verdict struct {
-	Result      Result      `json:"result"`
-	Reasons     []Reason    `json:"reasons"` // worst outcome first, notes last; empty if there are no findings
-	Checks      []Check     `json:"checks"`  // all steps, in order
-	Credential  *Credential `json:"credential,omitzero"`
-	Issuer      *Issuer     `json:"issuer,omitzero"`      // present if the signature identified the issuer
-	Successor   *Successor  `json:"successor,omitzero"`   // the credential that replaced this one
-	StatusSince trust.Time  `json:"statusSince,omitzero"` // when a logged status other than valid took effect
-	EvaluatedAt trust.Time  `json:"evaluatedAt"`
-	ValidAt     trust.Time  `json:"validAt"`
-	Evidence    Evidence    `json:"evidence"`
+	Result        Result      `json:"result"`
+	Reasons       []Reason    `json:"reasons"` // worst outcome first, notes last; empty if there are no findings
+	Checks        []Check     `json:"checks"`  // all steps, in order
+	Credential    *Credential `json:"credential,omitzero"`
+	Issuer        *Issuer     `json:"issuer,omitzero"`        // present if the signature identified the issuer
+	Successor     *Successor  `json:"successor,omitzero"`     // the credential that replaced this one
+	StatusSince   trust.Time  `json:"statusSince,omitzero"`   // when a logged status other than valid took effect
+	DisputedSince trust.Time  `json:"disputedSince,omitzero"` // since when the home province examines an objection; never affects the result
+	EvaluatedAt   trust.Time  `json:"evaluatedAt"`
+	ValidAt       trust.Time  `json:"validAt"`
+	Evidence      Evidence    `json:"evidence"`
 
 	// Subject is the credential's subject in the status log, or zero if unknown. It serves records of use and is never sent to clients,
 	// because it would make uses of a credential linkable.

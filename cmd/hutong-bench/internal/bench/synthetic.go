@@ -127,7 +127,7 @@ type syntheticReading struct {
 
 // Events implements registry.StatusReader.
 func (r syntheticReading) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
-	if kind != statuslog.KindCredential {
+	if kind != statuslog.KindCredential && kind != statuslog.KindDispute {
 		return r.Reading.Events(p, authority, kind, s)
 	}
 	return state.Events(r.log, r.View.Provinces[p], authority, kind, s)

@@ -1,0 +1,69 @@
+package statuslog
+
+import (
+	"cmp"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// DisputeAuthority is the authority of all batches of disputes. The province's operator signs them, even if the issuer signs its own
+// batches. The leading space keeps the name out of trust lists.
+const DisputeAuthority = " disputes"
+
+// DisputeFormat is the payload version of a batch of disputes, and the lowest policy.formatVersion that allows one.
+const DisputeFormat = 2
+
+// DisputeEvent returns an event that marks a credential as disputed or removes the mark. The signer sets its effective time.
+func DisputeEvent(credential trust.Subject, disputed bool) Event {
+	if disputed {
+		return Event{Kind: KindDispute, Subject: credential, Status: StatusDisputed}
+	}
+	return Event{Kind: KindDispute, Subject: credential, Status: StatusSettled}
+}
+
+// DisputedSince returns the start of the dispute that is open at time at, or zero. The entries are the counting events of kind dispute
+// about one credential, in log order. Repeated events have no effect.
+func DisputedSince(entries []Entry, at trust.Time) (since trust.Time) {
+	for i := range entries {
+		switch e := &entries[i]; {
+		case e.Effective > at:
+		case e.Status == StatusDisputed:
+			since = cmp.Or(since, e.Effective)
+		case e.Status == StatusSettled:
+			since = 0
+		}
+	}
+	return since
+}
+
+// version returns the payload version of b. Status changes keep version 1, so issuers' software needs no upgrade.
+func (b *Batch) version() uint64 {
+	if b.Authority == DisputeAuthority {
+		return DisputeFormat
+	}
+	return FormatVersion
+}
+
+// CheckFormat returns NotReady if b needs a higher policy.formatVersion than inForce. The sender may know a newer national list.
+func (b *Batch) CheckFormat(inForce int) error {
+	if need := int(b.version()); need > inForce {
+		return trust.Refuse(trust.NotReady, "the batch needs format version %d, but the national list sets %d", need, inForce)
+	}
+	return nil
+}
+
+func (s Status) ofDispute() bool { return s == StatusDisputed || s == StatusSettled }
+
+// checkDispute keeps disputes and status changes apart. It validates the event with index i.
+func (b *Batch) checkDispute(i int) error {
+	e, disputes := &b.Events[i], b.Authority == DisputeAuthority
+	switch {
+	case e.Status.ofDispute() != (e.Kind == KindDispute):
+		return trust.Refuse(trust.Malformed, "status %d of event %d does not apply to kind %s", e.Status, i, e.Kind)
+	case disputes != (e.Kind == KindDispute), disputes && !b.Operator:
+		return trust.Refuse(trust.Malformed, "kind %d of event %d: the operator signs disputes, and only disputes, as %q", e.Kind, i, DisputeAuthority)
+	case disputes && *e != Event{Kind: e.Kind, Subject: e.Subject, Status: e.Status, Effective: e.Effective}:
+		return trust.Refuse(trust.Malformed, "event %d of kind dispute has an optional field", i)
+	}
+	return nil
+}
