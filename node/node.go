@@ -31,6 +31,7 @@ import (
 	"github.com/hutong-project/hutong/node/sdnotify"
 	"github.com/hutong-project/hutong/node/statuslists"
 	"github.com/hutong-project/hutong/node/subjectkeys"
+	"github.com/hutong-project/hutong/node/upstream"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -53,6 +54,7 @@ type Node struct {
 	lists       *statuslists.Keeper
 	ahead       *readahead
 	services    questionServices
+	upstream    *upstream.Store // nil without store
 	records     *records.Keeper // nil if records are off
 	api         *httpapi.Server
 	listener    net.Listener
@@ -152,6 +154,9 @@ func (n *Node) Close() error {
 	}
 	if n.federation != nil {
 		errs = append(errs, n.federation.Close())
+	}
+	if n.upstream != nil {
+		n.upstream.Close()
 	}
 	if n.records != nil {
 		errs = append(errs, n.records.Close()) // after the federation, which writes records

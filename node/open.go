@@ -28,6 +28,7 @@ import (
 	"github.com/hutong-project/hutong/node/ownlists"
 	"github.com/hutong-project/hutong/node/packs"
 	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/node/sharing"
 	"github.com/hutong-project/hutong/node/statuslists"
 	"github.com/hutong-project/hutong/node/subjectkeys"
 )
@@ -54,7 +55,9 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 		{"opening the records of use", s.openRecords},
 		{"setting up the reports", s.openOperations},
 		{"starting the federation", s.openFederation},
+		{"setting up the licence store", s.openUpstream},
 		{"setting up the services", s.openServices},
+		{"setting up api.sharing", s.openSharing},
 		{"setting up the HTTP interface", s.openAPI},
 	} {
 		if err := step.run(); err != nil {
@@ -74,6 +77,7 @@ type startup struct {
 	oidc       *openid.Client // nil without api.oidc
 	metrics    *prometheus.Registry
 	witnesses  *witnesses
+	sharing    *sharing.Handler // nil without api.sharing
 }
 
 func (s *startup) openKeys() (err error) {
@@ -213,7 +217,7 @@ func (s *startup) openAPI() error {
 		Reader: s.registry, Consistency: s.registry, Lists: s.registry, StatusLog: s.registry, Peers: peerStatus{s.federation},
 		Members:  membership{s.registry.Cluster()},
 		Prepared: s.ahead.Done,
-		Asker:    s.services.asker, Home: s.services.home,
+		Asker:    s.services.asker, Home: s.services.home, Sharing: s.sharing,
 		StatusLists: s.lists,
 		Console:     console.New(),
 		HeadKeys:    s.keys.head,

@@ -52,6 +52,8 @@ func (c *Config) check() error {
 	within(p, "disk.auditShare", c.Disk.AuditShare, 0.0001, 1, "a share from 0.0001 to 1")
 	within(p, "verify.tablesMiB", *c.Verify.TablesMiB, 0, 1<<16, "0 (none) to 65536; a key takes a quarter of a MiB")
 	c.Services.check(p)
+	c.Store.check(p)
+	c.API.Sharing.check(p)
 	within(p, "records.keep", time.Duration(c.Records.Keep), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
 	within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
 	p.ranges("statusLists.allow", c.StatusLists.Allow)

@@ -36,6 +36,7 @@ type Config struct {
 	API         API         `yaml:"api"`
 	Verify      Verify      `yaml:"verify,omitempty"`
 	Services    Services    `yaml:"services,omitempty"`
+	Store       *Store      `yaml:"store,omitempty"`
 	Records     Records     `yaml:"records,omitempty"`
 	StatusLists StatusLists `yaml:"statusLists,omitempty"`
 	Keys        Keys        `yaml:"keys"`
@@ -139,6 +140,8 @@ type API struct {
 	// SecondOfficer makes the cluster sign final status changes only after a second officer has approved them. It must be the same on
 	// all nodes.
 	SecondOfficer bool `yaml:"secondOfficer,omitempty"`
+
+	Sharing *Sharing `yaml:"sharing,omitempty"` // nil disables GB/T 36906 and CertShare
 }
 
 // Rate limits requests by client address. Zero PerSecond switches it off.
@@ -340,6 +343,11 @@ func (c *Config) resolve(dir string) {
 	if t := c.API.TLS; t != nil {
 		abs(&t.Certificate)
 		abs(&t.Key)
+	}
+	if s := c.Store; s != nil {
+		abs(&s.TokenFile)
+		abs(&s.Key)
+		abs(&s.CA)
 	}
 	if o := c.API.OIDC; o != nil {
 		abs(&o.ClientSecretFile)

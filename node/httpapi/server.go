@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/openid"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/node/session"
+	"github.com/hutong-project/hutong/node/sharing"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -68,6 +69,8 @@ type Config struct {
 	Proposals     Proposals     // nil disables the routes of proposals
 	SecondOfficer bool          // final changes that the cluster signs need an approved proposal
 	Confirmations Confirmations // nil disables the progress route
+
+	Sharing *sharing.Handler // nil disables GB/T 36906 and CertShare
 }
 
 // Limits of a request's size.
@@ -96,6 +99,7 @@ type Server struct {
 	tls         *tls.Config
 	handlers    *handlers
 	console     Console
+	sharing     *sharing.Handler
 	mux         *http.ServeMux
 	usage       *Usage
 	log         *slog.Logger
@@ -106,7 +110,7 @@ func New(cfg Config) *Server {
 	stopping, stop := context.WithCancel(context.Background())
 	s := &Server{
 		connections: newConnections(cmp.Or(cfg.Connections, maxConnections), cmp.Or(cfg.PerAddress, maxPerAddress)),
-		gate:        cfg.Gate, proxies: cfg.Proxies, tls: cfg.TLS,
+		gate:        cfg.Gate, proxies: cfg.Proxies, tls: cfg.TLS, sharing: cfg.Sharing,
 		handlers: newHandlers(stopping, cfg), mux: http.NewServeMux(), log: cfg.Logger, usage: cfg.Usage,
 	}
 	s.connections.proxies = cfg.Proxies
@@ -169,7 +173,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.forbid(w, r)
 	case http.StatusTooManyRequests:
 		s.usage.failed(http.StatusTooManyRequests)
-		writeProblem(w, errRateLimited.Problem)
+		if s.sharing == nil || !s.sharing.Throttle(w, r) {
+			writeProblem(w, errRateLimited.Problem)
+		}
 	default:
 		authorized, err := s.handlers.session.asBearer(r)
 		if err != nil {
@@ -185,7 +191,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // noRoute responds with 405 if the path exists for another method, and with 404 otherwise. It sends browsers from the root to the console.
+// The paths of package sharing also arrive here, because patterns cannot describe them.
 func (s *Server) noRoute(c *call) error {
+	if s.sharing != nil && s.sharing.Serves(c.r) {
+		return s.serveSharing(c)
+	}
 	if s.opensConsole(c.r) {
 		http.Redirect(c.w, c.r, consolePath, http.StatusFound)
 		return nil

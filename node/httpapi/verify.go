@@ -99,16 +99,20 @@ func (h *verifyHandler) answer(c *call) (*verdict.Verdict, error) {
 
 // judge parses the credential, unless parseErr is already set, and returns the verdict. It stops work if the client disconnects.
 func (h *verifyHandler) judge(c *call, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
-	if err := h.source.await(c.r.Context(), in.Consistency, in.Index); err != nil {
+	return h.judgeFor(c.r, requester(c), in, parseErr)
+}
+
+func (h *verifyHandler) judgeFor(r *http.Request, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
+	if err := h.source.await(r.Context(), in.Consistency, in.Index); err != nil {
 		return nil, err
 	}
 	if formats.IsFile(in.Credential) {
-		if err := h.awaitFileSlot(c.r); err != nil {
+		if err := h.awaitFileSlot(r); err != nil {
 			return nil, err
 		}
 		defer h.files.release()
 	}
-	ctx, cancel := context.WithTimeout(c.r.Context(), maxJudging)
+	ctx, cancel := context.WithTimeout(r.Context(), maxJudging)
 	defer cancel()
 	work := budget.New(verdict.MaxWork, ctx.Done())
 	var parsed *credential.Credential
@@ -117,7 +121,7 @@ func (h *verifyHandler) judge(c *call, in verdict.Request, parseErr error) (*ver
 	}
 	reading := h.source.Reading()
 	defer reading.Close()
-	v := h.verifier(reading, requester(c))
+	v := h.verifier(reading, requester)
 	return v.conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr), nil
 }
 

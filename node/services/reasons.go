@@ -35,6 +35,10 @@ var messages = map[string]message{
 	"trust-list-unusable":        {"信任列表当前不可用，请联系运维人员", "A trust list is unusable; contact the operator"},
 	"home-unreachable":           {"暂时无法连接发证省，请稍后再试", "The home province is unreachable; try later"},
 	"answer-unusable":            {"发证省的答复未通过校验", "The home province's answer failed its checks"},
+
+	// Reasons of package upstream.
+	"store-unavailable": {"发证省证照库暂时无法访问，请稍后再试", "The licence store is unavailable; try later"},
+	"store-refused":     {"发证省证照库拒绝了节点的请求", "The licence store refused the request of its node"},
 }
 
 func define(outcome ask.Outcome, reason, zh, en string) *refusal {

@@ -1,0 +1,107 @@
+package config
+
+import (
+	"encoding/hex"
+	"net/netip"
+	"net/url"
+	"path"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+)
+
+// Sharing configures the interfaces that existing platform software speaks; see docs/sharing.md. It must be the same on all nodes.
+type Sharing struct {
+	Prefix     string                    `yaml:"prefix,omitempty"`    // of the GB/T 36906 operations; default /license/national
+	Errors     string                    `yaml:"errors,omitempty"`    // where GB/T 36906 puts the number of a refusal: status (default) or message
+	Query      string                    `yaml:"query,omitempty"`     // the result of query: list (default) or object
+	Purpose    string                    `yaml:"purpose,omitempty"`   // for a copy or consent if the client states none; default 政务服务事项办理
+	PublicURL  string                    `yaml:"publicURL,omitempty"` // start of download links; default: the scheme and host of the request
+	PublicKey  SealingKey                `yaml:"publicKey,omitempty"`
+	ClientKeys map[string]SealingKey     `yaml:"clientKeys,omitempty"` // replace PublicKey, by the name of a token
+	QRCodes    map[string]trust.Province `yaml:"qrCodes,omitempty"`    // the home of a scanned code, by the start of its text
+}
+
+// A SealingKey is the SM2 key to which CertShare answers are encrypted: 130 hexadecimal digits. Empty means no encryption.
+type SealingKey string
+
+// Parse returns the key.
+func (k SealingKey) Parse() (*sm2sig.PublicKey, error) {
+	point, err := hex.DecodeString(string(k))
+	if err != nil {
+		return nil, err
+	}
+	return sm2sig.FromPoint(point)
+}
+
+// Store configures the connection to the province's licence store; see docs/sharing.md.
+type Store struct {
+	Dialect   string            `yaml:"dialect"`             // gbt36906 or certshare
+	Address   string            `yaml:"address"`             // the URL of an operation, without its name
+	TokenFile string            `yaml:"tokenFile"`           // mode 0600; reloaded when it changes
+	AccessID  string            `yaml:"accessId,omitempty"`  // the account; default: a new ID for each call
+	Key       string            `yaml:"key,omitempty"`       // encrypted PEM of the SM2 key that opens sealed answers
+	CA        string            `yaml:"ca,omitempty"`        // PEM file of trusted server CAs; default: the system's
+	PlainHTTP bool              `yaml:"plainHTTP,omitempty"` // allow http to another machine
+	Fields    map[string]string `yaml:"fields,omitempty"`    // long names of GB/T 36903, by the store's own names
+}
+
+func (s *Sharing) check(p *problems) {
+	if s == nil {
+		return
+	}
+	if s.Prefix != "" && (s.Prefix[0] != '/' || path.Clean(s.Prefix) != s.Prefix || strings.HasSuffix(strings.ToLower(s.Prefix), "/certshare")) {
+		p.add("api.sharing.prefix", "%.60q, want a path such as /license/national; /CertShare is always served", s.Prefix)
+	}
+	if s.Errors != "" && s.Errors != "status" && s.Errors != "message" {
+		p.add("api.sharing.errors", "%.20q, want status or message", s.Errors)
+	}
+	if s.Query != "" && s.Query != "list" && s.Query != "object" {
+		p.add("api.sharing.query", "%.20q, want list or object", s.Query)
+	}
+	if s.PublicURL != "" && baseURL(s.PublicURL) == nil {
+		p.add("api.sharing.publicURL", "want an http or https address without user or query")
+	}
+	checkKey := func(name string, key SealingKey) {
+		if _, err := key.Parse(); err != nil && key != "" {
+			p.add("api.sharing."+name, "want an SM2 public key as 130 hexadecimal digits that start with 04")
+		}
+	}
+	checkKey("publicKey", s.PublicKey)
+	for name, key := range s.ClientKeys {
+		checkKey("clientKeys."+name, key)
+	}
+	for start, home := range s.QRCodes {
+		if start == "" || !home.Valid() {
+			p.add("api.sharing.qrCodes", "%.40q: want the start of a code's text, and a province code in quotes", start)
+		}
+	}
+}
+
+func (s *Store) check(p *problems) {
+	if s == nil {
+		return
+	}
+	if s.Dialect != "gbt36906" && s.Dialect != "certshare" {
+		p.add("store.dialect", "%.20q, want gbt36906 or certshare", s.Dialect)
+	}
+	if s.TokenFile == "" {
+		p.add("store.tokenFile", "missing")
+	}
+	u := baseURL(s.Address)
+	if u == nil {
+		p.add("store.address", "want an http or https address without user or query")
+	} else if ip, _ := netip.ParseAddr(u.Hostname()); u.Scheme == "http" && !s.PlainHTTP && !ip.IsLoopback() && u.Hostname() != "localhost" {
+		p.add("store.address", "http would send personal data in clear; use https, or set store.plainHTTP on a protected network")
+	}
+}
+
+// baseURL returns nil unless text is a web address to which a path can be appended.
+func baseURL(text string) *url.URL {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(text, "?#") {
+		return nil
+	}
+	return u
+}

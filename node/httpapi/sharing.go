@@ -1,0 +1,29 @@
+package httpapi
+
+import (
+	"context"
+
+	"github.com/hutong-project/hutong/node/sharing"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// serveSharing passes a request to package sharing. Its files share the memory, queue and work budget of POST /v1/verify.
+func (s *Server) serveSharing(c *call) error {
+	h := s.handlers.verify
+	s.sharing.Serve(c.w, c.r, sharing.Resources{
+		ReadBody: func(limit int64) ([]byte, error) {
+			if limit <= maxCredential {
+				return c.readBody(nil, limit)
+			}
+			body, err := c.readBody(h.bodies, limit)
+			if err == nil {
+				err = c.claim.add(2 * len(body)) // for the parser's buffer and the decoded text
+			}
+			return body, err
+		},
+		Verify: func(ctx context.Context, file []byte, authority string) (*verdict.Verdict, error) {
+			return h.judgeFor(c.r.WithContext(ctx), authority, verdict.Request{Credential: string(file)}, nil)
+		},
+	})
+	return nil
+}

@@ -1,0 +1,49 @@
+package node
+
+import (
+	"context"
+	"crypto/rand"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/services"
+	"github.com/hutong-project/hutong/node/sharing"
+	"github.com/hutong-project/hutong/node/upstream"
+	"github.com/hutong-project/hutong/trust"
+)
+
+func (s *startup) openUpstream() (err error) {
+	if s.cfg.Store == nil {
+		return nil
+	}
+	if s.upstream, err = upstream.Open(*s.cfg.Store, s.passphrase); err == nil {
+		s.services.store = s.upstream
+	}
+	return err
+}
+
+// openSharing needs the services.
+func (s *startup) openSharing() error {
+	if s.cfg.API.Sharing == nil {
+		return nil
+	}
+	key, tokens, ledger := s.clusterKey("links"), s.tokens, registryAdapter{s.registry}
+	s.sharing = sharing.New(sharing.Config{
+		Asker: s.services.asker, Settings: *s.cfg.API.Sharing, Now: s.now, Explain: services.Explain,
+		LinkKey: [16]byte(key[:]), Spend: ledger.spendLink,
+		HomeOf: func(id string) (trust.Province, error) { return services.HomeOf(ledger.View(), id) },
+		Authenticate: func(token string) (sharing.Client, bool) {
+			p, err := tokens.Principal(token)
+			return sharing.Client{Name: p.Name, Authority: p.Asker()}, err == nil && p.Asker() != ""
+		},
+	})
+	return s.sharing.Register(s.metrics)
+}
+
+// spendLink returns true once for each link in the whole cluster.
+func (b registryAdapter) spendLink(ctx context.Context, link [16]byte, expires trust.Time) (bool, error) {
+	err := b.ClaimNote(ctx, state.NoteKey{Space: state.SpentCodes, Expires: expires, Name: link}, []byte(rand.Text()))
+	if r, ok := trust.AsRefusal(err); ok && r.Code == state.Conflict {
+		return false, nil
+	}
+	return err == nil, err
+}

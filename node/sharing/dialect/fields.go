@@ -1,0 +1,118 @@
+package dialect
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Long names of GB/T 36903.
+const (
+	Identifier   = "certificateIdentifier"
+	Title        = "certificateName"
+	TypeCode     = "certificateTypeCode"
+	Number       = "certificateNumber"
+	HolderName   = "certificateHolderName"
+	HolderNumber = "certificateHolderCode"
+	HolderType   = "certificateHolderTypeCode"
+)
+
+// items lists the names of each field: the long one, the Chinese one, the one in CertShare answers, and others in use.
+var items = [][]string{
+	{Identifier, "证照标识", "cert_identifier", "zzbs", "certIdentifier"},
+	{Title, "证照名称", "zzmc", "certName"},
+	{TypeCode, "证照类型代码", "zzlxdm", "certTypeCode"},
+	{Number, "证照编号", "certno", "zzbh"},
+	{HolderName, "持证主体", "czzt", "holder", "certificateHolder"},
+	{HolderNumber, "持证主体代码", "czztdm", "holderCode"},
+	{HolderType, "持证主体代码类型代码", "czztdmlxdm", "holderTypeCode"},
+	{"certificateHolderTypeName", "持证主体代码类型", "czztdmlx"},
+	{"certificateTypeName", "证照类型名称", "zzlxmc"},
+	{"certificateIssuingAuthorityName", "证照颁发机构", "zzbfjg"},
+	{"certificateIssuingAuthorityCode", "证照颁发机构代码", "zzbfjgdm"},
+	{"certificateIssuedDate", "证照颁发日期", "zzbfrq"},
+	{"certificateEffectiveDate", "证照有效期起始日期", "zzyxqqsrq"},
+	{"certificateExpiringDate", "证照有效期截止日期", "zzyxqjzrq"},
+}
+
+var itemByName = func() map[string][]string {
+	all := map[string][]string{}
+	for _, item := range items {
+		for _, name := range item {
+			all[strings.ToLower(name)] = item
+		}
+	}
+	return all
+}()
+
+func rename(name string, column int) string {
+	if item := itemByName[strings.ToLower(name)]; item != nil {
+		return item[column]
+	}
+	return name
+}
+
+// LongName returns a field's long name. An unknown name stays as it is.
+func LongName(name string) string { return rename(name, 0) }
+
+// ShortNames returns the fields under their names in CertShare.
+func ShortNames(fields map[string]string) map[string]string {
+	short := make(map[string]string, len(fields))
+	for name, value := range fields {
+		short[rename(name, 2)] = value
+	}
+	return short
+}
+
+// Dictionary returns the Chinese names of the standard fields, by their names in CertShare.
+func Dictionary() map[string]string {
+	all := map[string]string{}
+	for _, item := range items {
+		all[item[2]] = item[1]
+	}
+	return all
+}
+
+// Fields reads the non-empty fields of a licence under their long names. Two names of one field must agree.
+func (r *Reader) Fields(v any) map[string]string {
+	fields := map[string]string{}
+	for name, v := range r.Object(v) {
+		name = LongName(name)
+		value := r.field(name, v)
+		if value == "" {
+			continue
+		}
+		if other, twice := fields[name]; twice && other != value {
+			r.fail(errors.New("a field has two different values"))
+		}
+		fields[name] = value
+	}
+	return fields
+}
+
+func (r *Reader) field(name string, v any) string {
+	switch v := v.(type) {
+	case Object, []any, bool:
+		text, _ := json.Marshal(v) // it came from JSON
+		return string(text)
+	case json.Number:
+		if ms, err := v.Int64(); err == nil && len(v) > len("20060102") && len(v) <= 13 && strings.HasSuffix(name, "Date") {
+			r.Note("milliseconds", true)
+			return time.UnixMilli(ms).In(trust.China).Format(time.DateOnly)
+		}
+	}
+	return r.Text(v)
+}
+
+// Equal reports whether two values of a field agree. It ignores the notation of dates and the case of the X in a holder's number.
+func Equal(name, a, b string) bool {
+	if strings.HasSuffix(name, "Date") {
+		x, okA := parseTime(a)
+		y, okB := parseTime(b)
+		return a == b || okA && okB && x.Format(time.DateOnly) == y.Format(time.DateOnly)
+	}
+	return a == b || name == HolderNumber && strings.EqualFold(a, b)
+}

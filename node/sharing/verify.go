@@ -1,0 +1,84 @@
+package sharing
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/hutong-project/hutong/node/sharing/dialect"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func result(code dialect.Code) dialect.Object {
+	return dialect.Object{"result": strconv.Itoa(code.Number), "message": code.Words}
+}
+
+// compare compares the fields in a member with the store's. The result is 0 only for equal data of a licence known to be in force.
+func compare(x *exchange, member, credentialType string) (any, error) {
+	q, fields := x.question(ask.Compare), x.in.Fields(x.take(member))
+	x.require(member, len(fields) > 0)
+	q.Fields, q.Identifier, q.Type = fields, fields[dialect.Identifier], cmp.Or(credentialType, fields[dialect.TypeCode])
+	q.Holder = ask.Holder{Name: fields[dialect.HolderName], Number: fields[dialect.HolderNumber], NumberType: fields[dialect.HolderType]}
+	if licence, _, err := identifier.ParseLicence(q.Identifier); err == nil && q.Type != "" && q.Type != licence.Type {
+		return result(dialect.Matches[ask.Different][x.dialect]), x.check()
+	}
+	a, err := x.ask(q)
+	code := dialect.Matches[ask.CannotTell][x.dialect]
+	ended, barred := dialect.NotInForce[a.Status]
+	switch {
+	case a.Outcome == ask.NotFound:
+		code = dialect.Matches[ask.NoRecord][x.dialect]
+	case a.Reason == "incomplete":
+	case err != nil:
+		return nil, err
+	case a.Match == ask.Same:
+		code.Words = "信息正确，证照状态无法确认"
+		code = cmp.Or(dialect.Same[a.Status][x.dialect], code)
+	case a.Match == ask.CannotTell && barred: // results 1 to 3 would claim that the data is right
+		code.Words = "信息无法比对，证照" + ended[x.dialect].Words
+	default:
+		code = cmp.Or(dialect.Matches[a.Match][x.dialect], code)
+	}
+	return result(code), nil
+}
+
+// verifyFile judges the file in a member. The message ends with the verdict's result and reason codes in brackets.
+func verifyFile(x *exchange, member string) (any, error) {
+	file := x.in.File(x.required(member))
+	if err := x.check(); err != nil {
+		return nil, err
+	}
+	v, err := x.resources.Verify(x.r.Context(), file, x.client.Authority)
+	if err != nil {
+		return nil, err
+	}
+	code, summary := fileResult(v)[x.dialect], string(v.Result)
+	for _, r := range v.Reasons {
+		code.Words += "；" + r.ZH
+		summary += " " + string(r.Code)
+	}
+	code.Words += " [" + summary + "]"
+	return result(code), nil
+}
+
+func fileResult(v *verdict.Verdict) dialect.Codes {
+	switch v.Result {
+	case verdict.Valid:
+		return dialect.FileValid
+	case verdict.NotRead:
+		return dialect.FileNotRead
+	case verdict.Invalid:
+		if slices.ContainsFunc(v.Checks, func(c verdict.Check) bool {
+			return c.Outcome == verdict.Failed && !slices.Contains(inForceSteps, c.Name)
+		}) {
+			return dialect.FileInvalid
+		}
+		return dialect.FileNotInForce
+	}
+	return dialect.FileCannotTell
+}
+
+// inForceSteps are the steps that a genuine file can fail.
+var inForceSteps = []string{"dates", "status"}
