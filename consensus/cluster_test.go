@@ -46,7 +46,11 @@ type cluster struct {
 
 // startCluster starts n nodes in the bubble of the test, on file systems in memory.
 func startCluster(t *testing.T, n int, edit func(*Config)) *cluster {
-	c := &cluster{t: t, world: consensustest.New(), edit: edit, heads: map[string]*head.Document{}}
+	return startClusterIn(t, consensustest.New(), n, edit)
+}
+
+func startClusterIn(t *testing.T, w *consensustest.World, n int, edit func(*Config)) *cluster {
+	c := &cluster{t: t, world: w, edit: edit, heads: map[string]*head.Document{}}
 	var members []Member
 	for i := range n {
 		id := fmt.Sprint("n", i+1)

@@ -25,6 +25,10 @@ func printVerdict(w io.Writer, v *verdict.Verdict) {
 			indented(w, 4, "→ "+r.Advice.EN)
 		}
 	}
+	if since := v.DisputedSince; !since.IsZero() {
+		indented(w, 2, fmt.Sprintf("自 %s 起有异议，不影响核验结果", since))
+		indented(w, 2, fmt.Sprintf("Disputed since %s. This does not change the result.", since))
+	}
 	var about table
 	if c := v.Credential; c != nil {
 		kind := c.Format

@@ -99,13 +99,11 @@ func newWorld(dir string) (*world, error) {
 		return nil, err
 	}
 	err = p.Registry.AdoptNational(ctx, [][]byte{p.NextNational()})
-	for _, s := range []struct {
-		status statuslog.Status
-		handle trusttest.Handle
-	}{{statuslog.StatusRevoked, handles[1]}, {statuslog.StatusSuspended, handles[2]}} {
-		if err == nil {
-			_, err = p.SetStatus(ctx, p.Issuers[0], s.status, s.handle)
-		}
+	if err == nil {
+		_, err = p.Registry.AppendBatch(ctx, w.issuer.NextBatch(trusttest.Event(handles[1], statuslog.StatusRevoked), trusttest.Event(handles[2], statuslog.StatusSuspended)))
+	}
+	if err == nil {
+		_, err = p.Registry.AppendEvents(ctx, statuslog.DisputeAuthority, []statuslog.Event{statuslog.DisputeEvent(statuslog.HandleSubject(handles[0][:]), true)})
 	}
 	if err == nil {
 		err = p.WaitHead(ctx)
@@ -210,6 +208,9 @@ func TestJudge(t *testing.T) {
 		if v.Result != r.want || r.code != "" && !v.Has(r.code) {
 			t.Errorf("%s: %s %v, want %s %s", r.name, v.Result, v.Reasons, r.want, r.code)
 		}
+	}
+	if c.Judge(shared.good, verdict.Input{Now: now()}).DisputedSince.IsZero() {
+		t.Error("the bundle lost the dispute")
 	}
 	picture, err := qrcode.PNG(shared.good)
 	if err != nil {

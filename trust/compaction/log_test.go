@@ -23,7 +23,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// Keys 0 to 2 are list keys, 3 is the status key of authority A and of B.
+// Keys 0 to 2 are list keys, 3 is the status key of authority A, of B and of the operator.
 var keys = sync.OnceValue(func() (keys [4]*sm2sig.PrivateKey) {
 	for i := range keys {
 		keys[i] = must(sm2sig.Generate(nil))
@@ -36,7 +36,8 @@ func trustList() *list.List {
 		return list.Anchor{ID: id, Authority: authority, Status: list.Granted, StatusSigner: list.SignerSelf,
 			StatusKeys: []list.StatusKey{{Key: keys()[3].Public()}}}
 	}
-	return &list.List{Province: "310000", Session: 1, Anchors: []list.Anchor{anchor("a", "A"), anchor("b", "B")}}
+	return &list.List{Province: "310000", Session: 1, Anchors: []list.Anchor{anchor("a", "A"), anchor("b", "B")},
+		OperatorStatusKeys: []list.StatusKey{{Key: keys()[3].Public()}}}
 }
 
 // A fakeLog is a log in memory.
@@ -58,6 +59,7 @@ func (f *fakeLog) add(recorded trust.Time, authority string, events ...statuslog
 
 func (f *fakeLog) addNumber(recorded trust.Time, authority string, number uint64, verified bool, events ...statuslog.Event) uint64 {
 	b := statuslog.Batch{Province: "310000", Authority: authority, Number: number, Time: recorded * day, Events: events}
+	b.Operator = authority == statuslog.DisputeAuthority
 	leaf := statuslog.Leaf{Position: f.next, Recorded: recorded * day, Signed: must(b.Sign(keys()[3]))}
 	f.leaves, f.verified = append(f.leaves, leaf.Marshal()), append(f.verified, verified)
 	f.next++

@@ -48,13 +48,17 @@ func TestStatusWords(t *testing.T) {
 		}
 		known++
 		for _, form := range []string{s.String(), s.Chinese(), string(text)} {
-			if got, err := ParseStatus(form); got != s || err != nil {
-				t.Errorf("ParseStatus(%q) = %v, %v, want %v", form, got, err, s)
+			var got Status
+			if err := got.UnmarshalText([]byte(form)); got != s || err != nil {
+				t.Errorf("UnmarshalText(%q) = %v, %v, want %v", form, got, err, s)
+			}
+			if _, err := ParseStatus(form); (err != nil) != s.ofDispute() {
+				t.Errorf("ParseStatus(%q) = %v, want an error only for a dispute", form, err)
 			}
 		}
 	}
-	if known != 10 {
-		t.Errorf("%d statuses are known, want 10", known)
+	if known != 12 {
+		t.Errorf("%d statuses are known, want 12", known)
 	}
 	if Status(0).String() != "none" || Status(0).Chinese() != "无" || Status(50).String() != "status 50" {
 		t.Errorf("Status(0), Status(50) = %q, %q, %q, want none, 无, status 50", Status(0), Status(0).Chinese(), Status(50))
@@ -63,7 +67,7 @@ func TestStatusWords(t *testing.T) {
 
 func TestKindWords(t *testing.T) {
 	for k := Kind(0); k < 10; k++ {
-		if k.Known() != (k >= 1 && k <= 4) {
+		if k.Known() != (k >= 1 && k <= 5) {
 			t.Errorf("Kind(%d).Known() = %v", k, k.Known())
 		}
 		text, err := k.MarshalText()
@@ -77,7 +81,7 @@ func TestKindWords(t *testing.T) {
 		if err := read.UnmarshalText(text); read != k || err != nil {
 			t.Errorf("UnmarshalText(%q) = %v, %v, want %v", text, read, err, k)
 		}
-		if got, err := ParseKind(string(text)); k != KindSeal && (got != k || err != nil) {
+		if got, err := ParseKind(string(text)); k != KindSeal && k != KindDispute && (got != k || err != nil) {
 			t.Errorf("ParseKind(%q) = %v, %v, want %v", text, got, err, k)
 		}
 	}
