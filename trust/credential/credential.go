@@ -74,6 +74,8 @@ type Credential struct {
 
 	// CopyUntil is the expiry of an annotated copy (加注件), which the credential itself may outlive. It is zero for originals.
 	CopyUntil trust.Time
+	// CopyCauses lists the distinct causes (加注件制作事由) of an annotated copy. A copy of a copy may have several. They are personal data.
+	CopyCauses []string
 
 	// KID is the key hint, which may be unsigned. KIDRule describes how to match it.
 	KID     []byte
@@ -101,6 +103,9 @@ type Credential struct {
 	// Digest identifies the token in caches and records. It is an SM3 over the COSE_Sign1, the SD-JWT text or the files of the OFD package.
 	Digest trust.Digest
 }
+
+// IsCopy reports whether c is an annotated copy (加注件).
+func (c *Credential) IsCopy() bool { return !c.CopyUntil.IsZero() || len(c.CopyCauses) > 0 }
 
 // MaxAnchorID is the maximum length of an anchor ID in bytes, as in trust lists.
 const MaxAnchorID = 64

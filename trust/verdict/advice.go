@@ -92,6 +92,10 @@ var (
 		"请持证人在自己的证照应用中刷新证照码，再扫一次。",
 		"Ask the holder to refresh the code in their own app, and scan it again.",
 	}
+	compareMarks = Advice{
+		"请核对加注的接收方和用途是否与本次办理相符。",
+		"Check that the marked receiver and purpose match this matter.",
+	}
 	newCopy = Advice{
 		"请持证人为本次用途重新出具加注件，或出示证照码。",
 		"Ask the holder for a new copy, made for this purpose, or for the credential's own code.",

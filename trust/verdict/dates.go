@@ -26,6 +26,8 @@ func (j *judgement) judgeDates(v *Verdict) {
 		v.report(code, fmt.Sprintf("until %s, requested time %s", j.cred.Expires, j.validAt))
 	} else if !j.cred.CopyUntil.IsZero() && j.validAt > j.cred.CopyUntil {
 		v.report(CopyEnded, fmt.Sprintf("until %s, requested time %s", j.cred.CopyUntil, j.validAt))
+	} else if j.cred.IsCopy() {
+		v.report(AnnotatedCopy, "")
 	}
 }
 

@@ -54,7 +54,7 @@ func (w *world) prove(audience, nonce string, at trust.Time, by *sm2sig.PrivateK
 	w.show(must(sdjwt.Bind(token, audience, nonce, at, by)))
 }
 
-func ask(w *world) { w.q.Nonce, w.q.Audience = "n-1", "hall" }
+func demandProof(w *world) { w.q.Nonce, w.q.Audience = "n-1", "hall" }
 
 var holderRows = []row{
 	{"an SD-JWT, bound to nobody", func(w *world) { w.sdjwt(func(*sdjwt.Contents) {}) }, verdict.Valid, nil},
@@ -64,14 +64,14 @@ var holderRows = []row{
 		w.named(list.CoverageLog)
 		w.state(statuslog.StatusRevoked, now-day)
 	}, verdict.Invalid, codes{verdict.CredentialRevoked}},
-	{"bound to nobody, a proof asked for", func(w *world) { w.sdjwt(func(*sdjwt.Contents) {}); ask(w) }, verdict.Invalid, codes{verdict.HolderProofAbsent}},
+	{"bound to nobody, a proof asked for", func(w *world) { w.sdjwt(func(*sdjwt.Contents) {}); demandProof(w) }, verdict.Invalid, codes{verdict.HolderProofAbsent}},
 	{"a code, a proof asked for", ask, verdict.Invalid, codes{verdict.HolderProofAbsent}},
 	{"bound, nothing proved, nothing asked", func(w *world) { w.bound() }, verdict.Valid, codes{verdict.HolderNotProved}},
-	{"bound, nothing proved, a proof asked for", func(w *world) { w.bound(); ask(w) }, verdict.Invalid, codes{verdict.HolderProofAbsent}},
-	{"proved as asked", func(w *world) { w.prove("hall", "n-1", now-60, keys().leafKey); ask(w) }, verdict.Valid, nil},
+	{"bound, nothing proved, a proof asked for", func(w *world) { w.bound(); demandProof(w) }, verdict.Invalid, codes{verdict.HolderProofAbsent}},
+	{"proved as asked", func(w *world) { w.prove("hall", "n-1", now-60, keys().leafKey); demandProof(w) }, verdict.Valid, nil},
 	{"proved, nothing asked", func(w *world) { w.prove("hall", "n-1", now-60, keys().leafKey) }, verdict.Valid, nil},
-	{"proved for another nonce", func(w *world) { w.prove("hall", "n-2", now, keys().leafKey); ask(w) }, verdict.Invalid, codes{verdict.HolderProofForOther}},
-	{"proved for another verifier", func(w *world) { w.prove("bank", "n-1", now, keys().leafKey); ask(w) }, verdict.Invalid, codes{verdict.HolderProofForOther}},
+	{"proved for another nonce", func(w *world) { w.prove("hall", "n-2", now, keys().leafKey); demandProof(w) }, verdict.Invalid, codes{verdict.HolderProofForOther}},
+	{"proved for another verifier", func(w *world) { w.prove("bank", "n-1", now, keys().leafKey); demandProof(w) }, verdict.Invalid, codes{verdict.HolderProofForOther}},
 	{"proved with another key", func(w *world) { w.prove("hall", "n-1", now, keys().secondKey) }, verdict.Invalid, codes{verdict.HolderProofInvalid}},
 	{"proved long ago", func(w *world) { w.prove("hall", "n-1", now-600, keys().leafKey) }, verdict.Invalid, codes{verdict.HolderProofTime}},
 	{"proved in the future", func(w *world) { w.prove("hall", "n-1", now+600, keys().leafKey) }, verdict.Invalid, codes{verdict.HolderProofTime}},

@@ -108,6 +108,9 @@ func (j *judgement) assess(s *signer) *Verdict {
 	v := newVerdict(j.in)
 	v.Credential = describe(j.cred)
 	if j.in.Disclose {
+		if j.cred.IsCopy() {
+			v.Credential.Copy.Cause = strings.Join(j.cred.CopyCauses, "\n")
+		}
 		for _, claim := range j.cred.Face {
 			v.Credential.Face = append(v.Credential.Face, Claim(claim))
 		}

@@ -88,7 +88,7 @@ func TestNeverValidCodes(t *testing.T) {
 func TestNeverValidSDJWT(t *testing.T) {
 	w := newWorld(t)
 	token := must(sdjwt.Bind(w.bound(), "hall", "n-1", now-60, keys().leafKey))
-	ask(w)
+	demandProof(w)
 	s := w.shown()
 	s.never(t, "SD-JWT", token, everyStep(7), func(b []byte) string { return string(b) })
 	for n := range token {

@@ -141,11 +141,12 @@ var (
 
 // The codes of step 7, dates. ClockInDoubt also occurs in steps 6 and 9.
 var (
-	CodeEnded    = define("code-ended", StepDates, Failed, "证照码已过时，请刷新后再出示；证照本身是否有效，此码不能说明", "This presentation code has expired; the credential itself may still be valid. Ask for a fresh code.", refreshCode)
-	CopyEnded    = define("copy-ended", StepDates, Failed, "这份加注件已过有效期；证照本身没有到期", "This single-purpose copy has expired; the credential itself has not.", newCopy)
-	Expired      = define("expired", StepDates, Failed, "证照已过有效期", "The credential has expired.", renew)
-	NotYetValid  = define("not-yet-valid", StepDates, Failed, "证照尚未生效", "The credential is not yet valid.", waitUntilValid)
-	ClockInDoubt = define("clock-in-doubt", StepDates, Unknown, "本节点时钟不可信", "This node's clock is in doubt.", askOperator)
+	CodeEnded     = define("code-ended", StepDates, Failed, "证照码已过时，请刷新后再出示；证照本身是否有效，此码不能说明", "This presentation code has expired; the credential itself may still be valid. Ask for a fresh code.", refreshCode)
+	AnnotatedCopy = define("annotated-copy", StepDates, Passed, "这是加注件，仅限所注明的接收方和用途", "This is an annotated copy, only for the receiver and purpose marked on it.", compareMarks)
+	CopyEnded     = define("copy-ended", StepDates, Failed, "这份加注件已过有效期；证照本身没有到期", "This single-purpose copy has expired; the credential itself has not.", newCopy)
+	Expired       = define("expired", StepDates, Failed, "证照已过有效期", "The credential has expired.", renew)
+	NotYetValid   = define("not-yet-valid", StepDates, Failed, "证照尚未生效", "The credential is not yet valid.", waitUntilValid)
+	ClockInDoubt  = define("clock-in-doubt", StepDates, Unknown, "本节点时钟不可信", "This node's clock is in doubt.", askOperator)
 )
 
 // The codes of step 8, status of the credential and of the certificates.

@@ -73,7 +73,8 @@ func (w *world) sealed(change func(*sealing)) {
 	if x.after != nil {
 		files = x.after(files)
 	}
-	w.c = must(ofd.Read(files.Zip(w.t), nil))
+	w.file = files.Zip(w.t)
+	w.c = must(ofd.Read(w.file, nil))
 }
 
 func plain(*sealing) {}
@@ -257,7 +258,7 @@ var sealRows = []row{
 	}, verdict.Invalid, codes{verdict.CopyEnded, verdict.CoverageNone}},
 	{"a copy for one purpose that goes on", func(w *world) {
 		w.sealed(func(x *sealing) { x.metadata = append(x.metadata, "加注件有效期截止日期", "20261231") })
-	}, verdict.Valid, codes{verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.AnnotatedCopy, verdict.CoverageNone}},
 	{"a copy that has ended, and so has the licence", func(w *world) {
 		w.sealed(func(x *sealing) {
 			x.metadata = append(x.metadata[:2], "有效期截止日期", "20260102", "加注件有效期截止日期", "20260101")

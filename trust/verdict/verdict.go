@@ -158,8 +158,15 @@ type Credential struct {
 	NotBefore    trust.Time     `json:"notBefore,omitzero"`
 	Expires      trust.Time     `json:"expires,omitzero"`
 	Presentation bool           `json:"presentation"`
+	Copy         *Copy          `json:"copy,omitzero"` // present for an annotated copy
 	Defects      []Defect       `json:"defects,omitzero"`
 	Face         []Claim        `json:"face,omitzero"` // only with disclose
+}
+
+// A Copy contains the marks of an annotated copy (加注件).
+type Copy struct {
+	Until trust.Time `json:"until,omitzero"`
+	Cause string     `json:"cause,omitzero"` // receiver and purpose; only with disclose
 }
 
 // A Defect is a tolerated deviation from the format.
@@ -294,6 +301,9 @@ func describe(c *credential.Credential) *Credential {
 	d := &Credential{
 		Format: c.Format, Type: c.Type, Province: c.Province, Digest: c.Digest,
 		Issued: c.Issued, NotBefore: c.NotBefore, Expires: c.Expires, Presentation: c.Presentation,
+	}
+	if c.IsCopy() {
+		d.Copy = &Copy{Until: c.CopyUntil}
 	}
 	if !c.CopyUntil.IsZero() && (c.Expires.IsZero() || c.CopyUntil < c.Expires) {
 		d.Expires = c.CopyUntil

@@ -153,6 +153,8 @@ type world struct {
 	historyFrom           trust.Time
 	noReader              bool
 	adjust                func(v *registry.View) // after all else
+
+	file []byte // of a sealed document
 }
 
 func newWorld(t testing.TB) *world {

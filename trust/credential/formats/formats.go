@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
 	"github.com/hutong-project/hutong/trust/credential/photo"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
@@ -27,6 +28,7 @@ const MaxFile = ofd.MaxPackage
 // Media types of the input to Read. Package photo defines the image types.
 const (
 	OFDType   = "application/ofd"
+	PDFType   = "application/pdf" // only an annotated copy
 	SDJWTType = "application/" + sdjwt.Format
 	TextType  = "text/plain" // the text of a QR code
 
@@ -41,6 +43,9 @@ const zipMagic = "PK\x03\x04"
 func MediaType(text string) string {
 	if strings.HasPrefix(text, zipMagic) {
 		return OFDType
+	}
+	if pdfcopy.Is(bytesOf(text)) {
+		return PDFType
 	}
 	if kind := photo.Kind(text); kind != "" {
 		return kind
@@ -59,10 +64,10 @@ func MediaType(text string) string {
 // IsFile reports whether text is a file or may wrap one. Such input can be large and needs memory in proportion. IsFile is false for QR
 // texts and SD-JWTs.
 func IsFile(text string) bool {
-	return strings.HasPrefix(text, zipMagic) || photo.Kind(text) != "" || wrapped(strings.TrimFunc(text, blank))
+	return strings.HasPrefix(text, zipMagic) || pdfcopy.Is(bytesOf(text)) || photo.Kind(text) != "" || wrapped(strings.TrimFunc(text, blank))
 }
 
-// Read parses an SD-JWT, an OFD file, or the text or image of a QR code, after removing any wrapping. It charges b for files, including
+// Read parses an SD-JWT, an OFD file, a PDF copy, or the text or image of a QR code, after unwrapping it. It charges b for files, including
 // the later checks of a sealed document. Texts are too short to need a budget. Errors come from b, the format's parser or package
 // credential, and contain no personal data.
 func Read(text string, b *budget.Budget) (*credential.Credential, error) {
@@ -85,6 +90,9 @@ func read(text string, b *budget.Budget, depth int) (*credential.Credential, err
 	}
 	if containsZip(text) {
 		return nil, fmt.Errorf("%w: it is both an archive and another kind of file", credential.ErrSeveral)
+	}
+	if pdfcopy.Is(bytesOf(text)) {
+		return pdfcopy.Read(bytesOf(text), b)
 	}
 	if photo.Kind(text) != "" {
 		shown, err := photo.Read([]byte(text), func(shown string) bool { return isCredential(normalize(shown)) }, b)

@@ -94,6 +94,17 @@ func (r *contents) unshown(file string) bool {
 	return r.structural[file] || (ext == ".dat" || ext == ".esl") && r.signatureDirs[path.Dir(file)]
 }
 
+// Content returns the paths of the entry file and of the files that s covers, in package order and without the files of any signature.
+// s must come from p.Verify.
+func (p *Package) Content(s *Signature) (paths []string) {
+	for _, e := range p.entries {
+		if e.path == entryFile || !p.contents.structural[e.path] && slices.Contains(s.Covered, e.path) {
+			paths = append(paths, e.path)
+		}
+	}
+	return paths
+}
+
 // digest identifies the document by an SM3 over the paths and digests of all files, in order. It reuses the digests computed for the
 // references, and it does not change when the files are recompressed.
 func (r *contents) digest(p *Package) trust.Digest {

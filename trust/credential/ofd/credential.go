@@ -63,6 +63,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		c.Defects = append(c.Defects, credential.Defect{Code: "metadata", Detail: d})
 	}
 	c.Type, c.Authority, c.NotBefore, c.Expires, c.CopyUntil = m.TypeCode, m.AuthorityCode, m.From, m.Until, m.CopyUntil
+	c.CopyCauses = m.CopyCauses
 	if statuslog.CheckIdentifier(m.Identifier) == nil {
 		c.Identifier = m.Identifier
 	}

@@ -28,10 +28,10 @@ type document struct {
 // maxRef is the maximum length of a reference in bytes. It allows for some ".." segments.
 const maxRef = 2 * maxName
 
-// resolve returns the path that ref names relative to the file base. A leading slash means the package root. Otherwise vendors mean
-// either the directory of base (as the standard says) or the root. If neither has the file, resolve tries the directories in between.
+// Resolve returns the path that ref names relative to the file base. A leading slash means the package root. Otherwise vendors mean
+// either the directory of base (as the standard says) or the root. If neither has the file, Resolve tries the directories in between.
 // found is false if the reference is ambiguous.
-func (p *Package) resolve(base, ref string) (file string, found bool) {
+func (p *Package) Resolve(base, ref string) (file string, found bool) {
 	ref = strings.TrimSpace(ref)
 	if ref == "" || len(ref) > maxRef || strings.ContainsRune(ref, '\\') {
 		return ref, false
@@ -94,14 +94,14 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 			if root = e.text; root == "" {
 				return malformed("OFD.xml names an empty root")
 			}
-			file, found := p.resolve(entryFile, root)
+			file, found := p.Resolve(entryFile, root)
 			if !found {
 				return malformed("OFD.xml names a root of the document that is not in the package")
 			}
 			d := &documents[len(documents)-1]
 			d.roots = append(d.roots, file)
 		case body + "/Versions/Version":
-			file, found := p.resolve(entryFile, e.attr("BaseLoc"))
+			file, found := p.Resolve(entryFile, e.attr("BaseLoc"))
 			if !found {
 				return malformed("OFD.xml names a version of the document that is not in the package")
 			}
@@ -112,7 +112,7 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 			if e.text == "" {
 				return nil
 			}
-			file, found := p.resolve(entryFile, e.text)
+			file, found := p.Resolve(entryFile, e.text)
 			if !found {
 				return malformed("OFD.xml names a list of signatures that is not in the package")
 			}

@@ -29,6 +29,7 @@ type Metadata struct {
 	From          trust.Time // 有效期起始日期, its first second
 	Until         trust.Time // 有效期截止日期, its last second; 0: not stated, or 长期
 	CopyUntil     trust.Time // 加注件有效期截止日期, its last second; 0: not an annotated copy
+	CopyCauses    []string   // 加注件制作事由, without repetitions
 	Defects       []string   // identifier defects, contradictions and unreadable fields
 }
 
@@ -42,6 +43,7 @@ var fieldNames = func() map[string]string {
 		"issued":     "证照颁发日期 CertificateIssuedDate ZZBFRQ",
 		"from":       "证照有效期起始日期 有效期起始日期 CertificateEffectiveDate ZZYXQQSRQ",
 		"until":      "证照有效期截止日期 有效期截止日期 CertificateExpiringDate ZZYXQJZRQ",
+		"cause":      "加注件制作事由 CertificateCopyCause JZJZZSY",
 		"copy":       "加注件有效期截止日期 加注件有效期截止时间 加注件有效期截止 CertificateCopyExpiringTime JZJYXQJZSJ",
 	} {
 		for _, name := range strings.Fields(list) {
@@ -98,6 +100,12 @@ func (m *Metadata) readFields() {
 		if field == "" || item.Value == "" {
 			continue
 		}
+		if field == "cause" {
+			if !isPlaceholder(item.Value) && !slices.Contains(m.CopyCauses, item.Value) {
+				m.CopyCauses = append(m.CopyCauses, item.Value)
+			}
+			continue
+		}
 		if before, twice := values[field]; twice && before != item.Value {
 			m.Defects = append(m.Defects, "metadata-contradiction: "+field)
 			continue
@@ -129,6 +137,11 @@ func (m *Metadata) readFields() {
 		_, err := identifier.ParseUSCC(code)
 		return err == nil
 	})
+}
+
+// isPlaceholder reports whether text is one of the values that templates write into an unused field.
+func isPlaceholder(text string) bool {
+	return slices.Contains([]string{"", "无", "/", "-", "--", "—", "null"}, strings.ToLower(text))
 }
 
 // hidesCodes reports whether the defect makes an identifier's type or issuer unreadable.
@@ -183,11 +196,11 @@ var nullDate = regexp.MustCompile(`^(0000\D?0?0\D?0?0|(0001|1753|1900|1970)(0101
 // readDate parses a date or time in China's time zone. If last is set, a date means the last second of that day.
 func (m *Metadata) readDate(values map[string]string, field string, last bool) trust.Time {
 	text := strings.TrimSpace(values[field])
-	if nullDate.MatchString(text) {
+	if isPlaceholder(text) || nullDate.MatchString(text) {
 		return 0
 	}
 	switch strings.ToLower(text) {
-	case "", "长期", "长期有效", "永久", "永久有效", "终身", "终身有效", "无", "无固定期限", "l", "/", "-", "--", "—", "null":
+	case "长期", "长期有效", "永久", "永久有效", "终身", "终身有效", "无固定期限", "l":
 		return 0
 	}
 	unreadable := "metadata-unreadable: " + field

@@ -141,7 +141,7 @@ func (p *Package) compare(from string, info *signedInfo) (r references) {
 		if p.budget.Take(1, budget.Element) != nil {
 			return r
 		}
-		file, found := p.resolve(from, named.file)
+		file, found := p.Resolve(from, named.file)
 		if !found {
 			r.missing++
 			continue

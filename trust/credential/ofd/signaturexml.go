@@ -39,7 +39,7 @@ func (p *Package) readList(file string) (all []listEntry, err error) {
 			}
 			seen[l.id] = true
 			var found bool
-			if l.file, found = p.resolve(file, e.attr("BaseLoc")); !found {
+			if l.file, found = p.Resolve(file, e.attr("BaseLoc")); !found {
 				return malformed("%s names a signature that is not in the package", what)
 			}
 			for i := range all {

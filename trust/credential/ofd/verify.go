@@ -66,7 +66,7 @@ func (j *verification) read(of *parts) {
 		j.record(StepStructure, Failed, CodeMalformed, j.xml.err.Error())
 		return
 	}
-	file, found := j.p.resolve(j.File, j.xml.info.value)
+	file, found := j.p.Resolve(j.File, j.xml.info.value)
 	if !found {
 		j.record(StepStructure, Failed, CodeMalformed, "the SignedValue is not in the package")
 		return
@@ -145,7 +145,7 @@ func (j *verification) readSealFile() {
 	if j.xml.info.seal == "" {
 		return
 	}
-	file, found := j.p.resolve(j.File, j.xml.info.seal)
+	file, found := j.p.Resolve(j.File, j.xml.info.seal)
 	if !found {
 		j.record(StepSealFile, Passed, CodeSealMissing, "the seal file is not in the package; the embedded seal is used")
 		return
@@ -202,7 +202,7 @@ func (j *verification) checkContent() {
 			j.record(StepContent, Failed, CodeContentDiffers, "dataHash is not the SM3 of the Signature.xml")
 			return
 		}
-		if file, _ := j.p.resolve("/", v.Sealed.Property); file != j.File {
+		if file, _ := j.p.Resolve("/", v.Sealed.Property); file != j.File {
 			j.defect("propertyInfo does not name the Signature.xml")
 		}
 	case v.Message != nil:

@@ -1,5 +1,5 @@
 // Package ofdbuild builds minimal OFD packages (GB/T 33190) and seals them (GB/T 38540). The demo uses it for its sample documents.
-// Package ofdtest uses the individual steps to build older forms and defective files.
+// Package copies seals with it. Package ofdtest uses the individual steps to build older forms and defective files.
 //
 // It is not a general OFD writer: the page content and the seal image are placeholders, and text is not XML-escaped.
 package ofdbuild
@@ -68,6 +68,7 @@ type SignedInfo struct {
 	Cover       func(name string) bool   // selects the files to reference; default: all but ListFile
 	Reference   func(name string) string // formats a path; default: adds a leading slash
 	SealFile    bool                     // whether to name the seal file Seal.esl
+	Stamps      []string                 // StampAnnot elements, which place the picture of the seal on pages
 }
 
 // TimeLayout is the usual layout of SignatureDateTime, in UTC.
@@ -92,7 +93,7 @@ func (s SignedInfo) XML(files Files) []byte {
 				s.Reference(file.Name), base64.StdEncoding.EncodeToString(sum[:]))
 		}
 	}
-	b.WriteString(`</ofd:References>`)
+	b.WriteString(`</ofd:References>` + strings.Join(s.Stamps, ""))
 	if s.SealFile {
 		b.WriteString(`<ofd:Seal><ofd:BaseLoc>Seal.esl</ofd:BaseLoc></ofd:Seal>`)
 	}

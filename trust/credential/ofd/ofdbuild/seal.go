@@ -57,9 +57,9 @@ func Sign(content []byte, key *sm2sig.PrivateKey, certificate []byte) ([]byte, e
 }
 
 // Seal returns the package with a v4 signature that uses seal and covers every file but the signature list.
-func (f Files) Seal(seal []byte, key *sm2sig.PrivateKey, certificate []byte, at trust.Time) (Files, error) {
+func (f Files) Seal(seal []byte, key *sm2sig.PrivateKey, certificate []byte, at trust.Time, stamps ...string) (Files, error) {
 	f, dir := f.ListSignature("Seal", "")
-	xml := SignedInfo{DateTime: at.Std().Format(TimeLayout)}.XML(f)
+	xml := SignedInfo{DateTime: at.Std().Format(TimeLayout), Stamps: stamps}.XML(f)
 	sum := sm3.Sum(xml)
 	toSign := der.Sequence(der.Int(4), seal, der.GeneralizedTime(at), der.Bits(sum[:]), der.IA5("/"+dir+"Signature.xml"))
 	value, err := Sign(toSign, key, certificate)

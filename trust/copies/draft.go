@@ -1,0 +1,147 @@
+package copies
+
+import (
+	"bytes"
+	"encoding/xml"
+	"errors"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/beevik/etree"
+	"golang.org/x/text/encoding/simplifiedchinese"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+)
+
+const (
+	entryFile = "/OFD.xml"
+	namespace = "http://www.ofdspec.org/2016"
+)
+
+// copyField matches the names of the copy's fields in GB/T 36903, 5.4.
+var copyField = regexp.MustCompile(`(?i)^(加注件|certificate[ _-]?copy|jzj(zzsj|zzz|zzsy|yxqjzsj)$)`)
+
+var errStructure = errors.New("want one document in one version, with readable pages and resources")
+
+// A draft is a copy before sealing.
+type draft struct {
+	original *ofd.Package
+	paths    []string                  // of the copy's files
+	edited   map[string]*etree.Element // root elements by path
+	body     *etree.Element            // DocBody of the entry file
+	stamps   []string                  // the positions of the original's seal
+	lastID   uint64                    // the highest object ID in use
+}
+
+// newDraft returns the content that lock covers, with the mark on every page.
+func newDraft(p *ofd.Package, lock *ofd.Signature, mark []string) (*draft, error) {
+	d := &draft{original: p, paths: p.Content(lock), edited: map[string]*etree.Element{}}
+	entry, _ := d.edit("/", entryFile)
+	signature := d.parse(lock.File)
+	if entry == nil || signature == nil || len(entry.SelectElements("DocBody")) != 1 || entry.FindElement("DocBody/Versions/Version") != nil {
+		return nil, errStructure
+	}
+	d.body = entry.SelectElement("DocBody")
+	child(d.body, "Signatures").SetText("/" + ofdbuild.ListFile)
+	for _, stamp := range signature.FindElements("SignedInfo/StampAnnot") {
+		stamp.Space = "ofd"
+		d.stamps = append(d.stamps, string(serialize(stamp)))
+	}
+	return d, d.markPages(mark)
+}
+
+// parse returns the root element of one of the original's files, or nil.
+func (d *draft) parse(path string) *etree.Element {
+	data, _ := d.original.File(path)
+	doc := etree.NewDocument()
+	doc.ReadSettings.CharsetReader = func(name string, r io.Reader) (io.Reader, error) {
+		if !strings.HasPrefix(strings.ToUpper(name), "GB") {
+			return r, nil // the decoder rejects invalid UTF-8
+		}
+		return simplifiedchinese.GB18030.NewDecoder().Reader(r), nil
+	}
+	if doc.ReadFromBytes(data) != nil {
+		return nil
+	}
+	return doc.Root()
+}
+
+// edit returns the root element and path of the file that base refers to, or nil. Changes to the element become part of the copy.
+func (d *draft) edit(base, ref string) (*etree.Element, string) {
+	path, found := d.original.Resolve(base, ref)
+	if !found || !slices.Contains(d.paths, path) {
+		return nil, ""
+	}
+	if d.edited[path] == nil {
+		d.edited[path] = d.parse(path)
+	}
+	return d.edited[path], path
+}
+
+func (d *draft) newID() string {
+	d.lastID++
+	return strconv.FormatUint(d.lastID, 10)
+}
+
+// seal returns the OFD file with this metadata. It may be called repeatedly.
+func (d *draft) seal(items []ofd.Item, s Sealer, now trust.Time) ([]byte, error) {
+	for _, name := range []string{"CustomData", "CuslomData"} { // package ofd reads both, at any depth
+		for _, old := range d.edited[entryFile].FindElements(".//" + name) {
+			old.Parent().RemoveChild(old)
+		}
+	}
+	metadata := child(child(d.body, "DocInfo"), "CustomDatas")
+	for _, item := range items {
+		add(metadata, "CustomData", "Name", item.Name).SetText(item.Value)
+	}
+	files := ofdbuild.Files{}
+	for _, path := range d.paths {
+		data, _ := d.original.File(path)
+		if root := d.edited[path]; root != nil {
+			data = append([]byte(xml.Header), serialize(root)...)
+		}
+		files = append(files, ofdbuild.File{Name: path[1:], Data: data})
+	}
+	files = files.With(ofdbuild.ListFile, []byte(`<ofd:Signatures xmlns:ofd="`+namespace+`"></ofd:Signatures>`))
+	files, err := files.Seal(s.Seal, s.Key, s.Certificate, now, d.stamps...)
+	if err != nil {
+		return nil, err
+	}
+	file, err := files.Zip()
+	if err != nil {
+		return nil, err
+	}
+	if _, r, err := inspect(file, now); err != nil || len(r.Signatures) != 1 || !locks(&r.Signatures[0]) {
+		return nil, ErrSealer
+	}
+	return file, nil
+}
+
+func serialize(e *etree.Element) []byte {
+	var b bytes.Buffer
+	e.WriteTo(&b, &etree.WriteSettings{CanonicalText: true, CanonicalAttrVal: true})
+	return b.Bytes()
+}
+
+// add appends an element in its parent's namespace. attributes alternates names and values.
+func add(parent *etree.Element, name string, attributes ...string) *etree.Element {
+	e := parent.CreateElement(name)
+	e.Space = parent.Space
+	for pair := range slices.Chunk(attributes, 2) {
+		e.CreateAttr(pair[0], pair[1])
+	}
+	return e
+}
+
+// child returns the first child with this name, which it adds if necessary.
+func child(parent *etree.Element, name string) *etree.Element {
+	if e := parent.SelectElement(name); e != nil {
+		return e
+	}
+	return add(parent, name)
+}

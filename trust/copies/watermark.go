@@ -1,0 +1,112 @@
+package copies
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/beevik/etree"
+)
+
+// markPages adds a foreground layer with the mark to every page (GB/T 33190, 7.7). An annotation would be simpler, but viewers can hide it.
+func (d *draft) markPages(mark []string) error {
+	document, path := d.edit(entryFile, child(d.body, "DocRoot").Text())
+	if document == nil || document.FindElement("Pages/Page") == nil {
+		return errStructure
+	}
+	common := child(document, "CommonData")
+	maxID := child(common, "MaxUnitID")
+	stated, _ := strconv.ParseUint(strings.TrimSpace(maxID.Text()), 10, 31)
+	d.lastID = max(stated, 1_000_000) // in case MaxUnitID is missing or too low
+	resources := d.resources(common, path)
+	if resources == nil {
+		return errStructure
+	}
+	font := d.newID()
+	add(child(resources, "Fonts"), "Font", "ID", font, "FontName", "宋体", "FamilyName", "宋体")
+	for _, listed := range document.FindElements("Pages/Page") {
+		page, _ := d.edit(path, listed.SelectAttrValue("BaseLoc", ""))
+		if page == nil {
+			return errStructure
+		}
+		area := box{0, 0, 210, 297}
+		if e := cmp.Or(page.FindElement("Area/PhysicalBox"), common.FindElement("PageArea/PhysicalBox")); e != nil {
+			if _, err := fmt.Sscan(e.Text(), &area.x, &area.y, &area.width, &area.height); err != nil || !(min(area.width, area.height) > 0) {
+				return errStructure
+			}
+		}
+		d.draw(add(child(page, "Content"), "Layer", "ID", d.newID(), "Type", "Foreground"), area, font, mark)
+	}
+	maxID.SetText(strconv.FormatUint(d.lastID, 10))
+	return nil
+}
+
+// resources returns the root of a resource file of the document, or nil if it is unreadable. It adds one if there is none.
+func (d *draft) resources(common *etree.Element, document string) *etree.Element {
+	if e := cmp.Or(common.SelectElement("PublicRes"), common.SelectElement("DocumentRes")); e != nil {
+		root, _ := d.edit(document, e.Text())
+		return root
+	}
+	const path = "/CopyRes.xml"
+	add(common, "PublicRes").SetText(path)
+	root := etree.NewElement("ofd:Res")
+	root.CreateAttr("xmlns:ofd", namespace)
+	root.CreateAttr("BaseLoc", "Res")
+	d.paths, d.edited[path] = append(d.paths, path), root
+	return root
+}
+
+// A box is a rectangle in millimetres.
+type box struct{ x, y, width, height float64 }
+
+// markWidth is the length of a watermark's lines in ems.
+const markWidth = 26
+
+// draw writes the mark across the centre of a page, rotated by 30°. The longest mark fits within the shorter side.
+func (d *draft) draw(layer *etree.Element, page box, font string, mark []string) {
+	size := min(page.width, page.height) / 36
+	lines := wrap(markWidth, mark...)
+	for i, line := range lines {
+		text := add(layer, "TextObject", "ID", d.newID(), "Font", font, "Size", numbers(size), "Alpha", "110",
+			"Boundary", numbers(page.x, page.y, page.width, page.height), "CTM", numbers(.866, -.5, .5, .866, page.width/2, page.height/2))
+		add(text, "FillColor", "Value", "200 30 30")
+		var advances []float64
+		for _, r := range line {
+			advances = append(advances, size*ems(string(r)))
+		}
+		y := 1.4 * size * float64(i-len(lines)/2)
+		add(text, "TextCode", "X", numbers(-size*ems(line)/2), "Y", numbers(y), "DeltaX", numbers(advances...)).SetText(line)
+	}
+}
+
+func numbers(values ...float64) string { return strings.Trim(fmt.Sprintf("%.3f", values), "[]") }
+
+// ems returns the width of text. ASCII characters are narrower than Chinese ones.
+func ems(text string) (width float64) {
+	for _, r := range text {
+		if r < utf8.RuneSelf {
+			width += .6
+		} else {
+			width++
+		}
+	}
+	return width
+}
+
+// wrap breaks paragraphs into lines of at most width ems. It replaces each run of whitespace with one space.
+func wrap(width float64, paragraphs ...string) (lines []string) {
+	for _, text := range paragraphs {
+		text = strings.Join(strings.Fields(text), " ")
+		start, used := 0, 0.0
+		for i, r := range text {
+			w := ems(string(r))
+			if used += w; used > width {
+				lines, start, used = append(lines, text[start:i]), i, w
+			}
+		}
+		lines = append(lines, text[start:])
+	}
+	return lines
+}

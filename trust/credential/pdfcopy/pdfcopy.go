@@ -1,0 +1,82 @@
+// Package pdfcopy reads the PDF form of an annotated copy (docs/formats/copy.md).
+//
+// Such a PDF has a sealed OFD copy as an attachment, and that copy's metadata contains the digest of all other bytes of the PDF. The
+// package therefore needs no PDF parser. It does not read other PDF files or PDF signatures.
+package pdfcopy
+
+import (
+	"bytes"
+	"encoding/hex"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/sm3"
+)
+
+const (
+	// Marker precedes the slot, which contains the OFD file in hexadecimal, then spaces, and ends before ">".
+	Marker = "/HutongCopy 1>>\nstream\n"
+	// DigestField is the name of the metadata field that contains the result of Digest.
+	DigestField = "HutongPDFDigest"
+)
+
+// Is reports whether file claims to be a PDF copy.
+func Is(file []byte) bool {
+	return bytes.HasPrefix(file, []byte("%PDF-")) && bytes.Contains(file, []byte(Marker))
+}
+
+// Slot returns the part of file that is reserved for the OFD file, or nil. It shares memory with file.
+func Slot(file []byte) []byte {
+	_, rest, _ := bytes.Cut(file, []byte(Marker))
+	if slot, _, closed := bytes.Cut(rest, []byte(">")); closed {
+		return slot
+	}
+	return nil
+}
+
+// Digest returns the hexadecimal SM3 of file with its slot set to spaces.
+func Digest(file []byte) string {
+	blank := bytes.Clone(file)
+	slot := Slot(blank)
+	for i := range slot {
+		slot[i] = ' '
+	}
+	sum := sm3.Sum(blank)
+	return hex.EncodeToString(sum[:])
+}
+
+// Read parses a PDF copy and charges b. It returns the errors of ofd.Read. If the attachment does not name this PDF's digest, the
+// credential's seal check reports altered content.
+func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
+	if len(file) > ofd.MaxPackage {
+		return nil, trust.Refuse(trust.TooLarge, "file of %d bytes, want at most %d", len(file), ofd.MaxPackage)
+	}
+	if err := b.Take(2*len(file), budget.Byte); err != nil { // hashed twice
+		return nil, err
+	}
+	attached, err := hex.AppendDecode(nil, bytes.TrimRight(Slot(file), " "))
+	if err != nil || !Is(file) {
+		return nil, trust.Refuse(trust.Malformed, "the sealed attachment of the PDF is missing or damaged")
+	}
+	c, err := ofd.Read(attached, b)
+	if err != nil {
+		return nil, err
+	}
+	c.Digest = sm3.Sum(file)
+	if i := slices.Index(c.Face, credential.Claim{Name: DigestField, Value: Digest(file)}); i >= 0 && c.IsCopy() {
+		c.Face = slices.Delete(c.Face, i, i+1)
+	} else {
+		c.Sealed = altered{c.Sealed}
+	}
+	return c, nil
+}
+
+// altered is a document inside a PDF that its seal does not cover.
+type altered struct{ credential.Sealed }
+
+func (a altered) CheckSeals(t credential.SealTrust) []credential.SealFinding {
+	return append(a.Sealed.CheckSeals(t), credential.SealFinding{Code: credential.ContentAltered, Detail: "the PDF differs from the sealed one"})
+}

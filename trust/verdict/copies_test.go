@@ -1,0 +1,142 @@
+package verdict_test
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/copies"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
+"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A copying is a world with a question for a copy of its document, and the answer.
+type copying struct {
+	*world
+	question ask.Question
+	copy     []byte
+}
+
+func newCopying(t *testing.T, format string) *copying {
+	w := newWorld(t)
+	held := []*statuslog.SubjectKey{subjectKey(1)}
+	identified(held, held)(w)
+	q := ask.Question{
+		ID: ask.NewID(), From: "440000", Home: shanghai, Authority: identifier.USCC(cityHall), Purpose: "入学 <&> 登记",
+		Identifier: w.c.Identifier, Format: format, Until: w.q.Now + 3*86400,
+	}
+	order := copies.Order{Cause: copies.CauseOf(&q).String(), Format: format, Now: w.q.Now, Until: q.Until}
+	return &copying{w, q, must(copies.Make(w.file, order, copies.Sealer{Key: keys().policeKey}))}
+}
+
+func (c *copying) verify(file []byte) *verdict.Verdict {
+	read, err := formats.Read(string(file), nil)
+	if err != nil {
+		return verdict.Unreadable(c.view(), err, c.q)
+	}
+	return verdict.Judge(c.view(), &c.log, read, c.q)
+}
+
+func (c *copying) check() error { return copies.Check(c.view(), &c.log, &c.question, c.copy, c.q) }
+
+func TestCopyIsJudgedAndChecked(t *testing.T) {
+	for name, row := range map[string]struct {
+		change func(*copying)
+		result verdict.Result
+		code   verdict.Code
+		err    error
+	}{
+		"as made":                {func(*copying) {}, verdict.Valid, verdict.AnnotatedCopy, nil},
+		"in base64":              {func(c *copying) { c.copy = base64.StdEncoding.AppendEncode(nil, c.copy) }, verdict.Valid, verdict.AnnotatedCopy, copies.ErrFormat},
+		"revoked":                {func(c *copying) { under(subjectKey(1), police, 1, statuslog.StatusRevoked)(c.world) }, verdict.Invalid, verdict.CredentialRevoked, copies.ErrInvalid},
+		"ended":                  {func(c *copying) { c.q.Now = c.question.Until + 1 }, verdict.Invalid, verdict.CopyEnded, copies.ErrExpiry},
+		"status unknown":         {func(c *copying) { c.q.SubjectKeys = nil }, verdict.Indeterminate, verdict.SubjectKeyMissing, nil},
+		"clock in doubt":         {func(c *copying) { c.q.ClockInDoubt = true }, verdict.Indeterminate, verdict.ClockInDoubt, copies.ErrUndecided},
+		"sealer without a grant": {func(c *copying) { c.police().Formats = []string{"HT1"} }, verdict.Invalid, verdict.FormatNotGranted, copies.ErrInvalid},
+	} {
+		for _, format := range []string{copies.OFD, copies.PDF} {
+			c := newCopying(t, format)
+			row.change(c)
+			if v := c.verify(c.copy); v.Result != row.result || !v.Has(row.code) {
+				t.Errorf("%s, %s: verdict = %s %v, want %s %s", name, format, v.Result, v.Reasons, row.result, row.code)
+			}
+			if err := c.check(); !errors.Is(err, row.err) {
+				t.Errorf("%s, %s: Check = %v, want %v", name, format, err, row.err)
+			}
+		}
+	}
+}
+
+func TestCopyMustAnswerTheQuestion(t *testing.T) {
+	foreign := func(marks ...string) func(*copying) { // made by other software
+		return func(c *copying) {
+			c.sealed(func(x *sealing) {
+				x.metadata = append(append(x.metadata, "JZJZZSY", copies.CauseOf(&c.question).String()), marks...)
+			})
+			c.copy = c.file
+		}
+	}
+	lastDay := newCopying(t, copies.OFD).question.Until.Std().In(trust.China).Format("20060102")
+	for name, row := range map[string]struct {
+		change func(*copying)
+		want   error
+	}{
+		"nothing":          {func(c *copying) { c.copy = nil }, copies.ErrFormat},
+		"HTML":             {func(c *copying) { c.copy = []byte("<html></html>") }, copies.ErrFormat},
+		"OFD for PDF":      {func(c *copying) { c.question.Format = copies.PDF }, copies.ErrFormat},
+		"the original":     {func(c *copying) { c.copy = c.file }, copies.ErrUnmarked},
+		"another licence":  {func(c *copying) { c.question.Identifier += "1" }, copies.ErrOtherLicence},
+		"another home":     {func(c *copying) { c.question.Home = "440000" }, copies.ErrOtherLicence},
+		"another question": {func(c *copying) { c.question.ID = ask.NewID() }, copies.ErrOtherCause},
+		"another receiver": {func(c *copying) { c.question.Authority = identifier.USCC(police) }, copies.ErrOtherCause},
+		"another purpose":  {func(c *copying) { c.question.Purpose = "入学" }, copies.ErrOtherCause},
+		"a day too long":   {func(c *copying) { c.question.Until -= 86400 }, copies.ErrExpiry},
+		"expiry as a day":  {foreign("JZJYXQJZSJ", lastDay), nil},
+		"no expiry":        {foreign(), copies.ErrExpiry},
+		"a copy of a copy": {foreign("JZJYXQJZSJ", lastDay, "JZJZZSY", "贷款"), copies.ErrCopyOfCopy},
+	} {
+		c := newCopying(t, copies.OFD)
+		row.change(c)
+		if err := c.check(); !errors.Is(err, row.want) {
+			t.Errorf("%s: Check = %v, want %v", name, err, row.want)
+		}
+	}
+}
+
+func TestCopyDisclosesItsCauseOnRequest(t *testing.T) {
+	c := newCopying(t, copies.PDF)
+	for disclose, cause := range map[bool]string{false: "", true: copies.CauseOf(&c.question).String()} {
+		c.q.Disclose = disclose
+		if got := *c.verify(c.copy).Credential.Copy; got != (verdict.Copy{Until: c.question.Until, Cause: cause}) {
+			t.Errorf("disclose %v: copy = %+v, want the cause %q", disclose, got, cause)
+		}
+	}
+}
+
+func TestCopyInAnAlteredPDF(t *testing.T) {
+	c := newCopying(t, copies.PDF)
+	around := func(file []byte) []byte {
+		return []byte("%PDF-1.7\n" + pdfcopy.Marker + hex.EncodeToString(file) + ">")
+	}
+	for name, file := range map[string][]byte{
+		"incremental update":  append(bytes.Clone(c.copy), "9 0 obj"...),
+		"text":                bytes.Replace(c.copy, []byte("52a06ce8"), []byte("539f59cb"), 1),
+		"longer slot":         bytes.Replace(c.copy, []byte(" >"), []byte("  >"), 1),
+		"around the original": around(c.file),
+		"around an OFD copy":  around(newCopying(t, copies.OFD).copy),
+	} {
+		if v := c.verify(file); v.Result != verdict.Invalid || !v.Has(verdict.ContentAltered) {
+			t.Errorf("%s: verdict = %s %v, want content-altered", name, v.Result, v.Reasons)
+		}
+	}
+	if v := c.verify(bytes.Replace(c.copy, []byte("         >"), []byte("endstream>"), 1)); v.Result == verdict.Valid {
+		t.Error("a PDF with a keyword in its slot is valid")
+	}
+}
