@@ -146,11 +146,16 @@ func writePNG(file, text string) error {
 	if err != nil {
 		return err
 	}
+	return writePrivate(file, image)
+}
+
+// writePrivate creates a file that only its owner can read. It fails if the file exists.
+func writePrivate(file string, data []byte) error {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(image)
+	_, err = f.Write(data)
 	return errors.Join(err, f.Close())
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
-"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )

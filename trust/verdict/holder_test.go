@@ -65,7 +65,7 @@ var holderRows = []row{
 		w.state(statuslog.StatusRevoked, now-day)
 	}, verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"bound to nobody, a proof asked for", func(w *world) { w.sdjwt(func(*sdjwt.Contents) {}); demandProof(w) }, verdict.Invalid, codes{verdict.HolderProofAbsent}},
-	{"a code, a proof asked for", ask, verdict.Invalid, codes{verdict.HolderProofAbsent}},
+	{"a code, a proof asked for", demandProof, verdict.Invalid, codes{verdict.HolderProofAbsent}},
 	{"bound, nothing proved, nothing asked", func(w *world) { w.bound() }, verdict.Valid, codes{verdict.HolderNotProved}},
 	{"bound, nothing proved, a proof asked for", func(w *world) { w.bound(); demandProof(w) }, verdict.Invalid, codes{verdict.HolderProofAbsent}},
 	{"proved as asked", func(w *world) { w.prove("hall", "n-1", now-60, keys().leafKey); demandProof(w) }, verdict.Valid, nil},
