@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode"
 	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 )
@@ -94,19 +94,19 @@ func newSheet(mark []string, number int) *sheet {
 	return s
 }
 
-var fontRuns = regexp.MustCompile(`[[:ascii:]]+|[^[:ascii:]]+`)
+var fontRuns = regexp.MustCompile(`[\x00-\xff]+|[^\x00-\xff]+`)
 
 // text draws one line. It writes hexadecimal strings, so no text can become a PDF operator.
 func (s *sheet) text(x, y, size float64, line string) {
 	fmt.Fprintf(s, "BT %s Td", numbers(x, y))
 	for _, run := range fontRuns.FindAllString(line, -1) {
-		if run[0] < utf8.RuneSelf {
-			fmt.Fprintf(s, " /Latin %g Tf <%x> Tj", size, run)
-			continue
+		units, font, digits := utf16.Encode([]rune(run)), "Han", 4
+		if units[0] <= unicode.MaxLatin1 {
+			font, digits = "Latin", 2
 		}
-		fmt.Fprintf(s, " /Han %g Tf <", size)
-		for _, unit := range utf16.Encode([]rune(run)) {
-			fmt.Fprintf(s, "%04x", unit)
+		fmt.Fprintf(s, " /%s %g Tf <", font, size)
+		for _, unit := range units {
+			fmt.Fprintf(s, "%0*x", digits, unit)
 		}
 		s.WriteString("> Tj")
 	}

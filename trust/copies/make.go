@@ -89,6 +89,9 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 	// An original may have these fields as placeholders.
 	items := slices.DeleteFunc(slices.Clone(m.Items), func(i ofd.Item) bool { return copyField.MatchString(i.Name) })
 	visible := []string{"加注件 Annotated copy", o.Cause, "有效期至 Valid until " + chinaTime(o.Until)}
+	if c, ok := ParseCause(o.Cause); ok { // keep the number on one line
+		visible = slices.Replace(visible, 1, 2, strings.TrimSuffix(o.Cause, "；编号"+c.Question), "编号 "+c.Question)
+	}
 	d, err := newDraft(p, lock, visible)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOriginal, err)

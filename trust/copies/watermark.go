@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"unicode/utf8"
+	"unicode"
 
 	"github.com/beevik/etree"
 )
@@ -83,10 +83,10 @@ func (d *draft) draw(layer *etree.Element, page box, font string, mark []string)
 
 func numbers(values ...float64) string { return strings.Trim(fmt.Sprintf("%.3f", values), "[]") }
 
-// ems returns the width of text. ASCII characters are narrower than Chinese ones.
+// ems returns the width of text. Latin-1 characters are narrower than Chinese ones.
 func ems(text string) (width float64) {
 	for _, r := range text {
-		if r < utf8.RuneSelf {
+		if r <= unicode.MaxLatin1 {
 			width += .6
 		} else {
 			width++

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
+	"html"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -78,7 +79,7 @@ func TestCopyMustAnswerTheQuestion(t *testing.T) {
 	foreign := func(marks ...string) func(*copying) { // made by other software
 		return func(c *copying) {
 			c.sealed(func(x *sealing) {
-				x.metadata = append(append(x.metadata, "JZJZZSY", copies.CauseOf(&c.question).String()), marks...)
+				x.metadata = append(append(x.metadata, "JZJZZSY", html.EscapeString(copies.CauseOf(&c.question).String())), marks...)
 			})
 			c.copy = c.file
 		}
