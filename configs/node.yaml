@@ -55,6 +55,15 @@ records:                             # records of use (docs/records.md)
 #       types: [11990000000000001G001]    # default: all
 #       law: 个人信息保护法第三十四条
 
+# objections:                        # docs/objections.md; the same on all nodes
+#   acceptDays: 2                    # working days to accept or refuse
+#   decideDays: 5                    # working days from acceptance to the decision
+#   checkingDays: 10                 # the same for a hard case
+#   holidays: ["2026-01-01", "2026-01-02"]   # from the State Council's yearly notice
+#   workdays: ["2026-01-04"]         # Saturdays and Sundays that are working days (调休)
+#   keepDays: 180                    # after the last step
+#   quota: 10000                     # stored objections per filing province; one filer may use half
+
 # statusLists:                       # of partners and central authorities (docs/formats/status-list.md), fetched by the leader from public addresses
 #   allow: [10.0.0.0/8]              # and from these ranges, such as the province's intranet
 #   ca: keys/intranet-ca.pem         # trusted server CAs; default: the system's

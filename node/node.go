@@ -27,6 +27,7 @@ import (
 	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/knownkeys"
+	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/sdnotify"
 	"github.com/hutong-project/hutong/node/statuslists"
@@ -55,6 +56,7 @@ type Node struct {
 	ahead       *readahead
 	services    questionServices
 	upstream    *upstream.Store // nil without store
+	objections  *objections.Service
 	records     *records.Keeper // nil if records are off
 	api         *httpapi.Server
 	listener    net.Listener
@@ -93,6 +95,7 @@ func (n *Node) Run(ctx context.Context) error {
 		func() error { return n.lists.Run(work, n.federation) },
 		func() error { return n.ahead.run(work) },
 		func() error { return n.known.Run(work) },
+		func() error { return n.objections.Run(work) },
 		func() error { return n.cluster.operations.history.Run(work) },
 		func() error { return n.cluster.operations.timePublications(work) },
 		func() error { return expiry.Watch(work, n.deadlines, n.now, n.log) },

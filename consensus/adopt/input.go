@@ -39,6 +39,7 @@ const (
 	KindStatusList        Kind = 10 // Raws: the province whose trust list names it, and the status list
 	KindClaimNote         Kind = 50 // Raws: one state.ClaimNote
 	KindCountNotes        Kind = 51 // Raws: one state.CountNotes
+	KindObjection         Kind = 55 // Raws: one state.PutObjection
 	KindOpenProposal      Kind = 20 // Raws: one state.OpenProposal
 	KindDecideProposal    Kind = 21 // Raws: one state.DecideProposal
 )
@@ -105,6 +106,8 @@ func (a *Adopter) Take(ctx context.Context, in *Input) (reply state.Reply, err e
 		reply, err = a.adoptProof(ctx, *in.Proof)
 	case (kind == KindClaimNote || kind == KindCountNotes) && raws == 1:
 		reply, err = in.proposeNote(ctx, a)
+	case kind == KindObjection && raws == 1:
+		reply, err = in.proposeObjection(ctx, a)
 	case kind == KindPlaces && raws == 1:
 		reply, err = a.drawPlaces(ctx, in.Raws[0])
 	case in.isProposal():

@@ -63,6 +63,7 @@ var covered = [256]covering{
 	'c': byMembers, 't': byMembers, 'y': byMembers,
 	'L': byCommand,                 // copies of status lists
 	'N': byCommand,                 // notes
+	'O': byCommand,                 // objections
 	'j': byCommand,                 // pieces of a command that has no effect yet
 	'u': byCommand,                 // leaves that are set aside
 	'A': byCommand, 'E': byCommand, // proposals

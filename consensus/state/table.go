@@ -41,6 +41,7 @@ var commands = []definition{
 	define[DecideProposal](41, checks{notRecovering}, decideProposal),
 	define[ClaimNote](50, checks{notRecovering}, claimNote),
 	define[CountNotes](51, checks{notRecovering}, countNotes),
+	define[PutObjection](55, checks{notRecovering}, putObjection),
 }
 
 // A definition is one row of the table.

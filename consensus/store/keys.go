@@ -38,6 +38,7 @@ const (
 	tableDecided      = 'a' // ring slot → digest of the decisions up to an entry
 	tableStatus       = 'L' // province, address → status list that the province's trust list names
 	tableNote         = 'N' // space, expiry, name → short-lived note
+	tableObjection    = 'O' // 0, id → objection; 1, province, filer → number of objections
 	tablePublic       = 'T' // number → Token Status List that the province publishes
 	tableProposal     = 'A' // digest of authority, id → proposal for a second officer
 	tableProposed     = 'E' // id → events of an open proposal
@@ -80,6 +81,14 @@ func NationalKey(sequence uint64) []byte {
 // NoteKey returns the key of a note. The keys of one space sort by expiry.
 func NoteKey(space byte, expires trust.Time, name [16]byte) []byte {
 	return append(binary.BigEndian.AppendUint64([]byte{tableNote, space}, uint64(expires)), name[:]...)
+}
+
+// ObjectionKey returns the key of an objection.
+func ObjectionKey(id trust.Digest) []byte { return append([]byte{tableObjection, 0}, id[:]...) }
+
+// ObjectionCountKey returns the key that counts a filer's objections, or with an empty filer the province's. It sorts after all objections.
+func ObjectionCountKey(p trust.Province, filer string) []byte {
+	return append([]byte{tableObjection, 1}, string(p)+"/"+filer...)
 }
 
 // RivalKey returns the key of the national list that contests the one in force.

@@ -80,3 +80,15 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Over a tenth of all checks are undecided.", summary_zh: "超过一成的核验无法判定。"}
+
+      - alert: HutongObjectionsOverdue
+        expr: max by (job, side) (hutong_objections{condition="overdue"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "An objection has missed its deadline.", summary_zh: "有异议逾期未办结。"}
+
+      - alert: HutongObjectionsStuck
+        expr: max by (job, condition) (hutong_objections{condition=~"mark-pending|unreadable"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "An objection cannot be marked or decrypted.", summary_zh: "有异议无法标注或解密。"}

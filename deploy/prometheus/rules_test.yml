@@ -136,3 +136,20 @@ tests:
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
             exp_annotations: {summary: "Over a tenth of all checks are undecided.", summary_zh: "超过一成的核验无法判定。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_objections{job="hutong",side="home",condition="overdue"}', values: 0x59 1x60}
+      - {series: 'hutong_objections{job="hutong",side="home",condition="unreadable"}', values: 0x59 1x60}
+    alert_rule_test:
+      - {alertname: HutongObjectionsOverdue, eval_time: 59m}
+      - {alertname: HutongObjectionsStuck, eval_time: 59m}
+      - alertname: HutongObjectionsOverdue
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, side: home, severity: warning}
+            exp_annotations: {summary: "An objection has missed its deadline.", summary_zh: "有异议逾期未办结。"}
+      - alertname: HutongObjectionsStuck
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, condition: unreadable, severity: warning}
+            exp_annotations: {summary: "An objection cannot be marked or decrypted.", summary_zh: "有异议无法标注或解密。"}

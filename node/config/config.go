@@ -37,6 +37,7 @@ type Config struct {
 	Verify      Verify      `yaml:"verify,omitempty"`
 	Services    Services    `yaml:"services,omitempty"`
 	Store       *Store      `yaml:"store,omitempty"`
+	Objections  Objections  `yaml:"objections,omitempty"`
 	Records     Records     `yaml:"records,omitempty"`
 	StatusLists StatusLists `yaml:"statusLists,omitempty"`
 	Keys        Keys        `yaml:"keys"`

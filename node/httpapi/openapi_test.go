@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/jsonschema-go/jsonschema"
 
+	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -58,6 +59,12 @@ var routeDocs = []routeDoc{
 	{pattern: "POST /v1/holder-codes", zh: "签发持证人授权码", en: "Issue a holder's code", in: HolderCodeRequest{}, out: HolderCode{}, token: "holder platform"},
 	{pattern: "GET /v1/consents", zh: "待持证人确认的请求", en: "List the requests that wait for a holder", query: "after", out: Consents{}, token: "holder platform"},
 	{pattern: "POST /v1/consents/{id}", zh: "提交持证人的决定", en: "Store a holder's decision", in: services.ConsentDecision{}, out: services.ConsentDecision{}, token: "holder platform"},
+	{pattern: "POST /v1/objections", zh: "提出异议", en: "File an objection", header: "Idempotency-Key", in: objections.Claim{}, out: objections.Objection{},
+		token: "authority, asker or holder platform"},
+	{pattern: "GET /v1/objections", zh: "提出和收到的异议", en: "List the objections that the caller filed or received", query: "before", out: objections.ObjectionPage{},
+		token: "authority, asker or holder platform"},
+	{pattern: "GET /v1/objections/{id}", zh: "查看异议", en: "Read an objection", out: objections.Objection{}, token: "authority, asker or holder platform"},
+	{pattern: "POST /v1/objections/{id}/steps", zh: "处理异议", en: "Accept, refuse or decide an objection", in: objections.Decision{}, out: objections.Objection{}, token: "authority"},
 	{pattern: "POST /v1/status-places", zh: "申请状态列表中的位置", en: "Assign positions in the status lists that the province publishes", in: PlacesRequest{}, out: Places{}, token: "authority"},
 	{pattern: "GET /v1/status-lists/{number}", zh: "读取状态列表（Token Status List）", en: "Read a Token Status List", header: "If-None-Match",
 		answer: "application/statuslist+jwt application/statuslist+cwt"},

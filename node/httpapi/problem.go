@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/strictjson"
@@ -78,6 +79,7 @@ var refusalStatus = map[trust.RefusalCode]int{
 	trust.Baseless:         http.StatusConflict,
 	state.Conflict:         http.StatusConflict,
 	state.SameOfficer:      http.StatusForbidden,
+	state.QuotaUsed:        http.StatusTooManyRequests,
 }
 
 // errorTable maps errors of other packages to responses. The first match wins. ErrUnknownOutcome is first because it wraps its cause,
@@ -94,6 +96,7 @@ var errorTable = []struct {
 	{context.Canceled, errUnknownOutcome}, // the client has disconnected
 	{context.DeadlineExceeded, errUnknownOutcome},
 	{session.ErrEnded, problem(http.StatusUnauthorized, "session-ended", "The session has ended; sign in again", "")},
+	{objections.ErrNotFound, problem(http.StatusNotFound, "not-found", "This caller has no such objection", "")},
 	{access.ErrUnknownToken, problem(http.StatusUnauthorized, "unauthorized", "The access token is not known", "")},
 }
 

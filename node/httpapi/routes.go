@@ -26,6 +26,7 @@ type handlers struct {
 	status      *statusHandler
 	uses        *usesHandler
 	questions   *questionHandler
+	objections  *objectionHandler
 	progress    *progressHandler
 	publicLists *publicListHandler
 	lists       *listHandler
@@ -68,6 +69,11 @@ func (h *handlers) routes() []route {
 		{"POST /v1/holder-codes", holdersOnly, h.questions.issueCode, h.questions.home != nil},
 		{"GET /v1/consents", holdersOnly, h.questions.listConsents, h.questions.home != nil},
 		{"POST /v1/consents/{id}", holdersOnly, h.questions.decideConsent, h.questions.home != nil},
+
+		{"POST /v1/objections", filersOnly, h.objections.file, h.objections.service != nil},
+		{"GET /v1/objections", filersOnly, h.objections.list, h.objections.service != nil},
+		{"GET /v1/objections/{id}", filersOnly, h.objections.show, h.objections.service != nil},
+		{"POST /v1/objections/{id}/steps", authorityOnly, h.objections.decide, h.objections.service != nil},
 
 		{"POST /v1/status-batches", authorityOnly, h.events.push, always},
 		{"POST /v1/crls", authorityOnly, h.events.importCRL, always},
@@ -144,6 +150,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		status:      &statusHandler{province: cfg.Province, source: src, keys: keys, now: now, bodies: verifyBodies},
 		uses:        &usesHandler{province: cfg.Province, source: src, keys: keys, records: cfg.Records, now: now, bodies: tokenBodies},
 		questions:   &questionHandler{asker: cfg.Asker, home: cfg.Home, bodies: tokenBodies},
+		objections:  &objectionHandler{service: cfg.Objections, secondOfficer: cfg.SecondOfficer, bodies: tokenBodies},
 		progress:    &progressHandler{province: cfg.Province, source: src, confirmations: cfg.Confirmations},
 		publicLists: &publicListHandler{lists: cfg.PublicLists, bodies: tokenBodies},
 		lists:       &listHandler{source: src, lists: cfg.Lists, bodies: listBodies},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/openid"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/node/session"
@@ -70,7 +71,8 @@ type Config struct {
 	SecondOfficer bool          // final changes that the cluster signs need an approved proposal
 	Confirmations Confirmations // nil disables the progress route
 
-	Sharing *sharing.Handler // nil disables GB/T 36906 and CertShare
+	Sharing    *sharing.Handler    // nil disables GB/T 36906 and CertShare
+	Objections *objections.Service // nil disables objections
 }
 
 // Limits of a request's size.

@@ -1,0 +1,34 @@
+package client
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/hutong-project/hutong/node/objections"
+)
+
+// Objections calls the routes of objections with one access token.
+type Objections struct {
+	Client *Client
+	Token  string
+}
+
+// File files an objection. The idempotency key makes a retry safe; see NewKey.
+func (o Objections) File(ctx context.Context, key string, claim objections.Claim) (objections.Objection, error) {
+	return call[objections.Objection](ctx, o.Client, request{path: "/v1/objections", token: o.Token, key: key, json: claim})
+}
+
+// List returns a page. before is empty, or Next of the previous page.
+func (o Objections) List(ctx context.Context, before string) (objections.ObjectionPage, error) {
+	return call[objections.ObjectionPage](ctx, o.Client, request{path: "/v1/objections?before=" + url.QueryEscape(before), token: o.Token})
+}
+
+// Find returns one objection.
+func (o Objections) Find(ctx context.Context, id string) (objections.Objection, error) {
+	return call[objections.Objection](ctx, o.Client, request{path: "/v1/objections/" + url.PathEscape(id), token: o.Token})
+}
+
+// Decide stores a step of the issuing authority. The call is idempotent.
+func (o Objections) Decide(ctx context.Context, id string, d objections.Decision) (objections.Objection, error) {
+	return call[objections.Objection](ctx, o.Client, request{path: "/v1/objections/" + url.PathEscape(id) + "/steps", token: o.Token, json: d})
+}
