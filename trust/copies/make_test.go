@@ -55,6 +55,7 @@ func TestOriginals(t *testing.T) {
 		"good":                        {good, nil},
 		"sealed twice":                {issue(s, good), nil},
 		"placeholders":                {issue(s, document("JZJZZSY", "无", "JZJYXQJZSJ", "null")), nil},
+		"missing resources":           {issue(s, ofdbuild.Files(ofdtest.Files(document()).Without("Doc_0/PublicRes.xml"))), nil},
 		"unsigned":                    {document(), ErrOriginal},
 		"altered":                     {good.With(ofdbuild.PageFile, []byte("<Page/>")), ErrOriginal},
 		"extended":                    {good.With("Doc_0/more.xml", []byte("<Page/>")), ErrOriginal},

@@ -43,14 +43,15 @@ func (d *draft) markPages(mark []string) error {
 	return nil
 }
 
-// resources returns the root of a resource file of the document, or nil if it is unreadable. It adds one if there is none.
+// resources returns the root of the document's public resource file, or nil if it is unreadable. It adds the file if it is missing.
+// Some real documents name one that they do not contain.
 func (d *draft) resources(common *etree.Element, document string) *etree.Element {
-	if e := cmp.Or(common.SelectElement("PublicRes"), common.SelectElement("DocumentRes")); e != nil {
-		root, _ := d.edit(document, e.Text())
+	named := child(common, "PublicRes")
+	if root, path := d.edit(document, named.Text()); path != "" {
 		return root
 	}
 	const path = "/CopyRes.xml"
-	add(common, "PublicRes").SetText(path)
+	named.SetText(path)
 	root := etree.NewElement("ofd:Res")
 	root.CreateAttr("xmlns:ofd", namespace)
 	root.CreateAttr("BaseLoc", "Res")
