@@ -16,6 +16,9 @@ import (
 // CRLs.
 const maxEvents = 1 << 16
 
+// ErrTooManyEvents is returned when an authority has more than 65,536 events about a subject.
+var ErrTooManyEvents = fmt.Errorf("there are more than %d", maxEvents)
+
 // maxOfEach bounds the events per authority in a query for all authorities. An authority with more is omitted and cannot crowd out the
 // others.
 const maxOfEach = 1 << 10
@@ -31,7 +34,7 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 		entry, counts, err := countedEvent(p, kind, key, value)
 		if counts && entry.Authority == authority {
 			if len(entries) == maxEvents {
-				return fmt.Errorf("there are more than %d", maxEvents)
+				return ErrTooManyEvents
 			}
 			entries = append(entries, entry)
 		}

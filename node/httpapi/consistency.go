@@ -14,6 +14,7 @@ import (
 // Reader provides read access to the registry.
 type Reader interface {
 	Reading() *consensus.Reading // a consistent pair of view and status events; the caller closes it
+	Changed() <-chan struct{}    // closed at the next change of state
 	Leader() (id, address string, self bool)
 	CaughtUp() bool                                            // whether this node has caught up with the cluster since it started
 	NationalChain(from uint64, maxBytes int) ([][]byte, error) // signed envelopes in ascending order

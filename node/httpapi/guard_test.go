@@ -80,7 +80,8 @@ func (p fixedView) Leader() (id, address string, self bool) {
 	return p.leader, "", p.leader == "sample"
 }
 
-func (p fixedView) CaughtUp() bool { return !p.behind }
+func (fixedView) Changed() <-chan struct{} { return nil }
+func (p fixedView) CaughtUp() bool         { return !p.behind }
 
 func (p fixedView) NationalChain(uint64, int) ([][]byte, error) { return nil, nil }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/jsonschema-go/jsonschema"
 
+	"github.com/hutong-project/hutong/node/feed"
 	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
@@ -66,6 +67,8 @@ var routeDocs = []routeDoc{
 	{pattern: "GET /v1/objections/{id}", zh: "查看异议", en: "Read an objection", out: objections.Objection{}, token: "authority, asker or holder platform"},
 	{pattern: "POST /v1/objections/{id}/steps", zh: "处理异议", en: "Accept, refuse or decide an objection", in: objections.Decision{}, out: objections.Objection{}, token: "authority"},
 	{pattern: "POST /v1/status-places", zh: "申请状态列表中的位置", en: "Assign positions in the status lists that the province publishes", in: PlacesRequest{}, out: Places{}, token: "authority"},
+	{pattern: "GET /v1/feed/{province}", zh: "订阅状态变更", en: "Read a page of status changes", query: "after limit wait", out: feed.Page{}, token: "any"},
+	{pattern: "GET /v1/feed/{province}/file", zh: "下载签名的状态变更文件", en: "Download a signed file of status changes", query: "after", answer: LinesType, token: "any"},
 	{pattern: "GET /v1/status-lists/{number}", zh: "读取状态列表（Token Status List）", en: "Read a Token Status List", header: "If-None-Match",
 		answer: "application/statuslist+jwt application/statuslist+cwt"},
 	{pattern: "GET /v1/authority", zh: "本机关的签名与复核方式", en: "How the calling authority changes statuses", out: AuthorityProfile{}, token: "authority"},
@@ -147,7 +150,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 
 // schemas returns the schema of each named type. References have the form #/$defs/NAME.
 func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
-	comments := commentsOf(t, ".", "../services", "../../trust/verdict")
+	comments := commentsOf(t, ".", "../feed", "../services", "../../trust/verdict")
 	known := leaves()
 	var named []reflect.Type
 	var walk func(reflect.Type)

@@ -33,6 +33,7 @@ type handlers struct {
 	compaction  *compactionHandler
 	bundles     *bundleHandler
 	packs       *packHandler
+	feed        *feedHandler
 	snapshots   *snapshotHandler
 	cluster     *clusterHandler
 	node        *nodeHandler
@@ -78,6 +79,8 @@ func (h *handlers) routes() []route {
 		{"POST /v1/status-batches", authorityOnly, h.events.push, always},
 		{"POST /v1/crls", authorityOnly, h.events.importCRL, always},
 		{"POST /v1/status-places", authorityOnly, h.publicLists.assign, publicLists},
+		{"GET /v1/feed/{province}", anyToken, h.feed.page, always},
+		{"GET /v1/feed/{province}/file", anyToken, h.feed.file, always},
 		{"GET /v1/status-lists/{number}", anyone, h.publicLists.list, publicLists},
 
 		{"GET /v1/authority", authorityOnly, h.events.profile, always},
@@ -157,6 +160,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		compaction:  &compactionHandler{compactor: cfg.Compactor, bodies: listBodies},
 		bundles:     &bundleHandler{province: cfg.Province, source: src, bundles: cfg.Bundles, now: now},
 		packs:       newPackHandler(src, cfg.Packs),
+		feed:        newFeedHandler(stopping, cfg, src, now),
 		snapshots:   &snapshotHandler{backups: cfg.Backups, operations: cfg.Operations},
 		cluster:     &clusterHandler{members: cfg.Members, operations: cfg.Operations, now: now},
 		node: &nodeHandler{

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/hutong-project/hutong/node/atomicfile"
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/feed"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/strictjson"
+)
+
+const (
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 30 * time.Second
+)
+
+// A bridge delivers each change at least once: it stores a cursor only after Kafka has acknowledged the whole page.
+type bridge struct {
+	node              *client.Client
+	kafka             *kgo.Client
+	token, dir, topic string
+	log               *slog.Logger
+}
+
+// A message is the value of a record. It has either Reset, Change or Standing.
+type message struct {
+	Province trust.Province    `json:"province"`
+	Reset    feed.Reset        `json:"reset,omitzero"`
+	Change   *feed.Change      `json:"change,omitzero"`
+	Standing registry.Standing `json:"standing,omitzero"` // marks the current end of the log
+}
+
+// run follows the provinces until ctx ends or the node rejects a request. It closes the Kafka client.
+func (b *bridge) run(ctx context.Context, provinces []trust.Province) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var wg sync.WaitGroup
+	errs := make([]error, len(provinces))
+	for i, code := range provinces {
+		wg.Go(func() {
+			errs[i] = b.follow(ctx, code)
+			cancel()
+		})
+	}
+	<-ctx.Done()
+	b.kafka.Close() // a record in flight ignores its context
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+func (b *bridge) follow(ctx context.Context, code trust.Province) error {
+	for backoff := minBackoff; ; {
+		err := b.copyPage(ctx, code)
+		problem, rejected := errors.AsType[*client.ProblemError](err)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err == nil:
+			backoff = minBackoff
+			continue
+		case rejected && problem.Status < 500 && problem.Status != http.StatusTooManyRequests:
+			return fmt.Errorf("following %s: %w", code, err)
+		}
+		b.log.Warn("copying a page", "province", code, "error", err, "retry", backoff)
+		select {
+		case <-time.After(backoff):
+			backoff = min(2*backoff, maxBackoff)
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (b *bridge) copyPage(ctx context.Context, code trust.Province) error {
+	path := filepath.Join(b.dir, fmt.Sprintf("%s.%s.cursor", b.topic, code))
+	after, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	page, err := b.node.Feed(ctx, b.token, client.FeedRequest{Province: code, After: string(after)}, httpapi.MaxFeedWait)
+	if err != nil {
+		return err
+	}
+	var messages []message
+	if page.Reset != "" {
+		b.log.Info("copying the log from its start", "province", code, "cause", page.Reset)
+		messages = append(messages, message{Reset: page.Reset})
+	}
+	for i := range page.Changes {
+		messages = append(messages, message{Change: &page.Changes[i]})
+	}
+	if err := b.produce(ctx, code, messages...); err != nil {
+		return err
+	}
+	if page.Next != string(after) {
+		err = atomicfile.Replace(path, []byte(page.Next), func(string) error { return nil })
+	}
+	if err != nil || page.More {
+		return err
+	}
+	return b.produce(ctx, code, message{Standing: page.Standing})
+}
+
+// produce uses the province as the key, so that a reset and the changes around it keep their order in one partition.
+func (b *bridge) produce(ctx context.Context, code trust.Province, messages ...message) error {
+	records := make([]*kgo.Record, len(messages))
+	for i, m := range messages {
+		m.Province = code
+		value, err := strictjson.Marshal(m)
+		if err != nil {
+			return err
+		}
+		records[i] = &kgo.Record{Topic: b.topic, Key: []byte(code), Value: value}
+	}
+	if err := b.kafka.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		return fmt.Errorf("writing to Kafka: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,161 @@
+// Package feed turns a province's status log into pages and signed files for platforms that keep their own tables.
+// docs/feed.md describes both.
+//
+// The node stores nothing about a reader. A reader that applies every page, and clears its table at a reset, ends with the statuses
+// of the log. The feed has no verdicts: it omits signatures of credentials, trust lists and Token Status Lists.
+package feed
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// MaxPage is the largest number of changes in a page of the HTTP API.
+const MaxPage = 1000
+
+// maxWork ends a page early. It counts the events that were parsed or folded.
+const maxWork = 1 << 18
+
+// A Page is a consecutive part of one province's changes.
+type Page struct {
+	Province trust.Province    `json:"province"`
+	Standing registry.Standing `json:"standing"`       // unless it is fresh, the node may lack changes
+	Reset    Reset             `json:"reset,omitzero"` // if present, discard all rows of the province first; the page restarts the log
+	Changes  []Change          `json:"changes"`
+	Next     string            `json:"next"` // the cursor for the next request; store it together with the changes
+	More     bool              `json:"more"` // the node already has a further page
+}
+
+// A Change is one event and the state that results from it. Province, authority, kind and subject are the key of a table's row.
+type Change struct {
+	Province   trust.Province   `json:"province"`
+	Position   uint64           `json:"position"` // of the batch in the log
+	Index      uint32           `json:"index"`    // of the event in the batch
+	Authority  string           `json:"authority"`
+	Kind       string           `json:"kind"`
+	Subject    trust.Subject    `json:"subject"`
+	Event      statuslog.Status `json:"event"` // as the authority stated it; an earlier event may prevail
+	Reason     string           `json:"reason,omitzero"`
+	SourceCode string           `json:"sourceCode,omitzero"`
+	Effective  trust.Time       `json:"effective"`
+	Recorded   trust.Time       `json:"recorded"`
+	Status     statuslog.Status `json:"status,omitzero"` // in force after this event; absent means unknown
+	Since      trust.Time       `json:"since,omitzero"`
+	Expires    trust.Time       `json:"expires,omitzero"`
+	Successor  *Replacement     `json:"successor,omitzero"`
+}
+
+// A Replacement is the credential that replaces a transferred or superseded one.
+type Replacement struct {
+	Province trust.Province `json:"province"`
+	Subject  trust.Subject  `json:"subject"`
+}
+
+// Page returns up to limit changes that follow the cursor. An empty cursor selects the start. limit is positive. Refusal: Malformed.
+func (l *Log) Page(after string, limit int) (*Page, error) {
+	at, err := parseCursor(after)
+	if err != nil {
+		return nil, err
+	}
+	index, reset, err := l.resume(at)
+	if err != nil {
+		return nil, err
+	}
+	if reset != "" {
+		index, at = 0, cursor{}
+	}
+	w := walk{log: l, histories: map[row][]statuslog.Entry{}, changes: []Change{}, limit: limit}
+	var last *statuslog.Leaf
+	for skip := at.events; index < l.province.Log.Size && !w.full(); index, skip = index+1, 0 {
+		if last, err = l.leaves.leaf(index); err != nil {
+			return nil, err
+		}
+		if at.events, err = w.read(last, skip); err != nil {
+			return nil, fmt.Errorf("reading position %d of %s: %w", last.Position, l.province.Code, err)
+		}
+		if at.events != wholeLeaf {
+			break
+		}
+	}
+	return &Page{
+		Province: l.province.Code, Standing: l.standing, Reset: reset, Changes: w.changes,
+		Next: l.cursorAt(last, at.events).String(), More: index < l.province.Log.Size,
+	}, nil
+}
+
+type row struct {
+	authority string
+	kind      statuslog.Kind
+	subject   trust.Subject
+}
+
+// A walk collects the changes of one page.
+type walk struct {
+	log         *Log
+	histories   map[row][]statuslog.Entry
+	changes     []Change
+	limit, work int
+}
+
+func (w *walk) full() bool { return len(w.changes) >= w.limit || w.work >= maxWork }
+
+// read adds a leaf's events after the first skip. It returns the index of the first event that did not fit, or wholeLeaf.
+func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
+	w.work += 1 + len(leaf.Signed)/64 // an event has about 64 bytes
+	if skip == wholeLeaf || w.log.province.NotCounting.Has(leaf.Position) {
+		return wholeLeaf, nil
+	}
+	batch, err := statuslog.ReadBatch(leaf.Signed)
+	if err != nil {
+		return 0, err
+	}
+	for i, e := range batch.Entries(leaf.Position, leaf.Recorded) {
+		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindSeal {
+			continue
+		}
+		if w.full() {
+			return i, nil
+		}
+		after, err := w.stateAfter(&e)
+		if err != nil {
+			return 0, err
+		}
+		w.changes = append(w.changes, Change{
+			Province: w.log.province.Code, Position: e.Ref.Position, Index: e.Ref.Index,
+			Authority: e.Authority, Kind: e.Kind.String(), Subject: e.Subject,
+			Event: e.Status, Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective, Recorded: e.Recorded,
+			Status: after.Status, Since: after.Since, Expires: after.Expires, Successor: (*Replacement)(after.Successor),
+		})
+	}
+	return wholeLeaf, nil
+}
+
+// stateAfter folds the subject's events up to e. It ignores the clock, because no further change would announce an event that takes
+// effect a few seconds from now. A subject with too many events has the zero state, so that one authority cannot block the feed.
+func (w *walk) stateAfter(e *statuslog.Entry) (_ statuslog.State, err error) {
+	key := row{e.Authority, e.Kind, e.Subject}
+	history, known := w.histories[key]
+	if !known {
+		history, err = w.log.leaves.events(key)
+		if errors.Is(err, state.ErrTooManyEvents) {
+			w.work += maxWork / 4
+		} else if err != nil {
+			return statuslog.State{}, err
+		}
+		w.histories[key] = history
+	}
+	w.work += len(history)
+	end := slices.IndexFunc(history, func(h statuslog.Entry) bool { return h.Ref == e.Ref }) + 1
+	if e.Kind == statuslog.KindDispute && end > 0 {
+		return statuslog.State{Status: e.Status, Since: cmp.Or(statuslog.DisputedSince(history[:end], math.MaxInt64), e.Effective)}, nil
+	}
+	return statuslog.Fold(history[:end], math.MaxInt64), nil
+}

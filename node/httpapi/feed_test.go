@@ -1,0 +1,74 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/feed"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// A polledReader calls waiting when a request begins to wait.
+type polledReader struct {
+	Reader
+	waiting func()
+}
+
+func (r polledReader) Changed() <-chan struct{} {
+	defer r.waiting()
+	return r.Reader.Changed()
+}
+
+func TestFeedWaitsForAChange(t *testing.T) {
+	w := open(t)
+	_, handle := issue(t, w.operated)
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	revoke := func() {
+		if _, err := w.SetStatus(t.Context(), w.operated, statuslog.StatusRevoked, handle); err != nil {
+			t.Error(err)
+		}
+	}
+	f := w.frontWith(t, func(c *Config) { c.Reader = polledReader{c.Reader, sync.OnceFunc(func() { writer.Go(revoke) })} })
+	get := func(query string) (p feed.Page) {
+		read(t, f.send(request{path: "/v1/feed/310000?" + query, token: w.ownToken}), &p)
+		return p
+	}
+	page := get("")
+	for page.More {
+		page = get("after=" + page.Next)
+	}
+	page = get("wait=30&after=" + page.Next)
+	if c := page.Changes; len(c) != 1 || c[0].Subject != revoked(handle)[0].Subject || c[0].Status != statuslog.StatusRevoked || page.Reset != "" {
+		t.Errorf("page %+v, want only the revocation", page)
+	}
+	if err := f.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if end := get("wait=30&after=" + page.Next); len(end.Changes) != 0 || end.Next != page.Next {
+		t.Errorf("page during a shutdown %+v, want an empty one", end)
+	}
+}
+
+type busyLeader struct{ Consistency }
+
+func (busyLeader) Linearize(context.Context) error { return consensus.ErrBusy }
+
+func TestFeedRejections(t *testing.T) {
+	w := open(t)
+	f := w.frontWith(t, func(c *Config) { c.Consistency = busyLeader{c.Consistency} })
+	for path, want := range map[string]int{
+		"310000?limit=0": http.StatusBadRequest, "310000?limit=1001": http.StatusBadRequest, "310000?wait=31": http.StatusBadRequest,
+		"310000?after=7": http.StatusBadRequest, "x": http.StatusBadRequest, "650000": http.StatusForbidden,
+		// A node that may be behind must not reset a reader or sign a file.
+		"310000?after=1.0.99999999.1.0000000000000001": http.StatusServiceUnavailable, "310000/file": http.StatusServiceUnavailable,
+	} {
+		if got := f.send(request{path: "/v1/feed/" + path, token: w.ownToken}); got.Code != want {
+			t.Errorf("%s: status %d %s, want %d", path, got.Code, got.Body, want)
+		}
+		wantProblem(t, f.send(request{path: "/v1/feed/" + path}).Result(), http.StatusUnauthorized, "unauthorized")
+	}
+}
