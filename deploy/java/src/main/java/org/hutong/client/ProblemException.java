@@ -1,0 +1,27 @@
+package org.hutong.client;
+
+import java.io.IOException;
+
+/** An error response from a node or a proxy (docs/http-api.md, Errors). It says nothing about a credential. */
+public final class ProblemException extends IOException {
+    private static final long serialVersionUID = 1;
+
+    /** The HTTP status. */
+    public final int status;
+    /** The node's code, such as wrong-number, or null if the response has none. */
+    public final String code;
+    /** With wrong-number, the batch number that the node expects; otherwise null. */
+    public final Long expected;
+
+    ProblemException(int status, Json problem) {
+        super("HTTP " + status + " " + problem);
+        this.status = status;
+        this.code = problem.members.get("code") instanceof String ? problem.text("code") : null;
+        this.expected = "wrong-number".equals(code) ? problem.number("expected") : null;
+    }
+
+    /** Reports whether the same request may succeed later. */
+    public boolean temporary() {
+        return status == 429 || status >= 500;
+    }
+}

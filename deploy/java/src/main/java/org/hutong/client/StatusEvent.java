@@ -1,0 +1,100 @@
+package org.hutong.client;
+
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.Locale;
+import java.util.Map;
+
+/** A change of one credential's status (docs/formats/status-batch.md). The setters return this event. */
+public final class StatusEvent {
+    /** 有效, 暂扣, 撤销, 注销, 失效, 转出, 吊销, 已变更, 未激活, 其他. */
+    public enum Status {
+        VALID(1), SUSPENDED(2), RESCINDED(3), CANCELLED(4), LAPSED(5), TRANSFERRED(6), REVOKED(7), SUPERSEDED(8), NOT_ACTIVE(9), OTHER(99);
+
+        final int number;
+
+        Status(int number) {
+            this.number = number;
+        }
+    }
+
+    final String member;
+    final String credential;
+    final Status status;
+    Instant effective;
+    Instant expires;
+    String reason;
+    String sourceCode;
+    Map<Object, Object> predecessor;
+    Map<Object, Object> successor;
+    Map<Object, Object> corrects;
+
+    private StatusEvent(String member, String credential, Status status) {
+        this.member = member;
+        this.credential = credential;
+        this.status = status;
+    }
+
+    /** Names the credential by its handle of 32 hexadecimal digits. */
+    public static StatusEvent ofHandle(String handle, Status status) {
+        return new StatusEvent("handle", handle, status);
+    }
+
+    /** Names a credential without a handle by its 证照标识. A signed batch needs the subject instead. */
+    public static StatusEvent ofIdentifier(String identifier, Status status) {
+        return new StatusEvent("identifier", identifier, status);
+    }
+
+    /** Names the credential by its subject of 64 hexadecimal digits, which statusByIdentifier returns to its authority. */
+    public static StatusEvent ofSubject(String subject, Status status) {
+        return new StatusEvent("subject", subject, status);
+    }
+
+    /** Sets when the change took effect. The default is the time of signing. */
+    public StatusEvent effective(Instant time) {
+        effective = time.truncatedTo(ChronoUnit.SECONDS);
+        return this;
+    }
+
+    /** Sets when the credential itself ends. */
+    public StatusEvent expires(Instant time) {
+        expires = time.truncatedTo(ChronoUnit.SECONDS);
+        return this;
+    }
+
+    /** Sets the reason. Every province can read it, so it must contain no personal data. */
+    public StatusEvent reason(String text) {
+        reason = "".equals(text) ? null : text;
+        return this;
+    }
+
+    /** Sets the status code of the authority's own system. */
+    public StatusEvent sourceCode(String code) {
+        sourceCode = "".equals(code) ? null : code;
+        return this;
+    }
+
+    /** Names the credential that a VALID one replaces. */
+    public StatusEvent predecessor(String province, String subject) {
+        predecessor = Json.map("province", province, "subject", subject);
+        return this;
+    }
+
+    /** Names the credential that replaces a TRANSFERRED or SUPERSEDED one. */
+    public StatusEvent successor(String province, String subject) {
+        successor = Json.map("province", province, "subject", subject);
+        return this;
+    }
+
+    /** Reverses an earlier event about the credential. */
+    public StatusEvent corrects(long position, long index) {
+        corrects = Json.map("position", position, "index", index);
+        return this;
+    }
+
+    Map<Object, Object> json() {
+        return Json.map(member, credential, "status", status.name().toLowerCase(Locale.ROOT).replace('_', '-'),
+            "effective", effective, "expires", expires, "reason", reason, "sourceCode", sourceCode,
+            "predecessor", predecessor, "successor", successor, "corrects", corrects);
+    }
+}

@@ -1,0 +1,91 @@
+package org.hutong.client;
+
+import static java.util.Collections.singletonList;
+import static org.hutong.client.Check.equal;
+import static org.hutong.client.Check.fails;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Paths;
+import java.time.Instant;
+import java.util.Collections;
+import java.util.List;
+import java.util.Random;
+import java.util.concurrent.FutureTask;
+import org.hutong.client.StatusEvent.Status;
+import org.hutong.client.Verdict.Result;
+
+/** Tests the client against the demo, without BouncyCastle. Arguments: node, another node of its cluster, authority, documents. */
+final class ClientTest {
+    private static final String PROVINCE = "310000";
+    private static final String HANDLE = "000102030405060708090a0b0c0d0e0f";
+
+    public static void main(String[] args) throws Exception {
+        json();
+        String token = System.getenv("HUTONG_TOKEN");
+        HutongClient anonymous = new HutongClient(args[0], null);
+        verify(anonymous, args[3]);
+        equal("no token", fails("no token", ProblemException.class, () -> anonymous.feed(PROVINCE, null, 0)).code, "unauthorized");
+        pushAndFollow(new HutongClient(args[0], token), new HutongClient(args[1], token), args[2]);
+    }
+
+    private static void json() {
+        String deep = String.join("", Collections.nCopies(100_000, "{\"a\":"));
+        for (String bad : new String[] {"", "<html>", "{}x", "{\"a\":1,\"a\":2}", "{\"a\":1,}", "{\"a\":[1 2]}", "{\"a\":\"\\x\"}", deep}) {
+            fails("malformed JSON", IllegalArgumentException.class, () -> Json.parse(bad));
+        }
+        String good = "{\"a\":[1,true,{}],\"b\":\"𠮷\\n\\u0022\"}";
+        equal("escapes", Json.parse(good).text("b"), "𠮷\n\"");
+        Random random = new Random(1);
+        for (int i = 0; i < 20_000; i++) {
+            char[] text = good.toCharArray();
+            text[random.nextInt(text.length)] = (char) random.nextInt(128);
+            Json parsed;
+            try {
+                parsed = Json.parse(new String(text));
+            } catch (IllegalArgumentException rejected) {
+                continue;
+            }
+            equal("round trip", Json.parse(parsed.toString()).members, parsed.members);
+        }
+    }
+
+    private static void verify(HutongClient node, String documents) throws IOException {
+        equal("a file", node.verify(Files.readAllBytes(Paths.get(documents, "sealed.ofd"))).result(), Result.VALID);
+        byte[] photo = Files.readAllBytes(Paths.get(documents, "photo.jpg"));
+        equal("a photo", node.verify(photo).result(), Result.VALID);
+        equal("before its issue", node.verify(photo, Collections.singletonMap("validAt", "2001-01-01T00:00:00Z")).result(), Result.INVALID);
+        Verdict forged = node.verify(Files.readAllBytes(Paths.get(documents, "altered.ofd")));
+        equal("a forgery", forged.result() + " " + forged.reasons().get(0).text("code"), "INVALID content-altered");
+        equal("a text", node.verify("不是证照").result(), Result.NOT_READ);
+    }
+
+    private static void pushAndFollow(HutongClient node, HutongClient other, String authority) throws Exception {
+        FeedPage first = node.feed(PROVINCE, null, 0);
+        equal("the first page resets and is current", first.reset() && first.current(), true);
+        FutureTask<FeedPage> poll = new FutureTask<>(() -> other.feed(PROVINCE, first.next(), 30));
+        new Thread(poll).start();
+        equal("a poll without changes", node.feed(PROVINCE, first.next(), 1).next(), first.next());
+
+        String reason = "伪造\"材料\"";
+        List<StatusEvent> revoke = singletonList(StatusEvent.ofHandle(HANDLE, Status.REVOKED).reason(reason).effective(Instant.now()));
+        Json receipt = node.push(authority, "java-1", revoke);
+        equal("a repeated push", other.push(authority, "java-1", revoke).number("position"), receipt.number("position"));
+        equal("another node accepts the cursor", poll.get().reset(), false);
+        equal("the change", poll.get().changes().get(0).text("reason"), reason);
+        equal("the status", other.status(PROVINCE, HANDLE).objects("statuses").get(0).text("statusZh"), "吊销");
+
+        StatusEvent lift = StatusEvent.ofHandle(HANDLE, Status.VALID);
+        equal("a reused key", fails("push", ProblemException.class, () -> node.push(authority, "java-1", singletonList(lift))).code, "key-reused");
+        node.push(authority, "java-2", singletonList(lift));
+        FeedPage page = other.feed(PROVINCE, poll.get().next(), 30);
+        equal("a revocation is final", page.changes().get(0).text("status"), "revoked");
+        node.push(authority, "java-3", singletonList(lift.corrects(receipt.number("position"), receipt.number("first"))));
+        page = other.feed(PROVINCE, page.next(), 30);
+        equal("a correction", page.changes().get(0).text("status"), "valid");
+
+        node.push(authority, "java-4", singletonList(StatusEvent.ofIdentifier("JAVA.1", Status.NOT_ACTIVE)));
+        String subject = other.feed(PROVINCE, page.next(), 30).changes().get(0).text("subject");
+        equal("by identifier", other.statusByIdentifier(PROVINCE, "JAVA.1").text("subject"), subject);
+    }
+}
