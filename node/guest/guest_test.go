@@ -2,6 +2,7 @@ package guest
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"log/slog"
 	"net"
@@ -17,6 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
+var withNodes = flag.Bool("nodes", false, "run the test that starts four nodes")
+
 type platform struct{}
 
 func (platform) Ask(context.Context, ask.Question) ask.Answer {
@@ -25,6 +28,9 @@ func (platform) Ask(context.Context, ask.Question) ask.Answer {
 
 // A province asks a guest through a host of three nodes, which have only the guest's head key.
 func TestQuestionThroughAHost(t *testing.T) {
+	if !*withNodes {
+		t.Skip("needs -nodes")
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	check := func(err error) {
