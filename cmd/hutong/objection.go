@@ -18,7 +18,7 @@ func objectionCommand() *cobra.Command {
 }
 
 func objectionFile() *cobra.Command {
-	var claim objections.Claim
+	var claim objections.Complaint
 	c := command("file --node URL --item NAME --ground TEXT IDENTIFIER", cobra.ExactArgs(1), "Send an objection to the credential's home province")
 	c.Flags().StringVar(&claim.Item, "item", "", "name of the faulty item, such as certificateHolderName")
 	c.Flags().StringVar(&claim.Ground, "ground", "", "what is wrong, in at most 500 characters")

@@ -14,7 +14,7 @@ type Objections struct {
 }
 
 // File files an objection. The idempotency key makes a retry safe; see NewKey.
-func (o Objections) File(ctx context.Context, key string, claim objections.Claim) (objections.Objection, error) {
+func (o Objections) File(ctx context.Context, key string, claim objections.Complaint) (objections.Objection, error) {
 	return call[objections.Objection](ctx, o.Client, request{path: "/v1/objections", token: o.Token, key: key, json: claim})
 }
 

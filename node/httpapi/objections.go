@@ -24,7 +24,7 @@ func objectionCaller(c *call) objections.Caller {
 }
 
 func (h *objectionHandler) file(c *call) error {
-	var claim objections.Claim
+	var claim objections.Complaint
 	key, err := idempotencyKey(c.r)
 	if err := cmp.Or(err, c.readJSON(h.bodies, ask.MaxBody, &claim)); err != nil {
 		return err

@@ -60,7 +60,7 @@ var routeDocs = []routeDoc{
 	{pattern: "POST /v1/holder-codes", zh: "签发持证人授权码", en: "Issue a holder's code", in: HolderCodeRequest{}, out: HolderCode{}, token: "holder platform"},
 	{pattern: "GET /v1/consents", zh: "待持证人确认的请求", en: "List the requests that wait for a holder", query: "after", out: Consents{}, token: "holder platform"},
 	{pattern: "POST /v1/consents/{id}", zh: "提交持证人的决定", en: "Store a holder's decision", in: services.ConsentDecision{}, out: services.ConsentDecision{}, token: "holder platform"},
-	{pattern: "POST /v1/objections", zh: "提出异议", en: "File an objection", header: "Idempotency-Key", in: objections.Claim{}, out: objections.Objection{},
+	{pattern: "POST /v1/objections", zh: "提出异议", en: "File an objection", header: "Idempotency-Key", in: objections.Complaint{}, out: objections.Objection{},
 		token: "authority, asker or holder platform"},
 	{pattern: "GET /v1/objections", zh: "提出和收到的异议", en: "List the objections that the caller filed or received", query: "before", out: objections.ObjectionPage{},
 		token: "authority, asker or holder platform"},

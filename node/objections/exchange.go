@@ -19,7 +19,7 @@ import (
 // A filing is the body of a question (docs/formats/objection.md).
 type filing struct {
 	Nonce trust.Digest `json:"nonce"`
-	Claim Claim        `json:"claim"`
+	Claim Complaint    `json:"claim"`
 }
 
 // A progress is the body of an answer.

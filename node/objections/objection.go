@@ -55,8 +55,8 @@ func (s State) open() bool              { return len(states[s].next) > 0 }
 func (s State) disputes() bool          { return s == Accepted || s == Checking }
 func (s State) leadsTo(next State) bool { return slices.Contains(states[s].next, next) }
 
-// A Claim says what is wrong with a credential. It is personal data.
-type Claim struct {
+// A Complaint says what is wrong with a credential. It is personal data.
+type Complaint struct {
 	Identifier string       `json:"identifier"`        // GB/T 36904
 	Item       string       `json:"item"`              // the name of the faulty item, such as certificateHolderName
 	Ground     string       `json:"ground"`            // one line
@@ -90,7 +90,7 @@ type Objection struct {
 	Filer       string          `json:"filer"` // 统一社会信用代码, or Holders
 	Home        trust.Province  `json:"home"`
 	Issuer      string          `json:"issuer"`
-	Claim       Claim           `json:"claim"`
+	Claim       Complaint       `json:"claim"`
 	State       State           `json:"state"`
 	ZH          string          `json:"zh"`
 	EN          string          `json:"en"`
@@ -112,7 +112,7 @@ type Caller struct {
 }
 
 // check returns the issuer that the identifier names. Its errors contain no input.
-func (c Claim) check() (issuer string, _ error) {
+func (c Complaint) check() (issuer string, _ error) {
 	licence, _, err := identifier.ParseLicence(c.Identifier)
 	if err != nil {
 		return "", trust.BadField("identifier", "want an identifier of GB/T 36904")

@@ -79,7 +79,7 @@ func (s *Service) Collector() prometheus.Collector { return s.counts }
 
 // File stores an objection and tries once to deliver it. Run retries. The same caller, non-empty key and claim return the same
 // objection. Refusals: Malformed, UnknownAuthority, KeyReused, NotReady, state.QuotaUsed.
-func (s *Service) File(ctx context.Context, who Caller, key string, claim Claim) (none Objection, _ error) {
+func (s *Service) File(ctx context.Context, who Caller, key string, claim Complaint) (none Objection, _ error) {
 	r, err := s.newRecord(s.cfg.Own, who.Filer, filing{Nonce: sm3.Sum([]byte(cmp.Or(key, rand.Text()))), Claim: claim})
 	if err != nil {
 		return none, err
