@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/identifier"
 )
 
@@ -170,7 +171,7 @@ func match(claimed, stored map[string]string) ask.Match {
 }
 
 func (s *Store) copy(ctx context.Context, q *ask.Question) ask.Answer {
-	operation, request := "downloadfile", map[string]string{dialect.Identifier: q.Identifier, "certificateCopyCause": q.Purpose}
+	operation, request := "downloadfile", map[string]string{dialect.Identifier: q.Identifier, "certificateCopyCause": copies.CauseOf(q).String()}
 	if s.dialect == dialect.CertShare {
 		operation = "downloadFile"
 	}
