@@ -75,10 +75,14 @@ api:
   # secondOfficer: true              # final status changes need a second officer, the same on all nodes: docs/console/issue.md
   # statusLists: https://status.example/v1/status-lists # public address of this route, the same on all nodes: docs/formats/status-list.md
   rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; perSecond 0: no limit
+  # sharing: {publicURL: "https://hutong.example"} # serve GB/T 36906 and CertShare: docs/sharing.md
   # HTTPS, proxies and single sign-on: docs/console/signin.md
   # tls: {certificate: api.crt, key: keys/api.key, selfSigned: [10.31.0.1]} # omit selfSigned if a CA issues the certificate
   # trustedProxies: [10.31.0.250/32] # front ends that set X-Forwarded-For and X-Forwarded-Proto
   # oidc: {issuer: "https://id.example", clientID: hutong, redirectURL: "https://hutong.example/v1/session/oidc/callback", roles: [{group: platform, role: operator}]}
+
+# The licence store of the province: docs/sharing.md
+# store: {dialect: gbt36906, address: "https://store.example/license/national", tokenFile: keys/store-token}
 
 keys:
   head: [keys/head.pem]              # shared by the cluster

@@ -22,7 +22,8 @@ func (s *Server) serveSharing(c *call) error {
 			return body, err
 		},
 		Verify: func(ctx context.Context, file []byte, authority string) (*verdict.Verdict, error) {
-			return h.judgeFor(c.r.WithContext(ctx), authority, verdict.Request{Credential: string(file)}, nil)
+			in := verdict.Request{Credential: string(file), Disclose: true} // for the cause of a copy
+			return h.judgeFor(c.r.WithContext(ctx), authority, in, nil)
 		},
 	})
 	return nil

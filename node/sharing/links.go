@@ -27,9 +27,11 @@ const (
 
 // A ticket is the encrypted content of a download link. The question is asked when the link is fetched, so no node keeps a file.
 type ticket struct {
-	Token    string // withdrawing it ends the link
-	Expires  trust.Time
-	Question ask.Question
+	Token   string // withdrawing it ends the link
+	Expires trust.Time
+
+	Home, Identifier, Purpose, Clerk, HolderCode, Format string     `json:",omitempty"`
+	Until                                                trust.Time `json:",omitempty"`
 }
 
 func statusQuestion(q ask.Question) ask.Question {
@@ -45,7 +47,10 @@ func (x *exchange) checkedLink(q ask.Question) (any, error) {
 }
 
 func (x *exchange) link(q ask.Question) (any, error) {
-	plain, err := json.Marshal(ticket{x.token, x.cfg.Now().Add(linkLife), q})
+	plain, err := json.Marshal(ticket{
+		Token: x.token, Expires: x.cfg.Now().Add(linkLife), Home: string(q.Home), Identifier: q.Identifier,
+		Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Format: q.Format, Until: q.Until,
+	})
 	base := "http://" + x.r.Host
 	if x.r.TLS != nil {
 		base = "https://" + x.r.Host
@@ -95,7 +100,10 @@ func (x *exchange) redeem(id string) (ask.Question, error) {
 	if first, err := x.cfg.Spend(x.r.Context(), [16]byte(name[:]), t.Expires); err != nil || !first {
 		return ask.Question{}, cmp.Or(err, errLink)
 	}
-	return t.Question, nil
+	return ask.Question{
+		Operation: ask.Copy, Home: trust.Province(t.Home), Identifier: t.Identifier,
+		Purpose: t.Purpose, Clerk: t.Clerk, HolderCode: t.HolderCode, Format: t.Format, Until: t.Until,
+	}, nil
 }
 
 // spentLinks remembers the used links of a single process.

@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/hutong-project/hutong/node/sharing/dialect"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -59,8 +62,29 @@ func verifyFile(x *exchange, member string) (any, error) {
 		code.Words += "；" + r.ZH
 		summary += " " + string(r.Code)
 	}
-	code.Words += " [" + summary + "]"
+	code.Words += remarks(v) + " [" + summary + "]"
 	return result(code), nil
+}
+
+// remarks returns what the clerk must know besides the reasons.
+func remarks(v *verdict.Verdict) (text string) {
+	local := func(t trust.Time) string { return t.Std().In(trust.China).Format(time.DateTime) }
+	if !v.DisputedSince.IsZero() {
+		text += "；自" + local(v.DisputedSince) + "起存在异议"
+	}
+	switch c := v.Credential; {
+	case c == nil:
+	case c.Copy != nil:
+		if !c.Copy.Until.IsZero() {
+			text += "；加注件有效期至" + local(c.Copy.Until)
+		}
+		if c.Copy.Cause != "" {
+			text += "；" + c.Copy.Cause
+		}
+	case !strings.HasPrefix(c.Format, "ofd"): // a forged picture can show a genuine code
+		text += "；仅核验了其中的证照码，未核验版面内容"
+	}
+	return text
 }
 
 func fileResult(v *verdict.Verdict) dialect.Codes {

@@ -1,0 +1,43 @@
+package dialect
+
+import (
+	"bytes"
+	"encoding/json"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+var rejected = []string{
+	``, `{`, `{"a":1,}`, `{"a":1]`, `{"a"}`, `{"a":}`, `{1:2}`, `[1,]`, `]`, `{}{}`, `{"a":1,"a":1}`, "\"\xff\"",
+	strings.Repeat("[", 20) + strings.Repeat("]", 20),
+}
+
+func TestJSONRejects(t *testing.T) {
+	for _, text := range append(rejected, "["+strings.Repeat("0,", maxValues)+"0]") {
+		var r Reader
+		if r.JSON([]byte(text)) != nil || r.Err == nil {
+			t.Errorf("accepted %.40q", text)
+		}
+	}
+}
+
+// FuzzJSON checks that accepted text means the same to the standard library.
+func FuzzJSON(f *testing.F) {
+	for _, text := range append(rejected, `{"a":[1.0,"示",null,{},[]]}`) {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		var r Reader
+		got := r.JSON(text)
+		if r.Oddities != nil {
+			return
+		}
+		var want any
+		d := json.NewDecoder(bytes.NewReader(bytes.TrimSpace(text)))
+		d.UseNumber()
+		if err := d.Decode(&want); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %v, want %v, %v", got, want, err)
+		}
+	})
+}
