@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/node/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -81,7 +81,7 @@ func remarks(v *verdict.Verdict) (text string) {
 		if c.Copy.Cause != "" {
 			text += "；" + c.Copy.Cause
 		}
-	case !strings.HasPrefix(c.Format, "ofd"): // a forged picture can show a genuine code
+	case c.Format != ofd.Format: // a forged picture can show a genuine code
 		text += "；仅核验了其中的证照码，未核验版面内容"
 	}
 	return text
