@@ -55,6 +55,9 @@ func New(cfg Config) (*Node, error) {
 	exchange := &exchanger{registry: reg, net: net, fetcher: fetch, receiver: receive, pusher: push, report: report, clock: cfg.Clock, log: log}
 	serve := &server{own: cfg.Own, registry: reg, net: net, keys: cfg.SubjectKeys, records: cfg.Records}
 
+	n := &Node{cfg: cfg, net: net, report: report, pusher: push, exchanger: exchange}
+	n.admit(reg.View()) // before the handlers, which would reject a listed peer
+
 	transport.Handle(net, wire.HeadProtocol, receive.serveHead)
 	net.Serve(wire.ExchangeProtocol, exchange.serveExchange)
 	transport.Handle(net, wire.NationalProtocol, serve.national)
@@ -66,8 +69,6 @@ func New(cfg Config) (*Node, error) {
 	transport.Handle(net, wire.StatusListProtocol, serve.statusList)
 	transport.Handle(net, wire.UseProtocol, serve.use)
 
-	n := &Node{cfg: cfg, net: net, report: report, pusher: push, exchanger: exchange}
-	n.admit(reg.View())
 	cfg.Registerer.MustRegister(collector{n})
 	return n, nil
 }
