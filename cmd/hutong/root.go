@@ -36,7 +36,7 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 func rootCommand() *cobra.Command {
 	root := group("hutong", "Verify electronic credentials of every province, and run a province's node",
 		nationalCommand(), provinceCommand(), issuerCommand(), holderCommand(), verifyCommand(), askCommand(), objectionCommand(), statusCommand(),
-		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), nodeCommand(), guestCommand(), demoCommand(), versionCommand())
+		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), nodeCommand(), guestCommand(), storeCommand(), demoCommand(), versionCommand())
 	root.SilenceErrors, root.SilenceUsage = true, true
 	flags := root.PersistentFlags()
 	output := flags.StringP("output", "o", "table", "table or json (one object on standard output)")

@@ -34,6 +34,7 @@ type Node struct {
 	// If Binary is set, the node is a child process: `Binary node --config ConfigFile`. It logs to ConfigFile + ".log".
 	Binary string
 	Env    []string // added to the child's environment
+	Args   []string // replace the arguments, to run another server such as a licence store
 
 	// Otherwise the node runs in this process.
 	Logger *slog.Logger // required
@@ -119,6 +120,9 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 	}
 	defer log.Close()
 	cmd := exec.Command(n.Binary, "node", "--config", n.ConfigFile)
+	if n.Args != nil {
+		cmd = exec.Command(n.Binary, n.Args...)
+	}
 	cmd.Env, cmd.SysProcAttr = append(os.Environ(), n.Env...), childAttributes()
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {

@@ -41,6 +41,9 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	for _, g := range cp.Authorities {
 		p.AddAuthority(g)
 	}
+	if cp.Store != "" {
+		f.Stores[p.Code] = newStore(p)
+	}
 	served := []*trusttest.Province{p}
 	for _, partner := range cp.Hosts {
 		hosted := f.Admit(partner.Code)
@@ -52,7 +55,18 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	if err != nil {
 		return err
 	}
+	log := cmp.Or(plan.Logger, slog.New(slog.DiscardHandler))
+	if s := f.Stores[p.Code]; s != nil {
+		if err := s.start(c.Dir, cp.Store, &shared, log); err != nil {
+			return err
+		}
+	}
 	if plan.Questions {
+		asker := Asker{Code: trusttest.AuthorityCode(p.Code, 9000)}
+		if asker.Token, err = access.AddAskerToken(shared.API.Tokens, "test-asker", asker.Code); err != nil {
+			return err
+		}
+		f.Askers[p.Code], shared.API.Sharing = asker, &config.Sharing{}
 		shared.Keys.Encryption = []string{filepath.Join(c.Dir, "encryption.pem")}
 		if err := keyfile.SaveSM2(shared.Keys.Encryption[0], p.EncryptionKey(), []byte(Passphrase)); err != nil {
 			return err
@@ -66,7 +80,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 		return err
 	}
 	for _, n := range c.Nodes {
-		n.Binary, n.Logger = plan.Binary, cmp.Or(plan.Logger, slog.New(slog.DiscardHandler))
+		n.Binary, n.Logger = plan.Binary, log
 		if cp.Configure != nil {
 			cp.Configure(&n.Config)
 		}

@@ -31,7 +31,7 @@ type Plan struct {
 	Roots    [][]byte        // DER of the national roots; nil means the world's root, with a CA below it for each cluster
 	Policy   national.Policy // zero means the default policy with a head every 2 s
 	Logger   *slog.Logger    // for in-process nodes; nil discards their logs
-	// Questions gives each cluster an encryption key, which Publish adds to its trust lists.
+	// Questions gives each cluster an encryption key, which Publish adds to its trust lists, an asker and the sharing interface.
 	Questions bool
 }
 
@@ -44,6 +44,7 @@ type ClusterPlan struct {
 	Types       []string             // credential type patterns that it may grant; nil means all
 	Authorities []trusttest.Grant    // requires Plan.Roots to be nil
 	Hosts       []Partner            // hosted jurisdictions
+	Store       string               // dialect of its licence store: gbt36906, certshare, or empty for none
 	Configure   func(*config.Config) // edits each node's configuration; may be nil
 }
 
@@ -67,6 +68,8 @@ type Node = localnet.Node
 type Federation struct {
 	*trusttest.World
 	localnet.Federation
+	Stores map[trust.Province]*Store
+	Askers map[trust.Province]Asker // with Plan.Questions
 
 	questions bool
 }
@@ -81,9 +84,10 @@ func New(plan Plan) (*Federation, error) {
 		plan.Policy.FormatVersion = max(plan.Policy.FormatVersion, list.EncryptionFormat)
 	}
 	f := &Federation{questions: plan.Questions, World: trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots})}
+	f.Stores, f.Askers = map[trust.Province]*Store{}, map[trust.Province]Asker{}
 	for _, c := range plan.Clusters {
 		if err := f.addCluster(plan, c); err != nil {
-			return nil, fmt.Errorf("building the cluster of %s: %w", c.Province, err)
+			return nil, fmt.Errorf("building the cluster of %s: %w", c.Province, errors.Join(err, f.Close()))
 		}
 	}
 	pin := f.NextNational(nil).Digest.String()
@@ -119,6 +123,9 @@ func (f *Federation) Publish(ctx context.Context, l *list.List) error {
 	p := f.Provinces[l.Province]
 	if f.questions && l.EncryptionKey == nil {
 		l.EncryptionKey = p.EncryptionKey().Public()
+	}
+	if s := f.Stores[p.Code]; s != nil && l.SubjectKeyDigest.IsZero() {
+		l.SubjectKeyDigest = s.subjectKey
 	}
 	raw, err := l.Sign(p.ListKey())
 	if err != nil {

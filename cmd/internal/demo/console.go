@@ -17,18 +17,51 @@ type Console struct {
 	Line             // step "console", at: the province
 	URL       string `json:"url"`
 	Documents string `json:"documents"` // directory of the files to drop on the page
-	Tokens    string `json:"tokens"`    // directory of operator.token and officer.token
+	Tokens    string `json:"tokens"`    // directory of operator.token, officer.token, asker.token and holders.token
 }
 
-// writeTokens writes the tokens for signing in to m's console into dir. It must run before m's nodes start.
-func (m *member) writeTokens(dir string) error {
+// writeTokens writes the tokens for signing in to m's console, and those of the visit, into dir. It must run before m's nodes start.
+func (w *world) writeTokens(m *member, dir string) error {
 	operator, err := access.AddOperatorToken(m.TokensFile(), "operator")
 	if err != nil {
 		return err
 	}
 	return errors.Join(
+		keyfile.Write(filepath.Join(dir, "asker.token"), []byte(w.visit.hallToken+"\n")),
+		keyfile.Write(filepath.Join(dir, "holders.token"), []byte(w.visit.holdersToken+"\n")),
 		keyfile.Write(filepath.Join(dir, "operator.token"), []byte(operator+"\n")),
 		keyfile.Write(filepath.Join(dir, "officer.token"), []byte(m.authority.token+"\n")))
+}
+
+// Sharing is the line of --serve --json that describes the citizen's titles in the store of 广东.
+type Sharing struct {
+	Line              // step "sharing"
+	URL        string `json:"url"`  // a node of 上海
+	Home       string `json:"home"` // a node of 广东
+	Identifier string `json:"identifier"`
+	Revoked    string `json:"revoked"` // identifier of the revoked title
+	Type       string `json:"type"`
+	Name       string `json:"name"`
+	Number     string `json:"number"`
+}
+
+// showSharing prints a request in GB/T 36906 that 上海 forwards to 广东.
+func (s *story) showSharing(tokens string) error {
+	v := &s.visit
+	url := v.away.cluster.Nodes[0].Client.Base()
+	if s.json {
+		return json.NewEncoder(s.out).Encode(Sharing{
+			Line: Line{Step: "sharing", From: string(v.home.Code), At: string(v.away.Code)}, URL: url, Home: v.home.cluster.Nodes[0].Client.Base(),
+			Identifier: v.kept, Revoked: v.revoked, Type: typeTitle, Name: holder, Number: holderNumber,
+		})
+	}
+	_, err := fmt.Fprintf(s.out, `
+在上海查广东的证照 ask 上海 in GB/T 36906 about %s %s from 广东
+  curl -s %s/license/national/queryinfo \
+    -H "Authorization: Bearer $(cat %s/officer.token)" \
+    -d '{"data":{"certificateIdentifier":"%s"}}'
+`, holder, holderNumber, url, tokens, v.kept)
+	return err
 }
 
 // showConsole prints where m's console is and what to try there. It names localhost, which browsers treat as secure.
@@ -44,6 +77,7 @@ func (s *story) showConsole(m *member, tokens string) error {
 把这些文件拖到页面上 drop these files on it: %s
   sealed.ofd    有效 valid: a licence with an electronic seal
   photo.jpg     有效 valid: a photo of a code
+  copy.pdf      有效 valid: an annotated copy (加注件) from 广东
   revoked.jpg   无效 invalid: revoked in another province
   altered.ofd   无效 invalid: forged after sealing
 

@@ -1,5 +1,5 @@
 // Package demo runs a whole federation for about a minute: a national coordinator that signs with two of three keys, three provinces of
-// three nodes each, their issuing authorities, and a few credentials.
+// three nodes each, their issuing authorities, a licence store, and a few credentials.
 //
 // The demo uses the same ceremonies as the commands. Each node is a separate process with its own data directory, and all requests use
 // HTTP on loopback. All files are in one temporary directory. The demo picks free ports, so several demos can run at once.
@@ -41,6 +41,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	s := &story{world: new(world), report: &report{out: o.Out, json: o.JSON}, valid: map[*member]issued{}, keep: o.Keep}
 	defer func() {
 		_ = s.Close() // after an interrupt, nodes that are still starting do not exit cleanly
+		_ = s.visit.store.Stop()
 		err = errors.Join(err, os.RemoveAll(dir))
 	}()
 	if err := s.create(dir, o.Binary); err != nil {
@@ -50,13 +51,14 @@ func Run(ctx context.Context, o Options) (err error) {
 	host.operated = true
 	if o.Serve {
 		s.keep = cmp.Or(o.Keep, filepath.Join(dir, "documents"))
-		if err := host.writeTokens(dir); err != nil {
+		if err := s.writeTokens(host, dir); err != nil {
 			return err
 		}
 	}
 	start := time.Now()
 	for _, chapter := range []func(context.Context) error{
-		s.found, s.judgedEverywhere, s.documents, s.rejected, s.revoked, s.suspendedAndReinstated, s.used, s.leaderKilled, s.issuerWithdrawn,
+		s.found, s.judgedEverywhere, s.documents, s.rejected, s.revoked, s.suspendedAndReinstated, s.used, s.visited,
+		s.leaderKilled, s.issuerWithdrawn,
 	} {
 		if err := chapter(ctx); err != nil {
 			return err
@@ -64,9 +66,9 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	if err = s.summary(time.Since(start)); err == nil && o.Serve {
 		s.printNodes()
-		err = s.showConsole(host, dir)
+		err = errors.Join(s.showSharing(dir), s.showConsole(host, dir))
 		for err == nil && localnet.Sleep(ctx, time.Second) == nil {
-			err = s.Exited()
+			err = errors.Join(s.Exited(), s.visit.store.Exited())
 		}
 	} else {
 		s.heading("在浏览器里试用控制台 to try the console in a browser: hutong demo --serve")

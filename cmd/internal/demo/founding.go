@@ -54,7 +54,11 @@ func (w *world) admit(m *member) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.coordinator.Admit(request, coordinator.Terms{Types: []string{m.typeCode}}, w.passphrase, now())
+	types := []string{m.typeCode}
+	if m == w.visit.home {
+		types = []string{typeIdentity, m.typeCode}
+	}
+	_, err = w.coordinator.Admit(request, coordinator.Terms{Types: types}, w.passphrase, now())
 	return err
 }
 
@@ -83,9 +87,18 @@ func (w *world) launch(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if _, err := m.AddEncryptionKey(w.passphrase, now()); err != nil {
+			return err
+		}
+		if m == w.visit.home {
+			if _, err := m.AddSubjectKey(w.passphrase, now()); err != nil {
+				return err
+			}
+		}
 		for i, n := range m.cluster.Nodes {
 			n.Name, n.ConfigFile, n.Config = m.State.Nodes[i].ID, files[i], m.Cluster.NodeConfig(i)
 			n.Config.Cluster.Heartbeat, n.Config.Federation.Exchange = config.Duration(heartbeat), config.Duration(exchange)
+			w.visit.configure(m, &n.Config)
 			if err := errors.Join(n.Configure(), n.Start()); err != nil {
 				return err
 			}
@@ -100,13 +113,17 @@ func (w *world) launch(ctx context.Context) error {
 	})
 }
 
-// publishFirstList grants the authorities of m. Sealed documents have no status log, which their verdicts report.
+// publishFirstList grants the authorities of m. The sealed documents of 上海 have no status log, which their verdicts report.
 func (w *world) publishFirstList(ctx context.Context, m *member) error {
 	types, sealed := []string{m.typeCode}, []string{ofd.Format}
 	grants := map[*issuer]province.AnchorGrant{m.authority: {Types: types, Formats: []string{authority.FormatCode, authority.FormatSDJWT}}}
 	if m.sealer != nil {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Coverage: list.CoverageNone}
 		grants[m.sealMaker] = province.AnchorGrant{Roles: []list.Role{list.RoleSealMaker}, Formats: sealed, Coverage: list.CoverageNone}
+	}
+	if m == w.visit.home {
+		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Signer: list.SignerOperator}
+		grants[w.visit.police] = province.AnchorGrant{Types: []string{typeIdentity}, Formats: sealed}
 	}
 	for a, g := range grants {
 		request, err := os.ReadFile(filepath.Join(m.Dir(), a.ID, authority.RequestFile))

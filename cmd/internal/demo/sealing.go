@@ -9,28 +9,34 @@ import (
 	"github.com/hutong-project/hutong/trust/identifier"
 )
 
-// sealedDocuments returns a document with an electronic seal, and a copy whose page was altered after sealing.
-func (s *story) sealedDocuments(m *member) (good, altered string, err error) {
-	signer, err := m.sealer.SigningKey()
+// seal returns a licence of the holder with the electronic seal of an authority of m.
+func (m *member) seal(by *issuer, typeCode, title string, serial int) (ofdbuild.Files, error) {
+	signer, err := by.SigningKey()
 	if err != nil {
-		return "", "", err
+		return nil, err
 	}
 	maker, err := m.sealMaker.SigningKey()
 	if err != nil {
-		return "", "", err
+		return nil, err
 	}
-	number, err := identifier.NewLicence(m.typeCode, m.sealer.Request.Authority, "20260001", 1)
+	number, err := identifier.NewLicence(typeCode, by.Request.Authority, fmt.Sprint(20260000+serial), 1)
 	if err != nil {
-		return "", "", err
+		return nil, err
 	}
 	start := now().Add(-time.Minute)
-	certificate := m.sealer.certificate
+	certificate := by.certificate
 	info := ofdbuild.SealInfo{Version: 4, Name: "演示专用章", Signers: [][]byte{certificate}, Created: start, From: start, Until: start.Add(year)}
 	seal, err := ofdbuild.Sign(info.DER(), maker, m.sealMaker.certificate)
 	if err != nil {
-		return "", "", fmt.Errorf("making a seal: %w", err)
+		return nil, fmt.Errorf("making a seal: %w", err)
 	}
-	files, err := ofdbuild.Document("ZZBS", number.Text(), "证照名称", m.kind, "持证主体", holder, "有效期截止日期", "20991231").Seal(seal, signer, certificate, now())
+	document := ofdbuild.Document("ZZBS", number.Text(), "证照名称", title, "持证主体", holder, "持证主体代码", holderNumber, "证照有效期截止日期", "20991231")
+	return document.Seal(seal, signer, certificate, now())
+}
+
+// sealedDocuments returns a document with an electronic seal, and a copy whose page was altered after sealing.
+func (s *story) sealedDocuments(m *member) (good, altered string, err error) {
+	files, err := m.seal(m.sealer, m.typeCode, m.kind, 1)
 	if err != nil {
 		return "", "", fmt.Errorf("sealing a document: %w", err)
 	}

@@ -56,6 +56,7 @@ type world struct {
 	coordinator *coordinator.Coordinator
 	national    []byte // envelope of the national list
 	members     []*member
+	visit       visit
 }
 
 // A member is a province with its nodes and authorities.
@@ -66,7 +67,7 @@ type member struct {
 	kind, typeCode    string // of its credentials
 	authority         *issuer
 	operated          bool    // the cluster signs the authority's batches, so an officer can change a status in the console
-	sealer, sealMaker *issuer // only in the first province
+	sealer, sealMaker *issuer // only in 上海 and 广东
 }
 
 // An issuer is an authority that its province has granted.
@@ -103,12 +104,15 @@ func (w *world) create(dir, binary string) (err error) {
 			return err
 		}
 	}
-	first := w.members[0]
-	if first.sealer, err = w.createIssuer(first, 1, "issuer-2", "电子文件签发机构"); err != nil {
-		return err
+	for _, m := range []*member{w.members[0], w.members[2]} {
+		if m.sealer, err = w.createIssuer(m, 1, "issuer-2", "电子文件签发机构"); err != nil {
+			return err
+		}
+		if m.sealMaker, err = w.createIssuer(m, 2, "seal-maker", "电子印章制章机构"); err != nil {
+			return err
+		}
 	}
-	first.sealMaker, err = w.createIssuer(first, 2, "seal-maker", "电子印章制章机构")
-	return err
+	return w.createVisit()
 }
 
 // createIssuer creates an authority's directory and access token. number must be unique within the province.

@@ -1,0 +1,118 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/licences"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust/identifier"
+)
+
+// holderNumber is fictitious: no province has the region code 99.
+const holderNumber = "990000199001010017"
+
+// A visit is the setting of the story about a citizen from 广东 at a counter in 上海.
+type visit struct {
+	home, away              *member
+	police                  *issuer // seals identity cards at home
+	store                   localnet.Node
+	storeDir, storeAddress  string
+	hall                    identifier.USCC // the office with the counter
+	hallToken, holdersToken string
+	kept, revoked           string // identifiers of the citizen's two titles
+}
+
+// createVisit creates the authorities, the tokens and the empty store.
+func (w *world) createVisit() (err error) {
+	v := &w.visit
+	v.home, v.away = w.members[2], w.members[0]
+	if v.police, err = w.createIssuer(v.home, 3, "police", "广东省公安厅"); err != nil {
+		return err
+	}
+	if v.hall, err = identifier.MakeUSCC("12", string(v.away.Code), "00000009"); err != nil {
+		return err
+	}
+	if v.hallToken, err = access.AddAskerToken(v.away.TokensFile(), "hall", string(v.hall)); err != nil {
+		return err
+	}
+	if v.holdersToken, err = access.AddHoldersToken(v.home.TokensFile(), "holders"); err != nil {
+		return err
+	}
+	ports, err := freeports.Take(1)
+	if err != nil {
+		return err
+	}
+	v.storeDir, v.storeAddress = filepath.Join(v.home.Dir(), "store"), fmt.Sprint("127.0.0.1:", ports[0])
+	node := v.home.cluster.Nodes[0]
+	v.store = localnet.Node{Name: "store", ConfigFile: v.storeDir, Binary: node.Binary, Env: node.Env, Args: []string{
+		"store", "--dir", v.storeDir, "--listen", v.storeAddress,
+		"--issuer", filepath.Join(v.home.Dir(), v.home.sealer.ID), "--issuer", filepath.Join(v.home.Dir(), v.police.ID),
+	}}
+	return licences.Create(v.storeDir, w.passphrase)
+}
+
+// configure turns on the sharing interface. The home province also gets its store, and gives the police of 上海 a right by law.
+func (v *visit) configure(m *member, cfg *config.Config) {
+	cfg.API.Sharing = &config.Sharing{}
+	if m != v.home {
+		return
+	}
+	cfg.Store = licences.NodeConfig(v.storeDir, "http://"+v.storeAddress, "gbt36906")
+	cfg.Services = config.Services{IdentityType: typeIdentity, Rights: []config.Right{{
+		Province: string(v.away.Code), Authority: v.away.authority.Request.Authority, Operations: []string{"search", "info", "copy"}, Law: "演示 demo",
+	}}}
+}
+
+// fillStore adds the citizen's identity card and two titles to the stopped store.
+func (s *story) fillStore() (err error) {
+	v := &s.visit
+	store, err := licences.Open(v.storeDir, s.passphrase)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	var file []byte
+	for i, l := range []struct {
+		by              *issuer
+		typeCode, title string
+		identifier      *string
+	}{
+		{v.police, typeIdentity, "居民身份证", new(string)},
+		{v.home.sealer, typeTitle, v.home.kind, &v.revoked},
+		{v.home.sealer, typeTitle, v.home.kind, &v.kept},
+	} {
+		files, err := v.home.seal(l.by, l.typeCode, l.title, i+1)
+		if err != nil {
+			return err
+		}
+		if file, err = files.Zip(); err != nil {
+			return err
+		}
+		added, err := store.Add(file)
+		if err != nil {
+			return err
+		}
+		*l.identifier = added.Identifier()
+	}
+	return s.keepDocument("licence.ofd", string(file))
+}
+
+func (v *visit) startStore(ctx context.Context) error {
+	if err := v.store.Start(); err != nil {
+		return err
+	}
+	return localnet.Retry(ctx, "the licence store", localnet.Timeout, func(ctx context.Context) error {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", v.storeAddress)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}, &v.store)
+}

@@ -1,0 +1,177 @@
+package demo
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/services"
+	"github.com/hutong-project/hutong/trust/ask"
+)
+
+const purpose = "办理公积金贷款"
+
+// A visitStory stops at its first error: later steps do nothing.
+type visitStory struct {
+	*story
+	err   error
+	asked []string // numbers of the questions for a copy of the title that is later revoked
+}
+
+// visited follows a citizen from 广东 to a counter in 上海. 浙江 later judges the archived copies.
+func (s *story) visited(ctx context.Context) error {
+	s.heading("广东人在上海办事 · a citizen from 广东 at a counter in 上海")
+	v, t := &s.visit, visitStory{story: s}
+	t.step("广东证照库 licence store runs", v.home, expect{}, func() (expect, error) {
+		if err := s.fillStore(); err != nil {
+			return expect{}, err
+		}
+		return expect{}, v.startStore(ctx)
+	})
+	t.checkIdentity(ctx, "身份核验 identity check", holder, ask.Same)
+	t.checkIdentity(ctx, "冒用号码 with another name", "李某某", ask.Different)
+
+	q := httpapi.Question{Operation: ask.Copy, Identifier: v.revoked, Purpose: purpose}
+	t.ask(ctx, "未经授权 copy without consent", q, expect{"not-allowed", "code-needed"})
+	archive := map[string]issued{}
+	formats := []string{"ofd", "pdf"}
+	for _, q.Format = range formats {
+		q.HolderCode = t.consent(ctx)
+		a := t.ask(ctx, "加注件归档 copy archived, "+q.Format, q, expect{"answered", ""})
+		archive[q.Format] = issued{from: v.home, text: string(a.File)}
+	}
+	t.ask(ctx, "授权码再用 code used again", q, expect{"not-allowed", "code-used"})
+	for _, format := range formats {
+		t.do(func() error {
+			return s.judge(ctx, "调阅档案 archived "+format+" → 浙江", archive[format], s.members[1], expect{"valid", "annotated-copy"})
+		})
+		t.do(func() error { return s.keepCopy(ctx, format) })
+	}
+	t.step("本人查看 holder sees the uses", v.home, expect{"complete", ""}, func() (expect, error) {
+		return expect{"complete", ""}, s.retry(ctx, "the holder's records of use", recordsWithin, t.checkUses)
+	})
+	t.step("广东吊销 revoke the title", v.home, expect{}, func() (expect, error) {
+		a := v.home.sealer
+		events := httpapi.Events{Authority: a.Request.Authority, Events: []httpapi.Event{{Identifier: v.revoked, Status: "revoked"}}}
+		_, err := v.home.counter(ctx).PushEvents(ctx, a.token, events)
+		return expect{}, err
+	})
+	worthless := expect{"invalid", "credential-revoked"}
+	for _, at := range s.members {
+		for _, format := range formats {
+			t.step("  加注件 "+format+" copy → "+at.short, at, worthless, func() (expect, error) {
+				line, err := s.await(ctx, archive[format], at, worthless)
+				return expect{line.Verdict, line.Reason}, err
+			})
+		}
+	}
+	return t.err
+}
+
+func (t *visitStory) do(action func() error) {
+	if t.err == nil {
+		t.err = action()
+	}
+}
+
+// step reports the result of action as a line.
+func (t *visitStory) step(name string, at *member, want expect, action func() (expect, error)) {
+	t.do(func() error {
+		start := time.Now()
+		got, err := action()
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		t.add(Line{
+			Step: name, From: string(t.visit.home.Code), At: string(at.Code), Verdict: got.verdict, Reason: got.reason,
+			Expected: want.verdict, ExpectedReason: want.reason, MS: ms(time.Since(start)),
+		})
+		return nil
+	})
+}
+
+func resultOf(a httpapi.Answer) expect {
+	if a.Consent != nil {
+		return expect{a.Consent.State, ""}
+	}
+	return expect{cmp.Or(string(a.Match), string(a.Outcome)), a.Reason}
+}
+
+func (t *visitStory) checkIdentity(ctx context.Context, step, name string, want ask.Match) {
+	v := &t.visit
+	t.step(step, v.away, expect{string(want), ""}, func() (expect, error) {
+		check := httpapi.IdentityCheck{Province: v.home.Code, Name: name, Number: holderNumber, Purpose: purpose}
+		a, err := v.away.counter(ctx).CheckIdentity(ctx, v.hallToken, check)
+		return resultOf(a), err
+	})
+}
+
+func (t *visitStory) ask(ctx context.Context, step string, q httpapi.Question, want expect) (a httpapi.Answer) {
+	v := &t.visit
+	t.step(step, v.away, want, func() (_ expect, err error) {
+		a, err = v.away.counter(ctx).Ask(ctx, v.hallToken, q)
+		return resultOf(a), err
+	})
+	if q.Operation == ask.Copy {
+		t.asked = append(t.asked, a.ID)
+	}
+	return a
+}
+
+// consent asks the holder, confirms as the home platform, and returns the holder's code.
+func (t *visitStory) consent(ctx context.Context) (code string) {
+	v := &t.visit
+	q := httpapi.Question{Operation: ask.Consent, Province: v.home.Code, Identifier: v.revoked, Purpose: purpose}
+	begun := t.ask(ctx, "请求授权 ask the holder", q, expect{ask.ConsentPending, ""})
+	if begun.Consent == nil {
+		return ""
+	}
+	q.Consent.ID = begun.Consent.ID
+	t.do(func() error {
+		return v.home.counter(ctx).DecideConsent(ctx, v.holdersToken, q.Consent.ID, services.ConsentDecision{Granted: true})
+	})
+	t.step("手机确认 confirmed on the phone", v.away, expect{ask.ConsentGranted, ""}, func() (got expect, err error) {
+		err = t.retry(ctx, "the holder's code", spreadWithin, func(ctx context.Context) error {
+			a, err := v.away.counter(ctx).Ask(ctx, v.hallToken, q)
+			if got = resultOf(a); err != nil || a.Consent == nil || len(a.Consent.Grants) == 0 {
+				return cmp.Or(err, fmt.Errorf("the answer is %v", got))
+			}
+			code = a.Consent.Grants[0].HolderCode
+			return nil
+		})
+		return got, err
+	})
+	return code
+}
+
+// checkUses returns an error unless the holder sees every request for a copy, and the verification in 浙江.
+func (t *visitStory) checkUses(ctx context.Context) error {
+	v := &t.visit
+	seen, err := v.home.counter(ctx).Uses(ctx, v.holdersToken, httpapi.UsesRequest{Identifier: v.revoked})
+	if err != nil {
+		return err
+	}
+	for _, id := range t.asked {
+		if !slices.ContainsFunc(seen.Uses, func(u httpapi.Use) bool { return u.Question == id && u.Asker == string(v.hall) }) {
+			return fmt.Errorf("no record of question %s", id)
+		}
+	}
+	if third := t.members[1]; !slices.ContainsFunc(seen.Uses, func(u httpapi.Use) bool { return u.Province == third.Code }) {
+		return fmt.Errorf("no record from %s", third.short)
+	}
+	return nil
+}
+
+// keepCopy saves a copy of the title that stays valid. The police needs no code for it.
+func (s *story) keepCopy(ctx context.Context, format string) error {
+	v := &s.visit
+	q := httpapi.Question{Operation: ask.Copy, Identifier: v.kept, Purpose: "办理居住登记", Format: format}
+	a, err := v.away.counter(ctx).Ask(ctx, v.away.authority.token, q)
+	if err != nil || a.Outcome != ask.Answered {
+		return cmp.Or(err, fmt.Errorf("asking for a copy by law: %s", a.EN))
+	}
+	return s.keepDocument("copy."+format, string(a.File))
+}
