@@ -42,7 +42,7 @@ type Question struct {
 	Fields     map[string]string `json:"fields,omitempty"` // Compare
 	Format     string            `json:"format,omitempty"` // Copy: "ofd" or "pdf"
 	Until      trust.Time        `json:"until,omitempty"`  // Copy: the requested expiry
-	Body       json.RawMessage   `json:"body,omitempty"`   // Consent and Objection
+	Body       json.RawMessage   `json:"body,omitzero"`    // Consent and Objection
 }
 
 // A Holder identifies a person or an organisation.
@@ -88,7 +88,7 @@ type Answer struct {
 	Fields  map[string]string `json:"fields,omitempty"`
 	Format  string            `json:"format,omitempty"`
 	File    []byte            `json:"file,omitempty"`
-	Body    json.RawMessage   `json:"body,omitempty"`
+	Body    json.RawMessage   `json:"body,omitzero"`
 }
 
 // Found is one result of Search.
