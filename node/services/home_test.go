@@ -273,3 +273,21 @@ func FuzzCodeAndConsent(z *testing.F) {
 		}
 	})
 }
+
+func TestBothNodesCheckACopy(t *testing.T) {
+	f := newFixture(t)
+	var until trust.Time
+	f.store = func(q ask.Question) ask.Answer {
+		until = q.Until
+		return ask.Answer{Outcome: ask.Answered, File: []byte("<html>")}
+	}
+	q := f.withCode(ask.Copy)
+	q.Until = f.now + 365*trusttest.Day
+	if f.want(q, "bad-copy"); until != f.now+defaultCopyDays*trusttest.Day {
+		t.Errorf("the store was asked for a copy until %s, want the code's 30 days", until)
+	}
+	f.cfg.Own = shanghai
+	if a := NewAsker(f.cfg, nil, f.store).Ask(t.Context(), q); a.Reason != "bad-copy" || a.File != nil {
+		t.Errorf("Ask() = %+v, want bad-copy", a)
+	}
+}
