@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/hutong-project/hutong/node/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/identifier"
@@ -110,6 +111,11 @@ func checkQuestion(q *ask.Question) error {
 	}
 	if _, _, err := identifier.ParseLicence(q.Identifier); err != nil && q.Identifier != "" {
 		return errIdentifier
+	}
+	for field := range q.Fields { // under another name, the store could compare a value that the limits did not count
+		if long := dialect.LongName(field); long != field && (long == fieldName || long == fieldNumber || long == fieldIdentifier) {
+			return errForm
+		}
 	}
 	complete, person := q.Identifier != "", q.Holder.Number != "" && q.Holder.Name != ""
 	switch q.Operation {

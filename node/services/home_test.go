@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -166,6 +167,9 @@ func TestTenThousandGuesses(t *testing.T) {
 		t.Errorf("%d guesses were answered, want %d", answered.Load(), defaultPerPerson)
 	}
 	f.restart()
+	disguised := f.question(ask.Compare)
+	disguised.Fields = map[string]string{fieldName: "示例乙", "CZZT": name}
+	f.want(disguised, "bad-form")
 	q := f.question(ask.Identity)
 	f.want(q, "too-many-guesses")
 	q.From = "330000"
