@@ -90,7 +90,7 @@ public final class HutongClient {
         return new FeedPage(response(c, "next"));
     }
 
-    HttpURLConnection open(String path) throws IOException {
+    private HttpURLConnection open(String path) throws IOException {
         HttpURLConnection c = (HttpURLConnection) URI.create(base + path).toURL().openConnection();
         c.setConnectTimeout(CONNECT_MILLIS);
         c.setReadTimeout(READ_MILLIS);
@@ -106,7 +106,7 @@ public final class HutongClient {
         return post(c, "application/json", Json.write(body).getBytes(UTF_8), required);
     }
 
-    static Json post(HttpURLConnection c, String type, byte[] body, String required) throws IOException {
+    private static Json post(HttpURLConnection c, String type, byte[] body, String required) throws IOException {
         c.setDoOutput(true);
         c.setRequestProperty("Content-Type", type);
         try (OutputStream out = c.getOutputStream()) {

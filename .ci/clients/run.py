@@ -1,0 +1,124 @@
+"""Tests the Java client, the feed files and both sharing dialects against real nodes.
+
+Usage: python3 run.py PATH/TO/hutong. Needs a JDK and BouncyCastle ($BOUNCYCASTLE, by default Debian's).
+"""
+import contextlib
+import json
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+import sharing
+
+ROOT = Path(__file__).resolve().parents[2]
+HUTONG = Path(sys.argv[1]).resolve()
+BOUNCYCASTLE = os.environ.get("BOUNCYCASTLE", "/usr/share/java/bcprov.jar")
+
+
+def run(*args, code=0, stdin=""):
+    done = subprocess.run(args, input=stdin, capture_output=True, encoding="utf-8", errors="replace", timeout=300)
+    assert done.returncode == code, f"{args}: exit code {done.returncode}, want {code}\n{done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def hutong(line, code=0):
+    return run(HUTONG, *line.split(), code=code)
+
+
+def java(test, *args, library="", stdin=""):
+    # GBK is the default on Chinese Windows. The client must not depend on the default.
+    run("java", "-Dfile.encoding=GBK", "-cp", "hutong-client.jar:tests:" + library, "org.hutong.client." + test, *args, stdin=stdin)
+    print("ok  Java:", test)
+
+
+@contextlib.contextmanager
+def running(line, **options):
+    with subprocess.Popen([HUTONG, *line.split()], stdout=subprocess.PIPE, encoding="utf-8", **options) as process:
+        try:
+            yield process
+        finally:
+            process.terminate()
+
+
+def against_the_demo(demo):
+    steps, nodes = {}, []
+    for line in map(json.loads, demo.stdout):
+        steps[line["step"]] = line
+        if line["step"] == "serving" and line["at"] == "310000":
+            nodes.append(line["url"])
+        if line["step"] == "console":
+            break
+    assert "console" in steps, "the demo ended early"
+    tokens, documents = Path(steps["console"]["tokens"]), Path(steps["console"]["documents"])
+    token = os.environ["HUTONG_TOKEN"] = (tokens / "officer.token").read_text().strip()
+    authority = json.loads(sharing.send(nodes[0] + "/v1/authority", headers={"Authorization": "Bearer " + token}))["authority"]
+
+    export = "feed export 310000 440000 --dir feed --node "
+    hutong(export + nodes[0])
+    java("ClientTest", nodes[0], nodes[1], authority, documents)
+    hutong(export + nodes[1])
+    hutong(export + nodes[2])
+    check_feed_files(nodes[0])
+
+    lines = sharing.exchanges(steps["sharing"], tokens, documents)
+    sharing.play(steps["sharing"]["url"], lines)
+    print(f"ok  Python: {len(lines) // 2} exchanges")
+    java("SharingTest", steps["sharing"]["url"], stdin="\n".join(lines))
+
+
+def check_feed_files(node):
+    verify = f"feed verify -o json --node {node} --signer"
+    files = sorted(Path("feed").iterdir())
+    counts = [f["manifest"]["count"] for f in json.loads(hutong(f"{verify} 310000 {' '.join(map(str, files))}"))["files"]]
+    assert counts[1:3] == [4, 0] and counts[3] > 0, f"{counts}: want the 4 events of ClientTest once, and those of 广东"
+    hutong(f"{verify} 310000 {files[0]} {files[2]}", code=1)
+    hutong(f"{verify} 440000 {files[3]}", code=1)
+    files[1].write_bytes(files[1].read_bytes().replace(b"revoked", b"valid"))
+    hutong(f"{verify} 310000 {files[1]}", code=1)
+    print("ok  feed files")
+
+
+def free_base_port():
+    """Returns a --base-port whose three ports for the first node are free."""
+    for base in range(14000, 15000, 10):
+        with contextlib.suppress(OSError):
+            for offset in 1, 101, 1001:
+                socket.create_server(("127.0.0.1", base + offset)).close()
+            return base
+    raise OSError("no free ports")
+
+
+def with_an_own_key():
+    """Starts another province, because the demo does not reveal its authorities' keys."""
+    authority, base = "11310000002420084Y", free_base_port()
+    node = f"http://127.0.0.1:{base + 1001}"
+    hutong("national init --dir national --operator test")
+    hutong(f"province init --dir sh --code 310000 --nodes 1 --base-port {base}")
+    hutong("national admit --dir national sh/request.json")
+    for key in 1, 2:
+        hutong(f"national sign --dir national --key national/keys/national-{key}.pem --yes")
+    hutong("province nodes --dir sh --national national/national.json --ca national/certificates/310000-ca.pem")
+    Path("police.json").write_text(run(sys.executable, "-B", ROOT / "docs/examples/python/hutong.py", "request", "310000", authority, "police", "police"))
+    hutong("province anchor add --dir sh police.json --type 11100000000013338W011")
+    hutong("province list sign --dir sh --key sh/keys/list-1.pem --yes")
+    os.environ["HUTONG_TOKEN"] = hutong(f"province token add --dir sh --authority {authority} --name police").strip()
+    with running("node --config sh/node-1.yaml", stderr=subprocess.DEVNULL):
+        hutong(f"status --node {node} --wait 60s")
+        hutong(f"national publish --dir national --node {node}")
+        hutong(f"province list publish --dir sh --node {node}")
+        java("SignerTest", node, authority, "%x" % json.loads(Path("authority.json").read_text())["statusKey"], library=BOUNCYCASTLE)
+
+
+with tempfile.TemporaryDirectory() as work:
+    os.chdir(work)
+    os.environ["HUTONG_PASSPHRASE"] = os.urandom(16).hex()
+    run(ROOT / "deploy/java/build.sh", ".")
+    run("javac", "--release", "8", "-encoding", "UTF-8", "-cp", "hutong-client.jar:" + BOUNCYCASTLE, "-d", "tests",
+        *(ROOT / "deploy/java/src/test").rglob("*.java"))
+    with_an_own_key()
+    with running("demo --serve --json") as process:
+        against_the_demo(process)
