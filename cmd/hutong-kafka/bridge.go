@@ -89,7 +89,7 @@ func (b *bridge) copyPage(ctx context.Context, code trust.Province) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	page, err := b.node.Feed(ctx, b.token, client.FeedRequest{Province: code, After: string(after)}, httpapi.MaxFeedWait)
+	page, err := client.Feed{Client: b.node, Token: b.token, Province: code}.Page(ctx, string(after), httpapi.MaxFeedWait)
 	if err != nil {
 		return err
 	}

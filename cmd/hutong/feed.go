@@ -76,7 +76,7 @@ func (e *feedExport) province(ctx context.Context, text string) error {
 		return err
 	}
 	for {
-		raw, err := e.node.FeedFile(ctx, e.token, client.FeedRequest{Province: code, After: after})
+		raw, err := client.Feed{Client: e.node, Token: e.token, Province: code}.File(ctx, after)
 		if err != nil {
 			return err
 		}

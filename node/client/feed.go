@@ -10,20 +10,21 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A FeedRequest selects the status changes of a province that follow a cursor.
-type FeedRequest struct {
+// A Feed reads the status changes of one province. The cursor after is Next of the previous page or file; empty means the start.
+type Feed struct {
+	Client   *Client
+	Token    string
 	Province trust.Province
-	After    string // Next of the previous page or file; empty means the start
 }
 
-// Feed returns the next page. If there is no change yet, the node waits for up to wait, which is at most httpapi.MaxFeedWait.
-func (c *Client) Feed(ctx context.Context, token string, in FeedRequest, wait time.Duration) (feed.Page, error) {
-	path := fmt.Sprintf("/v1/feed/%s?after=%s&wait=%d", in.Province, url.QueryEscape(in.After), wait/time.Second)
-	return call[feed.Page](ctx, c, request{path: path, token: token, timeout: wait + defaultTimeout})
+// Page returns the next page. If there is no change yet, the node waits for up to wait, which is at most httpapi.MaxFeedWait.
+func (f Feed) Page(ctx context.Context, after string, wait time.Duration) (feed.Page, error) {
+	path := fmt.Sprintf("/v1/feed/%s?after=%s&wait=%d", f.Province, url.QueryEscape(after), wait/time.Second)
+	return call[feed.Page](ctx, f.Client, request{path: path, token: f.Token, timeout: wait + defaultTimeout})
 }
 
-// FeedFile returns the next signed file, for feed.ReadFile.
-func (c *Client) FeedFile(ctx context.Context, token string, in FeedRequest) ([]byte, error) {
-	path := fmt.Sprintf("/v1/feed/%s/file?after=%s", in.Province, url.QueryEscape(in.After))
-	return c.read(ctx, request{path: path, token: token, timeout: 10 * time.Minute})
+// File returns the next signed file, for feed.ReadFile.
+func (f Feed) File(ctx context.Context, after string) ([]byte, error) {
+	path := fmt.Sprintf("/v1/feed/%s/file?after=%s", f.Province, url.QueryEscape(after))
+	return f.Client.read(ctx, request{path: path, token: f.Token, timeout: 10 * time.Minute})
 }
