@@ -90,7 +90,7 @@ func (w *world) launch(ctx context.Context) error {
 		if _, err := m.AddEncryptionKey(w.passphrase, now()); err != nil {
 			return err
 		}
-		if m == w.visit.home {
+		if m == w.visit.home || m == w.visit.away {
 			if _, err := m.AddSubjectKey(w.passphrase, now()); err != nil {
 				return err
 			}
