@@ -164,6 +164,16 @@ func (w *writer) credential(c *verdict.Credential) {
 	w.timeUnlessZero(`,"expires":`, c.Expires)
 	w.raw(`,"presentation":`)
 	w.b = strconv.AppendBool(w.b, c.Presentation)
+	if marks := c.Copy; marks != nil {
+		w.raw(`,"copy":{`)
+		first := len(w.b)
+		w.timeUnlessZero(`"until":`, marks.Until)
+		if marks.Cause != "" {
+			w.comma(len(w.b) - first)
+			w.text(`"cause":`, marks.Cause)
+		}
+		w.raw(`}`)
+	}
 	if c.Defects != nil {
 		w.raw(`,"defects":[`)
 		for i, d := range c.Defects {
