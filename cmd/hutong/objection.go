@@ -74,11 +74,9 @@ func withObjection(c *cobra.Command, call func(client.Objections, []string) (obj
 }
 
 func printObjections(w io.Writer, page objections.ObjectionPage) {
-	var rows table
 	for _, o := range page.Objections {
-		rows.row(o.ID.String(), string(o.From+" → "+o.Home), string(o.State), o.Claim.Item, objectionDeadline(o))
+		fmt.Fprintf(w, "%s\n  %s → %s  %s  %s  %s\n", o.ID, o.From, o.Home, o.State, o.Claim.Item, objectionDeadline(o))
 	}
-	rows.print(w)
 	if page.Unreadable > 0 {
 		fmt.Fprintf(w, "incomplete: the node lacks the key of %d objections\n", page.Unreadable)
 	} else if len(page.Objections) == 0 {

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/consensus/state"
@@ -79,7 +78,7 @@ func (w *world) version(n int) string {
 
 func (w *world) newProvince(code trust.Province) *province {
 	log := slog.New(slog.DiscardHandler)
-	db := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: log}))
+	db := trusttest.Must(store.Open(store.Config{FS: store.Disk, Dir: w.TempDir(), Logger: log}))
 	empty := trusttest.Must(db.View())
 	defer empty.Close()
 	p := &province{w: w, machine: trusttest.Must(state.Load(code, empty)), batch: db.NewBatch()}

@@ -1,0 +1,92 @@
+package objections_test
+
+import (
+	"context"
+	"flag"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/objections"
+	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+var withNodes = flag.Bool("nodes", false, "run the test that starts two provinces")
+
+// An office in 上海 objects to a licence of 广东, which has three nodes and loses its leader on the way.
+func TestAcrossProvinces(t *testing.T) {
+	if !*withNodes {
+		t.Skip("needs -nodes")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{
+		{Province: "440000", Nodes: 3, Store: "gbt36906"}, {Province: "310000"},
+	}})
+	check(err)
+	defer f.Close()
+	home, counter, store := f.Clusters[0], f.Clusters[1].Nodes[0], f.Stores["440000"]
+	check(f.PublishAll(ctx))
+	check(f.WaitLists(ctx, counter))
+	id, file, err := store.Issue("示例甲", "990000199001010017")
+	check(err)
+	unissued := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, store.Authority.Code, "NEW", 1)).Text()
+
+	hall := client.Objections{Client: counter.Client, Token: f.Askers["310000"].Token}
+	follower := func(token string) client.Objections {
+		leader := trusttest.Must(home.WaitLeader(ctx))
+		i := slices.IndexFunc(home.Nodes, func(n *nodetest.Node) bool { return n != leader && n.Running() })
+		return client.Objections{Client: home.Nodes[i].Client, Token: token}
+	}
+	reach := func(want objections.State, call func() (objections.Objection, error)) (o objections.Objection) {
+		t.Helper()
+		check(nodetest.Until(ctx, string(want), func() (_ bool, err error) { o, err = call(); return o.State == want, err }))
+		return o
+	}
+	object := func(at client.Objections, id string, want objections.State) objections.Objection {
+		key := client.NewKey()
+		return reach(want, func() (objections.Objection, error) {
+			return at.File(ctx, key, objections.Complaint{Identifier: id, Item: "姓名", Ground: "有误"})
+		})
+	}
+	if o := object(hall, unissued, objections.Refused); o.Reason != "not-found" {
+		t.Errorf("an objection to an unknown credential has the reason %q", o.Reason)
+	}
+	object(follower(store.HoldersToken), id, objections.Filed)
+	filed := object(hall, id, objections.Filed).ID.String()
+	decide := func(d objections.Decision, result string, disputed bool) {
+		t.Helper()
+		reach(d.State, func() (objections.Objection, error) { return follower(store.Authority.Token).Decide(ctx, filed, d) })
+		reach(d.State, func() (objections.Objection, error) { return hall.Find(ctx, filed) })
+		check(nodetest.Until(ctx, "上海 says "+result, func() (bool, error) {
+			v, err := counter.Client.Verify(ctx, verdict.Request{Credential: string(file)})
+			return err == nil && string(v.Result) == result && v.DisputedSince.IsZero() != disputed, err
+		}))
+	}
+	decide(objections.Decision{State: objections.Accepted}, "valid", true)
+
+	leader := trusttest.Must(home.WaitLeader(ctx))
+	check(leader.Stop())
+	correction := objections.Decision{State: objections.Corrected, Successor: unissued, Supersede: true}
+	decide(correction, "invalid", false)
+
+	leader.Config.API.SecondOfficer = true
+	check(leader.Configure())
+	check(leader.Start())
+	restarted := client.Objections{Client: leader.Client, Token: store.Authority.Token}
+	reach(objections.Corrected, func() (objections.Objection, error) { return restarted.Find(ctx, filed) })
+	if _, err := restarted.Decide(ctx, filed, correction); err == nil || !strings.Contains(err.Error(), "approval-required") {
+		t.Errorf("superseding without the second officer = %v", err)
+	}
+}
