@@ -76,8 +76,11 @@ func TestWhoLearnsWhat(t *testing.T) {
 		})
 	})
 
-	id, _, err := v.store.Issue(name, number)
+	id, original, err := v.store.Issue(name, number)
 	v.must(err)
+	v.until("the counter has the subject key", func() bool {
+		return must(v.counter.Client.Verify(ctx, verdict.Request{Credential: string(original)})).Result == verdict.Valid
+	})
 	copied, code := v.copyWithConsent(id)
 	v.otherServices(id)
 	v.revoke(id, copied.File)

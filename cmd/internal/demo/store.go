@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/licences"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // holderNumber is fictitious: no province has the region code 99.
@@ -70,8 +71,8 @@ func (v *visit) configure(m *member, cfg *config.Config) {
 	}}}
 }
 
-// fillStore adds the citizen's identity card and two titles to the stopped store.
-func (s *story) fillStore() (err error) {
+// fillStore adds the citizen's identity card and two titles to the stopped store, and waits until every node can judge them.
+func (s *story) fillStore(ctx context.Context) (err error) {
 	v := &s.visit
 	store, err := licences.Open(v.storeDir, s.passphrase)
 	if err != nil {
@@ -101,7 +102,14 @@ func (s *story) fillStore() (err error) {
 		}
 		*l.identifier = added.Identifier()
 	}
-	return s.keepDocument("licence.ofd", string(file))
+	err = s.Await(ctx, "to receive the subject key of "+v.home.short, spreadWithin, func(n *localnet.Node, ctx context.Context) error {
+		judged, err := n.Client.Verify(ctx, verdict.Request{Credential: string(file)})
+		if err == nil && judged.Result != verdict.Valid {
+			err = fmt.Errorf("the title is %s", judged.Result)
+		}
+		return err
+	})
+	return errors.Join(err, s.keepDocument("licence.ofd", string(file)))
 }
 
 func (v *visit) startStore(ctx context.Context) error {

@@ -26,7 +26,7 @@ func (s *story) visited(ctx context.Context) error {
 	s.heading("广东人在上海办事 · a citizen from 广东 at a counter in 上海")
 	v, t := &s.visit, visitStory{story: s}
 	t.step("广东证照库 licence store runs", v.home, expect{}, func() (expect, error) {
-		if err := s.fillStore(); err != nil {
+		if err := s.fillStore(ctx); err != nil {
 			return expect{}, err
 		}
 		return expect{}, v.startStore(ctx)
