@@ -7,6 +7,7 @@ import (
 	"maps"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/hutong-project/hutong/node/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
@@ -61,9 +62,7 @@ func (s *Store) search(ctx context.Context, q *ask.Question) ask.Answer {
 		}
 		for _, item := range list {
 			f := s.fields(r, item)
-			holders := strings.ToUpper(f[dialect.HolderNumber]) // may be several, or masked
-			other := holders != "" && !strings.Contains(holders, "*") && !strings.Contains(holders, strings.ToUpper(q.Holder.Number))
-			if other || f[dialect.Identifier] == "" {
+			if !mayInclude(f[dialect.HolderNumber], q.Holder.Number) || f[dialect.Identifier] == "" {
 				return unusable
 			}
 			a.Found = append(a.Found, ask.Found{Identifier: f[dialect.Identifier], Name: f[dialect.Title]})
@@ -80,6 +79,14 @@ func (s *Store) search(ctx context.Context, q *ask.Question) ask.Answer {
 	}, func(r *dialect.Reader, data any) ask.Answer {
 		return decode(r, r.Unseal(s.key, r.Object(data)["certData"]))
 	})
+}
+
+// mayInclude reports whether a licence's holders, which may be several, masked or absent, can include the whole number.
+func mayInclude(holders, number string) bool {
+	words := func(s string) string {
+		return " " + strings.Join(strings.FieldsFunc(strings.ToUpper(s), func(r rune) bool { return !unicode.In(r, unicode.L, unicode.N) }), " ") + " "
+	}
+	return holders == "" || strings.Contains(holders, "*") || strings.Contains(words(holders), words(number))
 }
 
 // numberType derives the type of a number if the asker omitted it.

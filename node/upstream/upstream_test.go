@@ -109,6 +109,8 @@ func TestOddAndHostileStores(t *testing.T) {
 		{"gbt36906", ask.Copy, 200, good(`{"content":"https://elsewhere.example"}`), bad},
 		{"certshare", ask.Info, 200, `{"head":{"status":11}}`, denied},
 		{"certshare", ask.Info, 200, good(`{"certData":"04AB"}`), bad},
+		{"certshare", ask.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"997"}]}`), bad},
+		{"certshare", ask.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77^99"}]}`), "answered"},
 		{"certshare", ask.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77"}]}`), bad},
 		{"certshare", ask.Compare, 200, good(`{"certData":{"zzbs":"ID","xm":"甲"}}`), "answered same active"},
 		{"certshare", ask.Compare, 200, good(`{"certData":{"zzbs":"ID","xm":"乙"}}`), "answered different active"},
