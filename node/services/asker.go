@@ -3,7 +3,8 @@ package services
 import (
 	"cmp"
 	"context"
-	"maps"
+	"errors"
+	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/node/sharing/dialect"
@@ -40,7 +41,10 @@ func (s *Asker) Ask(ctx context.Context, q ask.Question) ask.Answer {
 }
 
 func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err error) {
-	if q = normalized(q); q.Home == "" && q.Identifier != "" {
+	if err := normalize(&q); err != nil {
+		return a, err
+	}
+	if q.Home == "" && q.Identifier != "" {
 		if q.Home, err = HomeOf(s.cfg.Registry.View(), q.Identifier); err != nil {
 			return a, err
 		}
@@ -51,12 +55,18 @@ func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err err
 	if err := checkQuestion(&q); err != nil {
 		return a, err
 	}
+	if belongsElsewhere(s.cfg.Registry.View(), q.Identifier, q.Home) { // a dishonest province would answer
+		return a, errWrongHome
+	}
 	if a = s.courier.Ask(ctx, q); q.Operation == ask.Copy && a.Outcome == ask.Answered {
 		return a, s.copies.check(ctx, &q, a.File)
 	}
 	a.File = nil
 	return a, nil
 }
+
+// Temporary reports whether an error of HomeOf means "try later".
+func Temporary(err error) bool { return errors.Is(err, errUnavailable) }
 
 // HomeOf returns the province whose trust list names the issuer of a credential. Any province can list any authority, so among several
 // the region in the issuer's code decides. It fails if that leaves no single province.
@@ -84,24 +94,50 @@ func HomeOf(v *registry.View, id string) (trust.Province, error) {
 	return homes[0], nil
 }
 
-// normalized fills in defaults. For Compare it makes Holder and Fields agree, so that the limits count the values that are compared.
-func normalized(q ask.Question) ask.Question {
+// belongsElsewhere reports whether the province does not list the credential's issuer, and another does.
+func belongsElsewhere(v *registry.View, id string, province trust.Province) bool {
+	licence, _, _ := identifier.ParseLicence(id)
+	if p := v.Provinces[province]; p != nil && p.HasAuthority(licence.Issuer) {
+		return false
+	}
+	_, err := HomeOf(v, id)
+	return err == nil
+}
+
+// normalize fills in defaults and removes the members that the operation ignores.
+func normalize(q *ask.Question) error {
+	q.Holder.Name, q.Holder.Number = strings.TrimSpace(q.Holder.Name), strings.TrimSpace(q.Holder.Number)
 	switch q.Operation {
 	case ask.Copy:
 		q.Format = cmp.Or(q.Format, "ofd")
 	case ask.Search, ask.Identity:
 		q.Identifier = ""
 	case ask.Compare:
-		fields := map[string]string{}
-		maps.Copy(fields, q.Fields)
-		for name, member := range map[string]*string{fieldName: &q.Holder.Name, fieldNumber: &q.Holder.Number} {
-			if *member = cmp.Or(fields[name], *member); *member != "" {
-				fields[name] = *member
-			}
-		}
-		q.Fields, q.Identifier, q.Type = fields, cmp.Or(fields[fieldIdentifier], q.Identifier), cmp.Or(fields[fieldType], q.Type)
+		return mergeFields(q)
 	}
-	return q
+	return nil
+}
+
+// mergeFields gives each compared field one name and one value. Otherwise the store could compare another credential or person than
+// the limits, the status log and the record of use see.
+func mergeFields(q *ask.Question) (err error) {
+	fields := map[string]string{}
+	merge := func(name, value string) string {
+		if value = strings.TrimSpace(value); value != "" {
+			if fields[name] != "" && fields[name] != value {
+				err = errTwoValues
+			}
+			fields[name] = value
+		}
+		return fields[name]
+	}
+	for name, value := range q.Fields {
+		merge(dialect.LongName(strings.TrimSpace(name)), value)
+	}
+	q.Holder.Name, q.Holder.Number = merge(fieldName, q.Holder.Name), merge(fieldNumber, q.Holder.Number)
+	q.Identifier, q.Type, q.Fields = merge(fieldIdentifier, q.Identifier), merge(fieldType, q.Type), fields
+	delete(fields, fieldType) // the identifier contains the type, and not every store has it as a field
+	return err
 }
 
 // checkQuestion checks that q has the members that its operation needs.
@@ -111,11 +147,6 @@ func checkQuestion(q *ask.Question) error {
 	}
 	if _, _, err := identifier.ParseLicence(q.Identifier); err != nil && q.Identifier != "" {
 		return errIdentifier
-	}
-	for field := range q.Fields { // under another name, the store could compare a value that the limits did not count
-		if long := dialect.LongName(field); long != field && (long == fieldName || long == fieldNumber || long == fieldIdentifier) {
-			return errForm
-		}
 	}
 	complete, person := q.Identifier != "", q.Holder.Number != "" && q.Holder.Name != ""
 	switch q.Operation {

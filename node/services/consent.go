@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
@@ -61,6 +62,8 @@ func (h *Home) consent(ctx context.Context, q *ask.Question) (a ask.Answer, _ er
 		return h.pollConsent(ctx, q, r.ID)
 	case q.Identifier == "" && r.Scanned == "":
 		return a, errIncomplete
+	case r.Scanned != "" && !strings.Contains(r.Scanned, q.Identifier): // one person's phone must not confirm another's credential
+		return a, errTwoValues
 	case q.Purpose == "":
 		return a, errPurpose
 	}

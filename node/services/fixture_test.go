@@ -144,10 +144,10 @@ func (f *fixture) Linearize(context.Context) error                              
 func (f *fixture) StatusList(trust.Province, string) (*tokenstatus.List, error) { return nil, nil }
 
 func (f *fixture) Events(_ trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
-	if f.logged == 0 || s != f.key.Subject(f.id) || authority != f.police.Code {
+	if f.logged == 0 || s != f.key.Subject(f.id) || authority != "" && authority != f.police.Code {
 		return nil, nil
 	}
-	return []statuslog.Entry{{Authority: authority, Recorded: f.now, Event: statuslog.Event{Kind: kind, Subject: s, Status: f.logged, Effective: f.now}}}, nil
+	return []statuslog.Entry{{Authority: f.police.Code, Recorded: f.now, Event: statuslog.Event{Kind: kind, Subject: s, Status: f.logged, Effective: f.now}}}, nil
 }
 
 func (f *fixture) Receive(_ context.Context, uses []wire.Use) (int, error) {

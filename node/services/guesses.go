@@ -31,35 +31,51 @@ type guesses struct {
 	open   map[state.NoteKey]int // running attempts, and misses that the ledger failed to count
 }
 
-// quotas returns the limit of each counter that q affects. Each asking province has its own, so it cannot lock a person out elsewhere.
-func (g *guesses) quotas(q *ask.Question, window trust.Time) map[state.NoteKey]int {
-	group := "misses"
-	if q.Operation == ask.Consent {
+// quotas returns the limit of each counter that q affects, and which of them are about a person. Each asking province has its own, so it
+// cannot lock a person out elsewhere.
+func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.NoteKey]int, personal []state.NoteKey) {
+	group, about := "misses", map[string]string{"name": q.Holder.Name, "number": q.Holder.Number, "identifier": q.Identifier}
+	switch q.Operation {
+	case ask.Consent:
 		group = "consents"
+	case ask.Status:
+		about = nil
+	case ask.Search: // most people lack most types, so only many numbers for one name are suspect
+		group, about = "searches "+string(q.Authority), map[string]string{q.Type: q.Holder.Name}
 	}
 	key := func(kind, value string) state.NoteKey {
 		return g.cfg.noteKey(state.Counters, window, group, string(q.From), kind, folded(value))
 	}
-	perAsker := cmp.Or(g.cfg.Settings.MissesPerAsker, defaultPerAsker)
-	all := map[state.NoteKey]int{key("asker", string(q.Authority)): perAsker, key("province", ""): perAsker * askersPerProvince}
-	for kind, value := range map[string]string{"name": q.Holder.Name, "number": q.Holder.Number, "identifier": q.Identifier} {
-		if value != "" && q.Operation != ask.Status {
+	all = map[state.NoteKey]int{}
+	for kind, value := range about {
+		if value != "" {
 			all[key(kind, value)] = cmp.Or(g.cfg.Settings.MissesPerPerson, defaultPerPerson)
 		}
 	}
-	return all
+	personal = slices.Collect(maps.Keys(all))
+	if perAsker := cmp.Or(g.cfg.Settings.MissesPerAsker, defaultPerAsker); q.Operation != ask.Search {
+		all[key("asker", string(q.Authority))], all[key("province", "")] = perAsker, perAsker*askersPerProvince
+	}
+	return all, personal
 }
 
 // limit runs attempt unless a quota is used up. It counts a miss before it returns the answer. Every request for consent counts.
 func (g *guesses) limit(ctx context.Context, q *ask.Question, attempt step) (a ask.Answer, err error) {
 	window := (g.cfg.Now()/guessWindow + 1) * guessWindow
-	quotas := g.quotas(q, window)
+	quotas, personal := g.quotas(q, window)
 	keys := slices.Collect(maps.Keys(quotas))
 	if err = g.check(quotas, g.reserve(keys, window)); err == nil {
 		a, err = attempt(ctx)
 	}
-	if errors.Is(err, errNotFound) || err == nil && a.Match != ask.Same && q.Operation != ask.Status {
-		if err := g.cfg.Ledger.CountNotes(ctx, keys); err != nil {
+	var missed []state.NoteKey
+	switch r, refused := errors.AsType[*refusal](err); {
+	case r == errNotFound, err == nil && a.Match != ask.Same && q.Operation != ask.Status && q.Operation != ask.Search:
+		missed = keys
+	case refused && r.outcome == ask.NotProvided && r != errNotOffered:
+		missed = personal // GB/T 36906 has no code for "different", so stores invent one; a broken store must not lock out the asker
+	}
+	if len(missed) > 0 {
+		if err := g.cfg.Ledger.CountNotes(ctx, missed); err != nil {
 			return ask.Answer{}, err // this failure reveals the miss, so the reservation stays
 		}
 	}

@@ -38,8 +38,7 @@ func (h *Home) Collector() prometheus.Collector { return h.answered }
 
 // Ask answers a question. The caller must have authenticated q.From.
 func (h *Home) Ask(ctx context.Context, q ask.Question) ask.Answer {
-	q = normalized(q)
-	if err := checkQuestion(&q); err != nil {
+	if err := cmp.Or(normalize(&q), checkQuestion(&q)); err != nil {
 		return h.cfg.conclude(&q, ask.Answer{}, err)
 	}
 	a, err := h.dispatch(ctx, q)
@@ -86,7 +85,7 @@ func (in *inquiry) answer(ctx context.Context) (ask.Answer, error) {
 	}
 	switch in.q.Operation {
 	case ask.Search:
-		return in.search(ctx)
+		return in.home.guesses.limit(ctx, &in.q, in.search)
 	case ask.Info:
 		return in.authorized(ctx, in.info)
 	case ask.Copy:

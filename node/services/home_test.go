@@ -102,6 +102,8 @@ func TestRights(t *testing.T) {
 
 func TestStoreAnswersAreChecked(t *testing.T) {
 	f := newFixture(t)
+	f.cfg.Settings.MissesPerPerson = 100
+	f.restart()
 	only := func(o ask.Outcome) func(*ask.Answer) { return func(a *ask.Answer) { *a = ask.Answer{Outcome: o} } }
 	unchanged := func(*ask.Answer) {}
 	for _, c := range []struct {
@@ -122,6 +124,12 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 		{ask.Info, 0, func(a *ask.Answer) { a.Fields[fieldIdentifier] = f.other }, "bad-store-answer"},
 		{ask.Info, 0, only(ask.Answered), "bad-store-answer"},
 		{ask.Info, 0, only(""), "bad-store-answer"},
+		{ask.Info, statuslog.StatusValid, func(a *ask.Answer) { a.Status = revoked }, "status-unclear"},
+		{ask.Info, statuslog.StatusTransferred, unchanged, "status-unclear"},
+		{ask.Info, statuslog.StatusTransferred, func(a *ask.Answer) { a.Status = revoked }, "answered revoked"},
+		{ask.Identity, statuslog.StatusValid, func(a *ask.Answer) { a.Status = revoked }, "cannot-tell"},
+		{ask.Identity, 0, func(a *ask.Answer) { a.Found, a.Status = nil, revoked }, "cannot-tell"},
+		{ask.Identity, 0, func(a *ask.Answer) { a.Fields[fieldNumber] = "99**" }, "cannot-tell"},
 		{ask.Copy, statuslog.StatusRevoked, unchanged, "not-in-force"},
 		{ask.Identity, 0, unchanged, "same"},
 		{ask.Identity, 0, func(a *ask.Answer) { a.Fields[fieldName] = "示例乙" }, "different"},
@@ -169,7 +177,7 @@ func TestTenThousandGuesses(t *testing.T) {
 	f.restart()
 	disguised := f.question(ask.Compare)
 	disguised.Fields = map[string]string{fieldName: "示例乙", "CZZT": name}
-	f.want(disguised, "bad-form")
+	f.want(disguised, "two-values")
 	q := f.question(ask.Identity)
 	f.want(q, "too-many-guesses")
 	q.From = "330000"

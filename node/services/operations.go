@@ -52,13 +52,24 @@ func (in *inquiry) search(ctx context.Context) (ask.Answer, error) {
 		return ask.Answer{}, errNeedsRight
 	}
 	found, err := in.find(ctx, in.q.Type, in.q.Holder)
-	return ask.Answer{Outcome: ask.Answered, Found: found}, err
+	var current, ended []ask.Found // some clients read only the first
+	for i, f := range found {
+		if in.concerns[i].barred() {
+			ended = append(ended, f)
+		} else {
+			current = append(current, f)
+		}
+	}
+	return ask.Answer{Outcome: ask.Answered, Found: append(current, ended...)}, err
 }
 
-// find adds a holder's credentials of one type to the concerns. It returns errNotFound if there are none.
+// find adds a holder's credentials of one type to the concerns. It returns errNotFound if there are none, and errNotInForce if
+// the store withholds them because of their status.
 func (in *inquiry) find(ctx context.Context, credentialType string, holder ask.Holder) ([]ask.Found, error) {
 	a, err := in.askStore(ctx, ask.Question{Operation: ask.Search, Type: credentialType, Holder: holder})
-	if err != nil || len(a.Found) == 0 {
+	if len(a.Found) == 0 && isBarred(a.Status) {
+		return nil, errNotInForce
+	} else if len(a.Found) == 0 {
 		return nil, cmp.Or[error](err, errNotFound)
 	}
 	for i, f := range a.Found {
@@ -82,6 +93,9 @@ func (in *inquiry) fields(ctx context.Context, c logged) (ask.Answer, error) {
 		err = nil
 	}
 	status := c.over(a.Status)
+	if err == nil && status == unknown && (c.status == unknown || isBarred(a.Status)) {
+		err = errUnclear // existing clients see no status, and take fields for a credential in force
+	}
 	if err == nil && len(a.Fields) == 0 && !isBarred(status) {
 		err = errStoreAnswer
 	}
@@ -112,6 +126,9 @@ func (in *inquiry) copy(ctx context.Context) (a ask.Answer, err error) {
 
 func (in *inquiry) compare(ctx context.Context) (ask.Answer, error) {
 	return in.bestMatch(ctx, in.q.Type, func(c logged) (ask.Match, string, error) {
+		if in.q.Type != "" && in.q.Type != c.Type {
+			return ask.Different, "", nil
+		}
 		a, err := in.askStore(ctx, ask.Question{Operation: ask.Compare, Identifier: c.Text(), Type: c.Type, Holder: in.q.Holder, Fields: in.q.Fields})
 		if errors.Is(err, errNotFound) {
 			a.Match, err = ask.NoRecord, nil
@@ -136,9 +153,11 @@ func (in *inquiry) identity(ctx context.Context) (ask.Answer, error) {
 	return in.bestMatch(ctx, in.cfg.Settings.IdentityType, func(c logged) (ask.Match, string, error) {
 		a, err := in.fields(ctx, c)
 		switch name := a.Fields[fieldName]; {
+		case errors.Is(err, errUnclear), errors.Is(err, errNotFound): // the search has found the number
+			return ask.CannotTell, "", nil
 		case err != nil:
 			return "", "", err
-		case name == "" || strings.Contains(name, "*") || isBarred(a.Status) || !c.fresh: // stores mask names with asterisks
+		case name == "" || strings.Contains(name+a.Fields[fieldNumber], "*") || isBarred(a.Status) || !c.fresh: // stores mask with asterisks
 			return ask.CannotTell, "", nil
 		case folded(a.Fields[fieldNumber]) != folded(in.q.Holder.Number):
 			return "", "", errStoreAnswer
@@ -154,7 +173,9 @@ func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare
 	best := ask.Answer{Outcome: ask.Answered, Match: ask.NoRecord}
 	if in.q.Identifier == "" {
 		holder := ask.Holder{Number: folded(in.q.Holder.Number), NumberType: in.q.Holder.NumberType}
-		if _, err := in.find(ctx, credentialType, holder); err != nil && !errors.Is(err, errNotFound) {
+		if _, err := in.find(ctx, credentialType, holder); errors.Is(err, errNotInForce) {
+			best.Match = ask.CannotTell
+		} else if err != nil && !errors.Is(err, errNotFound) {
 			return best, err
 		}
 	}
@@ -164,7 +185,9 @@ func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare
 			return ask.Answer{Outcome: ask.Answered, Match: ask.CannotTell}, nil
 		}
 		match, status, err := compare(c)
-		if err != nil {
+		if err != nil && i > 0 { // a failure here reveals that the first credential differs, so it must count as a miss
+			return ask.Answer{Outcome: ask.Answered, Match: ask.CannotTell}, nil
+		} else if err != nil {
 			return best, err
 		}
 		if slices.Index(rank, match) >= slices.Index(rank, best.Match) {

@@ -49,6 +49,7 @@ func define(outcome ask.Outcome, reason, zh, en string) *refusal {
 var (
 	errForm        = define(ask.Malformed, "bad-form", "请求中有字段过长或格式有误", "A member of the question is too long or malformed")
 	errIncomplete  = define(ask.Malformed, "incomplete", "请求缺少此操作所需的字段", "The question lacks a member that the operation needs")
+	errTwoValues   = define(ask.Malformed, "two-values", "请求中同一字段有两个不同的值", "The question has two different values for one field")
 	errIdentifier  = define(ask.Malformed, "bad-identifier", "证照标识有误", "The identifier is malformed")
 	errPurpose     = define(ask.Malformed, "purpose-needed", "请填写用途", "State the purpose")
 	errUntil       = define(ask.Malformed, "expiry-passed", "加注件的截止时间已过", "The requested expiry of the copy has passed")
@@ -56,6 +57,7 @@ var (
 	errWrongHome   = define(ask.NotProvided, "wrong-home", "该证照不由此省签发", "The credential belongs to another province")
 	errNotOffered  = define(ask.NotProvided, "not-offered", "发证省未开通此服务", "The home province has not set up this service")
 	errStoreAnswer = define(ask.NotProvided, "bad-store-answer", "发证省证照库的答复与请求不符", "The licence store's answer does not fit the question")
+	errUnclear     = define(ask.NotProvided, "status-unclear", "证照可能已失效或已迁出，请联系发证机关", "The credential may have ended or moved; contact its issuer")
 	errCopy        = define(ask.NotProvided, "bad-copy", "发证省提供的文件不是本次请求的有效加注件", "The file is not a valid copy for this question")
 	errNeedsRight  = define(ask.NotAllowed, "right-needed", "发证省未授予本机关检索权限", "The home province has not allowed this authority to search")
 	errNeedsCode   = define(ask.NotAllowed, "code-needed", "需要持证人的授权码", "This needs the holder's code")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -37,8 +38,10 @@ func (c logged) barred() bool { return isBarred(c.status) }
 // over combines the log's status with the store's. The result is "active" only if neither contradicts it.
 func (c logged) over(stored string) string {
 	switch {
-	case c.barred() || c.status == unknown:
+	case c.barred():
 		return c.status
+	case c.status == unknown && !isBarred(stored):
+		return unknown
 	case c.status == active && (stored == suspended || stored == revoked): // one of the two is outdated
 		return unknown
 	case isBarred(stored):
@@ -69,7 +72,7 @@ func (c *Config) lookUp(v *registry.View, log registry.StatusReader, id string) 
 	}
 	authority := found.Issuer
 	if !p.HasAuthority(authority) {
-		if _, err := HomeOf(v, id); err == nil {
+		if belongsElsewhere(v, id, c.Own) {
 			return found, errWrongHome
 		}
 		authority = "" // some identifiers have a region code in place of the issuer
@@ -82,10 +85,17 @@ func (c *Config) lookUp(v *registry.View, log registry.StatusReader, id string) 
 	now := max(c.Now(), v.Newest)
 	found.subject, found.status = subjects[0], statusOf(statuslog.Fold(entries, now), now)
 	found.fresh = v.Recovering == nil && v.Age(c.Own, now).Freshness == registry.Fresh
-	if slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Authority != entries[0].Authority }) {
+	if authority == "" && len(entries) > 0 && !fromOneIssuer(p, found.Type, entries) {
 		found.status = unknown
 	}
 	return found, err
+}
+
+// fromOneIssuer reports whether all entries are from one authority, which may issue the type. Any authority can log any subject.
+func fromOneIssuer(p *registry.Province, credentialType string, entries []statuslog.Entry) bool {
+	author := entries[0].Authority
+	return !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Authority != author }) &&
+		slices.ContainsFunc(p.List.Evaluated().Anchors, func(a *list.Anchored) bool { return a.Authority == author && a.IssuesType(credentialType) })
 }
 
 // subjects returns at least one subject. Without a subject key a credential can have neither a status nor a record of use.
