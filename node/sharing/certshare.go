@@ -12,6 +12,9 @@ import (
 // maxByHolder bounds the licences in an answer by holder. Each costs a question.
 const maxByHolder = 32
 
+// statusUnclear is the reason for withholding one licence that may have ended. It must not hide the holder's others.
+const statusUnclear = "status-unclear"
+
 var certShareOperations = map[string]operation{
 	"/certshare/querycertinfo":             certData(infoByIdentifier),
 	"/certshare/querycertinfobyholdercode": certData(infoByHolder),
@@ -112,10 +115,16 @@ func byHolder(x *exchange, q ask.Question, item func(id string, a ask.Answer) (a
 		q.Operation = ask.Info
 	}
 	var list []any
+	none := refuse(ask.NotFound, "")
 	for _, found := range all.Found {
 		q.Identifier = found.Identifier
 		a, err := x.ask(q)
-		if err != nil {
+		if a.Outcome == ask.NotFound { // some stores list a revoked licence and then deny it
+			continue
+		} else if a.Reason == statusUnclear {
+			none = err
+			continue
+		} else if err != nil {
 			return nil, err
 		}
 		if _, barred := dialect.NotInForce[a.Status]; barred || number != "" && a.Fields[dialect.Number] != number {
@@ -128,7 +137,7 @@ func byHolder(x *exchange, q ask.Question, item func(id string, a ask.Answer) (a
 		list = append(list, next)
 	}
 	if list == nil {
-		return nil, refuse(ask.NotFound, "")
+		return nil, none
 	}
 	return list, nil
 }

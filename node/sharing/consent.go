@@ -78,7 +78,7 @@ func infoByConsent(x *exchange) (any, error) {
 		switch a, err := x.askInForce(q); {
 		case err == nil:
 			list = append(list, dialect.ShortNames(a.Fields))
-		case a.Outcome == ask.Answered: // not in force
+		case a.Outcome == ask.Answered, a.Reason == statusUnclear: // not in force
 			none = err
 		default:
 			return nil, err

@@ -1,6 +1,7 @@
 package sharing
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -160,4 +161,25 @@ func FuzzRequest(f *testing.F) {
 			}
 		}
 	})
+}
+
+// twoLicences refuses the first of a holder's two licences.
+type twoLicences ask.Answer
+
+func (first twoLicences) Ask(_ context.Context, q ask.Question) ask.Answer {
+	if q.Identifier == "OLD" {
+		return ask.Answer(first)
+	}
+	return ask.Answer{Outcome: ask.Answered, Found: []ask.Found{{Identifier: "OLD"}, {Identifier: "NEW"}}, Fields: map[string]string{"id": q.Identifier}}
+}
+
+func TestEndedLicenceHidesNoOther(t *testing.T) {
+	for _, first := range []twoLicences{{Outcome: ask.NotFound}, {Outcome: ask.NotProvided, Reason: statusUnclear}} {
+		f := newFixture(config.Sharing{})
+		f.cfg.Asker = first
+		w := f.send("POST", "/CertShare/queryCertInfoByHolderCode", `{$HEAD,"data":{"holderCode":"99","holderTypeCode":"111","certTypeCode":"T","useCause":"事项"}}`)
+		if !strings.Contains(w.Body.String(), `[{"id":"NEW"}]`) {
+			t.Errorf("after %s: %s, want the second licence", first.Outcome, w.Body)
+		}
+	}
 }
