@@ -84,7 +84,9 @@ func (s *Service) File(ctx context.Context, who Caller, key string, claim Compla
 	if err != nil {
 		return none, err
 	}
-	if r.Home, err = services.HomeOf(s.cfg.Registry.View(), claim.Identifier); err != nil {
+	if r.Home, err = services.HomeOf(s.cfg.Registry.View(), claim.Identifier); services.Temporary(err) {
+		return none, trust.Refuse(trust.NotReady, "the trust list of the credential's province is unusable now")
+	} else if err != nil {
 		return none, trust.Refuse(trust.UnknownAuthority, "the usable trust lists name no single province for the credential's issuer")
 	}
 	if r, err = s.storage.create(ctx, r); err != nil {

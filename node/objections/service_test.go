@@ -203,3 +203,10 @@ func FuzzBodies(f *testing.F) {
 		}
 	})
 }
+
+func TestMissingTrustListIsTemporary(t *testing.T) {
+	w := newWorld(t)
+	w.view.Provinces[guangdong].List = nil
+	_, err := w.away.File(t.Context(), hall, "", w.claim)
+	w.want(err, trust.NotReady)
+}
