@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/pack"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -46,6 +47,7 @@ type gateway struct {
 	Config
 	started trust.Time
 	pack    atomic.Pointer[pack.Verified]
+	newest  map[trust.Province]list.Summary // only refresh uses it
 }
 
 // Run serves on l until ctx ends. It refuses all questions until it has the trust lists.
@@ -116,6 +118,27 @@ func (g *gateway) refresh(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := g.advance(next.View()); err != nil {
+		return err
+	}
 	g.pack.Store(next)
+	return nil
+}
+
+// advance refuses a trust list that is older than one seen before, because it may reopen a stolen key. Comparing successive heads is
+// not enough: the host signs the guest's heads, and it can leave an asker out of one pack.
+func (g *gateway) advance(v *registry.View) error {
+	if g.newest == nil {
+		g.newest = map[trust.Province]list.Summary{}
+	}
+	for code, p := range v.Provinces {
+		if p.List == nil {
+			continue
+		}
+		if seen := g.newest[code]; p.List.Session == seen.Session && p.List.Number < seen.Number {
+			return trust.Refuse(trust.Rollback, "trust list %d of %s after list %d", p.List.Number, code, seen.Number)
+		}
+		g.newest[code] = p.List.Summary
+	}
 	return nil
 }

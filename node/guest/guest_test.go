@@ -15,6 +15,8 @@ import (
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -95,6 +97,21 @@ func TestGatewayRefuses(t *testing.T) {
 	} {
 		if got := g.Ask(t.Context(), q).Outcome; got != want {
 			t.Errorf("question from %s at %d: %s, want %s", q.From, q.Time, got, want)
+		}
+	}
+}
+
+func TestHostCannotRestoreAnOldList(t *testing.T) {
+	held := func(session, number uint64) *list.Held {
+		return &list.Held{Summary: list.Summary{Session: session, Number: number}}
+	}
+	var g gateway
+	for i, step := range []struct {
+		list *list.Held
+		ok   bool
+	}{{held(1, 2), true}, {held(1, 1), false}, {nil, true}, {held(1, 1), false}, {held(1, 2), true}, {held(2, 1), true}} {
+		if err := g.advance(&registry.View{Provinces: map[trust.Province]*registry.Province{"310000": {List: step.list}}}); (err == nil) != step.ok {
+			t.Errorf("step %d: advance = %v, want success %v", i, err, step.ok)
 		}
 	}
 }

@@ -19,6 +19,8 @@ const (
 	keyUses = 1024
 	// maxUnwrapped bounds the cache of received SM4 keys.
 	maxUnwrapped = 4096
+	// maxCommas bounds the values in a message before it is parsed. The space that is meant for a file could hold a million fields.
+	maxCommas = 1 << 16
 )
 
 // A Sealer seals and opens the messages of one province. The caller supplies trust lists that it has verified, and checks time and
@@ -140,6 +142,9 @@ func (s *Sealer) open(m *Message, answers trust.Digest, sender *list.List, conte
 	plain, err := cipher.Open(m.signed()[headerSize:], m.Raw[:headerSize])
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "%v", err)
+	}
+	if bytes.Count(plain, []byte(",")) > maxCommas {
+		return trust.Refuse(trust.Malformed, "the content has more than %d commas", maxCommas)
 	}
 	if strictjson.Unmarshal(plain, content) != nil {
 		return trust.Refuse(trust.Malformed, "the content is not the expected JSON") // the error may quote the content

@@ -156,3 +156,11 @@ func BenchmarkExchange(b *testing.B) {
 		trusttest.Must(asker.OpenAnswer(trusttest.Must(home.SealAnswer(&Answer{Outcome: Answered}, m, asker.list)), m, home.list))
 	}
 }
+
+func TestAnswerWithTooManyValues(t *testing.T) {
+	m := sealed(sample())
+	reply := trusttest.Must(home.SealAnswer(&Answer{Outcome: Answered, Found: make([]Found, maxCommas/2)}, m, asker.list))
+	if a, err := asker.OpenAnswer(reply, m, home.list); err == nil {
+		t.Errorf("OpenAnswer accepted %d results", len(a.Found))
+	}
+}
