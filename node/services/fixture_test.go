@@ -65,7 +65,10 @@ func newFixture(t testing.TB) *fixture {
 	p := w.Admit(guangdong)
 	f.police = p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{cardType}})
 	n := w.NextNational(nil)
-	l := p.NextList(func(l *list.List) { l.SubjectKeyDigest, l.Anchors[0].Formats = f.key.Digest(), []string{"OFD"} })
+	l := p.NextList(func(l *list.List) {
+		l.SubjectKeyDigest, l.Anchors[0].Formats = f.key.Digest(), []string{"OFD"}
+		l.Anchors[0].Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
+	})
 	f.view = registry.New(registry.View{Own: guangdong, National: n, Provinces: map[trust.Province]*registry.Province{
 		guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Held(), Head: p.NextHead(f.now, nil)},
 	}})
