@@ -4,6 +4,7 @@
 package copies
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -34,6 +35,9 @@ const (
 	MaxCause    = 300                 // characters; fits a Cause with the longest purpose
 )
 
+// maxSkew is how far the issuer's clock may be ahead of the maker's.
+const maxSkew = time.Minute
+
 // Errors of Make.
 var (
 	ErrOriginal = errors.New("the original cannot be copied")
@@ -60,6 +64,7 @@ type Sealer struct {
 
 // Make returns a marked and newly sealed copy of an OFD file. The copy contains none of the original's signatures, so its receiver
 // cannot restore the original. Make verifies those signatures first, but it knows neither the trust list nor the credential's status.
+// The copy therefore names the original's signer and signing time, which verifiers judge.
 func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 	o.Until = cmp.Or(o.Until, o.Now.Add(DefaultLife))
 	if err := o.check(); err != nil {
@@ -69,7 +74,11 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: it is not a readable OFD file", ErrOriginal)
 	}
-	lock, err := s.accept(report)
+	issued, err := ofd.Read(original, budget.New(verdict.MaxWork, nil))
+	if err != nil || issued.Issued <= 0 || issued.Issued > o.Now.Add(maxSkew) {
+		return nil, fmt.Errorf("%w: want consistent metadata and a signature with a time in the past", ErrOriginal)
+	}
+	lock, err := s.accept(report, issued.Signature)
 	if err != nil {
 		return nil, err
 	}
@@ -85,6 +94,7 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 		{Name: "加注件制作者", Value: m.AuthorityCode},
 		{Name: "加注件制作事由", Value: o.Cause},
 		{Name: "加注件有效期截止时间", Value: chinaTime(o.Until)},
+		ofd.OriginalItem(lock),
 	}
 	// An original may have these fields as placeholders.
 	items := slices.DeleteFunc(slices.Clone(m.Items), func(i ofd.Item) bool { return copyField.MatchString(i.Name) })
@@ -126,31 +136,32 @@ func inspect(file []byte, now trust.Time) (*ofd.Package, *ofd.Report, error) {
 	return p, report, err
 }
 
-// accept returns the signature that locks an original. Without these checks, sealing would turn a forgery into a genuine copy.
-func (s Sealer) accept(r *ofd.Report) (lock *ofd.Signature, err error) {
+// accept returns the signature with the value issuer, which a verdict would judge, if it locks the original. Without these checks,
+// sealing would turn a forgery into a genuine copy.
+func (s Sealer) accept(r *ofd.Report, issuer []byte) (lock *ofd.Signature, err error) {
 	m := r.Metadata
 	switch {
 	case m == nil || m.Identifier == "":
 		return nil, fmt.Errorf("%w: it has no identifier, so a revocation would not reach the copy", ErrOriginal)
 	case !m.CopyUntil.IsZero() || len(m.CopyCauses) > 0:
 		return nil, ErrCopyOfCopy
-	case m.Contradicts() || r.Unsupported != "":
-		return nil, fmt.Errorf("%w: it has contradictory metadata or uses GM/T 0099", ErrOriginal)
+	case r.Unsupported != "":
+		return nil, fmt.Errorf("%w: it uses GM/T 0099", ErrOriginal)
 	}
 	for i := range r.Signatures {
 		signature := &r.Signatures[i]
-		if signature.Outcome() == ofd.Failed {
+		if !passes(signature, ofd.StepSignature, ofd.StepContent) {
 			return nil, fmt.Errorf("%w: it was altered, or a seal is invalid", ErrOriginal)
 		}
 		if !s.knows(signature.Signer) {
 			return nil, fmt.Errorf("%w: another key signed it", ErrOriginal)
 		}
-		if locks(signature) && slices.Contains(signature.Covered, m.File) {
+		if bytes.Equal(signature.Value, issuer) && locks(signature) && slices.Contains(signature.Covered, m.File) {
 			lock = signature
 		}
 	}
 	if lock == nil {
-		return nil, fmt.Errorf("%w: no signature covers all of it", ErrOriginal)
+		return nil, fmt.Errorf("%w: the issuer's signature does not cover all of it", ErrOriginal)
 	}
 	return lock, nil
 }
@@ -164,7 +175,12 @@ func (s Sealer) knows(signer *certs.Certificate) bool {
 
 // locks reports whether s verifies and covers all displayed files.
 func locks(s *ofd.Signature) bool {
-	for _, step := range []ofd.Step{ofd.StepSignature, ofd.StepContent, ofd.StepReferences, ofd.StepCoverage} {
+	return passes(s, ofd.StepSignature, ofd.StepContent, ofd.StepReferences, ofd.StepCoverage)
+}
+
+// passes reports whether s passed these steps and failed no other.
+func passes(s *ofd.Signature, steps ...ofd.Step) bool {
+	for _, step := range steps {
 		if outcome, checked := s.Step(step); !checked || outcome != ofd.Passed {
 			return false
 		}

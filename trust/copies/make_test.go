@@ -3,6 +3,7 @@ package copies
 import (
 	"bytes"
 	"errors"
+	"html"
 	"slices"
 	"strings"
 	"testing"
@@ -32,9 +33,13 @@ func must[T any](v T, err error) T {
 
 func newSealer(t testing.TB, version int) Sealer {
 	a := ofdtest.NewAuthority(t, authority)
-	certificate := a.Signer.Certificate.Raw
-	seal := ofdtest.Seal{Version: version, Maker: a.Maker, Signers: [][]byte{certificate}, Created: ofdtest.Begin, From: ofdtest.Begin, Until: ofdtest.End}
-	return Sealer{Key: a.Signer.Key, Certificate: certificate, Seal: seal.Make(t)}
+	return sealerOf(t, a.Signer, a.Maker, version)
+}
+
+func sealerOf(t testing.TB, signer, maker ofdtest.Holder, version int) Sealer {
+	certificate := signer.Certificate.Raw
+	seal := ofdtest.Seal{Version: version, Maker: maker, Signers: [][]byte{certificate}, Created: ofdtest.Begin, From: ofdtest.Begin, Until: ofdtest.End}
+	return Sealer{Key: signer.Key, Certificate: certificate, Seal: seal.Make(t)}
 }
 
 func document(more ...string) ofdbuild.Files {
@@ -64,6 +69,7 @@ func TestOriginals(t *testing.T) {
 		"sealed jointly":              {issue(other, good), ErrOriginal},
 		"no identifier":               {issue(s, ofdbuild.Document("ZZMC", "证")), ErrOriginal},
 		"unreadable page":             {issue(s, document().With(ofdbuild.PageFile, []byte("<"))), ErrOriginal},
+		"sealed tomorrow":             {must(document().Seal(s.Seal, s.Key, s.Certificate, order.Now+86400)), ErrOriginal},
 		"only a cause":                {issue(s, document("JZJZZSY", "贷款")), ErrCopyOfCopy},
 	} {
 		file, err := Make(must(row.files.Zip()), order, s)
@@ -168,6 +174,32 @@ func FuzzPDF(f *testing.F) {
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if _, err := pdfcopy.Read(file, nil); err == nil && len(bytes.Trim(pdfcopy.Slot(file), "0123456789abcdefABCDEF ")) > 0 {
 			t.Error("Read accepted other bytes in the slot")
+		}
+	})
+}
+
+func TestCosignerCannotAddContent(t *testing.T) {
+	s, a := newSealer(t, 4), ofdtest.NewAuthority(t, authority)
+	a.Signer = a.Issue(t, certs.Template{CommonName: "Cosigner", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
+	s.Originals = []*certs.Certificate{a.Signer.Certificate}
+	good := issue(s, document())
+	for want, files := range map[error]ofdbuild.Files{nil: good, ErrOriginal: good.With("Doc_0/more.xml", []byte("<Page/>"))} {
+		if _, err := Make(must(issue(sealerOf(t, a.Signer, a.Maker, 4), files).Zip()), order, s); !errors.Is(err, want) {
+			t.Errorf("Make = %v, want %v", err, want)
+		}
+	}
+}
+
+func FuzzOriginalField(f *testing.F) {
+	s := newSealer(f, 4)
+	item := ofd.OriginalItem(&ofd.Signature{Signer: must(certs.Parse(s.Certificate)), SigningTime: 1})
+	for _, value := range []string{item.Value, "0" + item.Value[1:], "1 AAAA", ""} {
+		f.Add(value)
+	}
+	f.Fuzz(func(t *testing.T, value string) {
+		c, err := ofd.Read(must(issue(s, document("JZJZZSY", "贷款", item.Name, html.EscapeString(value))).Zip()), nil)
+		if err == nil && (c.Original == nil || c.Original.Issued <= 0) {
+			t.Error("Read ignored the field")
 		}
 	})
 }

@@ -76,6 +76,8 @@ type Credential struct {
 	CopyUntil trust.Time
 	// CopyCauses lists the distinct causes (加注件制作事由) of an annotated copy. A copy of a copy may have several. They are personal data.
 	CopyCauses []string
+	// Original is a copy's statement about the signature that it replaces, or nil.
+	Original *Original
 
 	// KID is the key hint, which may be unsigned. KIDRule describes how to match it.
 	KID     []byte
@@ -102,6 +104,12 @@ type Credential struct {
 
 	// Digest identifies the token in caches and records. It is an SM3 over the COSE_Sign1, the SD-JWT text or the files of the OFD package.
 	Digest trust.Digest
+}
+
+// An Original names the signer and signing time of the document from which a copy was made.
+type Original struct {
+	Signer *certs.Certificate
+	Issued trust.Time
 }
 
 // IsCopy reports whether c is an annotated copy (加注件).

@@ -10,8 +10,10 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -139,5 +141,40 @@ func TestCopyInAnAlteredPDF(t *testing.T) {
 	}
 	if v := c.verify(bytes.Replace(c.copy, []byte("         >"), []byte("endstream>"), 1)); v.Result == verdict.Valid {
 		t.Error("a PDF with a keyword in its slot is valid")
+	}
+}
+
+func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
+	k := keys()
+	seal := ofdtest.Seal{
+		Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.police, k.leaf},
+		Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+	}.Make(t)
+	originals := []*certs.Certificate{holderOf(k.police), holderOf(k.leaf)}
+	for name, row := range map[string]struct {
+		change func(*world)
+		want   verdict.Result
+	}{
+		"good":               {func(*world) {}, verdict.Valid},
+		"good, under a CA":   {func(w *world) { w.sealed(func(x *sealing) { x.carried = true }) }, verdict.Valid},
+		"suspended at issue": {func(w *world) { suspend(w.police(), issued-1); reinstate(w.police(), issued+1) }, verdict.Indeterminate},
+		"withdrawn before":   {func(w *world) { withdraw(w.police(), issued) }, verdict.Invalid},
+		"withdrawn later":    {func(w *world) { withdraw(w.police(), issued+1) }, verdict.Valid},
+		"stolen key":         {func(w *world) { compromise(w, issued) }, verdict.Invalid},
+		"perhaps backdated":  {func(w *world) { compromise(w, issued+1) }, verdict.Indeterminate},
+		"no grant":           {func(w *world) { w.police().Formats = []string{"HT1"} }, verdict.Invalid},
+		"certificate revoked": {func(w *world) {
+			key := subjectOf{shanghai, statuslog.KindCertificate, statuslog.CertificateSubject(originals[0].Issuer(), originals[0].SerialDER)}
+			w.log.entries[key] = []statuslog.Entry{{Authority: police, Event: statuslog.Event{Kind: statuslog.KindCertificate, Status: statuslog.StatusRevoked, Effective: issued}}}
+		}, verdict.Invalid},
+	} {
+		c := &copying{world: newWorld(t)}
+		c.sealed(plain)
+		row.change(c.world)
+		successor := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal, Originals: originals}
+		c.copy = must(copies.Make(c.file, copies.Order{Cause: "入学", Now: c.q.Now}, successor))
+		if original, v := c.verify(c.file), c.verify(c.copy); original.Result != row.want || v.Result != row.want {
+			t.Errorf("%s: original %s, copy %s %v, want %s", name, original.Result, v.Result, v.Reasons, row.want)
+		}
 	}
 }

@@ -135,6 +135,7 @@ func (j *judgement) assess(s *signer) *Verdict {
 	j.judgeDates(v)
 	v.nameType(j.cred.Face)
 	j.judgeStatus(v, s, status)
+	j.judgeOriginal(v, s)
 	j.judgeFreshness(v, a.Province)
 	return v.conclude()
 }

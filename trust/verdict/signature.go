@@ -65,6 +65,7 @@ type signerSearch struct {
 	clockInDoubt bool
 	budget       *budget.Budget
 	verified     Signature // the result of VerifyTogether, if any
+	attested     bool      // the signature is absent; the maker of a copy verified it under cred.Signer
 }
 
 // run is step 2, plus the part of step 3 that chains a carried certificate to an anchor. It tries every matching anchor and returns a
@@ -206,7 +207,9 @@ func (s *signerSearch) verifyUnder(c *certs.Certificate) error {
 		return errWrongAlgorithm
 	}
 	good := s.verified.good
-	if known := s.verified; known.of != s.cred || known.under != c {
+	if s.attested {
+		good = c.KeyID() == s.cred.Signer.KeyID()
+	} else if known := s.verified; known.of != s.cred || known.under != c {
 		if s.budget.Verify(len(s.cred.Message)) != nil {
 			return errWrongSignature // Judge sees that the budget is spent
 		}

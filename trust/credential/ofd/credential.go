@@ -68,7 +68,14 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		c.Identifier = m.Identifier
 	}
 	for _, item := range m.Items {
-		c.Face = append(c.Face, credential.Claim(item))
+		if item.Name != originalField {
+			c.Face = append(c.Face, credential.Claim(item))
+			continue
+		}
+		repeated := c.Original != nil
+		if c.Original = parseOriginal(item.Value); c.Original == nil || repeated || !c.IsCopy() {
+			return nil, malformed("%s is unreadable, repeated or not in a copy", originalField)
+		}
 	}
 	return c, nil
 }

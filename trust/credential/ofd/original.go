@@ -1,0 +1,37 @@
+package ofd
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/credential"
+)
+
+const originalField = "HutongOriginal"
+
+// OriginalItem returns the metadata field in which a copy names its original's signature (docs/formats/copy.md).
+func OriginalItem(s *Signature) Item {
+	return Item{originalField, fmt.Sprintf("%d %s", int64(s.SigningTime), base64.StdEncoding.EncodeToString(s.Signer.Raw))}
+}
+
+// parseOriginal reverses OriginalItem. It returns nil for a malformed value.
+func parseOriginal(value string) *credential.Original {
+	seconds, encoded, _ := strings.Cut(value, " ")
+	issued, err := strconv.ParseUint(seconds, 10, 37) // ends before the year 9999
+	if err != nil || issued == 0 {
+		return nil
+	}
+	der, err := base64.StdEncoding.DecodeString(encoded)
+	if err != nil {
+		return nil
+	}
+	signer, err := certs.Parse(der)
+	if err != nil {
+		return nil
+	}
+	return &credential.Original{Signer: signer, Issued: trust.Time(issued)}
+}
