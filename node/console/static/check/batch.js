@@ -3,7 +3,7 @@
 import { button, download, fill, h, sign } from "../lib/dom.js";
 import { pathOf, prepare } from "../lib/files.js";
 import { t } from "../lib/text.js";
-import { faceOf, faces, findings, provinceOf, textOf, typeOf } from "../lib/verdict.js";
+import { disputeOf, faceOf, faces, findings, provinceOf, textOf, typeOf } from "../lib/verdict.js";
 import { verify, verifyLines } from "./verify.js";
 
 const maxRequest = 60_000; // bytes; the node gives precedence to bodies below 64 KiB
@@ -41,8 +41,9 @@ export async function jobsOf(files) {
 
 function rowOf(name, v) {
   const [face, [reason]] = [faceOf(v), findings(v)];
-  const cells = [face.word, name, typeOf(v), provinceOf(v), reason ? textOf(reason) : "", reason ? textOf(reason.advice) : ""];
-  const quiet = face === faces.valid && !reason;
+  const remarks = [reason && textOf(reason), disputeOf(v)].filter(Boolean).join(t("。", " "));
+  const cells = [face.word, name, typeOf(v), provinceOf(v), remarks, reason ? textOf(reason.advice) : ""];
+  const quiet = face === faces.valid && !remarks;
   return { face, cells, quiet, rank: Object.values(faces).indexOf(face) + (quiet ? 1 : 0) };
 }
 

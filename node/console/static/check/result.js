@@ -48,7 +48,9 @@ export class Result {
     const person = (this.#person = h("p.person"));
     const v = await verify(this.#credential, "?disclose=true");
     const name = v.credential?.face?.filter((claim) => nameClaim.test(claim.name)).map((claim) => claim.value).join(" ");
+    const cause = v.credential?.copy?.cause;
     delete v.credential?.face;
+    delete v.credential?.copy?.cause;
     if (person !== this.#person) return;
     if (v.result !== "valid") {
       this.#verdict = v;
@@ -57,7 +59,7 @@ export class Result {
     const note = h("small.muted", t(`${nameSeconds} 秒后隐藏，不留记录`, `hidden after ${nameSeconds} s and not stored`));
     fill(person, name
       ? [h("span", t("证照上的姓名", "Name on the credential")), h("b", name), note]
-      : t("没有读到姓名，请查验实体证照。", "It shows no name. Ask for the paper or card."));
+      : t("没有读到姓名，请查验实体证照。", "It shows no name. Ask for the paper or card."), cause && h("small", t("加注：", "Marked: "), cause));
     $(".do", this.element).append(person);
     fill(this.#nameButton, t("隐藏姓名", "Hide the name"), h("kbd", "F2"));
     this.#nameTimer = setTimeout(() => this.#hideName(), nameSeconds * 1000);

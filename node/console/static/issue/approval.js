@@ -1,9 +1,10 @@
 // The second officer's screens: the list of proposals, and one proposal. The node enforces who may decide.
 
 import { $, button, download, h, notice } from "../lib/dom.js";
+import { pause, sheet, table } from "../lib/parts.js";
 import { t, when } from "../lib/text.js";
 import { ask, persist, profile } from "./requests.js";
-import { crumb, go, pause, sheet, state, table } from "./screen.js";
+import { crumb, go, state } from "./screen.js";
 import { attempt, confirmation, speaker, statement, summary, unknownOutcome } from "./statement.js";
 import { count, numberOf, sentence, verbOf } from "./words.js";
 

@@ -1,11 +1,12 @@
 // The Change screen: the form, and beside it the sentence that the country will get.
 
 import { $, button, download, fill, h, notice, sign } from "../lib/dom.js";
+import { field, firstButton } from "../lib/parts.js";
 import { t } from "../lib/text.js";
 import { parseTime, toCSV } from "./csv.js";
-import { declare, persist, preview, profile } from "./requests.js";
-import { crumb, field, firstButton, go } from "./screen.js";
-import { confirmation, ownSignature, speaker, statement, unknownOutcome } from "./statement.js";
+import { ask, declare, persist, preview, profile } from "./requests.js";
+import { crumb, go } from "./screen.js";
+import { attempt, confirmation, ownSignature, speaker, statement, unknownOutcome } from "./statement.js";
 import { reasonFault, sentence, statuses, verbOf } from "./words.js";
 
 /** Shows the form for a credential of the Credential screen, with a status chosen. A final status in force makes it a correction. */
@@ -17,7 +18,7 @@ export function changeScreen({ page, show }, credential, chosen) {
   const needsApproval = (event) => profile.operated && profile.secondOfficer && Boolean(corrects || statuses[event.status].final);
 
   async function action(report) {
-    const { event, fault } = draft();
+    const { event, fault } = await withSuccessor(draft());
     const retrying = () => report(notice("open", t("节点没有应答，还没有发出，正在重试。", "The node does not respond. Nothing was sent; retrying.")));
     const objection = fault || objectionTo(event, (await persist(() => preview([event]), retrying))[0]);
     if (objection) return report(notice("no", t("没有发出。", "Nothing was sent. "), objection));
@@ -28,12 +29,14 @@ export function changeScreen({ page, show }, credential, chosen) {
   }
 
   const cancel = button(t("不改变", "Change nothing"), () => go("credential", credential.query));
-  const ending = profile.operated ? confirmation({ subject: credential.subject, action }, cancel) : fileEnding(draft, cancel);
+  const ending = profile.operated ? confirmation({ subject: credential.subject, action }, cancel) : h("div");
   const says = h("div", { "aria-live": "polite" });
   function update() {
     const { event, fault } = draft();
     const verb = verbOf(event);
+    form.elements.successor.parentElement.hidden = event.status !== "superseded";
     fill(says, speaker(), fault ? notice("no", fault) : statement(sentence(event, credential.typeName)), effect(event, needsApproval(event)));
+    if (!profile.operated) fill(ending, fileEnding(draft(), cancel));
     $(".final", ending)?.replaceChildren(needsApproval(event) ? t(`提请复核${verb}`, `Ask for approval: ${verb}`) : t(`向全国声明${verb}`, `Say nationwide: ${verb}`));
   }
   form.addEventListener("input", update);
@@ -46,9 +49,10 @@ export function changeScreen({ page, show }, credential, chosen) {
 function changeForm(before, chosen) {
   const choice = (name) => h("div.choice", h("input", { type: "radio", name: "status", id: name, value: name, checked: name === chosen }),
     h("label", { for: name }, statuses[name].verb), h("span", statuses[name].hint ?? t("证照可以继续使用", "It can be used again")));
-  const choices = ["valid", "suspended", "revoked", "cancelled", "rescinded"].filter((name) => name !== before);
+  const choices = ["valid", "suspended", "revoked", "cancelled", "rescinded", "superseded"].filter((name) => name !== before);
   return h("form", { autocomplete: "off", onsubmit: (event) => event.preventDefault() },
     h("fieldset.field", h("legend", t("改为", "Change")), choices.map(choice)),
+    field(t("新证照的标识", "Identifier of the successor"), h("input", { id: "successor", type: "text" })),
     field(t("原因", "Reason"), h("input", { id: "reason", type: "text" }),
       t("全国各省都能看到。不要写姓名、证号和案情。", "Every province can read it. Give no names, numbers or details of the case.")),
     field(t("生效时间", "Effective from"), h("input", { id: "effective", type: "text", value: t("立即", "now") }),
@@ -61,10 +65,19 @@ function readForm({ elements }, base) {
   const event = { ...base, status: elements.status.value, reason: reason || undefined };
   const why = reasonFault(reason);
   if (why) return { event, fault: t(`原因${why}，请改写。`, `Rewrite the reason. ${why}.`) };
-  if (["", "立即", "now"].includes(time)) return { event };
+  const successor = event.status === "superseded" && elements.successor.value.normalize("NFKC").replace(/\s/g, "");
+  if (successor === "") return { event, fault: t("请填写新证照的标识。", "Enter the identifier of the successor.") };
+  if (["", "立即", "now"].includes(time)) return { event, successor };
   event.effective = parseTime(`${time.replace(" ", "T")}:00`);
   const past = event.effective && new Date(event.effective) <= Date.now();
-  return { event, fault: !past && t("生效时间应是“立即”或过去的时间。", "The effective time must be “now” or in the past.") };
+  return { event, successor, fault: !past && t("生效时间应是“立即”或过去的时间。", "The effective time must be “now” or in the past.") };
+}
+
+// Links the event to its successor. Only the node can derive a subject from an identifier.
+async function withSuccessor({ event, fault, successor }) {
+  if (fault || !successor) return { event, fault };
+  const [{ province }, { subject }] = await Promise.all([ask("node"), ask("credentials/history", { identifier: successor })]);
+  return { event: { ...event, successor: { province, subject } } };
 }
 
 function objectionTo(event, { fault, status }) {
@@ -84,15 +97,17 @@ function effect(event, approval) {
   ];
 }
 
-// Only NDJSON can express a correction.
+// Only NDJSON can express a correction or a successor.
 function fileEnding(draft, cancel) {
-  const file = draft().event.corrects ? "status.ndjson" : "status.csv";
-  const save = () => {
-    const { event, fault } = draft();
+  const linked = draft.event.corrects || draft.event.status === "superseded";
+  const [file, messages] = [linked ? "status.ndjson" : "status.csv", h("div")];
+  const save = () => attempt(messages, async (report) => {
+    const { event, fault } = await withSuccessor(draft);
     const columns = ["subject", "status", "reason", "effective"];
-    if (fault) $("#reason").focus();
-    else if (event.corrects) download(file, "application/x-ndjson", `${JSON.stringify(event)}\n`);
+    if (fault) return report(notice("no", fault));
+    if (linked) download(file, "application/x-ndjson", `${JSON.stringify(event)}\n`);
     else download(file, "text/csv", toCSV([columns, columns.map((name) => event[name])]));
-  };
-  return h("div", ownSignature(file), h("div.buttons", firstButton(t(`下载 ${file}`, `Download ${file}`), save), cancel));
+    report();
+  });
+  return h("div", ownSignature(file), messages, h("div.buttons", firstButton(t(`下载 ${file}`, `Download ${file}`), save), cancel));
 }

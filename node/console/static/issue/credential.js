@@ -1,11 +1,13 @@
 // The Credential screen: a credential's status, its history and where it was used.
 
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
+import { firstButton, sheet, table } from "../lib/parts.js";
 import { provinceName } from "../lib/shell.js";
 import { date, t, when } from "../lib/text.js";
+import { disputeOf } from "../lib/verdict.js";
 import { isOpen, proposalList } from "./approval.js";
 import { ask } from "./requests.js";
-import { firstButton, go, sheet, state, table } from "./screen.js";
+import { go, state } from "./screen.js";
 import { searchForm } from "./search.js";
 import { explain, numberOf, statuses, verbOf } from "./words.js";
 
@@ -48,6 +50,7 @@ function describe(query, history, proposals) {
   const known = current || verdict;
   return [
     state(known ? status.sign : "open", title, facts.filter(Boolean).join(t("，", ", ")), actions(credential, status)),
+    history.disputedSince && notice("open", disputeOf(history), " ", h("a", { href: "services.html#objections" }, t("处理异议", "Open the objections"))),
     !known && notice("open", t("输错的号码也会这样显示。改变状态前请核对。", "A mistyped number looks the same. Check it before you change the status.")),
     verdict && verdict.result !== "valid" && status === statuses.valid &&
       notice("open", t("现在核验不会显示有效：", "A check does not show it as valid: "), message(verdict.reasons[0])),
@@ -64,6 +67,7 @@ function actions(credential, status) {
     status === statuses.valid ? button(statuses.suspended.verb, change("suspended"))
       : firstButton(status === statuses.suspended ? t("解除暂扣", "Reinstate") : statuses.valid.verb, change("valid")),
     button(t("吊销、注销或撤销", "Revoke, cancel or rescind"), change("revoked")),
+    button(statuses.superseded.verb, change("superseded")),
   ];
 }
 
@@ -84,7 +88,16 @@ function story(credential, events, issued) {
 
 const results = { valid: ["ok", t("有效", "Valid")], invalid: ["no", t("无效", "Invalid")], indeterminate: ["open", t("无法判定", "Undecided")] };
 
-function useRow({ time, province, result, reasons }) {
+// The operations and outcomes of questions.
+const asked = {
+  search: t("检索", "Search"), info: t("读取信息", "Fields"), compare: t("信息比对", "Comparison"), copy: t("调取加注件", "Copy"),
+  status: t("查询状态", "Status"), identity: t("身份核验", "Identity check"), consent: t("请求授权", "Consent"),
+  answered: t("已答复", "answered"), same: t("一致", "same"), different: t("不一致", "different"), "cannot-tell": t("无法判定", "cannot tell"),
+  "not-found": t("没有记录", "not found"), "not-allowed": t("未获授权", "not allowed"),
+};
+
+function useRow({ time, province, result, reasons, operation, outcome }) {
+  if (!result) return [when(time), provinceName(province), [asked[operation] ?? operation, t("：", ": "), asked[outcome] ?? t("未答复", "not answered")]];
   const [kind, word] = results[result];
   return [when(time), provinceName(province), [sign(kind), " ", word, kind !== "ok" && reasons[0] && t("：", ": ") + message(reasons[0])]];
 }

@@ -1,11 +1,12 @@
 // The Progress screen: which provinces have confirmed a position of the status log.
 
 import { button, h, notice } from "../lib/dom.js";
+import { pause, sheet } from "../lib/parts.js";
 import { provinceGrid } from "../lib/provinces.js";
 import { node, provinceName } from "../lib/shell.js";
 import { clock, date, duration, t } from "../lib/text.js";
 import { ask, profile, transient } from "./requests.js";
-import { crumb, pause, sheet, state } from "./screen.js";
+import { crumb, state } from "./screen.js";
 import { count, sentence, statuses } from "./words.js";
 
 /**

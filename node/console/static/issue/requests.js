@@ -1,8 +1,8 @@
 // The officer's requests. Every write is idempotent, so it is repeated until its outcome is known.
 
 import { api } from "../lib/api.js";
+import { pause } from "../lib/parts.js";
 import { authorized } from "../lib/session.js";
-import { pause } from "./screen.js";
 
 /** The response of GET /v1/authority. main.js fills it. */
 export const profile = {};

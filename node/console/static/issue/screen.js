@@ -37,22 +37,3 @@ export function crumb(credential) {
 /** Creates the sign and the sentence on top of a screen. */
 export const state = (kind, title, detail, ...buttons) =>
   h("div.state", sign(kind), h("div", h("h1", { tabindex: -1 }, title), h("p", detail)), h("div.buttons", buttons));
-
-/** Creates a titled sheet. */
-export const sheet = (title, note, ...children) => h("section.sheet", h("div.head", h("h2", title), h("span.muted", note)), children);
-
-/** Creates a table that becomes cards on a phone. */
-export const table = (heads, rows) =>
-  h("table.stack", h("thead", h("tr", heads.map((text) => h("th", text)))), h("tbody", rows.map((row) => h("tr", row.map((cell) => h("td", cell))))));
-
-/** Creates a labelled field around an input that has an id. */
-export function field(label, input, hint) {
-  if (hint) input.setAttribute("aria-describedby", `${input.id}-hint`);
-  return h("div.field", h("label", { for: input.id }, label), hint && h("p.hint", { id: `${input.id}-hint` }, hint), input);
-}
-
-/** Creates the main button of a screen. */
-export const firstButton = (text, onclick) => h("button.button.first", { type: "button", onclick }, text);
-
-/** Resolves after a number of milliseconds. */
-export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

@@ -1,9 +1,9 @@
 // The box that shows what the country will be told, and asks for confirmation.
 
 import { fill, h, notice } from "../lib/dom.js";
+import { field, table } from "../lib/parts.js";
 import { t } from "../lib/text.js";
 import { profile } from "./requests.js";
-import { field, table } from "./screen.js";
 import { count, explain, moment, numberOf, statuses, verbOf } from "./words.js";
 
 /** Creates the first line of the box. */

@@ -3,12 +3,13 @@
 // The batches and their idempotency keys depend only on the file. Choosing it again therefore resumes an upload, in any browser.
 
 import { button, download, h, notice } from "../lib/dom.js";
+import { firstButton, sheet, table } from "../lib/parts.js";
 import { keepAlive } from "../lib/session.js";
 import { t, when } from "../lib/text.js";
 import { proposalList } from "./approval.js";
 import { readEvents, toCSV } from "./csv.js";
 import { declare, persist, preview, profile } from "./requests.js";
-import { crumb, firstButton, go, sheet, state, table } from "./screen.js";
+import { crumb, go, state } from "./screen.js";
 import { confirmation, ownSignature, speaker, statement, summary } from "./statement.js";
 import { count, explain, statuses } from "./words.js";
 

@@ -22,7 +22,10 @@ export const statuses = {
     shown: t("证照已被撤销", "The credential has been rescinded."),
   }),
   lapsed: status("失效", "Lapse", t("已失效", "Lapsed"), { final: true, also: ["05"] }),
-  superseded: status("变更", "Supersede", t("已变更", "Superseded"), { final: true, also: ["已变更", "已延续"] }),
+  superseded: status("变更", "Supersede", t("已变更", "Superseded"), {
+    final: true, also: ["已变更", "已延续"], hint: t("由新证照取代，不能恢复", "A new credential replaces it; final"),
+    shown: t("证照已被新证照取代", "A new credential has replaced it."),
+  }),
   transferred: status("转出", "Transfer", t("已转出", "Transferred"), { sign: "open", also: ["办理转出", "06"] }),
   "not-active": status("未激活", "Deactivate", t("未激活", "Not active"), { also: [] }),
   other: status("其他", "Other", t("其他状态", "Other status"), { sign: "open", also: ["99"] }),
@@ -47,6 +50,7 @@ export function sentence(event, typeName = t("证照", "The credential")) {
   const state = (event.corrects ? "corrected to " : "") + statuses[event.status].state.toLowerCase();
   return [
     t(`${typeName}（编号 ${number}）自${from}起${verbOf(event)}。`, `${typeName} (number ${number}) is ${state} from ${from}.`),
+    event.successor && t(`新证照编号 ${numberOf(event.successor.subject)}。`, `Its successor has the number ${numberOf(event.successor.subject)}.`),
     event.reason && t(`原因：${event.reason}。`, `Reason: ${event.reason}.`),
   ].filter(Boolean);
 }

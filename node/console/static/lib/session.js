@@ -12,6 +12,7 @@ const renewEvery = 30_000; // milliseconds
 const roleNeeded = {
   operator: t("本页只供平台运维人员使用，请用运维人员的口令或账号登录。", "This page is for platform operators. Sign in as an operator."),
   authority: t("本页只供签发机关使用，请用签发机关的口令或账号登录。", "This page is for issuing authorities. Sign in as an officer of one."),
+  asker: t("本页只供办事单位和签发机关使用，请用其口令或账号登录。", "This page is for offices and issuing authorities. Sign in for one."),
 };
 
 let state = null; // the latest response of /v1/session that had this page's user
@@ -21,12 +22,12 @@ let renewedAt = 0;
 let expiry;
 
 /**
- * Returns the user ({ name, displayName, role, authority }) once somebody with the role is signed in. Until then, the sign-in
+ * Returns the user ({ name, displayName, role, authority }) once somebody with one of the roles is signed in. Until then, the sign-in
  * form replaces the page's content. Without a role, anybody will do. A page calls it once, after startShell.
  */
-export async function requireSession(role) {
+export async function requireSession(role, ...others) {
   let next = await loadState();
-  const objection = (user) => role && user.role !== role && roleNeeded[role];
+  const objection = (user) => role && ![role, ...others].includes(user.role) && roleNeeded[role];
   if (!next.user || objection(next.user)) {
     next = await cover((onDone) => [
       h("h1", t("登录", "Sign in")),

@@ -6,8 +6,9 @@ import { ago, clock, duration, saveSetting, setting, t, translate } from "./text
 
 const pages = [
   { name: "check", href: "./", title: t("核验", "Check") },
-  { name: "operate", href: "operate.html", title: t("运行", "Operate"), role: "operator" },
-  { name: "issue", href: "issue.html", title: t("证照状态", "Credential status"), role: "authority" },
+  { name: "operate", href: "operate.html", title: t("运行", "Operate"), roles: ["operator"] },
+  { name: "issue", href: "issue.html", title: t("证照状态", "Credential status"), roles: ["authority"] },
+  { name: "services", href: "services.html", title: t("跨省服务", "Services"), roles: ["asker", "authority"] },
 ];
 
 const health = h("span.node");
@@ -47,7 +48,7 @@ export async function startShell({ page, title, watch = true }) {
 export function showUser(user) {
   const link = (p) => h("a", { href: p.href, "aria-current": p.name === current.page && "page" }, p.title);
   const next = user
-    ? h("nav", { "aria-label": t("主导航", "Main menu") }, pages.filter((p) => !p.role || p.role === user.role).map(link))
+    ? h("nav", { "aria-label": t("主导航", "Main menu") }, pages.filter((p) => !p.roles || p.roles.includes(user.role)).map(link))
     : h("span.place", current.title);
   menu.replaceWith(next);
   menu = next;

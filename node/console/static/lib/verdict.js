@@ -46,6 +46,10 @@ export function explain(v) {
   return t(`证照真实，由${name}签发，目前有效。`, `Genuine, issued by ${name}, and in force.`);
 }
 
+/** Returns the sentences about an open dispute, or nothing. */
+export const disputeOf = ({ disputedSince: since }) => since &&
+  t(`自${date(since)}起有异议，签发机关正在核查。异议不改变核验结果。`, `Disputed since ${date(since)}. The issuer is examining it. This does not change the result.`);
+
 /** Names the data that a verdict used. */
 export function evidenceOf({ evidence: { nationalList, trustList, log, head } = {} }) {
   return [
@@ -98,6 +102,7 @@ const fact = (name, value, note) => h("div", h("dt", name), h("dd", value, note 
 function dateFact({ credential: c, statusSince, evaluatedAt }) {
   if (statusSince) return fact(t("状态生效时间", "Status since"), when(statusSince), ago((new Date(evaluatedAt) - new Date(statusSince)) / 1000));
   const issued = c.issued && t(`${date(c.issued)}签发`, `issued ${date(c.issued)}`);
+  if (c.copy?.until) return fact(t("加注件有效至", "Copy expires"), when(c.copy.until), c.expires && t("证照有效期至 ", "credential expires ") + date(c.expires));
   if (!c.expires) return fact(t("有效期", "Expires"), t("长期", "never"), issued);
   return c.presentation ? fact(t("亮证码有效至", "Code expires"), when(c.expires)) : fact(t("有效期至", "Expires"), date(c.expires), issued);
 }
@@ -159,7 +164,9 @@ export function renderVerdict(v, { actions = [] } = {}) {
   return h(`section.verdict.${kind}`,
     h("div.face", sign(kind), h("div", h("h1.word", word), h("p.why", explain(v))),
       h("p.at", judged ? t("核验于 ", "Checked ") : t("扫描于 ", "Scanned "), h("time", clock(v.evaluatedAt, true)))),
-    h("div.now", h("h2", t("现在请", "Do this now")), h("div.do", instructions(v)), kind !== "ok" && h("p.say", remark(v))),
+    h("div.now", h("h2", t("现在请", "Do this now")),
+      h("div.do", instructions(v), v.disputedSince && h("p.caution", sign("open"), h("span", disputeOf(v)))),
+      kind !== "ok" && h("p.say", remark(v))),
     v.issuer && facts(v),
     actions.length > 0 && h("div.buttons", actions),
     judged && details(v));

@@ -1,0 +1,70 @@
+// Requests an annotated copy (加注件) from the home province.
+
+import { button, download, fill, h } from "../lib/dom.js";
+import { firstButton, pause } from "../lib/parts.js";
+import { clock, t } from "../lib/text.js";
+import { answerSheet, ask, choiceField, listField, pair, plain, questionForm, questionNumber, showField, textField, unanswered, watch } from "./form.js";
+
+const pollEvery = 2000; // milliseconds
+
+/** Returns the content of the screen. */
+export function copyScreen() {
+  const [form, answer] = questionForm([
+    textField("identifier", t("证照标识", "Identifier")),
+    textField("purpose", t("用途", "Purpose"), { maxlength: 200, hint: t("会印在加注件上。", "It is printed on the copy.") }),
+    listField("format", t("文件格式", "Format"), [["pdf", t("PDF（供阅读）", "PDF, for reading")], ["ofd", t("OFD（供归档）", "OFD, for archives")]]),
+    choiceField("ground", t("授权方式", "Authorization"), [
+      ["phone", t("请持证人在手机上确认", "The holder confirms on the phone"), t("在签发省的应用里，10 分钟内", "In the home province's app, within 10 minutes")],
+      ["code", t("持证人已有授权码", "The holder has a code"), t("用途须与授权时一字不差", "The purpose must match it exactly")],
+      ["law", t("依法调取", "By law"), t("签发省须已登记本单位的权限", "The home province must list this office's right")],
+    ], "phone"),
+    textField("holderCode", t("授权码", "Holder's code")),
+  ], t("发出申请", "Send the request"), send);
+  const { ground, holderCode } = form.elements;
+  const update = () => showField(holderCode, ground.value === "code");
+  watch(form, update);
+
+  async function send(values, result) {
+    const question = { identifier: plain(values.identifier), purpose: values.purpose };
+    if (values.ground === "phone") {
+      values.holderCode = await awaitConsent(question, result);
+      if (!values.holderCode) return;
+      // A failing store does not spend the code, so the form keeps it for another attempt.
+      [ground.value, holderCode.value] = ["code", values.holderCode];
+      update();
+    }
+    const a = await ask("questions", { ...question, operation: "copy", format: values.format, holderCode: values.holderCode && plain(values.holderCode) });
+    fill(result, a.outcome === "answered" ? received(a, question) : unanswered(a));
+  }
+  return h("div.two", form, answer);
+}
+
+// Returns the holder's code. It returns nothing if the user has left, or after it has shown why there is no code.
+async function awaitConsent(question, result) {
+  const request = (consent) => ask("questions", { ...question, operation: "consent", consent });
+  let a = await request({ operation: "copy" });
+  if (a.consent) {
+    const until = clock(a.consent.expires);
+    fill(result, answerSheet("unread", t("等待持证人确认", "Waiting for the holder"),
+      t(`请持证人在 ${until} 前打开签发省的应用确认。`, `Ask the holder to confirm in the home province's app by ${until}.`),
+      button(t("不再等待", "Stop waiting"), () => result.remove())));
+  }
+  while (a.consent?.state === "pending" && result.isConnected) {
+    await pause(pollEvery);
+    const overdue = Date.now() > new Date(a.consent.expires);
+    const next = await request({ id: a.consent.id }).catch((error) => (overdue ? Promise.reject(error) : a));
+    if (overdue || next.outcome !== "try-later") a = next;
+  }
+  if (!result.isConnected) return;
+  if (a.consent?.grants) return a.consent.grants[0].holderCode;
+  const title = a.consent?.state === "expired" ? t("持证人没有按时确认", "The holder did not confirm in time") : t("持证人没有同意", "The holder declined");
+  fill(result, a.consent ? answerSheet("open", title, t("没有调取任何文件。", "No file was requested.")) : unanswered(a));
+}
+
+function received(a, { purpose }) {
+  const save = () => download(`copy-${a.id}.${a.format}`, `application/${a.format}`, Uint8Array.from(atob(a.file), (c) => c.charCodeAt(0)));
+  return answerSheet("ok", t("已收到加注件", "Copy received"), t("请现在保存，节点不留存文件。", "Save it now. The nodes do not keep it."),
+    h("dl.pairs", pair(t("仅限用于", "Only for"), purpose), questionNumber(a)),
+    firstButton(t("保存 ", "Save the ") + a.format.toUpperCase(), save),
+    h("p.muted.small", t("是否有效以核验页的结果为准。持证人能看到这次调取。", "The Check page says whether it is valid. The holder can see this request.")));
+}

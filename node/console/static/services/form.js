@@ -1,0 +1,82 @@
+// The forms of the services page, and the answers beside them.
+
+import { api } from "../lib/api.js";
+import { fill, h, notice, sign } from "../lib/dom.js";
+import { field } from "../lib/parts.js";
+import { authorized } from "../lib/session.js";
+import { t } from "../lib/text.js";
+
+/** Calls the API below /v1/. It posts json, if given. It never retries, because a question can spend a code or a quota. */
+export const ask = (path, json, headers) => api(`/v1/${path}`, { json, headers, send: authorized, timeout: 30_000 });
+
+/** Removes spaces and full-width forms from a typed number. */
+export const plain = (text) => text.normalize("NFKC").replace(/\s/g, "");
+
+/** Creates a text field, which is required by default. */
+export const textField = (id, label, { hint, ...attributes } = {}) =>
+  field(label, h("input", { id, name: id, type: "text", required: true, spellcheck: "false", ...attributes }), hint);
+
+/** Creates a required list of [value, text] pairs. */
+export const listField = (id, label, options) =>
+  field(label, h("select", { id, name: id, required: true }, options.map(([value, text]) => h("option", { value }, text))));
+
+/** Creates radio buttons from [value, label, hint] triples. */
+export const choiceField = (name, legend, choices, chosen) => h("fieldset.field", h("legend", legend), choices.map(([value, label, hint]) =>
+  h("div.choice", h("input", { type: "radio", name, id: value, value, required: true, checked: value === chosen }),
+    h("label", { for: value }, label), h("span", hint))));
+
+/** Shows a text field, or hides it and leaves it out of its form. */
+export function showField(input, shown) {
+  input.disabled = input.parentElement.hidden = !shown;
+}
+
+/** Creates a term and its value, or nothing without a value. */
+export const pair = (term, value) => (value ? [h("dt", term), h("dd", value)] : null);
+
+/** Creates the sheet for an answer. kind names its sign. */
+export const answerSheet = (kind, title, detail, ...children) =>
+  h("section.sheet.pad", h("div.state", sign(kind), h("div", h("h2", title), h("p", detail))), children);
+
+/** Creates the pair with the number of a question. */
+export const questionNumber = ({ id }) => pair(t("查询编号", "Question"), id && h("span.mono.small", id));
+
+/** Creates the sheet for an outcome other than answered. */
+export const unanswered = (a) => answerSheet("open", a.outcome === "try-later" ? t("请稍后再试", "Try again later") : t("没有办成", "Not completed"),
+  t(a.zh, a.en), h("dl.pairs", questionNumber(a)));
+
+/** Creates the notice for an APIError. It throws any other error. */
+export function failure(error) {
+  if (error.status === undefined) throw error;
+  if (error.status === 0 || error.status >= 500) return notice("open", t("节点没有给出结果，请再试一次。", "The node gave no result. Try again."));
+  return notice("no", t("节点没有接受：", "The node did not accept it: "), error.message);
+}
+
+/**
+ * Creates a form and the region for its answer. On submission it calls send(values, result), which fills the element result.
+ * Editing the form detaches that element, so an answer never appears beside other values.
+ */
+export function questionForm(fields, verb, send) {
+  const answer = h("div.answer", { "aria-live": "polite" });
+  let running;
+  async function onsubmit(event) {
+    event.preventDefault();
+    if (running?.isConnected) return;
+    const result = (running = h("div", h("p.muted", t("正在发送…", "Sending…"))));
+    const values = Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, value.trim()]));
+    fill(answer, result);
+    await send(values, result).catch((error) => fill(result, failure(error)));
+    if (running === result) running = null;
+    result.scrollIntoView({ block: "nearest" });
+  }
+  const clear = () => fill(answer);
+  const form = h("form", { autocomplete: "off", onsubmit, oninput: clear, onreset: clear }, fields,
+    h("div.buttons", h("button.button.first", verb), h("button.button", { type: "reset" }, t("清空", "Clear"))));
+  return [form, answer];
+}
+
+/** Calls update now and after each change of a form. A reset changes the values only after its event. */
+export function watch(form, update) {
+  form.addEventListener("input", update);
+  form.addEventListener("reset", () => setTimeout(update));
+  update();
+}

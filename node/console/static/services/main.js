@@ -1,0 +1,37 @@
+// The page for questions to a credential's home province. The address may name an objection, but never a credential or a person.
+
+import { $, button, fill, h } from "../lib/dom.js";
+import { requireSession } from "../lib/session.js";
+import { startShell } from "../lib/shell.js";
+import { t } from "../lib/text.js";
+import { copyScreen } from "./copy.js";
+import { failure } from "./form.js";
+import { identityScreen } from "./identity.js";
+import { objectionsScreen } from "./objections.js";
+
+const screens = [
+  { name: "copy", title: t("调取加注件", "Request a copy"), render: copyScreen },
+  { name: "identity", title: t("身份核验", "Identity check"), render: identityScreen },
+  { name: "objections", title: t("异议", "Objections"), render: objectionsScreen },
+];
+
+// Each screen has its own element, so a late response never appears on the next one.
+async function open() {
+  const [, name, id] = /^#(\w+)(?:=([\w-]+))?$/.exec(location.hash) ?? [];
+  const screen = screens.find((s) => s.name === name) ?? screens[0];
+  const tab = (s) => h("a.button", { href: `#${s.name}`, "aria-current": s === screen && "page" }, s.title);
+  const top = [h("nav.buttons", { "aria-label": t("服务", "Services") }, screens.map(tab)), h("h1", { tabindex: -1 }, screen.title)];
+  const page = h("div.page.narrow", top, h("p.muted", { role: "status" }, t("正在读取…", "Loading…")));
+  fill($("#main"), page);
+  try {
+    fill(page, top, await screen.render(id));
+  } catch (error) {
+    fill(page, top, failure(error), button(t("再试一次", "Try again"), open));
+  }
+  $("h1", page).focus();
+}
+
+await startShell({ page: "services" });
+await requireSession("asker", "authority");
+addEventListener("hashchange", open);
+open();
