@@ -24,7 +24,7 @@ export const statuses = {
   lapsed: status("失效", "Lapse", t("已失效", "Lapsed"), { final: true, also: ["05"] }),
   superseded: status("变更", "Supersede", t("已变更", "Superseded"), {
     final: true, also: ["已变更", "已延续"], hint: t("由新证照取代，不能恢复", "A new credential replaces it; final"),
-    shown: t("证照已被新证照取代", "A new credential has replaced it."),
+    shown: t("证照已变更或延续，由新证照取代", "The credential has been replaced by a newer one."),
   }),
   transferred: status("转出", "Transfer", t("已转出", "Transferred"), { sign: "open", also: ["办理转出", "06"] }),
   "not-active": status("未激活", "Deactivate", t("未激活", "Not active"), { also: [] }),

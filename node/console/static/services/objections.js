@@ -68,12 +68,14 @@ function showObjection(element, o) {
   const step = (s) => h("li", h("b", states[s.state].word), h("span", when(s.time)), s.note && h("p", s.note),
     s.successor && h("p", t("新证照 ", "Successor "), h("code", s.successor)));
   return fill(element,
+    o.reason && notice("open", o.reason === "not-found" ? t("签发省没有这个证照。", "The home province has no such credential.")
+      : t(`上次联系签发省没有成功（${o.reason}）。`, `The last exchange with the home province failed (${o.reason}).`)),
     o.markPending && notice("open", t("各省看到的异议标记还没有更新，节点会自动重试。", "The mark in the status log is not updated yet. The node keeps trying.")),
     h("div.two",
-      h("div", sheet(states[o.state].word, "", h("div.pad", h("p", t(o.zh, o.en)), h("dl.pairs",
+      h("div", sheet(t(o.zh, o.en), "", h("div.pad", h("dl.pairs",
         pair(t("证照标识", "Identifier"), h("code", o.claim.identifier)), pair(t("事项", "Item"), itemOf(o)), pair(t("理由", "Ground"), o.claim.ground),
         pair(t("证据摘要", "Evidence"), o.claim.evidence),
-        pair(t("提出方", "Filed by"), `${provinceName(o.from)} ${o.filer || t("持证人", "holder")}`),
+        pair(t("提出方", "Filed by"), `${provinceName(o.from)} ${o.filer === "holders" ? t("持证人", "holder") : o.filer}`),
         pair(t("签发机关", "Issuer"), `${provinceName(o.home)} ${o.issuer}`),
         pair(t("办理期限", "Due"), dueOf(o)), pair(t("异议编号", "Number"), h("code", o.id))), button(t("刷新", "Refresh"), refresh)))),
       h("div", o.next?.length > 0 && stepForm(o, (next) => showObjection(element, next)),
