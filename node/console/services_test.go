@@ -136,6 +136,7 @@ func (v *visit) object() {
 	chooseRadio(v.officer, "accepted")
 	v.officer.Press("提交处理结果")
 	v.see(v.officer, "维持原证照", "accepted")
+	v.officer.Wait(`!document.querySelector(".notice")`)
 
 	v.awaitVerdict(verdict.Valid, true)
 	v.desk.Upload("#files", v.copyPath)

@@ -54,6 +54,7 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
   field.readOnly = true;
 
   function showCount() {
+    cancelAnimationFrame(frame); // A late frame would erase what the caller put into the field.
     frame = 0;
     const reading = field.classList.toggle("reading", keys.length > sent);
     field.value = reading ? t(`正在读取，已收到 ${keys.length} 个字符`, `Reading: ${keys.length} characters`) : "";

@@ -102,7 +102,7 @@ const fact = (name, value, note) => h("div", h("dt", name), h("dd", value, note 
 function dateFact({ credential: c, statusSince, evaluatedAt }) {
   if (statusSince) return fact(t("状态生效时间", "Status since"), when(statusSince), ago((new Date(evaluatedAt) - new Date(statusSince)) / 1000));
   const issued = c.issued && t(`${date(c.issued)}签发`, `issued ${date(c.issued)}`);
-  if (c.copy?.until) return fact(t("加注件有效至", "Copy expires"), when(c.copy.until), c.expires && t("证照有效期至 ", "credential expires ") + date(c.expires));
+  if (c.copy?.until) return fact(t("加注件有效至", "Copy expires"), when(c.copy.until));
   if (!c.expires) return fact(t("有效期", "Expires"), t("长期", "never"), issued);
   return c.presentation ? fact(t("亮证码有效至", "Code expires"), when(c.expires)) : fact(t("有效期至", "Expires"), date(c.expires), issued);
 }

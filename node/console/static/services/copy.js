@@ -1,6 +1,6 @@
 // Requests an annotated copy (加注件) from the home province.
 
-import { button, download, fill, h } from "../lib/dom.js";
+import { $, button, download, fill, h } from "../lib/dom.js";
 import { firstButton, pause } from "../lib/parts.js";
 import { clock, t } from "../lib/text.js";
 import { answerSheet, ask, choiceField, listField, pair, plain, questionForm, questionNumber, showField, textField, unanswered, watch } from "./form.js";
@@ -35,6 +35,7 @@ export function copyScreen() {
     }
     const a = await ask("questions", { ...question, operation: "copy", format: values.format, holderCode: values.holderCode && plain(values.holderCode) });
     fill(result, a.outcome === "answered" ? received(a, question) : unanswered(a));
+    $(".first", result)?.focus(); // Another Enter saves the copy instead of discarding it.
   }
   return h("div.two", form, answer);
 }

@@ -26,7 +26,7 @@ const states = {
 };
 
 const itemOf = (o) => items.get(o.claim.item) ?? o.claim.item;
-const dueOf = (o) => o.due && [when(o.due), o.overdue && h("b.nowrap", " ", sign("no"), t(" 已逾期", " overdue"))];
+const dueOf = (o) => o.due && [t(`${when(o.due)} 前`, `by ${when(o.due)}`), o.overdue && h("b.nowrap", " ", sign("no"), t(" 已逾期", " overdue"))];
 
 /** Returns the list without an id, the form for the id "new", and otherwise one objection. */
 export async function objectionsScreen(id) {
@@ -70,7 +70,7 @@ function showObjection(element, o) {
   return fill(element,
     o.reason && notice("open", o.reason === "not-found" ? t("签发省没有这个证照。", "The home province has no such credential.")
       : t(`上次联系签发省没有成功（${o.reason}）。`, `The last exchange with the home province failed (${o.reason}).`)),
-    o.markPending && notice("open", t("各省看到的异议标记还没有更新，节点会自动重试。", "The mark in the status log is not updated yet. The node keeps trying.")),
+    o.markPending && markNotice(o.id),
     h("div.two",
       h("div", sheet(t(o.zh, o.en), "", h("div.pad", h("dl.pairs",
         pair(t("证照标识", "Identifier"), h("code", o.claim.identifier)), pair(t("事项", "Item"), itemOf(o)), pair(t("理由", "Ground"), o.claim.ground),
@@ -80,6 +80,18 @@ function showObjection(element, o) {
         pair(t("办理期限", "Due"), dueOf(o)), pair(t("异议编号", "Number"), h("code", o.id))), button(t("刷新", "Refresh"), refresh)))),
       h("div", o.next?.length > 0 && stepForm(o, (next) => showObjection(element, next)),
         o.steps.length > 0 && sheet(t("办理记录", "Steps"), t("最近的在上面", "Newest first"), h("ol.story", o.steps.map(step).reverse())))));
+}
+
+// Creates a notice that removes itself once the status log has the mark.
+function markNotice(id) {
+  const element = notice("open", t("正在更新各省看到的异议标记。", "Updating the mark that other provinces see."));
+  async function poll() {
+    const o = element.isConnected && (await ask(`objections/${id}`).catch(() => ({ markPending: true })));
+    if (o.markPending) setTimeout(poll, 5000);
+    else element.remove();
+  }
+  setTimeout(poll, 1000);
+  return element;
 }
 
 function stepForm(o, onDone) {
