@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -85,11 +86,12 @@ func (b *bridge) follow(ctx context.Context, code trust.Province) error {
 
 func (b *bridge) copyPage(ctx context.Context, code trust.Province) error {
 	path := filepath.Join(b.dir, fmt.Sprintf("%s.%s.cursor", b.topic, code))
-	after, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
+	source := client.Feed{Client: b.node, Token: b.token, Province: code}
+	after, err := resume(ctx, source, path)
+	if err != nil {
 		return err
 	}
-	page, err := client.Feed{Client: b.node, Token: b.token, Province: code}.Page(ctx, string(after), httpapi.MaxFeedWait)
+	page, err := source.Page(ctx, after, httpapi.MaxFeedWait)
 	if err != nil {
 		return err
 	}
@@ -97,20 +99,46 @@ func (b *bridge) copyPage(ctx context.Context, code trust.Province) error {
 	if page.Reset != "" {
 		b.log.Info("copying the log from its start", "province", code, "cause", page.Reset)
 		messages = append(messages, message{Reset: page.Reset})
+		after = ""
 	}
 	for i := range page.Changes {
 		messages = append(messages, message{Change: &page.Changes[i]})
 	}
+	if len(messages) > 0 {
+		if err := storeCursor(path, after+" "+page.Next); err != nil {
+			return err
+		}
+	}
 	if err := b.produce(ctx, code, messages...); err != nil {
 		return err
 	}
-	if page.Next != string(after) {
-		err = atomicfile.Replace(path, []byte(page.Next), func(string) error { return nil })
+	if page.Next != after {
+		err = storeCursor(path, page.Next)
 	}
 	if err != nil || page.More {
 		return err
 	}
 	return b.produce(ctx, code, message{Standing: page.Standing})
+}
+
+// resume returns the stored cursor. While a page is unacknowledged, the file also has a space and that page's end. Consumers may have
+// applied the page, so if the log has since withdrawn it, resume returns the start.
+func resume(ctx context.Context, source client.Feed, path string) (string, error) {
+	stored, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return "", err
+	}
+	after, attempted, _ := strings.Cut(string(stored), " ")
+	if after != "" && attempted != "" {
+		if page, err := source.Page(ctx, attempted, 0); err != nil || page.Reset != "" {
+			return "", err
+		}
+	}
+	return after, nil
+}
+
+func storeCursor(path, text string) error {
+	return atomicfile.Replace(path, []byte(text), func(string) error { return nil })
 }
 
 // produce uses the province as the key, so that a reset and the changes around it keep their order in one partition.

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/feed"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
@@ -106,5 +107,27 @@ func TestBridgeSurvivesFailuresAndRestarts(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the topic has %q, want %q", got, want)
+	}
+}
+
+func TestResumeAfterAnUnacknowledgedPage(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		page := feed.Page{Province: "310000", Standing: "fresh", Changes: []feed.Change{}, Next: "z"}
+		if r.URL.Query().Get("after") == "withdrawn" {
+			page.Reset = feed.ResetRewritten
+		}
+		_, _ = w.Write(trusttest.Must(strictjson.Marshal(page)))
+	}))
+	defer node.Close()
+	source := client.Feed{Client: trusttest.Must(client.New(node.URL)), Province: "310000"}
+	defer source.Client.Close()
+	path := filepath.Join(t.TempDir(), "cursor")
+	for stored, want := range map[string]string{"a": "a", "a b": "a", "a withdrawn": "", " b": ""} {
+		if err := storeCursor(path, stored); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := resume(t.Context(), source, path); got != want || err != nil {
+			t.Errorf("resume(%q) = %q, %v, want %q", stored, got, err, want)
+		}
 	}
 }
