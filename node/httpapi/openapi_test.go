@@ -279,7 +279,7 @@ type object = map[string]any
 // openAPI returns the description of all routes, in OpenAPI 3.1.
 func openAPI(t *testing.T) []byte {
 	roots := []reflect.Type{reflect.TypeFor[Problem]()}
-	paths := object{}
+	paths := sharingPaths()
 	for _, r := range routeDocs {
 		method, path, _ := strings.Cut(r.pattern, " ")
 		id := strings.ToLower(method) + strings.NewReplacer("/v1", "", "/", "-", ".", "-", "{", "", "}", "").Replace(path)
@@ -391,8 +391,9 @@ func TestOpenAPI(t *testing.T) {
 // openAPITags groups the routes. A route belongs to the first group that matches its path.
 var openAPITags = []struct{ zh, en, paths string }{
 	{"核验", "Verification", "^/v1/(verify|offline)"},
-	{"跨省服务", "Services", "^/v1/(questions|identity|holder|consents)"},
-	{"证照状态", "Credential status", "^/v1/(credentials|status|crls|subject|approval|proposal|authorit)"},
+	{"跨省服务", "Services", "^/v1/(questions|identity|holder|consents|objections)"},
+	{"现有共享接口", "GB/T 36906 and CertShare", "^/(license|CertShare|ChannelVerify)/"},
+	{"证照状态", "Credential status", "^/v1/(credentials|status|feed|crls|subject|approval|proposal|authorit)"},
 	{"信任列表与各省互通", "Lists and federation", "^/v1/(national|trust|heads|compaction|federation)"},
 	{"登录", "Sessions", "^/v1/session"},
 	{"节点与集群", "Node and cluster", ""},
