@@ -43,7 +43,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 		want = append(want, regexp.MustCompile(`hutong_\w+`).FindAllString(string(text), -1)...)
 	}
 	for _, name := range want {
-		if name == "hutong_log_dropped_share" { // absent until a compaction
+		if name == "hutong_log_dropped_share" || name == "hutong_services_answers_total" { // absent until a compaction or a question
 			continue
 		}
 		if err := nodetest.Until(ctx, name, func() (bool, error) {

@@ -92,3 +92,13 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "An objection cannot be marked or decrypted.", summary_zh: "有异议无法标注或解密。"}
+
+      # A series starts with its first refusal, so increase() alone would miss a burst between two scrapes.
+      - alert: HutongGuessing
+        expr: >
+          sum by (job, province) (
+            increase(hutong_services_answers_total{outcome="limited"}[15m]) > 0
+            or (hutong_services_answers_total{outcome="limited"} unless hutong_services_answers_total offset 15m)
+          ) > 0
+        labels: {severity: warning}
+        annotations: {summary: "An asker has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}

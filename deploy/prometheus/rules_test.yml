@@ -153,3 +153,18 @@ tests:
         exp_alerts:
           - exp_labels: {job: hutong, condition: unreadable, severity: warning}
             exp_annotations: {summary: "An objection cannot be marked or decrypted.", summary_zh: "有异议无法标注或解密。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_services_answers_total{job="hutong",province="310000",outcome="limited"}', values: _x60 9990x60}
+      - {series: 'hutong_services_answers_total{job="hutong",province="330000",outcome="limited"}', values: 1x59 2x60}
+      - {series: 'hutong_services_answers_total{job="hutong",province="440000",outcome="same"}', values: 0+60x120}
+    alert_rule_test:
+      - {alertname: HutongGuessing, eval_time: 59m}
+      - alertname: HutongGuessing
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {job: hutong, province: "310000", severity: warning}
+            exp_annotations: {summary: "An asker has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
+          - exp_labels: {job: hutong, province: "330000", severity: warning}
+            exp_annotations: {summary: "An asker has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
+      - {alertname: HutongGuessing, eval_time: 90m}
