@@ -16,6 +16,7 @@ func (s *startup) openUpstream() (err error) {
 		return nil
 	}
 	if s.upstream, err = upstream.Open(*s.cfg.Store, s.passphrase); err == nil {
+		s.upstream.Log = s.log.With("part", "store")
 		s.services.store = s.upstream
 	}
 	return err

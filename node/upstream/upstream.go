@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"net"
 	"net/http"
@@ -36,6 +37,8 @@ const (
 
 // A Store is a client of a licence store. It is safe for concurrent use.
 type Store struct {
+	Log *slog.Logger // receives the causes of failed calls; set it before the first question
+
 	cfg       config.Store
 	dialect   dialect.Dialect
 	key       *sm2sig.PrivateKey // may be nil
@@ -48,7 +51,7 @@ type Store struct {
 
 // Open reads the files that cfg names. It does not contact the store. passphrase decrypts cfg.Key.
 func Open(cfg config.Store, passphrase []byte) (_ *Store, err error) {
-	s := &Store{cfg: cfg, transport: &http.Transport{
+	s := &Store{Log: slog.New(slog.DiscardHandler), cfg: cfg, transport: &http.Transport{
 		MaxConnsPerHost: maxConnections, MaxIdleConnsPerHost: maxConnections, IdleConnTimeout: 15 * time.Second,
 		DialContext: (&net.Dialer{Timeout: answerWithin}).DialContext, TLSHandshakeTimeout: answerWithin,
 		MaxResponseHeaderBytes: 16 << 10, DisableCompression: true,
@@ -108,12 +111,19 @@ var (
 // A decoder turns the data of a good response into an answer. The outcome defaults to "answered".
 type decoder func(r *dialect.Reader, data any) ask.Answer
 
-func (s *Store) call(ctx context.Context, operation string, request map[string]string, decode decoder) ask.Answer {
+func (s *Store) call(ctx context.Context, operation string, request map[string]string, decode decoder) (a ask.Answer) {
 	limit := maxAnswer
 	if strings.EqualFold(operation, "downloadfile") {
 		limit = dialect.MaxFileMessage
 	}
 	status, body, err := s.post(ctx, operation, request, limit+1)
+	var code dialect.Code
+	defer func() {
+		if (a.Outcome == ask.TryLater || a.Outcome == ask.NotProvided) && !errors.Is(err, context.Canceled) {
+			s.Log.Warn("a call to the licence store failed", "operation", operation, "reason", a.Reason,
+				"http", status, "status", code.Number, "error", loggable(err))
+		}
+	}()
 	switch {
 	case err != nil, status >= 500, status == http.StatusTooManyRequests, status == http.StatusOK && len(body) == 0:
 		return unreachable
@@ -124,15 +134,25 @@ func (s *Store) call(ctx context.Context, operation string, request map[string]s
 	}
 	var r dialect.Reader
 	head, data := r.Message(body)
-	code := r.Code(head["status"], head["message"])
+	code = r.Code(head["status"], head["message"])
 	if r.Err == nil && code.Number != 0 {
 		return s.refusal(code)
 	}
-	a := decode(&r, r.Unseal(s.key, data))
+	a = decode(&r, r.Unseal(s.key, data))
 	if a.Outcome = cmp.Or(a.Outcome, ask.Answered); r.Err != nil || a.Check() != nil {
 		return unusable
 	}
 	return a
+}
+
+// loggable returns err if it concerns the network or a certificate. Other errors of net/http may quote the response.
+func loggable(err error) error {
+	_, network := errors.AsType[net.Error](err)
+	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
+	if err == nil || network || certificate {
+		return err
+	}
+	return errors.New("the response is incomplete, or not in the protocol of store.address")
 }
 
 func (s *Store) post(ctx context.Context, operation string, data map[string]string, limit int) (status int, body []byte, err error) {
