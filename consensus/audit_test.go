@@ -94,9 +94,9 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		at   int // byte from the end; it is flipped
 		want string
 	}{
-		"a batch's signature": {func(*cluster, *node) []byte { return store.LeafKey(own, 0, 3) }, 5, "leaf 3 of the log of 310000, generation 0: the signature of key"},
-		"a batch's content":   {func(*cluster, *node) []byte { return store.LeafKey(own, 0, 3) }, 120, "leaf 3 of the log of 310000"},
-		"a foreign batch":     {func(*cluster, *node) []byte { return store.LeafKey(consensustest.Foreign, 0, 0) }, 5, "leaf 0 of the log of 330000"},
+		"a batch's signature": {func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) }, 5, "leaf 3 of the log of 310000, generation 0: the signature of key"},
+		"a batch's content":   {func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) }, 120, "leaf 3 of the log of 310000"},
+		"a foreign batch":     {func(*cluster, *node) []byte { return store.PartKey(consensustest.Foreign, 0, 0) }, 5, "leaf 0 of the log of 330000"},
 		"a subtree's root":    {func(*cluster, *node) []byte { return store.NodeKey(own, 0, 3, 1) }, 7, "root 1 of level 3 of the log of 310000, generation 0: it is stored as"},
 		"a larger one's":      {func(*cluster, *node) []byte { return store.NodeKey(own, 0, 4, 0) }, 32, "root 0 of level 4 of the log of 310000"},
 		"a mark":              {func(*cluster, *node) []byte { return store.MarkKey(own, 0, 2) }, 3, "leaf 2 of the log of 310000"},

@@ -208,7 +208,7 @@ func spoil(t *testing.T, cfg Config) {
 		t.Fatal(err)
 	}
 	b := s.NewBatch()
-	key := store.LeafKey(own, 0, 1)
+	key := store.PartKey(own, 1, 0)
 	raw, err := b.Load(key)
 	if err != nil || len(raw) == 0 {
 		t.Fatalf("leaf 1 = %x, %v", raw, err)

@@ -2,7 +2,6 @@ package audit
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -72,10 +71,7 @@ func (a *Auditor) leaves(ctx context.Context, v *store.View, code trust.Province
 // leaf verifies one leaf and adds it to the tree, with the stored roots above it.
 func (a *Auditor) leaf(v *store.View, code trust.Province, generation, index uint64, keys *map[trust.KeyID]*sm2sig.PublicKey) error {
 	entry := fmt.Sprintf("leaf %d of the log of %s, generation %d", index, code, generation)
-	raw, err := v.Load(store.LeafKey(code, generation, index))
-	if err == nil && raw == nil {
-		err = errors.New("it is missing")
-	}
+	raw, err := state.Leaf(v, code, generation, index)
 	if err != nil {
 		return faulty(err, "%s", entry)
 	}
@@ -126,7 +122,7 @@ func (a *Auditor) grow(v *store.View, code trust.Province, generation uint64, ra
 // treeOver returns the tree of the leaves at [from, to) alone.
 func treeOver(v *store.View, code trust.Province, generation, from, to uint64) (*statuslog.Tree, error) {
 	tree := statuslog.NewTree()
-	err := v.Scan(store.LeafKey(code, generation, from), store.LeafKey(code, generation, to), func(_, raw []byte) error {
+	err := state.EachLeaf(v, code, generation, from, to, func(raw []byte) error {
 		tree.Append(raw)
 		return nil
 	})

@@ -19,7 +19,7 @@ func (l *statusLog) setAside(b *store.Batch, from uint64) error {
 		return nil
 	}
 	for index := from; index < l.tree.Size(); index++ {
-		raw, err := b.Load(l.db().leafKey(index))
+		raw, err := Leaf(b, l.code, l.generation, index)
 		if err != nil {
 			return err
 		}

@@ -52,17 +52,21 @@ func CheckStored(v store.Reader, p trust.Province, generation, index uint64, raw
 	if k != markOf(s, leaf.Position, k.Verified) {
 		return nil, false, fmt.Errorf("its mark says batch %d of %s, the leaf has %d of %s", k.Number, k.Authority, s.Number, s.Authority)
 	}
-	for _, e := range s.Entries(leaf.Position, leaf.Recorded) {
-		key, want := StoredEvent(p, &e)
-		held, err := v.Load(key)
-		if err != nil {
-			return nil, false, fmt.Errorf("reading event %d: %w", e.Ref.Index, err)
+	check := func(what string, n int, key, want []byte) {
+		same := false
+		if err == nil {
+			err = v.Peek(key, func(held []byte) error {
+				same = bytes.Equal(held, want)
+				return nil
+			})
 		}
-		if !bytes.Equal(held, want) {
-			return nil, false, fmt.Errorf("event %d is stored differently from the leaf", e.Ref.Index)
+		if err == nil && !same {
+			err = fmt.Errorf("%s %d is stored differently from the leaf", what, n)
 		}
 	}
-	return s, k.Verified, nil
+	StoreLeaf(p, leaf, raw, s, func(key, value []byte) { check("part", int(key[len(key)-1]), key, value) })
+	eventKeys(p, leaf.Position, s, func(i int, key []byte) { check("event", i, key, nil) })
+	return s, k.Verified, err
 }
 
 // CheckStoredNode compares a computed tree node with the stored one. It returns nil for levels that are not stored.

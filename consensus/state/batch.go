@@ -114,9 +114,12 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 // lastCRL returns an authority's last counting event about a series of CRLs, or nil.
 func (p *province) lastCRL(b *store.Batch, subject trust.Subject, authority string) (last *statuslog.Event, err error) {
 	lower, upper := store.AuthorityEvents(p.code, uint8(statuslog.KindCRL), subject, authority)
-	err = b.ScanBack(lower, upper, func(key, value []byte) error {
-		e, err := readEvent(key, value, statuslog.KindCRL, subject)
-		if err != nil || e.Authority != authority || p.log.tally.notCounting.Has(e.Ref.Position) || p.log.compaction != nil && p.log.compaction.Drops(e.Ref.Position) {
+	hidden := func(position uint64) bool {
+		return p.log.tally.notCounting.Has(position) || dropped(p.log.compaction, position)
+	}
+	err = b.ScanBack(lower, upper, func(key, _ []byte) error {
+		e, ok, err := readEvent(b, p.code, key, hidden)
+		if !ok || e.Subject != subject || e.Authority != authority {
 			return err
 		}
 		last = &e.Event

@@ -11,8 +11,9 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A Builder builds the next generation of a log outside apply. It checks the statement, then copies the remaining leaves piece by piece
-// to unused keys. A restarted node starts over. Only one goroutine may call Advance; the other methods are safe for concurrent use.
+// A Builder builds the next generation of a log outside apply. It checks the statement, then hashes the remaining leaves piece by piece
+// and copies their marks to unused keys. The leaves stay where they are. A restarted node starts over.
+// Only one goroutine may call Advance; the other methods are safe for concurrent use.
 type Builder struct {
 	Province  trust.Province
 	Since     uint64 // index of the entry with the Compact command
@@ -135,7 +136,7 @@ func (g *Builder) judge(r store.Reader, stop func() error) (refusal *trust.Refus
 	return refusal, nil
 }
 
-// copyPiece copies the next remaining leaves and reports whether there are more. It commits or drops out.
+// copyPiece copies the marks of the next remaining leaves and reports whether there are more. It commits or drops out.
 func (g *Builder) copyPiece(r store.Reader, out *store.Batch) (more bool, err error) {
 	d := g.Statement
 	old, made := d.Old.Generation, g.target()
@@ -143,7 +144,7 @@ func (g *Builder) copyPiece(r store.Reader, out *store.Batch) (more bool, err er
 		made.dropAll(out)
 	}
 	read := 0
-	err = r.Scan(store.LeafKey(g.Province, old, g.copied), store.LeafKey(g.Province, old+1, 0), func(_, raw []byte) error {
+	err = EachLeaf(r, g.Province, old, g.copied, anySize, func(raw []byte) error {
 		if read >= g.piece {
 			return errEnough
 		}
@@ -157,7 +158,6 @@ func (g *Builder) copyPiece(r store.Reader, out *store.Batch) (more bool, err er
 			if err != nil {
 				return err
 			}
-			out.Set(made.leafKey(g.tree.Size()), raw)
 			out.Set(made.markKey(g.tree.Size()), mark)
 			g.tree.AppendNoting(raw, made.putNodes(out))
 		}

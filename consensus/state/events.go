@@ -3,11 +3,13 @@ package state
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"slices"
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -30,9 +32,9 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 		return eventsOfAll(v, p, kind, subject)
 	}
 	var entries []statuslog.Entry
-	err := v.ScanPrefix(store.AuthorityPrefix(p.Code, uint8(kind), subject, authority), func(key, value []byte) error {
-		entry, counts, err := countedEvent(p, kind, key, value)
-		if counts && entry.Authority == authority {
+	err := v.ScanPrefix(store.AuthorityPrefix(p.Code, uint8(kind), subject, authority), func(key, _ []byte) error {
+		entry, counts, err := countedEvent(v, p, key)
+		if counts && entry.Subject == subject && entry.Authority == authority {
 			if len(entries) == maxEvents {
 				return ErrTooManyEvents
 			}
@@ -49,9 +51,9 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 
 func eventsOfAll(v *store.View, p *registry.Province, kind statuslog.Kind, subject trust.Subject) (entries []statuslog.Entry, err error) {
 	said := map[string]int{}
-	err = v.ScanPrefix(store.EventPrefix(p.Code, uint8(kind), subject), func(key, value []byte) error {
-		entry, counts, err := countedEvent(p, kind, key, value)
-		if counts {
+	err = v.ScanPrefix(store.EventPrefix(p.Code, uint8(kind), subject), func(key, _ []byte) error {
+		entry, counts, err := countedEvent(v, p, key)
+		if counts && entry.Subject == subject {
 			if said[entry.Authority]++; said[entry.Authority] <= maxOfEach {
 				entries = append(entries, entry)
 			}
@@ -73,45 +75,36 @@ func inLogOrder(entries []statuslog.Entry) {
 	})
 }
 
-func readEvent(key, value []byte, kind statuslog.Kind, subject trust.Subject) (statuslog.Entry, error) {
-	position, index, err := store.EventPosition(key)
-	if err != nil {
-		return statuslog.Entry{}, err
-	}
-	var e eventValue
-	if err := decode(value, &e); err != nil {
-		return statuslog.Entry{}, err
-	}
-	return e.entry(statuslog.EventRef{Position: position, Index: index}, kind, subject), nil
-}
-
 // Subjects calls f for each subject of a kind, starting at from, with its counting events, in log order. It ignores staged leaves. f must not retain
 // entries.
 func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
-	var entries []statuslog.Entry
+	var entries []statuslog.Entry // of the subjects whose order the keys do not give
 	flush := func() error {
-		if len(entries) == 0 {
-			return nil
-		}
 		inLogOrder(entries)
-		err := f(entries[0].Subject, entries)
-		entries = entries[:0]
-		return err
-	}
-	_, upper := store.EventKeys(p.Code, uint8(kind))
-	lower := store.EventPrefix(p.Code, uint8(kind), from)
-	err := v.Scan(lower, upper, func(key, value []byte) error {
-		entry, counts, err := countedEvent(p, kind, key, value)
-		if err != nil || !counts {
-			return err
-		}
-		if len(entries) > 0 && entries[0].Subject != entry.Subject {
-			if err := flush(); err != nil {
-				return err
+		slices.SortStableFunc(entries, func(a, b statuslog.Entry) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
+		first := 0
+		for i := range entries {
+			if s := entries[i].Subject; i+1 == len(entries) || entries[i+1].Subject != s {
+				if err := f(s, entries[first:i+1:i+1]); err != nil {
+					return err
+				}
+				first = i + 1
 			}
 		}
-		entries = append(entries, entry)
+		entries = entries[:0]
 		return nil
+	}
+	lower, upper := store.EventKeys(p.Code, uint8(kind), from)
+	err := v.Scan(lower, upper, func(key, _ []byte) error {
+		entry, counts, err := countedEvent(v, p, key)
+		if !counts || bytes.Compare(entry.Subject[:], from[:]) < 0 {
+			return err
+		}
+		if len(entries) > 0 && !store.EventFits(key, uint8(kind), entries[0].Subject) {
+			err = flush()
+		}
+		entries = append(entries, entry)
+		return err
 	})
 	if err == nil {
 		err = flush()
@@ -123,98 +116,26 @@ func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, from tr
 }
 
 // countedEvent reads one event of p's log, and whether it counts.
-func countedEvent(p *registry.Province, kind statuslog.Kind, key, value []byte) (e statuslog.Entry, counts bool, err error) {
-	position, _, err := store.EventPosition(key)
-	if err != nil || position >= p.Log.End {
-		return e, false, err
-	}
-	if p.NotCounting.Has(position) || p.Compaction != nil && p.Compaction.Drops(position) {
-		return e, false, nil // dropped events remain stored until they are swept
-	}
-	e, err = readEvent(key, value, kind, store.EventSubject(key))
-	return e, err == nil, err
-}
-
-// eventValue is the stored form of an event. It allows reading a subject's events without their batches.
-type eventValue struct {
-	_           struct{} `cbor:",toarray"`
-	Authority   string
-	Recorded    trust.Time
-	Number      uint64
-	Operator    bool
-	Status      statuslog.Status
-	Reason      string
-	SourceCode  string
-	Effective   trust.Time
-	Expires     trust.Time
-	Predecessor *linkValue
-	Successor   *linkValue
-	Corrects    *refValue
-}
-
-type linkValue struct {
-	_        struct{} `cbor:",toarray"`
-	Province trust.Province
-	Subject  trust.Subject
-}
-
-type refValue struct {
-	_        struct{} `cbor:",toarray"`
-	Position uint64
-	Index    uint32
-}
-
-// StoredEvent returns the database key and value of an event.
-func StoredEvent(p trust.Province, e *statuslog.Entry) (key, value []byte) {
-	return store.EventKey(p, uint8(e.Kind), e.Subject, e.Authority, e.Ref.Position, e.Ref.Index), encode(valueOf(e))
-}
-
-// byKey returns the indexes of a leaf's entries in key order.
-func byKey(entries []statuslog.Entry) []int32 {
-	order := make([]int32, len(entries))
-	for i := range order {
-		order[i] = int32(i)
-	}
-	slices.SortFunc(order, func(i, j int32) int {
-		x, y := &entries[i], &entries[j]
-		return cmp.Or(cmp.Compare(x.Kind, y.Kind), bytes.Compare(x.Subject[:], y.Subject[:]), cmp.Compare(i, j))
+func countedEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog.Entry, counts bool, err error) {
+	return readEvent(r, p.Code, key, func(position uint64) bool {
+		return position >= p.Log.End || p.NotCounting.Has(position) || dropped(p.Compaction, position)
 	})
-	return order
 }
 
-func valueOf(e *statuslog.Entry) eventValue {
-	v := eventValue{
-		Authority: e.Authority, Recorded: e.Recorded, Number: e.Number, Operator: e.Operator,
-		Status: e.Status, Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective, Expires: e.Expires,
-	}
-	if e.Predecessor != nil {
-		v.Predecessor = &linkValue{Province: e.Predecessor.Province, Subject: e.Predecessor.Subject}
-	}
-	if e.Successor != nil {
-		v.Successor = &linkValue{Province: e.Successor.Province, Subject: e.Successor.Subject}
-	}
-	if e.Corrects != nil {
-		v.Corrects = &refValue{Position: e.Corrects.Position, Index: e.Corrects.Index}
-	}
-	return v
-}
+// dropped reports whether d, which may be nil, drops a position. Dropped leaves remain stored until they are swept.
+func dropped(d *compaction.Document, position uint64) bool { return d != nil && d.Drops(position) }
 
-func (v *eventValue) entry(ref statuslog.EventRef, kind statuslog.Kind, subject trust.Subject) statuslog.Entry {
-	e := statuslog.Entry{
-		Ref: ref, Authority: v.Authority, Recorded: v.Recorded, Number: v.Number, Operator: v.Operator,
-		Event: statuslog.Event{
-			Kind: kind, Subject: subject, Status: v.Status, Reason: v.Reason, SourceCode: v.SourceCode,
-			Effective: v.Effective, Expires: v.Expires,
-		},
+// eventKeys calls f with the index and key of each event of a leaf. The keys are nearly sorted, which makes the database much faster. f
+// must not keep them.
+func eventKeys(p trust.Province, position uint64, s *statuslog.SignedBatch, f func(index int, key []byte)) {
+	order := make([]uint64, len(s.Events))
+	for i := range order {
+		order[i] = binary.BigEndian.Uint64(s.Events[i].Subject[:])&^0xffff | uint64(i)
 	}
-	if v.Predecessor != nil {
-		e.Predecessor = &statuslog.Link{Province: v.Predecessor.Province, Subject: v.Predecessor.Subject}
+	slices.Sort(order)
+	keys, key := store.NewLeafIndex(p, s.Authority, position), make([]byte, 0, 40)
+	for _, o := range order {
+		i := int(o & 0xffff)
+		f(i, keys.AppendKey(key, uint8(s.Events[i].Kind), s.Events[i].Subject, uint32(i)))
 	}
-	if v.Successor != nil {
-		e.Successor = &statuslog.Link{Province: v.Successor.Province, Subject: v.Successor.Subject}
-	}
-	if v.Corrects != nil {
-		e.Corrects = &statuslog.EventRef{Position: v.Corrects.Position, Index: v.Corrects.Index}
-	}
-	return e
 }

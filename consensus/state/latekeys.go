@@ -24,7 +24,7 @@ func NowVerifiable(v store.Reader, p *registry.Province, l *list.List, bad *BadL
 		if k == nil {
 			return nil, fmt.Errorf("the log of %s has no leaf at position %d", p.Code, leaf.Position)
 		}
-		good, err := bad.verify(v, db.leafKey(index), k, counter)
+		good, err := bad.verify(v, p.Code, k, counter)
 		if err != nil {
 			return nil, err
 		}
@@ -38,7 +38,7 @@ func NowVerifiable(v store.Reader, p *registry.Province, l *list.List, bad *BadL
 // StagedVerifiable is NowVerifiable for the staged leaves below index to.
 func (l Log) StagedVerifiable(v store.Reader, c *statuslog.Counter, to uint64, bad *BadLeaves) (indexes []uint64, err error) {
 	err = l.db.eachMark(v, l.Tree.Size(), to, func(index uint64, k *mark) error {
-		good, err := bad.verify(v, l.db.leafKey(index), k, c)
+		good, err := bad.verify(v, l.db.code, k, c)
 		if good {
 			indexes = append(indexes, index)
 		}
@@ -59,12 +59,12 @@ type BadLeaves struct {
 const maxBadLeaves = 1 << 19
 
 // verify reports whether a leaf that is marked as unverified verifies under the keys of c.
-func (b *BadLeaves) verify(v store.Reader, leafKey []byte, k *mark, c *statuslog.Counter) (bool, error) {
+func (b *BadLeaves) verify(v store.Reader, code trust.Province, k *mark, c *statuslog.Counter) (bool, error) {
 	key, _ := c.Key(k.meta())
 	if k.Verified || key == nil {
 		return false, nil
 	}
-	raw, err := v.Load(leafKey)
+	raw, err := leafAt(v, code, k.Position)
 	if err != nil {
 		return false, err
 	}

@@ -59,13 +59,16 @@ type newLeaf struct {
 // putLeaf stores a leaf with its mark, batch key and events, and adds the events to the entry's digest. It does not extend the tree.
 func (l *statusLog) putLeaf(b *store.Batch, leaf *newLeaf, verified bool) {
 	s := leaf.signed
-	b.Set(l.db().leafKey(leaf.index), leaf.raw)
-	b.Set(l.db().markKey(leaf.index), encode(markOf(s, leaf.Position, verified)))
+	StoreLeaf(l.code, leaf.Leaf, leaf.raw, s, b.Set)
+	b.Set(l.db().markKey(leaf.index), StoredMark(s, leaf.Position, verified))
 	b.Set(store.BatchKey(l.code, s.Digest), encode(leaf.Position))
-	entries := s.Entries(leaf.Position, leaf.Recorded)
-	for _, i := range byKey(entries) { // the database inserts sorted keys much faster
-		b.Set(StoredEvent(l.code, &entries[i]))
-	}
+	eventKeys(l.code, leaf.Position, s, func(i int, key []byte) {
+		if s.Events[i].Kind == statuslog.KindCRL { // the only kind that commands look up
+			b.Set(key, nil)
+		} else {
+			b.SetBlind(key)
+		}
+	})
 
 	c := make(canon, 0, 64+96*len(s.Events)).digest(l.read).digest(s.Digest).text(s.Authority).number(s.Number).flag(s.Operator)
 	for i := range s.Events {
@@ -120,6 +123,21 @@ func (l *statusLog) clear(b *store.Batch) {
 	l.next, l.tree, l.end = nil, statuslog.NewTree(), logEnd{}
 	l.staged, l.stagedEnd, l.stagedList = nil, logEnd{}, trust.Digest{}
 	l.dirty = true
+}
+
+// useGeneration sets the generation of the next leaves. If an empty log changes it, they may take the positions of unswept leaves.
+func (l *statusLog) useGeneration(b *store.Batch, generation uint64) {
+	if generation != l.generation {
+		l.dropUnswept(b)
+	}
+	l.generation = generation
+}
+
+// dropUnswept ends the sweep of an empty log at once.
+func (l *statusLog) dropUnswept(b *store.Batch) {
+	if held, _ := l.stagedTree(); held.Size() == 0 && l.next != nil && l.next.sweep > 0 {
+		l.clear(b)
+	}
 }
 
 // rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it are set aside. If the log never

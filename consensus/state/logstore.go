@@ -16,7 +16,6 @@ type logStore struct {
 	generation uint64
 }
 
-func (s logStore) leafKey(index uint64) []byte { return store.LeafKey(s.code, s.generation, index) }
 func (s logStore) markKey(index uint64) []byte { return store.MarkKey(s.code, s.generation, index) }
 
 // A mark contains the data needed to count a leaf, so that a new trust list does not require parsing all leaves.
@@ -38,6 +37,11 @@ func markOf(s *statuslog.SignedBatch, position uint64, verified bool) mark {
 	}
 }
 
+// StoredMark returns the value of a leaf's store.MarkKey.
+func StoredMark(s *statuslog.SignedBatch, position uint64, verified bool) []byte {
+	return encode(markOf(s, position, verified))
+}
+
 func (k *mark) meta() statuslog.LeafMeta {
 	return statuslog.LeafMeta{
 		Position: k.Position, Province: k.Province, Authority: k.Authority, Number: k.Number,
@@ -56,7 +60,7 @@ func readLeaf(raw []byte) (statuslog.Leaf, *statuslog.SignedBatch, error) {
 
 // leaf returns the leaf at index, which must exist.
 func (s logStore) leaf(r store.Reader, index uint64) (statuslog.Leaf, error) {
-	raw, err := r.Load(s.leafKey(index))
+	raw, err := Leaf(r, s.code, s.generation, index)
 	if err != nil {
 		return statuslog.Leaf{}, err
 	}
@@ -146,14 +150,13 @@ func (s logStore) dropLeaf(b *store.Batch, index uint64) (keys int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	b.Delete(s.leafKey(index))
 	b.Delete(s.markKey(index))
 	b.Delete(store.BatchKey(s.code, signed.Digest))
 	s.dropEvents(b, leaf, signed)
 	return 3 + len(signed.Events), nil
 }
 
-// sweepLeaf deletes the batch key and the events of a leaf that a compaction dropped. All generations share these keys.
+// sweepLeaf deletes a leaf that a compaction dropped, with its batch key and events. All generations share these keys.
 func (s logStore) sweepLeaf(b *store.Batch, index uint64) (keys int, err error) {
 	leaf, signed, err := s.batch(b, index)
 	if err != nil {
@@ -170,13 +173,15 @@ func (s logStore) sweepLeaf(b *store.Batch, index uint64) (keys int, err error) 
 	return 1 + len(signed.Events), nil
 }
 
+// dropEvents deletes the parts of a leaf and the keys of its events.
 func (s logStore) dropEvents(b *store.Batch, leaf statuslog.Leaf, signed *statuslog.SignedBatch) {
-	for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
-		b.Delete(store.EventKey(s.code, uint8(e.Kind), e.Subject, e.Authority, e.Ref.Position, e.Ref.Index))
+	for n := range partsOf(signed) {
+		b.Delete(store.PartKey(s.code, leaf.Position, uint8(n)))
 	}
+	eventKeys(s.code, leaf.Position, signed, func(_ int, key []byte) { b.Delete(key) })
 }
 
-// dropAll deletes the generation's leaves, marks and tree nodes.
+// dropAll deletes the generation's marks and tree nodes.
 func (s logStore) dropAll(b *store.Batch) {
 	for _, bounds := range store.Generation(s.code, s.generation) {
 		b.DeleteRange(bounds[0], bounds[1])
@@ -186,7 +191,7 @@ func (s logStore) dropAll(b *store.Batch) {
 // checkSame checks that raws equal the stored leaves from an index on. Two nodes of a cluster may fetch the same leaves.
 func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 	for i, raw := range raws {
-		held, err := r.Load(s.leafKey(from + uint64(i)))
+		held, err := Leaf(r, s.code, s.generation, from+uint64(i))
 		if err != nil {
 			return err
 		}

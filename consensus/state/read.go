@@ -71,9 +71,9 @@ func fault(err error) error {
 	return fmt.Errorf("reading the database: %w", err)
 }
 
-// collect returns the leading values in [lower, upper) that fit into maxBytes. It always includes the first one.
-func collect(v store.Reader, lower, upper []byte, maxBytes int) (values [][]byte, err error) {
-	err = v.Scan(lower, upper, func(_, value []byte) error {
+// collect returns the leading values of each that fit into maxBytes. It always includes the first one.
+func collect(maxBytes int, each func(f func(value []byte) error) error) (values [][]byte, err error) {
+	err = each(func(value []byte) error {
 		if len(values) > 0 && len(value) > maxBytes {
 			return errEnough
 		}
@@ -89,7 +89,9 @@ func collect(v store.Reader, lower, upper []byte, maxBytes int) (values [][]byte
 
 // NationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes. The first one may exceed the limit.
 func NationalChain(v store.Reader, from uint64, maxBytes int) ([][]byte, error) {
-	lists, err := collect(v, store.NationalKey(from), store.NationalEnd(), maxBytes)
+	lists, err := collect(maxBytes, func(f func([]byte) error) error {
+		return v.Scan(store.NationalKey(from), store.NationalEnd(), func(_, value []byte) error { return f(value) })
+	})
 	if err != nil {
 		return nil, fmt.Errorf("reading the national lists from %d: %w", from, err)
 	}
@@ -98,10 +100,7 @@ func NationalChain(v store.Reader, from uint64, maxBytes int) ([][]byte, error) 
 
 // Leaves returns the leaves at [from, to) of a generation, up to maxBytes. The first one may exceed the limit.
 func Leaves(v store.Reader, p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
-	if from >= to {
-		return nil, nil
-	}
-	leaves, err := collect(v, store.LeafKey(p, generation, from), store.LeafKey(p, generation, to), maxBytes)
+	leaves, err := collect(maxBytes, func(f func([]byte) error) error { return EachLeaf(v, p, generation, from, to, f) })
 	if err != nil {
 		return nil, fmt.Errorf("reading leaves %d to %d of %s: %w", from, to, p, err)
 	}

@@ -35,7 +35,7 @@ func (s *storedLog) Marks(f func(index uint64, m statuslog.LeafMeta, verified bo
 
 func (s *storedLog) Leaves(from, to uint64, f func(index uint64, raw []byte) error) error {
 	index := from
-	return s.r.Scan(s.db.leafKey(from), s.db.leafKey(min(to, s.size)), func(_, raw []byte) error {
+	return EachLeaf(s.r, s.db.code, s.db.generation, from, min(to, s.size), func(raw []byte) error {
 		if err := s.stop(); err != nil {
 			return err
 		}
@@ -46,9 +46,9 @@ func (s *storedLog) Leaves(from, to uint64, f func(index uint64, raw []byte) err
 
 func (s *storedLog) Events(authority string, kind statuslog.Kind, subject trust.Subject) (entries []statuslog.Entry, err error) {
 	lower, upper := store.AuthorityEvents(s.db.code, uint8(kind), subject, authority)
-	err = s.r.Scan(lower, upper, func(key, value []byte) error {
-		e, err := readEvent(key, value, kind, subject)
-		if err == nil && e.Authority == authority && (s.before == nil || !s.before.Drops(e.Ref.Position)) {
+	err = s.r.Scan(lower, upper, func(key, _ []byte) error {
+		e, ok, err := readEvent(s.r, s.db.code, key, func(position uint64) bool { return dropped(s.before, position) })
+		if ok && e.Subject == subject && e.Authority == authority {
 			entries = append(entries, e)
 		}
 		return err

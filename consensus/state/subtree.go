@@ -35,7 +35,7 @@ func (s logStore) nodes(r store.Reader) statuslog.Nodes {
 	return func(level uint, index uint64) (trust.Digest, error) {
 		if level < minStoredLevel {
 			tree := statuslog.NewTree()
-			err := r.Scan(s.leafKey(index<<level), s.leafKey((index+1)<<level), func(_, raw []byte) error {
+			err := EachLeaf(r, s.code, s.generation, index<<level, (index+1)<<level, func(raw []byte) error {
 				tree.Append(raw)
 				return nil
 			})

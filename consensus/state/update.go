@@ -182,6 +182,8 @@ func (l *statusLog) readLeaves(raws [][]byte, from uint64, end logEnd, notBefore
 		switch {
 		case leaf.Position < end.Position:
 			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s says position %d, want at least %d", index, l.code, leaf.Position, end.Position)
+		case dropped(l.compaction, leaf.Position): // the sweep would delete it
+			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s says position %d, which its compaction dropped", index, l.code, leaf.Position)
 		case leaf.Recorded < end.Recorded:
 			return nil, end, trust.Refuse(trust.Rollback, "leaf %d of %s recorded %s, want not before %s", index, l.code, leaf.Recorded, end.Recorded)
 		case leaf.Recorded > until:
@@ -196,7 +198,7 @@ func (l *statusLog) readLeaves(raws [][]byte, from uint64, end logEnd, notBefore
 
 // extend stores a checked tail. The caller counts the new leaves.
 func (l *statusLog) extend(b *store.Batch, generation uint64, tail *tail, unverified []uint64) {
-	l.generation = generation
+	l.useGeneration(b, generation)
 	l.putLeaves(b, tail.store, unverified)
 	for _, n := range tail.nodes {
 		l.db().putNodes(b)(n)

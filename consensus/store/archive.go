@@ -14,13 +14,13 @@ import (
 
 // A snapshot archive is, with all numbers big-endian:
 //
-//	magic "HUTONGSTATE\x00\x00\x00\x00\x02" (16 bytes; the last one is the version)
+//	magic "HUTONGSTATE\x00\x00\x00\x00\x03" (16 bytes; the last one is the version)
 //	cluster (32), applied index (8), applied term (8), bytes of the whole archive (8)
 //	for each file in order of its name: length of the name (2), name, size (8), content
 //	0 (2), SM3 of everything before (32)
 //
 // The applied index and term come from the database inside: an archive cannot claim an entry that it lacks.
-const magic = "HUTONGSTATE\x00\x00\x00\x00\x02"
+const magic = "HUTONGSTATE\x00\x00\x00\x00\x03"
 
 const (
 	headerSize = len(magic) + trust.HashSize + 24

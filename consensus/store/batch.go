@@ -26,6 +26,8 @@ type Batch struct {
 type Reader interface {
 	// Load returns a copy of the value, or nil where the key is absent.
 	Load(key []byte) ([]byte, error)
+	// Peek calls f with the value, unless the key is absent. The slice is valid during the call only.
+	Peek(key []byte, f func(value []byte) error) error
 	// Scan calls f with each key and value in [lower, upper) in order until f returns an error. The slices are
 	// valid during the call only.
 	Scan(lower, upper []byte, f func(key, value []byte) error) error
@@ -37,6 +39,12 @@ func (b *Batch) Set(key, value []byte) {
 		b.wrote[key[0]] = true
 		b.err = batchOf(b).Set(key, value, nil)
 	}
+}
+
+// SetBlind writes a key with an empty value. Reads of this batch do not see it, which saves half of the work.
+func (b *Batch) SetBlind(key []byte) {
+	b.wrote[key[0]] = true
+	copy(batchOf(b).SetDeferred(len(key), 0).Key, key) // Finish would only add the key to the batch's index
 }
 
 // Delete removes a key.
@@ -82,6 +90,15 @@ func (b *Batch) Bytes() int { return batchOf(b).Len() }
 
 // Load implements Reader. It sees the batch's own writes.
 func (b *Batch) Load(key []byte) ([]byte, error) { return load(batchOf(b), key) }
+
+// Peek implements Reader. It sees the batch's own writes.
+func (b *Batch) Peek(key []byte, f func(value []byte) error) error {
+	value, err := b.Load(key)
+	if err != nil || value == nil {
+		return err
+	}
+	return f(value)
+}
 
 // Scan implements Reader. It sees the batch's writes from before the call.
 func (b *Batch) Scan(lower, upper []byte, f func(key, value []byte) error) error {

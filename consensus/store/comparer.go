@@ -2,12 +2,12 @@ package store
 
 import "github.com/cockroachdb/pebble/v2"
 
-// comparer orders keys bytewise. In the event table the bloom filter prefix is (province, kind, subject), so looking up an absent
+// comparer orders keys bytewise. In the event table the bloom filter prefix is (province, kind, short subject), so looking up an absent
 // subject reads no data block. In other tables the prefix is the whole key. The name is stored in the database and must change with the
 // layout.
 var comparer = func() *pebble.Comparer {
 	c := *pebble.DefaultComparer
-	c.Name = "hutong.registry.2"
+	c.Name = "hutong.registry.3"
 	c.Split = split
 	c.ImmediateSuccessor = immediateSuccessor
 	return &c

@@ -3,8 +3,6 @@ package store
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
-	"hash/crc32"
 
 	"github.com/hutong-project/hutong/trust"
 )
@@ -20,12 +18,12 @@ const (
 	tablePending      = 'w' // province → payload that waits for its signature
 	tableEvidence     = 'q' // province → two heads of its session that contradict each other
 	tablePast         = 'g' // province, session → the same, kept forever
-	tableLeaf         = 'b' // province, generation, index → leaf
-	tableMark         = 'i' // province, generation, index → metadata for counting a leaf
+	tableLeaf         = 'b' // province, position, part → part of a leaf
+	tableMark         = 'i' // province, generation, index → position of a leaf, and metadata for counting it
 	tableBatch        = 'd' // province, digest of a signed batch → position of its leaf
 	tableFloor        = 'f' // province → lowest head that may be adopted
 	tableAside        = 'u' // province, position → leaf beyond the last head of a recovering cluster
-	tableEvent        = 'e' // province, kind, subject | authority, position, index → entry
+	tableEvent        = 'e' // province, kind, short subject | authority, position, index → nothing
 	tableMember       = 'c' // id → node that joined or was removed
 	tableToken        = 't' // digest → join token
 	tableRegistration = 'y' // id → the node's data directory and intended voting role
@@ -48,16 +46,7 @@ const (
 	tableKeyQueue     = 'o' // digest of authority (→ the queue's ends), serial (→ keys of one batch)
 )
 
-const (
-	provinceSize = 6
-	subjectSize  = 1 + trust.HashSize // kind, subject
-
-	// eventPrefix is the length of the part of an event's key that the bloom filters see.
-	eventPrefix = 1 + provinceSize + subjectSize
-	// authoritySize is the length of the checksum of the authority's code, which follows the prefix.
-	authoritySize = 4
-	eventKey      = eventPrefix + authoritySize + 8 + 4
-)
+const provinceSize = 6
 
 // MetaKey returns the key of the one value called name.
 func MetaKey(name string) []byte { return append([]byte{tableMeta}, name...) }
@@ -146,11 +135,6 @@ func PastEvidence(p trust.Province) (lower, upper []byte) {
 	return PastEvidenceKey(p, 0), append(PastEvidenceKey(p, 1<<64-1), 0)
 }
 
-// LeafKey returns the key of a leaf. Keys of one generation sort by the index, which is not above the leaf's position.
-func LeafKey(p trust.Province, generation, index uint64) []byte {
-	return indexed(tableLeaf, p, generation, index)
-}
-
 // MarkKey returns the key of the metadata for counting a leaf.
 func MarkKey(p trust.Province, generation, index uint64) []byte {
 	return indexed(tableMark, p, generation, index)
@@ -162,10 +146,9 @@ func NodeKey(p trust.Province, generation uint64, level uint, index uint64) []by
 	return binary.BigEndian.AppendUint64(append(k, byte(level)), index)
 }
 
-// Generation returns the key ranges of the leaves, marks and tree nodes of one generation of a log.
+// Generation returns the key ranges of the marks and tree nodes of one generation of a log.
 func Generation(p trust.Province, generation uint64) [][2][]byte {
 	return [][2][]byte{
-		{LeafKey(p, generation, 0), LeafKey(p, generation+1, 0)},
 		{MarkKey(p, generation, 0), MarkKey(p, generation+1, 0)},
 		{NodeKey(p, generation, 0, 0), NodeKey(p, generation+1, 0, 0)},
 	}
@@ -183,7 +166,7 @@ func NextKey(p trust.Province) []byte { return provinceKey(tableNext, p) }
 func WholeLog(p trust.Province) (all [][2][]byte) {
 	for _, table := range []byte{tableLeaf, tableMark, tableNode, tableBatch, tableEvent} {
 		lower := provinceKey(table, p)
-		upper := append(provinceKey(table, p), bytes.Repeat([]byte{0xff}, eventKey)...)
+		upper := append(provinceKey(table, p), bytes.Repeat([]byte{0xff}, maxEventKey)...)
 		all = append(all, [2][]byte{lower, upper})
 	}
 	return all
@@ -205,51 +188,6 @@ func AsideKey(p trust.Province, position uint64) []byte {
 // AsideKeys returns the key range of the leaves set aside from a province's log, ordered by position.
 func AsideKeys(p trust.Province) (lower, upper []byte) {
 	return AsideKey(p, 0), append(AsideKey(p, 1<<64-1), 0)
-}
-
-// EventPrefix returns the key prefix of all events about a subject.
-func EventPrefix(p trust.Province, kind uint8, s trust.Subject) []byte {
-	k := make([]byte, 0, eventKey)
-	k = append(append(k, tableEvent), padded(p)...)
-	return append(append(k, kind), s[:]...)
-}
-
-// AuthorityPrefix returns the key prefix of one authority's events about a subject, so that other authorities cannot slow the scan.
-// Prefixes can collide, so the caller must compare the authority.
-func AuthorityPrefix(p trust.Province, kind uint8, s trust.Subject, authority string) []byte {
-	return binary.BigEndian.AppendUint32(EventPrefix(p, kind, s), crc32.ChecksumIEEE([]byte(authority)))
-}
-
-// EventKey returns the key of one event. Keys of one subject and authority sort in log order.
-func EventKey(p trust.Province, kind uint8, s trust.Subject, authority string, position uint64, index uint32) []byte {
-	k := binary.BigEndian.AppendUint64(AuthorityPrefix(p, kind, s, authority), position)
-	return binary.BigEndian.AppendUint32(k, index)
-}
-
-// AuthorityEvents returns the key range of one authority's events about a subject.
-func AuthorityEvents(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
-	return AuthorityPrefix(p, kind, s, authority), append(EventKey(p, kind, s, authority, 1<<64-1, 1<<32-1), 0)
-}
-
-// EventKeys returns the key range of a province's events of one kind, ordered by subject, authority and position.
-func EventKeys(p trust.Province, kind uint8) (lower, upper []byte) {
-	upper = append(provinceKey(tableEvent, p), kind)
-	return EventPrefix(p, kind, trust.Subject{}), append(upper, bytes.Repeat([]byte{0xff}, eventKey+1-len(upper))...)
-}
-
-// EventSubject returns the subject in an event's key, whose form EventPosition checks.
-func EventSubject(key []byte) trust.Subject {
-	return trust.Subject(key[eventPrefix-trust.HashSize : eventPrefix])
-}
-
-// EventPosition returns the position and index that an event's key ends with.
-func EventPosition(key []byte) (position uint64, index uint32, err error) {
-	if len(key) != eventKey || key[0] != tableEvent {
-		return 0, 0, fmt.Errorf("reading the key of an event: %d bytes in table %q, want %d in %q",
-			len(key), key[:min(1, len(key))], eventKey, tableEvent)
-	}
-	at := key[eventPrefix+authoritySize:]
-	return binary.BigEndian.Uint64(at), binary.BigEndian.Uint32(at[8:]), nil
 }
 
 // ProvinceOf returns the province that the key of a province's record names.

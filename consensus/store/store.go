@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +14,6 @@ import (
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/disk"
@@ -27,20 +25,13 @@ const (
 	first   = 1 // number of the first database
 )
 
-// The default size of Pebble's block cache. It must fit the filters and indexes, which every lookup needs: about 30 MiB for 10 million
-// events. All blocks of 1 million events take 130 MiB. A cache miss costs ten times the rest of a lookup.
-const (
-	minCache     = 192 << 20
-	stateByCache = 16 // ratio of the state's size at startup to the cache size
-)
-
 // Config configures a Store. Dir, Cluster and Logger are required.
 type Config struct {
 	FS      vfs.FS // nil: Disk
 	Dir     string // contains CURRENT and the databases; created if missing
 	Cluster trust.Digest
 	Logger  *slog.Logger
-	Cache   int64 // block cache size in bytes; 0: 192 MiB, or 1/16 of a state above 3 GiB
+	Cache   int64 // block cache size in bytes; 0: 192 MiB, and more for a state above 2.6 GiB
 
 	// Fatal is called when a failed commit or sync leaves the disk in an unknown state. It must not return. If it does, the calling
 	// goroutine exits. The default panics.
@@ -246,32 +237,6 @@ func (s *Store) NewBatch() *Batch {
 	return &Batch{store: s, b: dbOf(s.db).NewIndexedBatch()}
 }
 
-func optionsOf(s *Store) *pebble.Options {
-	fs := &dirSyncFS{s.watched, s.cfg.Fatal} // a pointer, because Pebble compares file systems on ingestion
-	o := &pebble.Options{
-		FS:                 fs,
-		Comparer:           comparer,
-		CacheSize:          cmp.Or(s.cfg.Cache, minCache),
-		FormatMajorVersion: formatMajorVersion,
-		Logger:             logger{s.cfg.Logger, s.cfg.Fatal},
-		MemTableSize:       16 << 20,
-	}
-	for i := range o.Levels {
-		o.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
-		o.Levels[i].FilterType = pebble.TableFilter
-	}
-	o.EventListener = listenerOf(s)
-	return o
-}
-
-// filterBits is the bloom filter size per key. According to Pebble's documentation, 10 bits give about 1% false positives. Each costs a
-// read, which would show in the 99th percentile of lookups.
-const filterBits = 16
-
-// formatMajorVersion is Pebble's on-disk version. Raising it is irreversible, so the previous release must already read the new
-// version.
-const formatMajorVersion = pebble.FormatTableFormatV6
-
 // size returns the total size of the files in a directory. It ignores errors.
 func (s *Store) size(path string) (total int64) {
 	names, err := s.cfg.FS.List(path)
@@ -301,7 +266,7 @@ func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
 	}
 	o := optionsOf(s)
 	if s.cfg.Cache == 0 {
-		o.CacheSize = max(minCache, s.size(path)/stateByCache)
+		o.CacheSize = defaultCache(s.size(path))
 	}
 	o.ErrorIfNotExists = true // see create
 	db, err = pebble.Open(path, o)

@@ -49,11 +49,11 @@ type View struct {
 	closed atomic.Bool
 
 	mu   sync.Mutex
-	idle []opaque // of *pebble.Iterator; reused by ScanPrefix, because creating one costs as much as a scan
+	idle []opaque // of *pebble.Iterator; reused by ScanPrefix and Peek, because creating one costs as much as a scan
 }
 
-// maxIdle bounds the iterators that a view keeps.
-const maxIdle = 16
+// maxIdle bounds the iterators that a view keeps. A look-up needs two.
+const maxIdle = 32
 
 // View returns the database as it is now.
 func (s *Store) View() (*View, error) {
@@ -95,7 +95,7 @@ func (v *View) Applied() (index, term uint64, err error) {
 	return loadApplied(snapshotOf(v))
 }
 
-// ScanPrefix calls f for each event under prefix, which must include the whole subject. An absent subject costs only bloom filter
+// ScanPrefix calls f for each event under prefix, which must start with an EventPrefix. An absent subject costs only bloom filter
 // checks. Unlike a plain read, it also uses the filters of the last level, which contains nearly all data.
 func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error {
 	it, err := iteratorOf(v)
@@ -107,6 +107,23 @@ func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error 
 			break
 		}
 	}
+	return release(v, it, err)
+}
+
+// Peek implements Reader. It is cheaper than Load, but keeps an iterator until the view is closed.
+func (v *View) Peek(key []byte, f func(value []byte) error) error {
+	it, err := iteratorOf(v)
+	if err != nil {
+		return err
+	}
+	if it.SeekPrefixGE(key) && bytes.Equal(it.Key(), key) {
+		err = f(it.Value())
+	}
+	return release(v, it, err)
+}
+
+// release keeps or closes an iterator after a read that ended with err.
+func release(v *View, it *pebble.Iterator, err error) error {
 	err = cmp.Or(err, it.Error())
 	if err == nil && v.keep(it) {
 		return nil

@@ -1,0 +1,56 @@
+package store
+
+import (
+	"cmp"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+)
+
+// The default size of Pebble's block cache. It must fit the filters, which every lookup needs and which are a thirtieth of a state. A
+// cache miss costs ten times the rest of a lookup.
+const (
+	minCache     = 192 << 20
+	spareCache   = 96 << 20 // for memtables, indexes and data
+	stateByCache = 28       // ratio of the state's size at startup to the rest of the cache
+)
+
+func defaultCache(stateBytes int64) int64 { return max(minCache, spareCache+stateBytes/stateByCache) }
+
+// filterBits is the bloom filter size per key. According to Pebble's documentation, 10 bits give about 1% false positives. Each costs a
+// read, which would show in the 99th percentile of lookups.
+const filterBits = 16
+
+// formatMajorVersion is Pebble's on-disk version. Raising it is irreversible, so the previous release must already read the new
+// version.
+const formatMajorVersion = pebble.FormatTableFormatV6
+
+func optionsOf(s *Store) *pebble.Options {
+	fs := &dirSyncFS{s.watched, s.cfg.Fatal} // a pointer, because Pebble compares file systems on ingestion
+	o := &pebble.Options{
+		FS:                 fs,
+		Comparer:           comparer,
+		CacheSize:          cmp.Or(s.cfg.Cache, minCache),
+		FormatMajorVersion: formatMajorVersion,
+		Logger:             logger{s.cfg.Logger, s.cfg.Fatal},
+		MemTableSize:       16 << 20,
+	}
+	for i := range o.Levels {
+		o.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
+		o.Levels[i].FilterType = pebble.TableFilter
+	}
+	o.Experimental.SpanPolicyFunc = spanPolicy
+	o.EventListener = listenerOf(s)
+	return o
+}
+
+// spanPolicy gives leaves files of their own. Leaves arrive in key order and are most of the bytes, so they need not be rewritten with
+// the keys of events, which arrive in random order.
+func spanPolicy(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	for _, table := range []byte{tableLeaf, tableLeaf + 1} {
+		if len(start) == 0 || start[0] < table {
+			return pebble.SpanPolicy{}, []byte{table}, nil
+		}
+	}
+	return pebble.SpanPolicy{}, nil, nil
+}
