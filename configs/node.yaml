@@ -25,7 +25,7 @@ cluster:
 disk:
   limit: 5s                            # how long the disk may hang or fail before the node transfers leadership and exits
   reserveMiB: 64                       # a file to remove when the disk is full (hutong node --free-reserve); 0: none; opening the state may take 40
-  cacheMiB: 0                          # read cache; may use twice as much memory. 0: 192, or 1/16 of a state above 3 GiB. Less slows lookups in large logs
+  cacheMiB: 0                          # read cache; may use twice as much memory. 0: 192, and more for a state above 2.6 GiB. Less slows lookups in large logs
   auditShare: 0.03                     # share of one core for re-verifying stored data; starts a minute after startup
 
 verify:

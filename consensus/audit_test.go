@@ -91,7 +91,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 	subject := consensustest.Revoked("1").Subject
 	for name, test := range map[string]struct {
 		key  func(c *cluster, m *node) []byte
-		at   int // byte from the end; it is flipped
+		at   int // byte from the end; it is flipped. 0: the key is deleted
 		want string
 	}{
 		"a batch's signature": {func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) }, 5, "leaf 3 of the log of 310000, generation 0: the signature of key"},
@@ -102,7 +102,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		"a mark":              {func(*cluster, *node) []byte { return store.MarkKey(own, 0, 2) }, 3, "leaf 2 of the log of 310000"},
 		"an event": {func(*cluster, *node) []byte {
 			return store.EventKey(own, uint8(statuslog.KindCredential), subject, consensustest.Police, 1, 0)
-		}, 5, "leaf 1 of the log of 310000, generation 0: event 0"},
+		}, 0, "leaf 1 of the log of 310000, generation 0: event 0"},
 		"the first national list": {func(*cluster, *node) []byte { return store.NationalKey(1) }, 300, "national list"},
 		"an old trust list": {func(c *cluster, m *node) []byte {
 			return store.ListKey(own, m.View().Provinces[own].List.Previous)
@@ -145,10 +145,12 @@ func flip(t *testing.T, m *node, key []byte, at int) {
 	if err != nil || len(value) < at {
 		t.Fatalf("the value of %q = %d bytes, %v, want at least %d", key, len(value), err, at)
 	}
-	changed := bytes.Clone(value)
-	changed[len(changed)-at] ^= 1
 	b := m.core.Store().NewBatch()
-	b.Set(key, changed)
+	if b.Delete(key); at > 0 {
+		changed := bytes.Clone(value)
+		changed[len(changed)-at] ^= 1
+		b.Set(key, changed)
+	}
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}

@@ -153,6 +153,7 @@ func (d *Reading) Store() store.Reader {
 type closedStore struct{}
 
 func (closedStore) Load([]byte) ([]byte, error)                             { return nil, state.ErrClosed }
+func (closedStore) Peek([]byte, func([]byte) error) error                   { return state.ErrClosed }
 func (closedStore) Scan(_, _ []byte, _ func(key, value []byte) error) error { return state.ErrClosed }
 
 // Evidence returns all stored proofs of equivocation: the first one per province and session, and a contesting national list.

@@ -34,7 +34,8 @@ type Builder struct {
 	countedSize uint64
 }
 
-func newBuilder(before, d *compaction.Document, since uint64, lists []trust.Digest) *Builder {
+// NewBuilder returns a Builder for d, which must be valid under one of the stored lists. before is the previous statement, or nil.
+func NewBuilder(before, d *compaction.Document, since uint64, lists []trust.Digest) *Builder {
 	return &Builder{Province: d.Province, Since: since, Statement: d, lists: lists, before: before, piece: pieceBytes, tree: statuslog.NewTree()}
 }
 

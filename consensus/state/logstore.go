@@ -173,6 +173,12 @@ func (s logStore) sweepLeaf(b *store.Batch, index uint64) (keys int, err error) 
 	return 1 + len(signed.Events), nil
 }
 
+// SweepLeaf deletes a dropped leaf as SweepLog does. It is for benchmarks.
+func SweepLeaf(b *store.Batch, p trust.Province, generation, index uint64) error {
+	_, err := logStore{p, generation}.sweepLeaf(b, index)
+	return err
+}
+
 // dropEvents deletes the parts of a leaf and the keys of its events.
 func (s logStore) dropEvents(b *store.Batch, leaf statuslog.Leaf, signed *statuslog.SignedBatch) {
 	for n := range partsOf(signed) {

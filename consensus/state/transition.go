@@ -66,7 +66,7 @@ func (l *statusLog) loadNext(v *store.View) error {
 		if err != nil {
 			return fault(err)
 		}
-		l.next.builder = newBuilder(l.compaction, d, r.Since, r.Lists)
+		l.next.builder = NewBuilder(l.compaction, d, r.Since, r.Lists)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (m *Machine) startBuilding(b *store.Batch, p *province, c *Compact, d *comp
 		lists = append(lists, p.list.Digest) // a later list may have closed the span of a key that signed dropped leaves
 	}
 	b.Set(store.CompactionKey(p.code, d.New.Generation), d.Raw)
-	p.log.next = &transition{since: m.entry, digest: d.Digest, lists: lists, local: p.local && !m.recovery.active(), builder: newBuilder(p.log.compaction, d, m.entry, lists)}
+	p.log.next = &transition{since: m.entry, digest: d.Digest, lists: lists, local: p.local && !m.recovery.active(), builder: NewBuilder(p.log.compaction, d, m.entry, lists)}
 	p.log.saveNext(b)
 	return nil
 }

@@ -2,6 +2,8 @@ package store
 
 import (
 	"cmp"
+	"os"
+	"runtime/debug"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -16,6 +18,14 @@ const (
 )
 
 func defaultCache(stateBytes int64) int64 { return max(minCache, spareCache+stateBytes/stateByCache) }
+
+// limitGarbage makes the process collect garbage sooner if the cache is large, unless GOGC is set. Without cgo the cache is on the Go
+// heap, so it would take twice its size. Blocks contain no pointers and add little to the cost of a collection.
+func limitGarbage(cache int64) {
+	if cache > minCache && os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(int(max(30, 100*minCache/cache)))
+	}
+}
 
 // filterBits is the bloom filter size per key. According to Pebble's documentation, 10 bits give about 1% false positives. Each costs a
 // read, which would show in the 99th percentile of lookups.

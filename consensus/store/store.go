@@ -268,6 +268,7 @@ func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
 	if s.cfg.Cache == 0 {
 		o.CacheSize = defaultCache(s.size(path))
 	}
+	limitGarbage(o.CacheSize)
 	o.ErrorIfNotExists = true // see create
 	db, err = pebble.Open(path, o)
 	if err != nil && sealed && !isSystemError(err) {

@@ -17,7 +17,7 @@ import (
 // GrowthOptions configures Growth.
 type GrowthOptions struct {
 	Issuers  []int         // numbers of issuers, measured with few events; 1 to MaxIssuers
-	Events   []int         // numbers of status events, measured with 8 issuers; 1,000 to MaxGrowth
+	Events   []int         // numbers of status events, measured with 8 issuers; whole thousands up to MaxGrowth
 	Duration time.Duration // for each number
 	Progress func(stage string)
 }
@@ -25,7 +25,7 @@ type GrowthOptions struct {
 // Limits of GrowthOptions.
 const (
 	MaxIssuers = 1000
-	MaxGrowth  = 200_000_000
+	MaxGrowth  = 1_000_000_000
 )
 
 // A GrowthReport is the output of `hutong-bench verify` with --issuers or --events.
@@ -66,6 +66,12 @@ type EventsRow struct {
 	FillSeconds float64 `json:"fill_s"`
 	Disk        int64   `json:"disk_mib"`
 	Memory      int64   `json:"memory_mib"` // growth of the process
+
+	PresentP50     float64 `json:"present_p50_us"` // look-up of a random subject with an event
+	PresentP99     float64 `json:"present_p99_us"`
+	Dropped        uint64  `json:"dropped_events"`
+	CompactSeconds float64 `json:"compact_s"`
+	Peak           int64   `json:"peak_mib"` // of the whole process, until this log was compacted
 }
 
 // GrowthRatios divide the last row's OverRaw by the first row's. They are zero with fewer than two rows.
@@ -146,6 +152,7 @@ func (r *GrowthReport) measureEvents(ctx context.Context, s *fixture, o GrowthOp
 		return err
 	}
 	var verdicts []*workload
+	var logs []*syntheticLog
 	for i, n := range o.Events {
 		o.Progress(fmt.Sprintf("writing %d status events", n))
 		dir, start, before := filepath.Join(s.dir, fmt.Sprint("synthetic-", i)), time.Now(), ownMemory().resident
@@ -154,7 +161,8 @@ func (r *GrowthReport) measureEvents(ctx context.Context, s *fixture, o GrowthOp
 			return err
 		}
 		defer func() { err = errors.Join(err, g.view.Close(), g.store.Close()) }()
-		row := &EventsRow{Events: n, FillSeconds: round(time.Since(start).Seconds(), 3)}
+		logs = append(logs, g)
+		row := &EventsRow{Events: int(g.leaves * leafEvents), FillSeconds: round(time.Since(start).Seconds(), 3)}
 		if row.Disk, err = diskBytes(dir); err != nil {
 			return err
 		}
@@ -171,10 +179,28 @@ func (r *GrowthReport) measureEvents(ctx context.Context, s *fixture, o GrowthOp
 	for i, cost := range costs {
 		r.Figures.Events[i].Cost = cost
 	}
+	for i := 0; i < len(logs) && err == nil; i++ {
+		o.Progress(fmt.Sprintf("compacting %d status events", o.Events[i]))
+		err = r.Figures.Events[i].measureCompaction(ctx, logs[i])
+	}
 	return err
 }
 
-// Print writes both tables, of at most 80 columns.
+// measureCompaction fills the cache with look-ups and then compacts the log.
+func (row *EventsRow) measureCompaction(ctx context.Context, g *syntheticLog) error {
+	took, err := g.ask()
+	if err != nil {
+		return err
+	}
+	row.PresentP50, row.PresentP99 = took.percentiles(time.Microsecond, 0)
+	start := time.Now()
+	err = g.compact(ctx)
+	row.CompactSeconds, row.Peak = round(time.Since(start).Seconds(), 3), ownMemory().peak>>20
+	row.Dropped = (g.province.Log.End - g.province.Log.Size) * leafEvents
+	return err
+}
+
+// Print writes the tables, of at most 80 columns.
 func (r *GrowthReport) Print(w io.Writer) {
 	if rows := r.Figures.Issuers; len(rows) > 0 {
 		fmt.Fprintf(w, "%12s %12s %9s %9s %9s %9s %12s\n", "issuers", "verdict µs", "over raw", "p50 µs", "p99 µs", "tables", "all tables")
@@ -190,6 +216,11 @@ func (r *GrowthReport) Print(w io.Writer) {
 		fmt.Fprintf(w, "%12s %12s %9s %9s %9s %9s %9s\n", "events", "verdict µs", "over raw", "p50 µs", "p99 µs", "disk MiB", "mem MiB")
 		for _, row := range rows {
 			fmt.Fprintf(w, "%12d %12.1f %9.3f %9.0f %9.0f %9d %9d\n", row.Events, row.Microseconds, row.OverRaw, row.P50, row.P99, row.Disk, row.Memory)
+		}
+		fmt.Fprintf(w, "%12s %12s %9s %9s %9s %9s %9s\n", "events", "look-up µs", "p99 µs", "fill s", "dropped", "compact s", "peak MiB")
+		for _, row := range rows {
+			fmt.Fprintf(w, "%12d %12.0f %9.0f %9.1f %9d %9.1f %9d\n",
+				row.Events, row.PresentP50, row.PresentP99, row.FillSeconds, row.Dropped, row.CompactSeconds, row.Peak)
 		}
 	}
 	if r.Ratios.Events > 0 {

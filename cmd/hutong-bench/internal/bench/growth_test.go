@@ -12,7 +12,7 @@ import (
 func TestGrowth(t *testing.T) {
 	var stages []string
 	r, err := Growth(t.Context(), GrowthOptions{
-		Issuers: []int{1, 3}, Events: []int{1000, 5000}, Duration: 60 * time.Millisecond, Progress: func(s string) { stages = append(stages, s) },
+		Issuers: []int{1, 3}, Events: []int{1000, 10_000}, Duration: 60 * time.Millisecond, Progress: func(s string) { stages = append(stages, s) },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -23,11 +23,11 @@ func TestGrowth(t *testing.T) {
 		}
 	}
 	for i, row := range r.Figures.Events {
-		if row.Events != []int{1000, 5000}[i] || row.Microseconds <= 0 || row.OverRaw <= 0 {
+		if row.Events != []int{1000, 10_000}[i] || row.Microseconds <= 0 || row.OverRaw <= 0 || row.Dropped != []uint64{0, 1000}[i] {
 			t.Errorf("events: %+v", row)
 		}
 	}
-	if r.Ratios.Issuers <= 0 || r.Ratios.Events <= 0 || len(stages) != 5 {
+	if r.Ratios.Issuers <= 0 || r.Ratios.Events <= 0 || len(stages) != 7 {
 		t.Errorf("ratios %+v after stages %q", r.Ratios, stages)
 	}
 	var table, plots bytes.Buffer

@@ -3,30 +3,26 @@ package bench
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"math/rand/v2"
 	"os"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-const (
-	tableEvents  = 1 << 20 // events per table file
-	revokedEvery = 16      // every 16th code of the fixture is revoked in a synthetic log
-)
+const revokedEvery = 16 // every 16th code of the fixture is revoked in a synthetic log
 
 // A syntheticLog is a fully compacted store of generated events, with revocations of some of the fixture's codes on top. Verdicts read
 // credential events from it with the registry's own functions. Lists, heads and certificate events still come from the registry.
@@ -35,6 +31,10 @@ type syntheticLog struct {
 	store   *store.Store
 	view    *store.View
 	revoked map[*document]bool
+
+	province  registry.Province // the fixture's, with the extent of this log
+	leaves    uint64            // generated ones
+	positions []uint32          // see place
 }
 
 func openStore(dir string) (*store.Store, error) {
@@ -42,77 +42,97 @@ func openStore(dir string) (*store.Store, error) {
 }
 
 func newSyntheticLog(ctx context.Context, s *fixture, dir string, events int) (g *syntheticLog, err error) {
-	g = &syntheticLog{fixture: s, revoked: map[*document]bool{}}
+	g = &syntheticLog{fixture: s, revoked: map[*document]bool{}, leaves: uint64(events / leafEvents)}
+	g.province = *s.Registry.View().Provinces[sample.Code]
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 	if g.store, err = openStore(dir); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(g.generate(ctx, events), g.store.Close()); err != nil {
+	if err := errors.Join(g.generate(ctx), g.store.Close()); err != nil {
 		return nil, err
 	}
 	if g.store, err = openStore(dir); err != nil { // reopen, because the store sizes its cache when it opens
-		return nil, err
-	}
-	b := g.store.NewBatch()
-	for i := 0; i < len(s.good); i += revokedEvery {
-		e := g.entry(0, uint64(i))
-		e.Subject, g.revoked[s.good[i]] = statuslog.HandleSubject(s.good[i].handle[:]), true
-		b.Set(state.StoredEvent(sample.Code, e))
-	}
-	if err := b.Commit(); err != nil {
 		return nil, err
 	}
 	g.view, err = g.store.View()
 	return g, err
 }
 
-// entry returns the n-th generated revocation, without a subject.
-func (g *syntheticLog) entry(position, n uint64) *statuslog.Entry {
-	at := now() - trust.Time(n%1_000_000)
-	return &statuslog.Entry{
-		Ref: statuslog.EventRef{Position: position, Index: uint32(n % statuslog.MaxEvents)}, Authority: g.Issuers[n%issuers].Code,
-		Recorded: at, Number: position + 1,
-		Event: statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusRevoked, Effective: at},
+// ask looks up random generated subjects, few of which are cached, and checks the results.
+func (g *syntheticLog) ask() (took latencies, err error) {
+	for range min(lookupSample, g.leaves*leafEvents/10) {
+		rank := rand.Uint64N(g.leaves * leafEvents)
+		var entries []statuslog.Entry
+		if err := took.time(func() (err error) {
+			entries, err = state.Events(g.view, &g.province, "", statuslog.KindCredential, g.subject(rank))
+			return err
+		}); err != nil {
+			return nil, err
+		}
+		at, want := g.place(rank), 1
+		if g.province.Log.Generation > 0 && at.Position < g.lifted() {
+			want = 0
+		}
+		if len(entries) != want || want == 1 && entries[0].Ref != at {
+			return nil, fmt.Errorf("%w: %d events, want %d at %+v", errWrongResult, len(entries), want, at)
+		}
 	}
+	return took, nil
 }
 
-// generate writes the events on all cores, sorted by subject. Each table covers its own key range.
-func (g *syntheticLog) generate(ctx context.Context, events int) error {
-	spacing := uint64(math.MaxUint64) / uint64(events)
-	values := make([][]byte, 1<<14) // the events of one batch differ only in their subjects
-	for i := range values {
-		_, values[i] = state.StoredEvent(sample.Code, g.entry(uint64(i), uint64(i)))
+// compact does a node's work for a compaction of the log, without Raft: it plans, checks, builds and sweeps. It then rewrites the tables.
+func (g *syntheticLog) compact(ctx context.Context) error {
+	p := &g.province
+	old := national.LogState{Size: p.Log.Size, Root: p.Log.Root}
+	s, err := compaction.Compact(state.StoredLog(g.view, p), &p.List.Evaluated().List, old, now(), compaction.MinRetention)
+	if err != nil || g.lifted() == 0 {
+		return err
 	}
-	var group errgroup.Group
-	group.SetLimit(cores())
-	for i := 0; i*tableEvents < events && ctx.Err() == nil; i++ {
-		table := func(put func(key, value []byte) error) (err error) {
-			random := rand.New(rand.NewPCG(uint64(i), 1))
-			var subject trust.Subject
-			for n := i * tableEvents; n < min(events, (i+1)*tableEvents) && err == nil; n++ {
-				binary.BigEndian.PutUint64(subject[:], uint64(n)*spacing)
-				for at := 8; at < len(subject); at += 8 {
-					binary.BigEndian.PutUint64(subject[at:], random.Uint64())
-				}
-				batch := random.Uint64N(uint64(events/1000 + 1))
-				value := batch % uint64(len(values))
-				key := store.EventKey(sample.Code, uint8(statuslog.KindCredential), subject, g.Issuers[value%issuers].Code, 1+batch, uint32(n%1000))
-				err = put(key, values[value])
-			}
+	if s == nil {
+		return fmt.Errorf("%w: the compaction drops nothing", errWrongResult)
+	}
+	if err := g.build(ctx, s); err != nil {
+		return err
+	}
+	for index := range old.Size - s.New.Size {
+		b := g.store.NewBatch()
+		if err := cmp.Or(state.SweepLeaf(b, p.Code, 0, index), b.Commit()); err != nil {
 			return err
 		}
-		group.Go(func() error { return g.store.Fill(fmt.Sprint("generated-", i), table) })
 	}
-	return cmp.Or(group.Wait(), ctx.Err())
+	p.Log.Generation, p.Log.Size, p.Log.Root = s.New.Generation, s.New.Size, s.New.Root
+	if err := cmp.Or(g.view.Close(), g.store.Compact(ctx)); err != nil {
+		return err
+	}
+	g.view = must(g.store.View())
+	_, err = g.ask()
+	return err
+}
+
+// build checks a statement and builds its generation.
+func (g *syntheticLog) build(ctx context.Context, s *compaction.Statement) error {
+	reading := g.Registry.Reading()
+	defer reading.Close()
+	b, key := g.store.NewBatch(), store.ListKey(sample.Code, g.province.List.Digest)
+	b.Set(key, must(reading.Store().Load(key)))
+	err := b.Commit()
+	builder := state.NewBuilder(nil, &compaction.Document{Statement: *s}, 0, []trust.Digest{g.province.List.Digest})
+	for more := true; more && err == nil; {
+		more, err = builder.Advance(g.store, ctx.Err)
+	}
+	if root, refusal, _ := builder.Outcome(); err == nil && root != s.New.Root {
+		return fmt.Errorf("%w: the new generation has root %s, want %s (%v)", errWrongResult, root.Short(), s.New.Root.Short(), refusal)
+	}
+	return err
 }
 
 // verify judges a code and checks the verdict against the synthetic log.
 func (g *syntheticLog) verify(d *document) error {
 	reading := g.Registry.Reading()
 	defer reading.Close()
-	v := verdict.Judge(reading.View, syntheticReading{reading, g.view}, must(qrcode.Decode(d.text)), verdict.Input{Now: now()})
+	v := verdict.Judge(reading.View, syntheticReading{reading, g}, must(qrcode.Decode(d.text)), verdict.Input{Now: now()})
 	if revoked := g.revoked[d]; v.Has(verdict.CredentialRevoked) != revoked || (v.Result == verdict.Valid) == revoked {
 		return fmt.Errorf("%w: %s %v, want revoked = %v", errWrongResult, v.Result, v.Reasons, revoked)
 	}
@@ -122,7 +142,7 @@ func (g *syntheticLog) verify(d *document) error {
 // A syntheticReading is a Reading whose credential events come from a synthetic log.
 type syntheticReading struct {
 	*consensus.Reading
-	log *store.View
+	log *syntheticLog
 }
 
 // Events implements registry.StatusReader.
@@ -130,5 +150,5 @@ func (r syntheticReading) Events(p trust.Province, authority string, kind status
 	if kind != statuslog.KindCredential && kind != statuslog.KindDispute {
 		return r.Reading.Events(p, authority, kind, s)
 	}
-	return state.Events(r.log, r.View.Provinces[p], authority, kind, s)
+	return state.Events(r.log.view, &r.log.province, authority, kind, s)
 }
