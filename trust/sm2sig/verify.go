@@ -38,11 +38,14 @@ func (k *PublicKey) verifyHash(e trust.Digest, der []byte) bool {
 }
 
 // VerifyRaw reports whether rs is a valid signature of message under k. It accepts only the 64 bytes r ‖ s, both in [1, n−1].
-func (k *PublicKey) VerifyRaw(message, rs []byte) bool {
+func (k *PublicKey) VerifyRaw(message, rs []byte) bool { return k.VerifyRawParts(nil, message, rs) }
+
+// VerifyRawParts is VerifyRaw for the message prefix ‖ rest. It saves the copy of a long message.
+func (k *PublicKey) VerifyRawParts(prefix, rest, rs []byte) bool {
 	if k == nil || k.point == nil || len(rs) != RawSize {
 		return false
 	}
-	return k.verifyRawHash(sm3.Sum(k.za[:], message), rs)
+	return k.verifyRawHash(sm3.Sum(k.za[:], prefix, rest), rs)
 }
 
 // verifyRawHash checks the 64 bytes rs against e = SM3(ZA ‖ M).

@@ -1,7 +1,7 @@
 package statuslog
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,19 +32,13 @@ type protectedMap struct {
 	Type      string `cbor:"16,keyasint"`
 }
 
-// sigStructure is the input of the signature (RFC 9052, section 4.4).
-type sigStructure struct {
-	_           struct{} `cbor:",toarray"`
-	Context     string
-	Protected   []byte
-	ExternalAAD []byte
-	Payload     []byte
-}
-
-func toBeSigned(protected, payload []byte) []byte {
-	return encode(&sigStructure{
-		Context: "Signature1", Protected: protected, ExternalAAD: []byte(PayloadType), Payload: payload,
-	})
+// signedPrefix returns the input of the signature (RFC 9052, section 4.4) up to the content of the payload.
+func signedPrefix(protected, payload []byte) []byte {
+	b := append(make([]byte, 0, 160), majorArray|4, majorText|10)
+	b = append(b, "Signature1"...)
+	b = append(appendHead(b, majorBytes, uint64(len(protected))), protected...)
+	b = append(appendHead(b, majorBytes, uint64(len(PayloadType))), PayloadType...)
+	return appendHead(b, majorBytes, uint64(len(payload)))
 }
 
 // Sign validates b like ReadBatch and returns its signed form. Each call gives a different signature, so a retry must resend the same
@@ -59,7 +53,7 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	id := key.Public().ID()
 	protected := encode(&protectedMap{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType})
 	payload := encodeBatch(b)
-	signature, err := key.SignRaw(toBeSigned(protected, payload))
+	signature, err := key.SignRaw(append(signedPrefix(protected, payload), payload...))
 	if err != nil {
 		return nil, fmt.Errorf("signing a status batch: %w", err)
 	}
@@ -78,16 +72,31 @@ type SignedBatch struct {
 	Digest trust.Digest // SM3 of Raw
 	Raw    []byte       // the COSE_Sign1 as carried
 
-	message   []byte // input of the signature
-	signature []byte
+	protected, payload, signature []byte   // parts of Raw
+	offsets                       []uint32 // see EventSpan
 }
 
-// ReadBatch parses and validates a signed batch. It copies signed and does not verify the signature. Every error is a refusal.
+// ReadBatch parses and validates a signed batch. It does not verify the signature. Every error is a refusal. Raw and Verify refer
+// to signed, which must not change while they are used; the other fields are independent of it.
 func ReadBatch(signed []byte) (*SignedBatch, error) {
 	if len(signed) > MaxBatchBytes {
 		return nil, trust.Refuse(trust.TooLarge, "status batch of %d bytes, want at most %d", len(signed), MaxBatchBytes)
 	}
 	probe.Note(probe.Parse, signed)
+	s := scanSigned(signed)
+	if s == nil {
+		_, err := decodeSigned(signed)
+		return nil, cmp.Or[error](err, trust.Refuse(trust.Malformed, "a status batch is not in the deterministic encoding"))
+	}
+	if err := s.Check(); err != nil {
+		return nil, err
+	}
+	s.Digest = sm3.Sum(signed)
+	return s, nil
+}
+
+// decodeSigned is the general reader. It is slower than scanSigned, but names the fault.
+func decodeSigned(signed []byte) (*SignedBatch, error) {
 	var s sign1
 	if err := decode(signed, &s, "a status batch"); err != nil {
 		return nil, err
@@ -111,8 +120,7 @@ func ReadBatch(signed []byte) (*SignedBatch, error) {
 		return nil, err
 	}
 	return &SignedBatch{
-		Batch: batch, KeyID: trust.KeyID(p.KeyID), Digest: sm3.Sum(signed), Raw: bytes.Clone(signed),
-		message: toBeSigned(s.Protected, s.Payload), signature: s.Signature,
+		Batch: batch, KeyID: trust.KeyID(p.KeyID), Raw: signed, protected: s.Protected, payload: s.Payload, signature: s.Signature,
 	}, nil
 }
 
@@ -120,7 +128,7 @@ func ReadBatch(signed []byte) (*SignedBatch, error) {
 // Verify is safe for concurrent use.
 func (s *SignedBatch) Verify(key *sm2sig.PublicKey) bool {
 	probe.Note(probe.Signature, s.Raw)
-	return key != nil && s.KeyID == key.ID() && key.VerifyRaw(s.message, s.signature)
+	return key != nil && s.KeyID == key.ID() && key.VerifyRawParts(signedPrefix(s.protected, s.payload), s.payload, s.signature)
 }
 
 // Entries returns the batch's events as log entries, for a leaf at position.

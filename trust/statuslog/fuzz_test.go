@@ -63,6 +63,11 @@ func FuzzReadLeaf(f *testing.F) {
 	f.Add([]byte{0x9f, 0x00, 0x01, 0x41, 0x00, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l, err := ReadLeaf(b)
+		var general leafTriple
+		if err != nil && decode(b, &general, "a leaf") == nil && general.Position <= MaxNumber && general.Recorded > 0 &&
+			general.Recorded <= int64(maxTime) && len(general.Signed) > 0 && len(general.Signed) <= MaxBatchBytes {
+			t.Fatalf("ReadLeaf(%x) = %v, but the general reader accepts it", b, err)
+		}
 		if err == nil && !bytes.Equal(l.Marshal(), b) {
 			t.Fatalf("ReadLeaf(%x) writes back %x", b, l.Marshal())
 		}

@@ -17,16 +17,17 @@ func (l Leaf) Marshal() []byte {
 	return encode(&leafTriple{Position: l.Position, Recorded: int64(l.Recorded), Signed: l.Signed})
 }
 
-// ReadLeaf parses a leaf, but not the batch in it. Signed is a copy. Every error is a refusal.
+// ReadLeaf parses a leaf, but not the batch in it. Signed is the end of b, not a copy. Every error is a refusal.
 func ReadLeaf(b []byte) (Leaf, error) {
 	if len(b) > MaxLeafBytes {
 		return Leaf{}, trust.Refuse(trust.TooLarge, "leaf of %d bytes, want at most %d", len(b), MaxLeafBytes)
 	}
-	var t leafTriple
-	if err := decode(b, &t, "a leaf of a status log"); err != nil {
-		return Leaf{}, err
-	}
+	c := cursor{input: b}
+	c.expect(majorArray | 3)
+	t := leafTriple{Position: c.number(), Recorded: c.integer(), Signed: c.content(majorBytes)}
 	switch {
+	case !c.done():
+		return Leaf{}, trust.Refuse(trust.Malformed, "a leaf of a status log is not [position, recorded, batch] in the deterministic encoding")
 	case t.Position > MaxNumber:
 		return Leaf{}, trust.Refuse(trust.Malformed, "position %d of a leaf, want at most %d", t.Position, uint64(MaxNumber))
 	case t.Recorded <= 0 || t.Recorded > int64(maxTime):

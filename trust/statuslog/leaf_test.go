@@ -30,8 +30,8 @@ func TestLeafRoundTrip(t *testing.T) {
 			t.Errorf("Marshal(position %d) has %d bytes, want at most %d", want.Position, len(b), MaxLeafBytes)
 		}
 		b[len(b)-1] ^= 1
-		if got.Signed[len(got.Signed)-1] == b[len(b)-1] {
-			t.Error("ReadLeaf keeps the caller's bytes, want a copy")
+		if got.Signed[len(got.Signed)-1] != b[len(b)-1] {
+			t.Error("ReadLeaf copies the batch")
 		}
 	}
 }

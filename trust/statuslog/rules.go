@@ -1,7 +1,8 @@
 package statuslog
 
 import (
-	"cmp"
+	"encoding/binary"
+	"math/bits"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -33,7 +34,10 @@ func (b *Batch) Check() error {
 		return trust.Refuse(trust.Malformed, "%d events in a status batch, want 1 to %d", len(b.Events), MaxEvents)
 	}
 	for i := range b.Events {
-		if err := cmp.Or(b.Events[i].check(b.Province, i), b.checkDispute(i)); err != nil {
+		if err := b.Events[i].check(b.Province, i); err != nil {
+			return err
+		}
+		if err := b.checkDispute(i); err != nil {
 			return err
 		}
 	}
@@ -42,6 +46,9 @@ func (b *Batch) Check() error {
 
 // checkContradictions rejects two events with the same subject and effective time, because the intended status would be ambiguous.
 func (b *Batch) checkContradictions() error {
+	if distinctSubjects(b.Events) {
+		return nil
+	}
 	type moment struct {
 		kind      Kind
 		subject   trust.Subject
@@ -59,6 +66,24 @@ func (b *Batch) checkContradictions() error {
 	return nil
 }
 
+// distinctSubjects reports true only if all subjects differ. Subjects are digests and index the table directly. The number of probes is
+// bounded, so subjects that were chosen to collide merely make it report false.
+func distinctSubjects(events []Event) bool {
+	table := make([]uint16, 2<<bits.Len(uint(len(events)))) // index of an event plus 1
+	mask, probes := uint32(len(table)-1), 4*len(events)
+	for i := range events {
+		subject := &events[i].Subject
+		slot := binary.LittleEndian.Uint32(subject[:]) & mask
+		for ; table[slot] != 0; slot = (slot + 1) & mask {
+			if probes--; probes < 0 || events[table[slot]-1].Subject == *subject {
+				return false
+			}
+		}
+		table[slot] = uint16(i + 1)
+	}
+	return true
+}
+
 // check validates the event with index i.
 func (e *Event) check(home trust.Province, i int) error {
 	switch {
@@ -72,9 +97,9 @@ func (e *Event) check(home trust.Province, i int) error {
 		return trust.Refuse(trust.Malformed, "effective %d of event %d, want a time in the years 1 to 9999 other than zero", int64(e.Effective), i)
 	case e.Expires < minTime || e.Expires > maxTime:
 		return trust.Refuse(trust.Malformed, "expires %d of event %d is outside the years 1 to 9999", int64(e.Expires), i)
-	case !plainText(e.Reason, MaxReasonBytes):
+	case e.Reason != "" && !plainText(e.Reason, MaxReasonBytes):
 		return trust.Refuse(trust.Malformed, "reason of event %d, want UTF-8 without control or direction characters, at most %d bytes", i, MaxReasonBytes)
-	case !plainText(e.SourceCode, MaxSourceCodeBytes):
+	case e.SourceCode != "" && !plainText(e.SourceCode, MaxSourceCodeBytes):
 		return trust.Refuse(trust.Malformed, "source code of event %d, want UTF-8 without control or direction characters, at most %d bytes", i, MaxSourceCodeBytes)
 	}
 	if e.Kind == KindCRL {

@@ -1,0 +1,134 @@
+package statuslog
+
+import (
+	"encoding/binary"
+	"math"
+	"unicode/utf8"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Major types in the first byte of a data item, and the two booleans (RFC 8949, section 3).
+const (
+	majorUnsigned = iota << 5
+	majorNegative
+	majorBytes
+	majorText
+	majorArray
+	majorMap
+	majorTag
+
+	cborFalse = 0xf4
+	cborTrue  = 0xf5
+)
+
+// A cursor reads deterministic CBOR (RFC 8949, section 4.2.1) without copying it. A failure is sticky and makes all results meaningless.
+type cursor struct {
+	input  []byte
+	at     int
+	failed bool
+}
+
+func (c *cursor) require(ok bool) {
+	if !ok {
+		c.failed = true
+	}
+}
+
+// done reports whether the cursor has read all of its input without a failure.
+func (c *cursor) done() bool { return !c.failed && c.at == len(c.input) }
+
+// accept consumes the next byte if it is b.
+func (c *cursor) accept(b byte) bool {
+	if c.at == len(c.input) || c.input[c.at] != b {
+		return false
+	}
+	c.at++
+	return true
+}
+
+// expect consumes the byte b. Map keys below 24 are single bytes.
+func (c *cursor) expect(b byte) *cursor {
+	c.require(c.accept(b))
+	return c
+}
+
+// argument reads the head of a data item. The argument must have its shortest form and be at most limit.
+func (c *cursor) argument(major byte, limit uint64) uint64 {
+	var n, least uint64
+	size := 0
+	if b := c.input[c.at:]; len(b) > 0 {
+		switch info := b[0] ^ major; {
+		case info < 24:
+			n, size = uint64(info), 1
+		case info == 24 && len(b) >= 2:
+			n, least, size = uint64(b[1]), 24, 2
+		case info == 25 && len(b) >= 3:
+			n, least, size = uint64(binary.BigEndian.Uint16(b[1:])), 1<<8, 3
+		case info == 26 && len(b) >= 5:
+			n, least, size = uint64(binary.BigEndian.Uint32(b[1:])), 1<<16, 5
+		case info == 27 && len(b) >= 9:
+			n, least, size = binary.BigEndian.Uint64(b[1:]), 1<<32, 9
+		}
+	}
+	if size == 0 || n < least || n > limit {
+		c.failed = true
+		return 0
+	}
+	c.at += size
+	return n
+}
+
+func (c *cursor) number() uint64 { return c.argument(majorUnsigned, math.MaxUint64) }
+
+func (c *cursor) integer() int64 {
+	if c.at < len(c.input) && c.input[c.at] >= majorNegative {
+		return -1 - int64(c.argument(majorNegative, math.MaxInt64))
+	}
+	return int64(c.argument(majorUnsigned, math.MaxInt64))
+}
+
+// content returns the content of a byte string or text string, as a part of the input.
+func (c *cursor) content(major byte) []byte {
+	n := int(c.argument(major, uint64(len(c.input))))
+	if n > len(c.input)-c.at {
+		c.failed = true
+		return nil
+	}
+	c.at += n
+	return c.input[c.at-n : c.at : c.at]
+}
+
+// text reads a text that is not empty. It allocates only if the text differs from likely.
+func (c *cursor) text(likely string) string {
+	b := c.content(majorText)
+	if c.require(len(b) > 0); string(b) == likely {
+		return likely
+	}
+	c.require(utf8.Valid(b))
+	return string(b)
+}
+
+func (c *cursor) hash() (h [trust.HashSize]byte) {
+	b := c.content(majorBytes)
+	if len(b) != len(h) {
+		c.failed = true
+		return h
+	}
+	return [trust.HashSize]byte(b)
+}
+
+// appendHead appends the shortest head of a data item.
+func appendHead(b []byte, major byte, n uint64) []byte {
+	switch {
+	case n < 24:
+		return append(b, major|byte(n))
+	case n < 1<<8:
+		return append(b, major|24, byte(n))
+	case n < 1<<16:
+		return binary.BigEndian.AppendUint16(append(b, major|25), uint16(n))
+	case n < 1<<32:
+		return binary.BigEndian.AppendUint32(append(b, major|26), uint32(n))
+	}
+	return binary.BigEndian.AppendUint64(append(b, major|27), n)
+}
