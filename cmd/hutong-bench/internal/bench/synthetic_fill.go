@@ -22,7 +22,7 @@ import (
 const (
 	leafEvents  = 1000
 	tableLeaves = 2000        // a table file has the parts or the keys of this many leaves
-	signers     = issuers - 1 // the last issuer is operated
+	selfSigners = issuers - 1 // the last issuer is operated
 	scatter     = 1_000_003   // a prime above any number of leaves
 )
 
@@ -103,14 +103,14 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 func (g *syntheticLog) putKeys(from, to uint64, put func(key, value []byte)) {
 	for rank := from * leafEvents; rank < to*leafEvents; rank++ {
 		at := g.place(rank)
-		put(store.EventKey(sample.Code, uint8(statuslog.KindCredential), g.subject(rank), g.Issuers[at.Position%signers].Code, at.Position, at.Index), nil)
+		put(store.EventKey(sample.Code, uint8(statuslog.KindCredential), g.subject(rank), g.Issuers[at.Position%selfSigners].Code, at.Position, at.Index), nil)
 	}
 }
 
 // batches returns a function that makes the batch of a position, which is valid until the next call. Signing would take most of the
 // time, so it overwrites the subjects in a signed pattern.
 func (g *syntheticLog) batches() func(position uint64) *statuslog.SignedBatch {
-	patterns := func(status statuslog.Status, at trust.Time) (all [signers]*statuslog.SignedBatch) {
+	patterns := func(status statuslog.Status, at trust.Time) (all [selfSigners]*statuslog.SignedBatch) {
 		events := make([]statuslog.Event, leafEvents)
 		for i := range events {
 			events[i] = statuslog.Event{Kind: statuslog.KindCredential, Subject: g.subject(uint64(i)), Status: status, Effective: at}
@@ -122,9 +122,9 @@ func (g *syntheticLog) batches() func(position uint64) *statuslog.SignedBatch {
 	}
 	old, recent := patterns(statuslog.StatusValid, now()-2*compaction.MinRetention), patterns(statuslog.StatusRevoked, now())
 	return func(position uint64) *statuslog.SignedBatch {
-		s := recent[position%signers]
+		s := recent[position%selfSigners]
 		if position < g.lifted() {
-			s = old[position%signers]
+			s = old[position%selfSigners]
 		}
 		for i := range s.Events {
 			const subjectAt = 6 // after the map's header, the kind with its key, the subject's key and its length
