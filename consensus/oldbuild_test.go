@@ -24,6 +24,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // A node of build 7ef8cff uses protocol 1. It gets a rejection that it can decode and log, and the new node logs it too.
@@ -58,22 +59,22 @@ func TestOldNodeIsRejected(t *testing.T) {
 	}
 }
 
-// A data directory of build 7ef8cff has format 2. It is rejected with one line before anything is opened.
+// A data directory of an earlier format is rejected with one line before anything is opened.
 func TestOldDataDirectoryIsRejected(t *testing.T) {
 	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
-	if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 2 }); err != nil {
+	if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 3 }); err != nil {
 		t.Fatal(err)
 	}
 	_, err := Open(cfg)
 	if !errors.Is(err, ErrWrongDir) || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), "under a new id with an empty directory") {
-		t.Errorf("Open(format 2) = %v, want ErrWrongDir and a remedy on one line", err)
+		t.Errorf("Open(format 3) = %v, want ErrWrongDir and a remedy on one line", err)
 	}
 	if files := consensustest.Must(os.ReadDir(cfg.Dir)); len(files) != 1 {
 		t.Errorf("the directory has %v, want identity.json alone", files)
 	}
 }
 
-// A backup of build 7ef8cff has valid digests but lacks the findings about trust lists. It must not become a data directory.
+// Neither a backup of format 1 nor one with valid digests and an unreadable state may become a data directory.
 func TestOldBackupIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditRate = -1 })
@@ -90,8 +91,39 @@ func TestOldBackupIsRejected(t *testing.T) {
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "the version of hutong that wrote it") {
 			t.Errorf("Restore() = %v, want ErrInvalid and a remedy", err)
 		}
+		old := backupOf(t, m)
+		old[15] = 1
+		_, err = repair.Restore(cfg, bytes.NewReader(old), repair.RestoreOptions{})
+		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "format 1") || !strings.Contains(err.Error(), "from other provinces") {
+			t.Errorf("Restore(format 1) = %v, want ErrInvalid, the format and a remedy", err)
+		}
 		if left := names(t, cfg.FS); len(left) > 0 {
 			t.Errorf("Restore() left %v, want nothing", left)
+		}
+	})
+}
+
+// The remedy for a whole cluster of an older format: it starts empty and takes its own log from other provinces.
+func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		c.push(1, "first")
+		world := &others{}
+		world.hold(t, c.published())
+		c.stop(c.nodes[0])
+
+		d := startClusterIn(t, c.world, 3, func(cfg *Config) { cfg.Witnesses = world })
+		m := d.leader()
+		if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
+			t.Fatal(err)
+		}
+		world.serve(d)
+		_ = m.AdoptUpdate(t.Context(), registry.Update{Province: own, Head: world.own.Head.Raw}) // starts the recovery
+		d.eventually("the own log", func() bool { return logOf(m, own) == world.own.Head.Log })
+		d.awaitRecovery()
+		if receipt := d.push(2, "second"); receipt.Position != 1 || d.published().View().Provinces[own].Head.Sequence <= world.own.Head.Sequence {
+			t.Errorf("the next batch has position %d, want 1 under a later head", receipt.Position)
 		}
 	})
 }

@@ -111,7 +111,7 @@ func (o *others) QueryHeads(context.Context, bool) []Testimony {
 			}
 			t.Heads = append(t.Heads, raw)
 		}
-		if o.own != nil && !o.without && held != nil && held.Head != nil && later(o.own.Head, held.Head) {
+		if o.own != nil && !o.without && held != nil && (held.Head == nil || later(o.own.Head, held.Head)) {
 			u := registry.Update{Province: consensustest.Own, Head: o.own.Head.Raw, List: o.list, Generation: o.own.Log.Generation}
 			if o.own.Compaction != nil {
 				u.Compaction = o.own.Compaction.Raw

@@ -22,7 +22,7 @@ import (
 
 const (
 	identityFile   = "identity.json"
-	identityFormat = 3 // of the whole directory; it changes whenever an older state can no longer be read
+	identityFormat = 4 // of the whole directory; it changes whenever an older state can no longer be read
 	maxIdentity    = 4 << 10
 )
 
@@ -154,7 +154,9 @@ func (have Identity) check(want Identity, dir string) error {
 	switch {
 	case have.Format != identityFormat:
 		return fmt.Errorf("%w: %s has format %d, want %d; start it with the version of hutong that wrote it, or join this node to the cluster "+
-			"under a new id with an empty directory (`hutong province add-node`, `hutong cluster join`)", ErrWrong, dir, have.Format, identityFormat)
+			"under a new id with an empty directory (`hutong province add-node`, `hutong cluster join`); if no node has the new format, "+
+			"start all with empty directories, and they fetch the published data from other provinces (docs/backup.md, \"Data of an older format\")",
+			ErrWrong, dir, have.Format, identityFormat)
 	case have.Province != want.Province:
 		return fmt.Errorf("%w: %s belongs to province %s, want %s; %s", ErrWrong, dir, have.Province, want.Province, remedy)
 	case have.Pin != want.Pin:

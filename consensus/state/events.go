@@ -28,6 +28,11 @@ const maxOfEach = 1 << 10
 // Events returns an authority's counting events about a subject, in log order. It ignores staged leaves. More than 65,536 events are an
 // error. An empty authority selects all authorities that have at most 1,024 events. v must be the database view that p belongs to.
 func Events(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
+	if kind == statuslog.KindDispute { // every verdict asks, and many logs have none
+		if has, err := v.HasEvents(p.Code, uint8(kind)); !has {
+			return nil, fault(err)
+		}
+	}
 	if authority == "" {
 		return eventsOfAll(v, p, kind, subject)
 	}

@@ -15,7 +15,7 @@ import (
 // node, which reads all leaves, gets the same result.
 func TestNewListIsCountedBeforehand(t *testing.T) {
 	const code = consensustest.Own
-	r := newReplicas(t, 2, 6)
+	r := newReplicas(t, 2, 7) // the root of eight leaves is stored
 	m, p := r.all[0], r.world.Provinces[code]
 	doc := p.NextList(func(l *list.List) {
 		for i := range l.Anchors {

@@ -47,6 +47,7 @@ type View struct {
 	handle *handle
 	snap   opaque // *pebble.Snapshot
 	closed atomic.Bool
+	kinds  sync.Map // results of HasEvents
 
 	mu   sync.Mutex
 	idle []opaque // of *pebble.Iterator; reused by ScanPrefix and Peek, because creating one costs as much as a scan
@@ -109,6 +110,24 @@ func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error 
 	}
 	return release(v, it, err)
 }
+
+// HasEvents reports whether a province has any event of a kind. Only the first call reads the database.
+func (v *View) HasEvents(p trust.Province, kind uint8) (bool, error) {
+	key := [provinceSize + 1]byte{kind}
+	copy(key[1:], p)
+	if has, known := v.kinds.Load(key); known {
+		return has.(bool), nil
+	}
+	lower, upper := EventKeys(p, kind, trust.Subject{})
+	err := v.Scan(lower, upper, func(_, _ []byte) error { return errFound })
+	if err != nil && err != errFound {
+		return false, err
+	}
+	v.kinds.Store(key, err == errFound)
+	return err == errFound, nil
+}
+
+var errFound = errors.New("found")
 
 // Peek implements Reader. It is cheaper than Load, but keeps an iterator until the view is closed.
 func (v *View) Peek(key []byte, f func(value []byte) error) error {

@@ -1,0 +1,181 @@
+package state
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/compaction"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// numbered returns a subject that starts with 24 zeros.
+func numbered(n uint64) (s trust.Subject) {
+	binary.BigEndian.PutUint64(s[24:], n)
+	return s
+}
+
+// twins have the same key. A search of about 2²⁴ hashes found them.
+var twins = [2]trust.Subject{numbered(0x873ce8a35af2), numbered(0xb066ad3f6ca5)}
+
+// revoke appends a batch whose events have different lengths, and returns it.
+func (r *replicas) revoke(subjects ...trust.Subject) *statuslog.SignedBatch {
+	r.t.Helper()
+	events := make([]statuslog.Event, len(subjects))
+	for i, s := range subjects {
+		events[i] = consensustest.Revoked("")
+		events[i].Subject, events[i].Reason = s, strings.Repeat("r", i%(statuslog.MaxReasonBytes+1))
+	}
+	signed := r.world.Provinces[consensustest.Own].Batch(r.all[0].View().Provinces[consensustest.Own].Log.End+1, events...)
+	r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
+	return consensustest.Must(statuslog.ReadBatch(signed))
+}
+
+func (r *replicas) read() (*store.View, *registry.Province) {
+	v := consensustest.Must(r.all[0].store.View())
+	r.t.Cleanup(func() { v.Close() })
+	return v, r.all[0].View().Provinces[consensustest.Own]
+}
+
+type peekCounter struct {
+	store.Reader
+	peeks int
+}
+
+func (c *peekCounter) Peek(key []byte, f func([]byte) error) error {
+	c.peeks++
+	return c.Reader.Peek(key, f)
+}
+
+// Thousands of subjects share their first 24 bytes. Each look-up is exact and reads one part, and each leaf comes back unchanged.
+func TestLeavesInParts(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	var all []trust.Subject
+	for _, size := range []int{1, partEvents - 1, partEvents, partEvents + 1, statuslog.MaxEvents} {
+		for range size {
+			all = append(all, numbered(uint64(len(all)+1)))
+		}
+		s := r.revoke(all[len(all)-size:]...)
+		v, p := r.read()
+		leaf := statuslog.Leaf{Position: p.Log.End - 1, Recorded: later, Signed: s.Raw}
+		if got, err := Leaf(v, p.Code, 0, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
+			t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
+		}
+		for _, want := range s.Entries(leaf.Position, later) {
+			c := &peekCounter{Reader: v}
+			got, err := StoredLog(c, p).Events(want.Authority, want.Kind, want.Subject)
+			if err != nil || !reflect.DeepEqual(got, []statuslog.Entry{want}) || c.peeks != 1 {
+				t.Fatalf("Events() = %+v, %v from %d parts, want %+v from one", got, err, c.peeks, want)
+			}
+		}
+	}
+	v, p := r.read()
+	var got []trust.Subject
+	err := Subjects(v, p, statuslog.KindCredential, all[100], func(s trust.Subject, _ []statuslog.Entry) error {
+		got = append(got, s)
+		return nil
+	})
+	if want := append(all[100:], consensustest.Revoked("stays").Subject); err != nil || !slices.Equal(got, want) {
+		t.Errorf("Subjects() = %d subjects, %v, want %d in order", len(got), err, len(want))
+	}
+}
+
+func TestSubjectsWithOneKey(t *testing.T) {
+	const kind = statuslog.KindCredential
+	if !bytes.Equal(store.EventPrefix("", 1, twins[0]), store.EventPrefix("", 1, twins[1])) {
+		t.Fatal("the twins have different keys")
+	}
+	r := newReplicas(t, 1, 0)
+	var want [2][]statuslog.Entry
+	for step, revoked := range []int{1, 0, 1} {
+		want[revoked] = append(want[revoked], r.revoke(twins[revoked]).Entries(uint64(step+1), later)...)
+		v, p := r.read()
+		scanned := map[trust.Subject][]statuslog.Entry{}
+		if err := Subjects(v, p, kind, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {
+			scanned[s] = slices.Clone(entries)
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		for i, s := range twins {
+			for name, got := range map[string][]statuslog.Entry{
+				"one authority":   consensustest.Must(Events(v, p, consensustest.Police, kind, s)),
+				"all authorities": consensustest.Must(Events(v, p, "", kind, s)),
+				"a compaction":    consensustest.Must(StoredLog(v, p).Events(consensustest.Police, kind, s)),
+				"a scan":          scanned[s],
+			} {
+				if !slices.Equal(got, want[i]) {
+					t.Errorf("step %d: the events of twin %d for %s = %+v, want %+v", step, i, name, got, want[i])
+				}
+			}
+		}
+	}
+}
+
+// A lost part must not turn a revoked credential into one without events, or yield a shorter leaf.
+func TestMissingPartIsAnError(t *testing.T) {
+	var subjects []trust.Subject
+	for i := range uint64(3 * partEvents) {
+		subjects = append(subjects, numbered(i+1))
+	}
+	r := newReplicas(t, 1, 0)
+	for n := range uint8(3) {
+		r.revoke(subjects...)
+		b := r.all[0].store.NewBatch()
+		b.Delete(store.PartKey(consensustest.Own, uint64(n+1), n))
+		if err := b.Commit(); err != nil {
+			t.Fatal(err)
+		}
+		v, p := r.read()
+		_, lookUp := Events(v, p, "", statuslog.KindCredential, subjects[n*partEvents])
+		if _, err := Leaf(v, p.Code, 0, uint64(n+1)); err == nil || lookUp == nil {
+			t.Errorf("without part %d: Leaf() = %v, Events() = %v, want errors", n, err, lookUp)
+		}
+	}
+}
+
+// Generations share the keys of leaves, so a new leaf must never meet an unswept one.
+func TestDroppedPositionsAreNotShared(t *testing.T) {
+	r := newReplicas(t, 1, 4)
+	r.apply(r.plan(nil))
+	l := &r.all[0].provinces[consensustest.Own].log
+	r.apply(&ChangeGeneration{Province: l.code, Since: l.next.since})
+	b := r.all[0].store.NewBatch()
+	defer b.Drop()
+	raw := consensustest.Must(leafAt(b, l.code, 0))
+	if _, _, err := l.readLeaves([][]byte{raw}, 0, logEnd{}, 0, later); !strings.Contains(fmt.Sprint(err), "compaction dropped") {
+		t.Errorf("readLeaves(a dropped position) = %v, want a refusal", err)
+	}
+	if err := l.truncate(b, 0); err != nil {
+		t.Fatal(err)
+	}
+	next := new(compaction.Document)
+	next.New.Generation = 2
+	if err := l.startGeneration(b, next); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := leafAt(b, l.code, 0); err == nil {
+		t.Error("an unswept leaf outlives the statement that hides it")
+	}
+}
+
+func FuzzReadPart(f *testing.F) {
+	signed := consensustest.New().Provinces[consensustest.Own].Batch(1, consensustest.Revoked("a"), consensustest.Revoked("b"))
+	leaf := statuslog.Leaf{Recorded: later, Signed: signed}
+	StoreLeaf("", leaf, leaf.Marshal(), consensustest.Must(statuslog.ReadBatch(signed)), func(_, value []byte) { f.Add(value, uint32(1)) })
+	f.Fuzz(func(t *testing.T, value []byte, index uint32) {
+		if p, err := readPart(value); err == nil {
+			if e, err := p.entry(statuslog.EventRef{Index: index}); err == nil && !bytes.Contains(p.piece, e.Subject[:]) {
+				t.Errorf("entry() = subject %s, which the part lacks", e.Subject)
+			}
+		}
+	})
+}

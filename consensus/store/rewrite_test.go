@@ -1,0 +1,83 @@
+package store
+
+import (
+	"errors"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// The disk fills at each write of a rewrite of tables. The cause is reported, and the data is intact before and after a crash.
+func TestDiskFillsWhileTablesAreRewritten(t *testing.T) {
+	failed := int64(0)
+	for fillDuringRewrite(t, failed) {
+		failed++
+	}
+	if failed < 4 {
+		t.Errorf("the rewrite failed at %d writes, want at least 4", failed)
+	}
+}
+
+// fillDuringRewrite allows a number of writes to tables, and reports whether the rewrite needed more.
+func fillDuringRewrite(t *testing.T, writes int64) bool {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatalf("full after %d writes: %v", writes, err)
+		}
+	}
+	digest := func(s *Store) trust.Digest {
+		v, err := s.View()
+		check(err)
+		defer v.Close()
+		d, err := v.Digest()
+		check(err)
+		return d
+	}
+	var left atomic.Int64
+	var told atomic.Bool
+	left.Store(1 << 40)
+	mem := vfs.NewCrashableMem()
+	cfg := Config{Dir: "state", Logger: slog.New(slog.DiscardHandler), Background: func(err error) { told.Store(errors.Is(err, syscall.ENOSPC)) }}
+	cfg.FS = errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpFileWrite) && strings.HasSuffix(op.Path, ".sst") && left.Add(-1) < 0 {
+			return &errnoError{syscall.ENOSPC}
+		}
+		return nil
+	}))
+	s, err := Open(cfg)
+	check(err)
+	for round := range uint64(2) { // the second tables overlap the first
+		check(s.Compact(t.Context()))
+		b := s.NewBatch()
+		for i := range uint64(100) {
+			b.Set(PartKey("310000", 2*i+round, 0), []byte("part"))
+			b.SetBlind(EventKey("310000", 1, trust.Subject{byte(i)}, "police", 2*i+round, 0))
+		}
+		check(errors.Join(b.Commit(), dbOf(s.db).Flush(), s.Sync()))
+	}
+	want := digest(s)
+	left.Store(writes)
+	failure := s.Compact(t.Context())
+	cfg.FS = mem.CrashClone(vfs.CrashCloneCfg{})
+	running := digest(s)
+	check(s.Close())
+	if failure != nil && !told.Load() {
+		t.Errorf("full after %d writes: Background was not told of %v", writes, failure)
+	}
+	s, err = Open(cfg)
+	check(err)
+	defer s.Close()
+	check(s.Compact(t.Context()))
+	if running != want || digest(s) != want {
+		t.Errorf("full after %d writes: the data has changed", writes)
+	}
+	return failure != nil
+}
