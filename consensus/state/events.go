@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -75,49 +74,11 @@ func eventsOfAll(v *store.View, p *registry.Province, kind statuslog.Kind, subje
 
 // inLogOrder sorts entries, which the database orders by authority.
 func inLogOrder(entries []statuslog.Entry) {
-	slices.SortFunc(entries, func(a, b statuslog.Entry) int {
-		return cmp.Or(cmp.Compare(a.Ref.Position, b.Ref.Position), cmp.Compare(a.Ref.Index, b.Ref.Index))
-	})
+	slices.SortFunc(entries, func(a, b statuslog.Entry) int { return compareRefs(a.Ref, b.Ref) })
 }
 
-// Subjects calls f for each subject of a kind, starting at from, with its counting events, in log order. It ignores staged leaves. f must not retain
-// entries.
-func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
-	var entries []statuslog.Entry // of the subjects whose order the keys do not give
-	flush := func() error {
-		inLogOrder(entries)
-		slices.SortStableFunc(entries, func(a, b statuslog.Entry) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
-		first := 0
-		for i := range entries {
-			if s := entries[i].Subject; i+1 == len(entries) || entries[i+1].Subject != s {
-				if err := f(s, entries[first:i+1:i+1]); err != nil {
-					return err
-				}
-				first = i + 1
-			}
-		}
-		entries = entries[:0]
-		return nil
-	}
-	lower, upper := store.EventKeys(p.Code, uint8(kind), from)
-	err := v.Scan(lower, upper, func(key, _ []byte) error {
-		entry, counts, err := countedEvent(v, p, key)
-		if !counts || bytes.Compare(entry.Subject[:], from[:]) < 0 {
-			return err
-		}
-		if len(entries) > 0 && !store.EventFits(key, uint8(kind), entries[0].Subject) {
-			err = flush()
-		}
-		entries = append(entries, entry)
-		return err
-	})
-	if err == nil {
-		err = flush()
-	}
-	if err != nil {
-		return fmt.Errorf("reading the events of %s of kind %s: %w", p.Code, kind, err)
-	}
-	return nil
+func compareRefs(a, b statuslog.EventRef) int {
+	return cmp.Or(cmp.Compare(a.Position, b.Position), cmp.Compare(a.Index, b.Index))
 }
 
 // countedEvent reads one event of p's log, and whether it counts.

@@ -179,3 +179,36 @@ func FuzzReadPart(f *testing.F) {
 		}
 	})
 }
+
+// A survey that is interrupted after every step reports each credential once, with the events that a look-up finds.
+func TestSurveyAgreesWithLookUps(t *testing.T) {
+	r := newReplicas(t, 1, 5)
+	subjects := []trust.Subject{twins[0], twins[1]}
+	for i := range 150 {
+		subjects = append(subjects, consensustest.Revoked(fmt.Sprint(i)).Subject)
+	}
+	r.revoke(subjects...)
+	r.revoke(subjects[60:70]...)
+	r.revoke(subjects[5], trust.Subject{9})
+	v, held := r.read()
+	p := *held
+	p.NotCounting = registry.Uncounted{{Position: p.Log.End - 1}}
+	survey, steps, seen := NewSurvey(&p), 0, map[trust.Subject]bool{}
+	pay := func(_, _ int) error {
+		steps++
+		return []error{errEnough, nil}[steps%2]
+	}
+	err := errEnough
+	for err == errEnough {
+		err = survey.Continue(v, &p, pay, func(got []statuslog.Entry) {
+			s := got[0].Subject
+			if want := consensustest.Must(Events(v, &p, "", statuslog.KindCredential, s)); seen[s] || !slices.Equal(got, want) {
+				t.Errorf("subject %s (seen before: %v) has %+v, want %+v", s, seen[s], got, want)
+			}
+			seen[s] = true
+		})
+	}
+	if want := len(subjects) + 4; err != nil || len(seen) != want {
+		t.Errorf("Continue() = %v after %d subjects, want %d", err, len(seen), want)
+	}
+}

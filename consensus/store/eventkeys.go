@@ -10,17 +10,16 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// An event's key has 12 bytes for its subject, so it only names a candidate: the reader must compare the subject in the leaf. Half of
+// An event's key has 11 bytes for its subject, so it only names a candidate: the reader must compare the subject in the leaf. Five of
 // them are the start of the subject, which keeps scans in order. The others are from its SHA-256, because authorities choose their
 // subjects and could otherwise put any number of them under one key (docs/decisions/0037).
 const (
-	// OrderedBytes is the number of leading bytes of a subject by which event keys are ordered.
-	OrderedBytes = 6
+	orderedBytes = 5
 	hashedBytes  = 6
 
 	kindPrefix    = 1 + provinceSize + 1
-	eventPrefix   = kindPrefix + OrderedBytes + hashedBytes // the part that the bloom filters see
-	authoritySize = 4
+	eventPrefix   = kindPrefix + orderedBytes + hashedBytes // the part that the bloom filters see
+	authoritySize = 3
 	maxEventKey   = eventPrefix + authoritySize + 9 + 2
 )
 
@@ -38,7 +37,7 @@ func EventPrefix(p trust.Province, kind uint8, s trust.Subject) []byte {
 func appendEventPrefix(k []byte, p trust.Province, kind uint8, s trust.Subject) []byte {
 	sum := sha256.Sum256(s[:])
 	k = append(append(append(k, tableEvent), padded(p)...), kind)
-	return append(append(k, s[:OrderedBytes]...), sum[:hashedBytes]...)
+	return append(append(k, s[:orderedBytes]...), sum[:hashedBytes]...)
 }
 
 // AuthorityPrefix returns the key prefix of one authority's events about a subject, so that other authorities cannot slow the scan.
@@ -48,7 +47,7 @@ func AuthorityPrefix(p trust.Province, kind uint8, s trust.Subject, authority st
 }
 
 func appendAuthority(k []byte, authority string) []byte {
-	return binary.BigEndian.AppendUint32(k, crc32.ChecksumIEEE([]byte(authority)))
+	return binary.BigEndian.AppendUint32(k, crc32.ChecksumIEEE([]byte(authority)))[:len(k)+authoritySize]
 }
 
 // A LeafIndex makes the keys of the events of one leaf. Keys of one subject and authority sort in log order.
@@ -82,9 +81,9 @@ func AuthorityEvents(p trust.Province, kind uint8, s trust.Subject, authority st
 	return AuthorityPrefix(p, kind, s, authority), append(AuthorityPrefix(p, kind, s, authority), 0xff)
 }
 
-// EventKeys returns the key range of a province's events of one kind below 255, from the first OrderedBytes of a subject on.
+// EventKeys returns the key range of a province's events of one kind below 255, from the EventGroup of a subject on.
 func EventKeys(p trust.Province, kind uint8, from trust.Subject) (lower, upper []byte) {
-	return EventPrefix(p, kind, from)[:kindPrefix+OrderedBytes], append(provinceKey(tableEvent, p), kind+1)
+	return EventPrefix(p, kind, from)[:kindPrefix+orderedBytes], append(provinceKey(tableEvent, p), kind+1)
 }
 
 // EventPosition returns the position and index that an event's key ends with.
@@ -99,7 +98,13 @@ func EventPosition(key []byte) (position uint64, index uint32, err error) {
 	return position, uint32(binary.BigEndian.Uint16(key[len(key)-2:])), nil
 }
 
+// EventGroup returns the leading bytes of the subject in an event's key, followed by zeros. Keys are ordered by it.
+func EventGroup(key []byte) (s trust.Subject) {
+	copy(s[:orderedBytes], key[kindPrefix:])
+	return s
+}
+
 // EventFits reports whether a key that EventPosition accepts has the kind and the leading bytes of a subject.
 func EventFits(key []byte, kind uint8, s trust.Subject) bool {
-	return key[kindPrefix-1] == kind && [OrderedBytes]byte(key[kindPrefix:]) == [OrderedBytes]byte(s[:])
+	return key[kindPrefix-1] == kind && [orderedBytes]byte(key[kindPrefix:]) == [orderedBytes]byte(s[:])
 }

@@ -39,6 +39,7 @@ func optionsOf(s *Store) *pebble.Options {
 	fs := &dirSyncFS{s.watched, s.cfg.Fatal} // a pointer, because Pebble compares file systems on ingestion
 	o := &pebble.Options{
 		FS:                 fs,
+		Cleaner:            deleter{},
 		Comparer:           comparer,
 		CacheSize:          cmp.Or(s.cfg.Cache, minCache),
 		FormatMajorVersion: formatMajorVersion,
@@ -53,6 +54,15 @@ func optionsOf(s *Store) *pebble.Options {
 	o.EventListener = listenerOf(s)
 	return o
 }
+
+// A deleter deletes obsolete files, including the 35 MB of logs that Pebble would keep for reuse. Reuse only speeds up syncs, which are
+// rare here. Pebble turns it off for a cleaner that has the private method of ArchiveCleaner.
+type deleter struct {
+	pebble.DeleteCleaner
+	noReuse
+}
+
+type noReuse struct{ pebble.ArchiveCleaner }
 
 // spanPolicy gives leaves files of their own. Leaves arrive in key order and are most of the bytes, so they need not be rewritten with
 // the keys of events, which arrive in random order.

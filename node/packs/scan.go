@@ -24,6 +24,9 @@ const (
 	maxRest      = 2 * time.Minute
 )
 
+// randomRead is the price of looking up an event, relative to reading it in order.
+const randomRead = 10
+
 // A scan is the result of reading all events of a province.
 type scan struct {
 	lists   [3]trust.Digest // national list, applied trust list, published trust list
@@ -34,10 +37,11 @@ type scan struct {
 	events  int
 
 	// The position of an unfinished scan. Each part reads a newer state than the last, so all parts cover head.
-	kinds    []statuslog.Kind           // not yet read completely
-	next     trust.Subject              // of kinds[0]
-	builders map[string]*golomb.Builder // of kinds[0], by authority
-	advanced time.Time
+	kinds       []statuslog.Kind           // not yet read completely
+	next        trust.Subject              // of kinds[0]
+	builders    map[string]*golomb.Builder // of kinds[0], by authority
+	advanced    time.Time
+	credentials *state.Survey
 
 	sets []pack.Set
 	crls []pack.CRL
@@ -60,7 +64,7 @@ func (m *Maker) scanned(r *reading.Reading, published *registry.Province, now tr
 	delete(m.unfinished, p.Code)
 	if s == nil || s.lists != lists || s.log.Generation != p.Log.Generation || m.cfg.Clock().Sub(s.advanced) > maxRest {
 		s = &scan{
-			lists: lists, log: p.Log, head: published.Head.Raw, builders: map[string]*golomb.Builder{},
+			lists: lists, log: p.Log, head: published.Head.Raw, builders: map[string]*golomb.Builder{}, credentials: state.NewSurvey(p),
 			kinds: []statuslog.Kind{statuslog.KindCredential, statuslog.KindCertificate, statuslog.KindCRL},
 		}
 	}
@@ -77,19 +81,19 @@ func (m *Maker) scanned(r *reading.Reading, published *registry.Province, now tr
 		}
 	}
 	s.rest = m.cfg.Clock().Add(min(time.Duration(s.events)*restPerEvent, maxRest))
-	m.scans[p.Code] = s
+	m.scans[p.Code], s.credentials = s, nil
 	return s, nil
 }
 
 // read adds the remaining events of one kind, until b is spent. Each authority's events count separately.
 func (s *scan) read(r *reading.Reading, code trust.Province, now trust.Time, b *budget.Budget) error {
 	kind, sets := s.kinds[0], s.builders
-	err := r.Subjects(code, kind, s.next, func(subject trust.Subject, all []statuslog.Entry) error {
-		if err := b.Err(); err != nil {
-			s.next = subject
-			return err
-		}
-		_ = b.Take(len(all), budget.Lookup) // stops the next subject, so that every request advances
+	pay := func(sequential, random int) error {
+		err := b.Err()
+		_ = b.Take(sequential+randomRead*random, budget.Element) // stops the next step, so that every request advances
+		return err
+	}
+	add := func(all []statuslog.Entry) {
 		s.events += len(all)
 		byAuthority := map[string][]statuslog.Entry{}
 		for _, e := range all {
@@ -104,11 +108,23 @@ func (s *scan) read(r *reading.Reading, code trust.Province, now trust.Time, b *
 				if sets[authority] == nil {
 					sets[authority] = new(golomb.Builder)
 				}
-				sets[authority].Add(subject)
+				sets[authority].Add(all[0].Subject)
 			}
 		}
-		return nil
-	})
+	}
+	var err error
+	if kind == statuslog.KindCredential {
+		err = s.credentials.Continue(r.Store(), r.View.Provinces[code], pay, add)
+	} else {
+		err = r.Subjects(code, kind, s.next, func(subject trust.Subject, all []statuslog.Entry) error {
+			s.next = subject
+			if err := pay(0, len(all)); err != nil {
+				return err
+			}
+			add(all)
+			return nil
+		})
+	}
 	if err != nil {
 		return err
 	}

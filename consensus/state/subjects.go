@@ -1,0 +1,141 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// Subjects calls f for each subject of a kind, in order and starting at from, with its counting events in log order. It ignores staged
+// leaves. f must not retain entries. Each event costs a random read; a Survey is faster for a kind that fills most of the log.
+func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
+	err := eachGroup(v, p.Code, kind, from, func(keys [][]byte) error {
+		return readGroup(v, p, keys, func(entries []statuslog.Entry) error {
+			if s := entries[0].Subject; bytes.Compare(s[:], from[:]) >= 0 {
+				return f(s, entries)
+			}
+			return nil
+		})
+	})
+	if err != nil {
+		return fmt.Errorf("reading the events of %s of kind %s: %w", p.Code, kind, err)
+	}
+	return nil
+}
+
+// eachGroup calls f with the keys of the events that have the same store.EventGroup.
+func eachGroup(v store.Reader, code trust.Province, kind statuslog.Kind, from trust.Subject, f func(keys [][]byte) error) error {
+	var keys [][]byte
+	lower, upper := store.EventKeys(code, uint8(kind), from)
+	err := v.Scan(lower, upper, func(key, _ []byte) (err error) {
+		if len(keys) > 0 && store.EventGroup(key) != store.EventGroup(keys[0]) {
+			err, keys = f(keys), keys[:0]
+		}
+		keys = append(keys, bytes.Clone(key))
+		return err
+	})
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+	return f(keys)
+}
+
+// readGroup calls f with the counting events of each subject in a group.
+func readGroup(v store.Reader, p *registry.Province, keys [][]byte, f func(entries []statuslog.Entry) error) error {
+	var entries []statuslog.Entry
+	for _, key := range keys {
+		if e, counts, err := countedEvent(v, p, key); err != nil {
+			return err
+		} else if counts {
+			entries = append(entries, e)
+		}
+	}
+	slices.SortFunc(entries, func(a, b statuslog.Entry) int {
+		return cmp.Or(bytes.Compare(a.Subject[:], b.Subject[:]), compareRefs(a.Ref, b.Ref))
+	})
+	first := 0
+	for i := range entries {
+		if i+1 == len(entries) || entries[i+1].Subject != entries[i].Subject {
+			if err := f(entries[first : i+1 : i+1]); err != nil {
+				return err
+			}
+			first = i + 1
+		}
+	}
+	return nil
+}
+
+// A Survey visits each credential of a log once, in no particular order. It finds those with several events in the keys, and reads all
+// others from the leaves in log order, which is ten times as fast as looking them up.
+type Survey struct {
+	size     uint64            // leaves to cover
+	group    trust.Subject     // the next group of keys
+	keysRead bool              // all groups are done
+	index    uint64            // the next leaf
+	visited  map[uint64]uint64 // a bit for each event that was found in the keys
+}
+
+// NewSurvey returns a Survey that covers at least the present leaves of p.
+func NewSurvey(p *registry.Province) *Survey {
+	return &Survey{size: p.Log.Size, visited: map[uint64]uint64{}}
+}
+
+// Continue calls f with the counting events of each remaining credential, in log order. Before each step it calls pay with the number
+// of sequential and random reads. After an error from pay, it may be called again with a later state that has the same session,
+// generation and trust list.
+func (s *Survey) Continue(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
+	if !s.keysRead {
+		if err := s.readKeys(v, p, pay, f); err != nil {
+			return err
+		}
+		s.keysRead = true
+	}
+	return EachLeaf(v, p.Code, p.Log.Generation, s.index, s.size, func(raw []byte) error {
+		leaf, signed, err := readLeaf(raw)
+		if err != nil {
+			return fault(err)
+		}
+		if err := pay(len(signed.Events), 0); err != nil {
+			return err
+		}
+		if s.index++; p.NotCounting.Has(leaf.Position) {
+			return nil
+		}
+		entries := signed.Entries(leaf.Position, leaf.Recorded)
+		for i := range entries {
+			if word, bit := bitOf(entries[i].Ref); entries[i].Kind == statuslog.KindCredential && s.visited[word]&bit == 0 {
+				f(entries[i : i+1])
+			}
+		}
+		return nil
+	})
+}
+
+func (s *Survey) readKeys(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
+	return eachGroup(v, p.Code, statuslog.KindCredential, s.group, func(keys [][]byte) error {
+		if s.group = store.EventGroup(keys[0]); len(keys) == 1 {
+			return pay(1, 0)
+		}
+		if err := pay(0, len(keys)); err != nil {
+			return err
+		}
+		return readGroup(v, p, keys, func(entries []statuslog.Entry) error {
+			for i := range entries {
+				word, bit := bitOf(entries[i].Ref)
+				s.visited[word] |= bit
+			}
+			f(entries)
+			return nil
+		})
+	})
+}
+
+func bitOf(ref statuslog.EventRef) (word, bit uint64) {
+	return ref.Position*(statuslog.MaxEvents/64) + uint64(ref.Index/64), 1 << (ref.Index % 64)
+}
