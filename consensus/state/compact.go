@@ -110,8 +110,7 @@ func (l *statusLog) startGeneration(b *store.Batch, d *compaction.Document) erro
 	if l.compaction != nil && d.New.Generation < l.compaction.New.Generation {
 		return trust.Refuse(trust.Rollback, "generation %d of the log of %s, below %d", d.New.Generation, l.code, l.compaction.New.Generation)
 	}
-	l.dropUnswept(b)
-	l.generation = d.New.Generation
+	l.useGeneration(b, d.New.Generation, d)
 	l.setCompaction(b, d)
 	return l.recount(b)
 }

@@ -125,19 +125,14 @@ func (l *statusLog) clear(b *store.Batch) {
 	l.dirty = true
 }
 
-// useGeneration sets the generation of the next leaves. If an empty log changes it, they may take the positions of unswept leaves.
-func (l *statusLog) useGeneration(b *store.Batch, generation uint64) {
-	if generation != l.generation {
-		l.dropUnswept(b)
-	}
-	l.generation = generation
-}
-
-// dropUnswept ends the sweep of an empty log at once.
-func (l *statusLog) dropUnswept(b *store.Batch) {
-	if held, _ := l.stagedTree(); held.Size() == 0 && l.next != nil && l.next.sweep > 0 {
+// useGeneration sets the generation of the next leaves. If an empty log changes it or its statement, they may take the positions of
+// unswept leaves, so those are deleted at once.
+func (l *statusLog) useGeneration(b *store.Batch, generation uint64, statement *compaction.Document) {
+	changes := generation != l.generation || statement != l.compaction
+	if held, _ := l.stagedTree(); changes && held.Size() == 0 && l.next != nil && l.next.sweep > 0 {
 		l.clear(b)
 	}
+	l.generation = generation
 }
 
 // rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it are set aside. If the log never

@@ -54,7 +54,7 @@ func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust
 	if err != nil {
 		return err
 	}
-	l.useGeneration(b, c.Generation)
+	l.useGeneration(b, c.Generation, l.compaction)
 	l.putLeaves(b, leaves, c.Unverified)
 	longer := base.Clone()
 	for _, raw := range raws {

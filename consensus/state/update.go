@@ -198,7 +198,7 @@ func (l *statusLog) readLeaves(raws [][]byte, from uint64, end logEnd, notBefore
 
 // extend stores a checked tail. The caller counts the new leaves.
 func (l *statusLog) extend(b *store.Batch, generation uint64, tail *tail, unverified []uint64) {
-	l.useGeneration(b, generation)
+	l.useGeneration(b, generation, l.compaction)
 	l.putLeaves(b, tail.store, unverified)
 	for _, n := range tail.nodes {
 		l.db().putNodes(b)(n)

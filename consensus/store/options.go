@@ -39,7 +39,7 @@ func optionsOf(s *Store) *pebble.Options {
 	fs := &dirSyncFS{s.watched, s.cfg.Fatal} // a pointer, because Pebble compares file systems on ingestion
 	o := &pebble.Options{
 		FS:                 fs,
-		Cleaner:            deleter{},
+		Cleaner:            deleter(),
 		Comparer:           comparer,
 		CacheSize:          cmp.Or(s.cfg.Cache, minCache),
 		FormatMajorVersion: formatMajorVersion,
@@ -55,14 +55,17 @@ func optionsOf(s *Store) *pebble.Options {
 	return o
 }
 
-// A deleter deletes obsolete files, including the 35 MB of logs that Pebble would keep for reuse. Reuse only speeds up syncs, which are
-// rare here. Pebble turns it off for a cleaner that has the private method of ArchiveCleaner.
-type deleter struct {
-	pebble.DeleteCleaner
-	noReuse
+// deleter returns a cleaner that deletes obsolete files, including the 35 MB of logs that Pebble would keep for reuse. Reuse only speeds up
+// syncs, which are rare here. Pebble turns it off for a cleaner that has the private method of ArchiveCleaner.
+//
+//go:noinline
+func deleter() pebble.Cleaner {
+	type noReuse struct{ pebble.ArchiveCleaner }
+	return struct {
+		pebble.DeleteCleaner
+		noReuse
+	}{}
 }
-
-type noReuse struct{ pebble.ArchiveCleaner }
 
 // spanPolicy gives leaves files of their own. Leaves arrive in key order and are most of the bytes, so they need not be rewritten with
 // the keys of events, which arrive in random order.
