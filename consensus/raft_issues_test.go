@@ -18,14 +18,11 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 )
 
-// hashicorp/raft#697: a follower installs a snapshot forever if its uncommitted tail covers the snapshot's index. A deposed leader's
-// tail has at most MaxInFlight writes and a few internal entries. That is far below TrailingLogs, so the snapshot is beyond the tail.
+// hashicorp/raft#697: a follower installs a snapshot forever if its uncommitted tail covers the snapshot's index. A log of few large
+// entries makes that possible.
 func TestRaft697DivergentTail(t *testing.T) {
-	const trailing = 2 * replica.MaxInFlight
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 64, time.Second, trailing
-		})
+		c := startCluster(t, 3, func(cfg *Config) { cfg.LogBytes = 8 << 10 })
 		c.begin()
 		c.settle()
 		old := c.leader()
@@ -38,7 +35,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 		cancel()
 		tail, _ := old.logs.LastIndex()
-		if n := tail - before; n < replica.MaxInFlight/2 || n > trailing-replica.MaxInFlight/2 {
+		if n := tail - before; n < replica.MaxInFlight/2 || n > replica.MaxInFlight*3/2 {
 			t.Fatalf("the tail of the deposed leader has %d entries, want about %d", n, replica.MaxInFlight)
 		}
 		p := c.world.Provinces[own]
@@ -47,18 +44,28 @@ func TestRaft697DivergentTail(t *testing.T) {
 			if _, err := next.AppendBatch(t.Context(), p.Batch(number, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
 				t.Fatal(err)
 			}
-			if number%64 == 0 {
-				time.Sleep(3 * time.Second)
-			}
 			if first, _ := next.logs.FirstIndex(); first > before+1 {
 				break // the entries that the old leader lacks were truncated
 			}
 		}
 		c.join(old)
 		c.checkEqual()
-		if old.core.Store().Restored() == 0 {
-			t.Error("the deposed leader was brought up without a snapshot: the test shows nothing")
+		if n, _ := old.core.Snapshots().Stats(); n != 1 || next.core.Node().Raft().LastIndex() >= tail {
+			t.Errorf("the deposed leader installed %d snapshots, want 1 within its tail", n)
 		}
+		if err := old.logs.GetLog(before+1, new(raft.Log)); err == nil {
+			t.Error("the deposed leader kept an entry that was never committed")
+		}
+		if _, err := next.leader.Proposer.Propose(t.Context(), &state.CutHead{Now: now(), Province: own}); err != nil {
+			t.Log(err) // a refusal is an entry too
+		}
+		c.checkEqual()
+		if n, _ := old.core.Snapshots().Stats(); n != 1 {
+			t.Errorf("snapshots after a further entry = %d, want 1", n)
+		}
+		c.stop(old)
+		c.start(old)
+		c.checkEqual()
 	})
 }
 

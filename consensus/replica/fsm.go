@@ -29,6 +29,7 @@ type FSM struct {
 	snapshots *Snapshots
 	agreement *agreement.Agreement
 	maker     *generations.Maker
+	retention *retention // nil without Raft
 
 	machine *state.Machine
 	view    *registry.View // as last published
@@ -109,10 +110,14 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 		batch.Drop()
 		return err
 	}
-	if err = batch.Commit(); err == nil {
-		f.publish()
+	if err = batch.Commit(); err != nil {
+		return err
 	}
-	return err
+	f.publish()
+	if f.retention == nil || f.machine.AppliedIndex() != logs[len(logs)-1].Index {
+		return nil
+	}
+	return f.retention.applied(logs)
 }
 
 // Snapshot returns a snapshot that syncs the state when Raft persists it. It fails on an outdated node, whose log must keep the entries
@@ -147,5 +152,9 @@ func (f *FSM) Restore(archive io.ReadCloser) error {
 		return err
 	}
 	f.cfg.Logger.Info("restored the state from a snapshot", "applied", f.machine.AppliedIndex(), "duration", time.Since(start))
-	return nil
+	index, term, err := f.store.Applied()
+	if err != nil || f.retention == nil {
+		return err
+	}
+	return f.retention.log.snapshotInstalled(index, term)
 }

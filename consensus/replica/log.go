@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -194,6 +195,32 @@ type guardedLog struct {
 	failed  func(error)
 	durable func() uint64 // the last index that is durable in the state
 	term    sync.Mutex    // serializes writes of the term
+	pins    *pins
+
+	installed atomic.Pointer[raft.Log] // index and term of a snapshot that replaced the log; nil after the next write
+}
+
+// snapshotInstalled removes the entries up to a durable snapshot unless the log leads to it. They may include entries that were never
+// committed, which this node must never send as a leader.
+//
+// If uncommitted entries follow, Raft looks for the snapshot's term in the log, and would otherwise ask for snapshots forever
+// (hashicorp/raft#697). GetLog supplies the term until the leader has overwritten them.
+func (g *guardedLog) snapshotInstalled(index, term uint64) error {
+	var at raft.Log
+	if err := g.GetLog(index, &at); err == nil && at.Term == term {
+		return nil
+	}
+	first, last, err := Bounds(g)
+	if err != nil || first == 0 {
+		return g.guard(err)
+	}
+	if last > index {
+		g.installed.Store(&raft.Log{Index: index, Term: term, Type: raft.LogNoop})
+	}
+	if first > index {
+		return nil
+	}
+	return g.guard(g.LogStore.DeleteRange(first, min(index, last)))
 }
 
 func (g *guardedLog) guard(err error) error {
@@ -206,8 +233,14 @@ func (g *guardedLog) guard(err error) error {
 
 // GetLog implements raft.LogStore. A missing entry is not a failure.
 func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
+	if at := g.installed.Load(); at != nil && at.Index == index {
+		*l = *at
+		return nil
+	}
 	err := g.LogStore.GetLog(index, l)
-	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
+	if err == nil {
+		g.pins.advance(l, g.LogStore)
+	} else if !errors.Is(err, raft.ErrLogNotFound) {
 		err = fmt.Errorf("reading the Raft log: %w", err)
 		g.failed(err)
 	}
@@ -215,22 +248,28 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 }
 
 // StoreLog implements raft.LogStore.
-func (g *guardedLog) StoreLog(l *raft.Log) error { return g.guard(g.LogStore.StoreLog(l)) }
+func (g *guardedLog) StoreLog(l *raft.Log) error {
+	g.installed.Store(nil)
+	return g.guard(g.LogStore.StoreLog(l))
+}
 
 // StoreLogs implements raft.LogStore.
-func (g *guardedLog) StoreLogs(l []*raft.Log) error { return g.guard(g.LogStore.StoreLogs(l)) }
+func (g *guardedLog) StoreLogs(l []*raft.Log) error {
+	g.installed.Store(nil)
+	return g.guard(g.LogStore.StoreLogs(l))
+}
 
 // DeleteRange implements raft.LogStore. It removes a prefix only as far as the state is durable, because Raft's snapshot index also
-// counts internal entries that never reach the state. A suffix that a new leader overwrites is removed in full.
+// counts internal entries that never reach the state. Pinned entries remain. A suffix that a new leader overwrites is removed in full.
 func (g *guardedLog) DeleteRange(low, high uint64) error {
 	last, err := g.LogStore.LastIndex()
 	if err != nil {
 		return g.guard(err)
 	}
 	if high < last {
-		high = min(high, g.durable())
+		high = g.pins.deletable(min(high, g.durable()))
 	}
-	if low > high {
+	if low > high || low == 0 { // 0 is the first index of an empty log
 		return nil
 	}
 	return g.guard(g.LogStore.DeleteRange(low, high))

@@ -15,8 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// MaxInFlight bounds the writes that Raft has not completed. It must stay far below TrailingLogs: a deposed leader with more uncommitted
-// entries than that could not catch up.
+// MaxInFlight bounds the writes that Raft has not completed.
 const MaxInFlight = 256
 
 // A Node wraps Raft with operations that honor a context and return the errors of package state. It is safe for concurrent use.

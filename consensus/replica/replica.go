@@ -116,7 +116,7 @@ func (r *Replica) CheckLog() error {
 }
 
 func (r *Replica) guardedLog() *guardedLog {
-	return &guardedLog{LogStore: r.log, failed: r.life.LogFailed, durable: r.store.Durable}
+	return &guardedLog{LogStore: r.log, failed: r.life.LogFailed, durable: r.store.Durable, pins: &r.snapshots.pins}
 }
 
 // Start bootstraps the cluster if the configuration asks for it and the directory is new, and starts Raft.
@@ -134,6 +134,7 @@ func (r *Replica) Start(traffic raft.Transport) error {
 	if err != nil {
 		return err
 	}
+	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
 	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, traffic)
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)

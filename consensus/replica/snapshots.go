@@ -24,6 +24,7 @@ type Snapshots struct {
 	log   *slog.Logger
 	clock func() time.Time
 
+	pins      pins
 	pending   atomic.Pointer[transfer] // nil: no snapshot is being received
 	installed atomic.Uint64
 	synced    atomic.Pointer[time.Time]
@@ -105,7 +106,7 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, err
 	}
 	s.log.Info("sending the state as a snapshot", "applied", h.Index, "bytes", h.Size)
-	return meta, c.Reader(), nil
+	return meta, s.pins.add(meta, c.Reader()), nil
 }
 
 // received carries a complete snapshot through Raft to FSM.Restore, which adopts it without reading.
@@ -130,6 +131,15 @@ func (s *Snapshots) Stats() (installed uint64, synced *time.Time) {
 	return s.installed.Load(), s.synced.Load()
 }
 
+// sync makes the state durable.
+func (s *Snapshots) sync() error {
+	err := s.store.Sync()
+	if err == nil {
+		s.markSynced()
+	}
+	return err
+}
+
 func (s *Snapshots) markSynced() { s.synced.Store(new(s.clock())) }
 
 // localSnapshot is a snapshot of this node's own state.
@@ -137,11 +147,10 @@ type localSnapshot struct{ of *Snapshots }
 
 // Persist makes the state durable at least up to the snapshot's index, because Raft truncates its log next.
 func (s localSnapshot) Persist(sink raft.SnapshotSink) error {
-	if err := s.of.store.Sync(); err != nil {
+	if err := s.of.sync(); err != nil {
 		sink.Cancel()
 		return s.of.life.CheckDisk(err)
 	}
-	s.of.markSynced()
 	return sink.Close()
 }
 

@@ -85,7 +85,8 @@ type Config struct {
 	ElectionTimeout   time.Duration // HeartbeatTimeout
 	SnapshotInterval  time.Duration // 2 min; how often Raft checks whether to take a snapshot
 	SnapshotThreshold uint64        // 8192; entries between two snapshots
-	TrailingLogs      uint64        // 10240; entries kept after a snapshot for lagging followers
+	TrailingLogs      uint64        // 10240; entries kept after a snapshot for lagging followers, if they fit LogBytes
+	LogBytes          int64         // 64 MiB; bytes of applied entries that the Raft log keeps
 	MaxQueued         int           // 4096; writes that may wait for Raft; further ones fail with ErrBusy
 	CompareEvery      time.Duration // 5 s; how often the node compares its state digest with the others
 	RollCall          time.Duration // 10 s; how often the node checks that the others still accept it
@@ -167,6 +168,7 @@ func (c *Config) setDefaults() {
 	set(&c.SnapshotInterval, 2*time.Minute)
 	set(&c.SnapshotThreshold, 8192)
 	set(&c.TrailingLogs, 10240)
+	set(&c.LogBytes, 64<<20)
 	set(&c.MaxQueued, 4096)
 	set(&c.DiskLimit, 5*time.Second)
 	set(&c.CanaryEvery, time.Second)

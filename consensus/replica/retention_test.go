@@ -1,0 +1,95 @@
+package replica
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/raftlog"
+)
+
+// Eight times the limit passes through a real file, with restarts. Entries remain while the state cannot be synced.
+func TestLogFileStaysSmall(t *testing.T) {
+	const limit, entries = 3 << 19, 64
+	path := filepath.Join(t.TempDir(), "log.db")
+	file, err := raftlog.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	var last, durable uint64
+	var r *retention
+	log := &guardedLog{LogStore: file, failed: func(err error) { t.Error(err) }, durable: func() uint64 { return durable }, pins: new(pins)}
+	write := func() error {
+		var logs []*raft.Log
+		for range entries / retentionSteps {
+			last++
+			logs = append(logs, &raft.Log{Index: last, Term: 1, Data: make([]byte, limit/entries-entryOverhead)})
+		}
+		return errors.Join(log.StoreLogs(logs), r.applied(logs))
+	}
+	for i := range 8 * retentionSteps {
+		if i%20 == 0 {
+			r = &retention{log: log, limit: limit, sync: func() error { durable = last; return nil }}
+		}
+		if err := write(); err != nil {
+			t.Fatal(err)
+		}
+		if first, _ := log.FirstIndex(); last-first+1 != min(last, entries-entries/retentionSteps) {
+			t.Fatalf("the log has entries %d to %d, want seven eighths of %d", first, last, entries)
+		}
+	}
+	if info, _ := os.Stat(path); info.Size() > 3*limit {
+		t.Errorf("the file has %d bytes, want at most %d", info.Size(), 3*limit)
+	}
+	before, _ := log.FirstIndex()
+	r.sync = func() error { return io.ErrShortWrite }
+	err = write()
+	if first, _ := log.FirstIndex(); err == nil || first != before {
+		t.Errorf("after a failed sync: first entry %d, %v, want %d and an error", first, err, before)
+	}
+}
+
+func TestPins(t *testing.T) {
+	const snapshot, last = 100, 1000
+	log := raft.NewInmemStore()
+	_ = log.StoreLog(&raft.Log{Index: last})
+	for name, c := range map[string]struct {
+		sent, gained int64
+		closed       bool
+		read         uint64
+		wait         time.Duration
+		want         uint64
+	}{
+		"a long transfer":      {sent: 1, read: last, wait: time.Hour, want: snapshot - 1},
+		"a failed transfer":    {sent: 1, closed: true, want: last},
+		"too far behind":       {sent: 1, gained: pinBytes, want: last},
+		"installed":            {sent: 2, closed: true, want: snapshot - 1},
+		"catching up":          {sent: 2, closed: true, read: 500, want: 499 - pinMargin},
+		"caught up":            {sent: 2, closed: true, read: last, want: last},
+		"the receiver stopped": {sent: 2, closed: true, read: 500, wait: 2 * pinIdle, want: last},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var s pins
+			archive := s.add(&raft.SnapshotMeta{Index: snapshot, Size: 2}, io.NopCloser(strings.NewReader("ab")))
+			if _, _ = io.CopyN(io.Discard, archive, c.sent); c.closed {
+				archive.Close()
+			}
+			s.charge(c.gained)
+			for index := range c.read {
+				s.advance(&raft.Log{Index: index + 1}, log)
+			}
+			time.Sleep(c.wait)
+			if got := s.deletable(last); got != c.want {
+				t.Errorf("deletable(%s) = %d, want %d", name, got, c.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,60 @@
+package consensus
+
+import (
+	"fmt"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/replica"
+)
+
+// slowSnapshots is a transport on which a snapshot needs 10 s.
+type slowSnapshots struct{ *raft.InmemTransport }
+
+func (s slowSnapshots) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
+	time.Sleep(10 * time.Second)
+	return s.InmemTransport.InstallSnapshot(id, to, q, r, data)
+}
+
+func (m *node) logBytes() (n int) {
+	for index, last, _ := replica.Bounds(m.logs); index <= last; index++ {
+		var l raft.Log
+		_ = m.logs.GetLog(index, &l) // a missing entry has no bytes
+		n += len(l.Data)
+	}
+	return n
+}
+
+// The log is renewed several times during the transfer. One snapshot suffices, and the log is small again afterwards.
+func TestSnapshotUnderLoad(t *testing.T) {
+	const limit = 8 << 10
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, func(cfg *Config) {
+			cfg.LogBytes, cfg.Transport = limit, slowSnapshots{cfg.Transport.(*raft.InmemTransport)}
+		})
+		c.begin()
+		behind, largest := c.follower(), 0
+		c.cut(behind)
+		for number := uint64(1); number <= 200; number++ {
+			if number == 30 {
+				c.join(behind)
+			}
+			c.push(number, fmt.Sprint(number))
+			time.Sleep(200 * time.Millisecond)
+			largest = max(largest, c.leader().logBytes())
+		}
+		if n, _ := behind.core.Snapshots().Stats(); n != 1 || behind.View().Provinces[own].Log.Size != 200 || largest < 2*limit {
+			t.Errorf("%d snapshots, %d leaves, a log of up to %d bytes, want 1, 200, at least %d", n, behind.View().Provinces[own].Log.Size, largest, 2*limit)
+		}
+		for _, m := range c.nodes {
+			if n := m.logBytes(); n > limit || n < limit/2 {
+				t.Errorf("the log of %s has %d bytes, want nearly %d", m.id, n, limit)
+			}
+		}
+		c.checkEqual()
+	})
+}
