@@ -121,6 +121,28 @@ answers from memory, either at once or after --store-delay. The clients and the 
 	})
 }
 
+func compare() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "compare --with PROGRAM",
+		Short: "Every figure of this build over that of another, with the spread",
+		Long: `Runs benchmarks with this program and another in turns, and prints the median, lowest and highest ratio of each
+figure. PROGRAM is another hutong-bench, a hutong that has "hutong bench", or etcd. etcd runs only the writes of registry.`,
+		Example: "  hutong-bench compare --with old/hutong-bench --bench 'registry --events 5000000'",
+	}
+	o := bench.CompareOptions{Progress: progress}
+	c.Flags().StringVar(&o.Other, "with", "", "the other program")
+	c.Flags().IntVar(&o.Rounds, "rounds", 3, "number of runs of each benchmark with each program")
+	c.Flags().StringArrayVar(&o.Benches, "bench", []string{"verify --duration 1s", "registry --events 1000000", "federation --samples 20 --events 500000"},
+		"a benchmark with its flags; may be repeated")
+	_ = c.MarkFlagRequired("with") // the flag exists
+	return measuring(c, func(ctx context.Context) (_ report, err error) {
+		if o.This, err = os.Executable(); err != nil {
+			return nil, fmt.Errorf("finding this program: %w", err)
+		}
+		return bench.Compare(ctx, o)
+	})
+}
+
 // node runs a child process of registry or hostile, like `hutong node`.
 func node() *cobra.Command {
 	c := &cobra.Command{Use: "node", Hidden: true, Args: cobra.NoArgs}

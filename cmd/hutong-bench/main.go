@@ -40,7 +40,7 @@ func root() *cobra.Command {
 		}
 		return nil
 	}
-	c.AddCommand(verify(), registry(), federation(), lists(), hostile(), services(), node())
+	c.AddCommand(verify(), registry(), federation(), lists(), hostile(), services(), compare(), node())
 	return c
 }
 

@@ -53,6 +53,29 @@ func processorTime(pid int) time.Duration {
 	return time.Duration(user+system) * 10 * time.Millisecond
 }
 
+// processorTimeSince returns a function that reports the CPU time that the processes have used since this call.
+func processorTimeSince(pids []int) func() time.Duration {
+	total := func() (sum time.Duration) {
+		for _, pid := range pids {
+			sum += processorTime(pid)
+		}
+		return sum
+	}
+	before := total()
+	return func() time.Duration { return total() - before }
+}
+
+// childrenOf returns the child processes, or none on systems without /proc.
+func childrenOf(parent int) (pids []int) {
+	files, _ := filepath.Glob("/proc/[0-9]*/status")
+	for _, file := range files {
+		if text, _ := os.ReadFile(file); strings.Contains(string(text), fmt.Sprintf("\nPPid:\t%d\n", parent)) {
+			pids = append(pids, must(strconv.Atoi(filepath.Base(filepath.Dir(file)))))
+		}
+	}
+	return pids
+}
+
 // diskBytes returns the total size of the files below a directory.
 func diskBytes(dir string) (total int64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {

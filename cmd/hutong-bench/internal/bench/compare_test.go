@@ -1,0 +1,67 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestRunRounds(t *testing.T) {
+	var order string
+	side := func(name string, rounds ...figures) contender {
+		return func(context.Context, []string) (f figures, _ error) {
+			order, f, rounds = order+name, rounds[0], rounds[1:]
+			return f, nil
+		}
+	}
+	pairs, err := runRounds(t.Context(), "verify", [2]contender{
+		side("o", figures{"a": 10, "zero": 1, "rare": 1}, figures{"a": 20, "zero": 0, "rare": 1}, figures{"a": 40, "zero": 1, "rare": 1}),
+		side("t", figures{"a": 30, "zero": 1, "rare": 1}, figures{"a": 10, "zero": 1}, figures{"a": 80, "zero": 1}),
+	}, CompareOptions{Rounds: 3, Progress: func(string) {}})
+	if err != nil || order != "ottoot" {
+		t.Fatalf("runRounds() ran %s, %v, want ottoot", order, err)
+	}
+	if got, want := *pairs["a"].Ratio, (Ratio{2, 0.5, 3}); got != want || pairs["zero"].Ratio != nil || pairs["rare"].Ratio != nil {
+		t.Errorf("ratios = %v, %v, %v, want %v, nil, nil", got, pairs["zero"].Ratio, pairs["rare"].Ratio, want)
+	}
+}
+
+func TestParseFigures(t *testing.T) {
+	for text, want := range map[string]figures{
+		`{"figures":{"a":1,"b":{"c":2}},"ratios":{"a":3}}`:                        {"a": 1, "b.c": 2, "ratios.a": 3},
+		`{"bench":"federation","spreads":[{"a":1},{"a":2}],"catchups":[{"b":3}]}`: {"spreads.0.a": 1, "spreads.1.a": 2},
+		`{"bench":"verify"}`: nil,
+		`Usage:`:             nil,
+	} {
+		if got, err := parseFigures([]byte(text)); !maps.Equal(got, want) || (err != nil) != (want == nil) {
+			t.Errorf("parseFigures(%s) = %v, %v, want %v", text, got, err, want)
+		}
+	}
+}
+
+// The meter covers the bulk, the compactions and 4 s of the quiet period, whatever a build calls its later stages.
+func TestBulkMeter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		go func() {
+			defer w.Close()
+			for _, stage := range []string{"3 nodes, 1000000 events in batches", "bulk", "bulk, 5 of 9 events written", "single events", "memory"} {
+				fmt.Fprintln(w, "measuring:", stage)
+				time.Sleep(10 * time.Second)
+			}
+			fmt.Fprintln(w, "an error")
+		}()
+		m := bulkMeter{start: func() func() time.Duration {
+			start := time.Now()
+			return func() time.Duration { return time.Since(start) }
+		}}
+		messages, f := m.follow(r), figures{"calm_s": 2}
+		if m.addTo(f); f["bulk_cpu_us_per_event"] != 20+2+4 || messages != "an error" {
+			t.Errorf("figures = %v, messages %q, want 26 µs and the error", f, messages)
+		}
+	})
+}
