@@ -45,6 +45,9 @@ func TestSnapshotUnderLoad(t *testing.T) {
 			}
 			c.push(number, fmt.Sprint(number))
 			time.Sleep(200 * time.Millisecond)
+			if number > 180 {
+				time.Sleep(4 * time.Second) // the pin expires although entries continue
+			}
 			largest = max(largest, c.leader().logBytes())
 		}
 		if n, _ := behind.core.Snapshots().Stats(); n != 1 || behind.View().Provinces[own].Log.Size != 200 || largest < 2*limit {

@@ -49,3 +49,18 @@ func TestTermNeverGoesBack(t *testing.T) {
 		}
 	}
 }
+
+func TestCommitIndexIsBounded(t *testing.T) {
+	_, from := raft.NewInmemTransport("")
+	address, to := raft.NewInmemTransport("")
+	from.Connect(address, to)
+	for entries, want := range []uint64{10, 11, 12, 12} {
+		q := &raft.AppendEntriesRequest{PrevLogEntry: 10, LeaderCommitIndex: 12, Entries: make([]*raft.Log, entries)}
+		go boundedTransport{from}.AppendEntries("", address, q, new(raft.AppendEntriesResponse))
+		rpc := <-to.Consumer()
+		if got := rpc.Command.(*raft.AppendEntriesRequest).LeaderCommitIndex; got != want {
+			t.Errorf("commit index with %d entries after 10 = %d, want %d", entries, got, want)
+		}
+		rpc.Respond(new(raft.AppendEntriesResponse), nil)
+	}
+}

@@ -121,6 +121,10 @@ func (r *Replica) guardedLog() *guardedLog {
 
 // Start bootstraps the cluster if the configuration asks for it and the directory is new, and starts Raft.
 func (r *Replica) Start(traffic raft.Transport) error {
+	full, ok := traffic.(fullTransport)
+	if !ok {
+		return fmt.Errorf("starting Raft: %T lacks RequestPreVote or Close", traffic)
+	}
 	log := r.guardedLog()
 	if r.cfg.Bootstrap {
 		if err := bootstrap(r.cfg, r.dir.Identity().Begun, log, r.snapshots, traffic); err != nil {
@@ -135,7 +139,7 @@ func (r *Replica) Start(traffic raft.Transport) error {
 		return err
 	}
 	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
-	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, traffic)
+	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, boundedTransport{full})
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}

@@ -95,6 +95,7 @@ type pin struct {
 	start, index uint64    // the snapshot's entry; the last entry that Raft has read for the receiver
 	budget       int64     // bytes by which the receiver may still fall behind
 	moved        time.Time // last progress; zero during the transfer
+	caughtUp     bool      // Raft has read the last entry; moved is final
 }
 
 const (
@@ -127,7 +128,8 @@ func (s *pins) charge(bytes int64) {
 	}
 }
 
-// advance follows Raft's reads, because Raft does not expose a follower's position. A pin ends at the last entry of the log.
+// advance follows Raft's reads, because Raft does not expose a follower's position. Reads run ahead of acknowledgements, so a pin
+// ends pinIdle after they reach the last entry.
 func (s *pins) advance(read *raft.Log, log raft.LogStore) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,9 +137,10 @@ func (s *pins) advance(read *raft.Log, log raft.LogStore) {
 		if p.moved.IsZero() || read.Index != p.index+1 {
 			continue
 		}
-		p.index, p.moved, p.budget = read.Index, time.Now(), p.budget+sizeOf(read).bytes
-		if last, _ := log.LastIndex(); read.Index >= last { // from memory
-			p.budget = 0
+		p.index, p.budget = read.Index, p.budget+sizeOf(read).bytes
+		if !p.caughtUp {
+			last, _ := log.LastIndex() // from memory
+			p.moved, p.caughtUp = time.Now(), read.Index >= last
 		}
 	}
 }

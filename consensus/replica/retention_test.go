@@ -73,7 +73,7 @@ func TestPins(t *testing.T) {
 		"too far behind":       {sent: 1, gained: pinBytes, want: last},
 		"installed":            {sent: 2, closed: true, want: snapshot - 1},
 		"catching up":          {sent: 2, closed: true, read: 500, want: 499 - pinMargin},
-		"caught up":            {sent: 2, closed: true, read: last, want: last},
+		"caught up":            {sent: 2, closed: true, read: last, want: last - 1 - pinMargin},
 		"the receiver stopped": {sent: 2, closed: true, read: 500, wait: 2 * pinIdle, want: last},
 	} {
 		synctest.Test(t, func(t *testing.T) {
