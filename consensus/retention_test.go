@@ -37,7 +37,10 @@ func TestSnapshotUnderLoad(t *testing.T) {
 			cfg.LogBytes, cfg.Transport = limit, slowSnapshots{cfg.Transport.(*raft.InmemTransport)}
 		})
 		c.begin()
+		time.Sleep(time.Minute) // the lists exceed the limit, so a follower may need a snapshot already
+		c.settle()
 		behind, largest := c.follower(), 0
+		earlier, _ := behind.core.Snapshots().Stats()
 		c.cut(behind)
 		for number := uint64(1); number <= 200; number++ {
 			if number == 30 {
@@ -50,8 +53,8 @@ func TestSnapshotUnderLoad(t *testing.T) {
 			}
 			largest = max(largest, c.leader().logBytes())
 		}
-		if n, _ := behind.core.Snapshots().Stats(); n != 1 || behind.View().Provinces[own].Log.Size != 200 || largest < 2*limit {
-			t.Errorf("%d snapshots, %d leaves, a log of up to %d bytes, want 1, 200, at least %d", n, behind.View().Provinces[own].Log.Size, largest, 2*limit)
+		if n, _ := behind.core.Snapshots().Stats(); n-earlier != 1 || behind.View().Provinces[own].Log.Size != 200 || largest < 2*limit {
+			t.Errorf("%d snapshots, %d leaves, a log of up to %d bytes, want 1, 200, at least %d", n-earlier, behind.View().Provinces[own].Log.Size, largest, 2*limit)
 		}
 		for _, m := range c.nodes {
 			if n := m.logBytes(); n > limit || n < limit/2 {

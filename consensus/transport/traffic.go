@@ -2,6 +2,7 @@ package transport
 
 import (
 	"log/slog"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -29,14 +30,44 @@ func NewTraffic(port raft.StreamLayer, members raft.ServerAddressProvider, log *
 // share the link.
 const maxExchange = 256 << 10
 
+// Raft reads up to 64 entries for each request. If a follower lacks at least lagEntries, they are sent in several exchanges for up to
+// lagBurst. Otherwise the leader would read each large entry 64 times, and the follower could fall out of the log.
+const (
+	lagEntries = 16
+	lagBurst   = 100 * time.Millisecond
+)
+
 // AppendEntries implements raft.Transport. It may shorten q; Raft continues after the last entry that remains.
 func (t Traffic) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+	return exchange(q, func(part *raft.AppendEntriesRequest) (bool, error) {
+		err := t.NetworkTransport.AppendEntries(id, to, part, a)
+		return a.Success, err
+	})
+}
+
+// exchange sends q in parts until one fails, and shortens q to the entries that it sent.
+func exchange(q *raft.AppendEntriesRequest, send func(*raft.AppendEntriesRequest) (accepted bool, err error)) error {
+	part, sent, start := *q, 0, time.Now()
+	for {
+		part.Entries = fitting(q.Entries[sent:])
+		sent += len(part.Entries)
+		part.LeaderCommitIndex = min(q.LeaderCommitIndex, q.PrevLogEntry+uint64(sent))
+		accepted, err := send(&part)
+		if err != nil || !accepted || sent == len(q.Entries) || len(q.Entries) < lagEntries || time.Since(start) >= lagBurst {
+			q.Entries = q.Entries[:sent]
+			return err
+		}
+		part.PrevLogEntry, part.PrevLogTerm = q.Entries[sent-1].Index, q.Entries[sent-1].Term
+	}
+}
+
+// fitting returns the first entries that fit one exchange.
+func fitting(entries []*raft.Log) []*raft.Log {
 	size := 0
-	for i, e := range q.Entries {
+	for i, e := range entries {
 		if size += len(e.Data); size > maxExchange && i > 0 {
-			q.Entries = q.Entries[:i]
-			break
+			return entries[:i]
 		}
 	}
-	return t.NetworkTransport.AppendEntries(id, to, q, a)
+	return entries
 }
