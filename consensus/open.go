@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/adopt"
+	"github.com/hutong-project/hutong/consensus/backlog"
 	"github.com/hutong-project/hutong/consensus/clocks"
 	"github.com/hutong-project/hutong/consensus/forward"
 	"github.com/hutong-project/hutong/consensus/generations"
@@ -70,22 +71,24 @@ func assemble(cfg Config) (*Registry, error) {
 
 	// Parts that work on the leader.
 	clock := clocks.New(cfg, core)
+	r.backlog = backlog.New(r.progress)
 	proposer := propose.New(cfg, core, clock)
 	manager := members.NewManager(cfg, core, proposer, monitor)
 	recoverer := recovery.New(recovery.Config{
 		Source: r.Source, Witnesses: cfg.Witnesses, Now: cfg.Now, Timeout: cfg.Timeout(), Logger: cfg.Logger, Propose: proposer.Commit,
 	})
 	r.adopter = adopt.New(adopt.Config{
-		Own: cfg.Own, Pin: cfg.Pin, PublicLists: cfg.PublicLists, Now: cfg.Now, Source: r.Source,
+		Own: cfg.Own, Pin: cfg.Pin, PublicLists: cfg.PublicLists, Now: cfg.Now, Source: r.Source, Backlog: r.backlog,
 		Write: proposer.Write, Propose: proposer.Commit, NoticeLost: recoverer.NoticeLost,
 	})
 	executor := forward.NewExecutor(cfg, core, forward.Targets{
-		Clocks: clock, Adopter: r.adopter, Operator: propose.NewOperator(cfg, proposer, r.adopter), Members: manager, Peers: r.peers,
+		Clocks: clock, Adopter: r.adopter, Operator: propose.NewOperator(cfg, proposer, r.adopter, r.backlog), Members: manager, Peers: r.peers,
 	})
 	r.router = forward.NewRouter(cfg, core, executor.Execute)
 	r.leader = lead.Config{
 		Settings: cfg, Life: core.Life(), Node: core.Node(), Source: r.Source, Agreement: core.Agreement(), Proposer: proposer,
 		Clocks: clock, Recoverer: recoverer, Barrier: core.Node().Barrier, Autopilot: manager.RunAutopilot, Announce: core.Announce,
+		Delay: r.backlog.Delay,
 	}
 
 	stopServing := repair.ServeState(core, cfg.Logger)
@@ -98,6 +101,15 @@ func assemble(cfg Config) (*Registry, error) {
 		})
 	})
 	return r, nil
+}
+
+// progress returns the part of the own log that the other provinces have confirmed.
+func (r *Registry) progress() (p backlog.Progress) {
+	if own := r.View().Provinces[r.cfg.Own]; own != nil && r.cfg.PeerProgress != nil {
+		p.Session, p.Generation = own.Entry.Session, own.Log.Generation
+		p.Size, p.Provinces = r.cfg.PeerProgress(p.Session, p.Generation)
+	}
+	return p
 }
 
 // start opens the port, and starts Raft and the background tasks that every node runs.

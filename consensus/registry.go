@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/consensus/adopt"
+	"github.com/hutong-project/hutong/consensus/backlog"
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/forward"
@@ -78,6 +79,7 @@ type Registry struct {
 	core     *replica.Replica
 	peers    *peers.Node
 	adopter  *adopt.Adopter
+	backlog  *backlog.Gate
 	router   *forward.Router
 	cluster  *members.Cluster
 	leader   lead.Config
@@ -175,5 +177,5 @@ func (r *Registry) ClockInDoubt() bool { return r.leader.Clocks.Contradiction() 
 
 // Collector returns the registry's Prometheus metrics, which docs/metrics.md lists.
 func (r *Registry) Collector() prometheus.Collector {
-	return r.watcher.Collector(r.cluster.AutopilotState)
+	return r.watcher.Collector(r.cluster.AutopilotState, r.backlog)
 }

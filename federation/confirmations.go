@@ -19,6 +19,7 @@ type mark struct {
 
 // mark records that the target has adopted doc. The caller holds pusher.mu.
 func (t *target) mark(doc *head.Document) {
+	t.owing = time.Time{}
 	marks := t.marks[doc.Province]
 	if n := len(marks); n > 0 {
 		if last := marks[n-1]; last.session != doc.Session || last.generation != doc.Log.Generation {
@@ -44,4 +45,56 @@ func (n *Node) Confirmations(code trust.Province, session, generation, size uint
 		}
 	}
 	return confirmed
+}
+
+// patience is how long a province may leave all heads unconfirmed before Progress ignores it. It is then hung or catching up.
+const patience = time.Minute
+
+// confirmedSize returns the number of leaves of a log that the target has confirmed. The caller holds pusher.mu.
+func (t *target) confirmedSize(code trust.Province, session, generation uint64) uint64 {
+	if marks := t.marks[code]; len(marks) > 0 {
+		if last := marks[len(marks)-1]; last.session == session && last.generation == generation {
+			return last.size
+		}
+	}
+	return 0
+}
+
+// Progress returns how many leaves of the own log the other provinces have confirmed, and how many provinces take part. A province takes
+// part while it is connected and confirms heads. The slowest third of them, and at least one of two, is ignored: a minority can neither
+// hold the result back nor raise it. On a follower no province takes part.
+func (n *Node) Progress(session, generation uint64) (size uint64, provinces int) {
+	if !n.cfg.Registry.Leading() {
+		return 0, 0
+	}
+	admitted := n.net.Admitted()
+	var sizes []uint64
+	n.pusher.mu.Lock()
+	defer n.pusher.mu.Unlock()
+	for _, code := range admitted.Targets {
+		t := n.pusher.target(code)
+		if (t.owing.IsZero() || time.Since(t.owing) < patience) && slices.ContainsFunc(admitted.ByProvince[code], n.net.Connected) {
+			sizes = append(sizes, t.confirmedSize(n.cfg.Own, session, generation))
+		}
+	}
+	if len(sizes) == 0 {
+		return 0, 0
+	}
+	slices.Sort(sizes)
+	return sizes[(len(sizes)+1)/3], len(sizes)
+}
+
+// unconfirmed returns, on the leader, the number of own leaves that each other province has not confirmed.
+func (n *Node) unconfirmed() map[trust.Province]uint64 {
+	_, own := lookup(n.cfg.Registry, n.cfg.Own)
+	if own == nil || own.Head == nil || !n.cfg.Registry.Leading() {
+		return nil
+	}
+	n.pusher.mu.Lock()
+	defer n.pusher.mu.Unlock()
+	leaves, log := map[trust.Province]uint64{}, own.Head.Log
+	for _, code := range n.net.Admitted().Targets {
+		leaves[code] = log.Size - min(log.Size, n.pusher.target(code).confirmedSize(n.cfg.Own, own.Head.Session, log.Generation))
+	}
+	return leaves
 }

@@ -37,6 +37,7 @@ var (
 	clockDesc       = prometheus.NewDesc("hutong_clock_offset_seconds", "How far the peer's clock is ahead of this node's.", []string{"peer"}, nil)
 	headLagDesc     = prometheus.NewDesc("hutong_federation_head_lag", "Heads between the adopted one and the highest validly signed one seen.", []string{"province"}, nil)
 	logLagDesc      = prometheus.NewDesc("hutong_federation_log_lag", "Leaves between the adopted log and the log of the highest head seen.", []string{"province"}, nil)
+	unconfirmedDesc = prometheus.NewDesc("hutong_federation_unconfirmed_leaves", "On the leader: own leaves that the province has not confirmed.", []string{"province"}, nil)
 	catchUpHaveDesc = prometheus.NewDesc("hutong_federation_catchup_have_leaves", "Adopted and staged leaves of the log being fetched.", []string{"province"}, nil)
 	catchUpOfDesc   = prometheus.NewDesc("hutong_federation_catchup_of_leaves", "Leaves that the head being adopted pins.", []string{"province"}, nil)
 )
@@ -45,7 +46,7 @@ var (
 type collector struct{ node *Node }
 
 func (collector) Describe(out chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{clockDesc, headLagDesc, logLagDesc, catchUpHaveDesc, catchUpOfDesc} {
+	for _, desc := range []*prometheus.Desc{clockDesc, headLagDesc, logLagDesc, unconfirmedDesc, catchUpHaveDesc, catchUpOfDesc} {
 		out <- desc
 	}
 }
@@ -53,6 +54,9 @@ func (collector) Describe(out chan<- *prometheus.Desc) {
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	for _, o := range c.node.Clocks() {
 		out <- prometheus.MustNewConstMetric(clockDesc, prometheus.GaugeValue, o.Offset.Seconds(), o.Peer.String())
+	}
+	for code, leaves := range c.node.unconfirmed() {
+		out <- prometheus.MustNewConstMetric(unconfirmedDesc, prometheus.GaugeValue, float64(leaves), string(code))
 	}
 	for _, s := range c.node.Status() {
 		gauges := map[*prometheus.Desc]uint64{headLagDesc: s.Lag, logLagDesc: s.LogLag}

@@ -39,6 +39,7 @@ type target struct {
 	offered map[trust.Province]trust.Digest   // the last head that was queued
 	has     map[trust.Province]estimate
 	marks   map[trust.Province][]mark // in ascending order of size
+	owing   time.Time                 // when the first head after its last confirmation was queued; zero: none
 	running bool
 }
 
@@ -80,6 +81,9 @@ func (p *pusher) pushNew(view *registry.View) {
 		for _, to := range p.net.Admitted().Targets {
 			if t := p.target(to); t.offered[code] != held.Head.Digest {
 				t.offered[code], t.waiting[code] = held.Head.Digest, held.Head
+				if t.owing.IsZero() {
+					t.owing = time.Now()
+				}
 				t.running = t.running || p.net.Go(func() { p.run(t) })
 			}
 		}
@@ -92,6 +96,7 @@ func (p *pusher) forgetOffers() {
 	defer p.mu.Unlock()
 	for _, t := range p.targets {
 		clear(t.offered)
+		t.owing = time.Time{}
 	}
 }
 
@@ -199,6 +204,9 @@ func (p *pusher) record(t *target, doc *head.Document, a attempt) (final bool) {
 	return a.reply.Outcome != wire.Retry
 }
 
+// maxPushedList bounds an attached trust list. A new leader attaches it for every target, although most have it.
+const maxPushedList = 64 << 10
+
 // message returns the push for doc. It attaches the trust list and the leaves that the target probably lacks, if they fit. A wrong
 // estimate costs only a round trip.
 func (p *pusher) message(t *target, doc *head.Document) *wire.Push {
@@ -208,7 +216,7 @@ func (p *pusher) message(t *target, doc *head.Document) *wire.Push {
 	m := &wire.Push{Head: doc.Compact()}
 	if has.list != doc.TrustList.Digest {
 		raw, err := p.registry.ListRaw(doc.Province, doc.TrustList.Digest)
-		if err != nil || len(raw) > wire.MaxAttached {
+		if err != nil || len(raw) > maxPushedList {
 			return m
 		}
 		m.List = raw

@@ -383,8 +383,8 @@ func TestLargeListIsFetched(t *testing.T) {
 		w.at[sh].reg.cut()
 		later(time.Second)
 		w.holds(zj, sh)
-		if got := w.at[zj].counted("fetched_bytes_total", "kind=list"); got <= wire.MaxAttached {
-			t.Errorf("fetched %d bytes of list, want more than the %d that fit into a push", got, wire.MaxAttached)
+		if got := w.at[zj].counted("fetched_bytes_total", "kind=list"); got <= maxPushedList {
+			t.Errorf("fetched %d bytes of list, want more than the %d that fit into a push", got, maxPushedList)
 		}
 	})
 }

@@ -45,6 +45,14 @@ func (w *witnesses) peerClock() (behind time.Duration, known bool) {
 	return 0, false
 }
 
+// peerProgress implements consensus.Config.PeerProgress.
+func (w *witnesses) peerProgress(session, generation uint64) (size uint64, provinces int) {
+	if f := w.Load(); f != nil {
+		return f.Progress(session, generation)
+	}
+	return 0, 0
+}
+
 // QueryHeads implements consensus.Witnesses.
 func (w *witnesses) QueryHeads(ctx context.Context, connected bool) (all []consensus.Testimony) {
 	if f := w.Load(); f != nil {

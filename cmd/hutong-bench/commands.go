@@ -76,7 +76,15 @@ per event. It then compares a province's catch-up rate with its own write rate.
 	c.Flags().IntVar(&o.Singles, "singles", 2_000, "number of single events to catch up with")
 	c.Flags().IntVar(&o.CacheMiB, "cache-mib", 0, "disk.cacheMiB during the catch-up; a small cache exposes other memory growth (default: the node's)")
 	c.Flags().String("plot", "", "write diagrams to this SVG file")
-	return measuring(c, func(ctx context.Context) (report, error) { return bench.Federation(ctx, o) })
+	overload := c.Flags().Duration("overload", 0, "instead offer twice the measured capacity for this long, and time revocations and the recovery")
+	batch := c.Flags().Int("batch", 32, "with --overload: events in each batch of the load")
+	c.MarkFlagsMutuallyExclusive("overload", "plot")
+	return measuring(c, func(ctx context.Context) (report, error) {
+		if *overload != 0 {
+			return bench.Overloaded(ctx, bench.OverloadOptions{Provinces: o.Provinces, Duration: *overload, Batch: *batch, Progress: progress})
+		}
+		return bench.Federation(ctx, o)
+	})
 }
 
 func lists() *cobra.Command {

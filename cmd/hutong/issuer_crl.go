@@ -74,7 +74,7 @@ func (s *sender) importCRL(ctx context.Context, crl *certs.CRL) (*crlOutput, err
 		Entries: crl.Len, Defects: append([]string{}, crl.Defects...),
 	}
 	for {
-		plan, err := s.node.ImportCRL(ctx, s.token, crl.Raw, !s.operator)
+		plan, err := whileBusy(ctx, s.notices, func() (httpapi.CRLImport, error) { return s.node.ImportCRL(ctx, s.token, crl.Raw, !s.operator) })
 		if err != nil {
 			return nil, err
 		}

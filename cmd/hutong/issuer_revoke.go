@@ -125,7 +125,7 @@ func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event) (err error) {
 	var out pushedOutput
 	var nodeErr error
 	out.ResentEvents, err = s.authority.PushEvents([]httpapi.Event{in}, func(key string, in httpapi.Events) error {
-		out.Receipt, nodeErr = s.node.PushEventsOnce(c.Context(), s.token, key, in)
+		out.Receipt, nodeErr = s.postEvents(c.Context(), key, in)
 		return authority.Outcome(nodeErr)
 	})
 	if _, refused := trust.AsRefusal(err); refused && nodeErr != nil {

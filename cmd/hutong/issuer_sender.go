@@ -71,9 +71,25 @@ func (s *sender) push(events []statuslog.Event, send func([]byte) error) (author
 // post returns a send function that posts a signed batch and stores the receipt.
 func (s *sender) post(ctx context.Context, receipt *httpapi.Receipt) func([]byte) error {
 	return func(signed []byte) (err error) {
-		*receipt, err = s.node.PushBatch(ctx, s.token, signed)
+		*receipt, err = whileBusy(ctx, s.notices, func() (httpapi.Receipt, error) { return s.node.PushBatch(ctx, s.token, signed) })
 		return authority.Outcome(err)
 	}
+}
+
+// postEvents posts events for the cluster to sign.
+func (s *sender) postEvents(ctx context.Context, key string, in httpapi.Events) (httpapi.Receipt, error) {
+	return whileBusy(ctx, s.notices, func() (httpapi.Receipt, error) { return s.node.PushEventsOnce(ctx, s.token, key, in) })
+}
+
+// whileBusy is client.WhileBusy with a notice at the first repetition.
+func whileBusy[T any](ctx context.Context, notices io.Writer, send func() (T, error)) (T, error) {
+	attempts := 0
+	return client.WhileBusy(ctx, func() (T, error) {
+		if attempts++; attempts == 2 {
+			fmt.Fprintln(notices, "节点繁忙，正在重试 / the node is busy; retrying")
+		}
+		return send()
+	})
 }
 
 func (s *sender) reportRestored(done authority.Pushed) {

@@ -129,7 +129,7 @@ func (p pusher) Send(ctx context.Context, s bulk.Sending, rows []bulk.Row) (got 
 		for i := range rows {
 			in.Events = append(in.Events, rows[i].In)
 		}
-		return p.node.PushEventsOnce(ctx, p.token, p.key(s), in)
+		return p.postEvents(ctx, p.key(s), in)
 	}
 	_, err = p.push(eventsOf(rows), p.post(ctx, &got))
 	return got, err

@@ -9,6 +9,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/hutong-project/hutong/consensus/backlog"
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
@@ -23,6 +24,7 @@ type Config struct {
 	PublicLists string         // see consensus.Config
 	Now         func() trust.Time
 	Source      *reading.Source
+	Backlog     *backlog.Gate // admits the batches of authorities
 
 	// Write calls verify with the newest reading and proposes the resulting command, unless it is nil. It retries if the state has moved.
 	Write func(ctx context.Context, verify func(*reading.Reading) (any, error)) (state.Reply, error)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/backlog"
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
@@ -42,13 +43,14 @@ func (a *Adopter) appendBatch(ctx context.Context, in *Input) (_ state.Reply, er
 	if s.Operator {
 		return state.Reply{}, trust.Refuse(trust.UnknownKey, "batch %d of %s claims the operator's signature: only the cluster creates such batches", s.Number, s.Authority)
 	}
-	return a.cfg.Write(ctx, func(d *reading.Reading) (any, error) {
+	verify := func(d *reading.Reading) (any, error) {
 		verified, err := a.verifyBatch(d.View, s)
 		if err != nil {
 			return nil, err
 		}
 		return &state.AppendBatches{Now: a.cfg.Now(), Batches: [][]byte{verified.Raw()}}, nil
-	})
+	}
+	return a.cfg.Backlog.Do(ctx, backlog.Signed(s), func() (state.Reply, error) { return a.cfg.Write(ctx, verify) })
 }
 
 // CheckBatch runs the leader's checks on a batch that the leader has signed with the operator key.

@@ -20,8 +20,10 @@ import (
 // long as every head is followed by another change.
 const (
 	minSpacing = 200 * time.Millisecond
-	// MaxSpacing is the largest spacing.
+	// MaxSpacing is the largest spacing while the other provinces keep up.
 	MaxSpacing = time.Second
+	// overloadSpacing is the largest spacing while they confirm late. Each head costs every receiver a signature and a Raft entry.
+	overloadSpacing = 2 * time.Second
 
 	idle = time.Minute
 )
@@ -37,6 +39,8 @@ type Config struct {
 	Propose func(ctx context.Context, command any) (state.Reply, error)
 	// Compare starts a comparison of state digests at an entry and returns immediately.
 	Compare func(ctx context.Context, entry uint64)
+	// Delay returns how long the other provinces recently needed to confirm a write. Heads are at least half of that apart.
+	Delay func() time.Duration
 }
 
 // A Signer signs heads while its node is the leader. It is not safe for concurrent use.
@@ -115,7 +119,7 @@ func (s *Signer) due(d *reading.Reading, p *registry.Province, c *pace) (*sm2sig
 	if c.obstacle = why; why != "" {
 		return nil, idle
 	}
-	soonest := c.spacing - time.Since(c.last)
+	soonest := max(c.spacing, min(s.cfg.Delay()/2, overloadSpacing)) - time.Since(c.last)
 	pending, err := s.pending(d, p.Code)
 	if err != nil || pending != nil || behind(d.View, p) {
 		return key, soonest

@@ -9,6 +9,7 @@ import (
 	autopilot "github.com/hashicorp/raft-autopilot"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/consensus/backlog"
 	"github.com/hutong-project/hutong/consensus/raftlog"
 	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/store"
@@ -34,6 +35,12 @@ var metrics = []struct{ name, label, help string }{
 	{"cluster_node_healthy", "node", "On the leader: 1 while the node is healthy."},
 	{"cluster_split", "", "1 while the nodes of the cluster disagree and no majority of them agrees."},
 	{"writes_in_flight", "", "Writes that wait for Raft on this node."},
+	{"backlog_bytes", "", "Accepted status changes that the other provinces have not confirmed."},
+	{"backlog_limit_bytes", "", "Backlog at which further writes wait; 0 without other provinces."},
+	{"backlog_age_seconds", "", "Age of the oldest write in the backlog."},
+	{"backlog_drain_seconds", "", "Estimated time until the backlog and the waiting writes are confirmed."},
+	{"backlog_waiting_writes", "", "Writes that wait before the status log."},
+	{"backlog_refused_total", "", "Writes that were answered with busy because of the backlog."},
 	{"state_disk_bytes", "", "Size of the state's database."},
 	{"state_l0_files", "", "Files of the state's database that were flushed and not compacted."},
 	{"state_compaction_debt_bytes", "", "Bytes that compactions still have to rewrite."},
@@ -62,12 +69,13 @@ var metrics = []struct{ name, label, help string }{
 type collector struct {
 	watcher *Watcher
 	cluster func() *autopilot.State
+	backlog *backlog.Gate
 	descs   map[string]*prometheus.Desc
 }
 
 // Collector returns the metrics, which are sampled at each scrape. cluster returns autopilot's state, or nil on a follower.
-func (w *Watcher) Collector(cluster func() *autopilot.State) prometheus.Collector {
-	c := collector{w, cluster, map[string]*prometheus.Desc{}}
+func (w *Watcher) Collector(cluster func() *autopilot.State, gate *backlog.Gate) prometheus.Collector {
+	c := collector{w, cluster, gate, map[string]*prometheus.Desc{}}
 	for _, m := range metrics {
 		c.descs[m.name] = prometheus.NewDesc("hutong_"+m.name, m.help, strings.Fields(m.label), nil)
 	}
@@ -95,6 +103,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	w := c.watcher
 	w.collectRaft(emit)
 	w.collectDisk(emit)
+	collectBacklog(emit, c.backlog.Status())
 	for _, p := range w.core.Source().View().Provinces {
 		collectProvince(emit, p, w.cfg.Clock())
 	}
@@ -162,6 +171,15 @@ func (w *Watcher) collectDisk(emit emitFunc) {
 			emit("disk_free_bytes", float64(usage.AvailBytes))
 		}
 	}
+}
+
+func collectBacklog(emit emitFunc, s backlog.Status) {
+	emit("backlog_bytes", float64(s.Bytes))
+	emit("backlog_limit_bytes", float64(s.Limit))
+	emit("backlog_age_seconds", s.Age.Seconds())
+	emit("backlog_drain_seconds", s.Drain.Seconds())
+	emit("backlog_waiting_writes", float64(s.Waiting))
+	emit("backlog_refused_total", float64(s.Refused))
 }
 
 func collectProvince(emit emitFunc, p *registry.Province, now time.Time) {

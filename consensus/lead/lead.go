@@ -36,6 +36,7 @@ type Config struct {
 	Barrier   func(context.Context) error // waits until the entries of earlier leaders are applied
 	Autopilot func(context.Context)       // runs until the context is done
 	Announce  func()                      // signals a change of leadership to readers
+	Delay     func() time.Duration        // see heads.Config
 }
 
 type leader struct {
@@ -77,7 +78,7 @@ func (l *leader) lead(ctx context.Context) error {
 	startAutopilot := sync.OnceFunc(func() { wg.Go(func() { l.Autopilot(ctx) }) })
 	signer := heads.New(heads.Config{
 		Keys: l.Settings.HeadKeys, Source: l.Source, Clock: l.Settings.Clock, Timeout: l.Settings.Timeout(), Logger: l.log,
-		Propose: l.Proposer.Commit, Compare: l.compare,
+		Propose: l.Proposer.Commit, Compare: l.compare, Delay: l.Delay,
 	})
 	for l.Node.Leads() && ctx.Err() == nil && l.Life.Usable() == nil {
 		if err := replica.Outdated(l.Source.View()); err != nil {

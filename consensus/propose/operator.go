@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/consensus/adopt"
+	"github.com/hutong-project/hutong/consensus/backlog"
 	"github.com/hutong-project/hutong/consensus/settings"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/wire"
@@ -24,14 +25,15 @@ type Operator struct {
 	cfg      settings.Config
 	proposer *Proposer
 	adopter  *adopt.Adopter
+	backlog  *backlog.Gate
 
 	mu   sync.Mutex
 	last map[string]uint64 // last batch number by authority; a miss costs one refusal, which names the right number
 }
 
-// NewOperator returns an Operator that checks its batches with a and proposes them through p.
-func NewOperator(cfg settings.Config, p *Proposer, a *adopt.Adopter) *Operator {
-	return &Operator{cfg: cfg, proposer: p, adopter: a, last: map[string]uint64{}}
+// NewOperator returns an Operator that waits for g, checks its batches with a and proposes them through p.
+func NewOperator(cfg settings.Config, p *Proposer, a *adopt.Adopter, g *backlog.Gate) *Operator {
+	return &Operator{cfg: cfg, proposer: p, adopter: a, backlog: g, last: map[string]uint64{}}
 }
 
 func (o *Operator) nextNumber(authority string) uint64 {
@@ -62,10 +64,11 @@ func (o *Operator) Append(ctx context.Context, authority, key string, events []s
 	for _, e := range events {
 		w.size += 128 + len(e.Reason) + len(e.SourceCode)
 	}
-	return o.proposer.queue.do(ctx, lane{
+	l := lane{
 		name: "operator " + authority, width: 1, maxItems: statuslog.MaxEvents, maxBytes: maxMergedBytes / 2,
 		flush: func(all []*write) { o.flush(authority, partsOf(all)) },
-	}, w)
+	}
+	return o.backlog.Do(ctx, backlog.Unsigned(authority, events), func() (state.Reply, error) { return o.proposer.queue.do(ctx, l, w) })
 }
 
 // A part is the share of a batch under one idempotency key. All its writes have the same events.

@@ -106,6 +106,7 @@ func (p *Proposer) proposeGrouped(ctx context.Context, body any) (state.Reply, e
 		if err := p.updates.wait(ctx); err != nil {
 			return state.Reply{}, err
 		}
+		defer p.updates.adopted(time.Now())
 	}
 	return p.Propose(ctx, body)
 }

@@ -61,5 +61,14 @@ func TestUpdateBatcher(t *testing.T) {
 		time.Sleep(2 * UpdateGap)
 		arrive(1, t.Context())
 		expect(6*UpdateGap, 1)
+
+		c.adopted(time.Now().Add(-3 * UpdateGap)) // slow adoptions make larger groups
+		arrive(1, t.Context())
+		time.Sleep(2 * UpdateGap)
+		arrive(1, t.Context())
+		expect(9*UpdateGap, 2)
+		c.adopted(time.Now().Add(-time.Hour))
+		arrive(1, t.Context())
+		expect(9*UpdateGap+maxUpdateGap, 1)
 	})
 }

@@ -31,6 +31,18 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "The nodes disagree.", summary_zh: "各节点的数据不一致。"}
 
+      - alert: HutongBacklog
+        expr: max by (job) (max_over_time(hutong_backlog_age_seconds[2m])) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Status changes need over 10 s to reach other provinces.", summary_zh: "状态变更超过 10 秒仍未送达外省。"}
+
+      - alert: HutongWritersRefused
+        expr: sum by (job) (rate(hutong_backlog_refused_total[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "Authorities keep getting busy.", summary_zh: "发证机关的提交持续因繁忙被拒。"}
+
       - alert: HutongProvinceStale
         expr: min by (job, province) (hutong_head_age_seconds) > 900
         for: 1m

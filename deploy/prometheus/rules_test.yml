@@ -168,3 +168,20 @@ tests:
           - exp_labels: {job: hutong, province: "330000", severity: warning}
             exp_annotations: {summary: "An asker has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
       - {alertname: HutongGuessing, eval_time: 90m}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_backlog_age_seconds{job="hutong"}', values: 3x59 20x60}
+      - {series: 'hutong_backlog_refused_total{job="hutong"}', values: 5x59 5+9x60}
+    alert_rule_test:
+      - {alertname: HutongBacklog, eval_time: 59m}
+      - alertname: HutongBacklog
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning}
+            exp_annotations: {summary: "Status changes need over 10 s to reach other provinces.", summary_zh: "状态变更超过 10 秒仍未送达外省。"}
+      - {alertname: HutongWritersRefused, eval_time: 59m}
+      - alertname: HutongWritersRefused
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning}
+            exp_annotations: {summary: "Authorities keep getting busy.", summary_zh: "发证机关的提交持续因繁忙被拒。"}

@@ -11,7 +11,7 @@ import (
 // Limits of the wire protocol, in bytes unless noted.
 const (
 	MaxProvinces = 512       // entries in a summary: 34 provinces, 100000 and every ISO 3166 code fit
-	MaxAttached  = 64 << 10  // trust list and leaves attached to a Push
+	MaxAttached  = 256 << 10 // trust list and leaves attached to a Push
 	LeavesBytes  = 4 << 20   // leaves in a LogResponse
 	ChainBytes   = 4 << 20   // lists in a NationalResponse
 	MaxDetail    = 256       // text of a refusal

@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.InterruptedIOException;
 import java.io.OutputStream;
 import java.net.HttpURLConnection;
 import java.net.URI;
@@ -19,12 +20,14 @@ import java.util.stream.Collectors;
  * Calls a Hutong node (docs/http-api.md). It is safe for concurrent use.
  *
  * <p>An error response throws ProblemException. Any IOException means "unknown", never "invalid". Every call may be repeated with the
- * same arguments.
+ * same arguments. While the node responds with busy, a push waits for Retry-After and tries up to 15 times, about a minute.
  */
 public final class HutongClient {
     private static final int CONNECT_MILLIS = 5_000;
     private static final int READ_MILLIS = 35_000; // the node responds within 30 s
     private static final int MAX_RESPONSE = 32 << 20;
+    private static final int BUSY_ATTEMPTS = 15;
+    private static final int MAX_PAUSE_SECONDS = 10;
 
     private final String base;
     private final String token;
@@ -72,15 +75,13 @@ public final class HutongClient {
         if (!key.matches("[!-~]{1,64}")) {
             throw new IllegalArgumentException("key: want 1 to 64 visible ASCII characters");
         }
-        HttpURLConnection c = open("/v1/status-batches");
-        c.setRequestProperty("Idempotency-Key", key);
         List<Object> encoded = events.stream().map(StatusEvent::json).collect(Collectors.toList());
-        return postJson(c, Json.map("authority", authority, "events", encoded), "position");
+        return pushWhileBusy("application/json", key, Json.write(Json.map("authority", authority, "events", encoded)).getBytes(UTF_8));
     }
 
     /** Pushes a batch from BatchSigner, and returns the receipt once it is durable. */
     public Json push(byte[] signedBatch) throws IOException {
-        return post(open("/v1/status-batches"), "application/cose", signedBatch, "position");
+        return pushWhileBusy("application/cose", null, signedBatch);
     }
 
     /** Returns the changes after a cursor, which is null at first. The node waits 0 to 30 seconds for a change. 订阅状态变更 */
@@ -88,6 +89,29 @@ public final class HutongClient {
         HttpURLConnection c = open("/v1/feed/" + escape(province) + query(Json.map("after", after, "wait", waitSeconds)));
         c.setReadTimeout(READ_MILLIS + 1000 * waitSeconds);
         return new FeedPage(response(c, "next"));
+    }
+
+    private Json pushWhileBusy(String type, String key, byte[] body) throws IOException {
+        for (int attempt = 1; ; attempt++) {
+            HttpURLConnection c = open("/v1/status-batches");
+            if (key != null) {
+                c.setRequestProperty("Idempotency-Key", key);
+            }
+            try {
+                return post(c, type, body, "position");
+            } catch (ProblemException problem) {
+                if (!"busy".equals(problem.code) || attempt == BUSY_ATTEMPTS) {
+                    throw problem;
+                }
+            }
+            int seconds = Math.max(0, Math.min(c.getHeaderFieldInt("Retry-After", 1), MAX_PAUSE_SECONDS));
+            try {
+                Thread.sleep((long) (seconds * (1000 + 500 * Math.random())));
+            } catch (InterruptedException interrupted) {
+                Thread.currentThread().interrupt();
+                throw new InterruptedIOException("interrupted while the node was busy");
+            }
+        }
     }
 
     private HttpURLConnection open(String path) throws IOException {

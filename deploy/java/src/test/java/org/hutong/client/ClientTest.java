@@ -4,7 +4,9 @@ import static java.util.Collections.singletonList;
 import static org.hutong.client.Check.equal;
 import static org.hutong.client.Check.fails;
 
+import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
+import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Paths;
 import java.time.Instant;
@@ -12,6 +14,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.hutong.client.StatusEvent.Status;
 import org.hutong.client.Verdict.Result;
 
@@ -22,6 +25,7 @@ final class ClientTest {
 
     public static void main(String[] args) throws Exception {
         json();
+        busy();
         String token = System.getenv("HUTONG_TOKEN");
         HutongClient anonymous = new HutongClient(args[0], null);
         verify(anonymous, args[3]);
@@ -47,6 +51,27 @@ final class ClientTest {
                 continue;
             }
             equal("round trip", Json.parse(parsed.toString()).members, parsed.members);
+        }
+    }
+
+    private static void busy() throws IOException {
+        AtomicInteger calls = new AtomicInteger();
+        HttpServer server = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
+        server.createContext("/", exchange -> {
+            boolean accept = calls.incrementAndGet() == 3 && "k".equals(exchange.getRequestHeaders().getFirst("Idempotency-Key"));
+            exchange.getResponseHeaders().set("Retry-After", "0");
+            exchange.sendResponseHeaders(accept ? 200 : 503, 0);
+            exchange.getResponseBody().write((accept ? "{\"position\":7}" : "{\"code\":\"busy\"}").getBytes("UTF-8"));
+            exchange.close();
+        });
+        server.start();
+        try {
+            HutongClient node = new HutongClient("http://127.0.0.1:" + server.getAddress().getPort(), null);
+            equal("busy twice", node.push("a", "k", singletonList(StatusEvent.ofHandle(HANDLE, Status.REVOKED))).number("position"), 7L);
+            equal("always busy", fails("push", ProblemException.class, () -> node.push(new byte[1])).code, "busy");
+            equal("attempts", calls.get(), 3 + 15);
+        } finally {
+            server.stop(0);
         }
     }
 

@@ -1,0 +1,247 @@
+package bench
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const (
+	floodWriters = 4                      // authorities in each province, each with one request in flight
+	calmWithin   = 10 * time.Second       // the aim for a revocation under overload, and for the recovery
+	quietSamples = 5                      // revocations before and after the load
+	probeGap     = time.Second            // between the starts of two revocations under load
+	probePause   = 200 * time.Millisecond // between two polls, which compete with the load
+)
+
+// OverloadOptions configures Overloaded.
+type OverloadOptions struct {
+	Provinces []int
+	Duration  time.Duration // of the overload, and of the measurement of the capacity
+	Batch     int           // events
+	Progress  func(stage string)
+}
+
+// An OverloadReport is the output of `hutong-bench federation --overload`. Figures repeats the last row.
+type OverloadReport struct {
+	Bench   string      `json:"bench"`
+	Figures *Overload   `json:"figures"`
+	Rows    []*Overload `json:"overloads"`
+}
+
+// An Overload is the result for one number of provinces. Revocations are timed from the first attempt to send them until the last node's
+// verdict is invalid.
+type Overload struct {
+	Provinces int     `json:"provinces"`
+	Capacity  float64 `json:"capacity_events_per_s"` // accepted from writers that never pause, after a third of their time
+	Offered   float64 `json:"offered_events_per_s"`
+	Accepted  float64 `json:"accepted_events_per_s"`
+	Cores     float64 `json:"busy_cores"` // CPU time over the time of the overload
+	Busy      int64   `json:"busy_responses"`
+	Samples   int     `json:"samples"`
+	Before    float64 `json:"everywhere_p50_ms_before"`
+	P50       float64 `json:"everywhere_p50_ms_overloaded"`
+	Max       float64 `json:"everywhere_max_ms_overloaded"`
+	Drained   float64 `json:"drained_s"`               // from the end of the load until every node has every log
+	After     float64 `json:"everywhere_p50_ms_after"` // starting 10 s after the end of the load
+}
+
+// Overloaded measures the capacity of a federation in this process, offers twice as much, and times revocations and the recovery.
+func Overloaded(ctx context.Context, o OverloadOptions) (*OverloadReport, error) {
+	if err := cmp.Or(inRange("provinces", 2, MaxProvinces, o.Provinces...), inRange("batch", 1, statuslog.MaxEvents, o.Batch)); err != nil {
+		return nil, err
+	}
+	if o.Duration < time.Second || o.Duration > 10*time.Minute {
+		return nil, fmt.Errorf("--overload %s, want 1s to 10m", o.Duration)
+	}
+	r := &OverloadReport{Bench: "federation-overload"}
+	for _, n := range o.Provinces {
+		r.Figures = &Overload{Provinces: n}
+		r.Rows = append(r.Rows, r.Figures)
+		o.Progress(fmt.Sprintf("%d provinces, start-up", n))
+		if err := withProvinces(ctx, n, 1+2*floodWriters, 0, func(f *nodetest.Federation) error { return r.Figures.measure(ctx, f, o) }); err != nil {
+			return nil, fmt.Errorf("overloading %d provinces: %w", n, err)
+		}
+	}
+	return r, nil
+}
+
+func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o OverloadOptions) (err error) {
+	if r.Before, err = quietDelay(ctx, f); err != nil {
+		return err
+	}
+	o.Progress("capacity")
+	l := &flood{f: f, batch: o.Batch}
+	var early atomic.Int64
+	warm := time.AfterFunc(o.Duration/3, func() { early.Store(l.writer.events.Load()) })
+	defer warm.Stop()
+	if err := cmp.Or(l.run(ctx, loadingIssuer, o.Duration, 0), waitDrained(ctx, f)); err != nil {
+		return err
+	}
+	r.Capacity = max(1, round(float64(l.writer.events.Swap(0)-early.Load())/(o.Duration*2/3).Seconds(), 0))
+	r.Offered = 2 * r.Capacity
+	l.busy.Store(0)
+
+	o.Progress(fmt.Sprintf("offering %.0f events per second", r.Offered))
+	var took latencies
+	var probes errgroup.Group
+	probes.Go(func() (err error) {
+		took, err = probe(ctx, f, o.Duration)
+		return err
+	})
+	cpu, end := cpuTime(), time.Now().Add(o.Duration)
+	err = l.run(ctx, loadingIssuer+floodWriters, o.Duration, r.Offered) // the first writers do not know whether their last batch counted
+	r.Cores = round((cpuTime()-cpu).Seconds()/o.Duration.Seconds(), 2)
+	r.Accepted, r.Busy = round(float64(l.writer.events.Load())/o.Duration.Seconds(), 0), l.busy.Load()
+	err = cmp.Or(err, waitDrained(ctx, f))
+	r.Drained = round(time.Since(end).Seconds(), 1)
+	if err := cmp.Or(err, probes.Wait(), localnet.Sleep(ctx, calmWithin-time.Since(end))); err != nil {
+		return err
+	}
+	r.Samples, r.Max = len(took), float64(slices.Max(took).Milliseconds())
+	r.P50, _ = took.percentiles(time.Millisecond, 0)
+	r.After, err = quietDelay(ctx, f)
+	return err
+}
+
+// quietDelay returns the median time of a few revocations from their receipts, in milliseconds.
+func quietDelay(ctx context.Context, f *nodetest.Federation) (float64, error) {
+	took, err := sampleAll(ctx, f, quietSamples)
+	if err != nil {
+		return 0, err
+	}
+	p50, _ := took.percentiles(time.Millisecond, 0)
+	return p50, nil
+}
+
+// probe starts a revocation every probeGap, in each province in turn. It skips a province whose last one is still on its way.
+func probe(ctx context.Context, f *nodetest.Federation, d time.Duration) (took latencies, err error) {
+	var mu sync.Mutex
+	var group errgroup.Group
+	running := make([]sync.Mutex, len(f.Clusters))
+	for i, end := 0, time.Now().Add(d); time.Now().Before(end) && err == nil; i = (i + 1) % len(running) {
+		if running[i].TryLock() {
+			group.Go(func() error {
+				defer running[i].Unlock()
+				start := time.Now()
+				_, err := revoke(ctx, f, f.Clusters[i], probePause)
+				mu.Lock()
+				defer mu.Unlock()
+				took = append(took, time.Since(start))
+				return err
+			})
+		}
+		err = localnet.Sleep(ctx, probeGap)
+	}
+	err = cmp.Or(group.Wait(), err)
+	return took, err
+}
+
+// waitDrained waits until all nodes report the same size of each log.
+func waitDrained(ctx context.Context, f *nodetest.Federation) error {
+	ctx, cancel := context.WithTimeout(ctx, syncWithin)
+	defer cancel()
+	return nodetest.Until(ctx, "every node has every log", func() (bool, error) {
+		sizes := map[string]uint64{}
+		for _, n := range f.Nodes() {
+			state, err := n.Client.Node(ctx)
+			if err != nil {
+				return false, err
+			}
+			for _, p := range state.Provinces {
+				if size, seen := sizes[string(p.Province)]; seen && size != p.Log.Size {
+					return false, localnet.Sleep(ctx, probePause)
+				}
+				sizes[string(p.Province)] = p.Log.Size
+			}
+		}
+		return true, nil
+	})
+}
+
+// A flood is a load of revocations from floodWriters authorities in every province.
+type flood struct {
+	f      *nodetest.Federation
+	batch  int
+	writer writer
+	busy   atomic.Int64
+}
+
+// run offers rate events per second nationwide for d, or as many as possible if rate is 0, starting with the authority at index first.
+// A writer that is behind its schedule never pauses. At the end the writers abandon their requests.
+func (l *flood) run(ctx context.Context, first int, d time.Duration, rate float64) error {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	writers := len(l.f.Clusters) * floodWriters
+	var gap time.Duration // between two batches nationwide
+	if rate > 0 {
+		gap = time.Duration(float64(l.batch) / rate * float64(time.Second))
+	}
+	var group errgroup.Group
+	for i := range writers {
+		c := l.f.Clusters[i%len(l.f.Clusters)]
+		a := l.f.Provinces[c.Province].Authorities[first+i/len(l.f.Clusters)]
+		group.Go(func() error {
+			for due := time.Now().Add(gap * time.Duration(i)); localnet.Sleep(ctx, time.Until(due)) == nil; due = due.Add(gap * time.Duration(writers)) {
+				if err := l.send(ctx, c.Nodes[0].Client, a); err != nil && ctx.Err() == nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// send repeats a batch immediately after busy, as the least considerate client would.
+func (l *flood) send(ctx context.Context, to *client.Client, a *trusttest.Authority) error {
+	signed := a.NextBatch(revocations(l.writer.reserve(l.batch), l.batch)...)
+	for {
+		_, err := to.PushBatch(ctx, a.Token, signed)
+		switch {
+		case err == nil:
+			l.writer.events.Add(int64(l.batch))
+			return nil
+		case client.IsBusy(err):
+			l.busy.Add(1)
+		case !retryable(err):
+			return err
+		}
+	}
+}
+
+// Print writes the report as a table.
+func (r *OverloadReport) Print(w io.Writer) {
+	line := func(what string, of func(*Overload) any) {
+		fmt.Fprintf(w, "%-60s", what)
+		for _, row := range r.Rows {
+			fmt.Fprintf(w, " %9v", of(row))
+		}
+		fmt.Fprintln(w)
+	}
+	line("provinces", func(o *Overload) any { return o.Provinces })
+	line("capacity, events per second", func(o *Overload) any { return o.Capacity })
+	line("  offered", func(o *Overload) any { return o.Offered })
+	line("  accepted", func(o *Overload) any { return o.Accepted })
+	line(fmt.Sprintf("cores in use, of %d", cores()), func(o *Overload) any { return o.Cores })
+	line("busy responses", func(o *Overload) any { return o.Busy })
+	line("revocations timed under overload", func(o *Overload) any { return o.Samples })
+	line("  from the request until invalid everywhere, p50, ms", func(o *Overload) any { return o.P50 })
+	line("  the slowest (aim: 10000)", func(o *Overload) any { return o.Max })
+	line("from the end of the load until all are in sync, s (aim: 10)", func(o *Overload) any { return o.Drained })
+	line("from the receipt until invalid everywhere, before, p50, ms", func(o *Overload) any { return o.Before })
+	line("  10 s after the load", func(o *Overload) any { return o.After })
+}

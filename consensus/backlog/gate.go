@@ -1,0 +1,214 @@
+// Package backlog bounds the status events that a province has accepted and the other provinces have not yet confirmed. Nothing overtakes
+// inside the log, so this bound is the delay of a revocation. Excess writes wait before the log, revocations first, and then fail with
+// state.ErrBusy. The package runs on the leader and stores nothing. docs/overload.md gives the rules.
+package backlog
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/state"
+)
+
+const (
+	// maxWait is how long a write waits for admission.
+	maxWait = 3 * time.Second
+	// maxWaiting and maxWaitingBytes bound the waiting writes of each rank.
+	maxWaiting      = 256
+	maxWaitingBytes = 4 << 20
+	// pollInterval is how often the gate reads the confirmations while it has a backlog.
+	pollInterval = 50 * time.Millisecond
+)
+
+// A Gate admits writes to the own status log. It is safe for concurrent use.
+type Gate struct {
+	progress func() Progress
+
+	mu      sync.Mutex
+	window  window
+	queue   []*ticket // writes that had to wait, in order of arrival; an admitted one remains until it is logged
+	polled  time.Time
+	polling bool // a timer is set
+	refused uint64
+}
+
+// A ticket is a write on its way through the gate.
+type ticket struct {
+	Write
+	admitted time.Time     // zero while it waits
+	ready    chan struct{} // closed on admission
+}
+
+// follows reports whether the authority numbered t after u.
+func (t *ticket) follows(u *ticket) bool {
+	return u.number > 0 && u.number < t.number && u.authority == t.authority
+}
+
+// New returns a Gate. progress must not block.
+func New(progress func() Progress) *Gate {
+	return &Gate{progress: progress, window: window{small: map[string]int{}}}
+}
+
+// Do calls commit once w is admitted, and returns its results. If w is not admitted in time, Do returns state.ErrBusy.
+func (g *Gate) Do(ctx context.Context, w Write, commit func() (state.Reply, error)) (reply state.Reply, err error) {
+	t := &ticket{Write: w, ready: make(chan struct{})}
+	if g.enter(t) {
+		select {
+		case <-t.ready:
+		case <-time.After(maxWait):
+		case <-ctx.Done():
+		}
+	}
+	defer func() { g.leave(t, reply.Receipts) }()
+	select {
+	case <-t.ready:
+		return commit()
+	default:
+		return reply, fmt.Errorf("%w: earlier status changes have not yet reached the other nodes and provinces", state.ErrBusy)
+	}
+}
+
+// enter admits t, queues it, or does neither if the queue is full. It reports whether t was queued.
+func (g *Gate) enter(t *ticket) (queued bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.poll()
+	if g.tryAdmit(t) { // waiting writes do not fit, or they would have been admitted
+		return false
+	}
+	writes, bytes := 0, 0
+	for _, u := range g.queue {
+		if u.rank() == t.rank() && u.admitted.IsZero() {
+			writes, bytes = writes+1, bytes+u.bytes
+		}
+	}
+	if writes >= maxWaiting || bytes >= maxWaitingBytes {
+		return false
+	}
+	g.queue = append(g.queue, t)
+	return true
+}
+
+func (g *Gate) tryAdmit(t *ticket) bool {
+	if !g.window.fits(t.Write) || t.number > 0 && slices.ContainsFunc(g.queue, t.follows) {
+		return false
+	}
+	g.window.count(t.Write, 1)
+	g.window.committing += t.bytes
+	t.admitted = time.Now()
+	close(t.ready)
+	return true
+}
+
+// leave records the outcome of t. Only a new leaf remains in the backlog.
+func (g *Gate) leave(t *ticket, receipts []state.Receipt) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.queue = slices.DeleteFunc(g.queue, func(u *ticket) bool { return u == t })
+	n := &g.window
+	if t.admitted.IsZero() {
+		g.refused++
+	} else {
+		n.committing -= t.bytes
+		if len(receipts) > 0 && n.progress.Provinces > 0 && receipts[0].Leaf >= n.progress.Size {
+			n.flights = append(n.flights, flight{t.Write, receipts[0].Leaf, t.admitted})
+		} else {
+			n.count(t.Write, -1)
+		}
+	}
+	g.release()
+	g.keepPolling()
+}
+
+// release admits the waiting writes that fit, by rank and then by arrival. A write that must follow earlier batches of its authority
+// gives its turn to the first of them.
+func (g *Gate) release() {
+	for rank := range ranks {
+		for _, t := range g.queue {
+			if t.rank() != rank || !t.admitted.IsZero() || !g.window.fits(t.Write) {
+				continue
+			}
+			for _, u := range g.queue {
+				if t.follows(u) {
+					t = u
+				}
+			}
+			if t.admitted.IsZero() {
+				g.tryAdmit(t)
+			}
+		}
+	}
+}
+
+// poll reads the confirmations unless it has just done so. The caller holds mu.
+func (g *Gate) poll() {
+	if now := time.Now(); now.Sub(g.polled) >= pollInterval/2 {
+		g.polled = now
+		g.window.advance(g.progress(), now)
+		g.release()
+	}
+}
+
+// keepPolling polls until no write awaits its confirmation. The caller holds mu.
+func (g *Gate) keepPolling() {
+	if g.polling || len(g.window.flights) == 0 {
+		return
+	}
+	g.polling = true
+	time.AfterFunc(pollInterval, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.polling = false
+		g.poll()
+		g.keepPolling()
+	})
+}
+
+// Delay returns the longest time from admission to confirmation among the recently confirmed writes.
+func (g *Gate) Delay() (longest time.Duration) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, d := range g.window.deliveries {
+		if time.Since(d.at) < horizon {
+			longest = max(longest, d.delay)
+		}
+	}
+	return longest
+}
+
+// Status describes the backlog.
+type Status struct {
+	Bytes, Limit int           // admitted and unconfirmed; the bound on them, or 0 without other provinces
+	Waiting      int           // writes before the log
+	Refused      uint64        // writes since the start
+	Age          time.Duration // of the oldest unconfirmed write
+	// Drain estimates when the admitted and waiting writes will be confirmed. Without a recent confirmation it is Age.
+	Drain time.Duration
+}
+
+// Status returns the current backlog.
+func (g *Gate) Status() Status {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.poll()
+	n := &g.window
+	s := Status{Bytes: n.bytes, Refused: g.refused, Age: n.age()}
+	if n.progress.Provinces > 0 {
+		s.Limit = n.limit()
+	}
+	left := n.bytes
+	for _, t := range g.queue {
+		if t.admitted.IsZero() {
+			s.Waiting, left = s.Waiting+1, left+t.bytes
+		}
+	}
+	if n.delivered > 0 {
+		s.Drain = time.Duration(float64(horizon) * float64(left) / float64(n.delivered))
+	}
+	s.Drain = cmp.Or(s.Drain, s.Age)
+	return s
+}

@@ -1,0 +1,165 @@
+package backlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// A fixture is a gate before a log that 32 provinces confirm on demand.
+type fixture struct {
+	*Gate
+	mu  sync.Mutex
+	p   Progress
+	log []Write
+}
+
+func run(t *testing.T, test func(*testing.T, *fixture)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fixture{p: Progress{Provinces: 32}}
+		f.Gate = New(func() (p Progress) {
+			f.locked(func() { p = f.p })
+			return p
+		})
+		test(t, f)
+	})
+}
+
+func (f *fixture) locked(fn func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	fn()
+}
+
+func (f *fixture) write(w Write) error {
+	_, err := f.Do(context.Background(), w, func() (r state.Reply, _ error) {
+		f.locked(func() { r.Receipts, f.log = []state.Receipt{{Leaf: uint64(len(f.log))}}, append(f.log, w) })
+		return r, nil
+	})
+	return err
+}
+
+func batch(authority string, number uint64, events int, status statuslog.Status) Write {
+	w := Unsigned(authority, slices.Repeat([]statuslog.Event{{Status: status}}, events))
+	w.number = number
+	return w
+}
+
+const revoked, valid = statuslog.StatusRevoked, statuslog.StatusValid
+
+var bulk = batch("bulk", 0, 4096, revoked)
+
+func TestOrder(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		writes := []Write{bulk, batch("a", 1, 4096, valid), batch("b", 1, 4096, revoked), batch("c", 1, 4096, valid), batch("c", 2, 1, revoked), batch("d", 1, 1, revoked)}
+		for _, w := range writes {
+			go f.write(w)
+			synctest.Wait()
+		}
+		for range writes { // a new generation empties the window without widening it
+			f.locked(func() { f.p.Generation++ })
+			time.Sleep(2 * pollInterval)
+			synctest.Wait()
+		}
+		if want := []Write{bulk, writes[5], writes[3], writes[4], writes[2], writes[1]}; !slices.Equal(f.log, want) {
+			t.Errorf("log = %v, want %v", f.log, want)
+		}
+	})
+}
+
+func TestFullWindowOpens(t *testing.T) {
+	for name, open := range map[string]func(*fixture){
+		"confirmed":    func(f *fixture) { f.locked(func() { f.p.Size = uint64(len(f.log)) }) },
+		"disconnected": func(f *fixture) { f.locked(func() { f.p.Provinces = 0 }) },
+		"new session":  func(f *fixture) { f.locked(func() { f.p.Session++ }) },
+		"expired":      func(*fixture) { time.Sleep(expiry) },
+	} {
+		run(t, func(t *testing.T, f *fixture) {
+			if first, second := f.write(bulk), f.write(bulk); first != nil || !errors.Is(second, state.ErrBusy) {
+				t.Fatalf("two large writes = %v, %v, want nil, busy", first, second)
+			}
+			n := 0
+			for n < 1000 && f.write(batch("flood", 0, 1, revoked)) == nil {
+				n++
+			}
+			if err := f.write(batch("other", 0, 1, valid)); n != 58 || err != nil {
+				t.Errorf("%d small revocations passed, then another authority got %v, want 58 (one share) and nil", n, err)
+			}
+			open(f)
+			time.Sleep(2 * pollInterval)
+			if s, err := f.Status(), f.write(bulk); s.Bytes != 0 || s.Drain != 0 || s.Refused != 2 || err != nil {
+				t.Errorf("%s: status %+v, write = %v, want no backlog, 2 refused, nil", name, s, err)
+			}
+		})
+	}
+}
+
+func TestOnlyNewLeavesCount(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		f.p.Size = 1
+		f.write(bulk) // as if repeated
+		f.Do(t.Context(), bulk, func() (state.Reply, error) { return state.Reply{}, state.ErrNoLeader })
+		time.Sleep(time.Second)
+		if s := f.Status(); s != (Status{Limit: sharedBytes / 32}) {
+			t.Errorf("status = %+v, want no backlog and the least limit", s)
+		}
+	})
+}
+
+func TestSlowRaft(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		f.p.Provinces = 0
+		for range 50 {
+			go f.Do(t.Context(), bulk, func() (state.Reply, error) {
+				<-t.Context().Done()
+				return state.Reply{}, nil
+			})
+		}
+		synctest.Wait()
+		if s, err := f.Status(), f.write(batch("a", 1, 1, revoked)); s.Waiting != 20 || s.Refused != 10 || err != nil {
+			t.Errorf("status %+v, revocation = %v, want 20 waiting, 10 refused, nil", s, err)
+		}
+	})
+}
+
+// Writers offer twice what the receivers adopt, in fake time. The receivers adopt one head after the other.
+func TestTwiceTheCapacity(t *testing.T) {
+	for _, events := range []int{1, 32, 4096} {
+		run(t, func(t *testing.T, f *fixture) {
+			const perWrite, writes = 50 * time.Millisecond, 2400
+			go func() {
+				for done, size := 0, 0; t.Context().Err() == nil; done = size {
+					f.locked(func() { f.p.Size, size = uint64(done), len(f.log) })
+					select {
+					case <-time.After(max(time.Second, time.Duration(size-done)*perWrite)):
+					case <-t.Context().Done():
+					}
+				}
+			}()
+			w := batch("", 0, events, revoked)
+			for i := range writes {
+				w.authority = fmt.Sprint(i % 4)
+				go f.write(w)
+				time.Sleep(perWrite / 2)
+				if s := f.Status(); s.Age > 10*time.Second {
+					t.Fatalf("batches of %d: status %+v, want an age below 10 s", events, s)
+				}
+			}
+			if s := f.Status(); s.Refused == 0 || s.Drain == 0 {
+				t.Errorf("batches of %d: status %+v, want refusals and an estimate", events, s)
+			}
+			time.Sleep(10 * time.Second)
+			if s := f.Status(); s.Bytes+s.Waiting != 0 || writes-s.Refused < writes/2*3/4 {
+				t.Errorf("batches of %d: status %+v, want no backlog and three quarters of the capacity used", events, s)
+			}
+		})
+	}
+}

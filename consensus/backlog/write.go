@@ -1,0 +1,64 @@
+package backlog
+
+import "github.com/hutong-project/hutong/trust/statuslog"
+
+const (
+	// smallEvents is the largest number of events in a small write, such as an officer's decision.
+	smallEvents = 8
+	// eventBytes is the size of an encoded event without texts.
+	eventBytes = 53
+	// signatureBytes is added to each write: a receiver spends about as much on a leaf and its signature as on ten events.
+	signatureBytes = 512
+)
+
+// A Write describes a request to append events.
+type Write struct {
+	authority string
+	number    uint64 // of the signed batch; 0 if the operator numbers it later
+	bytes     int
+	small     bool
+	revokes   bool // at least half of the events end or suspend a validity
+}
+
+// Signed describes a batch that its authority has numbered and signed.
+func Signed(s *statuslog.SignedBatch) Write {
+	w := Unsigned(s.Authority, s.Events)
+	w.number, w.bytes = s.Number, signatureBytes+len(s.Raw)
+	return w
+}
+
+// Unsigned describes events that the operator will sign.
+func Unsigned(authority string, events []statuslog.Event) Write {
+	w := Write{authority: authority, bytes: signatureBytes, small: len(events) <= smallEvents}
+	revoking := 0
+	for i := range events {
+		e := &events[i]
+		w.bytes += eventBytes + len(e.Reason) + len(e.SourceCode)
+		if e.Status.Final() || e.Status == statuslog.StatusSuspended {
+			revoking++
+		}
+	}
+	w.revokes = 2*revoking >= len(events)
+	return w
+}
+
+// The ranks of writes. The lowest is admitted first.
+const (
+	smallRevocation = iota
+	bulkRevocation
+	smallOther
+	bulkOther
+	ranks
+)
+
+func (w Write) rank() int {
+	switch {
+	case w.revokes && w.small:
+		return smallRevocation
+	case w.revokes:
+		return bulkRevocation
+	case w.small:
+		return smallOther
+	}
+	return bulkOther
+}

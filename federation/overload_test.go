@@ -1,0 +1,91 @@
+package federation
+
+import (
+	"bytes"
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust"
+)
+
+func TestProgress(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t, sh, zj, gd, sc)
+		w.startAll()
+		later(time.Second)
+		home, leaves := w.at[sh], uint64(0)
+		stall := func(code trust.Province) {
+			w.at[code].reg.setLeading(false)
+			for _, p := range []wire.Protocol{wire.HeadProtocol, wire.ExchangeProtocol} {
+				w.at[code].node.net.Serve(p, func(context.Context, transport.Caller, network.Stream) error { return wire.ErrBusy })
+			}
+		}
+		for _, step := range []struct {
+			name      string
+			change    func()
+			size      uint64
+			provinces int
+		}{
+			{"all confirm", func() {}, 1, 3},
+			{"one stalls", func() { stall(zj) }, 2, 3},
+			{"only one confirms", func() { stall(gd) }, 2, 3},
+			{"one is dead", func() { w.cut(sh, zj) }, 4, 2},
+			{"one has stalled for long", func() { later(patience) }, 5, 1},
+			{"on a follower", func() { home.reg.setLeading(false) }, 0, 0},
+		} {
+			step.change()
+			home.reg.cut(leaf(leaves, 100))
+			leaves++
+			later(time.Second)
+			h := home.reg.View().Provinces[sh].Head
+			if size, n := home.node.Progress(h.Session, h.Log.Generation); size != step.size || n != step.provinces {
+				t.Errorf("%s: Progress = %d, %d, want %d, %d", step.name, size, n, step.size, step.provinces)
+			}
+			if got := home.node.unconfirmed()[zj]; step.provinces > 0 && got != leaves-1 {
+				t.Errorf("%s: unconfirmed = %d, want %d", step.name, got, leaves-1)
+			}
+		}
+	})
+}
+
+// The only source sends half of a large piece, and then closes the stream or hangs.
+func TestPieceStopsHalfway(t *testing.T) {
+	for _, hangs := range []bool{false, true} {
+		bubble(t, func(t *testing.T) {
+			w := newWorld(t, sh, zj)
+			w.startAll()
+			later(time.Second)
+			home := w.at[sh]
+			var stopped atomic.Bool
+			home.node.net.Serve(wire.LogProtocol, func(ctx context.Context, from transport.Caller, s network.Stream) error {
+				var q wire.LogRequest
+				if err := wire.Read(s, from.Scope, &q); err != nil {
+					return err
+				}
+				if stopped.Swap(true) {
+					return wire.Write(s, home.reg.answerLog(&q))
+				}
+				var frame bytes.Buffer
+				_ = wire.Write(&frame, home.reg.answerLog(&q))
+				_, err := s.Write(frame.Bytes()[:frame.Len()/2])
+				if hangs {
+					<-ctx.Done()
+				}
+				return err
+			})
+			home.reg.cut(manyLeaves(1024, 500)...)
+			later(100 * time.Millisecond)
+			if p := w.at[zj].reg.View().Provinces[sh]; p != nil && p.Log.Size+p.Staged.Size > 0 {
+				t.Errorf("after half a piece: %d leaves and %d staged, want no part of it", p.Log.Size, p.Staged.Size)
+			}
+			later(9 * time.Second)
+			w.holds(zj, sh)
+		})
+	}
+}

@@ -1,0 +1,28 @@
+package client
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/hutong-project/hutong/node/httpapi"
+)
+
+func TestWhileBusy(t *testing.T) {
+	for _, c := range []struct {
+		code                  string
+		failures, least, most int
+	}{{"busy", 2, 3, 3}, {"busy", 1000, 200, 301}, {"unknown-outcome", 2, 1, 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			calls := 0
+			got, err := WhileBusy(t.Context(), func() (int, error) {
+				if calls++; calls <= c.failures {
+					return calls, &ProblemError{httpapi.Problem{Code: c.code}}
+				}
+				return calls, nil
+			})
+			if got < c.least || got > c.most || (err == nil) != (got > c.failures) {
+				t.Errorf("WhileBusy(%+v) = %d calls, %v", c, got, err)
+			}
+		})
+	}
+}
