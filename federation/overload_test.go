@@ -84,7 +84,10 @@ func TestPieceStopsHalfway(t *testing.T) {
 			if p := w.at[zj].reg.View().Provinces[sh]; p != nil && p.Log.Size+p.Staged.Size > 0 {
 				t.Errorf("after half a piece: %d leaves and %d staged, want no part of it", p.Log.Size, p.Staged.Size)
 			}
-			later(9 * time.Second)
+			if hangs {
+				later(wire.LogProtocol.Timeout)
+			}
+			later(time.Second)
 			w.holds(zj, sh)
 		})
 	}
