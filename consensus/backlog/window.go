@@ -9,8 +9,8 @@ const (
 	// horizon is the delay that the window aims at. A revocation may wait for the head before its own and then for its own, so twice the
 	// horizon and the spacing of heads must fit into 10 s.
 	horizon = 3 * time.Second
-	// sharedBytes is the backlog that a province is assumed to cope with, from all others together. A sender's share is its least window.
-	sharedBytes = 1 << 20
+	// sharedBytes is the backlog that a province is assumed to cope with, from all others together. A sender's share is its first window.
+	sharedBytes = 256 << 10
 	// expiry is how long an unconfirmed write counts. Other provinces can therefore slow this one down, but never stop it.
 	expiry = 30 * time.Second
 	// maxCommitting bounds the admitted bytes that wait for Raft, so that writes queue here, where revocations overtake.
@@ -44,6 +44,7 @@ type window struct {
 	flights    []flight
 	deliveries []delivery // within the horizon
 	delivered  int        // their bytes
+	late       bool       // the last delivery took longer than the horizon
 
 	bytes      int            // admitted and unconfirmed
 	committing int            // of these, not yet logged
@@ -53,14 +54,20 @@ type window struct {
 
 func (n *window) share() int { return sharedBytes / max(1, n.progress.Provinces) }
 
-func (n *window) limit() int { return max(n.share(), n.delivered) }
+// limit returns the backlog at which large writes wait. Late confirmations disprove the assumed share.
+func (n *window) limit() int {
+	if n.late {
+		return max(1, n.delivered)
+	}
+	return max(n.share(), n.delivered)
+}
 
 // fits reports whether w may be admitted. The last write may exceed a limit, so that no batch is too large to pass.
 func (n *window) fits(w Write) bool {
-	if w.small && n.small[w.authority] == 0 || w.rank() == smallRevocation && n.urgent < n.share() {
+	if w.small && (n.small[w.authority] == 0 || n.bytes < n.share()) || w.rank() == smallRevocation && n.urgent < n.share() {
 		return true
 	}
-	return n.committing < maxCommitting && (n.progress.Provinces == 0 || n.bytes < n.limit())
+	return n.committing < maxCommitting && (n.progress.Provinces == 0 || n.bytes < n.limit() && n.age() < horizon)
 }
 
 // count adds w to the sums if sign is 1, and removes it if sign is -1.
@@ -95,6 +102,7 @@ func (n *window) advance(p Progress, now time.Time) {
 	})
 	if d.bytes > 0 {
 		n.deliveries, n.delivered = append(n.deliveries, d), n.delivered+d.bytes
+		n.late = d.delay > horizon
 	}
 	for len(n.deliveries) > 0 && now.Sub(n.deliveries[0].at) >= horizon {
 		n.deliveries, n.delivered = n.deliveries[1:], n.delivered-n.deliveries[0].bytes

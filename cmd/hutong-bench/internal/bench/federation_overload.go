@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 	calmWithin   = 10 * time.Second       // the aim for a revocation under overload, and for the recovery
 	quietSamples = 5                      // revocations before and after the load
 	probeGap     = time.Second            // between the starts of two revocations under load
-	probePause   = 200 * time.Millisecond // between two polls, which compete with the load
+	probePause   = 400 * time.Millisecond // between two polls, which compete with the load
 )
 
 // OverloadOptions configures Overloaded.
@@ -136,11 +137,10 @@ func probe(ctx context.Context, f *nodetest.Federation, d time.Duration) (took l
 		if running[i].TryLock() {
 			group.Go(func() error {
 				defer running[i].Unlock()
-				start := time.Now()
-				_, err := revoke(ctx, f, f.Clusters[i], probePause)
+				delay, err := follow(ctx, f, f.Clusters[i])
 				mu.Lock()
 				defer mu.Unlock()
-				took = append(took, time.Since(start))
+				took = append(took, delay)
 				return err
 			})
 		}
@@ -148,6 +148,32 @@ func probe(ctx context.Context, f *nodetest.Federation, d time.Duration) (took l
 	}
 	err = cmp.Or(group.Wait(), err)
 	return took, err
+}
+
+// follow revokes a new credential and returns the time from the request until every node has responded with invalid. Unlike revoke it
+// polls all nodes at once, because each request waits for the busy cores.
+func follow(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(ctx, syncWithin)
+	defer cancel()
+	a := f.Provinces[home.Province].Authorities[sampledIssuer]
+	text, handle := a.Issue()
+	start := time.Now()
+	if _, err := pushBatch(ctx, home.Nodes[0].Client, a, a.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))); err != nil {
+		return 0, err
+	}
+	revoked := func(r verdict.Reason) bool { return r.Code == verdict.CredentialRevoked }
+	var group errgroup.Group
+	for _, n := range f.Nodes() {
+		group.Go(func() error {
+			return nodetest.Until(ctx, n.Name+" has the revocation", func() (bool, error) {
+				_ = localnet.Sleep(ctx, probePause) // Verify checks ctx
+				v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
+				return v.Result == verdict.Invalid && slices.ContainsFunc(v.Reasons, revoked), err
+			})
+		})
+	}
+	err := group.Wait()
+	return time.Since(start), err
 }
 
 // waitDrained waits until all nodes report the same size of each log.

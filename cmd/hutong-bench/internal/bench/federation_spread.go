@@ -92,7 +92,7 @@ func measureSpread(ctx context.Context, n int, o FederationOptions) (*Spread, er
 func sampleAll(ctx context.Context, f *nodetest.Federation, samples int) (took latencies, err error) {
 	for i := range samples {
 		c := f.Clusters[i%len(f.Clusters)]
-		d, err := revoke(ctx, f, c, 0)
+		d, err := revoke(ctx, f, c)
 		if err = cmp.Or(err, localnet.Sleep(ctx, samplePause)); err != nil {
 			return nil, fmt.Errorf("following a revocation of %s: %w", c.Province, err)
 		}
@@ -101,9 +101,8 @@ func sampleAll(ctx context.Context, f *nodetest.Federation, samples int) (took l
 	return took, nil
 }
 
-// revoke revokes a new credential and returns the time from the receipt until the last node's verdict is invalid. It adds pause
-// to the interval of polling.
-func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster, pause time.Duration) (time.Duration, error) {
+// revoke revokes a new credential and returns the time from the receipt until the last node's verdict is invalid.
+func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, sampleWithin)
 	defer cancel()
 	a := f.Provinces[home.Province].Authorities[sampledIssuer]
@@ -118,7 +117,7 @@ func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster,
 	if err := expect(home.Nodes[0], verdict.Valid); err != nil {
 		return 0, err
 	}
-	if _, err := pushBatch(ctx, home.Nodes[0].Client, a, a.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))); err != nil {
+	if _, err := home.Nodes[0].Client.PushBatch(ctx, a.Token, a.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))); err != nil {
 		return 0, err
 	}
 	acknowledged := time.Now()
@@ -130,7 +129,7 @@ func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster,
 			return nodetest.Until(ctx, n.Name+" has the revocation", func() (bool, error) {
 				s, err := n.Client.Status(ctx, a.Province, hex.EncodeToString(handle[:]))
 				if err != nil || len(s.Statuses) == 0 {
-					return false, cmp.Or(err, localnet.Sleep(ctx, pause))
+					return false, err
 				}
 				return true, expect(n, verdict.Invalid)
 			})
