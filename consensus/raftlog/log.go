@@ -20,9 +20,10 @@ import (
 
 // A Log implements raft.LogStore and raft.StableStore in one file.
 type Log struct {
-	path string
-	bolt *raftboltdb.BoltStore
-	last atomic.Uint64 // index of the last entry; 0: none
+	path   string
+	bolt   *raftboltdb.BoltStore
+	last   atomic.Uint64 // index of the last entry; 0: none
+	recent recent
 	stable
 }
 
@@ -159,6 +160,9 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 	if index > l.last.Load() {
 		return raft.ErrLogNotFound
 	}
+	if l.recent.load(index, entry) {
+		return nil
+	}
 	return l.read(index, entry)
 }
 
@@ -215,6 +219,7 @@ func (l *Log) store(entries []*raft.Log, last uint64) error {
 	if err := l.guard(func() error { return l.bolt.StoreLogs(append(stored, &record)) }); err != nil {
 		return err
 	}
+	l.recent.add(entries)
 	l.last.Store(last)
 	return nil
 }
@@ -223,6 +228,7 @@ func (l *Log) store(entries []*raft.Log, last uint64) error {
 // crash.
 func (l *Log) DeleteRange(low, high uint64) error {
 	high = min(high, endKey-1)
+	l.recent.dropThrough(high)
 	last := l.last.Load()
 	if high >= last && low <= last {
 		if err := l.endBefore(low); err != nil {

@@ -1,0 +1,55 @@
+package raftlog
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+func TestCacheAgreesWithFile(t *testing.T) {
+	l, err := openSynced(filepath.Join(t.TempDir(), "log.db"), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	random := rand.New(rand.NewPCG(1, 2))
+	for term := uint64(1); term < 200; term++ {
+		last := l.last.Load()
+		near := max(last, 4) - random.Uint64N(4)
+		switch random.IntN(6) {
+		case 0:
+			err = l.DeleteRange(near, last)
+		case 1:
+			err = l.DeleteRange(1, near)
+		case 2: // overwrites entries or leaves a gap
+			fill(t, l, near+2, near+3, term)
+		default:
+			fill(t, l, last+1, last+3, term)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for index := range l.last.Load() + 5 {
+			var got, want raft.Log
+			if err, wantErr := l.GetLog(index, &got), l.read(index, &want); err != wantErr || got.Term != want.Term || !bytes.Equal(got.Data, want.Data) {
+				t.Fatalf("step %d: entry %d has term %d, %v; the file has term %d, %v", term, index, got.Term, err, want.Term, wantErr)
+			}
+		}
+	}
+}
+
+func TestCacheIsBounded(t *testing.T) {
+	for size, want := range map[int]int{1: recentEntries, recentBytes / 4: 4, recentBytes + 1: 0} {
+		var r recent
+		data := make([]byte, size)
+		for index := range uint64(2 * recentEntries) {
+			r.add([]*raft.Log{{Index: index + 1, Data: data}})
+		}
+		if len(r.entries) != want || r.load(2*recentEntries, new(raft.Log)) != (want > 0) {
+			t.Errorf("the cache has %d entries of %d bytes, want the last %d", len(r.entries), size, want)
+		}
+	}
+}
