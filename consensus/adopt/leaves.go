@@ -1,9 +1,10 @@
 package adopt
 
 import (
+	"cmp"
 	"runtime"
-
-	"golang.org/x/sync/errgroup"
+	"sync"
+	"weak"
 
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/trust"
@@ -25,7 +26,10 @@ type checkedLeaf struct {
 // verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that fail under l. These leaves are
 // stored, within the quota, but do not count. A malformed leaf is a refusal.
 func (a *Adopter) verifyLeaves(d *reading.Reading, p *registry.Province, h *head.Document, l *list.Document, from uint64, leaves [][]byte) ([]uint64, error) {
-	checked, err := checkLeaves(l, leaves, d.View.National.Policy.FormatVersion)
+	if len(leaves) == 0 {
+		return nil, nil
+	}
+	checked, err := checkLeaves(a.signersOf(l), leaves, d.View.National.Policy.FormatVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -41,37 +45,61 @@ func (a *Adopter) verifyLeaves(d *reading.Reading, p *registry.Province, h *head
 	return unverified, nil
 }
 
-// checkLeaves reads leaves and verifies their signatures, on all cores. format is the version in force.
-func checkLeaves(l *list.Document, leaves [][]byte, format int) ([]checkedLeaf, error) {
-	counter := statuslog.NewCounter(&l.List)
-	checked := make([]checkedLeaf, len(leaves))
-	var group errgroup.Group
-	group.SetLimit(runtime.GOMAXPROCS(0))
-	for i, raw := range leaves {
-		leaf, err := statuslog.ReadLeaf(raw)
-		if err != nil {
-			return nil, err
-		}
-		s, err := statuslog.ReadBatch(leaf.Signed)
-		if err != nil {
-			return nil, err
-		}
-		if err := s.CheckFormat(format); err != nil {
-			return nil, err
-		}
-		one := &checked[i]
-		one.position, one.batch, one.size = leaf.Position, s.Digest, len(raw)
-		meta := s.Meta(leaf.Position)
-		key := counter.Signer(meta)
-		if key == nil {
-			continue
-		}
-		_, why := counter.Key(meta)
-		group.Go(func() error {
-			one.signed = s.Verify(key)
-			one.verified = one.signed && why == statuslog.Counts
-			return nil
-		})
+// listSigners is the index of a trust list's status keys. Its counter is only queried.
+type listSigners struct {
+	list    weak.Pointer[list.Document]
+	counter *statuslog.Counter
+}
+
+// signersOf returns the index for l. It caches one per province, because a list may have thousands of anchors and rarely changes.
+func (a *Adopter) signersOf(l *list.Document) *statuslog.Counter {
+	cached, _ := a.signers.Load(l.Province)
+	s, _ := cached.(listSigners)
+	if s.list.Value() != l { // not the digest: only the keys of the stored copy have tables
+		s = listSigners{weak.Make(l), statuslog.NewCounter(&l.List)}
+		a.signers.Store(l.Province, s)
 	}
-	return checked, group.Wait()
+	return s.counter
+}
+
+// shareLeaves is the number of leaves that justifies another goroutine.
+const shareLeaves = 8
+
+// checkLeaves reads leaves and verifies their signatures, on all cores if they are many. format is the version in force. The error is
+// that of the first malformed leaf.
+func checkLeaves(signers *statuslog.Counter, leaves [][]byte, format int) ([]checkedLeaf, error) {
+	checked := make([]checkedLeaf, len(leaves))
+	shares := min(runtime.GOMAXPROCS(0), 1+len(leaves)/shareLeaves)
+	errs := make([]error, shares)
+	check := func(share int) {
+		for i := share * len(leaves) / shares; i < (share+1)*len(leaves)/shares && errs[share] == nil; i++ {
+			checked[i], errs[share] = checkLeaf(signers, leaves[i], format)
+		}
+	}
+	var group sync.WaitGroup
+	for share := 1; share < shares; share++ {
+		group.Go(func() { check(share) })
+	}
+	check(0)
+	group.Wait()
+	return checked, cmp.Or(errs...)
+}
+
+func checkLeaf(signers *statuslog.Counter, raw []byte, format int) (none checkedLeaf, _ error) {
+	leaf, err := statuslog.ReadLeaf(raw)
+	if err != nil {
+		return none, err
+	}
+	s, err := statuslog.ReadBatch(leaf.Signed)
+	if err != nil {
+		return none, err
+	}
+	if err := s.CheckFormat(format); err != nil {
+		return none, err
+	}
+	meta := s.Meta(leaf.Position)
+	key := signers.Signer(meta)
+	_, why := signers.Key(meta)
+	signed := key != nil && s.Verify(key)
+	return checkedLeaf{position: leaf.Position, batch: s.Digest, size: len(raw), signed: signed, verified: signed && why == statuslog.Counts}, nil
 }
