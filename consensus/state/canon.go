@@ -61,6 +61,22 @@ func (c canon) anchors(l *storedList) canon {
 	return c.flag(true).number(f.Version).digest(f.Grounds).flag(f.ListKeysRevoked).number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
 }
 
+// sumOfBatch returns the digest of a parsed batch that follows the digest before. It hashes in pieces, to avoid a copy of all events.
+func sumOfBatch(before Digest, s *statuslog.SignedBatch) (sum Digest) {
+	const piece = 2048
+	h := sha256.New()
+	c := make(canon, 0, 2*piece).digest(before).digest(s.Digest).text(s.Authority).number(s.Number).flag(s.Operator)
+	for i := range s.Events {
+		if c = c.event(&s.Events[i]); len(c) >= piece {
+			h.Write(c)
+			c = c[:0]
+		}
+	}
+	h.Write(c)
+	h.Sum(sum[:0])
+	return sum
+}
+
 func (c canon) event(e *statuslog.Event) canon {
 	c = append(c, byte(e.Kind)).digest(e.Subject).text(string(e.Status)).text(e.Reason).text(e.SourceCode).time(e.Effective).time(e.Expires)
 	for _, l := range []*statuslog.Link{e.Predecessor, e.Successor} {

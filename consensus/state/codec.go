@@ -47,7 +47,7 @@ func Encode(body any) ([]byte, error) {
 	if def == nil {
 		return nil, fmt.Errorf("encoding a command: %T is not a command", body)
 	}
-	b := encode(command{Version: Version, Kind: def.kind, Body: encode(body)})
+	b := encode([]any{Version, def.kind, body}) // a command, without a second copy of the body
 	if len(b) > MaxCommandBytes {
 		return nil, trust.Refuse(trust.TooLarge, "a command of %d bytes, want at most %d", len(b), MaxCommandBytes)
 	}

@@ -70,11 +70,7 @@ func (l *statusLog) putLeaf(b *store.Batch, leaf *newLeaf, verified bool) {
 		}
 	})
 
-	c := make(canon, 0, 64+96*len(s.Events)).digest(l.read).digest(s.Digest).text(s.Authority).number(s.Number).flag(s.Operator)
-	for i := range s.Events {
-		c = c.event(&s.Events[i])
-	}
-	l.read, l.dirty = c.sum(), true
+	l.read, l.dirty = sumOfBatch(l.read, s), true
 }
 
 func (l *statusLog) putLeaves(b *store.Batch, leaves []newLeaf, unverified []uint64) {
