@@ -29,6 +29,7 @@ type pusher struct {
 	mu        sync.Mutex
 	targets   map[trust.Province]*target
 	confirmed map[trust.Province]*head.Document // the highest own or hosted head that another province holds
+	prepared  map[trust.Province]preparedPush   // the last one for each own or hosted province
 	changed   chan struct{}                     // closed and replaced when confirmed changes
 }
 
@@ -51,7 +52,7 @@ type estimate struct {
 
 func newPusher(r Registry, net *transport.Transport, report *reporter, log *slog.Logger) *pusher {
 	return &pusher{
-		registry: r, net: net, report: report, log: log,
+		registry: r, net: net, report: report, log: log, prepared: make(map[trust.Province]preparedPush),
 		targets: make(map[trust.Province]*target), confirmed: make(map[trust.Province]*head.Document), changed: make(chan struct{}),
 	}
 }
@@ -211,8 +212,23 @@ const maxPushedList = 64 << 10
 // estimate costs only a round trip.
 func (p *pusher) message(t *target, doc *head.Document) *wire.Push {
 	p.mu.Lock()
-	has := t.has[doc.Province]
+	has, last := t.has[doc.Province], p.prepared[doc.Province]
+	if last.doc != doc || last.has != has {
+		last = preparedPush{doc, has, sync.OnceValue(func() *wire.Push { return p.prepare(doc, has) })}
+		p.prepared[doc.Province] = last
+	}
 	p.mu.Unlock()
+	return last.message()
+}
+
+// A preparedPush is shared by the targets with the same estimate, which usually are all. Its message must not be changed.
+type preparedPush struct {
+	doc     *head.Document
+	has     estimate
+	message func() *wire.Push
+}
+
+func (p *pusher) prepare(doc *head.Document, has estimate) *wire.Push {
 	m := &wire.Push{Head: doc.Compact()}
 	if has.list != doc.TrustList.Digest {
 		raw, err := p.registry.ListRaw(doc.Province, doc.TrustList.Digest)

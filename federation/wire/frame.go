@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/fxamacker/cbor/v2"
 
@@ -25,7 +26,7 @@ var (
 		IndefLength:   cbor.IndefLengthForbidden,
 		TagsMd:        cbor.TagsForbidden,
 		NilContainers: cbor.NilContainerAsEmpty,
-	}.EncMode())
+	}.UserBufferEncMode())
 
 	decoding = mustMode(cbor.DecOptions{
 		DupMapKey:         cbor.DupMapKeyEnforcedAPF,
@@ -54,6 +55,19 @@ type Message interface {
 	check() error
 }
 
+// buffers contains the buffers of frames and re-encodings. A decoded message never refers to one.
+var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// maxPooled is the capacity of the largest buffer that is reused. A stalled stream can occupy that much beyond its reservation.
+const maxPooled = 32 << 10
+
+func release(b *bytes.Buffer) {
+	if b.Cap() <= maxPooled {
+		b.Reset()
+		buffers.Put(b)
+	}
+}
+
 // encode encodes m. It rejects messages that decode would reject.
 func encode(m Message) ([]byte, error) {
 	if err := m.check(); err != nil {
@@ -80,11 +94,13 @@ func decode(body []byte, m Message) error {
 	if err := m.check(); err != nil {
 		return err
 	}
-	again, err := encoding.Marshal(m)
-	if err != nil {
+	again := buffers.Get().(*bytes.Buffer)
+	defer release(again)
+	again.Grow(len(body))
+	if err := encoding.MarshalToBuffer(m, again); err != nil {
 		return trust.Refuse(trust.Malformed, "reading a message: %.200s", err)
 	}
-	if !bytes.Equal(again, body) {
+	if !bytes.Equal(again.Bytes(), body) {
 		return trust.Refuse(trust.Malformed, "message is not in deterministic encoding")
 	}
 	return nil
@@ -127,8 +143,9 @@ func Read(r io.Reader, scope Scope, m Message) error {
 	if err := Reserve(scope, frameCopies*int(size)); err != nil {
 		return err
 	}
-	var body bytes.Buffer
-	if _, err := io.CopyN(&body, r, size); err != nil {
+	body := buffers.Get().(*bytes.Buffer)
+	defer release(body)
+	if _, err := io.CopyN(body, r, size); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
