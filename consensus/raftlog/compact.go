@@ -141,8 +141,10 @@ func walk(db *bbolt.DB, c *Content, entry func(index uint64)) error {
 				if string(name) != "logs" || len(k) != 8 {
 					return nil
 				}
-				c.Records++
-				if index := binary.BigEndian.Uint64(k); index != endKey {
+				if key := binary.BigEndian.Uint64(k); key == endKey {
+					c.Records++
+				} else if index := key / keysPerEntry; key == keyOf(index) { // not padding
+					c.Records++
 					if c.First == 0 {
 						c.First = index
 					}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -32,11 +31,7 @@ var (
 	_ raft.StableStore = (*Log)(nil)
 )
 
-const (
-	format = 1 // of checksums and records
-
-	endKey = math.MaxUint64 // index of the end record, after all entries
-)
+const format = 2 // of keys, checksums and records
 
 // lockWait is how long Open waits for another process to release the file.
 const lockWait = 2 * time.Second
@@ -134,7 +129,7 @@ func (l *Log) loadEnd() error {
 		}
 	}
 	l.last.Store(last)
-	return l.guard(func() error { return l.bolt.DeleteRange(last+1, endKey-1) })
+	return l.deleteEntries(last+1, maxIndex)
 }
 
 // Close closes the file. A second call does nothing.
@@ -146,7 +141,7 @@ func (l *Log) Free() int64 { return int64(l.bolt.Stats().FreeAlloc) }
 // FirstIndex implements raft.LogStore.
 func (l *Log) FirstIndex() (first uint64, err error) {
 	first, err = guarded(l, l.bolt.FirstIndex)
-	if first == endKey || first > l.last.Load() {
+	if first /= keysPerEntry; first > l.last.Load() {
 		return 0, err
 	}
 	return first, err
@@ -167,15 +162,17 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 }
 
 func (l *Log) read(index uint64, entry *raft.Log) error {
-	if err := l.guard(func() error { return l.bolt.GetLog(index, entry) }); err != nil {
+	if err := l.guard(func() error { return l.bolt.GetLog(keyOf(index), entry) }); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) || disk.IsDamaged(err) {
 			return err
 		}
 		return disk.Damaged(l.path, fmt.Errorf("reading entry %d: %w", index, err))
 	}
+	key := entry.Index
+	entry.Index = index
 	switch sum := entry.Extensions; {
-	case entry.Index != index:
-		return disk.Damaged(l.path, fmt.Errorf("key %d contains entry %d", index, entry.Index))
+	case key != keyOf(index):
+		return disk.Damaged(l.path, fmt.Errorf("key %d contains the record of key %d", keyOf(index), key))
 	case len(sum) != 5 || sum[0] != format:
 		return disk.Damaged(l.path, fmt.Errorf("entry %d has no checksum of format %d", index, format))
 	case binary.BigEndian.Uint32(sum[1:]) != checksum(entry):
@@ -195,7 +192,7 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	}
 	last := entries[len(entries)-1].Index
 	for _, e := range entries {
-		if e.Index == 0 || e.Index > last || len(e.Extensions) > 0 {
+		if e.Index == 0 || e.Index > min(last, maxIndex) || len(e.Extensions) > 0 {
 			return fmt.Errorf("storing entry %d before %d with %d bytes of extensions: want ascending entries without extensions",
 				e.Index, last, len(e.Extensions))
 		}
@@ -205,14 +202,18 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 
 // store writes entries and an end record with the index last and the checksum of the final entry.
 func (l *Log) store(entries []*raft.Log, last uint64) error {
-	stored := make([]*raft.Log, 0, len(entries)+1)
+	stored := make([]*raft.Log, 0, len(entries)+keysPerEntry)
 	end := binary.BigEndian.AppendUint64(nil, last)
 	var sum uint32
+	size := 0
 	for _, e := range entries {
 		sealed := *e // the caller still uses e
 		sum = checksum(e)
-		sealed.Extensions = extension(sum)
-		stored = append(stored, &sealed)
+		sealed.Index, sealed.Extensions = keyOf(e.Index), extension(sum)
+		stored, size = append(stored, &sealed), size+len(e.Data)
+	}
+	if size > padAbove {
+		stored = appendPadding(stored, last)
 	}
 	record := raft.Log{Index: endKey, Type: raft.LogNoop, Data: binary.BigEndian.AppendUint32(end, sum)}
 	record.Extensions = extension(checksum(&record))
@@ -227,7 +228,6 @@ func (l *Log) store(entries []*raft.Log, last uint64) error {
 // DeleteRange implements raft.LogStore. When it removes the tail, it updates the end record first, so that Open can finish after a
 // crash.
 func (l *Log) DeleteRange(low, high uint64) error {
-	high = min(high, endKey-1)
 	l.recent.dropThrough(high)
 	last := l.last.Load()
 	if high >= last && low <= last {
@@ -235,7 +235,7 @@ func (l *Log) DeleteRange(low, high uint64) error {
 			return err
 		}
 	}
-	return l.guard(func() error { return l.bolt.DeleteRange(low, high) })
+	return l.deleteEntries(low, high)
 }
 
 // endBefore makes the entry before low the last one. If it is missing, the log becomes empty.

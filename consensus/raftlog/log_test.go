@@ -128,7 +128,7 @@ func TestCrashWhileTheEndIsRemoved(t *testing.T) {
 		t.Fatalf("the record of the last entry is gone")
 	}
 	var e raft.Log
-	if err := l.bolt.GetLog(11, &e); !errors.Is(err, raft.ErrLogNotFound) {
+	if err := l.bolt.GetLog(keyOf(11), &e); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("entry 11 below = %v, want none", err)
 	}
 }

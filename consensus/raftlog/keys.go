@@ -1,0 +1,39 @@
+package raftlog
+
+import (
+	"math"
+
+	"github.com/hashicorp/raft"
+)
+
+// bbolt rewrites the whole last node with every append, and never splits a node of fewer than five records, however large they are. It
+// would thus write each large entry three or four times. Empty records after a large write make it split the entries off at once. Each
+// entry has keys for such padding.
+const (
+	keysPerEntry = 4
+	padAbove     = 16 << 10 // bytes of a write; padding costs a page
+
+	endKey   = math.MaxUint64 // key and index of the end record, after all entries
+	maxIndex = endKey/keysPerEntry - 1
+)
+
+// keyOf returns the key of an entry in raft-boltdb. All indexes above maxIndex have the key of the end record.
+func keyOf(index uint64) uint64 {
+	if index > maxIndex {
+		return endKey
+	}
+	return index * keysPerEntry
+}
+
+// appendPadding appends the empty records that follow an entry. Nothing reads them.
+func appendPadding(records []*raft.Log, index uint64) []*raft.Log {
+	for i := range uint64(keysPerEntry - 1) {
+		records = append(records, &raft.Log{Index: keyOf(index) + 1 + i})
+	}
+	return records
+}
+
+// deleteEntries deletes the entries from low to high inclusive, with their padding.
+func (l *Log) deleteEntries(low, high uint64) error {
+	return l.guard(func() error { return l.bolt.DeleteRange(keyOf(low), keyOf(min(high, maxIndex)+1)-1) })
+}
