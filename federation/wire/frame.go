@@ -55,18 +55,11 @@ type Message interface {
 	check() error
 }
 
-// buffers contains the buffers of frames and re-encodings. A decoded message never refers to one.
-var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+// scratch contains buffers for re-encoding. None is used while a stream may block.
+var scratch = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// maxPooled is the capacity of the largest buffer that is reused. A stalled stream can occupy that much beyond its reservation.
-const maxPooled = 32 << 10
-
-func release(b *bytes.Buffer) {
-	if b.Cap() <= maxPooled {
-		b.Reset()
-		buffers.Put(b)
-	}
-}
+// smallFrame is the size up to which a frame is read into one buffer and written in one call.
+const smallFrame = 16 << 10
 
 // encode encodes m. It rejects messages that decode would reject.
 func encode(m Message) ([]byte, error) {
@@ -94,8 +87,9 @@ func decode(body []byte, m Message) error {
 	if err := m.check(); err != nil {
 		return err
 	}
-	again := buffers.Get().(*bytes.Buffer)
-	defer release(again)
+	again := scratch.Get().(*bytes.Buffer)
+	defer scratch.Put(again)
+	again.Reset()
 	again.Grow(len(body))
 	if err := encoding.MarshalToBuffer(m, again); err != nil {
 		return trust.Refuse(trust.Malformed, "reading a message: %.200s", err)
@@ -123,9 +117,13 @@ func Write(w io.Writer, m Message) error {
 	if err != nil {
 		return err
 	}
-	frame := make([]byte, prefixSize, prefixSize+len(body))
-	binary.BigEndian.PutUint32(frame, uint32(len(body)))
-	_, err = w.Write(append(frame, body...))
+	prefix := binary.BigEndian.AppendUint32(nil, uint32(len(body)))
+	if len(body) <= smallFrame {
+		body = append(prefix, body...)
+	} else if _, err := w.Write(prefix); err != nil {
+		return err
+	}
+	_, err = w.Write(body)
 	return err
 }
 
@@ -143,15 +141,27 @@ func Read(r io.Reader, scope Scope, m Message) error {
 	if err := Reserve(scope, frameCopies*int(size)); err != nil {
 		return err
 	}
-	body := buffers.Get().(*bytes.Buffer)
-	defer release(body)
-	if _, err := io.CopyN(body, r, size); err != nil {
+	body, err := readGrowing(r, int(size))
+	if err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
 		return fmt.Errorf("reading a frame of %d bytes: %w", size, err)
 	}
-	return decode(body.Bytes(), m)
+	return decode(body, m)
+}
+
+// readGrowing reads size bytes. Beyond smallFrame, its buffer is at most eight times the bytes that have arrived.
+func readGrowing(r io.Reader, size int) (body []byte, err error) {
+	var start []byte
+	if size > smallFrame {
+		if start, err = readGrowing(r, (size+7)/8); err != nil {
+			return nil, err
+		}
+	}
+	body = make([]byte, size)
+	_, err = io.ReadFull(r, body[copy(body, start):])
+	return body, err
 }
 
 // ErrBusy is returned when a limit on memory or streams is reached. A later attempt may succeed.
