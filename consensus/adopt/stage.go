@@ -48,8 +48,12 @@ func (a *Adopter) dropStaged(ctx context.Context, u *parsedUpdate) error {
 	}
 }
 
-// stageBytes bounds the leaves in one command. It amortizes the cost of a command but hardly delays other writes.
-const stageBytes = 256 << 10
+const (
+	// stageBytes bounds the leaves in one command. It amortizes the cost of a command but hardly delays other writes.
+	stageBytes = 768 << 10
+	// documentBytes is added to the size of each document for its fixed cost. A command thus has at most a thousand small leaves.
+	documentBytes = 512
+)
 
 // stageRuns proposes the runs in order, starting at index from. It verifies the next run while one is applied.
 func (a *Adopter) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, runs [][][]byte) error {
@@ -118,7 +122,7 @@ func split(documents [][]byte, limit int) (runs [][][]byte) {
 	for len(documents) > 0 {
 		n, size := 0, 0
 		for n < len(documents) && (n == 0 || size+len(documents[n]) <= limit) {
-			size += len(documents[n])
+			size += len(documents[n]) + documentBytes
 			n++
 		}
 		runs, documents = append(runs, documents[:n]), documents[n:]
