@@ -38,7 +38,7 @@ type Config struct {
 type Adopter struct {
 	cfg       Config
 	updating  sync.Map      // by province, a chan struct{} that is full while an update is adopted
-	signers   sync.Map      // by province, the listSigners that were used last
+	signers   signerCache
 	placing   chan struct{} // full while places in status lists are assigned
 	evaluator evaluator
 	baseless  baselessQuota

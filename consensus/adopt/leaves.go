@@ -29,7 +29,7 @@ func (a *Adopter) verifyLeaves(d *reading.Reading, p *registry.Province, h *head
 	if len(leaves) == 0 {
 		return nil, nil
 	}
-	checked, err := checkLeaves(a.signersOf(l), leaves, d.View.National.Policy.FormatVersion)
+	checked, err := checkLeaves(a.signers.of(l), leaves, d.View.National.Policy.FormatVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -51,13 +51,15 @@ type listSigners struct {
 	counter *statuslog.Counter
 }
 
-// signersOf returns the index for l. It caches one per province, because a list may have thousands of anchors and rarely changes.
-func (a *Adopter) signersOf(l *list.Document) *statuslog.Counter {
-	cached, _ := a.signers.Load(l.Province)
+// A signerCache keeps the last listSigners of each province. A list may have thousands of anchors and rarely changes.
+type signerCache struct{ last sync.Map }
+
+func (c *signerCache) of(l *list.Document) *statuslog.Counter {
+	cached, _ := c.last.Load(l.Province)
 	s, _ := cached.(listSigners)
 	if s.list.Value() != l { // not the digest: only the keys of the stored copy have tables
 		s = listSigners{weak.Make(l), statuslog.NewCounter(&l.List)}
-		a.signers.Store(l.Province, s)
+		c.last.Store(l.Province, s)
 	}
 	return s.counter
 }
