@@ -62,13 +62,16 @@ func (l *statusLog) putLeaf(b *store.Batch, leaf *newLeaf, verified bool) {
 	StoreLeaf(l.code, leaf.Leaf, leaf.raw, s, b.Set)
 	b.Set(l.db().markKey(leaf.index), StoredMark(s, leaf.Position, verified))
 	b.Set(store.BatchKey(l.code, s.Digest), encode(leaf.Position))
-	eventKeys(l.code, leaf.Position, s, func(i int, key []byte) {
-		if s.Events[i].Kind == statuslog.KindCRL { // the only kind that commands look up
+	keys, key := store.NewLeafIndex(l.code, s.Authority, leaf.Position), []byte(nil)
+	for i := range s.Events {
+		e := &s.Events[i]
+		key = keys.AppendKey(key[:0], uint8(e.Kind), e.Subject, uint32(i))
+		if e.Kind == statuslog.KindCRL { // the only kind that commands look up
 			b.Set(key, nil)
 		} else {
 			b.SetBlind(key)
 		}
-	})
+	}
 
 	l.read, l.dirty = sumOfBatch(l.read, s), true
 }

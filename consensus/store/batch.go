@@ -19,6 +19,7 @@ type Batch struct {
 	store *Store
 	b     opaque // *pebble.Batch
 	err   error
+	blind blindKeys
 	wrote [256]bool // by table, since the last call of Tables
 }
 
@@ -41,16 +42,11 @@ func (b *Batch) Set(key, value []byte) {
 	}
 }
 
-// SetBlind writes a key with an empty value. Reads of this batch do not see it, which saves half of the work.
-func (b *Batch) SetBlind(key []byte) {
-	b.wrote[key[0]] = true
-	copy(batchOf(b).SetDeferred(len(key), 0).Key, key) // Finish would only add the key to the batch's index
-}
-
 // Delete removes a key.
 func (b *Batch) Delete(key []byte) {
 	if b.err == nil {
 		b.wrote[key[0]] = true
+		b.flushBlind()
 		b.err = batchOf(b).Delete(key, nil)
 	}
 }
@@ -59,6 +55,7 @@ func (b *Batch) Delete(key []byte) {
 func (b *Batch) DeleteRange(lower, upper []byte) {
 	if b.err == nil {
 		b.wrote[lower[0]] = true
+		b.flushBlind()
 		b.err = batchOf(b).DeleteRange(lower, upper, nil)
 	}
 }
@@ -86,7 +83,7 @@ func (s *Store) NewBulkBatch() *Batch {
 }
 
 // Bytes returns the size of the batch.
-func (b *Batch) Bytes() int { return batchOf(b).Len() }
+func (b *Batch) Bytes() int { return batchOf(b).Len() + len(b.blind.data) }
 
 // Load implements Reader. It sees the batch's own writes.
 func (b *Batch) Load(key []byte) ([]byte, error) { return load(batchOf(b), key) }
@@ -124,6 +121,7 @@ func (b *Batch) Commit() error {
 	if b.err != nil {
 		return fmt.Errorf("collecting a batch: %w", b.err)
 	}
+	b.flushBlind()
 	if err := batchOf(b).Commit(pebble.NoSync); err != nil {
 		return fmt.Errorf("committing a batch: %w", damage(err))
 	}

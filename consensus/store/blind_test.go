@@ -1,0 +1,31 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+func TestBlindKeysKeepTheirOrderWithDeletions(t *testing.T) {
+	key := func(n byte) []byte { return EventKey("310000", 1, trust.Subject{n}, "A", 1<<(8*n), 0) }
+	s, want := openAt(t, vfs.NewMem()), openAt(t, vfs.NewMem())
+	blind, plain := s.NewBatch(), want.NewBatch()
+	for b, set := range map[*Batch]func([]byte){blind: blind.SetBlind, plain: func(k []byte) { plain.Set(k, nil) }} {
+		set(key(5))
+		set(key(1))
+		b.Delete(key(1))
+		set(key(3))
+		set(key(2))
+		b.DeleteRange(key(2), key(4))
+		set(key(3))
+		set(key(0))
+		if err := b.Commit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if digestOf(t, s) != digestOf(t, want) {
+		t.Error("SetBlind and Set give different databases")
+	}
+}
