@@ -37,7 +37,7 @@ type Config struct {
 // An Adopter verifies input and proposes it. It runs on the leader and is safe for concurrent use.
 type Adopter struct {
 	cfg       Config
-	updating  sync.Map      // by province, a chan struct{} that is full while an update is adopted
+	updating  sync.Map // by province, a chan struct{} that is full while an update is adopted
 	signers   signerCache
 	placing   chan struct{} // full while places in status lists are assigned
 	evaluator evaluator
