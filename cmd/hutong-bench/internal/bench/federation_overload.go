@@ -168,7 +168,7 @@ func follow(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster)
 			return nodetest.Until(ctx, n.Name+" has the revocation", func() (bool, error) {
 				_ = localnet.Sleep(ctx, probePause) // Verify checks ctx
 				v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
-				return v.Result == verdict.Invalid && slices.ContainsFunc(v.Reasons, revoked), err
+				return err == nil && v.Result == verdict.Invalid && slices.ContainsFunc(v.Reasons, revoked), nil // a failed poll only adds time
 			})
 		})
 	}
