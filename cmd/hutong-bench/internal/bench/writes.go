@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -139,7 +140,7 @@ func pushBatch(ctx context.Context, c *client.Client, a *trusttest.Authority, si
 
 func retryable(err error) bool {
 	p, ok := errors.AsType[*client.ProblemError](err)
-	return ok && p.Status == 503
+	return ok && p.Status == 503 || errors.Is(err, io.EOF) // a node closes a spare connection that stays unused
 }
 
 // throughput writes total events to the leader and returns the acknowledged events per second. The senders run concurrently, each with
