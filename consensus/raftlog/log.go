@@ -162,6 +162,7 @@ func (l *Log) GetLog(index uint64, entry *raft.Log) error {
 }
 
 func (l *Log) read(index uint64, entry *raft.Log) error {
+	*entry = raft.Log{} // the decoder would write into its data, which the cache may share
 	if err := l.guard(func() error { return l.bolt.GetLog(keyOf(index), entry) }); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) || disk.IsDamaged(err) {
 			return err

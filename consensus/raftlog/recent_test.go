@@ -53,3 +53,22 @@ func TestCacheIsBounded(t *testing.T) {
 		}
 	}
 }
+
+// The decoder writes into the slices of its target, which may be those of a cached entry.
+func TestReusedTargetLeavesCacheIntact(t *testing.T) {
+	l, err := openSynced(filepath.Join(t.TempDir(), "log.db"), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if err := l.StoreLogs([]*raft.Log{{Index: 1, Data: []byte("one")}, {Index: 2, Data: []byte("two")}}); err != nil {
+		t.Fatal(err)
+	}
+	l.recent.dropThrough(1)
+	var e raft.Log
+	for i, want := range []string{"one", "two", "one", "two"} {
+		if err := l.GetLog(uint64(i%2+1), &e); err != nil || string(e.Data) != want {
+			t.Errorf("read %d = %q, %v, want %q", i, e.Data, err, want)
+		}
+	}
+}
