@@ -125,7 +125,7 @@ func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
 	case term < appliedTerm:
 		return disk.Damaged(LogFile(l.cfg.Dir), fmt.Errorf("its term is %d, the state has an entry of term %d", term, appliedTerm))
 	}
-	if last, err = l.dropContradicted(applied, appliedTerm, last); err != nil {
+	if last, err = l.dropUnconfirmed(applied, appliedTerm, last); err != nil {
 		return err
 	}
 	for index := applied + 1; index <= last; index++ {
@@ -140,25 +140,24 @@ func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
 	return nil
 }
 
-// dropContradicted removes the log from the applied index on if its entry there has another term than the state's, and returns the new
-// last index. Such entries were never committed; they remain when a snapshot is installed over them.
-func (l *Log) dropContradicted(applied, term, last uint64) (uint64, error) {
-	if applied == 0 || last < applied {
+// dropUnconfirmed empties a log that ends before the applied index or has another term there, and returns the new last index. It does
+// the work of snapshotInstalled after a crash or a resync.
+func (l *Log) dropUnconfirmed(applied, term, last uint64) (uint64, error) {
+	if applied == 0 || last == 0 {
 		return last, nil
 	}
-	var at raft.Log
-	err := l.GetLog(applied, &at)
-	if errors.Is(err, raft.ErrLogNotFound) || err == nil && at.Term == term {
-		return last, nil
+	if last >= applied {
+		var at raft.Log
+		err := l.GetLog(applied, &at)
+		if errors.Is(err, raft.ErrLogNotFound) || err == nil && at.Term == term {
+			return last, nil
+		}
+		if err != nil {
+			return 0, fmt.Errorf("reading the Raft log: %w", err)
+		}
 	}
-	if err != nil {
-		return 0, fmt.Errorf("reading the Raft log: %w", err)
-	}
-	l.cfg.Logger.Warn("removing entries of the Raft log that were never committed", "from", applied, "to", last)
-	if err := l.DeleteRange(applied, last); err != nil {
-		return 0, err
-	}
-	return l.LastIndex()
+	l.cfg.Logger.Warn("removing entries of the Raft log that do not lead to the state", "applied", applied, "last", last)
+	return 0, l.DeleteRange(1, last)
 }
 
 // bootstrap writes the first configuration unless there is a Raft state. Raft writes the term and then the members, and rejects a

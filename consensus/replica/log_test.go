@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"log/slog"
 	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/raftlog"
+	"github.com/hutong-project/hutong/consensus/settings"
 )
 
 // A node that may have voted, or on which Raft has run, does not bootstrap again.
@@ -62,5 +64,30 @@ func TestCommitIndexIsBounded(t *testing.T) {
 			t.Errorf("commit index with %d entries after 10 = %d, want %d", entries, got, want)
 		}
 		rpc.Respond(new(raft.AppendEntriesResponse), nil)
+	}
+}
+
+// A crash or a resync can leave a state beside a log that does not lead to it. As a leader, the node would send the entries of that log
+// as if they were committed.
+func TestStartDropsUnconfirmedEntries(t *testing.T) {
+	for name, c := range map[string]struct{ applied, term, first, last uint64 }{
+		"the state precedes the log": {2, 1, 3, 5},
+		"the log leads to the state": {4, 1, 3, 5},
+		"the log ends at the state":  {5, 1, 3, 5},
+		"another term":               {4, 2, 0, 0},
+		"the log ends too early":     {6, 2, 0, 0},
+	} {
+		l, err := OpenLog(settings.Config{Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		if err := l.StoreLogs([]*raft.Log{{Index: 3, Term: 1}, {Index: 4, Term: 1}, {Index: 5, Term: 1}}); err != nil {
+			t.Fatal(err)
+		}
+		_, err = l.dropUnconfirmed(c.applied, c.term, 5)
+		if first, last, _ := Bounds(l); err != nil || first != c.first || last != c.last {
+			t.Errorf("%s: entries %d to %d remain, %v, want %d to %d", name, first, last, err, c.first, c.last)
+		}
 	}
 }
