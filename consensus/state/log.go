@@ -131,7 +131,9 @@ func (l *statusLog) useGeneration(b *store.Batch, generation uint64, statement *
 	if held, _ := l.stagedTree(); changes && held.Size() == 0 && l.next != nil && l.next.sweep > 0 {
 		l.clear(b)
 	}
-	l.generation = generation
+	if l.generation = generation; generation == 0 {
+		l.compaction = nil // as after a restart; an empty log may have adopted a later statement
+	}
 }
 
 // rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it are set aside. If the log never

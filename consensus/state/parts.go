@@ -159,7 +159,11 @@ func EachLeaf(r store.Reader, code trust.Province, generation, from, to uint64, 
 		return nil
 	}
 	var first, end uint64 // consecutive positions, which one scan reads
-	err := scan(r, store.MarkKey(code, generation, from), store.MarkKey(code, generation, to), func(_ []byte, k *mark) (err error) {
+	err := scan(r, store.MarkKey(code, generation, from), store.MarkKey(code, generation, to), func(key []byte, k *mark) (err error) {
+		if string(key) != string(store.MarkKey(code, generation, from)) {
+			return fmt.Errorf("the database lacks the mark of leaf %d of %s", from, code)
+		}
+		from++
 		if k.Position != end || end-first == marksAhead {
 			err = joinParts(r, code, first, end, f)
 			first = k.Position

@@ -151,7 +151,7 @@ func TestDroppedPositionsAreNotShared(t *testing.T) {
 	b := r.all[0].store.NewBatch()
 	defer b.Drop()
 	raw := consensustest.Must(leafAt(b, l.code, 0))
-	if _, _, err := l.readLeaves([][]byte{raw}, 0, logEnd{}, 0, later); !strings.Contains(fmt.Sprint(err), "compaction dropped") {
+	if _, _, err := l.readLeaves([][]byte{raw}, 1, 0, logEnd{}, 0, later); !strings.Contains(fmt.Sprint(err), "compaction dropped") {
 		t.Errorf("readLeaves(a dropped position) = %v, want a refusal", err)
 	}
 	if err := l.truncate(b, 0); err != nil {
@@ -210,5 +210,41 @@ func TestSurveyAgreesWithLookUps(t *testing.T) {
 	}
 	if want := len(subjects) + 4; err != nil || len(seen) != want {
 		t.Errorf("Continue() = %v after %d subjects, want %d", err, len(seen), want)
+	}
+}
+
+// A survey that skipped a leaf would omit its revocations from an offline pack.
+func TestMissingMarkIsAnError(t *testing.T) {
+	for index := range uint64(3) {
+		r := newReplicas(t, 1, 2)
+		b := r.all[0].store.NewBatch()
+		b.Delete(store.MarkKey(consensustest.Own, 0, index))
+		if err := b.Commit(); err != nil {
+			t.Fatal(err)
+		}
+		v, p := r.read()
+		if NewSurvey(p).Continue(v, p, func(_, _ int) error { return nil }, func([]statuslog.Entry) {}) == nil {
+			t.Errorf("Continue() without mark %d succeeds, want an error", index)
+		}
+	}
+}
+
+// An empty log has adopted a statement, and then a peer that lags sends generation 0. The statement must neither reject nor hide those
+// leaves: a node that restarts does not load it.
+func TestEmptyLogReturnsToFirstGeneration(t *testing.T) {
+	r := newReplicas(t, 1, 4)
+	d := consensustest.Must(compaction.Read(r.plan(nil).Raw))
+	v, p := r.read()
+	leaves := consensustest.Must(Leaves(v, p.Code, 0, 0, p.Log.Size, 1<<20))
+	l := &r.all[0].provinces[p.Code].log
+	b := r.all[0].store.NewBatch()
+	defer b.Drop()
+	for name, raws := range map[string][][]byte{"kept": leaves[4:], "dropped": leaves[:4]} {
+		if err := l.restart(b, d, false); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.stage(b, &StageLeaves{Leaves: raws}, 0, later); err != nil || l.generation != 0 || l.compaction != nil {
+			t.Errorf("stage(%s leaves) = %v, generation %d, statement in force: %v; want generation 0 without one", name, err, l.generation, l.compaction != nil)
+		}
 	}
 }

@@ -50,7 +50,7 @@ func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust
 	if len(raws) == 0 {
 		return nil
 	}
-	leaves, end, err := l.readLeaves(raws, base.Size(), end, notBefore, until)
+	leaves, end, err := l.readLeaves(raws, c.Generation, base.Size(), end, notBefore, until)
 	if err != nil {
 		return err
 	}

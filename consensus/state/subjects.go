@@ -96,7 +96,7 @@ func (s *Survey) Continue(v store.Reader, p *registry.Province, pay func(sequent
 		}
 		s.keysRead = true
 	}
-	return EachLeaf(v, p.Code, p.Log.Generation, s.index, s.size, func(raw []byte) error {
+	err := EachLeaf(v, p.Code, p.Log.Generation, s.index, s.size, func(raw []byte) error {
 		leaf, signed, err := readLeaf(raw)
 		if err != nil {
 			return fault(err)
@@ -115,6 +115,10 @@ func (s *Survey) Continue(v store.Reader, p *registry.Province, pay func(sequent
 		}
 		return nil
 	})
+	if err == nil && s.index != s.size {
+		return fmt.Errorf("the database has %d leaves of %s, want %d", s.index, p.Code, s.size)
+	}
+	return err
 }
 
 func (s *Survey) readKeys(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {

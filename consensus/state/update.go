@@ -149,7 +149,7 @@ func (l *statusLog) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Documen
 		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", l.code, c.From, base.Size())
 	}
 	raws := c.Leaves[min(uint64(len(c.Leaves)), base.Size()-c.From):]
-	leaves, end, err := l.readLeaves(raws, base.Size(), end, notBefore, h.Issued)
+	leaves, end, err := l.readLeaves(raws, c.Generation, base.Size(), end, notBefore, h.Issued)
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +169,7 @@ func (l *statusLog) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Documen
 
 // readLeaves parses the leaves from index from on, which follow end. Positions must rise but may have gaps. Times must not fall and
 // must be between notBefore and until.
-func (l *statusLog) readLeaves(raws [][]byte, from uint64, end logEnd, notBefore, until trust.Time) ([]newLeaf, logEnd, error) {
+func (l *statusLog) readLeaves(raws [][]byte, generation, from uint64, end logEnd, notBefore, until trust.Time) ([]newLeaf, logEnd, error) {
 	last := end
 	end.Recorded = max(end.Recorded, notBefore)
 	var leaves []newLeaf
@@ -182,7 +182,7 @@ func (l *statusLog) readLeaves(raws [][]byte, from uint64, end logEnd, notBefore
 		switch {
 		case leaf.Position < end.Position:
 			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s says position %d, want at least %d", index, l.code, leaf.Position, end.Position)
-		case dropped(l.compaction, leaf.Position): // the sweep would delete it
+		case generation > 0 && dropped(l.compaction, leaf.Position): // the sweep would delete it
 			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s says position %d, which its compaction dropped", index, l.code, leaf.Position)
 		case leaf.Recorded < end.Recorded:
 			return nil, end, trust.Refuse(trust.Rollback, "leaf %d of %s recorded %s, want not before %s", index, l.code, leaf.Recorded, end.Recorded)
