@@ -50,7 +50,7 @@ func (a *Adopter) appendBatch(ctx context.Context, in *Input) (_ state.Reply, er
 		}
 		return &state.AppendBatches{Now: a.cfg.Now(), Batches: [][]byte{verified.Raw()}}, nil
 	}
-	return a.cfg.Backlog.Do(ctx, backlog.Signed(s), func() (state.Reply, error) { return a.cfg.Write(ctx, verify) })
+	return a.cfg.Backlog.Do(ctx, backlog.Signed(s), func(ctx context.Context) (state.Reply, error) { return a.cfg.Write(ctx, verify) })
 }
 
 // CheckBatch runs the leader's checks on a batch that the leader has signed with the operator key.

@@ -17,7 +17,7 @@ import (
 const (
 	// maxWait is how long a write waits for admission.
 	maxWait = 3 * time.Second
-	// maxWaiting and maxWaitingBytes bound the waiting writes of each rank.
+	// maxWaiting and maxWaitingBytes bound the waiting writes of each rank. An authority's first one may wait up to twice these bounds.
 	maxWaiting      = 256
 	maxWaitingBytes = 4 << 20
 	// pollInterval is how often the gate reads the confirmations while it has a backlog.
@@ -30,6 +30,7 @@ type Gate struct {
 
 	mu      sync.Mutex
 	window  window
+	turns   turns
 	queue   []*ticket // writes that had to wait, in order of arrival; an admitted one remains until it is logged
 	polled  time.Time
 	polling bool // a timer is set
@@ -50,11 +51,15 @@ func (t *ticket) follows(u *ticket) bool {
 
 // New returns a Gate. progress must not block.
 func New(progress func() Progress) *Gate {
-	return &Gate{progress: progress, window: window{small: map[string]int{}}}
+	return &Gate{progress: progress, window: window{small: map[string]int{}, logged: map[place]bool{}}}
 }
 
 // Do calls commit once w is admitted, and returns its results. If w is not admitted in time, Do returns state.ErrBusy.
-func (g *Gate) Do(ctx context.Context, w Write, commit func() (state.Reply, error)) (reply state.Reply, err error) {
+// commit gets the deadline of ctx but not its cancellation: a writer that hangs up would otherwise log events that are never counted.
+func (g *Gate) Do(ctx context.Context, w Write, commit func(context.Context) (state.Reply, error)) (reply state.Reply, err error) {
+	if err := ctx.Err(); err != nil {
+		return reply, fmt.Errorf("%w: %v", state.ErrBusy, err)
+	}
 	t := &ticket{Write: w, ready: make(chan struct{})}
 	if g.enter(t) {
 		select {
@@ -66,7 +71,10 @@ func (g *Gate) Do(ctx context.Context, w Write, commit func() (state.Reply, erro
 	defer func() { g.leave(t, reply.Receipts) }()
 	select {
 	case <-t.ready:
-		return commit()
+		deadline, _ := ctx.Deadline()
+		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), cmp.Or(deadline, time.Now().Add(expiry)))
+		defer cancel()
+		return commit(ctx)
 	default:
 		return reply, fmt.Errorf("%w: earlier status changes have not yet reached the other nodes and provinces", state.ErrBusy)
 	}
@@ -80,13 +88,16 @@ func (g *Gate) enter(t *ticket) (queued bool) {
 	if g.tryAdmit(t) { // waiting writes do not fit, or they would have been admitted
 		return false
 	}
-	writes, bytes := 0, 0
+	writes, bytes, room := 0, 0, 2
 	for _, u := range g.queue {
 		if u.rank() == t.rank() && u.admitted.IsZero() {
 			writes, bytes = writes+1, bytes+u.bytes
+			if u.authority == t.authority {
+				room = 1
+			}
 		}
 	}
-	if writes >= maxWaiting || bytes >= maxWaitingBytes {
+	if writes >= room*maxWaiting || bytes >= room*maxWaitingBytes {
 		return false
 	}
 	g.queue = append(g.queue, t)
@@ -100,6 +111,7 @@ func (g *Gate) tryAdmit(t *ticket) bool {
 	g.window.count(t.Write, 1)
 	g.window.committing += t.bytes
 	t.admitted = time.Now()
+	g.turns.admitted(t.Write)
 	close(t.ready)
 	return true
 }
@@ -112,11 +124,10 @@ func (g *Gate) leave(t *ticket, receipts []state.Receipt) {
 	n := &g.window
 	if t.admitted.IsZero() {
 		g.refused++
+		g.turns.refused(t.Write)
 	} else {
 		n.committing -= t.bytes
-		if len(receipts) > 0 && n.progress.Provinces > 0 && receipts[0].Leaf >= n.progress.Size {
-			n.flights = append(n.flights, flight{t.Write, receipts[0].Leaf, t.admitted})
-		} else {
+		if len(receipts) == 0 || !n.await(flight{t.Write, place{receipts[0].Leaf, receipts[0].First}, t.admitted}) {
 			n.count(t.Write, -1)
 		}
 	}
@@ -124,22 +135,23 @@ func (g *Gate) leave(t *ticket, receipts []state.Receipt) {
 	g.keepPolling()
 }
 
-// release admits the waiting writes that fit, by rank and then by arrival. A write that must follow earlier batches of its authority
+// release admits the waiting writes that fit, in the order of their turns. A write that must follow earlier batches of its authority
 // gives its turn to the first of them.
 func (g *Gate) release() {
-	for rank := range ranks {
-		for _, t := range g.queue {
-			if t.rank() != rank || !t.admitted.IsZero() || !g.window.fits(t.Write) {
-				continue
+	blocked := func(t *ticket) bool { return !t.admitted.IsZero() || !g.window.fits(t.Write) }
+	next := slices.DeleteFunc(slices.Clone(g.queue), blocked)
+	g.turns.sort(next)
+	for _, t := range next {
+		if blocked(t) {
+			continue
+		}
+		for _, u := range g.queue {
+			if t.follows(u) {
+				t = u
 			}
-			for _, u := range g.queue {
-				if t.follows(u) {
-					t = u
-				}
-			}
-			if t.admitted.IsZero() {
-				g.tryAdmit(t)
-			}
+		}
+		if t.admitted.IsZero() {
+			g.tryAdmit(t)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (f *fixture) locked(fn func()) {
 }
 
 func (f *fixture) write(w Write) error {
-	_, err := f.Do(context.Background(), w, func() (r state.Reply, _ error) {
+	_, err := f.Do(context.Background(), w, func(context.Context) (r state.Reply, _ error) {
 		f.locked(func() { r.Receipts, f.log = []state.Receipt{{Leaf: uint64(len(f.log))}}, append(f.log, w) })
 		return r, nil
 	})
@@ -106,7 +106,7 @@ func TestOnlyNewLeavesCount(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.p.Size = 1
 		f.write(bulk) // as if repeated
-		f.Do(t.Context(), bulk, func() (state.Reply, error) { return state.Reply{}, state.ErrNoLeader })
+		f.Do(t.Context(), bulk, func(context.Context) (state.Reply, error) { return state.Reply{}, state.ErrNoLeader })
 		time.Sleep(time.Second)
 		if s := f.Status(); s != (Status{Limit: sharedBytes / 32}) {
 			t.Errorf("status = %+v, want no backlog and the least limit", s)
@@ -118,7 +118,7 @@ func TestSlowRaft(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.p.Provinces = 0
 		for range 50 {
-			go f.Do(t.Context(), bulk, func() (state.Reply, error) {
+			go f.Do(t.Context(), bulk, func(context.Context) (state.Reply, error) {
 				<-t.Context().Done()
 				return state.Reply{}, nil
 			})
@@ -159,6 +159,74 @@ func TestTwiceTheCapacity(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			if s := f.Status(); s.Bytes+s.Waiting != 0 || writes-s.Refused < writes/4 {
 				t.Errorf("batches of %d: status %+v, want no backlog and half of the capacity used", events, s)
+			}
+		})
+	}
+}
+
+// One authority keeps the queue full, and the window takes one large write each second.
+func TestGreedyAuthority(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		greedy, other Write
+		attempts      int
+	}{
+		{"large revocations", bulk, batch("a", 1, 9, revoked), 1},
+		{"small revocations", batch("bulk", 0, 1, revoked), batch("a", 1, 9, revoked), 1},
+		{"another change", bulk, batch("a", 1, 9, valid), 5},
+	} {
+		run(t, func(t *testing.T, f *fixture) {
+			done := make(chan error, 1)
+			go func() {
+				time.Sleep(time.Second / 2)
+				err := f.write(c.other)
+				for i := 1; i < c.attempts && err != nil; i++ {
+					err = f.write(c.other)
+				}
+				done <- err
+			}()
+			for len(done) == 0 {
+				for range 300 {
+					go f.write(c.greedy)
+				}
+				time.Sleep(time.Second)
+				f.locked(func() { f.p.Generation++ })
+			}
+			if err := <-done; err != nil {
+				t.Errorf("%s: the other authority got %v, want nil", c.name, err)
+			}
+			time.Sleep(maxWait)
+		})
+	}
+}
+
+func TestWriteCountsOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		firsts  []uint32
+		hangsUp bool
+		want    int
+	}{
+		"repeated":         {[]uint32{0, 0, 0}, false, 1},
+		"in a shared leaf": {[]uint32{0, 9}, false, 2},
+		"writer hangs up":  {[]uint32{0}, true, 1},
+	} {
+		run(t, func(t *testing.T, f *fixture) {
+			w := batch("a", 0, 9, revoked)
+			request, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			for _, first := range c.firsts {
+				f.Do(request, w, func(ctx context.Context) (state.Reply, error) {
+					if c.hangsUp {
+						cancel()
+					}
+					if ctx.Err() != nil {
+						return state.Reply{}, state.ErrUnknownOutcome
+					}
+					return state.Reply{Receipts: []state.Receipt{{First: first}}}, nil
+				})
+			}
+			if got := f.Status().Bytes; got != c.want*w.bytes {
+				t.Errorf("%s: backlog of %d bytes, want %d", name, got, c.want*w.bytes)
 			}
 		})
 	}

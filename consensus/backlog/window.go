@@ -24,10 +24,16 @@ type Progress struct {
 	Provinces           int    // that take part; 0: confirmations limit nothing
 }
 
+// A place identifies a logged write by its first event.
+type place struct {
+	leaf  uint64
+	first uint32
+}
+
 // A flight is a logged write that awaits its confirmation.
 type flight struct {
 	Write
-	leaf     uint64
+	place
 	admitted time.Time
 }
 
@@ -42,9 +48,10 @@ type delivery struct {
 type window struct {
 	progress   Progress
 	flights    []flight
-	deliveries []delivery // within the horizon
-	delivered  int        // their bytes
-	late       bool       // the last delivery took longer than the horizon
+	logged     map[place]bool // of the flights
+	deliveries []delivery     // within the horizon
+	delivered  int            // their bytes
+	late       bool           // the last delivery took longer than the horizon
 
 	bytes      int            // admitted and unconfirmed
 	committing int            // of these, not yet logged
@@ -83,6 +90,16 @@ func (n *window) count(w Write, sign int) {
 	}
 }
 
+// await adds f and reports whether it needs a confirmation. A repetition does not: it costs the receivers nothing, and would widen the
+// window beyond what they can adopt.
+func (n *window) await(f flight) bool {
+	if n.progress.Provinces == 0 || f.leaf < n.progress.Size || n.logged[f.place] {
+		return false
+	}
+	n.flights, n.logged[f.place] = append(n.flights, f), true
+	return true
+}
+
 // advance removes the writes that are confirmed or expired. A new session or generation renumbers the leaves and removes all.
 func (n *window) advance(p Progress, now time.Time) {
 	reset := p.Provinces == 0 || p.Session != n.progress.Session || p.Generation != n.progress.Generation
@@ -98,6 +115,7 @@ func (n *window) advance(p Progress, now time.Time) {
 			d.delay = max(d.delay, age)
 		}
 		n.count(f.Write, -1)
+		delete(n.logged, f.place)
 		return true
 	})
 	if d.bytes > 0 {

@@ -42,13 +42,12 @@ func Unsigned(authority string, events []statuslog.Event) Write {
 	return w
 }
 
-// The ranks of writes. The lowest is admitted first.
+// The ranks of writes. See turns.sort for their order.
 const (
 	smallRevocation = iota
 	bulkRevocation
 	smallOther
 	bulkOther
-	ranks
 )
 
 func (w Write) rank() int {

@@ -68,7 +68,7 @@ func (o *Operator) Append(ctx context.Context, authority, key string, events []s
 		name: "operator " + authority, width: 1, maxItems: statuslog.MaxEvents, maxBytes: maxMergedBytes / 2,
 		flush: func(all []*write) { o.flush(authority, partsOf(all)) },
 	}
-	return o.backlog.Do(ctx, backlog.Unsigned(authority, events), func() (state.Reply, error) { return o.proposer.queue.do(ctx, l, w) })
+	return o.backlog.Do(ctx, backlog.Unsigned(authority, events), func(ctx context.Context) (state.Reply, error) { return o.proposer.queue.do(ctx, l, w) })
 }
 
 // A part is the share of a batch under one idempotency key. All its writes have the same events.
