@@ -3,6 +3,7 @@ package federation
 import (
 	"bytes"
 	"context"
+	"maps"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
 )
 
 func TestProgress(t *testing.T) {
@@ -90,5 +92,16 @@ func TestPieceStopsHalfway(t *testing.T) {
 			later(time.Second)
 			w.holds(zj, sh)
 		})
+	}
+}
+
+func TestHostedHeadsTakeTurns(t *testing.T) {
+	heads := map[trust.Province]*head.Document{sh: {}, zj: {}, gd: {}}
+	p, to := new(pusher), new(target)
+	for i, want := range []trust.Province{sh, zj, gd, sh} {
+		to.waiting = maps.Clone(heads)
+		if p.next(to) != heads[want] {
+			t.Errorf("push %d is not the head of %s", i, want)
+		}
 	}
 }

@@ -41,6 +41,7 @@ type target struct {
 	has     map[trust.Province]estimate
 	marks   map[trust.Province][]mark // in ascending order of size
 	owing   time.Time                 // when the first head after its last confirmation was queued; zero: none
+	last    trust.Province            // of the head that was dequeued last
 	running bool
 }
 
@@ -118,17 +119,20 @@ func (p *pusher) run(t *target) {
 	}
 }
 
-// next dequeues a head. If there is none, it marks the target as idle and returns nil.
+// next dequeues a head. The own and the hosted provinces take turns, because a busy one always has a new head.
+// If there is none, it marks the target as idle and returns nil.
 func (p *pusher) next(t *target) *head.Document {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, code := range slices.Sorted(maps.Keys(t.waiting)) {
-		doc := t.waiting[code]
-		delete(t.waiting, code)
-		return doc
+	codes := slices.Sorted(maps.Keys(t.waiting))
+	if len(codes) == 0 {
+		t.running = false
+		return nil
 	}
-	t.running = false
-	return nil
+	t.last = codes[max(0, slices.IndexFunc(codes, func(code trust.Province) bool { return code > t.last }))]
+	doc := t.waiting[t.last]
+	delete(t.waiting, t.last)
+	return doc
 }
 
 // putBack queues doc again unless a newer head is waiting.
