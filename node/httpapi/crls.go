@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -69,7 +70,7 @@ func (h *eventHandler) importCRL(c *call) error {
 		return err
 	}
 	defer reading.Close()
-	events, resp, err := h.planCRL(reading, crl, c.principal.Authority)
+	events, resp, err := h.planCRL(reading, crl, c.principal.Authority, maxCRLEvents)
 	if err != nil {
 		return err
 	}
@@ -78,14 +79,21 @@ func (h *eventHandler) importCRL(c *call) error {
 		for i := range events {
 			resp.Events[i] = eventOf(&events[i])
 		}
-	} else if resp.Receipts, err = h.appendCRL(c.r.Context(), c.principal.Authority, events); err != nil {
+		return c.writeJSON(resp)
+	}
+	receipts, err := h.appendCRL(c.r.Context(), c.principal.Authority, events)
+	if errors.Is(err, consensus.ErrBusy) && len(receipts) > 0 { // busy means that nothing changed, so report the appended part
+		_, resp, err = h.planCRL(reading, crl, c.principal.Authority, len(receipts)*statuslog.MaxEvents)
+	}
+	if err != nil {
 		return err
 	}
+	resp.Receipts = receipts
 	return c.writeJSON(resp)
 }
 
-// planCRL compares the CRL with the authority's events in reading.
-func (h *eventHandler) planCRL(reading *consensus.Reading, crl *certs.CRL, authority string) ([]statuslog.Event, *CRLImport, error) {
+// planCRL compares the CRL with the authority's events in reading, and returns at most limit missing events.
+func (h *eventHandler) planCRL(reading *consensus.Reading, crl *certs.CRL, authority string, limit int) ([]statuslog.Event, *CRLImport, error) {
 	own := reading.View.Provinces[h.province]
 	if reading.View.National == nil || own == nil || own.List == nil {
 		return nil, nil, trust.Refuse(trust.NotReady, "%s has no trust list yet", h.province)
@@ -96,7 +104,7 @@ func (h *eventHandler) planCRL(reading *consensus.Reading, crl *certs.CRL, autho
 	if err != nil {
 		return nil, nil, err
 	}
-	p, err := in.Plan(log, maxCRLEvents)
+	p, err := in.Plan(log, limit)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -109,7 +117,7 @@ func (h *eventHandler) planCRL(reading *consensus.Reading, crl *certs.CRL, autho
 }
 
 // appendCRL has the cluster sign and append the events in order, so that the crl event is last. Idempotency keys prevent duplicates
-// after an unknown outcome. After a crash, importing the same CRL again appends the rest.
+// after an unknown outcome. After a crash, importing the same CRL again appends the rest. An error comes with the earlier receipts.
 func (h *eventHandler) appendCRL(ctx context.Context, authority string, events []statuslog.Event) ([]Receipt, error) {
 	receipts := []Receipt{}
 	for batch := range slices.Chunk(events, statuslog.MaxEvents) {
@@ -117,7 +125,7 @@ func (h *eventHandler) appendCRL(ctx context.Context, authority string, events [
 		receipt, err := h.statusLog.AppendOnce(ctx, authority, keyOf(batch), batch)
 		cancel()
 		if err != nil {
-			return nil, err
+			return receipts, err
 		}
 		receipts = append(receipts, receiptOf(receipt))
 	}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/x509/pkix"
 	"encoding/binary"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -36,7 +38,7 @@ func TestImportCRL(t *testing.T) {
 	f := w.front(t)
 	now := trust.TimeOf(time.Now())
 	var entries []certs.RevokedEntry
-	for i := range 3 * statuslog.MaxEvents {
+	for i := range 4 * statuslog.MaxEvents {
 		entries = append(entries, certs.RevokedEntry{SerialDER: serialOf(i), Revoked: now - 1000, Reason: certs.KeyCompromise})
 	}
 	for i := range statuslog.MaxEvents + 10 { // more events than fit in one batch
@@ -44,6 +46,13 @@ func TestImportCRL(t *testing.T) {
 	}
 	first := w.crlRequest(t, crls, w.operatedToken, crl(5, now-100, entries...))
 	var a CRLImport
+	busy := w.frontWith(t, func(c *Config) { c.StatusLog = &busyLog{c.StatusLog, 1} })
+	if read(t, busy.send(first), &a); a.Complete || a.New != statuslog.MaxEvents || len(a.Receipts) != 1 {
+		t.Fatalf("busy after one batch: complete %v, %d new, %d receipts, want that batch", a.Complete, a.New, len(a.Receipts))
+	}
+	if got := busy.send(first).Code; got != http.StatusServiceUnavailable {
+		t.Fatalf("busy without progress: status %d, want 503", got)
+	}
 	read(t, f.send(first), &a)
 	if a.Complete || a.New != maxCRLEvents || len(a.Receipts) != 4 || a.Entries != len(entries) || len(a.Events) != 0 || a.Number != "5" {
 		t.Fatalf("first answer: complete %v, %d new, %d receipts, %d entries", a.Complete, a.New, len(a.Receipts), a.Entries)
@@ -140,4 +149,17 @@ func foreignCRL(t *testing.T, now trust.Time) []byte {
 	ca := certs.Template{CommonName: "foreign CA", CA: true, PathLen: -1, NotBefore: now - 1000, NotAfter: now + 1000}
 	der := must[[]byte](t)(certs.SelfSigned(rand.Reader, ca, key))
 	return must[[]byte](t)(certs.MakeCRL(certs.CRLTemplate{ThisUpdate: now, NextUpdate: now + 500}, must[*certs.Certificate](t)(certs.Parse(der)), key))
+}
+
+// A busyLog accepts a number of writes and is then busy.
+type busyLog struct {
+	StatusLog
+	room int
+}
+
+func (l *busyLog) AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error) {
+	if l.room--; l.room < 0 {
+		return consensus.Receipt{}, consensus.ErrBusy
+	}
+	return l.StatusLog.AppendOnce(ctx, authority, key, events)
 }
