@@ -48,10 +48,11 @@ type OverloadReport struct {
 type Overload struct {
 	Provinces int     `json:"provinces"`
 	Capacity  float64 `json:"capacity_events_per_s"` // accepted from writers that never pause, after a third of their time
-	Offered   float64 `json:"offered_events_per_s"`
+	Offered   float64 `json:"offered_events_per_s"`  // the writers' schedule; what is not accepted waits at the writers
 	Accepted  float64 `json:"accepted_events_per_s"`
 	Cores     float64 `json:"busy_cores"` // CPU time over the time of the overload
 	Busy      int64   `json:"busy_responses"`
+	Wait      float64 `json:"batch_wait_max_ms"` // from the first attempt to the receipt or the end of the load
 	Samples   int     `json:"samples"`
 	Before    float64 `json:"everywhere_p50_ms_before"`
 	P50       float64 `json:"everywhere_p50_ms_overloaded"`
@@ -95,6 +96,7 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	r.Capacity = max(1, round(float64(l.writer.events.Swap(0)-early.Load())/(o.Duration*2/3).Seconds(), 0))
 	r.Offered = 2 * r.Capacity
 	l.busy.Store(0)
+	l.longest = 0
 
 	o.Progress(fmt.Sprintf("offering %.0f events per second", r.Offered))
 	var took latencies
@@ -107,6 +109,7 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	err = l.run(ctx, loadingIssuer+floodWriters, o.Duration, r.Offered) // the first writers do not know whether their last batch counted
 	r.Cores = round((cpuTime()-cpu).Seconds()/o.Duration.Seconds(), 2)
 	r.Accepted, r.Busy = round(float64(l.writer.events.Load())/o.Duration.Seconds(), 0), l.busy.Load()
+	r.Wait = float64(l.longest.Milliseconds())
 	err = cmp.Or(err, waitDrained(ctx, f))
 	r.Drained = round(time.Since(end).Seconds(), 1)
 	if err := cmp.Or(err, probes.Wait(), localnet.Sleep(ctx, calmWithin-time.Since(end))); err != nil {
@@ -204,6 +207,9 @@ type flood struct {
 	batch  int
 	writer writer
 	busy   atomic.Int64
+
+	mu      sync.Mutex
+	longest time.Duration // that one batch was being sent
 }
 
 // run offers rate events per second nationwide for d, or as many as possible if rate is 0, starting with the authority at index first.
@@ -235,6 +241,11 @@ func (l *flood) run(ctx context.Context, first int, d time.Duration, rate float6
 // send repeats a batch immediately after busy, as the least considerate client would.
 func (l *flood) send(ctx context.Context, to *client.Client, a *trusttest.Authority) error {
 	signed := a.NextBatch(revocations(l.writer.reserve(l.batch), l.batch)...)
+	defer func(start time.Time) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.longest = max(l.longest, time.Since(start))
+	}(time.Now())
 	for {
 		_, err := to.PushBatch(ctx, a.Token, signed)
 		switch {
@@ -260,11 +271,12 @@ func (r *OverloadReport) Print(w io.Writer) {
 	}
 	line("provinces", func(o *Overload) any { return o.Provinces })
 	line("capacity, events per second", func(o *Overload) any { return o.Capacity })
-	line("  offered", func(o *Overload) any { return o.Offered })
+	line("  offered (scheduled; the excess waits at the writers)", func(o *Overload) any { return o.Offered })
 	line("  accepted", func(o *Overload) any { return o.Accepted })
 	line(fmt.Sprintf("cores in use, of %d", cores()), func(o *Overload) any { return o.Cores })
 	line("busy responses", func(o *Overload) any { return o.Busy })
-	line("revocations timed under overload", func(o *Overload) any { return o.Samples })
+	line("longest wait of a batch of the load, ms", func(o *Overload) any { return o.Wait })
+	line("single revocations timed under overload", func(o *Overload) any { return o.Samples })
 	line("  from the request until invalid everywhere, p50, ms", func(o *Overload) any { return o.P50 })
 	line("  the slowest (aim: 10000)", func(o *Overload) any { return o.Max })
 	line("from the end of the load until all are in sync, s (aim: 10)", func(o *Overload) any { return o.Drained })
