@@ -114,15 +114,29 @@ func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	return d, err
 }
 
-func open(disk vfs.FS, path string, want Identity) (*Dir, error) {
+// ReadIdentity returns the identity of any node's directory. The error wraps ErrWrong if the directory has another format.
+func ReadIdentity(disk vfs.FS, path string) (have Identity, _ error) {
 	raw, err := store.ReadFile(disk, disk.PathJoin(path, identityFile), maxIdentity)
 	if err != nil {
-		return nil, fmt.Errorf("reading the identity of the data directory: %w", err)
+		return have, fmt.Errorf("reading the identity of the data directory: %w", err)
 	}
-	var have Identity
 	if err := strictjson.Unmarshal(raw, &have); err != nil {
-		return nil, fmt.Errorf("%w: %s in %s: %v; restore the file, or start this node with an empty directory under a new id",
+		return have, fmt.Errorf("%w: %s in %s: %v; restore the file, or start this node with an empty directory under a new id",
 			ErrWrong, identityFile, path, err)
+	}
+	if have.Format != identityFormat {
+		return have, fmt.Errorf("%w: %s has format %d, want %d; start it with the version of hutong that wrote it, or join this node to the cluster "+
+			"under a new id with an empty directory (`hutong province add-node`, `hutong cluster join`); if no node has the new format, "+
+			"start all with empty directories, and they fetch the published data from other provinces (docs/backup.md, \"Data of an older format\")",
+			ErrWrong, path, have.Format, identityFormat)
+	}
+	return have, nil
+}
+
+func open(disk vfs.FS, path string, want Identity) (*Dir, error) {
+	have, err := ReadIdentity(disk, path)
+	if err != nil {
+		return nil, err
 	}
 	if err := have.check(want, path); err != nil {
 		return nil, err
@@ -152,11 +166,6 @@ func checkNotInterrupted(dir string, disk vfs.FS) error {
 func (have Identity) check(want Identity, dir string) error {
 	const remedy = "correct the configuration, or name another directory"
 	switch {
-	case have.Format != identityFormat:
-		return fmt.Errorf("%w: %s has format %d, want %d; start it with the version of hutong that wrote it, or join this node to the cluster "+
-			"under a new id with an empty directory (`hutong province add-node`, `hutong cluster join`); if no node has the new format, "+
-			"start all with empty directories, and they fetch the published data from other provinces (docs/backup.md, \"Data of an older format\")",
-			ErrWrong, dir, have.Format, identityFormat)
 	case have.Province != want.Province:
 		return fmt.Errorf("%w: %s belongs to province %s, want %s; %s", ErrWrong, dir, have.Province, want.Province, remedy)
 	case have.Pin != want.Pin:

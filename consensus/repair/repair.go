@@ -68,7 +68,11 @@ func readState[T any](cfg settings.Config, f func(*store.Store) (T, error)) (v T
 }
 
 // CompactLog releases the free space in the Raft log. It returns the errors of raftlog.Compact, a StopError for a damaged log, or ErrRunning.
+// It returns datadir.ErrWrong for a directory of another format, whose log would seem damaged.
 func CompactLog(dir string) (sizes raftlog.Sizes, err error) {
+	if _, err := datadir.ReadIdentity(store.Disk, dir); err != nil {
+		return sizes, err
+	}
 	lock, err := store.Lock(store.Disk, filepath.Join(dir, "state"))
 	if err == nil {
 		sizes, err = raftlog.Compact(replica.LogFile(dir))
