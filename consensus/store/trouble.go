@@ -2,6 +2,7 @@ package store
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -41,8 +42,16 @@ func (t *troubles) note(f func(*Trouble)) {
 	f(&t.now)
 }
 
+// Pebble retries a compaction of a damaged table at once, which would occupy a core and flood the log until the process has stopped.
+// After some reports, each read of damaged data is therefore delayed.
+const (
+	promptDamages = 16
+	damagePause   = 200 * time.Millisecond
+)
+
 // listenerOf counts and logs Pebble's events and forwards background errors and corruption.
 func listenerOf(s *Store) *pebble.EventListener {
+	var damages atomic.Int64
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
 			s.troubles.note(func(t *Trouble) {
@@ -59,6 +68,9 @@ func listenerOf(s *Store) *pebble.EventListener {
 			s.cfg.Logger.Error("a file of the state is damaged", "error", err)
 			if s.cfg.Damaged != nil {
 				s.cfg.Damaged(err)
+			}
+			if damages.Add(1) > promptDamages {
+				time.Sleep(damagePause)
 			}
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
