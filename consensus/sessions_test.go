@@ -105,7 +105,7 @@ func TestNewSessionWithAnotherLogStops(t *testing.T) {
 		if _, err := m.AppendBatch(t.Context(), p.Batch(1, consensustest.Revoked("a"))); err != nil {
 			t.Fatal(err)
 		}
-		before := logOf(m, own)
+		before := logOf(c.published(), own)
 		c.newSession(own, national.LogState{Size: 1, Root: trust.Digest{9}})
 		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
 			t.Fatal(err)
