@@ -1,0 +1,113 @@
+package words
+
+import (
+	"embed"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+//go:embed zh/*.txt
+var files embed.FS
+
+// An Entry is one text in both languages. Both are format strings of package fmt with the same arguments.
+type Entry struct {
+	EN, ZH string
+	Place  string // file:line
+}
+
+// Entries returns the catalogue. It leaves out malformed entries and returns an error for each.
+func Entries() (all []Entry, faults []error) {
+	names, _ := fs.Glob(files, "zh/*.txt") // fails only for a malformed pattern
+	for _, name := range names {
+		text, _ := files.ReadFile(name) // embedded
+		entries, bad := parse(name, string(text))
+		all, faults = append(all, entries...), append(faults, bad...)
+	}
+	return all, faults
+}
+
+func parse(name, text string) (entries []Entry, faults []error) {
+	lines := strings.Split(text+"\n", "\n")
+	for i := 0; i < len(lines); i++ {
+		if lines[i] == "" || lines[i][0] == '#' {
+			continue
+		}
+		place := name + ":" + strconv.Itoa(i+1)
+		en, isEN := strings.CutPrefix(lines[i], "en ")
+		zh, isZH := strings.CutPrefix(lines[i+1], "zh ")
+		if !isEN || !isZH {
+			faults = append(faults, fmt.Errorf("%s: want a line that starts with en, then one that starts with zh", place))
+			continue
+		}
+		i++
+		e := Entry{Key(en), strings.TrimSpace(zh), place}
+		if e.EN == "" || e.ZH == "" || !slices.Equal(parseFormat(e.EN).arguments(), parseFormat(e.ZH).arguments()) {
+			faults = append(faults, fmt.Errorf("%s: want two texts with the same verbs", place))
+			continue
+		}
+		entries = append(entries, e)
+	}
+	return entries, faults
+}
+
+// Key returns text as the catalogue spells it: trimmed, with single spaces.
+func Key(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// Paragraphs splits a help text into the units that the catalogue holds. Empty and indented lines stand alone; others are joined.
+func Paragraphs(text string) (parts []string) {
+	open := false
+	for line := range strings.SplitSeq(text, "\n") {
+		flush := line != "" && line[0] != ' ' && line[0] != '\t'
+		if open && flush {
+			parts[len(parts)-1] += " " + line
+		} else {
+			parts = append(parts, line)
+		}
+		open = flush
+	}
+	return parts
+}
+
+// A format is a parsed format string. Each verb stands between two literals.
+type format struct {
+	literals []string
+	verbs    []verb
+}
+
+type verb struct {
+	argument int // from 1
+	letter   byte
+}
+
+var verbSyntax = regexp.MustCompile(`%%|%[-+#0-9.]*(?:\[([0-9]+)\][-+#0-9.]*)?[a-zA-Z]`)
+
+func parseFormat(text string) (f format) {
+	from, argument := 0, 0
+	literal := func(to int) { f.literals = append(f.literals, strings.ReplaceAll(text[from:to], "%%", "%")) }
+	for _, m := range verbSyntax.FindAllStringSubmatchIndex(text, -1) {
+		letter := text[m[1]-1]
+		switch letter {
+		case '%':
+			continue
+		case 'v', 'w':
+			letter = 's'
+		}
+		argument++
+		if m[2] >= 0 {
+			argument, _ = strconv.Atoi(text[m[2]:m[3]]) // an overflow yields a number that no argument has
+		}
+		literal(m[0])
+		f.verbs, from = append(f.verbs, verb{argument, letter}), m[1]
+	}
+	literal(len(text))
+	return f
+}
+
+// arguments returns the distinct verbs in the order of their arguments.
+func (f format) arguments() []verb {
+	return slices.Compact(slices.SortedStableFunc(slices.Values(f.verbs), func(a, b verb) int { return a.argument - b.argument }))
+}
