@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/hutong-project/hutong/cmd/internal/help"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -26,7 +27,8 @@ import (
 
 func main() {
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	if command().ExecuteContext(ctx) != nil {
+	if c, err := command().ExecuteContextC(ctx); err != nil {
+		fmt.Fprintln(os.Stderr, "hutong-kafka:", help.Language(c).Say(err.Error()))
 		os.Exit(1)
 	}
 }
@@ -41,9 +43,10 @@ type options struct {
 func command() *cobra.Command {
 	var o options
 	c := &cobra.Command{
-		Use: "hutong-kafka PROVINCE...", Short: "Copy status changes into a Kafka topic 将状态变更转发到 Kafka",
-		Args: cobra.MinimumNArgs(1), SilenceUsage: true, RunE: o.run,
+		Use: "hutong-kafka PROVINCE...", Short: "Copy status changes into a Kafka topic",
+		Args: cobra.MinimumNArgs(1), SilenceUsage: true, SilenceErrors: true, RunE: o.run,
 	}
+	help.Install(c)
 	f := c.Flags()
 	f.StringVar(&o.node, "node", "", "address of a node, or of its cluster's load balancer")
 	f.StringVar(&o.tokenFile, "token-file", "", "file with an access token of the node")
@@ -69,7 +72,7 @@ func (o *options) run(c *cobra.Command, args []string) (err error) {
 		}
 		provinces = append(provinces, code)
 	}
-	b := bridge{dir: o.dir, topic: o.topic, log: slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))}
+	b := bridge{dir: o.dir, topic: o.topic, log: slog.New(help.Language(c).Log(slog.NewTextHandler(c.ErrOrStderr(), nil)))}
 	b.token, err = readSecret(o.tokenFile)
 	if err := errors.Join(err, os.MkdirAll(o.dir, 0o700)); err != nil {
 		return err

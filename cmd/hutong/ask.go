@@ -98,14 +98,14 @@ func askIdentity() *cobra.Command {
 // emitAnswer prints an answer and returns its exit code.
 func emitAnswer(c *cobra.Command, a httpapi.Answer) error {
 	err := emit(c, a, func(w io.Writer) {
-		fmt.Fprintf(w, "%s: %s\n%s\n", cmp.Or(string(a.Match), a.Reason, string(a.Outcome)), a.ZH, a.EN)
+		fmt.Fprintf(verbatim(w), "%s: %s\n%s\n", cmp.Or(string(a.Match), a.Reason, string(a.Outcome)), a.ZH, a.EN)
 		if a.Status != "" {
-			fmt.Fprintln(w, "status", a.Status)
+			fmt.Fprintf(w, "status %s\n", a.Status)
 		}
 		for _, name := range slices.Sorted(maps.Keys(a.Fields)) {
-			fmt.Fprintf(w, "  %q: %q\n", name, a.Fields[name]) // quoted, because another province wrote them
+			fmt.Fprintf(verbatim(w), "  %q: %q\n", name, a.Fields[name]) // quoted, because another province wrote them
 		}
-		fmt.Fprintln(w, "question", a.ID)
+		fmt.Fprintf(w, "question %s\n", a.ID)
 	})
 	switch {
 	case err != nil:

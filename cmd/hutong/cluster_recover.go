@@ -35,7 +35,7 @@ signs nothing until it has asked the other provinces what it had published.`
 	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
 	exactlyOne(c, "inspect", "lost")
 	return withStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
-		log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelError}))
+		log := commandLog(c, slog.LevelError)
 		if inspect {
 			found, err := node.Inspect(cfg, log)
 			if err != nil {
@@ -73,7 +73,7 @@ version of hutong that they run. The command copies the state on which a majorit
 node named by --from. The node keeps its Raft log, its vote and its id.`
 	c.Flags().StringVar(&from, "from", "", "id of the node with the correct state, if no majority agrees")
 	return withStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
-		done, err := node.Resync(c.Context(), cfg, from, slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelError})))
+		done, err := node.Resync(c.Context(), cfg, from, commandLog(c, slog.LevelError))
 		if err != nil {
 			return err
 		}

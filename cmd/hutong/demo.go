@@ -34,7 +34,7 @@ All files are in one temporary directory, which is removed at the end.`
 		}
 		err = demo.Run(c.Context(), demo.Options{Binary: binary, JSON: lines, Serve: serve, Keep: keep, Out: c.OutOrStdout()})
 		if errors.Is(err, demo.ErrDiffers) {
-			fmt.Fprintln(c.ErrOrStderr(), "hutong:", err)
+			fmt.Fprintln(stderr(c), "hutong:", err)
 			return resultError(exitRefused)
 		}
 		return err

@@ -45,7 +45,7 @@ func printFederation(w io.Writer, s *httpapi.FederationState) {
 	if s.Contested {
 		contested = ", CONTESTED by a second list of this number"
 	}
-	fmt.Fprintf(w, "national list %d, %s, next update %s%s\n", s.National.Sequence, s.National.Freshness, s.National.NextUpdate, contested)
+	fmt.Fprintf(w, "national list %d, %s, next update %s%s\n", s.National.Sequence, localize(w, s.National.Freshness), s.National.NextUpdate, contested)
 	var t table
 	t.row("province", "standing", "head", "age", "lag", "generation/size", "from")
 	for _, p := range s.Provinces {

@@ -12,7 +12,6 @@ import (
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/courier"
 	"github.com/hutong-project/hutong/node/guest"
-	"github.com/hutong-project/hutong/node/loglimit"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -35,7 +34,7 @@ func guestCommand() *cobra.Command {
 		}
 		cfg := guest.Config{
 			Own: p.Code, National: p.National, Platform: courier.Platform(*platform),
-			Logger: slog.New(loglimit.New(slog.NewJSONHandler(c.ErrOrStderr(), nil))),
+			Logger: serviceLog(c, slog.LevelInfo),
 		}
 		for _, text := range *askers {
 			code, err := trust.ParseProvince(text)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -17,6 +18,30 @@ func TestHelp(t *testing.T) {
 				t.Errorf("%s --%s: %s", c.CommandPath(), f.Name, f.Usage)
 			}
 		})
+		for _, sub := range c.Commands() {
+			walk(sub)
+		}
+	}
+	walk(rootCommand())
+}
+
+// Each line of each help has Chinese, unless it is a command line.
+func TestHelpInChinese(t *testing.T) {
+	translated := regexp.MustCompile(`\p{Han}|^\s*(hutong |$)`)
+	var walk func(c *cobra.Command)
+	walk = func(c *cobra.Command) {
+		var out strings.Builder
+		root := rootCommand()
+		root.SetOut(&out)
+		root.SetArgs(append(strings.Fields(c.CommandPath())[1:], "--lang", "zh", "--help"))
+		if err := root.Execute(); err != nil || out.Len() == 0 {
+			t.Fatalf("%s has no help: %v", c.CommandPath(), err)
+		}
+		for line := range strings.Lines(out.String()) {
+			if !translated.MatchString(line) || strings.Contains(line, " the ") {
+				t.Errorf("%s: %s", c.CommandPath(), line)
+			}
+		}
 		for _, sub := range c.Commands() {
 			walk(sub)
 		}

@@ -119,7 +119,7 @@ func confirm(c *cobra.Command, yes bool, question string) error {
 			return errUnconfirmed
 		}
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "%s [y/N] ", question)
+	fmt.Fprintf(c.ErrOrStderr(), "%s [y/N] ", localize(stderr(c), question))
 	answer, err := bufio.NewReader(io.LimitReader(c.InOrStdin(), 100)).ReadString('\n')
 	if err != nil { // the null device looks like a terminal
 		fmt.Fprintln(c.ErrOrStderr())

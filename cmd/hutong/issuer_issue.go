@@ -89,7 +89,7 @@ func issuerIssue() *cobra.Command {
 			}
 		}
 		out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, claims.Place}
-		return emit(c, out, func(w io.Writer) { fmt.Fprintln(w, text) })
+		return emit(c, out, func(w io.Writer) { fmt.Fprintln(verbatim(w), text) })
 	})
 }
 

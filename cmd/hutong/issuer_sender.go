@@ -44,7 +44,7 @@ func withSender(c *cobra.Command, action func(s *sender, args []string) error) *
 		if err != nil {
 			return err
 		}
-		s := &sender{authority: a, operator: *operator, notices: c.ErrOrStderr(), address: *address, tokenFile: *tokenFile}
+		s := &sender{authority: a, operator: *operator, notices: stderr(c), address: *address, tokenFile: *tokenFile}
 		err = action(s, args)
 		if s.node != nil {
 			s.node.Close()

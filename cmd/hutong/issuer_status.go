@@ -68,13 +68,13 @@ func issuerStatus() *cobra.Command {
 func sendFile(c *cobra.Command, file *bulk.File, receipt *bulk.Receipt, receiptFile string, to pusher) error {
 	out := bulkOutput{Events: receipt.Header.Events, Repeated: file.Repeated, Resumed: receipt.Done, Receipt: receiptFile}
 	if out.Resumed > 0 {
-		fmt.Fprintf(c.ErrOrStderr(), "%d of %d events already have a receipt\n", out.Resumed, out.Events)
+		fmt.Fprintf(stderr(c), "%d of %d events already have a receipt\n", out.Resumed, out.Events)
 	}
 	err := bulk.Send(c.Context(), file, receipt, to, func(r *bulk.Receipt) {
-		fmt.Fprintf(c.ErrOrStderr(), "%d of %d events, batch %d at position %d\n", r.Done, r.Header.Events, r.Batches, r.Last.Receipt.Position)
+		fmt.Fprintf(stderr(c), "%d of %d events, batch %d at position %d\n", r.Done, r.Header.Events, r.Batches, r.Last.Receipt.Position)
 	})
 	if err != nil {
-		fmt.Fprintf(c.ErrOrStderr(), "%d of %d events have a receipt; run the same command to resume\n", receipt.Done, out.Events)
+		fmt.Fprintf(stderr(c), "%d of %d events have a receipt; run the same command to resume\n", receipt.Done, out.Events)
 		return err
 	}
 	out.Batches = receipt.Batches

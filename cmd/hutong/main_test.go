@@ -29,6 +29,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	os.Setenv("HUTONG_LANG", "en")
 	testscript.Main(m, map[string]func(){"hutong": main, "node-tomorrow": nodeTomorrow})
 }
 
@@ -46,7 +47,12 @@ func setup(env *testscript.Env) error {
 	env.Setenv("BOUNCYCASTLE", bouncyCastle)
 	examples, err := filepath.Abs("../../docs/examples")
 	env.Setenv("EXAMPLES", examples)
-	return err
+	return errors.Join(err, english(env))
+}
+
+func english(env *testscript.Env) error {
+	env.Setenv("HUTONG_LANG", "en")
+	return nil
 }
 
 // bouncyCastle is where Debian's libbcprov-java puts the library that docs/examples/java uses.

@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
-	"github.com/hutong-project/hutong/node/loglimit"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -71,7 +70,7 @@ stopped on a full disk. The node recreates the file once there is space.`
 		if err := level.UnmarshalText([]byte(cfg.Log.Level)); err != nil {
 			return err
 		}
-		log := slog.New(loglimit.New(slog.NewJSONHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: &level}))).With("node", cfg.Node)
+		log := serviceLog(c, &level).With("node", cfg.Node)
 		ctx, stop := context.WithCancel(c.Context())
 		defer stop()
 		return node.Run(ctx, cfg, log, reload(ctx, file, hangup, &level, log))

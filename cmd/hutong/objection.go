@@ -88,10 +88,11 @@ func printObjections(w io.Writer, page objections.ObjectionPage) {
 }
 
 func printObjection(w io.Writer, o objections.Objection) {
-	fmt.Fprintf(w, "objection %s\n%s  %s\n%s\n%s: %s\n", o.ID, o.ZH, o.EN, o.Claim.Identifier, o.Claim.Item, o.Claim.Ground)
+	fmt.Fprintf(w, "objection %s\n", o.ID)
+	fmt.Fprintf(verbatim(w), "%s  %s\n%s\n%s: %s\n", o.ZH, o.EN, o.Claim.Identifier, o.Claim.Item, o.Claim.Ground)
 	var rows table
 	for _, step := range o.Steps {
-		rows.row(step.Time.String(), string(step.State), step.Note, step.Successor)
+		rows.data(localize(w, step.Time.String()), string(step.State), step.Note, step.Successor)
 	}
 	rows.print(w)
 	fmt.Fprintln(w, objectionDeadline(o))

@@ -3,9 +3,8 @@ package main
 import (
 	"fmt"
 	"io"
-	"regexp"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +17,7 @@ const screen = 80
 // emit prints v as one JSON object with -o json. Otherwise it calls table.
 func emit(c *cobra.Command, v any, table func(w io.Writer)) error {
 	if !wantsJSON(c) {
-		table(localTimes{c.OutOrStdout()})
+		table(stdout(c))
 		return nil
 	}
 	text, err := strictjson.Marshal(v)
@@ -31,14 +30,26 @@ func emit(c *cobra.Command, v any, table func(w io.Writer)) error {
 
 // A table prints rows in columns; the last column is wrapped so that lines fit the screen.
 type table struct {
-	rows [][]string
+	rows   [][]string
+	asData []int // indexes of the rows that are not translated
 }
 
 func (t *table) row(cells ...string) { t.rows = append(t.rows, cells) }
 
+// data adds a row that others wrote, such as a claim. It is printed unchanged.
+func (t *table) data(cells ...string) {
+	t.asData = append(t.asData, len(t.rows))
+	t.row(cells...)
+}
+
 func (t *table) print(w io.Writer) {
 	var widths []int
-	for _, row := range t.rows {
+	for n, row := range t.rows {
+		if !slices.Contains(t.asData, n) {
+			for i := range row {
+				row[i] = localize(w, row[i])
+			}
+		}
 		for i, cell := range row[:len(row)-1] {
 			if i == len(widths) {
 				widths = append(widths, 0)
@@ -59,50 +70,33 @@ func (t *table) print(w io.Writer) {
 			}
 			line.WriteString(part)
 		}
-		fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
+		fmt.Fprintln(verbatim(w), strings.TrimRight(line.String(), " "))
 	}
 }
 
 // indented wraps text to the screen and indents every line.
 func indented(w io.Writer, spaces int, text string) {
-	for _, line := range wrap(text, screen-spaces) {
-		fmt.Fprintln(w, strings.Repeat(" ", spaces)+line)
+	for _, line := range wrap(localize(w, text), screen-spaces) {
+		fmt.Fprintln(verbatim(w), strings.Repeat(" ", spaces)+line)
 	}
 }
 
 // hanging is like indented, with a hanging indent.
 func hanging(w io.Writer, spaces int, text string) {
-	for i, line := range wrap(text, screen-spaces-4) {
+	for i, line := range wrap(localize(w, text), screen-spaces-4) {
 		if i > 0 {
 			line = "    " + line
 		}
-		fmt.Fprintln(w, strings.Repeat(" ", spaces)+line)
+		fmt.Fprintln(verbatim(w), strings.Repeat(" ", spaces)+line)
 	}
 }
 
 // previewWriter returns the stream for previews: standard output, or standard error with -o json.
 func previewWriter(c *cobra.Command) io.Writer {
 	if wantsJSON(c) {
-		return localTimes{c.ErrOrStderr()}
+		return stderr(c)
 	}
-	return localTimes{c.OutOrStdout()}
-}
-
-// localTimes rewrites UTC times to the local zone, with their offset. A time must not span two writes.
-type localTimes struct{ w io.Writer }
-
-var utcTime = regexp.MustCompile(`\b[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z`)
-
-// Write implements io.Writer.
-func (l localTimes) Write(text []byte) (int, error) {
-	_, err := l.w.Write(utcTime.ReplaceAllFunc(text, func(utc []byte) []byte {
-		t, err := time.Parse(time.RFC3339, string(utc))
-		if err != nil {
-			return utc
-		}
-		return t.Local().AppendFormat(nil, time.RFC3339)
-	}))
-	return len(text), err
+	return stdout(c)
 }
 
 func wantsJSON(c *cobra.Command) bool { return c.Flag("output").Value.String() == "json" }

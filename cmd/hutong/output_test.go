@@ -112,3 +112,13 @@ func TestStatusFitsTheScreen(t *testing.T) {
 		}
 	}
 }
+
+func TestClaimsAreNotTranslated(t *testing.T) {
+	var b strings.Builder
+	printVerdict(localized{&b, "zh"}, &verdict.Verdict{Credential: &verdict.Credential{Face: []verdict.Claim{{Name: "address", Value: "no leader"}}}})
+	for _, want := range []string{"\n证照", "address  no leader"} {
+		if !strings.Contains(b.String(), want) {
+			t.Errorf("the table lacks %q:\n%s", want, &b)
+		}
+	}
+}

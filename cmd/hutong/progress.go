@@ -22,7 +22,7 @@ const (
 
 func newProgress(out io.Writer, size int64) *progress {
 	p := &progress{size: size}
-	if f, ok := out.(*os.File); ok {
+	if f, ok := verbatim(out).(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
 			p.out = out
 		}
@@ -36,11 +36,11 @@ func (p *progress) show(read int64, sum *batchSummary) {
 		return
 	}
 	p.last = time.Now()
-	fmt.Fprintf(p.out, "\r\x1b[K%s", p.line(read, sum))
+	fmt.Fprintf(verbatim(p.out), "\r\x1b[K%s", p.line(read, sum))
 }
 
 func (p *progress) line(read int64, sum *batchSummary) string {
-	text := fmt.Sprintf("%d results, %d not valid", sum.Lines, sum.Lines-sum.Valid)
+	text := localize(p.out, fmt.Sprintf("%d results, %d not valid", sum.Lines, sum.Lines-sum.Valid))
 	if p.size <= 0 {
 		return text
 	}

@@ -61,7 +61,7 @@ func TestQuickstart(t *testing.T) {
 			ts.Fatalf("the page shows\n%s\nthe command printed\n%s", want, got)
 		}
 	}
-	testscript.Run(t, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: commands})
+	testscript.Run(t, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: commands, Setup: english})
 }
 
 var (

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/help"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -28,7 +29,7 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 	root.SetErr(errs)
 	err := root.ExecuteContext(ctx)
 	if text := message(err); text != "" {
-		fmt.Fprintln(localTimes{errs}, "hutong:", text)
+		fmt.Fprintln(errs, "hutong:", localize(stderr(root), text))
 	}
 	return exitCode(err)
 }
@@ -37,6 +38,7 @@ func rootCommand() *cobra.Command {
 	root := group("hutong", "Verify electronic credentials of every province, and run a province's node",
 		nationalCommand(), provinceCommand(), issuerCommand(), holderCommand(), verifyCommand(), askCommand(), objectionCommand(), statusCommand(),
 		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), nodeCommand(), guestCommand(), storeCommand(), demoCommand(), versionCommand())
+	help.Install(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
 	flags := root.PersistentFlags()
 	output := flags.StringP("output", "o", "table", "table or json (one object on standard output)")

@@ -76,6 +76,7 @@ func TestServicePage(t *testing.T) {
 		t.Fatal(err)
 	}
 	testscript.Run(t, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
+		env.Setenv("HUTONG_LANG", "en")
 		// Stub out the commands that would change the machine.
 		bin := filepath.Join(env.WorkDir, "bin")
 		if err := os.Mkdir(bin, 0o700); err != nil {

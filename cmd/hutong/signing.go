@@ -85,7 +85,7 @@ func printProgress(w io.Writer, p *signing.Progress, nextStep string) {
 	}
 	fmt.Fprintf(w, "digest %s\n", p.Digest)
 	if p.Complete {
-		fmt.Fprintln(w, "complete:", nextStep)
+		fmt.Fprintf(w, "complete: %s\n", nextStep)
 	}
 }
 

@@ -151,7 +151,7 @@ and signs nothing until it has fetched its published data from the other provinc
 		}
 		defer snapshot.Close()
 		out := restoredOutput{File: args[0], DataDir: cfg.DataDir}
-		log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn}))
+		log := commandLog(c, slog.LevelWarn)
 		if out.Label, err = node.Restore(cfg, snapshot, how, log); err != nil {
 			return err
 		}

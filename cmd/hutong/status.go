@@ -60,7 +60,7 @@ func printNode(w io.Writer, n nodeStatus) {
 	leader := "no leader"
 	switch {
 	case s.Leading:
-		leader = "leading"
+		leader = localize(w, "leading")
 	case s.Leader != "":
 		leader = "led by " + s.Leader
 	}
@@ -92,7 +92,7 @@ func printNode(w io.Writer, n nodeStatus) {
 		fmt.Fprintln(w, "  no national list yet")
 		return
 	}
-	fmt.Fprintf(w, "  national list %d, %s, next update %s\n", s.National.Sequence, s.National.Freshness, s.National.NextUpdate)
+	fmt.Fprintf(w, "  national list %d, %s, next update %s\n", s.National.Sequence, localize(w, s.National.Freshness), s.National.NextUpdate)
 	var t table
 	t.row("  province", "state", "head", "age", "list", "anch", "log", "from")
 	for _, p := range s.Provinces {

@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/licences"
-	"github.com/hutong-project/hutong/node/loglimit"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
@@ -36,7 +35,7 @@ The subcommands need a stopped store. A running store accepts new files at POST 
 		if err != nil {
 			return err
 		}
-		return s.Serve(c.Context(), l, slog.New(loglimit.New(slog.NewJSONHandler(c.ErrOrStderr(), nil))))
+		return s.Serve(c.Context(), l, serviceLog(c, slog.LevelInfo))
 	})
 }
 

@@ -122,10 +122,10 @@ func (flags *verifyFlags) openCopy(c *cobra.Command) (*offline.Copy, error) {
 		return nil, fmt.Errorf("reading the registry from %s: %v", flags.registry, err) // not %w: see above
 	}
 	for _, why := range held.Refused {
-		fmt.Fprintf(c.ErrOrStderr(), "hutong: skipped in %s: %s\n", flags.registry, why)
+		fmt.Fprintf(stderr(c), "hutong: skipped in %s: %s\n", flags.registry, why)
 	}
 	if !held.Whole {
-		fmt.Fprintf(c.ErrOrStderr(), "hutong: %s is truncated and may lack provinces; export it again\n", flags.registry)
+		fmt.Fprintf(stderr(c), "hutong: %s is truncated and may lack provinces; export it again\n", flags.registry)
 	}
 	held.SubjectKeys, err = loadSubjectKeys(c, flags.subjectKeys)
 	return held, err
@@ -143,7 +143,7 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (judgeFunc, error) {
 			Now:    now(), Request: in,
 		})
 		if v.Has(verdict.SubjectKeyMissing) {
-			fmt.Fprintln(c.ErrOrStderr(), "hutong: an exported registry has no subject keys; pass the province's key with --subject-key, or ask a node")
+			fmt.Fprintln(stderr(c), "hutong: an exported registry has no subject keys; pass the province's key with --subject-key, or ask a node")
 		}
 		return v, nil
 	}, nil

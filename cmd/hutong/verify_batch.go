@@ -53,7 +53,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	}
 	defer responses.Close()
 	var sum batchSummary
-	progress := newProgress(c.ErrOrStderr(), size)
+	progress := newProgress(stderr(c), size)
 	out := bufio.NewWriter(c.OutOrStdout())
 	scan := bufio.NewScanner(responses)
 	scan.Buffer(make([]byte, 64<<10), maxResponseLine)
@@ -77,7 +77,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	if err := errors.Join(out.Flush(), c.Context().Err()); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
+	fmt.Fprintf(stderr(c), "%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
 	if err := scan.Err(); err != nil {
 		return fmt.Errorf("the response was interrupted after line %d: %v", sum.Lines, err)
 	}

@@ -16,18 +16,18 @@ func printVerdict(w io.Writer, v *verdict.Verdict) {
 	fmt.Fprintln(w, resultWords[v.Result])
 	for _, r := range v.Reasons {
 		indented(w, 2, fmt.Sprintf("%s: %s", r.Code, r.ZH))
-		indented(w, 4, r.EN)
+		indented(verbatim(w), 4, r.EN)
 		if r.Detail != "" {
 			indented(w, 4, r.Detail)
 		}
 		if r.Outcome != verdict.Passed {
 			indented(w, 4, "→ "+r.Advice.ZH)
-			indented(w, 4, "→ "+r.Advice.EN)
+			indented(verbatim(w), 4, "→ "+r.Advice.EN)
 		}
 	}
 	if since := v.DisputedSince; !since.IsZero() {
 		indented(w, 2, fmt.Sprintf("自 %s 起有异议，不影响核验结果", since))
-		indented(w, 2, fmt.Sprintf("Disputed since %s. This does not change the result.", since))
+		indented(verbatim(w), 2, fmt.Sprintf("Disputed since %s. This does not change the result.", since))
 	}
 	var about table
 	if c := v.Credential; c != nil {
@@ -41,14 +41,14 @@ func printVerdict(w io.Writer, v *verdict.Verdict) {
 		}
 		about.row("  validity", validity(c))
 		for _, claim := range c.Face {
-			about.row("  "+claim.Name, claim.Value)
+			about.data("  "+claim.Name, claim.Value)
 		}
 		for _, d := range c.Defects {
 			about.row("  note", d.Code+": "+d.Detail)
 		}
 	}
 	if i := v.Issuer; i != nil {
-		about.row("issuer", issuerName(i))
+		about.data(localize(w, "issuer"), issuerName(i))
 		about.row("  authority", fmt.Sprintf("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, i.Status))
 	}
 	if s := v.Successor; s != nil {
@@ -59,7 +59,7 @@ func printVerdict(w io.Writer, v *verdict.Verdict) {
 	about.print(w)
 	var steps table
 	for _, c := range v.Checks {
-		steps.row(fmt.Sprintf("  %d %s", c.Step, c.Name), stepWords[c.Step], string(c.Outcome), outcomeWords[c.Outcome], string(c.Code))
+		steps.data(fmt.Sprintf("  %d %s", c.Step, c.Name), stepWords[c.Step], string(c.Outcome), outcomeWords[c.Outcome], string(c.Code))
 	}
 	steps.print(w)
 }

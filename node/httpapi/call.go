@@ -39,7 +39,7 @@ func (c *call) serve(rt *route) {
 	if err != nil {
 		problem := loggedProblem(c.log, rt.pattern, err)
 		c.usage.failed(problem.Status)
-		writeProblem(c.w, problem)
+		writeProblem(c.w, c.r, problem)
 	}
 }
 

@@ -27,5 +27,5 @@ func (s *Server) forbid(w http.ResponseWriter, r *http.Request) {
 		s.console.Forbidden(w)
 		return
 	}
-	writeProblem(w, errAddressForbidden.Problem)
+	writeProblem(w, r, errAddressForbidden.Problem)
 }

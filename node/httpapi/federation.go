@@ -107,6 +107,7 @@ func (h *nodeHandler) federation(c *call) error {
 		}
 		f := federationProvince(v, p, sync[code], sync[p.Entry.Signer()], now, c.principal.Operator())
 		f.LogShrunk = logShrunk(p, h.shrinkLimit)
+		translate(c.w, c.r, &f.LastError)
 		state.Provinces = append(state.Provinces, f)
 	}
 	return c.writeJSON(state)

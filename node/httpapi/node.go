@@ -66,6 +66,9 @@ func (h *nodeHandler) state(c *call) error {
 	if h.certificate != nil {
 		state.CertificateExpires = trust.TimeOf(h.certificate.Expires())
 	}
+	for i := range state.Warnings {
+		translate(c.w, c.r, &state.Warnings[i])
+	}
 	return c.writeJSON(state)
 }
 

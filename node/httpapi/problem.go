@@ -160,7 +160,8 @@ func malformed(where string, err error) error {
 	return trust.Refuse(trust.Malformed, "%s", quoted.ReplaceAllString(text, "…"))
 }
 
-func writeProblem(w http.ResponseWriter, p Problem) {
+func writeProblem(w http.ResponseWriter, r *http.Request, p Problem) {
+	translate(w, r, &p.Title, &p.Detail)
 	body, err := strictjson.Marshal(p)
 	if err != nil {
 		http.Error(w, p.Title, p.Status)

@@ -29,6 +29,9 @@ func (h *nodeHandler) readyz(c *call) error {
 	v := h.source.view()
 	checks := h.checks(v)
 	c.w.Header().Set("Content-Type", plainText)
+	for i := range checks {
+		translate(c.w, c.r, &checks[i].failure)
+	}
 	result := "ready"
 	if slices.ContainsFunc(checks, func(c check) bool { return c.failure != "" }) {
 		result = "not ready"

@@ -165,7 +165,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if v := recover(); v != nil {
 			s.log.Error("handling a request: panic", "route", r.Pattern, "panic", v, "stack", string(debug.Stack()))
 			s.usage.failed(http.StatusInternalServerError)
-			writeProblem(w, errInternal.Problem)
+			writeProblem(w, r, errInternal.Problem)
 		}
 	}()
 	r = s.proxies.Resolve(r)
@@ -176,12 +176,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case http.StatusTooManyRequests:
 		s.usage.failed(http.StatusTooManyRequests)
 		if s.sharing == nil || !s.sharing.Throttle(w, r) {
-			writeProblem(w, errRateLimited.Problem)
+			writeProblem(w, r, errRateLimited.Problem)
 		}
 	default:
 		authorized, err := s.handlers.session.asBearer(r)
 		if err != nil {
-			writeProblem(w, loggedProblem(s.log, "session", err))
+			writeProblem(w, r, loggedProblem(s.log, "session", err))
 			return
 		}
 		if token := bearerToken(authorized); token != "" {

@@ -1,5 +1,7 @@
 // Calls the node's HTTP API (docs/http-api.md).
 
+import { language } from "./text.js";
+
 /** A failed request. status is 0 if no complete response came. problem is the RFC 9457 body, or {}. */
 export class APIError extends Error {
   constructor(status, problem = {}) {
@@ -17,6 +19,7 @@ export async function api(path, { json, timeout, send = fetch, ...init } = {}) {
   if (json !== undefined) {
     init = { method: "POST", ...init, body: JSON.stringify(json), headers: { "Content-Type": "application/json", ...init.headers } };
   }
+  init.headers = { "Accept-Language": language, ...init.headers };
   if (timeout) init.signal = AbortSignal.timeout(timeout);
   let response;
   try {

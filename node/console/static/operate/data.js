@@ -2,6 +2,7 @@
 
 import { api } from "../lib/api.js";
 import { authorized } from "../lib/session.js";
+import { language } from "../lib/text.js";
 
 /** Calls the API as the signed-in operator. */
 export const ask = (path, options) => api(`/v1/${path}`, { send: authorized, ...options });
@@ -13,7 +14,7 @@ export async function signedList(path) {
 }
 
 async function failedChecks() {
-  const response = await fetch("/readyz?verbose", { signal: AbortSignal.timeout(10_000) });
+  const response = await fetch("/readyz?verbose", { headers: { "Accept-Language": language }, signal: AbortSignal.timeout(10_000) });
   const text = await response.text();
   if (!text.endsWith("ready\n")) throw new Error(`HTTP ${response.status}`);
   return [...text.matchAll(/^\[-\] ([\w-]+): (.*)$/gm)].map(([, name, detail]) => ({ name, detail }));

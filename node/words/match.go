@@ -1,0 +1,220 @@
+package words
+
+import (
+	"strings"
+	"sync"
+)
+
+// The limits of one translation, since a text may come from a peer. What exceeds them stays English.
+const (
+	maxLine  = 2048 // bytes
+	maxSteps = 20_000
+	lineCost = 200 // steps
+)
+
+// A pattern with fewer letters than this, such as "%s of %s", could match any sentence.
+const distinctive = 12
+
+// separators join the parts of a message.
+var separators = map[string]string{": ": "：", "; ": "；", ", ": "，"}
+
+type pattern struct {
+	en, zh  format
+	longest string // literal
+	letters int
+}
+
+type index struct {
+	fixed    map[string]string
+	patterns []*pattern
+}
+
+var catalogue = sync.OnceValue(func() *index {
+	entries, _ := Entries() // TestCatalogue reports the faults
+	return newIndex(entries)
+})
+
+func newIndex(entries []Entry) *index {
+	x := &index{fixed: map[string]string{}}
+	for _, e := range entries {
+		p := &pattern{en: parseFormat(e.EN), zh: parseFormat(e.ZH)}
+		for _, literal := range p.en.literals {
+			p.letters += letters(literal)
+			if len(literal) > len(p.longest) {
+				p.longest = literal
+			}
+		}
+		switch {
+		case e.EN == e.ZH:
+		case len(p.en.verbs) == 0:
+			x.fixed[p.longest] = p.zh.literals[0]
+		case p.longest != "":
+			x.patterns = append(x.patterns, p)
+		}
+	}
+	return x
+}
+
+func letters(s string) (n int) {
+	for _, r := range s {
+		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' {
+			n++
+		}
+	}
+	return n
+}
+
+func (x *index) translate(text string) string {
+	var out strings.Builder
+	s := search{index: x, steps: maxSteps}
+	for line := range strings.Lines(text) {
+		core, key := strings.TrimSpace(line), Key(line)
+		zh, ok := x.fixed[key]
+		if !ok {
+			best := s.line(core)
+			if key != core {
+				best.consider(s.line(key))
+			}
+			zh = best.text
+		}
+		out.WriteString(strings.Replace(line, core, zh, 1))
+	}
+	return out.String()
+}
+
+// A reading is one way to translate a text. The one that accounts for most letters wins.
+type reading struct {
+	text    string
+	letters int
+}
+
+func (r *reading) consider(other reading) {
+	if other.letters > r.letters {
+		*r = other
+	}
+}
+
+type search struct {
+	*index
+	steps      int        // left
+	candidates []*pattern // for the current line
+	seen       map[string]reading
+}
+
+func (s *search) line(text string) reading {
+	if len(text) > maxLine || s.steps <= 0 || !strings.Contains(text, " ") {
+		return reading{text: text}
+	}
+	s.steps -= lineCost + len(text)
+	s.candidates, s.seen = nil, map[string]reading{}
+	for _, p := range s.patterns {
+		if strings.Contains(text, p.longest) {
+			s.candidates = append(s.candidates, p)
+		}
+	}
+	return s.read(text)
+}
+
+// read translates a part of a line. A single word stays as it is, because it may be a file, an id or a code.
+func (s *search) read(text string) reading {
+	best := reading{text: text}
+	if !strings.Contains(text, " ") {
+		return best
+	}
+	if zh, ok := s.fixed[text]; ok {
+		return reading{zh, letters(text)}
+	}
+	if r, ok := s.seen[text]; ok {
+		return r
+	}
+	s.steps -= 1 + (len(text)+len(s.candidates))/16
+	for _, p := range s.candidates {
+		if rest, ok := strings.CutPrefix(text, p.en.literals[0]); ok && strings.HasSuffix(rest, p.en.literals[len(p.en.verbs)]) {
+			s.match(p, rest, nil, &best)
+		}
+	}
+	for i := 0; i+2 < len(text) && s.steps > 0; i++ {
+		if text[i+1] != ' ' || separators[text[i:i+2]] == "" || !balanced(text[:i]) {
+			continue
+		}
+		s.steps--
+		left, rest := reading{text: separators[text[:2]]}, text[2:]
+		if i > 0 { // the separator stays with the rest, since an entry may start with one
+			left, rest = s.read(text[:i]), text[i:]
+		}
+		right := s.read(rest)
+		best.consider(reading{left.text + right.text, left.letters + right.letters})
+	}
+	s.seen[text] = best
+	return best
+}
+
+// match tries each way to divide rest among the verbs of p that have no argument yet.
+func (s *search) match(p *pattern, rest string, args []string, best *reading) {
+	n := len(args)
+	if n == len(p.en.verbs) {
+		if rest == "" {
+			best.consider(s.fill(p, args))
+		}
+		return
+	}
+	next, end := p.en.literals[n+1], 0
+	if n == len(p.en.verbs)-1 {
+		end = max(0, len(rest)-len(next))
+	}
+	for ; end <= len(rest) && s.steps > 0; end++ {
+		skip := strings.Index(rest[end:], next)
+		if skip < 0 {
+			return
+		}
+		end += skip
+		if next == "" && end < len(rest) && !strings.ContainsRune(" ,;:", rune(rest[end])) {
+			continue // adjacent verbs do not divide a word
+		}
+		s.steps--
+		if p.en.fits(n, rest[:end]) {
+			s.match(p, rest[end+len(next):], append(args, rest[:end]), best)
+		}
+	}
+}
+
+// fits reports whether verb n can have printed arg.
+func (f format) fits(n int, arg string) bool {
+	switch f.verbs[n].letter {
+	case 'd', 'f':
+		return arg != "" && strings.Trim(arg, "0123456789+-. []") == ""
+	case 'q':
+		return balanced(arg) && strings.IndexAny(arg, `"'[…`) == 0
+	}
+	return balanced(arg) && (f.isClause(n) || !strings.Contains(arg, ": ") && !strings.Contains(arg, "; "))
+}
+
+// isClause reports whether punctuation sets verb n off from the sentence, so that it can hold a whole message.
+func (f format) isClause(n int) bool {
+	before, after := strings.TrimSpace(f.literals[n]), strings.TrimSpace(f.literals[n+1])
+	return (before == "" || strings.ContainsAny(before[len(before)-1:], ":;,(]")) && (after == "" || strings.ContainsAny(after[:1], ":;,.()"))
+}
+
+// balanced reports whether text ends outside quotation marks. Quoted text is data.
+func balanced(text string) bool { return (strings.Count(text, `"`)-strings.Count(text, `\"`))%2 == 0 }
+
+// fill returns the Chinese of p with the translated arguments, or the zero reading if the match is accidental.
+func (s *search) fill(p *pattern, args []string) reading {
+	out, values := reading{p.zh.literals[0], p.letters}, map[verb]string{}
+	for n, v := range p.en.verbs {
+		r := reading{text: args[n]}
+		if v.letter == 's' {
+			r = s.read(args[n])
+			unknownProse := strings.Count(args[n], " ") > 1 && r.letters == 0 && letters(args[n]) > len(args[n])/2
+			if unknownProse && p.letters < distinctive && !p.en.isClause(n) {
+				return reading{}
+			}
+		}
+		values[v] = r.text
+		out.letters += r.letters
+	}
+	for n, v := range p.zh.verbs {
+		out.text += values[v] + p.zh.literals[n+1]
+	}
+	return out
+}

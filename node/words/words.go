@@ -1,0 +1,55 @@
+// Package words translates the program's English texts into Chinese.
+//
+// The source has English only. The catalogue in zh/ pairs each format string with its Chinese, and finished text is matched against those
+// formats just before a person reads it. That also works for a message from another node, and keeps language out of replicated state.
+// Text without an entry stays English. See docs/languages.md.
+package words
+
+import (
+	"cmp"
+	"strings"
+)
+
+// A Language is ZH or EN.
+type Language string
+
+// The languages.
+const (
+	ZH Language = "zh"
+	EN Language = "en"
+)
+
+// Variable is the environment variable that overrides the locale.
+const Variable = "HUTONG_LANG"
+
+// Choose returns the language of an environment: English for an English, C or POSIX locale, and Chinese for any other or none.
+func Choose(getenv func(string) string) Language {
+	switch primary(cmp.Or(getenv(Variable), getenv("LC_ALL"), getenv("LC_MESSAGES"), getenv("LANG"))) {
+	case "en", "c", "posix":
+		return EN
+	}
+	return ZH
+}
+
+// Accepted returns Chinese if it comes first in an Accept-Language header, and otherwise English.
+func Accepted(header string) Language {
+	if primary(header) == "zh" {
+		return ZH
+	}
+	return EN
+}
+
+func primary(locale string) string {
+	return strings.ToLower(locale[:strings.IndexAny(locale+".", "._-@,; ")])
+}
+
+// Say returns English text in language l.
+func (l Language) Say(text string) string {
+	if l != ZH {
+		return text
+	}
+	return Chinese(text)
+}
+
+// Chinese translates text line by line and keeps the space around each line. It is safe for concurrent use, and its work is bounded.
+func Chinese(text string) string { return catalogue().translate(text) }
