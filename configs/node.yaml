@@ -75,6 +75,7 @@ api:
   # secondOfficer: true              # final status changes need a second officer, the same on all nodes: docs/console/issue.md
   # statusLists: https://status.example/v1/status-lists # public address of this route, the same on all nodes: docs/formats/status-list.md
   rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; perSecond 0: no limit
+  # drain: 5s                        # behind a load balancer: fail /readyz for this long before stopping (docs/upgrades.md)
   # sharing: {publicURL: "https://hutong.example"} # serve GB/T 36906 and CertShare: docs/sharing.md
   # HTTPS, proxies and single sign-on: docs/console/signin.md
   # tls: {certificate: api.crt, key: keys/api.key, selfSigned: [10.31.0.1]} # omit selfSigned if a CA issues the certificate

@@ -125,7 +125,16 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 	}
 	unwatch()
-	n.service.Stopping(stopWithin)
+	notice := time.Duration(n.cfg.API.Drain)
+	n.service.Stopping(notice + stopWithin)
+	if failure == nil && notice > 0 {
+		n.api.Drain()
+		select {
+		case <-time.After(notice):
+		case failure = <-ended:
+			running--
+		}
+	}
 	drain, stop := context.WithTimeout(context.WithoutCancel(ctx), drainWithin)
 	defer stop()
 	if err := n.api.Shutdown(drain); err != nil {

@@ -4,6 +4,7 @@ package datadir
 
 import (
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,7 +23,7 @@ import (
 
 const (
 	identityFile   = "identity.json"
-	identityFormat = 4 // of the whole directory; it changes whenever an older state can no longer be read
+	identityFormat = 4 // of the whole directory; lower ones predate the first release, and later changes raise Identity.Version
 	maxIdentity    = 4 << 10
 )
 
@@ -57,6 +58,9 @@ type Identity struct {
 	Met map[string]state.Incarnation `json:"met,omitempty"`
 	// Diverged is why the node stopped after it diverged from the majority. It cannot start before a resync.
 	Diverged string `json:"parted,omitempty"`
+	// Version is the highest cluster version that the node has seen in force; 0 means 1. In the argument of Claim and Load it is the
+	// highest that the caller supports.
+	Version uint64 `json:"clusterVersion,omitzero"`
 }
 
 // A Dir is this node's data directory. It is safe for concurrent use.
@@ -94,7 +98,7 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	if err := checkNotInterrupted(path, disk); err != nil {
 		return nil, err
 	}
-	want.Format = identityFormat
+	want.Format, want.Version = identityFormat, 0
 	rand.Read(want.Incarnation[:])
 	d = &Dir{disk: disk, path: path}
 	if err := d.write(want); err != nil {
@@ -114,11 +118,22 @@ func Load(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	return d, err
 }
 
-// ReadIdentity returns the identity of any node's directory. The error wraps ErrWrong if the directory has another format.
-func ReadIdentity(disk vfs.FS, path string) (have Identity, _ error) {
+// ReadIdentity returns the identity of any node's directory. The error wraps ErrWrong if the directory has another format, and
+// state.ErrNewer if it needs a later build.
+func ReadIdentity(disk vfs.FS, path string) (Identity, error) {
+	return readIdentity(disk, path, state.NewestClusterVersion)
+}
+
+func readIdentity(disk vfs.FS, path string, newest uint64) (have Identity, _ error) {
 	raw, err := store.ReadFile(disk, disk.PathJoin(path, identityFile), maxIdentity)
 	if err != nil {
 		return have, fmt.Errorf("reading the identity of the data directory: %w", err)
+	}
+	var later struct{ ClusterVersion uint64 } // a later version may have members that the strict parser rejects
+	if json.Unmarshal(raw, &later) == nil {
+		if err := state.CheckVersion(later.ClusterVersion, newest); err != nil {
+			return have, fmt.Errorf("%s: %w", path, err)
+		}
 	}
 	if err := strictjson.Unmarshal(raw, &have); err != nil {
 		return have, fmt.Errorf("%w: %s in %s: %v; restore the file, or start this node with an empty directory under a new id",
@@ -134,7 +149,7 @@ func ReadIdentity(disk vfs.FS, path string) (have Identity, _ error) {
 }
 
 func open(disk vfs.FS, path string, want Identity) (*Dir, error) {
-	have, err := ReadIdentity(disk, path)
+	have, err := readIdentity(disk, path, want.Version)
 	if err != nil {
 		return nil, err
 	}
@@ -188,6 +203,14 @@ func (d *Dir) Change(f func(*Identity)) error {
 	next := d.Identity()
 	f(&next)
 	return d.write(next)
+}
+
+// RaiseVersion durably records a cluster version, so that older builds reject the directory before they open another file.
+func (d *Dir) RaiseVersion(version uint64) error {
+	if version <= max(1, d.Identity().Version) {
+		return nil
+	}
+	return d.Change(func(id *Identity) { id.Version = version })
 }
 
 func (d *Dir) write(id Identity) error {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/consensus/state"
 )
 
 // Exit codes of a node that cannot continue, in the spirit of sysexits.h. docs/cli.md lists them.
@@ -17,6 +18,7 @@ const (
 	ExitTwin     = 80 // another process runs under this node's id
 	ExitDiverged = 81 // the node's state diverged from that of the majority
 	ExitNoFiles  = 82 // the process or the machine reached its limit of open files; a restart helps
+	ExitNewer    = 83 // the data directory or the cluster needs a newer release
 )
 
 // Remedies for disk failures. They are logged when the node stops and printed when it cannot start.
@@ -33,6 +35,8 @@ const (
 	RemedyDamaged = "check the disk (dmesg, smartctl), wipe this node and join it under a new id (docs/cluster.md, \"A node whose data is lost\"); " +
 		"nothing is lost while a majority of the nodes have their data"
 )
+
+const remedyNewer = "install the release that the other nodes run and start the node again; its data is intact (docs/upgrades.md)"
 
 // A StopError is the reason why a node stopped permanently or could not start.
 type StopError struct {
@@ -62,8 +66,12 @@ func stopFor(err error) *StopError {
 	return &StopError{ExitStorage, err, RemedyStorage}
 }
 
-// WithRemedy wraps err in a StopError if it reports a full disk, a damaged file or too many open files. Other errors are returned as they are.
+// WithRemedy wraps err in a StopError if it reports a full disk, a damaged file, too many open files or newer data. Other errors are
+// returned as they are.
 func WithRemedy(err error) error {
+	if errors.Is(err, state.ErrNewer) {
+		return &StopError{ExitNewer, err, remedyNewer}
+	}
 	if err != nil && (disk.IsFull(err) || disk.IsDamaged(err) || disk.IsOutOfFiles(err)) {
 		return stopFor(err)
 	}

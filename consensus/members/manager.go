@@ -70,6 +70,8 @@ func (m *Manager) Apply(ctx context.Context, c Change) error {
 		return m.node.Transfer(ctx, c.Member.ID)
 	case OpMove:
 		return m.move(ctx, c.Member.ID, c.Member.Address)
+	case OpFinalize:
+		return m.finalize(ctx)
 	case OpToken:
 		now := m.cfg.Now()
 		if c.Until <= now || c.Until > now.Add(MaxTokenLife) {

@@ -31,6 +31,7 @@ const (
 	OpTransfer Op = 5
 	OpToken    Op = 6
 	OpMove     Op = 7
+	OpFinalize Op = 8
 )
 
 // A Change is a membership request as it is sent to the leader.

@@ -68,6 +68,7 @@ func NewMonitor(cfg settings.Config, core *replica.Replica, p *peers.Node) *Moni
 		return m.ownReport(), core.Life().Usable()
 	})
 	calls.Handle(core.Calls().Table(), callHealth, func(context.Context, string, calls.Nothing) ([]NodeHealth, error) { return m.ownHealth(), nil })
+	calls.Handle(core.Calls().Table(), callVersion, func(context.Context, string, calls.Nothing) (uint64, error) { return cfg.NewestVersion(), nil })
 	return m
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/raftlog"
 	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 )
 
@@ -65,6 +66,20 @@ func readState[T any](cfg settings.Config, f func(*store.Store) (T, error)) (v T
 	}
 	v, err = f(s)
 	return v, errors.Join(err, s.Close())
+}
+
+// markVersion copies the cluster version of a state that was replaced to its directory. It fails if this build is too old for the state.
+func markVersion(cfg settings.Config, dir *datadir.Dir, s *store.Store) error {
+	v, err := s.View()
+	if err != nil {
+		return err
+	}
+	defer v.Close()
+	version, err := state.ClusterVersion(v)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.RaiseVersion(version), state.CheckVersion(version, cfg.NewestVersion()))
 }
 
 // CompactLog releases the free space in the Raft log. It returns the errors of raftlog.Compact, a StopError for a damaged log, or ErrRunning.

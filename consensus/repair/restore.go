@@ -96,7 +96,10 @@ func (how RestoreOptions) build(cfg settings.Config, file io.Reader, label backu
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(how.mark(cfg, s, label), s.Close()); err != nil {
+	if err = markVersion(cfg, dir, s); err == nil {
+		err = how.mark(cfg, s, label)
+	}
+	if err := errors.Join(err, s.Close()); err != nil {
 		return err
 	}
 	log, err := replica.OpenLog(cfg)

@@ -80,6 +80,9 @@ func Resync(ctx context.Context, cfg settings.Config, from string) (Resynced, er
 				return fmt.Errorf("copying the state of %s: %w", done.From, err)
 			}
 		}
+		if err := markVersion(cfg, dir, core.Store()); err != nil {
+			return err
+		}
 		if done.Entry, _, err = core.Store().Applied(); err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/agreement"
+	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/generations"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/reading"
@@ -29,7 +31,8 @@ type FSM struct {
 	snapshots *Snapshots
 	agreement *agreement.Agreement
 	maker     *generations.Maker
-	retention *retention // nil without Raft
+	retention *retention   // nil without Raft
+	dir       *datadir.Dir // nil in a replay
 
 	machine *state.Machine
 	view    *registry.View // as last published
@@ -44,6 +47,13 @@ func (f *FSM) load() error {
 		return err
 	}
 	defer v.Close()
+	version, err := state.ClusterVersion(v)
+	if err == nil {
+		err = f.enterVersion(version)
+	}
+	if err != nil {
+		return err
+	}
 	if f.machine, err = state.Load(f.cfg.Own, v); err != nil {
 		return err
 	}
@@ -51,6 +61,25 @@ func (f *FSM) load() error {
 	f.agreement.Forget()
 	f.publish()
 	return nil
+}
+
+// enterVersion marks the data directory with a cluster version, before anything is written under it. It fails if this build is too old.
+// The mark then keeps that build from starting again and serving its outdated state.
+func (f *FSM) enterVersion(version uint64) error {
+	if f.dir != nil {
+		if err := f.dir.RaiseVersion(version); err != nil {
+			return err
+		}
+	}
+	return state.CheckVersion(version, f.cfg.NewestVersion())
+}
+
+// fail stops the node.
+func (f *FSM) fail(err error) {
+	if errors.Is(err, state.ErrNewer) {
+		err = lifecycle.WithRemedy(err)
+	}
+	f.life.Fail(err)
 }
 
 // publish makes the machine's state the latest reading.
@@ -80,7 +109,7 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 		err = f.apply(logs, replies)
 	}
 	if err != nil {
-		f.life.Fail(f.life.CheckDisk(err))
+		f.fail(f.life.CheckDisk(err))
 		return slices.Repeat([]any{state.ErrStopped}, len(logs))
 	}
 	return replies
@@ -100,6 +129,9 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 			err = f.machine.Skip(batch, l.Index, l.Term, l.Data)
 		default:
 			replies[i], err = f.machine.Apply(batch, l.Index, l.Term, l.Data)
+		}
+		if err == nil {
+			err = f.enterVersion(f.machine.ClusterVersion())
 		}
 		if err != nil {
 			break
@@ -148,7 +180,7 @@ func (f *FSM) Restore(archive io.ReadCloser) error {
 		return err
 	}
 	if err := f.load(); err != nil {
-		f.life.Fail(fmt.Errorf("loading the restored state: %w", err))
+		f.fail(fmt.Errorf("loading the restored state: %w", err))
 		return err
 	}
 	f.cfg.Logger.Info("restored the state from a snapshot", "applied", f.machine.AppliedIndex(), "duration", time.Since(start))

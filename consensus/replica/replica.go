@@ -106,7 +106,7 @@ func (r *Replica) OpenState() (err error) {
 		return fmt.Errorf("%w (is another process using the directory?)", err)
 	}
 	r.snapshots = &Snapshots{store: r.store, life: r.life, log: r.cfg.Logger, clock: r.cfg.Clock}
-	r.fsm = &FSM{cfg: r.cfg, life: r.life, store: r.store, readings: r.readings, snapshots: r.snapshots, agreement: r.agreement, maker: r.maker}
+	r.fsm = &FSM{cfg: r.cfg, dir: r.dir, life: r.life, store: r.store, readings: r.readings, snapshots: r.snapshots, agreement: r.agreement, maker: r.maker}
 	return r.fsm.load()
 }
 

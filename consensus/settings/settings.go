@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/recovery"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/trust"
@@ -106,7 +107,8 @@ type Config struct {
 	AuditShare float64       // 0.03; share of one core for the audit, at which 10 million events take a few hours
 
 	// For tests. Zero values select the real behavior.
-	Reads     int // the newest format version that the node reads
+	Reads     int    // the newest format version that the node reads
+	Supports  uint64 // the newest cluster version that the node supports
 	FS        vfs.FS
 	Transport raft.Transport
 	Link      calls.Link // with Transport; if nil, writes on a follower return ErrNoLeader
@@ -190,8 +192,11 @@ func set[T comparable](v *T, def T) { *v = cmp.Or(*v, def) }
 
 // Identity returns the identity that the data directory must have.
 func (c Config) Identity() datadir.Identity {
-	return datadir.Identity{Cluster: c.ClusterID(), Province: c.Own, Pin: c.Pin, Node: c.NodeID, Founding: c.Bootstrap}
+	return datadir.Identity{Cluster: c.ClusterID(), Province: c.Own, Pin: c.Pin, Node: c.NodeID, Founding: c.Bootstrap, Version: c.NewestVersion()}
 }
+
+// NewestVersion returns the newest cluster version that this node supports.
+func (c Config) NewestVersion() uint64 { return cmp.Or(c.Supports, state.NewestClusterVersion) }
 
 // ClusterID identifies the cluster by values that never change: Own, Pin, and Founded or else the ids of the members.
 func (c Config) ClusterID() trust.Digest {

@@ -12,7 +12,7 @@ import (
 // exactly when all their decisions were the same. It depends neither on the storage layout nor on messages (docs/decisions/0018).
 
 const (
-	// digestForm is the version of the canonical form. It may change only with the first command of a new Version, so all nodes switch
+	// digestForm is the version of the canonical form. It may change only with the cluster version, so all nodes switch
 	// together.
 	digestForm = 1
 	// DigestsKept is the number of recent entries whose digests are kept. It exceeds the Raft log that is retained for a lagging node.
@@ -137,6 +137,9 @@ func (m *Machine) summary(c canon) canon {
 	c = c.digest(m.digests.members).number(uint64(len(m.order)))
 	for _, p := range m.order {
 		c = c.digest(p.sum)
+	}
+	if m.version > 1 {
+		c = c.number(m.version)
 	}
 	return c
 }

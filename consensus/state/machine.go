@@ -24,6 +24,7 @@ var (
 type Machine struct {
 	own     trust.Province
 	applied uint64
+	version uint64     // the cluster version
 	newest  trust.Time // the latest time that any command carried
 
 	national  nationalChain
@@ -44,6 +45,9 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 	m := &Machine{own: own, provinces: map[trust.Province]*province{}}
 	var err error
 	if m.applied, _, err = v.Applied(); err != nil {
+		return nil, fmt.Errorf("loading the registry: %w", err)
+	}
+	if m.version, err = ClusterVersion(v); err != nil {
 		return nil, fmt.Errorf("loading the registry: %w", err)
 	}
 	clock, err := v.Load(clockKey)

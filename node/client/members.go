@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/node/httpapi"
 )
 
@@ -29,4 +30,13 @@ func (c *Client) Join(ctx context.Context, token string, in httpapi.Join) ([]htt
 func (c *Client) ChangeMember(ctx context.Context, token, change string, in httpapi.MemberChange) error {
 	_, err := call[httpapi.Done](ctx, c, request{path: "/v1/cluster/" + change, token: token, json: in})
 	return err
+}
+
+// Upgrade returns the progress of an upgrade. With finalize it first raises the cluster version. It needs an operator's token.
+func (c *Client) Upgrade(ctx context.Context, token string, finalize bool) (members.Versions, error) {
+	r := request{path: "/v1/cluster/upgrade", token: token}
+	if finalize {
+		r.json = struct{}{}
+	}
+	return call[members.Versions](ctx, c, r)
 }

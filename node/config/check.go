@@ -137,6 +137,7 @@ func (c *Config) checkAPI(p *problems) {
 		p.add("api.listen", "%.60q, want host:port: %s", c.API.Listen, why)
 	}
 	p.ranges("api.allow", c.API.Allow)
+	within(p, "api.drain", time.Duration(c.API.Drain), 0, 30*time.Second, "0s to 30s")
 	c.API.checkSignIn(p)
 	if a := c.API.StatusLists; a != "" && (!characters.ValidHTTPS(a) || strings.ContainsAny(a, "?")) {
 		p.add("api.statusLists", "%.60q, want an https address such as https://status.example/v1/status-lists", a)

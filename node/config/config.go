@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/goccy/go-yaml"
@@ -131,6 +132,8 @@ type API struct {
 	Allow  []string `yaml:"allow"`  // address ranges of clients; default: loopback only
 	Tokens string   `yaml:"tokens"` // file of access token digests (SM3); required for pushing events
 	Rate   Rate     `yaml:"rate"`
+	// Drain is how long a stopping node keeps serving while /readyz fails, so that a load balancer can withdraw it; default 0.
+	Drain Duration `yaml:"drain,omitempty"`
 	// TrustedProxies lists the address ranges of reverse proxies. Allow and the limits then apply to the client in X-Forwarded-For.
 	TrustedProxies []string `yaml:"trustedProxies,omitempty"`
 	TLS            *HTTPS   `yaml:"tls,omitempty"`  // nil means plain HTTP
@@ -323,44 +326,34 @@ func (c *Config) fill() {
 func setDefault[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }
 
 func (c *Config) resolve(dir string) {
-	abs := func(p *string) {
-		if *p != "" && !filepath.IsAbs(*p) {
+	for _, p := range append(c.Files(), &c.DataDir) {
+		if !filepath.IsAbs(*p) {
 			*p = filepath.Join(dir, *p)
 		}
 	}
-	abs(&c.DataDir)
-	abs(&c.Federation.Identity)
-	abs(&c.Federation.NetworkKey)
-	abs(&c.API.Tokens)
-	abs(&c.StatusLists.CA)
-	abs(&c.Keys.Operator)
-	abs(&c.Keys.StatusLists)
-	abs(&c.Keys.PassphraseFile)
+}
+
+// Files returns the settings that name a file. It omits empty ones.
+func (c *Config) Files() []*string {
+	all := []*string{
+		&c.Federation.Identity, &c.Federation.NetworkKey, &c.API.Tokens, &c.StatusLists.CA, &c.Keys.Operator, &c.Keys.StatusLists, &c.Keys.PassphraseFile,
+	}
 	if t := c.Cluster.TLS; t != nil {
-		abs(&t.Certificate)
-		abs(&t.Key)
-		abs(&t.CA)
+		all = append(all, &t.Certificate, &t.Key, &t.CA)
 	}
 	if t := c.API.TLS; t != nil {
-		abs(&t.Certificate)
-		abs(&t.Key)
+		all = append(all, &t.Certificate, &t.Key)
 	}
 	if s := c.Store; s != nil {
-		abs(&s.TokenFile)
-		abs(&s.Key)
-		abs(&s.CA)
+		all = append(all, &s.TokenFile, &s.Key, &s.CA)
 	}
 	if o := c.API.OIDC; o != nil {
-		abs(&o.ClientSecretFile)
-		abs(&o.CA)
+		all = append(all, &o.ClientSecretFile, &o.CA)
 	}
-	for i := range c.Keys.Head {
-		abs(&c.Keys.Head[i])
+	for _, keys := range [][]string{c.Keys.Head, c.Keys.Encryption, c.Keys.Subject} {
+		for i := range keys {
+			all = append(all, &keys[i])
+		}
 	}
-	for i := range c.Keys.Encryption {
-		abs(&c.Keys.Encryption[i])
-	}
-	for i := range c.Keys.Subject {
-		abs(&c.Keys.Subject[i])
-	}
+	return slices.DeleteFunc(all, func(p *string) bool { return *p == "" })
 }

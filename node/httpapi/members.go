@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
@@ -22,6 +23,8 @@ type Members interface {
 	Remove(ctx context.Context, id string, force bool) error
 	TransferLeader(ctx context.Context, id string) error
 	Move(ctx context.Context, id, address string) error
+	Versions(ctx context.Context) (members.Versions, error)
+	FinalizeUpgrade(ctx context.Context) error
 }
 
 // A ClusterNode is one member of the cluster, as the responding node sees it.
@@ -100,6 +103,26 @@ func (h *clusterHandler) list(c *call) error {
 		return err
 	}
 	return c.writeJSON(Cluster{nodes})
+}
+
+func (h *clusterHandler) versions(c *call) error {
+	ctx, cancel := c.proposing()
+	defer cancel()
+	v, err := h.members.Versions(ctx)
+	if err != nil {
+		return err
+	}
+	return c.writeJSON(v)
+}
+
+func (h *clusterHandler) finalize(c *call) error {
+	ctx, cancel := c.proposing()
+	defer cancel()
+	if err := h.members.FinalizeUpgrade(ctx); err != nil {
+		return err
+	}
+	c.log.Info("an operator finalized the upgrade")
+	return h.versions(c)
 }
 
 // change applies the membership change that the last element of the route names.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
@@ -56,6 +57,12 @@ func (c *cluster) Remove(_ context.Context, id string, force bool) error {
 
 func (c *cluster) TransferLeader(_ context.Context, id string) error { return c.note("transfer", id) }
 
+func (c *cluster) Versions(context.Context) (members.Versions, error) {
+	return members.Versions{InForce: 1, Nodes: []members.NodeVersion{{ID: "n1", Newest: 1}}}, c.err
+}
+
+func (c *cluster) FinalizeUpgrade(context.Context) error { return c.note("finalize") }
+
 func (c *cluster) Move(_ context.Context, id, address string) error {
 	return c.note("move", id, address)
 }
@@ -90,6 +97,7 @@ func TestMembers(t *testing.T) {
 		{post("demote", operator, `{"id":"n2","force":true}`), "demote n2 force"},
 		{post("remove", operator, `{"id":"n2","force":false}`), "remove n2 gently"},
 		{post("transfer-leader", operator, `{"id":""}`), "transfer "},
+		{post("upgrade", operator, `{}`), "finalize"},
 		{post("move", operator, `{"id":"n2","address":"10.0.0.2:7101"}`), "move n2 10.0.0.2:7101"},
 		{post("join-tokens", operator, `{"seconds":60}`), "token"},
 	} {

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
@@ -47,6 +48,7 @@ type nodeHandler struct {
 	prepared    func() bool
 	shrinkLimit float64 // see Config.LogShrunk
 	now         func() trust.Time
+	draining    atomic.Bool
 }
 
 func (h *nodeHandler) state(c *call) error {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/jsonschema-go/jsonschema"
 
+	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/node/feed"
 	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/services"
@@ -106,6 +107,8 @@ var routeDocs = []routeDoc{
 	{pattern: "POST /v1/cluster/remove", zh: "移除成员", en: "Remove a member", in: MemberChange{}, out: Done{}, token: "operator"},
 	{pattern: "POST /v1/cluster/move", zh: "变更成员地址", en: "Change a member's address", in: MemberChange{}, out: Done{}, token: "operator"},
 	{pattern: "POST /v1/cluster/transfer-leader", zh: "移交领导权", en: "Transfer leadership", in: MemberChange{}, out: Done{}, token: "operator"},
+	{pattern: "GET /v1/cluster/upgrade", zh: "升级进度", en: "The progress of an upgrade", out: members.Versions{}, token: "operator"},
+	{pattern: "POST /v1/cluster/upgrade", zh: "确认升级", en: "Finalize an upgrade", out: members.Versions{}, token: "operator"},
 	{pattern: "POST /v1/cluster/join", zh: "加入集群", en: "Join the cluster", in: Join{}, out: Cluster{}, token: "join token"},
 	{pattern: "GET /v1/session", zh: "当前登录状态", en: "Who is signed in", out: SessionState{}},
 	{pattern: "POST /v1/session", zh: "用访问口令登录", en: "Sign in with an access token", out: SessionState{}, token: "any"},

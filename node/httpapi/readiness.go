@@ -107,6 +107,9 @@ func (h *nodeHandler) checks(v *registry.View) []check {
 		}
 		all = append(all, check{name: "disk", failure: health.Disk}, check{name: "membership", failure: health.Apart})
 	}
+	if h.draining.Load() {
+		all = append(all, check{name: "shutdown", failure: "this node is about to stop"})
+	}
 	return all
 }
 

@@ -120,6 +120,8 @@ func (h *handlers) routes() []route {
 		{"POST /v1/cluster/remove", operatorOnly, h.cluster.change, cluster},
 		{"POST /v1/cluster/move", operatorOnly, h.cluster.change, cluster},
 		{"POST /v1/cluster/transfer-leader", operatorOnly, h.cluster.change, cluster},
+		{"GET /v1/cluster/upgrade", operatorOnly, h.cluster.versions, cluster},
+		{"POST /v1/cluster/upgrade", operatorOnly, h.cluster.finalize, cluster},
 		{"POST /v1/cluster/join", anyone, h.cluster.join, cluster}, // the cluster checks the join token
 
 		{"GET /v1/node", anyone, h.node.state, always},

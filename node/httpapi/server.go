@@ -156,6 +156,10 @@ func (s *Server) Serve(l net.Listener) error {
 	return nil
 }
 
+// Drain makes /readyz fail and closes each connection after its next response, so that clients move to other nodes. The server
+// continues to serve.
+func (s *Server) Drain() { s.handlers.node.draining.Store(true) }
+
 // Shutdown stops listening and waits until the requests in flight have finished or ctx is done.
 func (s *Server) Shutdown(ctx context.Context) error { return s.http.Shutdown(ctx) }
 
@@ -168,6 +172,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			writeProblem(w, r, errInternal.Problem)
 		}
 	}()
+	if s.handlers.node.draining.Load() {
+		w.Header().Set("Connection", "close")
+	}
 	r = s.proxies.Resolve(r)
 	switch s.gate.Admit(r) {
 	case http.StatusForbidden:

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/consensus/members"
+	"github.com/hutong-project/hutong/node/client"
+)
+
+func clusterUpgrade() *cobra.Command {
+	var finalize bool
+	c := command("upgrade --node URL", cobra.NoArgs, "Show the progress of an upgrade, or finalize it")
+	c.Long = `Shows the cluster version in force and the newest one that each node supports. A new release keeps the old rules and data
+formats, so you can go back, until you run this command with --finalize. Take a backup first. See docs/upgrades.md.`
+	c.Flags().BoolVar(&finalize, "finalize", false, "put the new cluster version in force; older releases cannot run afterwards")
+	return withNode(c, operatorToken, func(n *client.Client, token string, _ []string) error {
+		v, err := n.Upgrade(c.Context(), token, finalize)
+		if err != nil {
+			return err
+		}
+		return emit(c, v, func(w io.Writer) { printVersions(w, v) })
+	})
+}
+
+func printVersions(w io.Writer, v members.Versions) {
+	fmt.Fprintf(w, "cluster version in force: %d\n", v.InForce)
+	for _, n := range v.Nodes {
+		if n.Newest > 0 {
+			fmt.Fprintf(w, "%s supports up to cluster version %d\n", n.ID, n.Newest)
+		}
+	}
+	if target, err := v.Target(); err != nil {
+		fmt.Fprintln(w, err)
+	} else if target > v.InForce {
+		fmt.Fprintf(w, "all nodes support cluster version %d; take a backup, then repeat this command with --finalize\n", target)
+	}
+}

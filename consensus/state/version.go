@@ -1,0 +1,53 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus/store"
+)
+
+// NewestClusterVersion is the highest cluster version that this build supports. It supports all lower ones too.
+//
+// The cluster version selects everything that the nodes of a cluster must share: the commands and their effects, the calls, and the
+// formats in the data directory. Code that changes one of them must keep the old behavior until the version in force is high enough.
+// See docs/decisions/0042.
+const NewestClusterVersion = 1
+
+// ErrNewer is returned for data that only a later build supports.
+var ErrNewer = errors.New("the data needs a newer release of hutong")
+
+var versionKey = store.MetaKey("version")
+
+// RaiseVersion puts a cluster version in force from the next entry on. It never lowers the version. Its encoding and its key must stay
+// the same in all releases, so that an old node can tell why it must stop.
+type RaiseVersion struct {
+	_  struct{} `cbor:",toarray"`
+	To uint64
+}
+
+func (m *Machine) raiseVersion(b *store.Batch, c *RaiseVersion) error {
+	if c.To > m.version {
+		m.version = c.To
+		b.Set(versionKey, encode(c.To))
+	}
+	return nil
+}
+
+// ClusterVersion returns the cluster version for the next entry.
+func (m *Machine) ClusterVersion() uint64 { return m.version }
+
+// ClusterVersion returns the cluster version of a stored state. Every cluster starts with 1.
+func ClusterVersion(r store.Reader) (uint64, error) {
+	version := uint64(1)
+	_, err := loadOptional(r, versionKey, &version)
+	return version, err
+}
+
+// CheckVersion returns an error that wraps ErrNewer if version is above newest.
+func CheckVersion(version, newest uint64) error {
+	if version > newest {
+		return fmt.Errorf("%w: it has cluster version %d, this build supports up to %d", ErrNewer, version, newest)
+	}
+	return nil
+}
