@@ -27,12 +27,12 @@ services:
   shanghai-1:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/shanghai-1:/etc/hutong:ro", "shanghai-1:/var/lib/hutong"]
-    ports: ["127.0.0.1::8101"]
+    ports: ["127.0.0.1::8100"]
     networks:
       shanghai: {ipv4_address: "${HUTONG_NET}.31.11"}
       between: {ipv4_address: "${HUTONG_NET}.0.11"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8101"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -41,12 +41,12 @@ services:
   shanghai-2:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/shanghai-2:/etc/hutong:ro", "shanghai-2:/var/lib/hutong"]
-    ports: ["127.0.0.1::8102"]
+    ports: ["127.0.0.1::8100"]
     networks:
       shanghai: {ipv4_address: "${HUTONG_NET}.31.12"}
       between: {ipv4_address: "${HUTONG_NET}.0.12"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -55,12 +55,12 @@ services:
   shanghai-3:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/shanghai-3:/etc/hutong:ro", "shanghai-3:/var/lib/hutong"]
-    ports: ["127.0.0.1::8103"]
+    ports: ["127.0.0.1::8100"]
     networks:
       shanghai: {ipv4_address: "${HUTONG_NET}.31.13"}
       between: {ipv4_address: "${HUTONG_NET}.0.13"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8103"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -69,12 +69,12 @@ services:
   zhejiang-1:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/zhejiang-1:/etc/hutong:ro", "zhejiang-1:/var/lib/hutong"]
-    ports: ["127.0.0.1::8101"]
+    ports: ["127.0.0.1::8100"]
     networks:
       zhejiang: {ipv4_address: "${HUTONG_NET}.33.11"}
       between: {ipv4_address: "${HUTONG_NET}.0.21"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8101"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -83,12 +83,12 @@ services:
   zhejiang-2:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/zhejiang-2:/etc/hutong:ro", "zhejiang-2:/var/lib/hutong"]
-    ports: ["127.0.0.1::8102"]
+    ports: ["127.0.0.1::8100"]
     networks:
       zhejiang: {ipv4_address: "${HUTONG_NET}.33.12"}
       between: {ipv4_address: "${HUTONG_NET}.0.22"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -97,12 +97,12 @@ services:
   zhejiang-3:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/zhejiang-3:/etc/hutong:ro", "zhejiang-3:/var/lib/hutong"]
-    ports: ["127.0.0.1::8103"]
+    ports: ["127.0.0.1::8100"]
     networks:
       zhejiang: {ipv4_address: "${HUTONG_NET}.33.13"}
       between: {ipv4_address: "${HUTONG_NET}.0.23"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8103"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -111,12 +111,12 @@ services:
   guangdong-1:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/guangdong-1:/etc/hutong:ro", "guangdong-1:/var/lib/hutong"]
-    ports: ["127.0.0.1::8101"]
+    ports: ["127.0.0.1::8100"]
     networks:
       guangdong: {ipv4_address: "${HUTONG_NET}.44.11"}
       between: {ipv4_address: "${HUTONG_NET}.0.31"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8101"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -125,12 +125,12 @@ services:
   guangdong-2:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/guangdong-2:/etc/hutong:ro", "guangdong-2:/var/lib/hutong"]
-    ports: ["127.0.0.1::8102"]
+    ports: ["127.0.0.1::8100"]
     networks:
       guangdong: {ipv4_address: "${HUTONG_NET}.44.12"}
       between: {ipv4_address: "${HUTONG_NET}.0.32"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -139,12 +139,12 @@ services:
   guangdong-3:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/guangdong-3:/etc/hutong:ro", "guangdong-3:/var/lib/hutong"]
-    ports: ["127.0.0.1::8103"]
+    ports: ["127.0.0.1::8100"]
     networks:
       guangdong: {ipv4_address: "${HUTONG_NET}.44.13"}
       between: {ipv4_address: "${HUTONG_NET}.0.33"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8103"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
       interval: 10s
       timeout: 8s
       retries: 3

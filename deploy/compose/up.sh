@@ -123,38 +123,14 @@ found() {
   for province in "${provinces[@]}"; do
     read -r name code net tens <<<"$province"
     hutong province list sign --dir "$dir/$name" --key "$dir/$name/keys/list-1.pem" --yes
-    for i in 1 2 3; do node "$name" "$net" "$tens" "$i"; done
+    # Raft uses the province's own network. HTTP also accepts this machine.
+    hutong province pack --dir "$dir/$name" --out "$dir/nodes" --container --allow "$HUTONG_NET.0.1/32" \
+      --cluster-host "$HUTONG_NET.$net.11,$HUTONG_NET.$net.12,$HUTONG_NET.$net.13"
+    for i in 1 2 3; do mv "$dir/nodes/node-$i" "$dir/nodes/$name-$i"; done
   done
   if [ "$(id -u)" -eq 0 ]; then
     chown -R "$HUTONG_USER" "$dir/nodes"
   fi
-}
-
-# node copies one node's configuration and keys into its directory, without the list keys and CA keys. `province init`
-# used the address in the shared network for everything. This moves Raft to the province's network, and makes HTTP listen on all
-# addresses and accept the container and this machine.
-node() {
-  local name=$1 net=$2 tens=$3 i=$4
-  local from="$dir/$name" to="$dir/nodes/$name-$i"
-  mkdir -p "$to/keys" "$to/node-$i"
-  cp "$from/keys/head.pem" "$from/keys/operator.pem" "$to/keys/"
-  cp "$from/node-$i/peer.pem" "$to/keys/"
-  cp "$from/node-$i/cluster.pem" "$from/node-$i/cluster-key.pem" "$to/node-$i/"
-  cp "$from/cluster-ca.pem" "$to/"
-  cp "$from/access.yaml" "$dir/passphrase" "$to/"
-  sed -e 's|^dataDir: .*|dataDir: /var/lib/hutong/data|' \
-    -e "s|^\( *\)address: $HUTONG_NET\.0\.$tens\([123]\):|\1address: $HUTONG_NET.$net.1\2:|" \
-    -e 's|^\( *\)identity: .*|\1identity: keys/peer.pem|' \
-    -e 's|^\( *\)listen: .*:810|\1listen: 0.0.0.0:810|' \
-    -e "s|^\( *\)- ::1/128|\1- $HUTONG_NET.0.1/32|" \
-    -e 's|^\( *\)passphraseFile: .*|\1passphraseFile: passphrase|' \
-    "$from/node-$i.yaml" >"$to/node.yaml"
-  # Six kinds of lines were to change, Raft addresses three times.
-  local changed
-  changed=$(grep -c -e '^dataDir: /var/lib/hutong/data$' -e "address: $HUTONG_NET\.$net\.1[123]:710[123]$" -e 'identity: keys/peer.pem$' \
-    -e "listen: 0\.0\.0\.0:810$i$" -e "- $HUTONG_NET\.0\.1/32$" -e 'passphraseFile: passphrase$' "$to/node.yaml") || true
-  [ "$changed" -eq 8 ] || die "$to/node.yaml: $changed lines are as a container needs them, want 8"
-  hutong node --config "$to/node.yaml" --check
 }
 
 # start brings the containers up and writes the loopback address of each node into DIR/addresses.
@@ -164,7 +140,7 @@ start() {
   for province in "${provinces[@]}"; do
     read -r name _ <<<"$province"
     for i in 1 2 3; do
-      printf '%s-%s http://%s\n' "$name" "$i" "$(compose port "$name-$i" "810$i")" >>"$dir/addresses"
+      printf '%s-%s http://%s\n' "$name" "$i" "$(compose port "$name-$i" 8100)" >>"$dir/addresses"
     done
   done
 }

@@ -47,7 +47,7 @@ func Passphrase(file string) ([]byte, error) {
 	return line, nil
 }
 
-// Read returns the content of a file of at most 64 KiB. Only the owner may have access to the file.
+// Read returns the content of a file of at most 64 KiB. Only the owner may have access to the file, except as in mountedFor.
 func Read(path string) ([]byte, error) { return ReadUpTo(path, maxBytes) }
 
 // ReadUpTo is Read for a file of at most limit bytes.
@@ -64,7 +64,7 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("opening key file %s: not a regular file", path)
 	}
-	if perm := info.Mode().Perm(); perm&0o077 != 0 {
+	if perm := info.Mode().Perm(); perm&0o077 != 0 && !mountedFor(info, os.Getegid()) {
 		return nil, fmt.Errorf("opening key file %s with mode %04o: %w; run chmod 600 %s", path, perm, ErrExposed, path)
 	}
 	data, err := io.ReadAll(io.LimitReader(f, limit+1))

@@ -65,7 +65,7 @@ func (c *Cluster) members() (members []config.Member) {
 
 // writeMembers updates the members and api.allow in the configurations of the current nodes, and returns the changed files.
 func (c *Cluster) writeMembers() (written []string, err error) {
-	for _, path := range c.activeConfigFiles() {
+	for _, path := range c.ConfigFiles() {
 		cfg, err := config.Load(path)
 		if err != nil {
 			return written, err
@@ -120,7 +120,7 @@ func inherit[T any](cfg *config.Config, others []*config.Config, setting func(*c
 
 // readConfigs parses the configurations of the current nodes without resolving their paths.
 func (c *Cluster) readConfigs() (all []*config.Config, err error) {
-	for _, path := range c.activeConfigFiles() {
+	for _, path := range c.ConfigFiles() {
 		cfg, err := keydir.Parse(path, config.Parse)
 		if err != nil {
 			return nil, err
@@ -130,8 +130,8 @@ func (c *Cluster) readConfigs() (all []*config.Config, err error) {
 	return all, nil
 }
 
-// activeConfigFiles returns the existing configuration files of the current nodes.
-func (c *Cluster) activeConfigFiles() (files []string) {
+// ConfigFiles returns the existing configuration files of the current nodes.
+func (c *Cluster) ConfigFiles() (files []string) {
 	for i, n := range c.state.Nodes {
 		if path := filepath.Join(c.dir, yamlFile(i)); !n.Gone && keydir.Exists(path) {
 			files = append(files, path)
@@ -146,7 +146,7 @@ func (c *Cluster) SetStatusLists(published string, from []string) (changed []str
 	if published == "" && len(from) == 0 {
 		return nil, nil
 	}
-	for _, path := range c.activeConfigFiles() {
+	for _, path := range c.ConfigFiles() {
 		if err := config.SetStatusLists(path, published, from); err != nil {
 			return changed, err
 		}

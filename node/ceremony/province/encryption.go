@@ -39,7 +39,7 @@ func (p *Province) AddEncryptionKey(passphrase []byte, now trust.Time) (*AddedEn
 	if err := p.State.save(p.dir); err != nil {
 		return nil, err
 	}
-	added := &AddedEncryptionKey{File: filepath.Join(p.dir, file), ID: key.Public().ID(), Configs: p.Cluster.activeConfigFiles()}
+	added := &AddedEncryptionKey{File: filepath.Join(p.dir, file), ID: key.Public().ID(), Configs: p.Cluster.ConfigFiles()}
 	for _, path := range added.Configs {
 		if err := config.SetEncryptionKeys(path, p.Cluster.encryptionFiles()); err != nil {
 			return nil, err

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/packing"
+	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/keyfile"
+)
+
+type provincePackOutput struct {
+	Written []string `json:"written"`
+}
+
+func provincePack() *cobra.Command {
+	var o packing.Options
+	c := command("pack --dir DIR --out DIR", cobra.NoArgs, "Collect each node's configuration and keys for its machine, container or pod")
+	c.Long = `Writes a directory for each node with node.yaml, the files that it names, and the passphrase. Copy its content to /etc/hutong.
+The list keys and CA keys stay behind. The output unlocks the node's keys, so delete it after use.`
+	out := requiredFlag(c, "out", "directory to create")
+	c.Flags().StringSliceVar(&o.Allow, "allow", nil, "address ranges to add to api.allow")
+	c.Flags().BoolVar(&o.Container, "container", false, "listen on all addresses, with HTTP on port 8100")
+	c.Flags().StringSliceVar(&o.ClusterHosts, "cluster-host", nil, "the host of each node in the cluster's private network")
+	manifest := c.Flags().String("kubernetes", "", "check this manifest, and write secrets.json for it instead of directories")
+	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")
+	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) (err error) {
+		o.Passphrase = passphrase
+		var written []string
+		switch files := p.Cluster.ConfigFiles(); {
+		case len(files) == 0:
+			err = errors.New("the nodes have no configurations yet; run `hutong province nodes`")
+		case *manifest != "":
+			written, err = packSecrets(files, o, *manifest, *out)
+		default:
+			written, err = packDirectories(files, o, *out)
+		}
+		if err != nil {
+			return err
+		}
+		return emit(c, provincePackOutput{written}, func(w io.Writer) {
+			for _, path := range written {
+				fmt.Fprintf(w, "wrote %s\n", path)
+			}
+		})
+	})
+}
+
+func packDirectories(files []string, o packing.Options, out string) (written []string, err error) {
+	for _, file := range files {
+		n, err := packing.Pack(file, o)
+		if err != nil {
+			return nil, err
+		}
+		dir := filepath.Join(out, n.Name)
+		if err := n.Write(dir); err != nil {
+			return nil, err
+		}
+		written = append(written, dir)
+	}
+	return written, nil
+}
+
+func packSecrets(files []string, o packing.Options, manifest, out string) (written []string, err error) {
+	m, err := keydir.Parse(manifest, packing.ReadManifest)
+	if err != nil {
+		return nil, err
+	}
+	secrets, err := m.Secrets(files, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := keydir.Create(out); err != nil {
+		return nil, err
+	}
+	file := filepath.Join(out, "secrets.json")
+	return []string{file}, keyfile.Write(file, secrets)
+}

@@ -1,0 +1,135 @@
+package consensus
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust"
+)
+
+const nextVersion = state.NewestClusterVersion + 1
+
+func wantVersion(t *testing.T, c *cluster, want uint64) {
+	t.Helper()
+	c.settle()
+	c.checkEqual()
+	for _, m := range c.nodes {
+		if v, err := m.Cluster().Versions(t.Context()); err != nil || v.InForce != want {
+			t.Fatalf("%s: Versions() = %+v, %v, want %d in force", m.id, v, err, want)
+		}
+	}
+}
+
+func wantNewer(t *testing.T, err error) {
+	t.Helper()
+	if stop, ok := errors.AsType[*lifecycle.StopError](err); !ok || stop.Code != lifecycle.ExitNewer {
+		t.Fatalf("got %v, want exit code %d", err, lifecycle.ExitNewer)
+	}
+}
+
+// The clocks jump a day at a time. The nodes lead in turn.
+func TestUpgradeInterruptedForAWeek(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, supports := t.Context(), map[string]uint64{}
+		var days atomic.Int64
+		c := startCluster(t, 3, func(cfg *Config) {
+			cfg.Supports = supports[cfg.NodeID]
+			cfg.Clock = func() time.Time { return time.Now().AddDate(0, 0, int(days.Load())) }
+		})
+		c.begin()
+		install := func(m *node, version uint64) {
+			c.stop(m)
+			supports[m.id] = version
+			c.start(m)
+			wantVersion(t, c, 1)
+		}
+		install(c.nodes[0], nextVersion)
+		for day := range uint64(7) {
+			days.Add(1)
+			time.Sleep(20 * time.Second)
+			m := c.nodes[day%3]
+			c.eventually("the leader of the day", func() bool { _ = m.Cluster().TransferLeader(ctx, m.id); return c.leader() == m })
+			if _, err := m.AppendBatch(ctx, c.world.Provinces[own].Batch(day+1, consensustest.Revoked(fmt.Sprint(day)))); err != nil {
+				t.Fatalf("day %d: %v", day, err)
+			}
+			wantCode(t, "FinalizeUpgrade() beside old nodes", m.Cluster().FinalizeUpgrade(ctx), trust.Behind)
+			wantVersion(t, c, 1)
+		}
+		install(c.nodes[0], 0)
+		for _, m := range c.nodes {
+			install(m, nextVersion)
+		}
+		down := c.follower()
+		c.stop(down)
+		wantCode(t, "FinalizeUpgrade() with a node down", c.leader().Cluster().FinalizeUpgrade(ctx), trust.Behind)
+		install(down, nextVersion)
+		for range 2 {
+			if err := c.follower().Cluster().FinalizeUpgrade(ctx); err != nil {
+				t.Fatal(err)
+			}
+			wantVersion(t, c, nextVersion)
+		}
+
+		old := c.config(down)
+		old.Supports, old.FS = 0, vfs.NewMem()
+		if _, err := repair.Restore(old, bytes.NewReader(backupOf(t, down)), repair.RestoreOptions{}); !errors.Is(err, state.ErrNewer) {
+			t.Errorf("Restore() by an old build = %v, want %v", err, state.ErrNewer)
+		}
+		if err := errors.Join(old.FS.MkdirAll(old.Dir, 0o700), store.WriteFile(old.FS, old.Dir, "identity.json", []byte(`{"clusterVersion":999,"unknown":1}`))); err != nil {
+			t.Fatal(err)
+		}
+		_, err := Open(old)
+		wantNewer(t, err)
+	})
+}
+
+// An old build meets a newer version if it joins later, or is installed between the leader's poll and the commit.
+func TestOldBuildInANewerCluster(t *testing.T) {
+	for _, snapshot := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			supports := uint64(nextVersion)
+			c := startCluster(t, 3, func(cfg *Config) { cfg.Supports = supports })
+			c.begin()
+			c.settle()
+			old, leader := c.follower(), c.leader()
+			c.stop(old)
+			if _, err := leader.leader.Proposer.Commit(t.Context(), &state.RaiseVersion{To: nextVersion}); err != nil {
+				t.Fatal(err)
+			}
+			if r := leader.core.Node().Raft(); snapshot {
+				cfg := r.ReloadableConfig()
+				cfg.TrailingLogs = 0
+				if err := errors.Join(r.ReloadConfig(cfg), r.Snapshot().Error()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			supports = 0
+			c.start(old)
+			c.eventually("the old build to stop", func() bool { return old.core.Life().Failure() != nil })
+			failure := old.core.Life().Failure()
+			wantNewer(t, failure)
+			if strings.Contains(failure.Error(), "restored state") != snapshot {
+				t.Errorf("with snapshot %v it stopped for: %v", snapshot, failure)
+			}
+			c.stop(old)
+			_, err := Open(c.config(old))
+			wantNewer(t, err)
+			supports = nextVersion
+			c.start(old)
+			wantVersion(t, c, nextVersion)
+		})
+	}
+}

@@ -1,0 +1,129 @@
+package kubernetes
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+type statefulSet struct {
+	Spec struct {
+		ServiceName string
+		Template    struct{ Spec podSpec }
+	}
+}
+
+type podSpec struct {
+	SecurityContext struct{ RunAsUser, RunAsGroup, FSGroup int }
+	Containers      []struct {
+		Args                                        []string
+		StartupProbe, LivenessProbe, ReadinessProbe probe
+		VolumeMounts                                []struct{ Name, MountPath string }
+	}
+	Volumes []struct {
+		Name   string
+		Secret struct {
+			SecretName  string
+			DefaultMode fs.FileMode
+		}
+	}
+}
+
+type probe struct{ Exec struct{ Command []string } }
+
+// testPods imitates a kubelet with Docker. It takes the user, mounts, arguments, probes and DNS names from the manifest. It then
+// replaces two pods, which swap their IP addresses.
+func testPods(t *testing.T, set statefulSet, secrets []secret, dockerfile string) {
+	if os.Geteuid() != 0 || exec.Command("docker", "version").Run() != nil {
+		t.Skip("needs root and a Docker engine")
+	}
+	spec, id := set.Spec.Template.Spec, "hutong-pods-"+strings.ToLower(rand.Text()[:8])
+	container, pods := spec.Containers[0], []string{"hutong-0", "hutong-1", "hutong-2"}
+	must(t, os.MkdirAll("image/data", 0o755))
+	run(t, "install", *binary, "image/hutong")
+	run(t, "docker", "build", "-q", "-t", id, "-f", dockerfile, "image")
+	t.Cleanup(func() { run(t, "docker", "image", "rm", id) })
+	run(t, "docker", "network", "create", id)
+	t.Cleanup(func() { run(t, "docker", "network", "rm", id) })
+
+	start := func(pod string) (ip string) {
+		args := []string{"run", "-d", "--name", id + pod, "--network", id, "--network-alias", pod + "." + set.Spec.ServiceName, "--read-only", "--cap-drop", "ALL",
+			"--user", fmt.Sprint(spec.SecurityContext.RunAsUser, ":", spec.SecurityContext.RunAsGroup), "-p", "127.0.0.1::8100"}
+		for _, m := range container.VolumeMounts {
+			args = append(args, "-v", spec.volume(t, pod, m.Name, secrets)+":"+m.MountPath)
+		}
+		args = append(args, id)
+		for _, arg := range container.Args {
+			args = append(args, strings.ReplaceAll(arg, "$(POD)", pod))
+		}
+		run(t, "docker", args...)
+		return run(t, "docker", "inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", id+pod)
+	}
+	passes := func(p probe, pods ...string) {
+		for _, pod := range pods {
+			eventually(t, "docker", append([]string{"exec", id + pod}, p.Exec.Command...)...)
+		}
+	}
+	publish := func(line, pod string) {
+		eventually(t, *binary, append(strings.Fields(line), "--node", "http://"+run(t, "docker", "port", id+pod, "8100"))...)
+	}
+	var before []string
+	for _, pod := range pods {
+		t.Cleanup(func() {
+			if log, _ := exec.Command("docker", "logs", "--tail", "10", id+pod).CombinedOutput(); t.Failed() {
+				t.Logf("%s:\n%s", pod, log)
+			}
+			run(t, "docker", "rm", "-f", id+pod)
+		})
+		before = append(before, start(pod))
+		passes(container.StartupProbe, pod) // the first pod is alone and not ready, and must not be killed for that
+		passes(container.LivenessProbe, pod)
+	}
+	publish("national publish --dir national", pods[0])
+	passes(container.ReadinessProbe, pods...)
+
+	run(t, "docker", "rm", "-f", id+pods[0], id+pods[1])
+	if start(pods[1]) == before[1] || start(pods[0]) == before[0] {
+		t.Fatal("a new pod has the address of its predecessor, so the test shows nothing")
+	}
+	passes(container.ReadinessProbe, pods...)
+	publish("province list publish --dir shanghai", pods[0])
+}
+
+// volume returns a pod's directory for a Secret or a claim, with the owners and modes that a kubelet sets.
+func (s podSpec) volume(t *testing.T, pod, name string, secrets []secret) string {
+	dir, group := trusttest.Must(filepath.Abs(filepath.Join(pod, name))), s.SecurityContext.FSGroup
+	must(t, errors.Join(os.MkdirAll(dir, 0o700), os.Chown(dir, 0, group), os.Chmod(dir, 0o775|fs.ModeSetgid)))
+	for _, v := range s.Volumes {
+		if v.Name != name {
+			continue
+		}
+		for file, content := range secrets[slices.IndexFunc(secrets, func(s secret) bool { return s.Metadata.Name == v.Secret.SecretName })].Data {
+			path := filepath.Join(dir, file)
+			must(t, errors.Join(os.WriteFile(path, content, 0o600), os.Chown(path, 0, group), os.Chmod(path, v.Secret.DefaultMode|0o440)))
+		}
+	}
+	return dir
+}
+
+func eventually(t *testing.T, program string, args ...string) {
+	t.Helper()
+	must(t, localnet.Retry(t.Context(), strings.Join(args, " "), 90*time.Second, func(context.Context) error {
+		if out, err := exec.Command(program, args...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	}))
+}

@@ -1,0 +1,127 @@
+package packing
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust"
+)
+
+const (
+	nodesAnnotation = "hutong/nodes" // of the StatefulSet: the node of each pod, by ordinal
+	podLabel        = "statefulset.kubernetes.io/pod-name"
+)
+
+// object has the fields of Kubernetes objects that must agree with the nodes' configurations.
+type object struct {
+	Kind     string
+	Metadata struct {
+		Name, Namespace string
+		Annotations     map[string]string
+	}
+	Spec struct {
+		Replicas    int
+		ServiceName string `yaml:"serviceName"`
+		Selector    map[string]any
+		Ports       []servicePort
+		Template    struct {
+			Spec struct{ Volumes []podVolume }
+		}
+	}
+}
+
+type servicePort struct{ Port int }
+
+type podVolume struct {
+	Secret struct {
+		Name string `yaml:"secretName"`
+	}
+}
+
+// A Manifest is a province's copy of deploy/kubernetes/hutong.yaml.
+type Manifest struct {
+	set      object
+	services []object
+	nodes    []string // by ordinal
+}
+
+// ReadManifest parses a manifest with one StatefulSet. It returns a refusal unless that has three or five replicas.
+func ReadManifest(text []byte) (*Manifest, error) {
+	if len(text) > config.MaxBytes {
+		return nil, fmt.Errorf("the file is over %d bytes", config.MaxBytes)
+	}
+	kinds := map[string][]object{}
+	for documents := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var o object
+		if err := documents.Decode(&o); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return nil, err
+		}
+		kinds[o.Kind] = append(kinds[o.Kind], o)
+	}
+	if n := len(kinds["StatefulSet"]); n != 1 {
+		return nil, trust.Refuse(trust.Malformed, "%d StatefulSets, want one", n)
+	}
+	m := &Manifest{set: kinds["StatefulSet"][0], services: kinds["Service"]}
+	m.nodes = strings.Fields(m.set.Metadata.Annotations[nodesAnnotation])
+	if n := m.set.Spec.Replicas; n != 3 && n != 5 {
+		return nil, trust.Refuse(trust.NoQuorum, "%d replicas, want 3 or 5: two nodes survive no failure, and four no more than three do", n)
+	}
+	return m, nil
+}
+
+func (m *Manifest) pod(node string) string {
+	return fmt.Sprint(m.set.Metadata.Name, "-", slices.Index(m.nodes, node))
+}
+
+// Secrets packs the nodes with the given configuration files, and returns a JSON list with a Secret for each pod. It returns a refusal
+// unless the manifest has a pod, a volume and a Service for each node.
+func (m *Manifest) Secrets(files []string, o Options) ([]byte, error) {
+	o.Container, o.ClusterHosts = true, nil
+	var names []string
+	for _, file := range files {
+		names = append(names, nameOf(file))
+		o.ClusterHosts = append(o.ClusterHosts, m.pod(nameOf(file))+"."+m.set.Spec.ServiceName)
+	}
+	if len(names) != m.set.Spec.Replicas || !slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(m.nodes))) {
+		return nil, trust.Refuse(trust.Malformed, "the StatefulSet has %d replicas and its annotation %s names %v, but the province has the nodes %v",
+			m.set.Spec.Replicas, nodesAnnotation, m.nodes, names)
+	}
+	var secrets []any
+	for _, file := range files {
+		n, err := Pack(file, o)
+		if err == nil {
+			err = m.check(n)
+		}
+		if err != nil {
+			return nil, err
+		}
+		metadata := map[string]string{"name": m.pod(n.Name), "namespace": m.set.Metadata.Namespace}
+		secrets = append(secrets, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": n.Files})
+	}
+	return json.MarshalIndent(map[string]any{"apiVersion": "v1", "kind": "List", "items": secrets}, "", " ")
+}
+
+func (m *Manifest) check(n *Node) error {
+	pod := m.pod(n.Name)
+	if !slices.ContainsFunc(m.set.Spec.Template.Spec.Volumes, func(v podVolume) bool { return v.Secret.Name == pod }) {
+		return trust.Refuse(trust.Malformed, "the StatefulSet has no volume for the Secret %s", pod)
+	}
+	port, _ := strconv.Atoi(portOf(n.Config.Federation.Listen))
+	for _, s := range m.services {
+		if s.Spec.Selector[podLabel] == pod && slices.Contains(s.Spec.Ports, servicePort{port}) {
+			return nil
+		}
+	}
+	return trust.Refuse(trust.Malformed, "no Service exposes port %d of the pod %s, which other provinces dial", port, pod)
+}

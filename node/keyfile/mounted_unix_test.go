@@ -1,0 +1,26 @@
+//go:build unix
+
+package keyfile
+
+import (
+	"io/fs"
+	"syscall"
+	"testing"
+	"testing/fstest"
+)
+
+func TestMountedSecrets(t *testing.T) {
+	for _, c := range []struct {
+		mode     fs.FileMode
+		uid, gid uint32
+		reader   int
+		want     bool
+	}{
+		{0o440, 0, 7, 7, true}, {0o444, 0, 7, 7, false}, {0o460, 0, 7, 7, false}, {0o440, 7, 7, 7, false}, {0o440, 0, 8, 7, false}, {0o440, 0, 0, 0, false},
+	} {
+		info, err := fstest.MapFS{"key": {Mode: c.mode, Sys: &syscall.Stat_t{Uid: c.uid, Gid: c.gid}}}.Stat("key")
+		if err != nil || mountedFor(info, c.reader) != c.want {
+			t.Errorf("mountedFor(%+v) is wrong: %v", c, err)
+		}
+	}
+}
