@@ -27,7 +27,7 @@ var (
 
 	verbs    = regexp.MustCompile(`%[-+#0-9.\[\]]*[a-zA-Z]`)
 	word     = regexp.MustCompile(`(^|[ (])([A-Za-z][a-z']+|[A-Z]{5,}:)($|[ ,:;)]|\.$)`)
-	notProse = regexp.MustCompile(`^[<{#]|^hutong [a-z -]+ --|="|^(GET|POST|PUT|DELETE) /\S*$`)
+	notProse = regexp.MustCompile(`^[<{#]|^hutong [a-z -]+ --|^hutong(:|( [a-z]+){0,2})$|^[a-z]+ --dir DIR|="|^(GET|POST|PUT|DELETE) /\S*$`)
 	chinese  = regexp.MustCompile(`^[^A-Za-z]*\p{Han}`)
 )
 
