@@ -19,7 +19,7 @@ type text struct{ key, place string }
 
 var (
 	// forDevelopers matches directories and files that no operator reads.
-	forDevelopers = regexp.MustCompile(`(^|/)(testdata|\w+test|sample|costly|freeports|localnet|words|boltdb|zstd)$|_test\.go$|/openapi\.go$`)
+	forDevelopers = regexp.MustCompile(`(^|/)(testdata|\w+test|sample|costly|freeports|localnet|words|boltdb|zstd)$|_test\.go$|/(openapi|metrics)\.go$`)
 	// forMachines matches functions whose arguments are not shown to people.
 	forMachines = regexp.MustCompile(`^(panic|regexp\.\w+|prometheus\.\w+|(strings|bytes)\.(Has|Cut|Trim|Contains|Index)\w*|\[\]byte|.*\.Header(\(\))?\.\w+)$`)
 	logs        = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
@@ -107,7 +107,7 @@ func (x *extractor) call(c *ast.CallExpr) {
 		x.add(c, []string{x.format(args[0])}, true, " (log)")
 		args = args[1:]
 	}
-	if slices.ContainsFunc(args, isMetric) {
+	if slices.ContainsFunc(args, isMetric) || name == "define" && slices.ContainsFunc(args, isChinese) {
 		return
 	}
 	direct := prints.MatchString(name)
