@@ -1,6 +1,7 @@
 package words
 
 import (
+	"slices"
 	"strings"
 	"sync"
 )
@@ -22,6 +23,7 @@ type pattern struct {
 	en, zh  format
 	longest string // literal
 	letters int
+	length  int // of all literals
 }
 
 type index struct {
@@ -40,6 +42,7 @@ func newIndex(entries []Entry) *index {
 		p := &pattern{en: parseFormat(e.EN), zh: parseFormat(e.ZH)}
 		for _, literal := range p.en.literals {
 			p.letters += letters(literal)
+			p.length += len(literal)
 			if len(literal) > len(p.longest) {
 				p.longest = literal
 			}
@@ -52,6 +55,8 @@ func newIndex(entries []Entry) *index {
 			x.patterns = append(x.patterns, p)
 		}
 	}
+	// The first of two equal readings wins, so a whole sentence must precede the patterns that could assemble it.
+	slices.SortStableFunc(x.patterns, func(a, b *pattern) int { return b.length - a.length })
 	return x
 }
 

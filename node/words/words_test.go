@@ -53,6 +53,18 @@ func TestTranslate(t *testing.T) {
 	}
 }
 
+func TestNestedErrors(t *testing.T) {
+	for _, c := range []struct{ text, want string }{
+		{"opening the keys: opening key file k.pem: permission denied", "打开密钥：打开密钥文件 k.pem：权限不足"},
+		{"trust list 3 of 310000 (ab12)", "310000 的信任清单 3（ab12）"},
+		{"2 of 3 voters (a b) disagree with c, at or before entry 9", "2/3 个投票节点（a b）与 c 不一致，分歧始于条目 9 或更早"},
+	} {
+		if got := Chinese(c.text); got != c.want {
+			t.Errorf("Chinese(%q) = %q, want %q", c.text, got, c.want)
+		}
+	}
+}
+
 func TestMalformedEntries(t *testing.T) {
 	for _, text := range []string{"en a", "zh 甲", "en a\nzh ", "en a %d\nzh 甲", "en a\nzh %s", "en %s a %d\nzh %d 甲 %s", "en a %s\nzh %[2]s"} {
 		if entries, faults := parse("f", text); len(entries) > 0 || len(faults) == 0 {

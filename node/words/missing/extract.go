@@ -107,7 +107,7 @@ func (x *extractor) call(c *ast.CallExpr) {
 		x.add(c, []string{x.format(args[0])}, true, " (log)")
 		args = args[1:]
 	}
-	if slices.ContainsFunc(args, isMetric) || name == "define" && slices.ContainsFunc(args, isChinese) {
+	if slices.ContainsFunc(args, isMetric) || name == "define" { // a reason is defined in both languages
 		return
 	}
 	direct := prints.MatchString(name)
