@@ -107,3 +107,10 @@ func readRoots(setting, file string) (*x509.CertPool, error) {
 	}
 	return roots, nil
 }
+
+func passphraseOf(cfg *config.Config) ([]byte, error) {
+	if cfg.Keys.Passphrase != nil {
+		return cfg.Keys.Passphrase, nil
+	}
+	return keyfile.Passphrase(cfg.Keys.PassphraseFile)
+}

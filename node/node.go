@@ -184,6 +184,7 @@ func (n *Node) Reconfigure(cfg *config.Config) (restart bool) {
 	n.known.SetBudget(cfg.Verify.Tables())
 	same := *cfg
 	same.Verify.TablesMiB, same.Log, same.Keys.PassphraseFile = n.cfg.Verify.TablesMiB, n.cfg.Log, n.cfg.Keys.PassphraseFile
+	same.Keys.Passphrase = n.cfg.Keys.Passphrase
 	return !reflect.DeepEqual(&same, n.cfg)
 }
 

@@ -82,7 +82,7 @@ type startup struct {
 }
 
 func (s *startup) openKeys() (err error) {
-	if s.passphrase, err = keyfile.Passphrase(s.cfg.Keys.PassphraseFile); err != nil {
+	if s.passphrase, err = passphraseOf(s.cfg); err != nil {
 		return err
 	}
 	s.keys, err = openKeys(s.cfg, s.passphrase)

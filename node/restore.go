@@ -13,7 +13,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/keyfile"
 )
 
 // Restore rebuilds the data directory of a stopped node from a backup. It needs no keys. It keeps the node's records of use, which are
@@ -39,7 +38,7 @@ func Recover(ctx context.Context, cfg *config.Config, how repair.RecoverOptions,
 // Resync copies the state of the other members to a stopped node over the Raft port: see repair.Resync.
 func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logger) (repair.Resynced, error) {
 	registry := registryConfig(cfg, keys{}, &witnesses{}, log)
-	passphrase, err := keyfile.Passphrase(cfg.Keys.PassphraseFile)
+	passphrase, err := passphraseOf(cfg)
 	if err != nil {
 		return repair.Resynced{}, err
 	}

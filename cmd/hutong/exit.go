@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/hutong-project/hutong/consensus/backup"
@@ -88,6 +90,8 @@ func message(err error) string {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
+	case errors.As(err, new(x509.UnknownAuthorityError)) && errors.As(err, new(*url.Error)):
+		return text + "; name the node's certificate or its CA in --cacert or HUTONG_CACERT"
 	case errors.As(err, &network) && network.Op == "dial":
 		return text + "; is a node running there? `hutong node --config FILE` starts one"
 	case errors.As(err, &problem) && problem.Status == http.StatusUnauthorized,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -36,6 +37,12 @@ func exactlyOne(c *cobra.Command, flags ...string) {
 
 func nodeFlag(c *cobra.Command) *string {
 	return requiredFlag(c, "node", "address of a node, such as http://127.0.0.1:8101")
+}
+
+// caFlag adds --cacert to c and its subcommands. It overrides the variable that every client reads.
+func caFlag(c *cobra.Command) {
+	c.PersistentFlags().Func("cacert", "PEM file with the node's HTTPS certificate or its CA (default: $HUTONG_CACERT, or the system's CAs)",
+		func(file string) error { return os.Setenv(client.CAVariable, file) })
 }
 
 const operatorToken = "an operator's access token"

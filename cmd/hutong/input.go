@@ -3,6 +3,8 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
@@ -90,9 +93,15 @@ func askPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
 		return given, missing
 	}
 	ask := func(question string) ([]byte, error) {
+		fd := int(terminal.Fd())
+		before, err := term.GetState(fd)
+		if err != nil {
+			return nil, err
+		}
+		defer term.Restore(fd, before) // after an interruption, the echo is still off
 		fmt.Fprint(c.ErrOrStderr(), question)
 		defer fmt.Fprintln(c.ErrOrStderr())
-		return term.ReadPassword(int(terminal.Fd()))
+		return interruptible(c.Context(), func() ([]byte, error) { return term.ReadPassword(fd) })
 	}
 	typed, err := ask("Passphrase of the keys 密钥口令: ")
 	if err != nil || len(typed) == 0 {
@@ -105,6 +114,31 @@ func askPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
 		}
 	}
 	return typed, nil
+}
+
+// nodePassphrase reads the passphrase of a node's keys into cfg, unless the node is to read it from keys.passphraseFile.
+func nodePassphrase(c *cobra.Command, cfg *config.Config) (err error) {
+	if cfg.Keys.PassphraseFile == "" || passphraseFile(c) != "" {
+		cfg.Keys.Passphrase, err = readPassphrase(c)
+	}
+	return err
+}
+
+// interruptible abandons read when ctx ends. The program catches Ctrl-C, so a read from the terminal would continue to wait.
+func interruptible[T any](ctx context.Context, read func() (T, error)) (none T, _ error) {
+	var value T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		value, err = read()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return value, err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
 }
 
 var errUnconfirmed = errors.New("cannot ask for confirmation: standard input is not a terminal; review the changes and repeat with --yes")
@@ -120,10 +154,12 @@ func confirm(c *cobra.Command, yes bool, question string) error {
 		}
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "%s [y/N] ", localize(stderr(c), question))
-	answer, err := bufio.NewReader(io.LimitReader(c.InOrStdin(), 100)).ReadString('\n')
+	answer, err := interruptible(c.Context(), func() (string, error) {
+		return bufio.NewReader(io.LimitReader(c.InOrStdin(), 100)).ReadString('\n')
+	})
 	if err != nil { // the null device looks like a terminal
 		fmt.Fprintln(c.ErrOrStderr())
-		return errUnconfirmed
+		return cmp.Or(c.Context().Err(), errUnconfirmed)
 	}
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
 		return errors.New("not confirmed; nothing was changed")

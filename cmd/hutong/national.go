@@ -19,11 +19,11 @@ func nationalCommand() *cobra.Command {
 		nationalChange("readmit", "End the suspension of a province", national.Admitted),
 		nationalChange("withdraw", "Permanently withdraw a suspended province; earlier credentials keep their verdicts", national.Withdrawn),
 		nationalNewSession(), nationalRotate(), nationalFormat(),
-		nationalSign(), nationalPublish(), nationalDiscard(), nationalFederationKey())
+		nationalSigner(), nationalPrepare(), nationalSign(), nationalPublish(), nationalDiscard(), nationalFederationKey())
 }
 
 type keyOutput struct {
-	File string      `json:"file"`
+	File string      `json:"file,omitzero"` // absent if the signer keeps the key
 	ID   trust.KeyID `json:"id"`
 }
 
@@ -42,8 +42,13 @@ func nationalInit() *cobra.Command {
 	c.Flags().StringVar(&o.Operator, "operator", "", "display name of the coordinator")
 	c.Flags().IntVar(&o.Keys, "keys", 3, "number of keys")
 	c.Flags().IntVar(&o.Threshold, "threshold", 2, "number of keys that must sign a list")
+	signerFlag(c, &o.Signers)
+	c.MarkFlagsMutuallyExclusive("keys", "signer")
 	require(c, "dir", "operator")
 	return does(c, func([]string) error {
+		if len(o.Signers) > 0 {
+			o.Keys = 0
+		}
 		passphrase, err := newPassphrase(c)
 		if err != nil {
 			return err
@@ -54,10 +59,17 @@ func nationalInit() *cobra.Command {
 		}
 		out := nationalInitOutput{Dir: dir, Operator: o.Operator, Threshold: made.Draft.Threshold}
 		for i, k := range made.Draft.Keys {
-			out.Keys = append(out.Keys, keyOutput{made.KeyFile(i), k.Key.ID()})
+			out.Keys = append(out.Keys, keyOutput{ID: k.Key.ID()})
+			if i < o.Keys {
+				out.Keys[i].File = made.KeyFile(i)
+			}
 		}
 		return emit(c, out, func(w io.Writer) {
 			fmt.Fprintf(w, "national coordinator %s: %d of %d keys sign a list\n", o.Operator, out.Threshold, len(out.Keys))
+			if len(o.Signers) > 0 {
+				printSigners(w, o.Signers)
+				return
+			}
 			var t table
 			for _, k := range out.Keys {
 				t.row("  "+k.File, k.ID.Short())
@@ -75,6 +87,7 @@ func nationalRotate() *cobra.Command {
 	c.Flags().IntVar(&r.Add, "add", 0, "number of keys to generate")
 	c.Flags().StringArrayVar(&r.Drop, "drop", nil, "id of a key to drop, or a prefix of at least 8 digits; may be repeated")
 	c.Flags().IntVar(&r.Threshold, "threshold", 0, "number of keys that must sign from then on (default: unchanged)")
+	signerFlag(c, &r.Signers)
 	return coordinatorDir.withKeys(c, func(f *coordinator.Coordinator, passphrase []byte, _ []string) error {
 		out, err := f.Rotate(r, passphrase, now())
 		if err != nil {
@@ -90,6 +103,7 @@ func nationalRotate() *cobra.Command {
 				t.row("  dropped", id.String())
 			}
 			t.print(w)
+			printSigners(w, r.Signers)
 			fmt.Fprintln(w, "The next list must meet both the old and the new threshold. Only the signers need to know.")
 		})
 	})

@@ -77,7 +77,7 @@ func signCopy(c *cobra.Command, file, before string, flags *signFlags) error {
 	if err != nil {
 		return err
 	}
-	signed, err := coordinator.SignCopy(d, flags.key, passphrase)
+	signed, err := coordinator.SignCopy(d, last, flags.key, passphrase)
 	if err != nil {
 		return err
 	}

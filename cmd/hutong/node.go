@@ -66,6 +66,9 @@ stopped on a full disk. The node recreates the file once there is space.`
 		if free {
 			return freeReserve(c, cfg)
 		}
+		if err := nodePassphrase(c, cfg); err != nil {
+			return err
+		}
 		var level slog.LevelVar
 		if err := level.UnmarshalText([]byte(cfg.Log.Level)); err != nil {
 			return err

@@ -1,12 +1,17 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/hutong-project/hutong/node/config"
 )
 
 // A typist answers each question on a terminal with the next line.
@@ -64,11 +69,33 @@ func TestPassphraseIsAsked(t *testing.T) {
 		keyboard, program := terminal(t)
 		p := &typist{keyboard, c.typed}
 		root := rootCommand()
+		root.SetContext(t.Context())
 		root.SetIn(program)
 		root.SetErr(p)
 		got, err := askPassphrase(root, c.isNew)
 		if string(got) != c.want || (err == nil) != (c.want != "") || len(p.lines) > 0 {
 			t.Errorf("%s: askPassphrase = %q, %v with %d lines not asked for, want %q", c.name, got, err, len(p.lines), c.want)
+		}
+	}
+}
+
+func TestNodePromptsUntilInterrupted(t *testing.T) {
+	t.Setenv("HUTONG_PASSPHRASE", "")
+	keyboard, program := terminal(t)
+	ctx, interrupt := context.WithCancel(t.Context())
+	root := rootCommand()
+	root.SetContext(ctx)
+	root.SetIn(program)
+	root.SetErr(&typist{keyboard, []string{"one"}})
+	var cfg config.Config
+	if err := nodePassphrase(root, &cfg); err != nil || string(cfg.Keys.Passphrase) != "one" {
+		t.Errorf("nodePassphrase = %q, %v", cfg.Keys.Passphrase, err)
+	}
+	interrupt()
+	root.SetErr(io.Discard)
+	for _, err := range []error{nodePassphrase(root, &cfg), confirm(root, false, "Sign this?")} {
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("an interrupted prompt returns %v", err)
 		}
 	}
 }

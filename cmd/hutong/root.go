@@ -38,6 +38,8 @@ func rootCommand() *cobra.Command {
 	root := group("hutong", "Verify electronic credentials of every province, and run a province's node",
 		nationalCommand(), provinceCommand(), issuerCommand(), holderCommand(), verifyCommand(), askCommand(), objectionCommand(), statusCommand(),
 		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), nodeCommand(), guestCommand(), storeCommand(), demoCommand(), versionCommand())
+	root.AddCommand(doctorCommand())
+	caFlag(root)
 	help.Install(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
 	flags := root.PersistentFlags()

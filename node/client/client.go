@@ -5,12 +5,15 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 	"time"
 
@@ -41,8 +44,14 @@ type Client struct {
 	transport *http.Transport
 }
 
-// New returns a client of the node at base, such as http://127.0.0.1:8101.
-func New(base string) (*Client, error) {
+// New returns a client of the node at base, such as http://127.0.0.1:8101. For HTTPS it uses the file that CAVariable names.
+func New(base string) (*Client, error) { return NewTrusting(base, os.Getenv(CAVariable)) }
+
+// CAVariable is the environment variable that names a PEM file with the node's HTTPS certificate or its CA.
+const CAVariable = "HUTONG_CACERT"
+
+// NewTrusting is like New, but trusts only the certificates in caFile. An empty name selects the system's CAs.
+func NewTrusting(base, caFile string) (*Client, error) {
 	u, err := url.Parse(base)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, fmt.Errorf("reading a node's address: %.80q, want http://host:port", base)
@@ -50,6 +59,17 @@ func New(base string) (*Client, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxIdleConnsPerHost = 64
 	transport.Proxy = nil
+	if caFile != "" && u.Scheme == "https" {
+		text, err := os.ReadFile(caFile)
+		if err != nil {
+			return nil, fmt.Errorf("reading the trusted certificates: %w", err)
+		}
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%s has no PEM certificate that HTTPS can use", caFile)
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+	}
 	return &Client{base: strings.TrimRight(base, "/"), transport: transport}, nil
 }
 

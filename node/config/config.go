@@ -193,6 +193,8 @@ type Keys struct {
 	// StatusLists is the SM2 or P-256 key that signs the lists of api.statusLists. The default is Operator.
 	StatusLists    string `yaml:"statusLists,omitempty"`
 	PassphraseFile string `yaml:"passphraseFile"` // else the environment's HUTONG_PASSPHRASE
+	// Passphrase is set by a command that has already read or prompted for it. It is never part of the file.
+	Passphrase []byte `yaml:"-" json:"-"`
 }
 
 // Log configures logging.

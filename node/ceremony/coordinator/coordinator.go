@@ -42,8 +42,9 @@ const (
 
 // Options configure a new coordinator. Zero Keys and Threshold mean 2 of 3. A zero Policy means the default policy.
 type Options struct {
-	Operator  string // display name
-	Keys      int
+	Operator  string         // display name
+	Keys      int            // number of keys to generate
+	Signers   []national.Key // keys that stay with their signers
 	Threshold int
 	Policy    national.Policy
 	Since     trust.Time // start of the root's validity; default: now
@@ -72,11 +73,14 @@ type Coordinator struct {
 
 // Create creates dir with a national root and new keys, encrypted with passphrase.
 func Create(dir string, passphrase []byte, o Options, now trust.Time) (*Coordinator, error) {
-	if o.Keys == 0 && o.Threshold == 0 {
+	if o.Keys == 0 && len(o.Signers) == 0 && o.Threshold == 0 {
 		o.Keys, o.Threshold = 3, 2
 	}
-	if o.Threshold < 1 || o.Threshold > o.Keys || o.Keys > 9 {
-		return nil, fmt.Errorf("creating a coordinator: threshold %d of %d keys, want at most 9 keys and a threshold they can reach", o.Threshold, o.Keys)
+	if n := o.Keys + len(o.Signers); o.Keys < 0 || o.Threshold < 1 || o.Threshold > n || n > 9 {
+		return nil, fmt.Errorf("creating a coordinator: threshold %d of %d keys, want at most 9 keys and a threshold they can reach", o.Threshold, n)
+	}
+	if err := checkDistinct(o.Signers); err != nil {
+		return nil, err
 	}
 	if err := national.CheckText("operator", o.Operator); err != nil {
 		return nil, err
@@ -99,6 +103,7 @@ func populate(dir string, passphrase []byte, o Options) error {
 			return err
 		}
 	}
+	draft.Keys = append(draft.Keys, o.Signers...)
 	root, err := keydir.NewKey(filepath.Join(dir, rootKey), passphrase)
 	if err != nil {
 		return err

@@ -6,13 +6,15 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/national"
 )
 
 // A Rotation changes the coordinator's keys. The next list must meet both the old and the new threshold.
 type Rotation struct {
-	Add       int      // number of keys to generate
-	Drop      []string // ids of the keys to drop, or prefixes of at least 8 digits
-	Threshold int      // zero: unchanged
+	Add       int            // number of keys to generate
+	Signers   []national.Key // keys to add that stay with their signers
+	Drop      []string       // ids of the keys to drop, or prefixes of at least 8 digits
+	Threshold int            // zero: unchanged
 }
 
 // Rotated is the result of Rotate.
@@ -29,12 +31,15 @@ func (c *Coordinator) Rotate(r Rotation, passphrase []byte, now trust.Time) (*Ro
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
-	if r.Add == 0 && len(r.Drop) == 0 && r.Threshold == 0 {
+	if r.Add == 0 && len(r.Signers) == 0 && len(r.Drop) == 0 && r.Threshold == 0 {
 		return nil, errors.New("rotating keys: nothing to do; add keys, drop keys or change the threshold")
 	}
 	done := &Rotated{}
 	draft := c.Draft
-	draft.Keys = slices.Clone(draft.Keys)
+	draft.Keys = slices.Concat(draft.Keys, r.Signers)
+	if err := checkDistinct(draft.Keys); err != nil {
+		return nil, err
+	}
 	for _, prefix := range r.Drop {
 		at, err := province.KeyAt(draft.Keys, prefix, "draft")
 		if err != nil {

@@ -109,10 +109,14 @@ func PreviewCopy(d, last *national.Document) (*signing.Preview, error) {
 	return review(last, d, nil), nil
 }
 
-// SignCopy signs a copy of the pending list without the key directory. A key that is not in the list is rejected with UnknownKey,
-// so a key that only the previous list names must sign in the key directory.
-func SignCopy(d *national.Document, keyFile string, passphrase []byte) ([]byte, error) {
-	key, err := ownQuorum(d).OpenKey(keyFile, passphrase)
+// SignCopy signs a copy of the pending list without the key directory. The key must be in that list or in last, which may be nil.
+// Refusals: UnknownKey.
+func SignCopy(d, last *national.Document, keyFile string, passphrase []byte) ([]byte, error) {
+	q := ownQuorum(d)
+	if last != nil {
+		q.Before = last.Keys
+	}
+	key, err := q.OpenKey(keyFile, passphrase)
 	if err != nil {
 		return nil, err
 	}

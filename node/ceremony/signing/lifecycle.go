@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
@@ -200,11 +201,21 @@ func (l *Lifecycle[D]) Merge(signed []byte) (*Progress, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw, err := mergeSignatures(l.rules.Header(l.pending).Raw, signed, q.Keys)
+	raw, err := mergeSignatures(l.rules.Header(l.pending).Raw, signed, slices.Concat(q.Keys, q.Before))
 	if err != nil {
 		return nil, err
 	}
 	return l.savePending(raw)
+}
+
+// Freeze makes the next list pending without a signature and returns it. A list that is already pending stays unchanged.
+func (l *Lifecycle[D]) Freeze(now trust.Time, days int) (*D, error) {
+	d, _, err := l.toSign(now, days)
+	if err != nil {
+		return nil, err
+	}
+	_, err = l.savePending(l.rules.Header(d).Raw)
+	return d, err
 }
 
 func (l *Lifecycle[D]) savePending(raw []byte) (*Progress, error) {

@@ -1,0 +1,66 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/signing"
+	"github.com/hutong-project/hutong/trust/national"
+)
+
+func nationalSigner() *cobra.Command {
+	c := command("init --dir DIR", cobra.NoArgs, "Generate a signer's key on the signer's own machine")
+	dir := requiredFlag(c, "dir", "key directory to create")
+	return group("signer", "For a person who signs national lists", does(c, func([]string) error {
+		passphrase, err := newPassphrase(c)
+		if err != nil {
+			return err
+		}
+		s, err := coordinator.CreateSigner(*dir, passphrase)
+		if err != nil {
+			return err
+		}
+		return emitf(c, s, "key id %s\nKeep %s. Send %s to the coordinator, and compare the id by telephone.\n", s.ID, s.Key, s.Request)
+	}))
+}
+
+// signerFlag adds --signer, which appends to keys.
+func signerFlag(c *cobra.Command, keys *[]national.Key) {
+	c.Flags().Func("signer", "signer.json of a signer who keeps their own key; may be repeated", func(file string) error {
+		key, err := keydir.Parse(file, coordinator.ReadSigner)
+		if err == nil {
+			*keys = append(*keys, key)
+		}
+		return err
+	})
+}
+
+func printSigners(w io.Writer, keys []national.Key) {
+	for _, k := range keys {
+		fmt.Fprintf(w, "key id %s\n", k.Key.ID())
+	}
+	if len(keys) > 0 {
+		fmt.Fprintln(w, "Compare each id with its signer by telephone.")
+	}
+}
+
+func nationalPrepare() *cobra.Command {
+	c := command("prepare --dir DIR --out DIR", cobra.NoArgs, "Freeze the next list and write the files that each signer needs")
+	out := requiredFlag(c, "out", "directory to create for the signers")
+	days := c.Flags().Int("days", signing.DefaultDays, "number of days for which the list is valid")
+	return coordinatorDir.with(c, func(f *coordinator.Coordinator, _ []string) error {
+		p, err := f.Prepare(*out, now(), *days)
+		if err != nil {
+			return err
+		}
+		files := p.List
+		if p.Before != "" {
+			files += " --before " + p.Before
+		}
+		return emitf(c, p, "digest %s\nSend %s to each signer, who runs `hutong national sign --key FILE --list %s`\n", p.Digest, *out, files)
+	})
+}

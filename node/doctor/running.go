@@ -1,0 +1,122 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// running checks the running node and reports whether it responds. cfg may be nil.
+func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (responds bool) {
+	n, err := connect(cfg, o.Node)
+	if err != nil {
+		return r.unreachable(err)
+	}
+	defer n.Close()
+	r.Examined = append(r.Examined, n.Base())
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	state, err := n.Node(limited)
+	if err != nil {
+		return r.unreachable(err)
+	}
+	if cfg != nil && (state.Node != cfg.Node || state.Province != cfg.Code()) {
+		r.add(Problem, "identity", fmt.Sprintf("node %s of %s responds, but the configuration is for node %s of %s", state.Node, state.Province, cfg.Node, cfg.Province),
+			advice{operator, "Check --node and api.listen, and that this machine has its own node's configuration."})
+	}
+	ready, checks, readyErr := n.Ready(limited)
+	metrics, metricsErr := n.Raw(limited, "/metrics")
+	if err := cmp.Or(readyErr, metricsErr); err != nil {
+		r.unreachable(err)
+	}
+	if readyErr == nil && !ready {
+		r.notReady(checks)
+	}
+	if cfg != nil && (state.Leader == "" || len(state.Missing) > 0) {
+		r.members(ctx, cfg)
+	}
+	r.state(&state, o.Now)
+	r.metrics(string(metrics), o.Now)
+	return true
+}
+
+// connect returns a client for address, or else for api.listen. There it trusts the certificate that the configuration names.
+func connect(cfg *config.Config, address string) (*client.Client, error) {
+	if address != "" {
+		return client.New(address)
+	}
+	host, port, _ := net.SplitHostPort(cfg.API.Listen)
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	address = net.JoinHostPort(host, port)
+	if cfg.API.TLS == nil {
+		return client.New("http://" + address)
+	}
+	pair, err := tls.LoadX509KeyPair(cfg.API.TLS.Certificate, cfg.API.TLS.Key)
+	if err != nil {
+		return nil, err
+	}
+	if leaf := pair.Leaf; len(leaf.DNSNames) > 0 {
+		host = strings.Replace(leaf.DNSNames[0], "*", "node", 1)
+	} else if len(leaf.IPAddresses) > 0 {
+		host = leaf.IPAddresses[0].String()
+	}
+	n, err := client.NewTrusting("https://"+net.JoinHostPort(host, port), cfg.API.TLS.Certificate)
+	if err == nil { // the name may belong to a load balancer
+		n.DialWith(func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, address)
+		})
+	}
+	return n, err
+}
+
+// unreachable explains a failed request and reports whether a server responded.
+func (r *Report) unreachable(err error) (responds bool) {
+	var certificate *tls.CertificateVerificationError
+	var problem *client.ProblemError
+	switch {
+	case errors.As(err, &certificate):
+		r.add(Problem, "https", err.Error(), advice{operator, "Set HUTONG_CACERT to the node's certificate or its CA, and use a name in that certificate. If it has expired, replace the files of api.tls."})
+	case errors.As(err, &problem) && problem.Status == http.StatusForbidden:
+		r.add(Problem, "access", err.Error(), advice{operator, "Add this machine's address to api.allow and restart the node."})
+	case problem != nil, errors.Is(err, client.ErrResponse), errors.Is(err, http.ErrSchemeMismatch):
+		r.add(Problem, "response", err.Error(), advice{operator, "Check the port and the choice of http or https. Use the same version of hutong as the node."})
+	default:
+		r.add(Problem, "down", err.Error(), advice{operator, "Check the address. Run `systemctl status hutong` and `journalctl -u hutong -n 50` on the node, and look up the exit code in docs/runbook.md."})
+		return false
+	}
+	return true
+}
+
+// metrics checks the samples without labels in Prometheus text. It skips a check whose metric is absent.
+func (r *Report) metrics(text string, now trust.Time) {
+	m := map[string]float64{}
+	for line := range strings.SplitSeq(text, "\n") {
+		name, number, _ := strings.Cut(line, " ")
+		if value, err := strconv.ParseFloat(number, 64); err == nil {
+			m[name] = value
+		}
+	}
+	if free, ok := m["hutong_disk_free_bytes"]; ok {
+		r.disk(free, m["hutong_disk_size_bytes"])
+	}
+	if open, limit := m["process_open_fds"], m["process_max_fds"]; limit > 0 && open > 0.8*limit {
+		r.add(Warning, "open-files", fmt.Sprintf("the node has %d of at most %d files open", int64(open), int64(limit)),
+			advice{administrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."})
+	}
+	if due, ok := m["hutong_backup_due_timestamp_seconds"]; ok && due < float64(now) {
+		r.add(Warning, "backup", "this node has sent no backup for two days",
+			advice{operator, "Run `hutong snapshot save` daily, unless another node of the cluster supplies the backups."})
+	}
+}
