@@ -29,7 +29,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	os.Setenv("HUTONG_LANG", "en")
+	if _, set := os.LookupEnv("HUTONG_LANG"); !set { // a script may choose another
+		os.Setenv("HUTONG_LANG", "en")
+	}
 	testscript.Main(m, map[string]func(){"hutong": main, "node-tomorrow": nodeTomorrow})
 }
 
