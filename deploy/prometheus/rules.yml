@@ -54,6 +54,12 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "A province's data conflicts or shrank. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}
 
+      # Twelve days cover the Spring Festival and three working days.
+      - alert: HutongListRenewal
+        expr: hutong:due:days{what=~"national-list|trust-list"} < 12
+        labels: {severity: warning}
+        annotations: {summary: "A list expires within 12 days. Sign the next one.", summary_zh: "清单将在 12 天内到期，请签署下一份。"}
+
       - alert: HutongListDue
         expr: hutong:due:days{what=~"national-list|trust-list"} < 2
         labels: {severity: critical}
