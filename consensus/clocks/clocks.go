@@ -165,10 +165,10 @@ func (c *Clocks) readClocks(ctx context.Context, since time.Time) {
 // poll samples the clocks of all other members. It evaluates each response at once, so a dead member delays no result.
 func (c *Clocks) poll(ctx context.Context) {
 	calls.Poll(ctx, settings.Without(settings.IDs(c.node.Servers()), c.cfg.NodeID), func(ctx context.Context, id string) (clockResponse, error) {
-		sent := time.Now()
+		sent, own := time.Now(), c.cfg.Clock() // read first, so that a jump during the call invalidates the sample
 		r, err := calls.Ask[clockResponse](ctx, c.link, id, callClock, calls.Nothing{})
 		if err == nil {
-			c.samples.record(id, time.UnixMilli(r.UnixMilli), c.cfg.Clock(), sent, time.Now())
+			c.samples.record(id, time.UnixMilli(r.UnixMilli), own, sent, time.Now())
 			c.judge()
 		}
 		return r, err
