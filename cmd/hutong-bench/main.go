@@ -40,7 +40,7 @@ func root() *cobra.Command {
 		}
 		return nil
 	}
-	c.AddCommand(verify(), registry(), federation(), lists(), hostile(), services(), compare(), node())
+	c.AddCommand(verify(), registry(), federation(), lists(), hostile(), services(), compare(), soakCommand(), node(), soakNode())
 	return c
 }
 

@@ -1,0 +1,191 @@
+package soak
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// unseenEvents is the number of further revocations in a province each day. Their credentials expire soon and are never shown.
+const unseenEvents = 100
+
+var formats = []string{authority.FormatCode, authority.FormatSDJWT}
+
+// A held is a credential and the truth about it.
+type held struct {
+	from    *member
+	text    string
+	subject trust.Subject
+	expires trust.Time
+	forged  bool
+	// Guarded by world.mu. They differ while a change spreads, and either is then right.
+	status, next statuslog.Status
+}
+
+// results returns the right results for c at the time now of the given day.
+func (c *held) results(today int, now trust.Time) (right []verdict.Result) {
+	lost := c.from.lostOn > 0 && today-c.from.lostOn >= maxHeadDays
+	if lost || c.from.recovering {
+		right = append(right, verdict.Indeterminate)
+	}
+	for _, status := range []statuslog.Status{c.status, c.next} {
+		switch {
+		case c.forged || now > c.expires || status != statuslog.StatusValid:
+			right = append(right, verdict.Invalid)
+		case !lost || c.from.recovering || today-c.from.lostOn == maxHeadDays: // the head turns stale during that day
+			right = append(right, verdict.Valid)
+		}
+	}
+	return right
+}
+
+// verify shows c to a random serving node of a province, if it has one. Any error of that node fails the run.
+func (w *world) verify(ctx context.Context, c *held, at *member) error {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	serving := slices.DeleteFunc(slices.Clone(at.servers), func(s *server) bool { return !s.serving })
+	if len(serving) == 0 {
+		return nil
+	}
+	s := pick(serving)
+	v, err := s.Client.Verify(ctx, verdict.Request{Credential: c.text})
+	if err != nil {
+		return fmt.Errorf("verifying at %s: %w", s.Name, err)
+	}
+	if right := c.results(w.today, w.now()); !slices.Contains(right, v.Result) {
+		return fmt.Errorf("node %s calls a credential of %s %s, want one of %v: %+v", s.Name, c.from.Code, v.Result, right, v.Reasons)
+	}
+	w.report.count(w.report.Verdicts, string(v.Result), 1)
+	return nil
+}
+
+func pick[T any](from []T) T { return from[rand.IntN(len(from))] }
+
+// load verifies random credentials of any age until ctx ends or a verdict is wrong.
+func (w *world) load(ctx context.Context) error {
+	for tick := time.Tick(time.Second / time.Duration(w.Rate)); ctx.Err() == nil; <-tick {
+		w.mu.RLock()
+		c := pick(w.pool)
+		w.mu.RUnlock()
+		if err := w.verify(ctx, c, pick(w.members)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *world) verifyEverywhere(ctx context.Context, all []*held) error {
+	return localnet.Parallel(w.members, func(at *member) error {
+		for _, c := range all {
+			if err := w.verify(ctx, c, at); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (w *world) verifyAll(ctx context.Context) error { return w.verifyEverywhere(ctx, w.pool) }
+
+// changeStatuses does the authorities' work of a day and verifies each changed credential in each province. On days off only the first
+// province writes, so the others must sign heads without a change.
+func (w *world) changeStatuses(ctx context.Context) error {
+	writers := w.up()
+	if !working(w.today) {
+		writers = writers[:1]
+	}
+	if err := localnet.Parallel(writers, func(m *member) error { return w.work(ctx, m) }); err != nil {
+		return err
+	}
+	if err := w.settle(ctx); err != nil {
+		return err
+	}
+	var changed []*held
+	w.change(func() {
+		for _, c := range w.pool {
+			if c.status != c.next {
+				c.status, changed = c.next, append(changed, c)
+			}
+		}
+	})
+	return w.verifyEverywhere(ctx, changed)
+}
+
+// work issues credentials and sends two batches: one that a compaction can soon drop, and one that it must keep.
+func (w *world) work(ctx context.Context, m *member) error {
+	const short, long = 3, 3650 // days
+	var fresh []*held
+	var lasting, passing []statuslog.Event
+	event := func(c *held) statuslog.Event {
+		return statuslog.Event{Kind: statuslog.KindCredential, Subject: c.subject, Status: c.next, Effective: w.now(), Expires: c.expires}
+	}
+	for _, kind := range []struct {
+		by     *authority.Authority
+		days   time.Duration
+		status statuslog.Status
+		batch  *[]statuslog.Event
+	}{
+		{m.authority, long, statuslog.StatusValid, nil},
+		{m.authority, 1 + rand.N[time.Duration](60), statuslog.StatusValid, nil},
+		{m.forger, long, statuslog.StatusValid, nil},
+		{m.authority, long, statuslog.StatusRevoked, &lasting},
+		{m.authority, short, statuslog.StatusRevoked, &passing},
+		{m.authority, long, statuslog.StatusSuspended, &passing},
+	} {
+		// The extra half day puts the expiry inside a step of the clock, where no verification runs.
+		c := &held{from: m, expires: w.now().Add(kind.days*day + day/2), forged: kind.by == m.forger, status: statuslog.StatusValid, next: kind.status}
+		text, handle, err := kind.by.Issue(authority.Claims{Format: pick(formats), Type: credentialType, Issued: w.now(), Expires: c.expires})
+		if err != nil {
+			return err
+		}
+		c.text, c.subject, fresh = text, statuslog.HandleSubject(handle[:]), append(fresh, c)
+		if kind.batch != nil {
+			*kind.batch = append(*kind.batch, event(c))
+		}
+	}
+	for range unseenEvents {
+		handle := authority.NewHandle()
+		passing = append(passing, event(&held{subject: statuslog.HandleSubject(handle[:]), next: statuslog.StatusRevoked, expires: w.now().Add(short * day)}))
+	}
+	w.change(func() {
+		w.pool = append(w.pool, fresh...)
+		if m.suspended = append(m.suspended, fresh[len(fresh)-1]); len(m.suspended) > short {
+			m.suspended[0].next = statuslog.StatusValid
+			passing, m.suspended = append(passing, event(m.suspended[0])), m.suspended[1:]
+		}
+	})
+	if err := w.push(ctx, m, passing); err != nil {
+		return err
+	}
+	return w.push(ctx, m, lasting)
+}
+
+// push sends a batch to any node, and repeats it while the cluster is unavailable.
+func (w *world) push(ctx context.Context, m *member, events []statuslog.Event) error {
+	if _, err := m.cluster.WaitLeader(ctx); err != nil {
+		return err
+	}
+	_, err := m.authority.Push(events, w.now(), func(signed []byte) error {
+		return authority.Outcome(w.retry(ctx, "a receipt of "+string(m.Code), func(ctx context.Context) error {
+			receipt, err := pick(m.awake()).Client.PushBatch(ctx, m.token, signed)
+			if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status < http.StatusInternalServerError && !client.IsBusy(err) {
+				return localnet.Permanent(err)
+			}
+			m.written = receipt.Index
+			return err
+		}))
+	})
+	w.report.count(w.report.Done, "status events", len(events))
+	return err
+}

@@ -1,0 +1,109 @@
+package soak
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/client"
+)
+
+const sampleEvery = 4 // days
+
+// gauges lists the resources of a node, with how much each may grow from the second quarter of a run to the last.
+var gauges = []struct {
+	name    string
+	source  string // a metric, a subdirectory of the data directory, "other" or "log"
+	unit    float64
+	allowed int
+}{
+	{"goroutines", "go_goroutines", 1, 25},
+	{"open files", "process_open_fds", 1, 15},
+	{"live heap, KiB", "go_memstats_heap_alloc_bytes", 1024, 8 << 10},
+	{"resident memory, KiB", "process_resident_memory_bytes", 1024, 64 << 10},
+	{"disk: state, KiB", "state", 1024, 32 << 10},
+	{"disk: Raft, KiB", "raft", 1024, 64 << 10},
+	{"disk: records, KiB", "records", 1024, 4 << 10},
+	{"disk: other, KiB", "other", 1024, 16},
+	{"log, KiB", "log", 1024, 1 << 10},
+}
+
+// sample measures the nodes that never restart, and records their mean.
+func (w *world) sample(ctx context.Context) error {
+	nodes := w.members[0].servers
+	if w.today%sampleEvery != 0 || len(w.members[0].awake()) < len(nodes) {
+		return nil
+	}
+	quarter, sum := (w.today-1)*4/w.Days, map[string]float64{}
+	for _, s := range nodes {
+		if err := errors.Join(s.measureProcess(ctx, sum, quarter), s.measureFiles(sum)); err != nil {
+			return fmt.Errorf("measuring node %s: %w", s.Name, err)
+		}
+	}
+	var values []int
+	for _, g := range gauges {
+		if sum[g.source] == 0 {
+			return fmt.Errorf("measuring %s: no value", g.name)
+		}
+		values = append(values, int(sum[g.source]/g.unit)/len(nodes))
+	}
+	w.report.samples[quarter] = append(w.report.samples[quarter], values)
+	w.Progress(fmt.Sprintf("day %d of %d: %v", w.today, w.Days, values))
+	return nil
+}
+
+// measureProcess collects the garbage, saves the quarter's profiles beside the node's log, and adds its metrics to sum.
+func (s *server) measureProcess(ctx context.Context, sum map[string]float64, quarter int) error {
+	profiler, err := client.New("http://" + s.profiles)
+	if err != nil {
+		return err
+	}
+	defer profiler.Close()
+	for _, name := range []string{"goroutine", "heap"} {
+		profile, err := profiler.Raw(ctx, "/debug/pprof/"+name+"?gc=1")
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(fmt.Sprintf("%s.%s-%d", s.ConfigFile, name, quarter+1), profile, 0o600); err != nil {
+			return err
+		}
+	}
+	metrics, err := s.Client.Raw(ctx, "/metrics")
+	for line := range strings.SplitSeq(string(metrics), "\n") {
+		name, text, _ := strings.Cut(line, " ")
+		if value, err := strconv.ParseFloat(text, 64); err == nil {
+			sum[name] += value
+		}
+	}
+	return err
+}
+
+// measureFiles adds the sizes of the node's files to sum.
+func (s *server) measureFiles(sum map[string]float64) error {
+	log, err := os.Stat(s.ConfigFile + ".log")
+	if err != nil {
+		return err
+	}
+	sum["log"] += float64(log.Size())
+	return fs.WalkDir(os.DirFS(s.DataDir()), ".", func(path string, entry fs.DirEntry, err error) error {
+		var info fs.FileInfo
+		if err == nil {
+			info, err = entry.Info()
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // the node has just removed it
+		} else if err != nil {
+			return err
+		}
+		part, _, _ := strings.Cut(path, "/")
+		if part != "state" && part != "raft" && part != "records" {
+			part = "other"
+		}
+		sum[part] += float64(info.Size())
+		return nil
+	})
+}

@@ -1,0 +1,91 @@
+// Package soak runs a federation of real processes through many days of dates, under load, with faults, upgrades and renewals. It checks
+// that each verdict is right, that the nodes announce each expiry in time, and that their resources stay bounded. See docs/soak.md.
+package soak
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/node/localnet"
+)
+
+// Options configure a run.
+type Options struct {
+	Binary    string        // a program whose command soak-node calls Serve
+	Dir       string        // receives keys, data, logs and profiles
+	Provinces int           // 3 to 5, of three nodes each
+	Days      int           // 40 to 700
+	Day       time.Duration // least real time for a day
+	Rate      int           // verifications per real second
+	Progress  func(string)
+}
+
+func (o Options) check() error {
+	if o.Provinces < 3 || o.Provinces > len(codes) || o.Days < 40 || o.Days > 700 || o.Rate < 1 || o.Rate > 10_000 {
+		return fmt.Errorf("--provinces %d, --days %d and --rate %d, want 3 to 5, 40 to 700 and 1 to 10000", o.Provinces, o.Days, o.Rate)
+	}
+	return nil
+}
+
+// Run runs the soak. It returns an error at the first wrong verdict, missed deadline or failed operation. Report.Err judges the growth.
+func Run(ctx context.Context, o Options) (_ *Report, err error) {
+	if err := o.check(); err != nil {
+		return nil, err
+	}
+	started := time.Now()
+	w := &world{Options: o, due: map[item]int{}, report: newReport(o)}
+	if w.clock, err = openClock(o.Dir); err != nil {
+		return nil, err
+	}
+	defer w.clock.Close()
+	defer func() { err = errors.Join(err, w.close()) }()
+	if err := w.found(ctx); err != nil {
+		return nil, fmt.Errorf("founding the federation: %w", err)
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	var load sync.WaitGroup
+	defer load.Wait()
+	defer stop(nil)
+	load.Go(func() { stop(w.load(ctx)) })
+	w.plan = w.projects()
+	for today := 1; today <= o.Days; today++ {
+		if err := w.live(ctx, today); err != nil {
+			return nil, fmt.Errorf("day %d: %w", today, cmp.Or(context.Cause(ctx), err))
+		}
+	}
+	if len(w.plan) > 0 {
+		return nil, fmt.Errorf("no working day was left for %s", w.plan[0].name)
+	}
+	if err := w.verifyAll(ctx); err != nil {
+		return nil, fmt.Errorf("after the last day: %w", cmp.Or(context.Cause(ctx), err))
+	}
+	w.report.finish(time.Since(started))
+	return w.report, nil
+}
+
+// live runs one day. The day lasts until all running nodes agree, so a slow machine makes the run longer and changes no result.
+func (w *world) live(ctx context.Context, today int) (err error) {
+	evening := time.Now().Add(w.Day)
+	w.change(func() { w.today, err = today, w.clock.setBack(w.Days-today) })
+	if err != nil {
+		return err
+	}
+	if err := each(ctx, w.injectFault, w.changeStatuses, w.watchDeadlines, w.runProject, w.nightJobs, w.sample); err != nil {
+		return err
+	}
+	return localnet.Sleep(ctx, time.Until(evening))
+}
+
+// each runs the steps in order until one fails.
+func each(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
