@@ -117,7 +117,6 @@ func (w *world) launch(m *member, since trust.Time) error {
 		c := m.Cluster.NodeConfig(i)
 		c.Cluster.Heartbeat, c.Federation.Exchange = config.Duration(500*time.Millisecond), config.Duration(time.Second)
 		c.Disk.Limit, c.Disk.ReserveMiB, c.API.Rate = config.Duration(patience), new(0), config.Rate{}
-		// A large cache would hide a leak while it fills.
 		c.Disk.CacheMiB, c.Records.Keep = 8, config.Duration(time.Duration(w.Days/4)*day)
 		s.Name, s.ConfigFile, s.Config = m.State.Nodes[i].ID, files[i], c
 		if err := errors.Join(s.Configure(), s.start()); err != nil {

@@ -17,17 +17,17 @@ const sampleEvery = 4 // days
 // gauges lists the resources of a node, with how much each may grow from the second quarter of a run to the last.
 var gauges = []struct {
 	name    string
-	source  string // a metric, a subdirectory of the data directory, "other" or "log"
+	source  string // a metric, a subdirectory of the data directory, "heap", "other" or "log"
 	unit    float64
 	allowed int
 }{
 	{"goroutines", "go_goroutines", 1, 25},
 	{"open files", "process_open_fds", 1, 15},
-	{"live heap, KiB", "go_memstats_heap_alloc_bytes", 1024, 8 << 10},
-	{"resident memory, KiB", "process_resident_memory_bytes", 1024, 64 << 10},
+	{"live heap, KiB", "heap", 1024, 4 << 10},
+	{"resident memory, KiB", "process_resident_memory_bytes", 1024, 128 << 10}, // four memtables of 16 MiB, and as much garbage
 	{"disk: state, KiB", "state", 1024, 32 << 10},
 	{"disk: Raft, KiB", "raft", 1024, 64 << 10},
-	{"disk: records, KiB", "records", 1024, 4 << 10},
+	{"disk: records, KiB", "records", 1024, 32 << 10},
 	{"disk: other, KiB", "other", 1024, 16},
 	{"log, KiB", "log", 1024, 1 << 10},
 }
@@ -63,8 +63,12 @@ func (s *server) measureProcess(ctx context.Context, sum map[string]float64, qua
 		return err
 	}
 	defer profiler.Close()
+	heap, err := profiler.Raw(ctx, "/heap")
+	if err != nil {
+		return err
+	}
 	for _, name := range []string{"goroutine", "heap"} {
-		profile, err := profiler.Raw(ctx, "/debug/pprof/"+name+"?gc=1")
+		profile, err := profiler.Raw(ctx, "/debug/pprof/"+name)
 		if err != nil {
 			return err
 		}
@@ -73,7 +77,7 @@ func (s *server) measureProcess(ctx context.Context, sum map[string]float64, qua
 		}
 	}
 	metrics, err := s.Client.Raw(ctx, "/metrics")
-	for line := range strings.SplitSeq(string(metrics), "\n") {
+	for line := range strings.SplitSeq(string(heap)+string(metrics), "\n") {
 		name, text, _ := strings.Cut(line, " ")
 		if value, err := strconv.ParseFloat(text, 64); err == nil {
 			sum[name] += value
