@@ -1,0 +1,63 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// foundIn returns the first group of each match in a file of the repository. It fails the test if nothing matches.
+func foundIn(t *testing.T, path, pattern string) (found []string) {
+	t.Helper()
+	text, err := os.ReadFile("../../" + path)
+	for _, m := range regexp.MustCompile(pattern).FindAllSubmatch(text, -1) {
+		found = append(found, string(m[1]))
+	}
+	if len(found) == 0 {
+		t.Fatalf("%s has no match for %s (error: %v)", path, pattern, err)
+	}
+	return found
+}
+
+func TestRunbookCoversAlertsAndExitCodes(t *testing.T) {
+	for _, alert := range foundIn(t, "deploy/prometheus/rules.yml", `alert: (\w+)`) {
+		foundIn(t, "docs/runbook.md", "(`"+alert+"`)")
+	}
+	for _, code := range foundIn(t, "consensus/lifecycle/stop.go", `Exit\w+ += (\d+)`) {
+		foundIn(t, "docs/runbook.md", `(\| exit code `+code+` \|)`)
+	}
+}
+
+// The commands are parsed and not run. TestChinesePages checks that the Chinese runbook has the same ones.
+func TestRunbookCommandsParse(t *testing.T) {
+	t.Setenv("HUTONG_NODE", "http://127.0.0.1:1")
+	for _, line := range foundIn(t, "docs/runbook.md", "(?:`|-- )hutong ([^`\n]+)") {
+		if err := parseCommandLine(line); err != nil {
+			t.Errorf("hutong %s: %v", line, err)
+		}
+	}
+	for _, line := range []string{"cluster mend", "status --mend", "cluster remove", "province renew"} {
+		if parseCommandLine(line) == nil {
+			t.Errorf("hutong %s parses, want an error", line)
+		}
+	}
+}
+
+func parseCommandLine(line string) error {
+	c, rest, err := rootCommand().Find(strings.Fields(line))
+	if err != nil {
+		return err
+	}
+	if err := c.ParseFlags(rest); err != nil {
+		return err
+	}
+	if c.HasSubCommands() && c.Flags().NArg() > 0 && c.Use == c.Name() {
+		return errors.New("unknown subcommand")
+	}
+	if err := c.Root().PersistentPreRunE(c, nil); err != nil { // applies HUTONG_NODE
+		return err
+	}
+	return errors.Join(c.ValidateArgs(c.Flags().Args()), c.ValidateRequiredFlags(), c.ValidateFlagGroups())
+}
