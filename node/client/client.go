@@ -183,13 +183,13 @@ func (c *Client) Federation(ctx context.Context, token string) (httpapi.Federati
 
 // Snapshot writes a backup to w, without a time limit, and returns its size. Only verifying the backup's digest proves it complete.
 func (c *Client) Snapshot(ctx context.Context, token string, w io.Writer) (int64, error) {
-	return c.download(ctx, request{path: "/v1/snapshot", token: token, timeout: noTimeout}, w)
+	return download(ctx, c, request{path: "/v1/snapshot", token: token, timeout: noTimeout}, w)
 }
 
 // Export writes all signed data of the node to w (docs/formats/export.md), without a time limit, and returns its size. Only the last
 // line proves it complete.
 func (c *Client) Export(ctx context.Context, token string, w io.Writer) (int64, error) {
-	return c.download(ctx, request{path: "/v1/federation/export", token: token, timeout: noTimeout}, w)
+	return download(ctx, c, request{path: "/v1/federation/export", token: token, timeout: noTimeout}, w)
 }
 
 // OfflinePack returns a node's signed offline pack. The caller must verify it.

@@ -54,7 +54,7 @@ func (c *Client) read(ctx context.Context, r request) ([]byte, error) {
 }
 
 // download sends r and copies the response body to w.
-func (c *Client) download(ctx context.Context, r request, w io.Writer) (int64, error) {
+func download(ctx context.Context, c *Client, r request, w io.Writer) (int64, error) {
 	body, err := c.open(ctx, r)
 	if err != nil {
 		return 0, err
