@@ -22,7 +22,7 @@ temporary directory (TMPDIR). See docs/soak.md.`,
 	o := soak.Options{Progress: progress}
 	c.Flags().IntVar(&o.Provinces, "provinces", 5, "number of provinces, 3 to 5")
 	c.Flags().IntVar(&o.Days, "days", 365, "number of days, 40 to 700")
-	c.Flags().DurationVar(&o.Day, "day", 2*time.Second, "least real time for a day")
+	c.Flags().DurationVar(&o.Day, "day", time.Second, "least real time for a day")
 	c.Flags().IntVar(&o.Rate, "rate", 100, "verifications per real second")
 	keep := c.Flags().Bool("keep", false, "also keep the files of a successful run")
 	return measuring(c, func(ctx context.Context) (_ report, err error) {

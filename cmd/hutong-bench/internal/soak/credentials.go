@@ -173,7 +173,10 @@ func (w *world) work(ctx context.Context, m *member) error {
 
 // push sends a batch to any node, and repeats it while the cluster is unavailable.
 func (w *world) push(ctx context.Context, m *member, events []statuslog.Event) error {
-	if _, err := m.cluster.WaitLeader(ctx); err != nil {
+	if err := w.retry(ctx, "a leader in "+string(m.Code), func(ctx context.Context) error {
+		_, err := m.cluster().Leader(ctx)
+		return err
+	}); err != nil {
 		return err
 	}
 	_, err := m.authority.Push(events, w.now(), func(signed []byte) error {

@@ -40,11 +40,11 @@ func (w *world) injectFault(ctx context.Context) error {
 	}
 	w.faults++
 	m := w.up()[w.faults%len(w.up())]
-	leader, err := m.cluster.WaitLeader(ctx)
+	leader, err := m.cluster().WaitLeader(ctx)
 	if err != nil {
 		return err
 	}
-	role, i := "leader", slices.Index(m.cluster.Nodes, leader)
+	role, i := "leader", slices.Index(m.cluster().Nodes, leader)
 	if w.faults%3 == 0 {
 		role, i = "follower", (i+1)%len(m.servers)
 	}
@@ -166,7 +166,7 @@ func (w *world) newSession(ctx context.Context) error {
 	if err := w.publishNational(ctx); err != nil {
 		return err
 	}
-	if err := m.cluster.PublishNational(ctx, w.coordinator.Last().Raw); err != nil {
+	if err := m.cluster().PublishNational(ctx, w.coordinator.Last().Raw); err != nil {
 		return err
 	}
 	return w.publishList(ctx, m)

@@ -58,7 +58,7 @@ func (w *world) found(ctx context.Context) (err error) {
 	if err := localnet.Parallel(w.members, func(m *member) error { return w.launch(m, since) }); err != nil {
 		return err
 	}
-	if err := localnet.Parallel(w.members, func(m *member) error { return m.cluster.PublishNational(ctx, signed) }); err != nil {
+	if err := localnet.Parallel(w.members, func(m *member) error { return m.cluster().PublishNational(ctx, signed) }); err != nil {
 		return err
 	}
 	if err := localnet.Parallel(w.members, func(m *member) error { return w.publishList(ctx, m) }); err != nil {
@@ -68,7 +68,7 @@ func (w *world) found(ctx context.Context) (err error) {
 }
 
 func (w *world) admit(code trust.Province, since trust.Time) error {
-	m, options := &member{cluster: localnet.Cluster{Province: code}}, province.Options{Code: code}
+	m, options := new(member), province.Options{Code: code}
 	ports, err := freeports.Take(3 * 4)
 	if err != nil {
 		return err
@@ -76,7 +76,6 @@ func (w *world) admit(code trust.Province, since trust.Time) error {
 	for p := range slices.Chunk(ports, 4) {
 		options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2]})
 		n := &localnet.Node{Binary: w.Binary, Env: []string{keyfile.PassphraseVariable + "=" + string(w.passphrase)}}
-		m.cluster.Nodes = append(m.cluster.Nodes, n)
 		m.servers = append(m.servers, &server{Node: n, profiles: fmt.Sprint("127.0.0.1:", p[3]), old: len(w.members) > 0})
 	}
 	if m.Province, err = province.Create(filepath.Join(w.Dir, string(code)), w.passphrase, options); err != nil {
@@ -169,7 +168,7 @@ func (w *world) publishNational(ctx context.Context) error {
 			return err
 		}
 	}
-	return w.members[0].cluster.PublishNational(ctx, signed)
+	return w.members[0].cluster().PublishNational(ctx, signed)
 }
 
 func (w *world) importNational(m *member) (configurations []string, err error) {
@@ -188,7 +187,7 @@ func (w *world) publishList(ctx context.Context, m *member) error {
 	if err != nil {
 		return err
 	}
-	if err := m.cluster.PublishList(ctx, signed.Raw); err != nil {
+	if err := m.cluster().PublishList(ctx, signed.Raw); err != nil {
 		return err
 	}
 	return m.List.Published()

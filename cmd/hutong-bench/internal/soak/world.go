@@ -41,7 +41,6 @@ type world struct {
 // A member is a province.
 type member struct {
 	*province.Province
-	cluster   localnet.Cluster
 	servers   []*server
 	authority *authority.Authority
 	forger    *authority.Authority // has the same name and other keys
@@ -70,6 +69,15 @@ func (w *world) change(f func()) {
 // awake returns the nodes that can respond.
 func (m *member) awake() []*server {
 	return slices.DeleteFunc(slices.Clone(m.servers), func(s *server) bool { return !s.Running() || s.frozen })
+}
+
+// cluster returns those nodes as a cluster. A search for the leader would wait for a frozen node.
+func (m *member) cluster() *localnet.Cluster {
+	c := &localnet.Cluster{Province: m.Code}
+	for _, s := range m.awake() {
+		c.Nodes = append(c.Nodes, s.Node)
+	}
+	return c
 }
 
 // up returns the provinces that have such nodes.
