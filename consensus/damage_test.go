@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 )
 
@@ -122,6 +123,9 @@ func damages(content []byte) map[string][]byte {
 
 // For every damaged file, the node either keeps its state or names the file and a remedy, at the start or at the first read.
 func TestDamagedFiles(t *testing.T) {
+	if !*longDamage {
+		slow.Test(t)
+	}
 	for _, crashed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("crashed=%v", crashed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

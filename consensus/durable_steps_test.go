@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/disk"
 )
 
@@ -48,6 +49,9 @@ func lifeWith(t *testing.T, i *injector) (l *diskLife) {
 // Each kind of durable step fails, early and late, with and without effect. After a restart the node leads and has every acknowledged
 // write.
 func TestEachStepOfANodeFails(t *testing.T) {
+	if !*everyStep {
+		slow.Test(t)
+	}
 	whole := &injector{}
 	lifeWith(t, whole)
 	for _, kind := range []string{

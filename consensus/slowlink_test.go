@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/transport"
 )
@@ -155,6 +156,7 @@ func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 
 // A node catches up without an election, during writes, although its backlog takes much longer than one request timeout.
 func TestNodeCatchesUpOverASlowLink(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := startOverLines(t)
 		c.begin()
@@ -187,6 +189,7 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 
 // The largest command crosses slow links while revocations continue.
 func TestLargestCommandOverSlowLinks(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := startOverLines(t)
 		c.begin()

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/replica"
@@ -172,6 +173,7 @@ func TestMinorityStops(t *testing.T) {
 
 // Without a majority no node stops, writes, publishes or judges, even after restarts.
 func TestNoMajority(t *testing.T) {
+	slow.Test(t)
 	const a, b = trust.Malformed, trust.OverClaim
 	for _, c := range []struct {
 		name    string

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
@@ -30,6 +31,7 @@ import (
 // A province loses all three nodes under load and restores an old backup. Every published batch returns at its position, no two
 // observed heads conflict, and the province accepts new batches.
 func TestLosingACluster(t *testing.T) {
+	slow.Test(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	watching, stop := context.WithCancel(ctx)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
@@ -327,6 +328,7 @@ func post(ctx context.Context, n *nodetest.Node, path, token, kind string, body 
 
 // TestBodyThatNeverEnds: a body that drips costs one connection for the ten seconds of docs/http-api.md.
 func TestBodyThatNeverEnds(t *testing.T) {
+	slow.Test(t)
 	if testing.Short() {
 		t.Skip("takes the ten seconds of the read timeout")
 	}

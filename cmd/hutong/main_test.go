@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
 	"image"
 	"image/draw"
@@ -15,6 +16,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,11 +26,14 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/national"
 )
 
 func TestMain(m *testing.M) {
+	// Scripts mostly wait for elections, so more can run than there are cores. The command line overrides this.
+	flag.Set("test.parallel", strconv.Itoa(max(4, runtime.GOMAXPROCS(0))))
 	if _, set := os.LookupEnv("HUTONG_LANG"); !set { // a script may choose another
 		os.Setenv("HUTONG_LANG", "en")
 	}
@@ -60,8 +65,11 @@ func english(env *testscript.Env) error {
 // bouncyCastle is where Debian's libbcprov-java puts the library that docs/examples/java uses.
 const bouncyCastle = "/usr/share/java/bcprov.jar"
 
-// condition implements the script condition [bouncycastle].
+// condition implements the script conditions [slow] and [bouncycastle].
 func condition(name string) (bool, error) {
+	if name == "slow" {
+		return slow.Enabled(), nil
+	}
 	if name != "bouncycastle" {
 		return false, fmt.Errorf("unknown condition %q", name)
 	}

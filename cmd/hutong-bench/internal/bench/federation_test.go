@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 )
 
 func TestMetric(t *testing.T) {
@@ -66,6 +68,7 @@ func TestPlotIsSVG(t *testing.T) {
 
 // The smallest federation runs all stages and reports every figure.
 func TestFederationOfTwo(t *testing.T) {
+	slow.Test(t)
 	if testing.Short() {
 		t.Skip("starts nodes")
 	}

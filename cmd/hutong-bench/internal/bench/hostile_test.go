@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/head"
@@ -40,6 +41,7 @@ func TestAttackerSignsWhatIsAccepted(t *testing.T) {
 }
 
 func TestClusterAcceptsReplicatedAttacks(t *testing.T) {
+	slow.Test(t)
 	if testing.Short() {
 		t.Skip("starts nodes")
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/node/localnet"
 )
 
@@ -79,6 +80,7 @@ func (h *machines) members(i, machine int) (ids []string) {
 // A cluster on several machines is restored from a backup, and then recovered from a single node. Both commands use only the files of
 // stopped nodes.
 func TestRestoreAndRecoverOnMachines(t *testing.T) {
+	slow.Test(t)
 	h := newMachines(t, 3)
 	h.found()
 	for i := 1; i <= 3; i++ {
@@ -112,6 +114,7 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 // A restore does not need current membership in the configurations. In the first case, a node was replaced after they were written. In
 // the second, all machines are new and the operator lists them with --members.
 func TestRestoreWithOtherNodes(t *testing.T) {
+	slow.Test(t)
 	h := newMachines(t, 6)
 	h.found()
 	old := map[int][]byte{}
