@@ -83,7 +83,7 @@ func TestUnit(t *testing.T) {
 			t.Errorf("%s of the unit = %s, want at least %s", key, got, least)
 		}
 	}
-	want := fmt.Sprintf("%d %d %d %d %d %d %d", lifecycle.ExitStorage, lifecycle.ExitDiskFull, lifecycle.ExitState, lifecycle.ExitWiped, lifecycle.ExitRemoved, lifecycle.ExitTwin, lifecycle.ExitDiverged)
+	want := fmt.Sprintf("%d %d %d %d %d %d %d %d", lifecycle.ExitStorage, lifecycle.ExitDiskFull, lifecycle.ExitState, lifecycle.ExitWiped, lifecycle.ExitRemoved, lifecycle.ExitTwin, lifecycle.ExitDiverged, lifecycle.ExitNewer)
 	if got := unit["Service.RestartPreventExitStatus"]; len(got) != 1 || got[0] != want {
 		t.Errorf("RestartPreventExitStatus = %q, want the exit codes that need somebody to act, %q", got, want)
 	}
@@ -150,7 +150,7 @@ func TestCompose(t *testing.T) {
 	const between = "between"
 	nodes, addresses := map[string]int{}, map[string]string{}
 	for name, s := range c.Services {
-		province, number, _ := strings.Cut(name, "-")
+		province, _, _ := strings.Cut(name, "-")
 		nodes[province]++
 		if s.User != "${HUTONG_USER}" || s.Image != "${HUTONG_IMAGE}" || !s.ReadOnly || s.Privileged ||
 			!slices.Equal(s.CapDrop, []string{"ALL"}) || !slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
@@ -162,7 +162,7 @@ func TestCompose(t *testing.T) {
 		if _, named := c.Volumes[name]; !named {
 			t.Errorf("%s: no volume of its name", name)
 		}
-		if want := []string{"127.0.0.1::810" + number}; !slices.Equal(s.Ports, want) {
+		if want := []string{"127.0.0.1::8100"}; !slices.Equal(s.Ports, want) {
 			t.Errorf("%s: ports %q, want %q", name, s.Ports, want)
 		}
 		if len(s.Networks) != 2 || !c.Networks[province].Internal || c.Networks[between].Internal {
@@ -179,7 +179,7 @@ func TestCompose(t *testing.T) {
 			t.Errorf("%s: command %q, want the node with /etc/hutong/node.yaml", name, s.Command)
 		}
 		check := s.Healthcheck.Test
-		if len(check) < 3 || check[0] != "CMD" || check[1] != "/hutong" || check[len(check)-1] != "http://127.0.0.1:810"+number {
+		if len(check) < 3 || check[0] != "CMD" || check[1] != "/hutong" || check[len(check)-1] != "http://127.0.0.1:8100" {
 			t.Fatalf("%s: health check %q, want the image's own program without a shell", name, check)
 		}
 		mustRun(t, append(check[2:], "--help"))
