@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node/backups"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/release"
 	"github.com/hutong-project/hutong/node/vitals"
 )
 
@@ -78,10 +78,7 @@ func (o *operations) serveReport(context.Context, bool) ([]byte, error) {
 }
 
 func (o *operations) report() httpapi.Report {
-	r := httpapi.Report{ID: o.node.cfg.Node, DiskSize: o.diskSize(), Backup: o.journal.State(), Samples: o.history.Samples()}
-	if build, ok := debug.ReadBuildInfo(); ok {
-		r.Version = build.Main.Version
-	}
+	r := httpapi.Report{ID: o.node.cfg.Node, Version: release.Version, DiskSize: o.diskSize(), Backup: o.journal.State(), Samples: o.history.Samples()}
 	now := o.node.now()
 	for _, d := range o.node.deadlines() {
 		r.Deadlines = append(r.Deadlines, httpapi.DeadlineState{

@@ -97,8 +97,8 @@ func TestUnitStarts(t *testing.T) {
 		t.Fatalf("ExecStart stands %d times in the unit, want once", len(start))
 	}
 	args := strings.Fields(start[0])
-	if args[0] != "/usr/local/bin/hutong" || !slices.Contains(args, "/etc/hutong/node.yaml") {
-		t.Fatalf("ExecStart = %q, want /usr/local/bin/hutong with /etc/hutong/node.yaml", start[0])
+	if args[0] != "/usr/bin/hutong" || !slices.Contains(args, "/etc/hutong/node.yaml") {
+		t.Fatalf("ExecStart = %q, want /usr/bin/hutong with /etc/hutong/node.yaml", start[0])
 	}
 	mustRun(t, append(args[1:], "--help"))
 }

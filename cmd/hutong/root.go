@@ -6,8 +6,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime"
-	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -38,7 +36,7 @@ func rootCommand() *cobra.Command {
 	root := group("hutong", "Verify electronic credentials of every province, and run a province's node",
 		nationalCommand(), provinceCommand(), issuerCommand(), holderCommand(), verifyCommand(), askCommand(), objectionCommand(), statusCommand(),
 		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), nodeCommand(), guestCommand(), storeCommand(), demoCommand(), versionCommand())
-	root.AddCommand(doctorCommand())
+	root.AddCommand(doctorCommand(), verifyReleaseCommand(), selfTestCommand())
 	caFlag(root)
 	help.Install(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
@@ -55,27 +53,3 @@ func rootCommand() *cobra.Command {
 }
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
-
-type versionOutput struct {
-	Version string `json:"version"`
-	Commit  string `json:"commit,omitzero"`
-	Go      string `json:"go"`
-}
-
-func versionCommand() *cobra.Command {
-	c := command("version", cobra.NoArgs, "Print the version")
-	return does(c, func([]string) error {
-		v := versionOutput{Version: "(devel)", Go: runtime.Version()}
-		if info, ok := debug.ReadBuildInfo(); ok {
-			if info.Main.Version != "" {
-				v.Version = info.Main.Version
-			}
-			for _, s := range info.Settings {
-				if s.Key == "vcs.revision" {
-					v.Commit = s.Value
-				}
-			}
-		}
-		return emit(c, v, func(w io.Writer) { fmt.Fprintln(w, "hutong", v.Version, v.Commit, v.Go) })
-	})
-}

@@ -90,3 +90,15 @@ func TestServicePage(t *testing.T) {
 		return setup(env)
 	}})
 }
+
+func TestPagesQuoteTheFirstHour(t *testing.T) {
+	script, err := os.ReadFile("../../deploy/release/first-hour.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{"../../docs/operations.md", "../../docs/zh-CN/operations.md"} {
+		if page, err := os.ReadFile(path); !strings.Contains(string(page), "```sh\n"+string(script)+"```\n") {
+			t.Errorf("%s does not quote deploy/release/first-hour.sh as it is (%v)", path, err)
+		}
+	}
+}

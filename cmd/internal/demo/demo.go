@@ -44,7 +44,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		_ = s.visit.store.Stop()
 		err = errors.Join(err, os.RemoveAll(dir))
 	}()
-	if err := s.create(dir, o.Binary); err != nil {
+	if err := s.create(dir, o.Binary, nodesEach); err != nil {
 		return err
 	}
 	host := s.members[0] // the story leaves its nodes and its authority intact

@@ -38,7 +38,7 @@ func (s *story) found(ctx context.Context) (err error) {
 		step("接纳 admit "+m.short+" "+string(m.Code), m.Code, func() error { return s.admit(m) })
 	}
 	step("国家清单 national list 2 of 3", "", s.signNational)
-	step("九个节点 nine nodes run", "", func() error { return s.launch(ctx) })
+	step("节点启动 the nodes run", "", func() error { return s.launch(ctx) })
 	step("国家清单送达 list adopted", "", func() error {
 		return localnet.Parallel(s.Clusters, func(c *localnet.Cluster) error { return c.PublishNational(ctx, s.national) })
 	})
@@ -98,6 +98,7 @@ func (w *world) launch(ctx context.Context) error {
 		for i, n := range m.cluster.Nodes {
 			n.Name, n.ConfigFile, n.Config = m.State.Nodes[i].ID, files[i], m.Cluster.NodeConfig(i)
 			n.Config.Cluster.Heartbeat, n.Config.Federation.Exchange = config.Duration(heartbeat), config.Duration(exchange)
+			n.Config.Keys.PassphraseFile = w.passphraseFile
 			w.visit.configure(m, &n.Config)
 			if err := errors.Join(n.Configure(), n.Start()); err != nil {
 				return err

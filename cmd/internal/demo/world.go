@@ -57,6 +57,8 @@ type world struct {
 	national    []byte // envelope of the national list
 	members     []*member
 	visit       visit
+
+	passphraseFile string // for nodes that run in this process
 }
 
 // A member is a province with its nodes and authorities.
@@ -77,8 +79,8 @@ type issuer struct {
 	certificate []byte
 }
 
-// create creates the coordinator and the provinces with their keys and authorities. The nodes will be processes of binary.
-func (w *world) create(dir, binary string) (err error) {
+// create creates the coordinator and the provinces with their keys and authorities. The nodes will be processes of binary, if it is set.
+func (w *world) create(dir, binary string, nodes int) (err error) {
 	w.passphrase = []byte(rand.Text())
 	options := coordinator.Options{Operator: "Hutong demo", Keys: 3, Threshold: 2}
 	if w.coordinator, err = coordinator.Create(filepath.Join(dir, "national"), w.passphrase, options, now()); err != nil {
@@ -88,7 +90,7 @@ func (w *world) create(dir, binary string) (err error) {
 		cluster := &localnet.Cluster{Province: c.code, Dir: filepath.Join(dir, string(c.code))}
 		m := &member{cluster: cluster, short: c.short, kind: c.kind, typeCode: c.typeCode}
 		w.members, w.Clusters = append(w.members, m), append(w.Clusters, cluster)
-		ports, err := freeports.Take(3 * nodesEach)
+		ports, err := freeports.Take(3 * nodes)
 		if err != nil {
 			return err
 		}
@@ -133,7 +135,7 @@ func (w *world) createIssuer(m *member, number int, id, name string) (*issuer, e
 func (m *member) counter(ctx context.Context) *client.Client {
 	leader, _ := m.cluster.Leader(ctx) // nil during an election
 	i := slices.IndexFunc(m.cluster.Nodes, func(n *localnet.Node) bool { return n.Running() && n != leader })
-	return m.cluster.Nodes[i].Client
+	return m.cluster.Nodes[max(i, 0)].Client // a cluster of one has no follower
 }
 
 // retry is localnet.Retry that watches all nodes.

@@ -1,0 +1,44 @@
+#!/usr/bin/env bash
+# Makes all files of a release from the commit HEAD, the same bytes each time (docs/release.md). Needs Go, git and OpenSSL 3.
+#
+#   deploy/release/build.sh [DIR]    DIR (default: dist) must not exist
+#
+# RELEASE_KEY names the SM2 private key; without it the release is left for sign.sh. Tests set RELEASE_VERSION and RELEASE_ARCHES.
+set -euo pipefail
+umask 022
+root=$(cd "$(dirname "$0")/../.." && pwd)
+out=$(realpath -m "${1:-dist}")
+[ ! -e "$out" ] || { echo "build.sh: $out exists" >&2; exit 1; }
+git -C "$root" diff --quiet HEAD || echo "build.sh: uncommitted changes are not part of the release" >&2
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# Override every setting of the machine that changes the output. An empty value would fall back to `go env -w`.
+export GOTOOLCHAIN=go1.26.8 GOFLAGS='-mod=readonly -trimpath -buildvcs=false' GOWORK=off CGO_ENABLED=0 GOAMD64=v1 GOARM64=v8.0 GOFIPS140=off
+export LC_ALL=C TZ=UTC
+unset GOROOT GOOS GOARCH
+[ -z "$(go env GOEXPERIMENT)" ] || { echo "build.sh: unset GOEXPERIMENT" >&2; exit 1; }
+commit=$(git -C "$root" rev-parse HEAD)
+SOURCE_DATE_EPOCH=$(git -C "$root" show -s --no-show-signature --format=%ct "$commit")
+export SOURCE_DATE_EPOCH
+git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ "$commit" | tar -x -C "$work"
+(
+  cd "$work/source"
+  version=${RELEASE_VERSION:-$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/release/release.go)}
+  names=$(go list -m)/node/release
+  go -C deploy/release build -o "$work/package" .
+  for arch in ${RELEASE_ARCHES:-amd64 arm64 loong64}; do
+    binary=$work/out/hutong-${version:?}-linux-$arch
+    GOOS=linux GOARCH=$arch go build -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
+    "$work/package" -version "$version" -arch "$arch" -time "$SOURCE_DATE_EPOCH" -binary "$binary"
+  done
+  cd "$work/out"
+  sha256sum hutong* >SHA256SUMS
+  openssl dgst -sm3 -r hutong* SHA256SUMS >SM3SUMS
+)
+mv "$work/out" "$out"
+if [ -n "${RELEASE_KEY:-}" ]; then
+  "$root/deploy/release/sign.sh" "$out" "$RELEASE_KEY"
+else
+  echo "build.sh: NOT SIGNED; run deploy/release/sign.sh $out KEY" >&2
+fi

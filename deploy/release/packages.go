@@ -1,0 +1,51 @@
+package main
+
+import (
+	"io"
+	"path/filepath"
+
+	"github.com/goreleaser/nfpm/v2"
+	"github.com/goreleaser/nfpm/v2/deb"
+	"github.com/goreleaser/nfpm/v2/files"
+	"github.com/goreleaser/nfpm/v2/rpm"
+)
+
+func (b build) packages() error {
+	// The scripts need useradd, and the unit needs kill.
+	if err := b.pack(deb.Default, "/lib/systemd/system", "systemd", "passwd", "procps"); err != nil {
+		return err
+	}
+	// The RPM distributions disagree on the name of useradd's package.
+	return b.pack(rpm.DefaultRPM, "/usr/lib/systemd/system", "systemd", "/usr/sbin/useradd", "util-linux")
+}
+
+func (b build) pack(format nfpm.Packager, units string, depends ...string) error {
+	const scripts, doc = "deploy/release/scripts/", "/usr/share/doc/hutong/"
+	info := &nfpm.Info{
+		Name: "hutong", Version: b.version, Release: "1", Arch: b.arch, MTime: b.time, Section: "net", License: "Apache-2.0",
+		Maintainer: "The Hutong project", Homepage: "https://github.com/hutong-project/hutong",
+		Description: "互通：电子证照跨省核验节点 (verifies electronic credentials across provinces)",
+	}
+	info.Depends = depends
+	info.RPM.BuildHost = "hutong"
+	info.RPM.Compression, info.Deb.Compression = "gzip", "gzip" // every rpm and dpkg reads it
+	info.Scripts = nfpm.Scripts{
+		PreInstall: scripts + "preinstall", PostInstall: scripts + "postinstall", PreRemove: scripts + "preremove", PostRemove: scripts + "postremove",
+	}
+	info.Contents = files.Contents{
+		{Source: b.binary, Destination: "/usr/bin/hutong"},
+		{Source: "deploy/hutong.service", Destination: units + "/hutong.service"},
+		{Destination: "/usr/share/hutong", Type: files.TypeDir},
+		{Source: "deploy/prometheus/rules.yml", Destination: "/usr/share/hutong/rules.yml"},
+		{Source: "deploy/grafana/hutong.json", Destination: "/usr/share/hutong/grafana.json"},
+		{Source: "deploy/hutong-feed.*", Destination: "/usr/share/hutong/"},
+		{Destination: doc, Type: files.TypeDir},
+		{Source: "LICENSE", Destination: doc + "copyright"},
+		{Source: "*.md", Destination: doc},
+		{Source: "docs", Destination: doc + "docs", Type: files.TypeTree},
+		{Source: "configs", Destination: doc + "configs", Type: files.TypeTree},
+	}
+	info = nfpm.WithDefaults(info)
+	path := filepath.Join(filepath.Dir(b.binary), format.ConventionalFileName(info))
+	return write(path, func(w io.Writer) error { return format.Package(info, w) })
+}

@@ -1,0 +1,72 @@
+#!/usr/bin/env bash
+# Builds a release of HEAD and tests it (docs/release.md). Needs root on Debian for amd64, and installs debootstrap and qemu-user.
+# Without a Docker engine it says so and tests only the files.
+#
+# RELEASE_ROOT names a directory in which to keep the result of debootstrap between runs.
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+work=$(mktemp -d)
+export HUTONG_LANG=en
+. "$here/test/machines.sh"
+. "$here/test/files.sh"
+. "$here/test/packages.sh"
+. "$here/test/province.sh"
+
+# The output of commands goes to a log, whose end is shown after a failure.
+exec 3>&1 >"$work/log" 2>&1
+say() { printf '%4ds %s\n' $SECONDS "$*" >&3; }
+die() { echo "$*"; exit 1; }
+finish() {
+  local code=$?
+  set +e
+  [ $code -eq 0 ] || { tail -n 40 "$work"/*log >&3; journals >&3; say FAILED; }
+  remove_machines
+  rm -rf --one-file-system "$work"
+  exit $code
+}
+trap finish EXIT
+trap 'exit 143' INT TERM
+set -E
+trap 'echo "${BASH_SOURCE[0]}:$LINENO: $BASH_COMMAND" >&2' ERR
+
+# expect CODE TEXT COMMAND... requires the exit code, and the text in the output.
+expect() {
+  local code=0 output
+  output=$("${@:3}" 2>&1) || code=$?
+  [[ $code -eq $1 && $output == *"$2"* ]] || die "$output"$'\n'"${*:3}: exit code $code, want $1 and \"$2\""
+}
+
+# eventually repeats a command for at most two minutes.
+eventually() {
+  local until=$((SECONDS + 120))
+  until ("$@"); do
+    [ $SECONDS -lt $until ] || die "no success in two minutes: $*"
+    sleep 0.5
+  done
+}
+
+if ! command -v debootstrap || ! command -v qemu-loongarch64; then
+  apt-get update -qq
+  apt-get install -y -qq --no-install-recommends debootstrap qemu-user
+fi
+cd "$work"
+engine=
+if timeout 15 docker version; then
+  make_root >root.log 2>&1 &
+  engine=$!
+fi
+test_build
+test_signature
+if [ -z "$engine" ]; then
+  test_processors
+  say "*** NO DOCKER ENGINE: the image, the packages and the first hour were not tried ***"
+  exit
+fi
+wait "$engine"
+test_image
+test_first_hour
+on node3 systemctl stop hutong # the alert needs a minute, which the next tests use
+test_packages
+test_processors
+test_alert
+say passed

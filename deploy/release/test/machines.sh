@@ -1,0 +1,49 @@
+# Machines are containers that boot systemd in a Debian root, on a network without a way out.
+project=hutong-release-$(od -An -N4 -tx4 /dev/urandom | tr -d ' ')
+machines=()
+
+make_root() {
+  local root=${RELEASE_ROOT:-$work/root}
+  if [ ! -e "$root/root/.ssh/config" ]; then
+    unshare --mount debootstrap --variant=minbase --include=systemd,procps,openssh-server,openssl,curl,prometheus,rpm bookworm "$root"
+    rm -rf "$root"/var/cache/apt "$root"/var/lib/apt/lists "$root"/usr/share/{locale,man} "$root"/usr/bin/promtool
+    chroot "$root" sh -ec 'systemctl disable prometheus
+      systemctl mask getty.target timers.target systemd-binfmt proc-sys-fs-binfmt_misc.automount systemd-sysctl
+      mkdir -p /root/.ssh; cd /root/.ssh
+      ssh-keygen -q -t ed25519 -N "" -f id_ed25519; cp id_ed25519.pub authorized_keys
+      printf "StrictHostKeyChecking accept-new\nKexAlgorithms curve25519-sha256\n" >config'
+  fi
+  tar -cC "$root" . | docker import - "$project"
+  docker network create --internal "$project"
+}
+
+# boot starts machines. systemd needs a cgroup tree of its own, and mounts for the unit's sandbox.
+boot() {
+  local name
+  for name; do
+    machines+=("$name")
+    docker run -d --name "$project-$name" --hostname "$name" --network "$project" --cgroupns private --cap-add SYS_ADMIN --cap-add SYS_PTRACE \
+      --security-opt seccomp=unconfined --security-opt apparmor=unconfined --tmpfs /run --tmpfs /tmp -e container=docker \
+      -v "$work/release:/root/release:ro" -v "$work/next:/root/next:ro" "$project" \
+      sh -c 'umount -R /sys/fs/cgroup && mount -t cgroup2 none /sys/fs/cgroup && exec /lib/systemd/systemd'
+  done
+  for name; do eventually on "$name" systemctl is-active ssh; done
+}
+
+on() { timeout 900 docker exec -w /root -e HUTONG_LANG -e HUTONG_PASSPHRASE=rehearsal-only "$project-$1" bash -eo pipefail -c "${*:2}"; }
+address() { docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$project-$1"; }
+
+# put MACHINE FILE writes standard input to the file, which appears only when it is complete.
+put() { docker exec -i -w /root "$project-$1" sh -c "cat >incoming && mv incoming $2"; }
+
+journals() {
+  local name
+  for name in "${machines[@]}"; do on "$name" journalctl -q -n 8 -u hutong -u prometheus; done
+}
+
+remove_machines() {
+  docker rm -f "${machines[@]/#/$project-}"
+  wait # for make_root
+  docker network rm "$project"
+  docker image rm "$project" "hutong:$next"
+}

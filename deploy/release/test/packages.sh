@@ -1,0 +1,33 @@
+# Takes the hand-made node of province.sh through the life of both kinds of package.
+
+test_packages() {
+  local rpm="rpm -U --nodeps" advice # Debian's packages are not in the database of rpm
+  on others 'sha256sum /etc/hutong/* >configuration.sums'
+  expect 1 "Nothing was changed" on others "$rpm release/*.x86_64.rpm"
+  expect 1 "Nothing was changed" on others 'dpkg -i release/*_amd64.deb 2>&1 | tee refusal'
+  on others 'test ! -e /usr/bin/hutong; systemctl is-active hutong'
+  advice=$(on others grep "'systemctl disable'" refusal)
+  on others "$advice"
+  say "both packages refuse a hand-made installation and say what to do"
+  life _amd64.deb "dpkg -i" "dpkg --purge"
+  life .x86_64.rpm "$rpm" "rpm -e"
+}
+
+# life SUFFIX INSTALL REMOVE
+life() {
+  local running='/proc/$(systemctl show -P MainPID hutong)/exe version'
+  on others "$2 release/*$1; systemctl enable hutong; systemctl restart hutong"
+  verdicts others "$zhejiang"
+
+  expect 0 "still runs the previous program" on others "$2 next/*$1"
+  expect 0 "hutong $version " on others "$running"
+  on others 'systemctl is-enabled hutong; systemctl restart hutong; systemctl reload hutong'
+  expect 0 "hutong $next " on others "$running"
+  verdicts others "$zhejiang"
+
+  on others "$3 hutong"
+  expect 1 "" on others pgrep -x hutong
+  on others 'test -z "$(find /usr /etc/systemd -name "hutong*" | tee /dev/stderr)"
+    sha256sum -c configuration.sums; test -s /var/lib/hutong/data/identity.json'
+  say "${1##*.}: installed, started, upgraded and removed; keys and data stay"
+}
