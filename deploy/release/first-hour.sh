@@ -35,7 +35,7 @@ rm -r packed
 hutong status "${all[@]}" --wait 60s
 
 # 5. 加入联邦 Join the federation
-curl -fsS --retry 5 --cacert keys/api.crt -H 'Content-Type: application/json' --data-binary @national.json "$HUTONG_NODE/v1/national"
+curl -fsS --retry 5 --cacert keys/api.crt -H 'Content-Type: application/json' --data-binary @national.json "$HUTONG_NODE/v1/national-list"
 hutong province list sign --dir keys --key keys/keys/list-1.pem --yes
 hutong province list publish --dir keys
 hutong status --ready "${all[@]}" --wait 60s
