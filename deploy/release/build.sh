@@ -29,7 +29,9 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
   go -C deploy/release build -o "$work/package" .
   for arch in ${RELEASE_ARCHES:-amd64 arm64 loong64}; do
     binary=$work/out/hutong-${version:?}-linux-$arch
-    GOOS=linux GOARCH=$arch go build -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
+    tags=
+    [ "$arch" != loong64 ] || tags=purego # see docs/decisions/0041-releases.md
+    GOOS=linux GOARCH=$arch go build -tags="$tags" -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
     "$work/package" -version "$version" -arch "$arch" -time "$SOURCE_DATE_EPOCH" -binary "$binary"
   done
   cd "$work/out"

@@ -13,7 +13,7 @@ test_build() {
   say "built $version: $(ls release | wc -l) files"
 
   git clone -q "$here/../.." clone
-  (umask 077 && TZ=Asia/Shanghai GOAMD64=v3 GOFLAGS=-tags=purego CGO_ENABLED=1 clone/deploy/release/build.sh again)
+  (umask 077 && TZ=Asia/Shanghai GOAMD64=v3 GOFLAGS=-gcflags=-N CGO_ENABLED=1 clone/deploy/release/build.sh again)
   diff -r -x SM3SUMS.sig release again
   say "another clone, time and environment give the same bytes"
   RELEASE_VERSION=$next RELEASE_ARCHES=amd64 "$here/build.sh" next
