@@ -7,7 +7,10 @@ test_first_hour() {
   put desk first-hour.sh <"$here/first-hour.sh"
   on desk bash first-hour.sh 310000 "$(address desk) $(address node1) $(address node2) $(address node3)" >first-hour.log 2>&1 &
   operator=$!
-  eventually grep -q request.json first-hour.log
+  until grep -qs request.json first-hour.log; do
+    kill -0 $operator
+    sleep 0.5
+  done
   on desk cat keys/request.json | put others request.json
   found_federation
   on others cat national/national.json | put desk national.json
