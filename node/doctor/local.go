@@ -3,11 +3,14 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
@@ -34,6 +37,10 @@ func (r *Report) configuration(o Options) *config.Config {
 	} else if !decrypted {
 		r.add(Warning, "passphrase", "there is no passphrase, so the keys were not opened",
 			advice{operator, "Set keys.passphraseFile, so that the node can restart unattended."})
+	}
+	if _, err := datadir.ReadIdentity(store.Disk, cfg.DataDir); errors.Is(err, state.ErrNewer) {
+		r.add(Problem, "release", err.Error(),
+			advice{operator, "Install the release that the other nodes run. Do not restart a running node before that."})
 	}
 	if len(cfg.Cluster.Members) < 3 {
 		r.add(Warning, "cluster-size", "cluster.members has fewer than three nodes, so one failure stops the province",
