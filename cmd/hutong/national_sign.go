@@ -18,11 +18,11 @@ func nationalSign() *cobra.Command {
 	c := command("sign (--dir DIR | --list FILE) --key FILE", cobra.NoArgs, "Show the changes and add one signature; the first signature freezes the list")
 	c.Long = `Shows the changes to the national list and adds the signature of one key. The first signature freezes the list.
 
-A signer on another machine needs only the list and a key. Copy pending.json there, sign it with --list, copy it back,
-and merge the signature with --signed.`
+For signers on other machines, "hutong national prepare" writes list.json and before.json. Each signs with --list and
+--before, and returns list.json. Merge it with --signed.`
 	flags := addSignFlags(c, true)
 	dir := c.Flags().String("dir", "", coordinatorDir.usage)
-	file := c.Flags().String("list", "", "sign this copy of pending.json in place, without the key directory")
+	file := c.Flags().String("list", "", "sign this copy of the list in place, without the key directory")
 	before := c.Flags().String("before", "", "with --list: the previous list, to show only the changes")
 	signed := c.Flags().String("signed", "", "merge the signatures from this copy instead of signing with --key")
 	exactlyOne(c, "dir", "list")

@@ -22,7 +22,7 @@ func provincePack() *cobra.Command {
 	var o packing.Options
 	c := command("pack --dir DIR --out DIR", cobra.NoArgs, "Collect each node's configuration and keys for its machine, container or pod")
 	c.Long = `Writes a directory for each node with node.yaml, the files that it names, and the passphrase. Copy its content to /etc/hutong.
-The list keys and CA keys stay behind. The output unlocks the node's keys, so delete it after use.`
+The list keys and CA keys stay behind, but the same passphrase opens them: keep them off the nodes. Delete the output after use.`
 	out := requiredFlag(c, "out", "directory to create")
 	c.Flags().StringSliceVar(&o.Allow, "allow", nil, "address ranges to add to api.allow")
 	c.Flags().BoolVar(&o.Container, "container", false, "listen on all addresses, with HTTP on port 8100")

@@ -235,7 +235,7 @@ func verifyAll(c *cobra.Command, arguments []string, ask judgeFunc) error {
 			if i > 0 {
 				fmt.Fprintln(w)
 			}
-			fmt.Fprintf(w, "== %s\n", result.File)
+			fmt.Fprintf(verbatim(w), "== %s\n", result.File)
 			if result.Verdict == nil {
 				fmt.Fprintln(w, "NOT VERIFIED 未能核验")
 				indented(w, 2, result.Error)

@@ -126,7 +126,7 @@ func (out receiptCheck) print(w io.Writer) {
 		about.row("  type", r.Type)
 	}
 	if r.Issuer != "" {
-		about.row("  issuer", string(r.IssuedIn)+": "+r.Issuer)
+		about.data(localize(w, "  issuer"), string(r.IssuedIn)+": "+r.Issuer)
 	}
 	about.row("signed", fmt.Sprintf("%s by node %s of %s", r.EvaluatedAt, r.Node, r.Province))
 	about.row("evidence", evidence(&verdict.Verdict{Evidence: r.Evidence}))
