@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds a release of HEAD and tests it (docs/release.md). Needs root on Debian for amd64, and installs debootstrap and qemu-user.
+# Builds a release of HEAD and tests it (docs/release.md). Needs root on Debian for amd64, and installs debootstrap.
 # Without a Docker engine it says so and tests only the files.
 #
 # RELEASE_ROOT names a directory in which to keep the result of debootstrap between runs.
@@ -45,10 +45,8 @@ eventually() {
   done
 }
 
-if ! command -v debootstrap || ! command -v qemu-loongarch64; then
-  apt-get update -qq
-  apt-get install -y -qq --no-install-recommends debootstrap qemu-user
-fi
+apt-get update -qq
+command -v debootstrap || apt-get install -y -qq --no-install-recommends debootstrap
 cd "$work"
 engine=
 if timeout 15 docker version; then

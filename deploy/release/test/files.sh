@@ -35,10 +35,21 @@ test_signature() {
   say "one changed byte in any file is refused"
 }
 
+# fetch_qemu unpacks the static emulators of Debian 13. Under Debian 12's QEMU 7.2, loong64 faults on the mapped file of the Raft log.
+fetch_qemu() (
+  mkdir -p qemu/lists/partial && cd qemu
+  echo "deb $(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p) trixie main" >sources.list
+  set -- -qq -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$PWD/lists" -o Dir::Cache="$PWD"
+  apt-get "$@" update
+  apt-get "$@" download qemu-user
+  dpkg-deb --fsys-tarfile ./*.deb | tar -x --strip-components 3 ./usr/bin/qemu-aarch64 ./usr/bin/qemu-loongarch64
+)
+
 test_processors() {
-  expect 0 "passed on linux/arm64" qemu-aarch64 -cpu cortex-a72 release/hutong-*-linux-arm64 self-test
+  fetch_qemu
+  expect 0 "passed on linux/arm64" qemu/qemu-aarch64 -cpu cortex-a72 release/hutong-*-linux-arm64 self-test
   say "the self-test passes on arm64"
-  expect 0 "passed on linux/loong64" qemu-loongarch64 release/hutong-*-linux-loong64 self-test
+  expect 0 "passed on linux/loong64" qemu/qemu-loongarch64 release/hutong-*-linux-loong64 self-test
   say "the self-test passes on loong64"
 }
 
