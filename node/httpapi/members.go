@@ -116,6 +116,11 @@ func (h *clusterHandler) versions(c *call) error {
 }
 
 func (h *clusterHandler) finalize(c *call) error {
+	if c.r.ContentLength != 0 { // the step cannot be undone, so an unknown option must not be ignored
+		if err := c.readJSON(nil, maxMemberBody, &struct{}{}); err != nil {
+			return err
+		}
+	}
 	ctx, cancel := c.proposing()
 	defer cancel()
 	if err := h.members.FinalizeUpgrade(ctx); err != nil {

@@ -114,6 +114,9 @@ func TestMembers(t *testing.T) {
 		}
 		if test.send.method == http.MethodPost {
 			for _, body := range []string{"", "{}", `{"id":7}`, `{"id":"n2","more":1}`, `{"seconds":0}`, `{"seconds":86401}`, `{"seconds":-1}`} {
+				if test.asks == "finalize" && (body == "" || body == "{}") {
+					continue // it has no parameters
+				}
 				bad := test.send
 				bad.body = body
 				wantProblem(t, f.send(bad).Result(), http.StatusBadRequest, "malformed")
