@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/big"
+	"net/netip"
 	"strconv"
 	"strings"
 
@@ -33,6 +34,8 @@ type Template struct {
 	PathLen int // maximum number of CAs between this CA and an end entity; negative for no limit
 
 	ExtendedKeyUsage []string // object identifiers, dotted, such as TimeStamping; nil: no such extension
+	KeyUsage         KeyUsage // zero: signing, or for a CA signing certificates and CRLs
+	Hosts            []string // DNS names and IP addresses, as alternative names
 
 	Serial []byte // big-endian, positive, at most 20 bytes; nil for 16 random bytes
 }
@@ -107,6 +110,16 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 		c.KeyUsage = smx509.KeyUsageCertSign | smx509.KeyUsageCRLSign
 		if t.PathLen >= 0 {
 			c.MaxPathLen, c.MaxPathLenZero = t.PathLen, t.PathLen == 0
+		}
+	}
+	if t.KeyUsage != 0 {
+		c.KeyUsage = smx509.KeyUsage(t.KeyUsage)
+	}
+	for _, host := range t.Hosts {
+		if ip, err := netip.ParseAddr(host); err == nil {
+			c.IPAddresses = append(c.IPAddresses, ip.AsSlice())
+		} else {
+			c.DNSNames = append(c.DNSNames, host)
 		}
 	}
 	for _, purpose := range t.ExtendedKeyUsage {
