@@ -17,7 +17,11 @@ func (s *startup) openObjections() error {
 		Now:    s.now, Logger: s.log.With("part", "objections"),
 	}
 	for _, key := range s.keys.head {
-		c.Keys = append(c.Keys, key.DeriveKey("hutong/v1/objections/"+s.cfg.Province))
+		derived, err := key.DeriveKey("hutong/v1/objections/" + s.cfg.Province)
+		if err != nil {
+			return err
+		}
+		c.Keys = append(c.Keys, derived)
 	}
 	s.objections = objections.New(c)
 	s.services.objections = s.objections

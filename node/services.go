@@ -15,9 +15,13 @@ type questionServices struct {
 
 // openServices starts to answer questions. It needs the federation.
 func (s *startup) openServices() error {
+	key, err := s.clusterKey("services")
+	if err != nil {
+		return err
+	}
 	c := services.Config{
 		Own: s.cfg.Code(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects, Now: s.now, Logger: s.log.With("part", "services"),
-		Settings: s.cfg.Services, Key: s.clusterKey("services"), Ledger: registryAdapter{s.registry},
+		Settings: s.cfg.Services, Key: key, Ledger: registryAdapter{s.registry},
 		Store: s.services.store, Objections: s.services.objections,
 	}
 	if s.records != nil {

@@ -27,7 +27,11 @@ func (s *startup) openSharing() error {
 	if s.cfg.API.Sharing == nil {
 		return nil
 	}
-	key, tokens, ledger := s.clusterKey("links"), s.tokens, registryAdapter{s.registry}
+	key, err := s.clusterKey("links")
+	if err != nil {
+		return err
+	}
+	tokens, ledger := s.tokens, registryAdapter{s.registry}
 	s.sharing = sharing.New(sharing.Config{
 		Asker: s.services.asker, Settings: *s.cfg.API.Sharing, Now: s.now, Explain: services.Explain,
 		LinkKey: [16]byte(key[:]), Spend: ledger.spendLink,

@@ -15,18 +15,25 @@ import (
 )
 
 // clusterKey derives a key from the first head key, which all nodes of the cluster hold.
-func (s *startup) clusterKey(purpose string) session.Key {
+func (s *startup) clusterKey(purpose string) (session.Key, error) {
 	return s.keys.head[0].DeriveKey("hutong/v1/" + purpose + "/" + s.cfg.Province)
 }
 
 func (s *startup) openSessions() error {
-	c := session.Config{Key: s.clusterKey("session"), Tokens: s.tokens, Announce: s.announceSignOut, Clock: s.clock}
+	key, err := s.clusterKey("session")
+	if err != nil {
+		return err
+	}
+	c := session.Config{Key: key, Tokens: s.tokens, Announce: s.announceSignOut, Clock: s.clock}
 	if o := s.cfg.API.OIDC; o != nil {
 		provider, err := readOIDC(o)
 		if err != nil {
 			return err
 		}
-		provider.Key, provider.Clock = s.clusterKey("oidc"), s.clock
+		if provider.Key, err = s.clusterKey("oidc"); err != nil {
+			return err
+		}
+		provider.Clock = s.clock
 		s.oidc, c.Grants = openid.New(provider), o.Roles
 	}
 	s.cluster.sessions = session.New(c)

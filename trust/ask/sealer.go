@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"sync"
 
@@ -183,8 +184,11 @@ func (s *Sealer) unwrap(h *header) (*sm4.Cipher, error) {
 		return cipher, nil
 	}
 	secret, err := private.Decrypt(h.Key[:], sm2sig.C1C3C2)
-	if err != nil {
+	if errors.Is(err, sm2sig.ErrDecryption) {
 		return nil, trust.Refuse(trust.Malformed, "%v", err)
+	}
+	if err != nil { // the key holder failed, so the sender is not at fault
+		return nil, trust.Refuse(trust.NotReady, "%v", sm2sig.ErrUnavailable)
 	}
 	cipher = sm4.New([sm4.KeySize]byte(secret))
 	s.mu.Lock()

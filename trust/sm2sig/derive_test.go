@@ -9,7 +9,8 @@ import (
 
 func TestDeriveKey(t *testing.T) {
 	scalar := "00" + strings.Repeat("17", 31) // the leading zero must count
-	if got, want := fixedKey(t, scalar).DeriveKey("a"), sm3.HMAC(unhex(t, scalar), []byte("a")); got != want {
+	got, err := fixedKey(t, scalar).DeriveKey("a")
+	if want := sm3.HMAC(unhex(t, scalar), []byte("a")); err != nil || got != want {
 		t.Errorf("DeriveKey(a) = %x, want %x", got, want)
 	}
 }

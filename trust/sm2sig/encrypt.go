@@ -40,10 +40,14 @@ func (k *PublicKey) Encrypt(message []byte, order Order) ([]byte, error) {
 	return ciphertext, nil
 }
 
-// Decrypt reverses Encrypt. It rejects compressed points and ASN.1. Its only error is ErrDecryption.
+// Decrypt reverses Encrypt. It rejects compressed points and ASN.1. It returns ErrDecryption for a bad ciphertext.
+// Only a held key has other errors.
 func (k *PrivateKey) Decrypt(ciphertext []byte, order Order) ([]byte, error) {
-	if k == nil || k.key == nil || len(ciphertext) <= CiphertextOverhead || ciphertext[0] != 4 {
+	if k == nil || k.public == nil || len(ciphertext) <= CiphertextOverhead || ciphertext[0] != 4 {
 		return nil, ErrDecryption
+	}
+	if k.holder != nil {
+		return k.decryptHeld(ciphertext, order)
 	}
 	layout := sm2.C1C3C2
 	if order == C1C2C3 {

@@ -12,9 +12,10 @@ import (
 )
 
 // A PrivateKey is an SM2 key for signing or decryption. It is safe for concurrent use. Printing it shows only the public key ID, and only EncryptPEM
-// exports it. The zero value cannot sign.
+// and Scalar export it. The zero value cannot sign. Each use of a key from Held may take seconds or fail with ErrUnavailable.
 type PrivateKey struct {
 	key    *sm2.PrivateKey
+	holder Holder // set in place of key
 	public *PublicKey
 }
 
@@ -43,6 +44,9 @@ func (k *PrivateKey) Public() *PublicKey { return k.public }
 
 // Sign signs message, which is not a digest and must not be empty. It returns DER, as used in envelopes and certificates.
 func (k *PrivateKey) Sign(message []byte) ([]byte, error) {
+	if k != nil && k.holder != nil {
+		return k.signHeld(message)
+	}
 	if k == nil || k.key == nil {
 		return nil, errors.New("signing: no key was set")
 	}
