@@ -31,7 +31,7 @@ var layers = map[string][]string{
 
 // importers maps a restricted library to the directories that may import it, tests included.
 var importers = map[string][]string{
-	"github.com/emmansun/gmsm":            {"trust/sm3", "trust/sm4", "trust/sm2sig", "trust/certs", "node/keyfile"},
+	"github.com/emmansun/gmsm":            {"trust/sm3", "trust/sm4", "trust/sm2sig", "trust/certs", "node/keyfile", "node/tlcp"},
 	"github.com/hashicorp/raft":           {"consensus"},
 	"github.com/hashicorp/raft-autopilot": {"consensus"},
 	"github.com/cockroachdb/pebble":       {"consensus", "node/records", "node/licences", "node/nodetest"},
@@ -48,6 +48,7 @@ var importers = map[string][]string{
 	"golang.org/x/oauth2":                 {"node/openid"},
 	"github.com/twmb/franz-go":            {"cmd/hutong-kafka"},
 	"github.com/spf13/cobra":              {"cmd"},
+	"github.com/tjfoc/gmsm":               {"node/tlcp"},
 }
 
 // ioPackages lists the packages that trust may import only in tests.
@@ -137,7 +138,7 @@ func TestWhatShips(t *testing.T) {
 	if len(packages) < 100 {
 		t.Fatalf("go list -deps names %d packages: the test looks for the wrong thing", len(packages))
 	}
-	unwanted := []string{"github.com/quic-go/", "github.com/pion/", "go.uber.org/fx"}
+	unwanted := []string{"github.com/quic-go/", "github.com/pion/", "go.uber.org/fx", "github.com/tjfoc/"}
 	for _, part := range []string{"cmd/hutong-bench", "node/sample", "trust/credential/costly"} {
 		unwanted = append(unwanted, module+"/"+part)
 	}

@@ -1,0 +1,112 @@
+// Package tlcp implements TLCP 1.1 (GB/T 38636-2020) with the suites ECC_SM4_GCM_SM3 and ECC_SM4_CBC_SM3. Its API follows crypto/tls.
+//
+// A side that authenticates shows a signing and an encryption certificate. The package has no resumption, renegotiation, compression or
+// extensions, and it never falls back to TLS. The ECC suites have no forward secrecy: the server's encryption key opens recorded
+// traffic. docs/formats/tlcp.md lists the choices that the standard leaves open.
+package tlcp
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+)
+
+// A Suite is a cipher suite of GB/T 38636, table 2.
+type Suite uint16
+
+// The supported suites.
+const (
+	GCM Suite = 0xe053 // ECC_SM4_GCM_SM3
+	CBC Suite = 0xe013 // ECC_SM4_CBC_SM3
+)
+
+// String returns the standard's name.
+func (s Suite) String() string {
+	switch s {
+	case GCM:
+		return "ECC_SM4_GCM_SM3"
+	case CBC:
+		return "ECC_SM4_CBC_SM3"
+	}
+	return fmt.Sprintf("%#04x", uint16(s))
+}
+
+// ClientAuth is a server's policy for client certificates. The server verifies all certificates that it receives.
+type ClientAuth int
+
+// The policies.
+const (
+	NoClientCert ClientAuth = iota
+	OptionalClientCert
+	RequireClientCert
+)
+
+// A Config configures a client or a server. Connections may share it and call its functions concurrently. It must not change after
+// its first use.
+type Config struct {
+	// Identity returns this side's certificates and keys, once for each handshake. For an anonymous client, it or its result is nil.
+	Identity func() *Identity
+	// Authorities returns the CAs that the peer's certificates must lead to, once for each handshake. A nil result refuses all.
+	Authorities func() *Authorities
+	// ServerName is the DNS name or IP address that a client requires in the server's certificate. Empty skips this check.
+	ServerName string
+	// VerifyPeer can refuse certificates after the other checks. The peer has not yet proved that it has the keys. Without Authorities,
+	// VerifyPeer decides alone. Without both, all certificates are refused.
+	VerifyPeer func(*Peer) error
+	ClientAuth ClientAuth
+	// Suites are in order of preference, and the server's order decides. Empty means GCM, then CBC.
+	Suites []Suite
+	// HandshakeTimeout applies in addition to the connection's deadlines. Zero means 10 seconds.
+	HandshakeTimeout time.Duration
+	// Now returns the time at which certificates must be in force. Nil means time.Now.
+	Now func() time.Time
+	// Failed, if set, receives the error of each failed handshake. An http.Server would drop it.
+	Failed func(remote net.Addr, err error)
+}
+
+func (c *Config) suites() []Suite {
+	if len(c.Suites) == 0 {
+		return []Suite{GCM, CBC}
+	}
+	return c.Suites
+}
+
+func (c *Config) now() time.Time {
+	if c.Now == nil {
+		return time.Now()
+	}
+	return c.Now()
+}
+
+// NewListener returns a listener whose connections are *Conn. Accept does not wait for the handshake.
+func NewListener(inner net.Listener, config *Config) net.Listener { return &listener{inner, config} }
+
+type listener struct {
+	net.Listener
+	config *Config
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return Server(conn, l.config), nil
+}
+
+type contextKey struct{}
+
+// NewContext remembers conn for FromContext. It fits http.Server.ConnContext.
+func NewContext(ctx context.Context, conn net.Conn) context.Context {
+	return context.WithValue(ctx, contextKey{}, conn)
+}
+
+// FromContext returns the state of the connection given to NewContext, or false if that is not a *Conn.
+func FromContext(ctx context.Context) (State, bool) {
+	conn, ok := ctx.Value(contextKey{}).(*Conn)
+	if !ok {
+		return State{}, false
+	}
+	return conn.State(), true
+}

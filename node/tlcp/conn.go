@@ -1,0 +1,207 @@
+package tlcp
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	defaultHandshakeTimeout = 10 * time.Second
+	// alertTimeout bounds the wait for a peer that does not read its last alert.
+	alertTimeout = time.Second
+	// maxWrite is the most plaintext in one write to the network, in bytes.
+	maxWrite = 4 * maxPlaintext
+)
+
+// A Conn is a TLCP connection. It is safe for concurrent use. The first Read or Write runs the handshake.
+type Conn struct {
+	conn   net.Conn
+	config *Config
+	client bool
+
+	once         sync.Once
+	handshakeErr error
+	established  atomic.Bool // set after state and binding
+	state        State
+	binding      [32]byte
+
+	in  reader
+	out direction
+}
+
+// State is the result of a handshake.
+type State struct {
+	Suite Suite
+	// Peer is verified, and the peer has proved that it has the signing key. It is nil for an anonymous client.
+	Peer *Peer
+}
+
+// Client returns the client's side of a connection over conn.
+func Client(conn net.Conn, config *Config) *Conn {
+	return &Conn{conn: conn, config: config, client: true, in: reader{source: conn}}
+}
+
+// Server returns the server's side of a connection over conn.
+func Server(conn net.Conn, config *Config) *Conn {
+	return &Conn{conn: conn, config: config, in: reader{source: conn}}
+}
+
+// Handshake is HandshakeContext without a context.
+func (c *Conn) Handshake() error { return c.HandshakeContext(context.Background()) }
+
+// HandshakeContext runs the handshake once. Further calls wait for it and return its result. A failure closes the connection. The end
+// of ctx or of Config.HandshakeTimeout closes it too, but does not interrupt a call to a key.
+func (c *Conn) HandshakeContext(ctx context.Context) error {
+	c.once.Do(func() {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.config.HandshakeTimeout, defaultHandshakeTimeout))
+		defer cancel()
+		stop := context.AfterFunc(ctx, func() { _ = c.conn.Close() })
+		err := (&handshake{Conn: c}).run()
+		if !stop() {
+			err = ctx.Err()
+		}
+		if err == nil {
+			c.established.Store(true)
+			return
+		}
+		c.handshakeErr = fmt.Errorf("TLCP handshake: %w", err)
+		if c.config.Failed != nil {
+			c.config.Failed(c.RemoteAddr(), err)
+		}
+		c.abort(err)
+	})
+	return c.handshakeErr
+}
+
+// State returns the zero State until the handshake has succeeded.
+func (c *Conn) State() State {
+	if !c.established.Load() {
+		return State{}
+	}
+	return c.state
+}
+
+// ChannelBinding returns a value that only the two ends of this connection share, or the error of the handshake. It covers all
+// handshake messages: a peer in the middle can give two connections the same master secret, but not the same certificates (RFC 7627).
+func (c *Conn) ChannelBinding() ([32]byte, error) {
+	if err := c.Handshake(); err != nil {
+		return [32]byte{}, err
+	}
+	return c.binding, nil
+}
+
+// Read returns authenticated data. After the handshake, a timeout leaves the connection usable. All other errors are permanent.
+//
+// A stream that ends inside a record gives io.ErrUnexpectedEOF. As in crypto/tls, one that ends between records gives io.EOF even
+// without close_notify, so the application must frame its messages.
+func (c *Conn) Read(b []byte) (int, error) {
+	if err := c.Handshake(); err != nil || len(b) == 0 {
+		return 0, err
+	}
+	c.in.Lock()
+	defer c.in.Unlock()
+	if c.in.err != nil {
+		return 0, c.in.err
+	}
+	if len(c.in.data) == 0 {
+		var err error
+		if c.in.data, err = c.in.record(recordData); err != nil {
+			if e, ok := errors.AsType[net.Error](err); !ok || !e.Timeout() {
+				c.in.err = err
+			}
+			switch err.(type) {
+			case failure, Alert:
+				c.abort(err)
+			}
+			return 0, err
+		}
+	}
+	n := copy(b, c.in.data)
+	c.in.data = c.in.data[n:]
+	return n, nil
+}
+
+var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// Write sends b. Every error is permanent, even a timeout, because a part of a record may have left.
+func (c *Conn) Write(b []byte) (int, error) {
+	if err := c.Handshake(); err != nil {
+		return 0, err
+	}
+	c.out.Lock()
+	defer c.out.Unlock()
+	buffer := writeBuffers.Get().(*[]byte)
+	defer writeBuffers.Put(buffer)
+	sent := 0
+	for sent < len(b) && c.out.err == nil {
+		n := min(len(b)-sent, maxWrite)
+		*buffer = c.out.appendRecords((*buffer)[:0], recordData, b[sent:sent+n])
+		if _, c.out.err = c.conn.Write(*buffer); c.out.err == nil {
+			sent += n
+		}
+	}
+	return sent, c.out.err
+}
+
+// CloseWrite sends close_notify. The peer reads io.EOF and can still write.
+func (c *Conn) CloseWrite() error {
+	if err := c.Handshake(); err != nil {
+		return err
+	}
+	c.out.Lock()
+	defer c.out.Unlock()
+	return c.lastAlert(warning, closeNotify)
+}
+
+// Close interrupts all calls and closes the connection. Unless a Write is running, it first spends up to a second on close_notify.
+func (c *Conn) Close() error {
+	if c.established.Load() && c.out.TryLock() {
+		_ = c.lastAlert(warning, closeNotify) // the peer may be gone
+		c.out.Unlock()
+	}
+	return c.conn.Close()
+}
+
+// abort sends the alert for err, if there is one and no Write is running, and closes the connection.
+func (c *Conn) abort(err error) {
+	if f, ok := errors.AsType[failure](err); ok && c.out.TryLock() {
+		_ = c.lastAlert(fatal, f.alert) // the caller reports err
+		c.out.Unlock()
+	}
+	_ = c.conn.Close()
+}
+
+// lastAlert ends writing. The caller holds c.out.
+func (c *Conn) lastAlert(level byte, alert Alert) error {
+	if c.out.err != nil {
+		return c.out.err
+	}
+	c.out.err = net.ErrClosed
+	_ = c.conn.SetWriteDeadline(time.Now().Add(alertTimeout)) // Write reports a closed connection
+	_, err := c.conn.Write(c.out.appendRecords(nil, recordAlert, []byte{level, byte(alert)}))
+	return err
+}
+
+// NetConn returns the underlying connection. Reading or writing it breaks c.
+func (c *Conn) NetConn() net.Conn { return c.conn }
+
+// LocalAddr implements net.Conn.
+func (c *Conn) LocalAddr() net.Addr { return c.conn.LocalAddr() }
+
+// RemoteAddr implements net.Conn.
+func (c *Conn) RemoteAddr() net.Addr { return c.conn.RemoteAddr() }
+
+// SetDeadline implements net.Conn.
+func (c *Conn) SetDeadline(t time.Time) error { return c.conn.SetDeadline(t) }
+
+// SetReadDeadline implements net.Conn.
+func (c *Conn) SetReadDeadline(t time.Time) error { return c.conn.SetReadDeadline(t) }
+
+// SetWriteDeadline implements net.Conn.
+func (c *Conn) SetWriteDeadline(t time.Time) error { return c.conn.SetWriteDeadline(t) }
