@@ -25,20 +25,20 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 			return false, err
 		}
 	}
-	passphrase, err := keyfile.Passphrase(cfg.Keys.PassphraseFile)
+	guard, err := guardOf(cfg)
 	if errors.Is(err, keyfile.ErrNoPassphrase) && cfg.Keys.PassphraseFile == "" {
 		return false, nil
 	}
 	if err != nil {
 		return false, fmt.Errorf("reading %s: %w", cfg.Keys.PassphraseFile, err)
 	}
-	if _, err := openKeys(cfg, passphrase); err != nil {
+	if _, err := openKeys(cfg, guard); err != nil {
 		return false, err
 	}
-	if _, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, passphrase); err != nil {
+	if _, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, guard); err != nil {
 		return false, err
 	}
-	certificate, err := openCertificate(cfg, passphrase, slog.New(slog.DiscardHandler))
+	certificate, err := openCertificate(cfg, guard, slog.New(slog.DiscardHandler))
 	if err == nil && certificate != nil {
 		err = certificate.CheckValidity()
 	}

@@ -35,7 +35,7 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 	cfg, err := config.Load(nodes[2].ConfigFile)
 	check(err)
 	cfg.Keys.Subject = []string{filepath.Join(t.TempDir(), "subject.pem")}
-	key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], []byte(nodetest.Passphrase))
+	key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], nodetest.Guard)
 	check(err)
 	holder, err := node.Open(cfg, slog.New(slog.DiscardHandler))
 	check(err)

@@ -24,50 +24,50 @@ type keys struct {
 	lists      *tokenstatus.Signer // nil: none
 }
 
-func openKeys(cfg *config.Config, passphrase []byte) (held keys, err error) {
+func openKeys(cfg *config.Config, guard keyfile.Guard) (held keys, err error) {
 	for _, file := range cfg.Keys.Head {
-		key, err := keyfile.LoadSM2(file, passphrase)
+		key, err := keyfile.LoadSM2(file, guard)
 		if err != nil {
 			return held, err
 		}
 		held.head = append(held.head, key)
 	}
 	for _, file := range cfg.Keys.Encryption {
-		key, err := keyfile.LoadSM2(file, passphrase)
+		key, err := keyfile.LoadSM2(file, guard)
 		if err != nil {
 			return held, err
 		}
 		held.encryption = append(held.encryption, key)
 	}
 	for _, file := range cfg.Keys.Subject {
-		key, err := keyfile.LoadSubjectKey(file, passphrase)
+		key, err := keyfile.LoadSubjectKey(file, guard)
 		if err != nil {
 			return held, err
 		}
 		held.subject = append(held.subject, key)
 	}
 	if cfg.Keys.Operator != "" {
-		if held.operator, err = keyfile.LoadSM2(cfg.Keys.Operator, passphrase); err != nil {
+		if held.operator, err = keyfile.LoadSM2(cfg.Keys.Operator, guard); err != nil {
 			return held, err
 		}
 	}
-	held.lists, err = listSigner(cfg, passphrase, held)
+	held.lists, err = listSigner(cfg, guard, held)
 	return held, err
 }
 
 // listSigner returns the signer of the public status lists: keys.statusLists, or else the operator key.
-func listSigner(cfg *config.Config, passphrase []byte, held keys) (*tokenstatus.Signer, error) {
+func listSigner(cfg *config.Config, guard keyfile.Guard, held keys) (*tokenstatus.Signer, error) {
 	var s tokenstatus.Signer
 	switch file := cfg.Keys.StatusLists; {
 	case file != "":
-		if key, err := keyfile.LoadECDSA(file, passphrase); err == nil {
+		if key, err := keyfile.LoadECDSA(file, guard); err == nil {
 			if key.Curve != elliptic.P256() {
 				return nil, fmt.Errorf("opening %s, which keys.statusLists names: its key is on %s, want P-256 or SM2", file, key.Curve.Params().Name)
 			}
 			s = tokenstatus.ES256Signer(key, "")
 			break
 		}
-		key, err := keyfile.LoadSM2(file, passphrase)
+		key, err := keyfile.LoadSM2(file, guard)
 		if err != nil {
 			return nil, err
 		}
@@ -81,14 +81,14 @@ func listSigner(cfg *config.Config, passphrase []byte, held keys) (*tokenstatus.
 }
 
 // openCertificate opens the files of cluster.tls. It returns nil if there are none.
-func openCertificate(cfg *config.Config, passphrase []byte, log *slog.Logger) (*clustertls.Files, error) {
+func openCertificate(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) (*clustertls.Files, error) {
 	t := cfg.Cluster.TLS
 	if t == nil {
 		return nil, nil
 	}
 	return clustertls.Open(clustertls.Config{
 		Province: cfg.Code(), Node: cfg.Node, Certificate: t.Certificate, Key: t.Key, CA: t.CA,
-		Passphrase: passphrase, Logger: log.With("part", "consensus"),
+		Guard: guard, Logger: log.With("part", "consensus"),
 	})
 }
 
@@ -108,9 +108,10 @@ func readRoots(setting, file string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-func passphraseOf(cfg *config.Config) ([]byte, error) {
+func guardOf(cfg *config.Config) (guard keyfile.Guard, err error) {
 	if cfg.Keys.Passphrase != nil {
-		return cfg.Keys.Passphrase, nil
+		return keyfile.Guard{Passphrase: cfg.Keys.Passphrase}, nil
 	}
-	return keyfile.Passphrase(cfg.Keys.PassphraseFile)
+	guard.Passphrase, err = keyfile.Passphrase(cfg.Keys.PassphraseFile)
+	return guard, err
 }

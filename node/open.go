@@ -71,21 +71,21 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 // A startup is a Node under construction, with the values that only the steps of OpenAt share.
 type startup struct {
 	*Node
-	passphrase []byte
-	keys       keys
-	tokens     *access.Tokens
-	gate       *access.Gate
-	oidc       *openid.Client // nil without api.oidc
-	metrics    *prometheus.Registry
-	witnesses  *witnesses
-	sharing    *sharing.Handler // nil without api.sharing
+	guard     keyfile.Guard
+	keys      keys
+	tokens    *access.Tokens
+	gate      *access.Gate
+	oidc      *openid.Client // nil without api.oidc
+	metrics   *prometheus.Registry
+	witnesses *witnesses
+	sharing   *sharing.Handler // nil without api.sharing
 }
 
 func (s *startup) openKeys() (err error) {
-	if s.passphrase, err = passphraseOf(s.cfg); err != nil {
+	if s.guard, err = guardOf(s.cfg); err != nil {
 		return err
 	}
-	s.keys, err = openKeys(s.cfg, s.passphrase)
+	s.keys, err = openKeys(s.cfg, s.guard)
 	return err
 }
 
@@ -108,7 +108,7 @@ func (s *startup) listen() (err error) {
 }
 
 func (s *startup) openCertificate() (err error) {
-	s.certificate, err = openCertificate(s.cfg, s.passphrase, s.log)
+	s.certificate, err = openCertificate(s.cfg, s.guard, s.log)
 	return err
 }
 
@@ -150,7 +150,7 @@ func (s *startup) openCaches() (err error) {
 	s.ahead = &readahead{view: registry.View, changed: registry.Changed}
 	s.known = knownkeys.New(registry, s.cfg.Verify.Tables(), s.log.With("part", "knownkeys"))
 	s.subjects, err = subjectkeys.Open(subjectkeys.Config{
-		Dir: filepath.Join(s.cfg.DataDir, "subject-keys"), Passphrase: s.passphrase, Own: s.keys.subject,
+		Dir: filepath.Join(s.cfg.DataDir, "subject-keys"), Guard: s.guard, Own: s.keys.subject,
 		Registry: registry, Logger: s.log.With("part", "subjectkeys"),
 	})
 	if err != nil {
@@ -191,7 +191,7 @@ func (s *startup) openFederation() (err error) {
 		Listen: f.Listen, Own: s.cfg.Code(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects, Allow: f.Ranges(),
 		Exchange: time.Duration(f.Exchange), Clock: s.clock, Logger: s.log.With("part", "federation"), Registerer: s.metrics,
 	}
-	if c.Identity, err = keyfile.LoadIdentity(f.Identity, s.cfg.Node, s.passphrase); err != nil {
+	if c.Identity, err = keyfile.LoadIdentity(f.Identity, s.cfg.Node, s.guard); err != nil {
 		return err
 	}
 	if f.NetworkKey != "" {

@@ -10,16 +10,17 @@ import (
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // TestListSigner: lists are signed by the key that is named for them, of either kind, and else by the operator's.
 func TestListSigner(t *testing.T) {
-	passphrase, dir := []byte("a passphrase"), t.TempDir()
+	guard, dir := keyfile.Under("a passphrase"), t.TempDir()
 	for name, curve := range map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384()} {
 		key, err := ecdsa.GenerateKey(curve, rand.Reader)
 		if err == nil {
-			err = keyfile.SaveECDSA(filepath.Join(dir, name), key, passphrase)
+			err = keyfile.SaveECDSA(filepath.Join(dir, name), keyholder.RoleSecret, key, guard)
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -27,7 +28,7 @@ func TestListSigner(t *testing.T) {
 	}
 	key, err := sm2sig.Generate(nil)
 	if err == nil {
-		err = keyfile.SaveSM2(filepath.Join(dir, "SM2"), key, passphrase)
+		err = keyfile.SaveSM2(filepath.Join(dir, "SM2"), keyholder.RoleStatusLists, key, guard)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +49,7 @@ func TestListSigner(t *testing.T) {
 		if c.file != "" {
 			cfg.Keys.StatusLists = filepath.Join(dir, c.file)
 		}
-		got, err := listSigner(&cfg, []byte(c.passphrase), c.held)
+		got, err := listSigner(&cfg, keyfile.Under(c.passphrase), c.held)
 		switch {
 		case err != nil:
 			if c.want == "" || !strings.Contains(err.Error(), c.want) {

@@ -38,11 +38,11 @@ func Recover(ctx context.Context, cfg *config.Config, how repair.RecoverOptions,
 // Resync copies the state of the other members to a stopped node over the Raft port: see repair.Resync.
 func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logger) (repair.Resynced, error) {
 	registry := registryConfig(cfg, keys{}, &witnesses{}, log)
-	passphrase, err := passphraseOf(cfg)
+	guard, err := guardOf(cfg)
 	if err != nil {
 		return repair.Resynced{}, err
 	}
-	certificate, err := openCertificate(cfg, passphrase, log)
+	certificate, err := openCertificate(cfg, guard, log)
 	if err != nil {
 		return repair.Resynced{}, err
 	}

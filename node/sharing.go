@@ -15,7 +15,7 @@ func (s *startup) openUpstream() (err error) {
 	if s.cfg.Store == nil {
 		return nil
 	}
-	if s.upstream, err = upstream.Open(*s.cfg.Store, s.passphrase); err == nil {
+	if s.upstream, err = upstream.Open(*s.cfg.Store, s.guard); err == nil {
 		s.upstream.Log = s.log.With("part", "store")
 		s.services.store = s.upstream
 	}

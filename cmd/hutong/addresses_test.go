@@ -11,13 +11,14 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/clustertls"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
 )
 
 // expire DIR gives a province's nodes certificates that expired a minute ago.
 func expire(ts *testscript.TestScript, _ bool, args []string) {
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)
-	_, err = p.Cluster.Renew([]byte(ts.Getenv("HUTONG_PASSPHRASE")), time.Now().AddDate(0, 0, -clustertls.DefaultDays).Add(-time.Minute))
+	_, err = p.Cluster.Renew(keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE")), time.Now().AddDate(0, 0, -clustertls.DefaultDays).Add(-time.Minute))
 	ts.Check(err)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
 )
 
 // group returns a command that only has subcommands.
@@ -84,14 +85,14 @@ func (k keyDir[T]) with(c *cobra.Command, action func(loaded T, args []string) e
 }
 
 // withKeys is like with. It reads the passphrase before it takes the lock.
-func (k keyDir[T]) withKeys(c *cobra.Command, action func(loaded T, passphrase []byte, args []string) error) *cobra.Command {
+func (k keyDir[T]) withKeys(c *cobra.Command, action func(loaded T, guard keyfile.Guard, args []string) error) *cobra.Command {
 	dir := requiredFlag(c, "dir", k.usage)
 	return does(c, func(args []string) error {
-		passphrase, err := readPassphrase(c)
+		guard, err := readGuard(c)
 		if err != nil {
 			return err
 		}
-		return k.change(*dir, func(loaded T) error { return action(loaded, passphrase, args) })
+		return k.change(*dir, func(loaded T) error { return action(loaded, guard, args) })
 	})
 }
 

@@ -43,11 +43,11 @@ func guestCommand() *cobra.Command {
 			}
 			cfg.Askers = append(cfg.Askers, code)
 		}
-		passphrase, err := readPassphrase(c)
+		guard, err := readGuard(c)
 		if err != nil {
 			return err
 		}
-		if cfg.Sealer, err = p.Sealer(passphrase); err != nil {
+		if cfg.Sealer, err = p.Sealer(guard); err != nil {
 			return err
 		}
 		if cfg.Node, err = client.New(*node); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
@@ -31,14 +32,14 @@ func holderInit() *cobra.Command {
 	c.Flags().StringVar(&file, "key", "", "file to create; it must not exist")
 	require(c, "key")
 	return does(c, func([]string) error {
-		passphrase, err := newPassphrase(c)
+		guard, err := newGuard(c)
 		if err != nil {
 			return err
 		}
 		if _, err := os.Lstat(file); err == nil {
 			return fmt.Errorf("generating a holder's key: %s exists", file)
 		}
-		key, err := keydir.NewKey(file, passphrase)
+		key, err := keydir.NewKey(file, keyholder.RoleWallet, guard)
 		if err != nil {
 			return err
 		}
@@ -94,11 +95,11 @@ func holderPresent() *cobra.Command {
 
 // bind adds the holder's proof for one verifier.
 func bind(c *cobra.Command, presentation []byte, file, audience, nonce string) ([]byte, error) {
-	passphrase, err := readPassphrase(c)
+	guard, err := readGuard(c)
 	if err != nil {
 		return nil, err
 	}
-	key, err := keyfile.LoadSM2(file, passphrase)
+	key, err := keyfile.LoadSM2(file, guard)
 	if err != nil {
 		return nil, err
 	}

@@ -80,11 +80,16 @@ func readCredential(r io.Reader) (string, error) {
 
 func passphraseFile(c *cobra.Command) string { return c.Flag("passphrase-file").Value.String() }
 
-// readPassphrase returns the passphrase of the keys from the file, the environment or the terminal, in that order.
-func readPassphrase(c *cobra.Command) ([]byte, error) { return askPassphrase(c, false) }
+// readGuard returns the passphrase of the keys from the file, the environment or the terminal, in that order.
+func readGuard(c *cobra.Command) (keyfile.Guard, error) { return askGuard(c, false) }
 
-// newPassphrase is readPassphrase for new keys. On a terminal it asks twice.
-func newPassphrase(c *cobra.Command) ([]byte, error) { return askPassphrase(c, true) }
+// newGuard is readGuard for new keys. On a terminal it asks twice.
+func newGuard(c *cobra.Command) (keyfile.Guard, error) { return askGuard(c, true) }
+
+func askGuard(c *cobra.Command, twice bool) (guard keyfile.Guard, err error) {
+	guard.Passphrase, err = askPassphrase(c, twice)
+	return guard, err
+}
 
 func askPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
 	given, missing := keyfile.Passphrase(passphraseFile(c))
@@ -116,10 +121,10 @@ func askPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
 	return typed, nil
 }
 
-// nodePassphrase reads the passphrase of a node's keys into cfg, unless the node is to read it from keys.passphraseFile.
-func nodePassphrase(c *cobra.Command, cfg *config.Config) (err error) {
+// nodeGuard reads the passphrase of a node's keys into cfg, unless the node is to read it from keys.passphraseFile.
+func nodeGuard(c *cobra.Command, cfg *config.Config) (err error) {
 	if cfg.Keys.PassphraseFile == "" || passphraseFile(c) != "" {
-		cfg.Keys.Passphrase, err = readPassphrase(c)
+		cfg.Keys.Passphrase, err = askPassphrase(c, false)
 	}
 	return err
 }

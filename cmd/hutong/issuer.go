@@ -40,11 +40,11 @@ func issuerInit() *cobra.Command {
 	c.Flags().StringVar(&id, "id", "", "requested id in the province's trust list: a-z, 0-9, dot and hyphen")
 	require(c, "dir", "authority", "name", "province", "id")
 	return does(c, func([]string) error {
-		passphrase, err := newPassphrase(c)
+		guard, err := newGuard(c)
 		if err != nil {
 			return err
 		}
-		made, err := authority.Create(dir, passphrase, trust.Province(province), code, name, id)
+		made, err := authority.Create(dir, guard, trust.Province(province), code, name, id)
 		if err != nil {
 			return usage(err, trust.Malformed)
 		}
@@ -62,11 +62,11 @@ func issuerNewStatusKey() *cobra.Command {
 	c.Flags().StringVar(&dir, "dir", "", "the authority's key directory")
 	require(c, "dir")
 	return does(c, func([]string) error {
-		passphrase, err := readPassphrase(c)
+		guard, err := readGuard(c)
 		if err != nil {
 			return err
 		}
-		made, err := authority.NewStatusKey(dir, passphrase)
+		made, err := authority.NewStatusKey(dir, guard)
 		if err != nil {
 			return err
 		}

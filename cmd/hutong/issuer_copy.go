@@ -109,14 +109,14 @@ func (f sealerFiles) loadKey(c *cobra.Command) (*sm2sig.PrivateKey, error) {
 	if (f.dir == "") == (f.key == "") {
 		return nil, errors.New("want either --dir or --key")
 	}
-	passphrase, err := readPassphrase(c)
+	guard, err := readGuard(c)
 	if err != nil {
 		return nil, err
 	}
 	if f.key != "" {
-		return keyfile.LoadSM2(f.key, passphrase)
+		return keyfile.LoadSM2(f.key, guard)
 	}
-	a, err := authority.Load(f.dir, passphrase)
+	a, err := authority.Load(f.dir, guard)
 	if err != nil {
 		return nil, err
 	}

@@ -51,7 +51,7 @@ func issuerIssue() *cobra.Command {
 	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
 	require(c, "dir", "type")
 	return does(c, func([]string) error {
-		passphrase, err := readPassphrase(c)
+		guard, err := readGuard(c)
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func issuerIssue() *cobra.Command {
 		if err := lifetime(&claims, days, presentation); err != nil {
 			return err
 		}
-		f, err := authority.Load(dir, passphrase)
+		f, err := authority.Load(dir, guard)
 		if err != nil {
 			return err
 		}

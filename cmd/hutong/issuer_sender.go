@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -34,13 +35,13 @@ func withSender(c *cobra.Command, action func(s *sender, args []string) error) *
 	operator := c.Flags().Bool("operator", false, "let the cluster sign with its operator key, for an authority that cannot sign")
 	address, tokenFile := nodeFlag(c), tokenFlag(c, "the authority's access token for its province's nodes")
 	return does(c, func(args []string) (err error) {
-		var passphrase []byte
+		var guard keyfile.Guard
 		if !*operator {
-			if passphrase, err = readPassphrase(c); err != nil {
+			if guard, err = readGuard(c); err != nil {
 				return err
 			}
 		}
-		a, err := authority.Load(*dir, passphrase)
+		a, err := authority.Load(*dir, guard)
 		if err != nil {
 			return err
 		}

@@ -49,11 +49,11 @@ func nationalInit() *cobra.Command {
 		if len(o.Signers) > 0 {
 			o.Keys = 0
 		}
-		passphrase, err := newPassphrase(c)
+		guard, err := newGuard(c)
 		if err != nil {
 			return err
 		}
-		made, err := coordinator.Create(dir, passphrase, o, now())
+		made, err := coordinator.Create(dir, guard, o, now())
 		if err != nil {
 			return err
 		}
@@ -88,8 +88,8 @@ func nationalRotate() *cobra.Command {
 	c.Flags().StringArrayVar(&r.Drop, "drop", nil, "id of a key to drop, or a prefix of at least 8 digits; may be repeated")
 	c.Flags().IntVar(&r.Threshold, "threshold", 0, "number of keys that must sign from then on (default: unchanged)")
 	signerFlag(c, &r.Signers)
-	return coordinatorDir.withKeys(c, func(f *coordinator.Coordinator, passphrase []byte, _ []string) error {
-		out, err := f.Rotate(r, passphrase, now())
+	return coordinatorDir.withKeys(c, func(f *coordinator.Coordinator, guard keyfile.Guard, _ []string) error {
+		out, err := f.Rotate(r, guard, now())
 		if err != nil {
 			return err
 		}

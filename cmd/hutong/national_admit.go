@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -33,7 +34,7 @@ func nationalAdmit() *cobra.Command {
 	c.Flags().StringArrayVar(&terms.Partner, "partner", nil, "admit a partner jurisdiction, whose anchors are pinned, with this key algorithm: SM2, ES256 or PS256; may be repeated")
 	parsedFlag(c, &host, trust.ParseProvince, "host", "", "for a member without nodes: the province that signs its heads and serves its list; \"\" ends the hosting")
 	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "allow replacing all list keys or all head keys, after theft or loss")
-	return coordinatorDir.withKeys(c, func(f *coordinator.Coordinator, passphrase []byte, args []string) error {
+	return coordinatorDir.withKeys(c, func(f *coordinator.Coordinator, guard keyfile.Guard, args []string) error {
 		request, err := keydir.Read(args[0])
 		if err != nil {
 			return err
@@ -41,7 +42,7 @@ func nationalAdmit() *cobra.Command {
 		if c.Flags().Changed("host") {
 			terms.Host = &host
 		}
-		done, err := f.Admit(request, terms, passphrase, now())
+		done, err := f.Admit(request, terms, guard, now())
 		if err != nil {
 			return err
 		}

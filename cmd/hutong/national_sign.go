@@ -73,11 +73,11 @@ func signCopy(c *cobra.Command, file, before string, flags *signFlags) error {
 		return err
 	}
 	printPreview(previewWriter(c), preview)
-	passphrase, err := flags.approve(c)
+	guard, err := flags.approve(c)
 	if err != nil {
 		return err
 	}
-	signed, err := coordinator.SignCopy(d, last, flags.key, passphrase)
+	signed, err := coordinator.SignCopy(d, last, flags.key, guard)
 	if err != nil {
 		return err
 	}

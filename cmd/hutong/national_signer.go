@@ -16,11 +16,11 @@ func nationalSigner() *cobra.Command {
 	c := command("init --dir DIR", cobra.NoArgs, "Generate a signer's key on the signer's own machine")
 	dir := requiredFlag(c, "dir", "key directory to create")
 	return group("signer", "For a person who signs national lists", does(c, func([]string) error {
-		passphrase, err := newPassphrase(c)
+		guard, err := newGuard(c)
 		if err != nil {
 			return err
 		}
-		s, err := coordinator.CreateSigner(*dir, passphrase)
+		s, err := coordinator.CreateSigner(*dir, guard)
 		if err != nil {
 			return err
 		}

@@ -66,7 +66,7 @@ stopped on a full disk. The node recreates the file once there is space.`
 		if free {
 			return freeReserve(c, cfg)
 		}
-		if err := nodePassphrase(c, cfg); err != nil {
+		if err := nodeGuard(c, cfg); err != nil {
 			return err
 		}
 		var level slog.LevelVar

@@ -88,12 +88,12 @@ func TestNodePromptsUntilInterrupted(t *testing.T) {
 	root.SetIn(program)
 	root.SetErr(&typist{keyboard, []string{"one"}})
 	var cfg config.Config
-	if err := nodePassphrase(root, &cfg); err != nil || string(cfg.Keys.Passphrase) != "one" {
-		t.Errorf("nodePassphrase = %q, %v", cfg.Keys.Passphrase, err)
+	if err := nodeGuard(root, &cfg); err != nil || string(cfg.Keys.Passphrase) != "one" {
+		t.Errorf("nodeGuard = %q, %v", cfg.Keys.Passphrase, err)
 	}
 	interrupt()
 	root.SetErr(io.Discard)
-	for _, err := range []error{nodePassphrase(root, &cfg), confirm(root, false, "Sign this?")} {
+	for _, err := range []error{nodeGuard(root, &cfg), confirm(root, false, "Sign this?")} {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("an interrupted prompt returns %v", err)
 		}

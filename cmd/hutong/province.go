@@ -59,7 +59,7 @@ func provinceInit() *cobra.Command {
 	c.Flags().StringVar(&o.Authority, "authority", "", "the operator's 统一社会信用代码, under which its CA is listed (default: the province's code)")
 	require(c, "dir", "code")
 	return does(c, func([]string) error {
-		passphrase, err := newPassphrase(c)
+		guard, err := newGuard(c)
 		if err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ func provinceInit() *cobra.Command {
 		if err := province.ListenOn(o.Nodes, listen); err != nil {
 			return err
 		}
-		p, err := province.Create(dir, passphrase, o)
+		p, err := province.Create(dir, guard, o)
 		if err != nil {
 			return usage(err, trust.UnknownProvince)
 		}

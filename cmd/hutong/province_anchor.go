@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/list"
@@ -59,12 +60,12 @@ func provinceAnchorAdd() *cobra.Command {
 	timeFlag(c, &g.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	c.Flags().BoolVar(&g.Force, "force", false, "list it even if the national list does not grant the types; nodes will reject it")
 	c.MarkFlagsOneRequired("type", "role")
-	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, args []string) error {
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
 		request, err := keydir.Read(args[0])
 		if err != nil {
 			return err
 		}
-		x, err := p.List.AddAnchor(request, g, passphrase, now())
+		x, err := p.List.AddAnchor(request, g, guard, now())
 		if err != nil {
 			return err
 		}

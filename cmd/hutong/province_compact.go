@@ -81,11 +81,11 @@ func provinceCompactSign() *cobra.Command {
 			return err
 		}
 		printCompaction(previewWriter(c), compactOutputOf(d, s))
-		passphrase, err := flags.approve(c)
+		guard, err := flags.approve(c)
 		if err != nil {
 			return err
 		}
-		if s, err = p.Compaction.Sign(flags.key, passphrase); err != nil {
+		if s, err = p.Compaction.Sign(flags.key, guard); err != nil {
 			return err
 		}
 		return emit(c, compactOutputOf(d, s), func(w io.Writer) { printProgress(w, s, "apply it with `hutong province compact apply`") })

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 )
@@ -30,12 +31,12 @@ func provinceKeyChange(use, short string, add bool) *cobra.Command {
 		c.Flags().BoolVar(&change.Stolen, "stolen", false, "drop the key even though that invalidates the published trust list")
 		require(c, "id")
 	}
-	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
 		var err error
 		if change.Role, err = oneOf(national.RoleList, national.RoleHead)(role); err != nil {
 			return fmt.Errorf("--role %.20q: %w", role, err)
 		}
-		done, err := p.ChangeKeys(change, passphrase)
+		done, err := p.ChangeKeys(change, guard)
 		if err != nil {
 			return err
 		}
@@ -59,8 +60,8 @@ func provinceKeyChange(use, short string, add bool) *cobra.Command {
 func provinceSubjectKeyAdd() *cobra.Command {
 	c := command("add --dir DIR", cobra.NoArgs,
 		"Generate the first or next subject key and make it current in the draft")
-	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
-		out, err := p.AddSubjectKey(passphrase, now())
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
+		out, err := p.AddSubjectKey(guard, now())
 		if err != nil {
 			return err
 		}
@@ -74,8 +75,8 @@ func provinceSubjectKeyAdd() *cobra.Command {
 
 func provinceEncryptionKeyAdd() *cobra.Command {
 	c := command("add --dir DIR", cobra.NoArgs, "Generate the first or next encryption key and put it in the draft")
-	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
-		out, err := p.AddEncryptionKey(passphrase, now())
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
+		out, err := p.AddEncryptionKey(guard, now())
 		if err != nil {
 			return err
 		}

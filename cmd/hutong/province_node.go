@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -78,8 +79,8 @@ type renewOutput struct {
 
 func provinceRenew() *cobra.Command {
 	c := command("renew --dir DIR", cobra.NoArgs, "Renew the nodes' cluster certificates for two years")
-	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
-		written, err := p.Cluster.Renew(passphrase, time.Now())
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
+		written, err := p.Cluster.Renew(guard, time.Now())
 		if err != nil {
 			return err
 		}
@@ -104,8 +105,8 @@ type removeNodeOutput struct {
 func provinceRemoveNode() *cobra.Command {
 	c := command("remove-node --dir DIR NODE", cobra.ExactArgs(1),
 		"Remove a node that has left the cluster from the configurations and the next lists")
-	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, args []string) error {
-		request, err := p.Cluster.RemoveNode(args[0], passphrase)
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
+		request, err := p.Cluster.RemoveNode(args[0], guard)
 		if err != nil {
 			return err
 		}
@@ -125,7 +126,7 @@ func provinceAddNode() *cobra.Command {
 	c.Flags().StringVar(&host, "host", "", "advertised IP address or name of the node (default: that of the first node)")
 	c.Flags().StringSliceVar(&listen, "listen", nil, "IP address to listen on if it differs from --host")
 	c.Flags().IntVar(&base, "base-port", 0, "as for hutong province init (default: that of the first node)")
-	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) error {
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
 		addresses, err := p.Cluster.NextAddresses(host, base)
 		if err != nil {
 			return err
@@ -134,7 +135,7 @@ func provinceAddNode() *cobra.Command {
 		if err := province.ListenOn(next, listen); err != nil {
 			return err
 		}
-		file, err := p.Cluster.AddNode(next[0], passphrase, time.Now())
+		file, err := p.Cluster.AddNode(next[0], guard, time.Now())
 		if err != nil {
 			return err
 		}
@@ -163,8 +164,8 @@ all nodes with the new configurations; the cluster then adopts the addresses aut
 	c.Flags().StringVar(&host, "host", "", "advertised IP address or name of the node")
 	c.Flags().StringVar(&listen, "listen", "", "IP address to listen on if it differs from --host")
 	require(c, "host")
-	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, args []string) error {
-		written, request, err := p.Cluster.MoveNode(args[0], host, listen, passphrase)
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
+		written, request, err := p.Cluster.MoveNode(args[0], host, listen, guard)
 		if err != nil {
 			return err
 		}
@@ -189,12 +190,12 @@ func provinceRotatePeer() *cobra.Command {
 	c := command("rotate-peer --dir DIR NODE", cobra.ExactArgs(1),
 		"Replace a node's peer key: the lists name the old and the new one until --finish")
 	c.Flags().BoolVar(&finish, "finish", false, "drop the old key from the next lists, once the node runs with the new key")
-	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, args []string) error {
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
 		rotate := p.Cluster.RotatePeer
 		if finish {
 			rotate = p.Cluster.FinishPeer
 		}
-		r, err := rotate(args[0], passphrase)
+		r, err := rotate(args[0], guard)
 		if err != nil {
 			return err
 		}

@@ -29,8 +29,8 @@ The list keys and CA keys stay behind, but the same passphrase opens them: keep 
 	c.Flags().StringSliceVar(&o.ClusterHosts, "cluster-host", nil, "the host of each node in the cluster's private network")
 	manifest := c.Flags().String("kubernetes", "", "check this manifest, and write secrets.json for it instead of directories")
 	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")
-	return provinceDir.withKeys(c, func(p *province.Province, passphrase []byte, _ []string) (err error) {
-		o.Passphrase = passphrase
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) (err error) {
+		o.Guard = guard
 		var written []string
 		switch files := p.Cluster.ConfigFiles(); {
 		case len(files) == 0:

@@ -126,11 +126,11 @@ func addStatusKey(c *cobra.Command, p *province.Province, requests []string) (*p
 		}
 		return p.List.AddStatusKey(request, now())
 	}
-	passphrase, err := readPassphrase(c)
+	guard, err := readGuard(c)
 	if err != nil {
 		return nil, err
 	}
-	return p.AddOperatorKey(passphrase, now())
+	return p.AddOperatorKey(guard, now())
 }
 
 func printStatusKeyAdded(w io.Writer, out statusKeyOutput) {

@@ -7,6 +7,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
@@ -23,7 +24,7 @@ func (f fatal) Fatal(args ...any) { f.ts.Fatalf("%v", args) }
 // with a seal from MAKER. Both are anchor ids and key directories. The key directory PROVINCE has their certificates.
 func sealDocument(ts *testscript.TestScript, _ bool, args []string) {
 	holder := func(id string) ofdtest.Holder {
-		a, err := authority.Load(ts.MkAbs(id), []byte(ts.Getenv("HUTONG_PASSPHRASE")))
+		a, err := authority.Load(ts.MkAbs(id), keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE")))
 		ts.Check(err)
 		key, err := a.SigningKey()
 		ts.Check(err)

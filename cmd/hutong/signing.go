@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -31,12 +32,12 @@ func addSignFlags(c *cobra.Command, isList bool) *signFlags {
 }
 
 // approve asks the signer to confirm what has been shown, and returns the passphrase.
-func (f *signFlags) approve(c *cobra.Command) ([]byte, error) {
-	passphrase, err := readPassphrase(c)
+func (f *signFlags) approve(c *cobra.Command) (keyfile.Guard, error) {
+	guard, err := readGuard(c)
 	if err != nil {
-		return nil, err
+		return guard, err
 	}
-	return passphrase, confirm(c, f.yes, "Sign this?")
+	return guard, confirm(c, f.yes, "Sign this?")
 }
 
 func printPreview(w io.Writer, p *signing.Preview) {
@@ -54,11 +55,11 @@ func signList[D any](c *cobra.Command, l *signing.Lifecycle[D], f *signFlags, ne
 		return err
 	}
 	printPreview(previewWriter(c), preview)
-	passphrase, err := f.approve(c)
+	guard, err := f.approve(c)
 	if err != nil {
 		return err
 	}
-	progress, err := l.Sign(f.key, passphrase, at, f.days)
+	progress, err := l.Sign(f.key, guard, at, f.days)
 	if err != nil {
 		return err
 	}

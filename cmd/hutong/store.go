@@ -62,13 +62,13 @@ func listenPrivately(address, certificate, key string) (net.Listener, error) {
 func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Store, args []string) error) *cobra.Command {
 	dir := requiredFlag(c, "dir", "the store's directory")
 	return does(c, func(args []string) error {
-		passphrase, err := readPassphrase(c)
+		guard, err := readGuard(c)
 		if err != nil {
 			return err
 		}
 		sealers := make([]*sm2sig.PrivateKey, len(*issuers))
 		for i, path := range *issuers {
-			a, err := authority.Load(path, passphrase)
+			a, err := authority.Load(path, guard)
 			if err != nil {
 				return err
 			}
@@ -79,7 +79,7 @@ func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Stor
 		if err := keydir.CheckUser(*dir); err != nil {
 			return err
 		}
-		s, err := licences.Open(*dir, passphrase, sealers...)
+		s, err := licences.Open(*dir, guard, sealers...)
 		if err != nil {
 			return err
 		}
@@ -91,11 +91,11 @@ func storeInit() *cobra.Command {
 	c := command("init --dir DIR", cobra.NoArgs, "Create an empty store with its key and tokens")
 	dir := requiredFlag(c, "dir", "a new directory")
 	return does(c, func([]string) error {
-		passphrase, err := newPassphrase(c)
+		guard, err := newGuard(c)
 		if err != nil {
 			return err
 		}
-		if err := licences.Create(*dir, passphrase); err != nil {
+		if err := licences.Create(*dir, guard); err != nil {
 			return err
 		}
 		token := filepath.Join(*dir, licences.NodeTokenFile)

@@ -160,12 +160,12 @@ func loadSubjectKeys(c *cobra.Command, files []string) (keyring, error) {
 	if len(files) == 0 {
 		return keys, nil
 	}
-	passphrase, err := readPassphrase(c)
+	guard, err := readGuard(c)
 	if err != nil {
 		return nil, err
 	}
 	for _, file := range files {
-		key, err := keyfile.LoadSubjectKey(file, passphrase)
+		key, err := keyfile.LoadSubjectKey(file, guard)
 		if err != nil {
 			return nil, err
 		}

@@ -27,7 +27,7 @@ type Config struct {
 	Certificate string // PEM file: the node's certificate and any intermediates
 	Key         string // encrypted PEM file, mode 0600
 	CA          string // PEM file: one certificate, or several while the CA is being replaced
-	Passphrase  []byte
+	Guard       keyfile.Guard
 	Logger      *slog.Logger
 }
 
@@ -169,7 +169,7 @@ func (f *Files) read() error {
 	if err != nil {
 		return err
 	}
-	key, err := keyfile.LoadECDSA(f.cfg.Key, f.cfg.Passphrase)
+	key, err := keyfile.LoadECDSA(f.cfg.Key, f.cfg.Guard)
 	if err != nil {
 		return err
 	}

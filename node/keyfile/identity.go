@@ -14,12 +14,12 @@ const ownerPrefix = "Node: "
 
 // NewIdentity generates a node's libp2p key, stores it in a new file and returns its peer id. libp2p has no SM2 identities, so the
 // national list binds the peer id to the province.
-func NewIdentity(path, node string, passphrase []byte) (peer.ID, error) {
+func NewIdentity(path, node string, guard Guard) (peer.ID, error) {
 	_, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return "", fmt.Errorf("generating a peer key: %w", err)
 	}
-	if err := savePKCS8(path, ownerPrefix+node+"\n", private, passphrase); err != nil {
+	if err := savePKCS8(path, ownerPrefix+node+"\n", private, guard.Passphrase); err != nil {
 		return "", err
 	}
 	key, err := crypto.UnmarshalEd25519PrivateKey(private)
@@ -30,8 +30,8 @@ func NewIdentity(path, node string, passphrase []byte) (peer.ID, error) {
 }
 
 // LoadIdentity opens a node's libp2p key. It rejects a file that names another node; an empty node accepts any.
-func LoadIdentity(path, node string, passphrase []byte) (crypto.PrivKey, error) {
-	private, err := load(path, passphrase, func(data, passphrase []byte) (ed25519.PrivateKey, error) {
+func LoadIdentity(path, node string, guard Guard) (crypto.PrivKey, error) {
+	private, err := load(path, guard, func(data, passphrase []byte) (ed25519.PrivateKey, error) {
 		line, _, _ := strings.Cut(string(data), "\n")
 		if owner, named := strings.CutPrefix(strings.TrimSpace(line), ownerPrefix); named && node != "" && owner != node {
 			return nil, fmt.Errorf("the key belongs to %.64s, but this node is %s", owner, node)
@@ -45,8 +45,8 @@ func LoadIdentity(path, node string, passphrase []byte) (crypto.PrivKey, error) 
 }
 
 // PeerID returns the peer id of the libp2p key in a file.
-func PeerID(path, node string, passphrase []byte) (peer.ID, error) {
-	key, err := LoadIdentity(path, node, passphrase)
+func PeerID(path, node string, guard Guard) (peer.ID, error) {
+	key, err := LoadIdentity(path, node, guard)
 	if err != nil {
 		return "", err
 	}

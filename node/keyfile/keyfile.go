@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/atomicfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
@@ -78,7 +79,7 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 }
 
 // load reads a PEM key file and decrypts it.
-func load[K any](path string, passphrase []byte, decrypt func(data, passphrase []byte) (K, error)) (key K, err error) {
+func load[K any](path string, guard Guard, decrypt func(data, passphrase []byte) (K, error)) (key K, err error) {
 	data, err := Read(path)
 	if err != nil {
 		return key, err
@@ -86,7 +87,7 @@ func load[K any](path string, passphrase []byte, decrypt func(data, passphrase [
 	if !bytes.Contains(data, []byte("-----END ")) {
 		return key, fmt.Errorf("opening key file %s: it is truncated or not a key; restore it from a backup", path)
 	}
-	if key, err = decrypt(data, passphrase); err != nil {
+	if key, err = decrypt(data, guard.Passphrase); err != nil {
 		return key, fmt.Errorf("opening key file %s: %w", path, err)
 	}
 	return key, nil
@@ -106,13 +107,13 @@ func Write(path string, data []byte) error {
 }
 
 // LoadSM2 opens an SM2 key.
-func LoadSM2(path string, passphrase []byte) (*sm2sig.PrivateKey, error) {
-	return load(path, passphrase, sm2sig.DecryptPEM)
+func LoadSM2(path string, guard Guard) (*sm2sig.PrivateKey, error) {
+	return load(path, guard, sm2sig.DecryptPEM)
 }
 
 // SaveSM2 stores an SM2 key in a new file.
-func SaveSM2(path string, key *sm2sig.PrivateKey, passphrase []byte) error {
-	data, err := key.EncryptPEM(passphrase)
+func SaveSM2(path string, role keyholder.Role, key *sm2sig.PrivateKey, guard Guard) error {
+	data, err := key.EncryptPEM(guard.Passphrase)
 	if err != nil {
 		return fmt.Errorf("encrypting the key for %s: %w", path, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
@@ -16,20 +17,20 @@ func TestSM2RoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := SaveSM2(path, key, []byte("secret")); err != nil {
+	if err := SaveSM2(path, keyholder.RoleHead, key, Under("secret")); err != nil {
 		t.Fatal(err)
 	}
-	if err := SaveSM2(path, key, []byte("secret")); !errors.Is(err, os.ErrExist) {
+	if err := SaveSM2(path, keyholder.RoleHead, key, Under("secret")); !errors.Is(err, os.ErrExist) {
 		t.Errorf("SaveSM2 over a file = %v, want os.ErrExist", err)
 	}
-	again, err := LoadSM2(path, []byte("secret"))
+	again, err := LoadSM2(path, Under("secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if again.Public().ID() != key.Public().ID() {
 		t.Errorf("LoadSM2 = key %s, want %s", again.Public().ID(), key.Public().ID())
 	}
-	if _, err := LoadSM2(path, []byte("other")); !errors.Is(err, sm2sig.ErrPassphrase) {
+	if _, err := LoadSM2(path, Under("other")); !errors.Is(err, sm2sig.ErrPassphrase) {
 		t.Errorf("LoadSM2 with a wrong passphrase = %v, want ErrPassphrase", err)
 	}
 }
@@ -41,14 +42,14 @@ func TestRefusesExposedFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := SaveSM2(path, key, []byte("secret")); err != nil {
+	if err := SaveSM2(path, keyholder.RoleHead, key, Under("secret")); err != nil {
 		t.Fatal(err)
 	}
 	for _, mode := range []os.FileMode{0o640, 0o604, 0o660, 0o644, 0o620} {
 		if err := os.Chmod(path, mode); err != nil {
 			t.Fatal(err)
 		}
-		_, err := LoadSM2(path, []byte("secret"))
+		_, err := LoadSM2(path, Under("secret"))
 		if !errors.Is(err, ErrExposed) || !strings.Contains(err.Error(), "chmod 600") {
 			t.Errorf("LoadSM2 of a file of mode %04o = %v, want ErrExposed with the remedy", mode, err)
 		}
@@ -60,14 +61,14 @@ func TestRefusesExposedFiles(t *testing.T) {
 
 func TestIdentityRoundTrip(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "peer.pem")
-	id, err := NewIdentity(path, "a", []byte("secret"))
+	id, err := NewIdentity(path, "a", Under("secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := PeerID(path, "a", []byte("secret")); err != nil || got != id {
+	if got, err := PeerID(path, "a", Under("secret")); err != nil || got != id {
 		t.Errorf("PeerID = %v, %v, want %v", got, err, id)
 	}
-	if _, err := LoadIdentity(path, "a", []byte("other")); err == nil {
+	if _, err := LoadIdentity(path, "a", Under("other")); err == nil {
 		t.Error("LoadIdentity with a wrong passphrase = nil, want an error")
 	}
 	sm2 := filepath.Join(t.TempDir(), "sm2.pem")
@@ -75,10 +76,10 @@ func TestIdentityRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := SaveSM2(sm2, k, []byte("secret")); err != nil {
+	if err := SaveSM2(sm2, keyholder.RoleHead, k, Under("secret")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := LoadIdentity(sm2, "a", []byte("secret")); err == nil {
+	if _, err := LoadIdentity(sm2, "a", Under("secret")); err == nil {
 		t.Error("LoadIdentity of an SM2 key = nil, want an error")
 	}
 }

@@ -7,18 +7,20 @@ import (
 
 	"github.com/emmansun/gmsm/pkcs"
 	"github.com/emmansun/gmsm/pkcs8"
+
+	"github.com/hutong-project/hutong/node/keyholder"
 )
 
 const pemType = "ENCRYPTED PRIVATE KEY"
 
 // SaveECDSA stores an ECDSA key in a new file. TLS within a cluster does not support SM2.
-func SaveECDSA(path string, key *ecdsa.PrivateKey, passphrase []byte) error {
-	return savePKCS8(path, "", key, passphrase)
+func SaveECDSA(path string, role keyholder.Role, key *ecdsa.PrivateKey, guard Guard) error {
+	return savePKCS8(path, "", key, guard.Passphrase)
 }
 
 // LoadECDSA opens an ECDSA key.
-func LoadECDSA(path string, passphrase []byte) (*ecdsa.PrivateKey, error) {
-	return load(path, passphrase, decryptPKCS8[*ecdsa.PrivateKey]("ECDSA"))
+func LoadECDSA(path string, guard Guard) (*ecdsa.PrivateKey, error) {
+	return load(path, guard, decryptPKCS8[*ecdsa.PrivateKey]("ECDSA"))
 }
 
 func savePKCS8(path, preamble string, key any, passphrase []byte) error {

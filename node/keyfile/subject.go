@@ -25,17 +25,17 @@ type encryptedSubject struct {
 var errSubject = errors.New("wrong passphrase, damaged file, or not a subject key")
 
 // NewSubjectKey generates a province's subject key and stores it encrypted in a new file.
-func NewSubjectKey(path string, passphrase []byte) (*statuslog.SubjectKey, error) {
+func NewSubjectKey(path string, guard Guard) (*statuslog.SubjectKey, error) {
 	key, err := statuslog.NewSubjectKey(rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	return key, SaveSubjectKey(path, key, passphrase)
+	return key, SaveSubjectKey(path, key, guard)
 }
 
 // SaveSubjectKey stores a province's subject key in a new file.
-func SaveSubjectKey(path string, key *statuslog.SubjectKey, passphrase []byte) error {
-	data, err := encryptSubjectKey(key, passphrase)
+func SaveSubjectKey(path string, key *statuslog.SubjectKey, guard Guard) error {
+	data, err := encryptSubjectKey(key, guard.Passphrase)
 	if err != nil {
 		return fmt.Errorf("encrypting the key for %s: %w", path, err)
 	}
@@ -60,8 +60,8 @@ func encryptSubjectKey(key *statuslog.SubjectKey, passphrase []byte) ([]byte, er
 }
 
 // LoadSubjectKey opens a province's subject key.
-func LoadSubjectKey(path string, passphrase []byte) (*statuslog.SubjectKey, error) {
-	return load(path, passphrase, decryptSubjectKey)
+func LoadSubjectKey(path string, guard Guard) (*statuslog.SubjectKey, error) {
+	return load(path, guard, decryptSubjectKey)
 }
 
 func decryptSubjectKey(data, passphrase []byte) (*statuslog.SubjectKey, error) {

@@ -53,7 +53,7 @@ type Store struct {
 }
 
 // Create creates an empty store in a new directory.
-func Create(dir string, passphrase []byte) error {
+func Create(dir string, guard keyfile.Guard) error {
 	if err := keydir.Create(dir); err != nil {
 		return err
 	}
@@ -63,10 +63,10 @@ func Create(dir string, passphrase []byte) error {
 			return err
 		}
 	}
-	if _, err := keyfile.NewSubjectKey(filepath.Join(dir, keyFile), passphrase); err != nil {
+	if _, err := keyfile.NewSubjectKey(filepath.Join(dir, keyFile), guard); err != nil {
 		return err
 	}
-	s, err := open(dir, passphrase, &pebble.Options{})
+	s, err := open(dir, guard, &pebble.Options{})
 	if err != nil {
 		return err
 	}
@@ -74,8 +74,8 @@ func Create(dir string, passphrase []byte) error {
 }
 
 // Open opens an existing store. It can make copies of the licences that one of the sealers signed.
-func Open(dir string, passphrase []byte, sealers ...*sm2sig.PrivateKey) (*Store, error) {
-	s, err := open(dir, passphrase, &pebble.Options{ErrorIfNotExists: true})
+func Open(dir string, guard keyfile.Guard, sealers ...*sm2sig.PrivateKey) (*Store, error) {
+	s, err := open(dir, guard, &pebble.Options{ErrorIfNotExists: true})
 	if err != nil {
 		return nil, err
 	}
@@ -90,8 +90,8 @@ func Open(dir string, passphrase []byte, sealers ...*sm2sig.PrivateKey) (*Store,
 // marker binds the database to its key. With another key, every answer would be "not found".
 func (s *Store) marker() []byte { return s.key(0, "version 1") }
 
-func open(dir string, passphrase []byte, o *pebble.Options) (*Store, error) {
-	secret, err := keyfile.LoadSubjectKey(filepath.Join(dir, keyFile), passphrase)
+func open(dir string, guard keyfile.Guard, o *pebble.Options) (*Store, error) {
+	secret, err := keyfile.LoadSubjectKey(filepath.Join(dir, keyFile), guard)
 	if err != nil {
 		return nil, keydir.Remedy(err, "hutong store init")
 	}

@@ -23,9 +23,9 @@ import (
 const kind, name, number = "11100000000013127D001", "示例甲", "99000019900101001X"
 
 var (
-	passphrase = []byte("test")
-	issuer     = trusttest.NewWorld(trusttest.Config{}).Admit("440000").AddAuthority(trusttest.Grant{ID: "police"})
-	discard    = slog.New(slog.DiscardHandler)
+	guard   = keyfile.Under("test")
+	issuer  = trusttest.NewWorld(trusttest.Config{}).Admit("440000").AddAuthority(trusttest.Grant{ID: "police"})
+	discard = slog.New(slog.DiscardHandler)
 )
 
 func id(serial int) string {
@@ -44,10 +44,10 @@ func original(serial int, holder, until string) []byte {
 
 func create(t *testing.T) *Store {
 	dir := filepath.Join(t.TempDir(), "store")
-	if err := Create(dir, passphrase); err != nil {
+	if err := Create(dir, guard); err != nil {
 		t.Fatal(err)
 	}
-	return must(Open(dir, passphrase, issuer.Key))
+	return must(Open(dir, guard, issuer.Key))
 }
 
 func TestBothDialects(t *testing.T) {
@@ -63,7 +63,7 @@ func TestBothDialects(t *testing.T) {
 	defer server.Close()
 	type fields = map[string]string
 	for _, dialect := range []string{"gbt36906", "certshare"} {
-		node := must(upstream.Open(*NodeConfig(s.dir, server.URL, dialect), nil))
+		node := must(upstream.Open(*NodeConfig(s.dir, server.URL, dialect), guard))
 		for i, c := range []struct {
 			q    ask.Question
 			want string
@@ -129,7 +129,7 @@ func TestChangesSurviveARestart(t *testing.T) {
 	if err := errors.Join(s.Remove(id(2)), s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	s = must(Open(s.dir, passphrase))
+	s = must(Open(s.dir, guard))
 	for holder, want := range map[string]int{"before": 0, number: 2} {
 		if found := must(s.find(&ask.Question{Type: kind, Holder: ask.Holder{Number: holder}})); len(found) != want {
 			t.Errorf("holder %s has %d licences, want %d", holder, len(found), want)
@@ -141,8 +141,8 @@ func TestChangesSurviveARestart(t *testing.T) {
 	if err := errors.Join(s.Close(), os.Remove(filepath.Join(s.dir, keyFile))); err != nil {
 		t.Fatal(err)
 	}
-	must(keyfile.NewSubjectKey(filepath.Join(s.dir, keyFile), passphrase))
-	if _, err := Open(s.dir, passphrase); err == nil {
+	must(keyfile.NewSubjectKey(filepath.Join(s.dir, keyFile), guard))
+	if _, err := Open(s.dir, guard); err == nil {
 		t.Error("the store opens with another key")
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/clustertls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -25,6 +26,9 @@ import (
 
 // Passphrase encrypts all key files.
 const Passphrase = "nodetest"
+
+// Guard opens all key files.
+var Guard = keyfile.Under(Passphrase)
 
 // addCluster admits a province with its partners and writes the files of its nodes, except for the configurations.
 func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
@@ -68,7 +72,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 		}
 		f.Askers[p.Code], shared.API.Sharing = asker, &config.Sharing{}
 		shared.Keys.Encryption = []string{filepath.Join(c.Dir, "encryption.pem")}
-		if err := keyfile.SaveSM2(shared.Keys.Encryption[0], p.EncryptionKey(), []byte(Passphrase)); err != nil {
+		if err := keyfile.SaveSM2(shared.Keys.Encryption[0], keyholder.RoleEncryption, p.EncryptionKey(), Guard); err != nil {
 			return err
 		}
 	}
@@ -120,7 +124,13 @@ func writeSecrets(dir string, served []*trusttest.Province) (config.Config, erro
 		cfg.Keys.Head, keys[file] = append(cfg.Keys.Head, file), p.HeadKey()
 	}
 	// Key derivation is slow, so use all cores.
-	return cfg, localnet.Parallel(slices.Collect(maps.Keys(keys)), func(file string) error { return keyfile.SaveSM2(file, keys[file], []byte(Passphrase)) })
+	return cfg, localnet.Parallel(slices.Collect(maps.Keys(keys)), func(file string) error {
+		role := keyholder.RoleHead
+		if file == cfg.Keys.Operator {
+			role = keyholder.RoleOperator
+		}
+		return keyfile.SaveSM2(file, role, keys[file], Guard)
+	})
 }
 
 // addNodes adds a node on free ports of each IP address, and returns the peers for the national list.
@@ -139,7 +149,7 @@ func addNodes(c *localnet.Cluster, cfg config.Config, ips []string) (peers []nat
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return nil, err
 		}
-		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.Identity), cfg.Node, []byte(Passphrase))
+		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.Identity), cfg.Node, Guard)
 		if err != nil {
 			return nil, err
 		}
@@ -159,6 +169,6 @@ func writeCertificates(c *localnet.Cluster) error {
 		prefix := filepath.Join(filepath.Dir(n.ConfigFile), "cluster")
 		files := &config.TLS{Certificate: prefix + ".pem", Key: prefix + "-key.pem", CA: prefix + "-ca.pem"}
 		n.Config.Cluster.TLS, n.Config.Cluster.ID = files, sm3.Sum(ca.PEM()).String()
-		return errors.Join(keyfile.Write(files.Certificate, certificate), keyfile.Write(files.CA, ca.PEM()), keyfile.SaveECDSA(files.Key, key, []byte(Passphrase)))
+		return errors.Join(keyfile.Write(files.Certificate, certificate), keyfile.Write(files.CA, ca.PEM()), keyfile.SaveECDSA(files.Key, keyholder.RoleSecret, key, Guard))
 	})
 }

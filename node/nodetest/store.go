@@ -59,7 +59,7 @@ func newStore(p *trusttest.Province) *Store {
 // start creates the store below a cluster's directory and adds it to the nodes' configuration.
 func (s *Store) start(clusterDir, dialect string, cfg *config.Config, log *slog.Logger) error {
 	cfg.Keys.Subject = []string{filepath.Join(clusterDir, "store-subject.pem")}
-	key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], []byte(Passphrase))
+	key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], Guard)
 	if err != nil {
 		return err
 	}
@@ -68,10 +68,10 @@ func (s *Store) start(clusterDir, dialect string, cfg *config.Config, log *slog.
 		return err
 	}
 	dir := filepath.Join(clusterDir, "licences")
-	if err := licences.Create(dir, []byte(Passphrase)); err != nil {
+	if err := licences.Create(dir, Guard); err != nil {
 		return err
 	}
-	if s.licences, err = licences.Open(dir, []byte(Passphrase), s.Authority.Key); err != nil {
+	if s.licences, err = licences.Open(dir, Guard, s.Authority.Key); err != nil {
 		return err
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -45,11 +45,11 @@ type Source interface {
 
 // Config configures a Keeper.
 type Config struct {
-	Dir        string                  // for fetched keys; created if absent, mode 0700
-	Passphrase []byte                  // encrypts the stored keys
-	Own        []*statuslog.SubjectKey // the configured keys
-	Registry   Registry
-	Logger     *slog.Logger
+	Dir      string                  // for fetched keys; created if absent, mode 0700
+	Guard    keyfile.Guard           // encrypts the stored keys
+	Own      []*statuslog.SubjectKey // the configured keys
+	Registry Registry
+	Logger   *slog.Logger
 }
 
 // A Keeper holds subject keys. Its methods are safe for concurrent use.
@@ -94,7 +94,7 @@ func Open(cfg Config) (*Keeper, error) {
 		if !isKey || err != nil {
 			continue
 		}
-		key, err := keyfile.LoadSubjectKey(filepath.Join(cfg.Dir, e.Name()), cfg.Passphrase)
+		key, err := keyfile.LoadSubjectKey(filepath.Join(cfg.Dir, e.Name()), cfg.Guard)
 		if err == nil && key.Digest() != digest {
 			err = errors.New("the key does not match the file name")
 		}
@@ -222,7 +222,7 @@ func (k *Keeper) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	k.mu.Lock()
 	k.held[digest] = key
 	k.mu.Unlock()
-	err := keyfile.SaveSubjectKey(k.path(digest), key, k.cfg.Passphrase)
+	err := keyfile.SaveSubjectKey(k.path(digest), key, k.cfg.Guard)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}

@@ -129,7 +129,7 @@ func TestKeeper(t *testing.T) {
 		b, s := &beliefs{}, &source{gives: map[trust.Digest]*statuslog.SubjectKey{}}
 		b.name(one)
 		dir := filepath.Join(t.TempDir(), "subject-keys")
-		cfg := Config{Dir: dir, Passphrase: []byte("p"), Own: []*statuslog.SubjectKey{own}, Registry: b,
+		cfg := Config{Dir: dir, Guard: keyfile.Under("p"), Own: []*statuslog.SubjectKey{own}, Registry: b,
 			Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 		k, stop := running(t, cfg, s)
 		later(backoff - time.Second)
@@ -183,20 +183,20 @@ func TestKeeper(t *testing.T) {
 // A stored file that does not contain the key of its name is ignored.
 func TestInvalidStoredKeys(t *testing.T) {
 	one, two := key(2), key(3)
-	passphrase := []byte("p")
+	guard := keyfile.Under("p")
 	dir := t.TempDir()
 	b := &beliefs{}
 	b.name(one, two)
 	save := func(name string, k *statuslog.SubjectKey, passphrase string) {
 		t.Helper()
-		if err := keyfile.SaveSubjectKey(filepath.Join(dir, name), k, []byte(passphrase)); err != nil {
+		if err := keyfile.SaveSubjectKey(filepath.Join(dir, name), k, keyfile.Under(passphrase)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	save(one.Digest().String()+extension, two, "p")
 	save(two.Digest().String()+extension, two, "another")
 	save("notes"+extension, one, "p")
-	k, err := Open(Config{Dir: dir, Passphrase: passphrase, Registry: b, Logger: slog.New(slog.DiscardHandler)})
+	k, err := Open(Config{Dir: dir, Guard: guard, Registry: b, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,7 +229,7 @@ func TestStallingProvince(t *testing.T) {
 		both := registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{slow: stalled, there: b.view.Provinces[there]}})
 		b.view = registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{slow: stalled}})
 		s := &source{gives: map[trust.Digest]*statuslog.SubjectKey{one.Digest(): one}}
-		k, stop := running(t, Config{Dir: t.TempDir(), Passphrase: []byte("p"), Registry: b, Logger: slog.New(slog.DiscardHandler)}, stalling{s})
+		k, stop := running(t, Config{Dir: t.TempDir(), Guard: keyfile.Under("p"), Registry: b, Logger: slog.New(slog.DiscardHandler)}, stalling{s})
 		later(time.Second)
 		b.mu.Lock()
 		b.view = both

@@ -49,8 +49,8 @@ type Store struct {
 	loaded time.Time
 }
 
-// Open reads the files that cfg names. It does not contact the store. passphrase decrypts cfg.Key.
-func Open(cfg config.Store, passphrase []byte) (_ *Store, err error) {
+// Open reads the files that cfg names. It does not contact the store. guard opens cfg.Key.
+func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 	s := &Store{Log: slog.New(slog.DiscardHandler), cfg: cfg, transport: &http.Transport{
 		MaxConnsPerHost: maxConnections, MaxIdleConnsPerHost: maxConnections, IdleConnTimeout: 15 * time.Second,
 		DialContext: (&net.Dialer{Timeout: answerWithin}).DialContext, TLSHandshakeTimeout: answerWithin,
@@ -63,7 +63,7 @@ func Open(cfg config.Store, passphrase []byte) (_ *Store, err error) {
 		return nil, fmt.Errorf("reading store.tokenFile: %w", err)
 	}
 	if cfg.Key != "" {
-		if s.key, err = keyfile.LoadSM2(cfg.Key, passphrase); err != nil {
+		if s.key, err = keyfile.LoadSM2(cfg.Key, guard); err != nil {
 			return nil, fmt.Errorf("reading store.key: %w", err)
 		}
 	}

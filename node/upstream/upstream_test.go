@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/sharing"
 	"github.com/hutong-project/hutong/node/sharing/dialect"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -29,7 +30,7 @@ func open(t testing.TB, name string, h http.HandlerFunc) *Store {
 	if err := os.WriteFile(cfg.TokenFile, []byte("T0\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, err := Open(cfg, nil)
+	s, err := Open(cfg, keyfile.Guard{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -58,13 +58,13 @@ func (w *world) admit(m *member) error {
 	if m == w.visit.home {
 		types = []string{typeIdentity, m.typeCode}
 	}
-	_, err = w.coordinator.Admit(request, coordinator.Terms{Types: types}, w.passphrase, now())
+	_, err = w.coordinator.Admit(request, coordinator.Terms{Types: types}, w.guard, now())
 	return err
 }
 
 func (w *world) signNational() error {
 	for i := range w.coordinator.Draft.Threshold {
-		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), w.passphrase, now(), nationalDays); err != nil {
+		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), w.guard, now(), nationalDays); err != nil {
 			return err
 		}
 	}
@@ -87,11 +87,11 @@ func (w *world) launch(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if _, err := m.AddEncryptionKey(w.passphrase, now()); err != nil {
+		if _, err := m.AddEncryptionKey(w.guard, now()); err != nil {
 			return err
 		}
 		if m == w.visit.home || m == w.visit.away {
-			if _, err := m.AddSubjectKey(w.passphrase, now()); err != nil {
+			if _, err := m.AddSubjectKey(w.guard, now()); err != nil {
 				return err
 			}
 		}
@@ -135,7 +135,7 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 			g.Signer = list.SignerOperator
 		}
 		g.Since = now().Add(-10 * time.Minute)
-		anchor, err := m.List.AddAnchor(request, g, w.passphrase, now())
+		anchor, err := m.List.AddAnchor(request, g, w.guard, now())
 		if err != nil {
 			return err
 		}
@@ -146,7 +146,7 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 
 // publishList signs and publishes the next trust list of m.
 func (w *world) publishList(ctx context.Context, m *member) error {
-	if _, err := m.List.Sign(m.ListKeyFile(0), w.passphrase, now(), listDays); err != nil {
+	if _, err := m.List.Sign(m.ListKeyFile(0), w.guard, now(), listDays); err != nil {
 		return err
 	}
 	signed, err := m.List.ToPublish()

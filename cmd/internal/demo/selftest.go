@@ -36,7 +36,7 @@ func SelfTest(ctx context.Context, out io.Writer) (err error) {
 	if err := s.create(dir, "", 1); err != nil {
 		return err
 	}
-	if err := keyfile.Write(s.passphraseFile, s.passphrase); err != nil {
+	if err := keyfile.Write(s.passphraseFile, s.guard.Passphrase); err != nil {
 		return err
 	}
 	for _, n := range s.Nodes() {

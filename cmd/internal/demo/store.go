@@ -56,7 +56,7 @@ func (w *world) createVisit() (err error) {
 		"store", "--dir", v.storeDir, "--listen", v.storeAddress,
 		"--issuer", filepath.Join(v.home.Dir(), v.home.sealer.ID), "--issuer", filepath.Join(v.home.Dir(), v.police.ID),
 	}}
-	return licences.Create(v.storeDir, w.passphrase)
+	return licences.Create(v.storeDir, w.guard)
 }
 
 // configure turns on the sharing interface. The home province also gets its store, and gives the police of 上海 a right by law.
@@ -74,7 +74,7 @@ func (v *visit) configure(m *member, cfg *config.Config) {
 // fillStore adds the citizen's identity card and two titles to the stopped store, and waits until every node can judge them.
 func (s *story) fillStore(ctx context.Context) (err error) {
 	v := &s.visit
-	store, err := licences.Open(v.storeDir, s.passphrase)
+	store, err := licences.Open(v.storeDir, s.guard)
 	if err != nil {
 		return err
 	}

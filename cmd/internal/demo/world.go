@@ -52,7 +52,7 @@ const (
 // A world is a federation in one directory. It is created by the same ceremonies that the commands use.
 type world struct {
 	localnet.Federation
-	passphrase  []byte // of all keys
+	guard       keyfile.Guard // of all keys
 	coordinator *coordinator.Coordinator
 	national    []byte // envelope of the national list
 	members     []*member
@@ -81,9 +81,9 @@ type issuer struct {
 
 // create creates the coordinator and the provinces with their keys and authorities. The nodes will be processes of binary, if it is set.
 func (w *world) create(dir, binary string, nodes int) (err error) {
-	w.passphrase = []byte(rand.Text())
+	w.guard = keyfile.Under(rand.Text())
 	options := coordinator.Options{Operator: "Hutong demo", Keys: 3, Threshold: 2}
-	if w.coordinator, err = coordinator.Create(filepath.Join(dir, "national"), w.passphrase, options, now()); err != nil {
+	if w.coordinator, err = coordinator.Create(filepath.Join(dir, "national"), w.guard, options, now()); err != nil {
 		return err
 	}
 	for _, c := range cast {
@@ -97,9 +97,9 @@ func (w *world) create(dir, binary string, nodes int) (err error) {
 		options := province.Options{Code: c.code}
 		for p := range slices.Chunk(ports, 3) {
 			options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2]})
-			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: []string{keyfile.PassphraseVariable + "=" + string(w.passphrase)}})
+			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: []string{keyfile.PassphraseVariable + "=" + string(w.guard.Passphrase)}})
 		}
-		if m.Province, err = province.Create(cluster.Dir, w.passphrase, options); err != nil {
+		if m.Province, err = province.Create(cluster.Dir, w.guard, options); err != nil {
 			return err
 		}
 		if m.authority, err = w.createIssuer(m, 0, "issuer-1", c.name); err != nil {
@@ -124,7 +124,7 @@ func (w *world) createIssuer(m *member, number int, id, name string) (*issuer, e
 		return nil, err
 	}
 	a := new(issuer)
-	if a.Authority, err = authority.Create(filepath.Join(m.Dir(), id), w.passphrase, m.Code, string(code), name, id); err != nil {
+	if a.Authority, err = authority.Create(filepath.Join(m.Dir(), id), w.guard, m.Code, string(code), name, id); err != nil {
 		return nil, err
 	}
 	a.token, err = access.AddToken(m.TokensFile(), id, string(code))

@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
@@ -45,8 +46,8 @@ type Authority struct {
 	pushing    sync.Mutex
 }
 
-// Create creates dir with new keys, encrypted with passphrase. id is the anchor id that the authority requests.
-func Create(dir string, passphrase []byte, province trust.Province, authority, name, id string) (*Authority, error) {
+// Create creates dir with new keys, protected by guard. id is the anchor id that the authority requests.
+func Create(dir string, guard keyfile.Guard, province trust.Province, authority, name, id string) (*Authority, error) {
 	r := Request{Version: 1, Province: province, Authority: authority, Name: name, ID: id}
 	if err := r.check(); err != nil {
 		return nil, err
@@ -54,19 +55,19 @@ func Create(dir string, passphrase []byte, province trust.Province, authority, n
 	if err := keydir.Create(dir, "keys", "outbox", "batches"); err != nil {
 		return nil, err
 	}
-	credential, err := keydir.NewKey(filepath.Join(dir, credentialKey), passphrase)
+	credential, err := keydir.NewKey(filepath.Join(dir, credentialKey), keyholder.RoleCredential, guard)
 	if err != nil {
 		return nil, err
 	}
-	status, err := keydir.NewKey(filepath.Join(dir, statusKey), passphrase)
+	status, err := keydir.NewKey(filepath.Join(dir, statusKey), keyholder.RoleStatus, guard)
 	if err != nil {
 		return nil, err
 	}
-	return r.save(dir, passphrase, credential, status)
+	return r.save(dir, guard, credential, status)
 }
 
-// Load reads the key directory dir. Each key is decrypted with passphrase on first use.
-func Load(dir string, passphrase []byte) (*Authority, error) {
+// Load reads the key directory dir. Each key is opened with guard on first use.
+func Load(dir string, guard keyfile.Guard) (*Authority, error) {
 	raw, err := keydir.Read(filepath.Join(dir, RequestFile))
 	if err != nil {
 		return nil, keydir.Remedy(err, "hutong issuer init")
@@ -76,15 +77,15 @@ func Load(dir string, passphrase []byte) (*Authority, error) {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(fmt.Errorf("reading %s: %w", RequestFile, err), ""))
 	}
 	a := &Authority{Request: *r, Digest: digest, dir: dir}
-	a.credential = opener(filepath.Join(dir, credentialKey), passphrase, r.CredentialKey)
-	a.status = opener(statusKeyFile(dir, r.StatusKey), passphrase, r.StatusKey)
+	a.credential = opener(filepath.Join(dir, credentialKey), guard, r.CredentialKey)
+	a.status = opener(statusKeyFile(dir, r.StatusKey), guard, r.StatusKey)
 	return a, nil
 }
 
 // opener opens a key once and checks that it is the one that the request names.
-func opener(path string, passphrase []byte, want *sm2sig.PublicKey) func() (*sm2sig.PrivateKey, error) {
+func opener(path string, guard keyfile.Guard, want *sm2sig.PublicKey) func() (*sm2sig.PrivateKey, error) {
 	return sync.OnceValues(func() (*sm2sig.PrivateKey, error) {
-		key, err := keyfile.LoadSM2(path, passphrase)
+		key, err := keyfile.LoadSM2(path, guard)
 		if err != nil {
 			return nil, err
 		}

@@ -39,7 +39,7 @@ func TestPushEvents(t *testing.T) {
 	if _, err := ask(a, "revoked"); !errors.Is(err, lost) {
 		t.Fatalf("Ask() = %v, want the unknown outcome", err)
 	}
-	loaded, err := authority.Load(dir, passphrase)
+	loaded, err := authority.Load(dir, guard)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/national"
@@ -63,7 +64,7 @@ func (r *Request) check() error {
 var validID = regexp.MustCompile(`^[a-z0-9.-]{1,64}$`).MatchString
 
 // save signs the request with both keys, writes it to dir and loads dir.
-func (r Request) save(dir string, passphrase []byte, credential, status *sm2sig.PrivateKey) (*Authority, error) {
+func (r Request) save(dir string, guard keyfile.Guard, credential, status *sm2sig.PrivateKey) (*Authority, error) {
 	r.CredentialKey, r.StatusKey = credential.Public(), status.Public()
 	raw, err := keydir.SignRequest(RequestType, r, credential, status)
 	if err != nil {
@@ -72,5 +73,5 @@ func (r Request) save(dir string, passphrase []byte, credential, status *sm2sig.
 	if err := keydir.Write(filepath.Join(dir, RequestFile), raw); err != nil {
 		return nil, err
 	}
-	return Load(dir, passphrase)
+	return Load(dir, guard)
 }

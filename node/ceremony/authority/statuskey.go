@@ -5,18 +5,19 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // NewStatusKey generates a new status key and writes a request that names it. The cluster rejects batches signed with it until the
 // trust list names it. The old key file is kept.
-func NewStatusKey(dir string, passphrase []byte) (*Authority, error) {
+func NewStatusKey(dir string, guard keyfile.Guard) (*Authority, error) {
 	unlock, err := keydir.Lock(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	a, err := Load(dir, passphrase)
+	a, err := Load(dir, guard)
 	if err != nil {
 		return nil, err
 	}
@@ -28,10 +29,10 @@ func NewStatusKey(dir string, passphrase []byte) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := keyfile.SaveSM2(laterStatusKey(dir, key.Public()), key, passphrase); err != nil {
+	if err := keyfile.SaveSM2(laterStatusKey(dir, key.Public()), keyholder.RoleStatus, key, guard); err != nil {
 		return nil, err
 	}
-	return a.Request.save(dir, passphrase, credential, key)
+	return a.Request.save(dir, guard, credential, key)
 }
 
 func laterStatusKey(dir string, key *sm2sig.PublicKey) string {

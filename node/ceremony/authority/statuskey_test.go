@@ -25,7 +25,7 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 	if _, err := old.Push(revocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push into a timeout = nil, want its error")
 	}
-	a, err := authority.NewStatusKey(dir, passphrase)
+	a, err := authority.NewStatusKey(dir, guard)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ type Admission struct {
 //
 // Refusals: UnknownProvince (neither in GB/T 2260 nor a partner), Malformed (undialable peers), Contradiction (a partner without
 // types), WrongSuccession (no key remains and Replacing is not set).
-func (c *Coordinator) Admit(request []byte, t Terms, passphrase []byte, now trust.Time) (*Admission, error) {
+func (c *Coordinator) Admit(request []byte, t Terms, guard keyfile.Guard, now trust.Time) (*Admission, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (c *Coordinator) Admit(request []byte, t Terms, passphrase []byte, now trus
 		a.CertificateFile = ""
 		return a, c.saveDraft(draft, now)
 	}
-	if a.Certificate, err = c.caCertificate(r, passphrase, min(now, t.Since)); err != nil {
+	if a.Certificate, err = c.caCertificate(r, guard, min(now, t.Since)); err != nil {
 		return nil, err
 	}
 	return a, c.saveDraft(draft, now)
@@ -134,7 +134,7 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 }
 
 // caCertificate returns the certificate of the province's CA key and issues it if necessary.
-func (c *Coordinator) caCertificate(r *province.Request, passphrase []byte, from trust.Time) ([]byte, error) {
+func (c *Coordinator) caCertificate(r *province.Request, guard keyfile.Guard, from trust.Time) ([]byte, error) {
 	path := c.CertificateFile(r.Code)
 	if keydir.Exists(path) {
 		held, err := keydir.Parse(path, certs.ParsePEM)
@@ -150,7 +150,7 @@ func (c *Coordinator) caCertificate(r *province.Request, passphrase []byte, from
 			return nil, err
 		}
 	}
-	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), passphrase)
+	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), guard)
 	if err != nil {
 		return nil, err
 	}

@@ -22,6 +22,8 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/national"
@@ -71,8 +73,8 @@ type Coordinator struct {
 	root *certs.Certificate
 }
 
-// Create creates dir with a national root and new keys, encrypted with passphrase.
-func Create(dir string, passphrase []byte, o Options, now trust.Time) (*Coordinator, error) {
+// Create creates dir with a national root and new keys, protected by guard.
+func Create(dir string, guard keyfile.Guard, o Options, now trust.Time) (*Coordinator, error) {
 	if o.Keys == 0 && len(o.Signers) == 0 && o.Threshold == 0 {
 		o.Keys, o.Threshold = 3, 2
 	}
@@ -90,21 +92,21 @@ func Create(dir string, passphrase []byte, o Options, now trust.Time) (*Coordina
 	if err := keydir.Create(dir, "keys", "published", "certificates"); err != nil {
 		return nil, err
 	}
-	if err := populate(dir, passphrase, o); err != nil {
+	if err := populate(dir, guard, o); err != nil {
 		return nil, fmt.Errorf("creating %s: %w", dir, err)
 	}
 	return Load(dir)
 }
 
-func populate(dir string, passphrase []byte, o Options) error {
+func populate(dir string, guard keyfile.Guard, o Options) error {
 	draft := Draft{Operator: o.Operator, Threshold: o.Threshold, Policy: o.Policy, Provinces: []national.Province{}}
 	for range o.Keys {
-		if _, err := draft.addKey(dir, passphrase); err != nil {
+		if _, err := draft.addKey(dir, guard); err != nil {
 			return err
 		}
 	}
 	draft.Keys = append(draft.Keys, o.Signers...)
-	root, err := keydir.NewKey(filepath.Join(dir, rootKey), passphrase)
+	root, err := keydir.NewKey(filepath.Join(dir, rootKey), keyholder.RoleRoot, guard)
 	if err != nil {
 		return err
 	}
@@ -158,9 +160,9 @@ func (c *Coordinator) load() error {
 }
 
 // addKey generates a national key in dir, adds it to the draft and returns its path.
-func (d *Draft) addKey(dir string, passphrase []byte) (string, error) {
+func (d *Draft) addKey(dir string, guard keyfile.Guard) (string, error) {
 	path := filepath.Join(dir, keydir.UnusedName(dir, keyFile, 1))
-	private, err := keydir.NewKey(path, passphrase)
+	private, err := keydir.NewKey(path, keyholder.RoleNational, guard)
 	if err != nil {
 		return "", err
 	}

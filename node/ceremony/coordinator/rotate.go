@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 )
@@ -27,7 +28,7 @@ type Rotated struct {
 
 // Rotate changes the coordinator's keys in the draft. It keeps the files of dropped keys, because the old threshold still needs them.
 // It changes nothing if the threshold is unreachable (Contradiction) or an id is unknown (UnknownKey).
-func (c *Coordinator) Rotate(r Rotation, passphrase []byte, now trust.Time) (*Rotated, error) {
+func (c *Coordinator) Rotate(r Rotation, guard keyfile.Guard, now trust.Time) (*Rotated, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
@@ -55,7 +56,7 @@ func (c *Coordinator) Rotate(r Rotation, passphrase []byte, now trust.Time) (*Ro
 		return nil, trust.Refuse(trust.Contradiction, "threshold %d of %d keys, want at most 9 keys and a threshold that they can reach", draft.Threshold, n)
 	}
 	for range r.Add {
-		path, err := draft.addKey(c.dir, passphrase)
+		path, err := draft.addKey(c.dir, guard)
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/ceremony/signing"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 )
@@ -111,12 +112,12 @@ func PreviewCopy(d, last *national.Document) (*signing.Preview, error) {
 
 // SignCopy signs a copy of the pending list without the key directory. The key must be in that list or in last, which may be nil.
 // Refusals: UnknownKey.
-func SignCopy(d, last *national.Document, keyFile string, passphrase []byte) ([]byte, error) {
+func SignCopy(d, last *national.Document, keyFile string, guard keyfile.Guard) ([]byte, error) {
 	q := ownQuorum(d)
 	if last != nil {
 		q.Before = last.Keys
 	}
-	key, err := q.OpenKey(keyFile, passphrase)
+	key, err := q.OpenKey(keyFile, guard)
 	if err != nil {
 		return nil, err
 	}

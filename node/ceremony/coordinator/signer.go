@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/strictjson"
@@ -17,13 +19,13 @@ type Signer struct {
 	ID      trust.KeyID `json:"id"`
 }
 
-// CreateSigner creates dir with a new key, encrypted with passphrase, and the request to list it.
-func CreateSigner(dir string, passphrase []byte) (*Signer, error) {
+// CreateSigner creates dir with a new key, protected by guard, and the request to list it.
+func CreateSigner(dir string, guard keyfile.Guard) (*Signer, error) {
 	if err := keydir.Create(dir); err != nil {
 		return nil, err
 	}
 	s := &Signer{Key: filepath.Join(dir, "key.pem"), Request: filepath.Join(dir, "signer.json")}
-	private, err := keydir.NewKey(s.Key, passphrase)
+	private, err := keydir.NewKey(s.Key, keyholder.RoleNational, guard)
 	if err != nil {
 		return nil, err
 	}

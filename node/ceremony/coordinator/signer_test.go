@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 func FuzzReadSigner(f *testing.F) {
-	raw := trusttest.Must(os.ReadFile(trusttest.Must(coordinator.CreateSigner(f.TempDir(), []byte("a passphrase"))).Request))
+	raw := trusttest.Must(os.ReadFile(trusttest.Must(coordinator.CreateSigner(f.TempDir(), keyfile.Under("a passphrase"))).Request))
 	f.Add(raw)
 	f.Add([]byte(`{"key":null,"proof":""}`))
 	f.Add([]byte(`{}`))

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/atomicfile"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
@@ -136,13 +137,13 @@ func WriteCertificate(path string, der []byte) error {
 	return Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
-// NewKey generates an SM2 key and saves it at path, encrypted with passphrase. It fails if the file exists.
-func NewKey(path string, passphrase []byte) (*sm2sig.PrivateKey, error) {
+// NewKey generates an SM2 key and saves it at path, protected by guard. It fails if the file exists.
+func NewKey(path string, role keyholder.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
 	key, err := sm2sig.Generate(nil)
 	if err != nil {
 		return nil, err
 	}
-	return key, keyfile.SaveSM2(path, key, passphrase)
+	return key, keyfile.SaveSM2(path, role, key, guard)
 }
 
 // UnusedName returns the first name that does not exist in dir. It formats the numbers from, from+1, … with format.

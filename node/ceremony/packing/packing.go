@@ -32,7 +32,7 @@ const (
 
 // Options adapt the configurations to their destination.
 type Options struct {
-	Passphrase   []byte
+	Guard        keyfile.Guard
 	Allow        []string // added to api.allow
 	Container    bool     // listen on all addresses, with HTTP on port 8100, and drain before stopping
 	ClusterHosts []string // replace the hosts of cluster.members, in that order; may be empty
@@ -51,7 +51,7 @@ func Pack(file string, o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := keyfile.LoadIdentity(source.Federation.Identity, source.Node, o.Passphrase); err != nil { // checks the passphrase
+	if _, err := keyfile.LoadIdentity(source.Federation.Identity, source.Node, o.Guard); err != nil { // checks the passphrase
 		return nil, err
 	}
 	n := &Node{Name: nameOf(file), Files: map[string][]byte{}}
@@ -60,7 +60,7 @@ func Pack(file string, o Options) (*Node, error) {
 		return nil, err
 	}
 	n.Config.API.Allow = slices.Concat(source.API.Allow, o.Allow)
-	if err := cmp.Or(n.collect(source, o.Passphrase), o.place(&n.Config)); err != nil {
+	if err := cmp.Or(n.collect(source, o.Guard), o.place(&n.Config)); err != nil {
 		return nil, err
 	}
 	if n.Files[configFile], err = yaml.Marshal(n.Config); err == nil {
@@ -70,7 +70,7 @@ func Pack(file string, o Options) (*Node, error) {
 }
 
 // collect reads the files that source names, and makes n.Config name the copies.
-func (n *Node) collect(source *config.Config, passphrase []byte) error {
+func (n *Node) collect(source *config.Config, guard keyfile.Guard) error {
 	c := &n.Config
 	source.Keys.PassphraseFile, c.Keys.PassphraseFile = "", ""
 	origins := map[string]string{configFile: configFile, passphraseFile: passphraseFile}
@@ -92,7 +92,7 @@ func (n *Node) collect(source *config.Config, passphrase []byte) error {
 			return err
 		}
 	}
-	c.Keys.PassphraseFile, n.Files[passphraseFile] = passphraseFile, slices.Concat(passphrase, []byte("\n"))
+	c.Keys.PassphraseFile, n.Files[passphraseFile] = passphraseFile, slices.Concat(guard.Passphrase, []byte("\n"))
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -18,7 +19,7 @@ var manifest = string(trusttest.Must(os.ReadFile("../../../deploy/kubernetes/hut
 
 func TestPack(t *testing.T) {
 	f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 3, TLS: true}}}))
-	o := Options{Passphrase: []byte(nodetest.Passphrase)}
+	o := Options{Guard: nodetest.Guard}
 	var files []string
 	for _, n := range f.Nodes() {
 		n.ConfigFile = filepath.Join(filepath.Dir(n.ConfigFile), n.Config.Node+".yaml")
@@ -46,9 +47,9 @@ func TestPack(t *testing.T) {
 		}
 	}
 	for name, bad := range map[string]Options{
-		"wrong passphrase": {Passphrase: []byte("wrong")},
-		"too few hosts":    {Passphrase: o.Passphrase, ClusterHosts: []string{"a"}},
-		"malformed range":  {Passphrase: o.Passphrase, Allow: []string{"all"}},
+		"wrong passphrase": {Guard: keyfile.Under("wrong")},
+		"too few hosts":    {Guard: o.Guard, ClusterHosts: []string{"a"}},
+		"malformed range":  {Guard: o.Guard, Allow: []string{"all"}},
 	} {
 		if _, err := Pack(files[0], bad); err == nil {
 			t.Errorf("%s: Pack() succeeded", name)

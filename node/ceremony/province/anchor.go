@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 )
@@ -49,7 +50,7 @@ func rolesOrIssuer(roles []list.Role) []list.Role {
 
 // AddAnchor certifies the credential key in an authority's request and adds an anchor for it to the draft. It also adds the province's
 // CA if that is missing. Unless Force is set, a type that the national list does not grant is rejected with OverClaim.
-func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, passphrase []byte, now trust.Time) (*list.Anchor, error) {
+func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, guard keyfile.Guard, now trust.Time) (*list.Anchor, error) {
 	r, _, err := authority.ReadRequest(request)
 	if err != nil {
 		return nil, err
@@ -61,7 +62,7 @@ func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, passphrase []byte, 
 		return nil, err
 	}
 	since := cmp.Or(g.Since, now)
-	der, err := l.enrollment.issueCertificate(r, g.Roles, passphrase, min(now, since))
+	der, err := l.enrollment.issueCertificate(r, g.Roles, guard, min(now, since))
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/clustertls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 )
 
 const (
@@ -23,31 +24,31 @@ func certificateFile(i int) string { return nodeName(i) + "/cluster.pem" }
 func certificateKeyFile(i int) string { return nodeName(i) + "/cluster-key.pem" }
 
 // makeCertificates creates the cluster's CA and a certificate for each node.
-func makeCertificates(dir string, passphrase []byte, s *State, now time.Time) error {
+func makeCertificates(dir string, guard keyfile.Guard, s *State, now time.Time) error {
 	ca, err := clustertls.NewAuthority(s.Code, now)
 	if err != nil {
 		return err
 	}
 	err = errors.Join(
-		keyfile.SaveECDSA(filepath.Join(dir, clusterKey), ca.Key, passphrase),
+		keyfile.SaveECDSA(filepath.Join(dir, clusterKey), keyholder.RoleOfflineSecret, ca.Key, guard),
 		keydir.Write(filepath.Join(dir, clusterCA), ca.PEM()),
 	)
 	for i := range s.Nodes {
 		if err != nil {
 			return err
 		}
-		err = makeCertificate(dir, passphrase, s, ca, i, now)
+		err = makeCertificate(dir, guard, s, ca, i, now)
 	}
 	return err
 }
 
 // makeCertificate creates the key and certificate of the i-th node.
-func makeCertificate(dir string, passphrase []byte, s *State, ca *clustertls.Authority, i int, now time.Time) error {
+func makeCertificate(dir string, guard keyfile.Guard, s *State, ca *clustertls.Authority, i int, now time.Time) error {
 	key, err := clustertls.NewKey()
 	if err != nil {
 		return err
 	}
-	if err := keyfile.SaveECDSA(filepath.Join(dir, certificateKeyFile(i)), key, passphrase); err != nil {
+	if err := keyfile.SaveECDSA(filepath.Join(dir, certificateKeyFile(i)), keyholder.RoleSecret, key, guard); err != nil {
 		return err
 	}
 	return certify(dir, s, ca, i, &key.PublicKey, now)
@@ -61,12 +62,12 @@ func certify(dir string, s *State, ca *clustertls.Authority, i int, public *ecds
 	return keydir.Write(filepath.Join(dir, certificateFile(i)), text)
 }
 
-func (c *Cluster) openCA(passphrase []byte) (*clustertls.Authority, error) {
+func (c *Cluster) openCA(guard keyfile.Guard) (*clustertls.Authority, error) {
 	certificates, err := keydir.Parse(filepath.Join(c.dir, clusterCA), clustertls.Parse)
 	if err != nil {
 		return nil, fmt.Errorf("opening the CA of the cluster: %w", err)
 	}
-	key, err := keyfile.LoadECDSA(filepath.Join(c.dir, clusterKey), passphrase)
+	key, err := keyfile.LoadECDSA(filepath.Join(c.dir, clusterKey), guard)
 	if err != nil {
 		return nil, err
 	}
@@ -80,8 +81,8 @@ func (c *Cluster) openCA(passphrase []byte) (*clustertls.Authority, error) {
 
 // Renew issues a new certificate for each node's existing key and returns the replaced files. Running nodes use them from their next
 // connection on.
-func (c *Cluster) Renew(passphrase []byte, now time.Time) (written []string, err error) {
-	ca, err := c.openCA(passphrase)
+func (c *Cluster) Renew(guard keyfile.Guard, now time.Time) (written []string, err error) {
+	ca, err := c.openCA(guard)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +90,7 @@ func (c *Cluster) Renew(passphrase []byte, now time.Time) (written []string, err
 		if n.Gone {
 			continue
 		}
-		key, err := keyfile.LoadECDSA(filepath.Join(c.dir, certificateKeyFile(i)), passphrase)
+		key, err := keyfile.LoadECDSA(filepath.Join(c.dir, certificateKeyFile(i)), guard)
 		if err != nil {
 			return written, err
 		}

@@ -47,7 +47,7 @@ func (c *Cluster) NextAddresses(host string, base int) (Addresses, error) {
 
 // AddNode creates the keys, certificate and configuration of a node that will join the running cluster. The node gets an unused id and
 // never bootstraps a cluster. AddNode returns the configuration file.
-func (c *Cluster) AddNode(a Addresses, passphrase []byte, now time.Time) (file string, err error) {
+func (c *Cluster) AddNode(a Addresses, guard keyfile.Guard, now time.Time) (file string, err error) {
 	if c.enrollment.National == nil {
 		return "", errors.New("adding a node: the cluster has no configurations yet; run `hutong province nodes` first")
 	}
@@ -62,7 +62,7 @@ func (c *Cluster) AddNode(a Addresses, passphrase []byte, now time.Time) (file s
 	if err := c.initPin(c.enrollment.National.Digest); err != nil {
 		return "", err
 	}
-	ca, err := c.openCA(passphrase)
+	ca, err := c.openCA(guard)
 	if err != nil {
 		return "", err
 	}
@@ -71,13 +71,13 @@ func (c *Cluster) AddNode(a Addresses, passphrase []byte, now time.Time) (file s
 		return "", err
 	}
 	name := fmt.Sprintf("%s-%d", c.state.Code, i+1)
-	id, err := keyfile.NewIdentity(filepath.Join(c.dir, peerFile(i)), name, passphrase)
+	id, err := keyfile.NewIdentity(filepath.Join(c.dir, peerFile(i)), name, guard)
 	if err != nil {
 		return "", err
 	}
 	s := *c.state
 	s.Nodes = append(append([]Node{}, s.Nodes...), Node{ID: name, Peer: id.String(), Addresses: a})
-	if err := makeCertificate(c.dir, passphrase, &s, ca, i, now); err != nil {
+	if err := makeCertificate(c.dir, guard, &s, ca, i, now); err != nil {
 		return "", err
 	}
 	if err := s.save(c.dir); err != nil {
@@ -94,7 +94,7 @@ func (c *Cluster) AddNode(a Addresses, passphrase []byte, now time.Time) (file s
 
 // RemoveNode permanently removes a node from the configurations and from future lists. Its id is never reused. RemoveNode returns the
 // digest of the new request. If the request's keys are offline, the digest is zero; call it again when they are back.
-func (c *Cluster) RemoveNode(id string, passphrase []byte) (request trust.Digest, err error) {
+func (c *Cluster) RemoveNode(id string, guard keyfile.Guard) (request trust.Digest, err error) {
 	i, err := c.editableNode(id)
 	if err != nil {
 		return request, err
@@ -104,11 +104,11 @@ func (c *Cluster) RemoveNode(id string, passphrase []byte) (request trust.Digest
 	}
 	n := c.state.Nodes[i]
 	file := peerFileOf(i, n.PeerKeys)
-	if err := c.tryPassphrase(file, passphrase); err != nil {
+	if err := c.tryGuard(file, guard); err != nil {
 		return request, err
 	}
 	n.Gone, n.NextPeer = true, ""
-	r, err := c.savePeer(i, n, file, passphrase)
+	r, err := c.savePeer(i, n, file, guard)
 	if err != nil {
 		return request, err
 	}
@@ -118,7 +118,7 @@ func (c *Cluster) RemoveNode(id string, passphrase []byte) (request trust.Digest
 
 // MoveNode changes a node's host in all configurations and keeps its ports. listen is the machine's own address if it differs from
 // host. MoveNode returns the changed files and the digest of the new request, which is zero if the request's keys are offline.
-func (c *Cluster) MoveNode(id, host, listen string, passphrase []byte) (written []string, request trust.Digest, err error) {
+func (c *Cluster) MoveNode(id, host, listen string, guard keyfile.Guard) (written []string, request trust.Digest, err error) {
 	i, err := c.editableNode(id)
 	if err != nil {
 		return nil, request, err
@@ -133,10 +133,10 @@ func (c *Cluster) MoveNode(id, host, listen string, passphrase []byte) (written 
 	relisten := n.Listen != "" || listen != ""
 	n.Host, n.Listen = host, listen
 	file := peerFileOf(i, n.PeerKeys)
-	if err := c.tryPassphrase(file, passphrase); err != nil {
+	if err := c.tryGuard(file, guard); err != nil {
 		return nil, request, err
 	}
-	r, err := c.savePeer(i, n, file, passphrase)
+	r, err := c.savePeer(i, n, file, guard)
 	if err != nil {
 		return nil, request, err
 	}

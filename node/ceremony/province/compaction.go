@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -61,13 +62,13 @@ func (c *Compaction) Pending() (*compaction.Document, *signing.Progress, error) 
 }
 
 // Sign adds the signature of the list key in keyFile. A key that the national list does not name is rejected with UnknownKey.
-func (c *Compaction) Sign(keyFile string, passphrase []byte) (*signing.Progress, error) {
+func (c *Compaction) Sign(keyFile string, guard keyfile.Guard) (*signing.Progress, error) {
 	d, _, err := c.Pending()
 	if err != nil {
 		return nil, err
 	}
 	q, _ := c.enrollment.quorum() // Pending has checked it
-	key, err := q.OpenKey(keyFile, passphrase)
+	key, err := q.OpenKey(keyFile, guard)
 	if err != nil {
 		return nil, err
 	}

@@ -32,11 +32,11 @@ func TestCompactionLifecycle(t *testing.T) {
 	if _, err := p.Compaction.Save(unsigned(t, s.Sign)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Compaction.Sign(filepath.Join(p.Dir(), "keys", "head.pem"), passphrase); codeOf(err) != trust.UnknownKey {
+	if _, err := p.Compaction.Sign(filepath.Join(p.Dir(), "keys", "head.pem"), guard); codeOf(err) != trust.UnknownKey {
 		t.Errorf("Compaction.Sign(the head key) = %v, want %s", err, trust.UnknownKey)
 	}
 	for i, want := range []int{1, 1, 2} {
-		signing, err := p.Compaction.Sign(p.ListKeyFile(i/2), passphrase)
+		signing, err := p.Compaction.Sign(p.ListKeyFile(i/2), guard)
 		if err != nil || signing.Signatures != want || signing.Complete != (want == 2) {
 			t.Fatalf("Compaction.Sign(%d) = %+v, %v, want %d signatures of 2", i, signing, err, want)
 		}
@@ -60,7 +60,7 @@ func TestCompactionLifecycle(t *testing.T) {
 		if again, err := p.Compaction.Renewed(); again != nil || err != nil {
 			t.Errorf("Compaction.Renewed() after %d of 2 signatures = %v, %v, want none", i, again, err)
 		}
-		if _, err := p.List.Sign(p.ListKeyFile(i), passphrase, now, 7); err != nil {
+		if _, err := p.List.Sign(p.ListKeyFile(i), guard, now, 7); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -72,7 +72,7 @@ func TestCompactionLifecycle(t *testing.T) {
 	if _, err := p.Compaction.Save(unsigned(t, other.Sign)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.List.Sign(p.ListKeyFile(0), passphrase, now, 7); err != nil {
+	if _, err := p.List.Sign(p.ListKeyFile(0), guard, now, 7); err != nil {
 		t.Fatal(err)
 	}
 	if _, signing, err := p.Compaction.Pending(); err != nil || signing.Signatures != 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/national"
@@ -27,8 +28,8 @@ type Options struct {
 	Authority     string // the operator's 统一社会信用代码, under which its CA is listed; default: Code
 }
 
-// Create creates dir with new keys, encrypted with passphrase. It rejects an unknown code with trust.UnknownProvince.
-func Create(dir string, passphrase []byte, o Options) (*Province, error) {
+// Create creates dir with new keys, protected by guard. It rejects an unknown code with trust.UnknownProvince.
+func Create(dir string, guard keyfile.Guard, o Options) (*Province, error) {
 	s, err := o.state()
 	if err != nil {
 		return nil, err
@@ -44,7 +45,7 @@ func Create(dir string, passphrase []byte, o Options) (*Province, error) {
 	if err := keydir.Create(dir, subdirs...); err != nil {
 		return nil, err
 	}
-	if err := populate(dir, passphrase, s, o); err != nil {
+	if err := populate(dir, guard, s, o); err != nil {
 		return nil, fmt.Errorf("creating %s: %w", dir, err)
 	}
 	return Load(dir)
@@ -81,15 +82,18 @@ func newClusterID() (d trust.Digest) {
 	return d
 }
 
+// heldAs maps a key's role in the national list to its role in a key holder.
+var heldAs = map[national.Role]keyholder.Role{national.RoleList: keyholder.RoleList, national.RoleHead: keyholder.RoleHead}
+
 // populate generates the keys and writes the files that name them.
-func populate(dir string, passphrase []byte, s *State, o Options) error {
-	newKey := func(file string) (*sm2sig.PrivateKey, error) {
-		return keydir.NewKey(filepath.Join(dir, file), passphrase)
+func populate(dir string, guard keyfile.Guard, s *State, o Options) error {
+	newKey := func(file string, role keyholder.Role) (*sm2sig.PrivateKey, error) {
+		return keydir.NewKey(filepath.Join(dir, file), role, guard)
 	}
 	r := Request{Version: 1, Code: s.Code, NameZH: s.NameZH, NameEN: s.NameEN, Authority: s.Authority, ListThreshold: o.ListThreshold}
 	var signers []*sm2sig.PrivateKey
 	proved := func(file string, role national.Role) (national.Key, error) {
-		key, err := newKey(file)
+		key, err := newKey(file, heldAs[role])
 		if err != nil {
 			return national.Key{}, err
 		}
@@ -109,26 +113,26 @@ func populate(dir string, passphrase []byte, s *State, o Options) error {
 	}
 	r.HeadKeys = []national.Key{head}
 	if !s.Code.Partner() {
-		ca, err := newKey(caKey)
+		ca, err := newKey(caKey, keyholder.RoleCA)
 		if err != nil {
 			return err
 		}
 		r.CAKey, signers = ca.Public(), append(signers, ca)
 	}
-	operator, err := newKey(operatorKey)
+	operator, err := newKey(operatorKey, keyholder.RoleOperator)
 	if err != nil {
 		return err
 	}
 	s.Operator = []*sm2sig.PublicKey{operator.Public()}
 	for i := range s.Nodes {
-		id, err := keyfile.NewIdentity(filepath.Join(dir, peerFile(i)), s.Nodes[i].ID, passphrase)
+		id, err := keyfile.NewIdentity(filepath.Join(dir, peerFile(i)), s.Nodes[i].ID, guard)
 		if err != nil {
 			return err
 		}
 		s.Nodes[i].Peer = id.String()
 	}
 	if len(s.Nodes) > 0 {
-		if err := makeCertificates(dir, passphrase, s, time.Now()); err != nil {
+		if err := makeCertificates(dir, guard, s, time.Now()); err != nil {
 			return err
 		}
 	}

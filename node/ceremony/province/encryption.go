@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/list"
@@ -23,7 +24,7 @@ type AddedEncryptionKey struct {
 
 // AddEncryptionKey generates a key for questions and answers, and replaces the draft's key with it. It sets keys.encryption in the
 // nodes' configurations to all encryption keys that remain in the directory. Restart the nodes before publishing the list.
-func (p *Province) AddEncryptionKey(passphrase []byte, now trust.Time) (*AddedEncryptionKey, error) {
+func (p *Province) AddEncryptionKey(guard keyfile.Guard, now trust.Time) (*AddedEncryptionKey, error) {
 	if err := p.List.checkGrantable(); err != nil {
 		return nil, err
 	}
@@ -31,7 +32,7 @@ func (p *Province) AddEncryptionKey(passphrase []byte, now trust.Time) (*AddedEn
 		return nil, trust.Refuse(trust.NotReady, "an encryption key needs format version %d, but the imported national list sets %d", list.EncryptionFormat, v)
 	}
 	file := keydir.UnusedName(p.dir, "keys/encryption-%d.pem", len(p.EncryptionFiles)+1)
-	key, err := keydir.NewKey(filepath.Join(p.dir, file), passphrase)
+	key, err := keydir.NewKey(filepath.Join(p.dir, file), keyholder.RoleEncryption, guard)
 	if err != nil {
 		return nil, err
 	}
@@ -51,13 +52,13 @@ func (p *Province) AddEncryptionKey(passphrase []byte, now trust.Time) (*AddedEn
 }
 
 // Sealer decrypts the newest operator key and all encryption keys, for the gateway of a hosted jurisdiction.
-func (p *Province) Sealer(passphrase []byte) (*ask.Sealer, error) {
+func (p *Province) Sealer(guard keyfile.Guard) (*ask.Sealer, error) {
 	if p.National == nil {
 		return nil, ErrNoNational
 	}
 	var keys []*sm2sig.PrivateKey
 	for _, file := range append([]string{cmp.Or(p.OperatorFile, operatorKey)}, p.Cluster.encryptionFiles()...) {
-		key, err := keyfile.LoadSM2(filepath.Join(p.dir, file), passphrase)
+		key, err := keyfile.LoadSM2(filepath.Join(p.dir, file), guard)
 		if err != nil {
 			return nil, err
 		}

@@ -144,7 +144,7 @@ var errKeyOffline = errors.New("bring it back for this command")
 
 // signRequest signs r with all its keys, writes it and returns the files of its head keys. If a key is missing, it changes nothing and
 // returns errKeyOffline.
-func (e *Enrollment) signRequest(r Request, passphrase []byte) (headFiles []string, err error) {
+func (e *Enrollment) signRequest(r Request, guard keyfile.Guard) (headFiles []string, err error) {
 	held, files := map[trust.KeyID]*sm2sig.PrivateKey{}, map[trust.KeyID]string{}
 	for _, pattern := range []string{"list-*.pem", "head*.pem", "ca.pem"} {
 		paths, err := filepath.Glob(filepath.Join(e.dir, "keys", pattern))
@@ -152,7 +152,7 @@ func (e *Enrollment) signRequest(r Request, passphrase []byte) (headFiles []stri
 			return nil, err
 		}
 		for _, path := range paths {
-			key, err := keyfile.LoadSM2(path, passphrase)
+			key, err := keyfile.LoadSM2(path, guard)
 			if err != nil {
 				return nil, err
 			}
@@ -232,8 +232,8 @@ func (e *Enrollment) quorum() (signing.Quorum, error) {
 }
 
 // issueCertificate issues an authority's end-entity certificate under the province's CA.
-func (e *Enrollment) issueCertificate(r *authority.Request, roles []list.Role, passphrase []byte, from trust.Time) ([]byte, error) {
-	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), passphrase)
+func (e *Enrollment) issueCertificate(r *authority.Request, roles []list.Role, guard keyfile.Guard, from trust.Time) ([]byte, error) {
+	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), guard)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
@@ -36,7 +37,7 @@ type KeyChanged struct {
 
 // ChangeKeys writes a new request for the coordinator with the changed keys and the current peers. Every key in the request signs it.
 // An empty change updates only the peers. Key files are never removed.
-func (p *Province) ChangeKeys(c KeyChange, passphrase []byte) (*KeyChanged, error) {
+func (p *Province) ChangeKeys(c KeyChange, guard keyfile.Guard) (*KeyChanged, error) {
 	done := &KeyChanged{Request: filepath.Join(p.dir, RequestFile)}
 	r := p.Request
 	r.Peers = p.State.peers()
@@ -71,7 +72,7 @@ func (p *Province) ChangeKeys(c KeyChange, passphrase []byte) (*KeyChanged, erro
 		if c.Role == national.RoleHead {
 			file = keydir.UnusedName(p.dir, "keys/head-%d.pem", 2)
 		}
-		private, err := keydir.NewKey(filepath.Join(p.dir, file), passphrase)
+		private, err := keydir.NewKey(filepath.Join(p.dir, file), heldAs[c.Role], guard)
 		if err != nil {
 			return nil, err
 		}
@@ -82,7 +83,7 @@ func (p *Province) ChangeKeys(c KeyChange, passphrase []byte) (*KeyChanged, erro
 		*keys = append(*keys, key)
 		done.File, done.ID = filepath.Join(p.dir, file), key.Key.ID()
 	}
-	files, err := p.signRequest(r, passphrase)
+	files, err := p.signRequest(r, guard)
 	if err != nil {
 		return nil, err
 	}
@@ -151,12 +152,12 @@ func keyWith(ids []trust.KeyID, prefix, of string) (int, error) {
 }
 
 // AddOperatorKey generates an operator status key and adds it to the draft. A node signs with the key in its configuration.
-func (p *Province) AddOperatorKey(passphrase []byte, now trust.Time) (*StatusKey, error) {
+func (p *Province) AddOperatorKey(guard keyfile.Guard, now trust.Time) (*StatusKey, error) {
 	if err := p.List.CheckEditable(); err != nil {
 		return nil, err
 	}
 	file := keydir.UnusedName(p.dir, "keys/operator-%d.pem", 2)
-	private, err := keydir.NewKey(filepath.Join(p.dir, file), passphrase)
+	private, err := keydir.NewKey(filepath.Join(p.dir, file), keyholder.RoleOperator, guard)
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +180,7 @@ type AddedSubjectKey struct {
 
 // AddSubjectKey generates a subject key and makes it current in the draft. Earlier keys are never removed, so that their events can
 // still be found. Add the file to keys.subject of the nodes before publishing the list.
-func (p *Province) AddSubjectKey(passphrase []byte, now trust.Time) (*AddedSubjectKey, error) {
+func (p *Province) AddSubjectKey(guard keyfile.Guard, now trust.Time) (*AddedSubjectKey, error) {
 	if err := p.List.CheckEditable(); err != nil {
 		return nil, err
 	}
@@ -189,7 +190,7 @@ func (p *Province) AddSubjectKey(passphrase []byte, now trust.Time) (*AddedSubje
 	}
 	file := keydir.UnusedName(p.dir, "keys/subject-%d.pem", 1)
 	path := filepath.Join(p.dir, file)
-	key, err := keyfile.NewSubjectKey(path, passphrase)
+	key, err := keyfile.NewSubjectKey(path, guard)
 	if err != nil {
 		return nil, err
 	}

@@ -154,7 +154,7 @@ func (w *world) addNode() string {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	file, err := w.province.Cluster.AddNode(addresses, passphrase, time.Now())
+	file, err := w.province.Cluster.AddNode(addresses, guard, time.Now())
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func TestRemoveNode(t *testing.T) {
 	if _, err := p.Cluster.RemoveNode(gone.ID, []byte("another")); err == nil || p.State.Nodes[1].Gone {
 		t.Errorf("RemoveNode() with a wrong passphrase = %v, the node gone: %v; want an error and no change", err, p.State.Nodes[1].Gone)
 	}
-	request, err := p.Cluster.RemoveNode(gone.ID, passphrase)
+	request, err := p.Cluster.RemoveNode(gone.ID, guard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +207,7 @@ func TestRemoveNode(t *testing.T) {
 	if l := w.sign(1, now); names(l.Peers) || len(l.Peers) != 2 {
 		t.Errorf("the next trust list names %v, want the two that are left", l.Peers)
 	}
-	if _, err := p.Cluster.RotatePeer(gone.ID, passphrase); err == nil {
+	if _, err := p.Cluster.RotatePeer(gone.ID, guard); err == nil {
 		t.Error("RotatePeer() of the node that is gone = nil, want an error")
 	}
 	for _, file := range configs {
@@ -228,14 +228,14 @@ func TestRemoveNode(t *testing.T) {
 	}
 
 	// Its addresses are free, its id is not.
-	if _, err := p.Cluster.AddNode(gone.Addresses, passphrase, time.Now()); err != nil {
+	if _, err := p.Cluster.AddNode(gone.Addresses, guard, time.Now()); err != nil {
 		t.Errorf("AddNode() at the addresses of the node that is gone = %v, want nil", err)
 	}
 	if added := p.State.Nodes[3]; added.ID == gone.ID {
 		t.Errorf("the node that was added has the id %s of the one that is gone", added.ID)
 	}
 	for i, test := range []struct{ id, want string }{{p.State.Nodes[0].ID, ""}, {p.State.Nodes[2].ID, ""}, {p.State.Nodes[3].ID, "only node"}, {"310000-9", "no node"}} {
-		_, err := p.Cluster.RemoveNode(test.id, passphrase)
+		_, err := p.Cluster.RemoveNode(test.id, guard)
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%d: RemoveNode(%s) = %v, want an error with %q", i, test.id, err, test.want)
 		}
@@ -267,12 +267,12 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	same("at first", one, two, three)
 	files = append(files, w.addNode())
 	same("after one was added", one, two, three, four)
-	if _, err := p.Cluster.RemoveNode("310000-2", passphrase); err != nil {
+	if _, err := p.Cluster.RemoveNode("310000-2", guard); err != nil {
 		t.Fatal(err)
 	}
 	files = slices.Delete(files, 1, 2)
 	same("after one was removed", one, three, four)
-	if _, _, err := p.Cluster.MoveNode("310000-1", "10.9.0.1", "192.168.0.1", passphrase); err != nil {
+	if _, _, err := p.Cluster.MoveNode("310000-1", "10.9.0.1", "192.168.0.1", guard); err != nil {
 		t.Fatal(err)
 	}
 	same("after one moved", "310000-1 10.9.0.1:7101", three, four)
@@ -284,7 +284,7 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 		t.Errorf("the node that moved listens on %s, %s and %s, want 192.168.0.1 and its ports", cfg.Cluster.Listen, cfg.Federation.Listen, cfg.API.Listen)
 	}
 	for _, host := range []string{"0.0.0.0", "[::1]", "10.0.0.1:7000"} {
-		if _, _, err := p.Cluster.MoveNode("310000-1", host, "", passphrase); err == nil {
+		if _, _, err := p.Cluster.MoveNode("310000-1", host, "", guard); err == nil {
 			t.Errorf("MoveNode(%s) = nil, want an error", host)
 		}
 		if _, err := province.Layout([]string{host}, 7100, 1); err == nil {
@@ -296,10 +296,10 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 func TestRemoveNodeWhileAListIsSigned(t *testing.T) {
 	w := newWorld(t, province.Options{ListKeys: 2, ListThreshold: 2})
 	w.join()
-	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), passphrase, now, signing.DefaultDays); err != nil {
+	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), guard, now, signing.DefaultDays); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.province.Cluster.RemoveNode("310000-2", passphrase); !errors.Is(err, signing.ErrPending) {
+	if _, err := w.province.Cluster.RemoveNode("310000-2", guard); !errors.Is(err, signing.ErrPending) {
 		t.Errorf("RemoveNode() while a list is signed = %v, want ErrPending: that list names the node", err)
 	}
 }
@@ -350,14 +350,14 @@ func TestAllowListFollowsNodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	added, err := p.Cluster.AddNode(a, passphrase, time.Now())
+	added, err := p.Cluster.AddNode(a, guard, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := p.Cluster.MoveNode("310000-1", "10.55.0.1", "", passphrase); err != nil {
+	if _, _, err := p.Cluster.MoveNode("310000-1", "10.55.0.1", "", guard); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Cluster.RemoveNode("310000-2", passphrase); err != nil {
+	if _, err := p.Cluster.RemoveNode("310000-2", guard); err != nil {
 		t.Fatal(err)
 	}
 	want := append(slices.Clone(always), "10.9.0.0/16", "10.44.0.3/32", "10.44.0.4/32", "10.55.0.1/32")

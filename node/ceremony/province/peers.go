@@ -24,7 +24,7 @@ type Rotation struct {
 
 // RotatePeer generates a new peer key for a node. New lists then name both keys at the same address. Once the other provinces have such
 // a list, restart the node with the new key and call FinishPeer.
-func (c *Cluster) RotatePeer(node string, passphrase []byte) (*Rotation, error) {
+func (c *Cluster) RotatePeer(node string, guard keyfile.Guard) (*Rotation, error) {
 	i, err := c.editableNode(node)
 	if err != nil {
 		return nil, err
@@ -37,24 +37,24 @@ func (c *Cluster) RotatePeer(node string, passphrase []byte) (*Rotation, error) 
 	if n.NextPeer != "" {
 		return nil, fmt.Errorf("rotating the peer key of %s: %s is already replacing %s; once the node runs with it, use --finish", node, file, n.Peer)
 	}
-	if err := c.tryPassphrase(peerFileOf(i, n.PeerKeys), passphrase); err != nil {
+	if err := c.tryGuard(peerFileOf(i, n.PeerKeys), guard); err != nil {
 		return nil, err
 	}
 	open := keyfile.NewIdentity
 	if keydir.Exists(filepath.Join(c.dir, file)) { // left by an interrupted call
 		open = keyfile.PeerID
 	}
-	id, err := open(filepath.Join(c.dir, file), n.ID, passphrase)
+	id, err := open(filepath.Join(c.dir, file), n.ID, guard)
 	if err != nil {
 		return nil, err
 	}
 	n.NextPeer = id.String()
-	return c.savePeer(i, n, file, passphrase)
+	return c.savePeer(i, n, file, guard)
 }
 
 // FinishPeer replaces a node's old peer key with the new one. It also updates the configuration, so that copying that file cannot
 // restore the old key. It fails unless the last published list names the new key, because other provinces would lose the node.
-func (c *Cluster) FinishPeer(node string, passphrase []byte) (*Rotation, error) {
+func (c *Cluster) FinishPeer(node string, guard keyfile.Guard) (*Rotation, error) {
 	i, err := c.editableNode(node)
 	if err != nil {
 		return nil, err
@@ -66,12 +66,12 @@ func (c *Cluster) FinishPeer(node string, passphrase []byte) (*Rotation, error) 
 	if c.lists.Last() == nil || !slices.ContainsFunc(c.lists.Last().Peers, func(l national.Peer) bool { return l.ID == n.NextPeer }) {
 		return nil, fmt.Errorf("finishing the rotation of %s: no published trust list names its new peer; sign and publish one first", node)
 	}
-	if err := c.tryPassphrase(peerFileOf(i, n.PeerKeys+1), passphrase); err != nil {
+	if err := c.tryGuard(peerFileOf(i, n.PeerKeys+1), guard); err != nil {
 		return nil, err
 	}
 	n.Peer, n.NextPeer, n.PeerKeys = n.NextPeer, "", n.PeerKeys+1
 	file := peerFileOf(i, n.PeerKeys)
-	r, err := c.savePeer(i, n, file, passphrase)
+	r, err := c.savePeer(i, n, file, guard)
 	if err != nil {
 		return nil, err
 	}
@@ -83,9 +83,9 @@ func (c *Cluster) FinishPeer(node string, passphrase []byte) (*Rotation, error) 
 	return r, nil
 }
 
-// tryPassphrase decrypts a peer key, if it exists, to detect a wrong passphrase before anything changes.
-func (c *Cluster) tryPassphrase(file string, passphrase []byte) error {
-	_, err := keyfile.LoadIdentity(filepath.Join(c.dir, file), "", passphrase)
+// tryGuard decrypts a peer key, if it exists, to detect a wrong passphrase before anything changes.
+func (c *Cluster) tryGuard(file string, guard keyfile.Guard) error {
+	_, err := keyfile.LoadIdentity(filepath.Join(c.dir, file), "", guard)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -93,14 +93,14 @@ func (c *Cluster) tryPassphrase(file string, passphrase []byte) error {
 }
 
 // savePeer signs a request with n as the i-th node and then stores n. If a key cannot be decrypted, nothing changes.
-func (c *Cluster) savePeer(i int, n Node, file string, passphrase []byte) (*Rotation, error) {
+func (c *Cluster) savePeer(i int, n Node, file string, guard keyfile.Guard) (*Rotation, error) {
 	s := *c.state
 	s.Nodes = slices.Clone(s.Nodes)
 	s.Nodes[i] = n
 	request := c.enrollment.Request
 	request.Peers = s.peers()
 	r := &Rotation{Node: n, KeyFile: filepath.Join(c.dir, file)}
-	switch _, err := c.enrollment.signRequest(request, passphrase); {
+	switch _, err := c.enrollment.signRequest(request, guard); {
 	case err == nil:
 		r.Request = c.enrollment.Digest
 	case !errors.Is(err, errKeyOffline):

@@ -16,12 +16,12 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	listed, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(listed, province.AnchorGrant{Types: []string{licence}}, passphrase, now); err != nil {
+	if _, err := w.province.List.AddAnchor(listed, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
 		t.Fatal(err)
 	}
 	unlisted, _ := w.issuer("police-2")
 	outsider := filepath.Join(w.dir, "outsider")
-	if _, err := authority.Create(outsider, passphrase, shanghai, police, "上海市公安局", "police"); err != nil {
+	if _, err := authority.Create(outsider, guard, shanghai, police, "上海市公安局", "police"); err != nil {
 		t.Fatal(err)
 	}
 	other, err := os.ReadFile(filepath.Join(outsider, authority.RequestFile))
@@ -51,7 +51,7 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	before := w.sign(1, now)
-	k, err := w.province.AddOperatorKey(passphrase, now)
+	k, err := w.province.AddOperatorKey(guard, now)
 	if err != nil {
 		t.Fatal(err)
 	}

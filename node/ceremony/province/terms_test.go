@@ -18,7 +18,7 @@ func TestAnchorTerms(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence, "other")
 	w.join()
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator}, passphrase, now); err != nil {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator}, guard, now); err != nil {
 		t.Fatal(err)
 	}
 	w.sign(1, now)
@@ -46,7 +46,7 @@ func TestAnchorTerms(t *testing.T) {
 	if err != nil || len(preview.Changes) != 0 {
 		t.Errorf("Preview after all was taken back: %v, %v, want no changes", preview, err)
 	}
-	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), passphrase, now+1, signing.DefaultDays); err != nil {
+	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), guard, now+1, signing.DefaultDays); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Name: "x"}, now+1); !errors.Is(err, signing.ErrPending) {
@@ -59,7 +59,7 @@ func TestBorrowedNames(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	w.join()
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, passphrase, now); err != nil {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
 		t.Fatal(err)
 	}
 	w.province.National.Provinces = append(w.province.National.Provinces, national.Province{Code: "330000", NameZH: "浙江省"})

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 )
@@ -21,8 +22,8 @@ const (
 )
 
 var (
-	passphrase = []byte("a passphrase of the tests")
-	now        = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
+	guard = keyfile.Under("a passphrase of the tests")
+	now   = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
 )
 
 // world is a province that the coordinator has admitted to some types.
@@ -36,7 +37,7 @@ type world struct {
 func newWorld(t *testing.T, o province.Options, types ...string) *world {
 	t.Helper()
 	dir := t.TempDir()
-	c, err := coordinator.Create(filepath.Join(dir, "national"), passphrase, coordinator.Options{Operator: "国家政务服务平台"}, now)
+	c, err := coordinator.Create(filepath.Join(dir, "national"), guard, coordinator.Options{Operator: "国家政务服务平台"}, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +47,7 @@ func newWorld(t *testing.T, o province.Options, types ...string) *world {
 			t.Fatal(err)
 		}
 	}
-	p, err := province.Create(filepath.Join(dir, "310000"), passphrase, o)
+	p, err := province.Create(filepath.Join(dir, "310000"), guard, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +62,7 @@ func (w *world) admit(types ...string) *coordinator.Admission {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	a, err := w.coordinator.Admit(raw, coordinator.Terms{Types: types}, passphrase, now)
+	a, err := w.coordinator.Admit(raw, coordinator.Terms{Types: types}, guard, now)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -92,7 +93,7 @@ func (w *world) take() []string {
 func (w *world) signed() (nationalList, ca []byte) {
 	w.t.Helper()
 	for i := range 2 {
-		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), passphrase, now, 30); err != nil {
+		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), guard, now, 30); err != nil {
 			w.t.Fatal(err)
 		}
 	}
@@ -109,7 +110,7 @@ func (w *world) signed() (nationalList, ca []byte) {
 func (w *world) issuer(id string) ([]byte, *authority.Authority) {
 	w.t.Helper()
 	dir := filepath.Join(w.dir, id)
-	a, err := authority.Create(dir, passphrase, shanghai, police, "上海市公安局", id)
+	a, err := authority.Create(dir, guard, shanghai, police, "上海市公安局", id)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -124,7 +125,7 @@ func (w *world) issuer(id string) ([]byte, *authority.Authority) {
 func (w *world) sign(n int, at trust.Time) *list.Document {
 	w.t.Helper()
 	for i := range n {
-		if _, err := w.province.List.Sign(w.province.ListKeyFile(i), passphrase, at, signing.DefaultDays); err != nil {
+		if _, err := w.province.List.Sign(w.province.ListKeyFile(i), guard, at, signing.DefaultDays); err != nil {
 			w.t.Fatal(err)
 		}
 	}

@@ -8,13 +8,15 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-var passphrase = []byte("a passphrase of the tests")
+var guard = keyfile.Under("a passphrase of the tests")
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -75,9 +77,9 @@ func TestLoad(t *testing.T) {
 // Only a valid signature of a listed key under its own id counts, and a bad copy does not block a good one.
 func TestMerge(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key.pem")
-	first, second := must(keydir.NewKey(file, passphrase)), must(sm2sig.Generate(nil))
+	first, second := must(keydir.NewKey(file, keyholder.RoleList, guard)), must(sm2sig.Generate(nil))
 	l := load(t, nil, signing.Quorum{Keys: []national.Key{{Key: first.Public()}, {Key: second.Public()}}, Threshold: 2})
-	must(l.Sign(file, passphrase, 0, signing.DefaultDays))
+	must(l.Sign(file, guard, 0, signing.DefaultDays))
 
 	copyBy := func(signer, label *sm2sig.PrivateKey) []byte {
 		e := must(dsse.Parse(must(signing.AddSignature(unsigned(1, 1), signer)), keydir.MaxBytes))

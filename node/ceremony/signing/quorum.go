@@ -48,8 +48,8 @@ func (p *Progress) CheckComplete(name, command string) error {
 }
 
 // OpenKey decrypts the key in file. A key outside the quorum is rejected with UnknownKey.
-func (q Quorum) OpenKey(file string, passphrase []byte) (*sm2sig.PrivateKey, error) {
-	key, err := keyfile.LoadSM2(file, passphrase)
+func (q Quorum) OpenKey(file string, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+	key, err := keyfile.LoadSM2(file, guard)
 	if err != nil {
 		return nil, err
 	}

@@ -47,11 +47,11 @@ func withServices(ctx context.Context, delay time.Duration, use func(*serviceFix
 	return withTempDir(func(dir string) error {
 		store := config.Store{Dialect: "gbt36906", Address: server.URL + "/license/national", TokenFile: filepath.Join(dir, "token")}
 		subjectFile := filepath.Join(dir, "subject.pem")
-		subjectKey, err := keyfile.NewSubjectKey(subjectFile, []byte(nodetest.Passphrase))
+		subjectKey, err := keyfile.NewSubjectKey(subjectFile, nodetest.Guard)
 		if err := errors.Join(err, keyfile.Write(store.TokenFile, []byte("bench"))); err != nil {
 			return err
 		}
-		if s.store, err = upstream.Open(store, nil); err != nil {
+		if s.store, err = upstream.Open(store, keyfile.Guard{}); err != nil {
 			return err
 		}
 		configure := func(c *config.Config) {

@@ -59,7 +59,7 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 		id, paths := member.Config.Node, member.Config.Cluster.TLS
 		files, err := clustertls.Open(clustertls.Config{
 			Province: code, Node: id, Certificate: paths.Certificate, Key: paths.Key, CA: paths.CA,
-			Passphrase: []byte(nodetest.Passphrase), Logger: slog.New(slog.DiscardHandler),
+			Guard: nodetest.Guard, Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
 			return nil, err

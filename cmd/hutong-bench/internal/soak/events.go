@@ -139,7 +139,7 @@ func (w *world) compact(ctx context.Context) error {
 		if _, err := m.Compaction.Save(plan); err != nil {
 			return err
 		}
-		if _, err := m.Compaction.Sign(m.ListKeyFile(0), w.passphrase); err != nil {
+		if _, err := m.Compaction.Sign(m.ListKeyFile(0), w.guard); err != nil {
 			return err
 		}
 		d, _, err := m.Compaction.Pending()

@@ -38,12 +38,12 @@ func (w *world) found(ctx context.Context) (err error) {
 	if err := w.clock.setBack(w.Days); err != nil {
 		return err
 	}
-	w.passphrase = []byte(rand.Text())
+	w.guard = keyfile.Under(rand.Text())
 	// The authorities are old enough that their certificates expire after nine tenths of the run.
 	since := w.now().Add(time.Duration(w.Days*9/10-anchorDays) * day)
 	policy := national.Policy{Clocks: national.Clocks{HeadInterval: 3600, MaxHeadAge: maxHeadDays * 86400, Grace: 86400}, Skew: 3600, FormatVersion: 1}
 	options := coordinator.Options{Operator: "Hutong soak", Policy: policy, Since: since}
-	if w.coordinator, err = coordinator.Create(filepath.Join(w.Dir, "national"), w.passphrase, options, w.now()); err != nil {
+	if w.coordinator, err = coordinator.Create(filepath.Join(w.Dir, "national"), w.guard, options, w.now()); err != nil {
 		return err
 	}
 	for _, code := range codes[:w.Provinces] {
@@ -75,10 +75,10 @@ func (w *world) admit(code trust.Province, since trust.Time) error {
 	}
 	for p := range slices.Chunk(ports, 4) {
 		options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2]})
-		n := &localnet.Node{Binary: w.Binary, Env: []string{keyfile.PassphraseVariable + "=" + string(w.passphrase)}}
+		n := &localnet.Node{Binary: w.Binary, Env: []string{keyfile.PassphraseVariable + "=" + string(w.guard.Passphrase)}}
 		m.servers = append(m.servers, &server{Node: n, profiles: fmt.Sprint("127.0.0.1:", p[3]), old: len(w.members) > 0})
 	}
-	if m.Province, err = province.Create(filepath.Join(w.Dir, string(code)), w.passphrase, options); err != nil {
+	if m.Province, err = province.Create(filepath.Join(w.Dir, string(code)), w.guard, options); err != nil {
 		return err
 	}
 	w.members = append(w.members, m)
@@ -86,7 +86,7 @@ func (w *world) admit(code trust.Province, since trust.Time) error {
 	if err != nil {
 		return err
 	}
-	_, err = w.coordinator.Admit(request, coordinator.Terms{Since: since}, w.passphrase, w.now())
+	_, err = w.coordinator.Admit(request, coordinator.Terms{Since: since}, w.guard, w.now())
 	return err
 }
 
@@ -96,14 +96,14 @@ func (w *world) launch(m *member, since trust.Time) error {
 		return err
 	}
 	// TLS uses the system's clock. These certificates are valid by that clock, and due for renewal by the soak's.
-	if _, err := m.Cluster.Renew(w.passphrase, time.Now().Add((2-clustertls.DefaultDays)*day)); err != nil {
+	if _, err := m.Cluster.Renew(w.guard, time.Now().Add((2-clustertls.DefaultDays)*day)); err != nil {
 		return err
 	}
 	if err := w.addIssuer(m, since); err != nil {
 		return err
 	}
 	a := m.authority.Request
-	if m.forger, err = authority.Create(filepath.Join(m.Dir(), "forger"), w.passphrase, m.Code, a.Authority, a.Name, a.ID); err != nil {
+	if m.forger, err = authority.Create(filepath.Join(m.Dir(), "forger"), w.guard, m.Code, a.Authority, a.Name, a.ID); err != nil {
 		return err
 	}
 	if m.token, err = access.AddToken(m.TokensFile(), "issuer", a.Authority); err != nil {
@@ -133,20 +133,20 @@ func (w *world) addIssuer(m *member, since trust.Time) error {
 	}
 	m.issuers++
 	id := fmt.Sprint("issuer-", m.issuers)
-	if m.authority, err = authority.Create(filepath.Join(m.Dir(), id), w.passphrase, m.Code, string(code), "住房和城乡建设厅", id); err != nil {
+	if m.authority, err = authority.Create(filepath.Join(m.Dir(), id), w.guard, m.Code, string(code), "住房和城乡建设厅", id); err != nil {
 		return err
 	}
 	request, err := os.ReadFile(filepath.Join(m.Dir(), id, authority.RequestFile))
 	if err != nil {
 		return err
 	}
-	_, err = m.List.AddAnchor(request, province.AnchorGrant{Types: []string{credentialType}, Formats: formats, Since: since}, w.passphrase, w.now())
+	_, err = m.List.AddAnchor(request, province.AnchorGrant{Types: []string{credentialType}, Formats: formats, Since: since}, w.guard, w.now())
 	return err
 }
 
 func (w *world) signNational() ([]byte, error) {
 	for i := range w.coordinator.Draft.Threshold {
-		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), w.passphrase, w.now(), signing.DefaultDays); err != nil {
+		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), w.guard, w.now(), signing.DefaultDays); err != nil {
 			return nil, err
 		}
 	}
@@ -180,7 +180,7 @@ func (w *world) importNational(m *member) (configurations []string, err error) {
 }
 
 func (w *world) publishList(ctx context.Context, m *member) error {
-	if _, err := m.List.Sign(m.ListKeyFile(0), w.passphrase, w.now(), signing.DefaultDays); err != nil {
+	if _, err := m.List.Sign(m.ListKeyFile(0), w.guard, w.now(), signing.DefaultDays); err != nil {
 		return err
 	}
 	signed, err := m.List.ToPublish()

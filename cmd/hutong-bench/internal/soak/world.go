@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -23,7 +24,7 @@ const patience = 2 * time.Minute
 type world struct {
 	Options
 	clock       clock
-	passphrase  []byte
+	guard       keyfile.Guard
 	coordinator *coordinator.Coordinator
 	members     []*member // the nodes of the first never restart, so a leak accumulates there
 	report      *Report
