@@ -27,6 +27,7 @@ const (
 	ClusterCertificate Kind = "cluster-certificate"
 	ClusterCA          Kind = "cluster-ca"
 	APICertificate     Kind = "api-certificate"
+	TLCPCertificate    Kind = "tlcp-certificate"
 	StatusList         Kind = "status-list"
 )
 

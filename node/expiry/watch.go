@@ -27,6 +27,9 @@ func Watch(ctx context.Context, deadlines func() []Deadline, now func() trust.Ti
 		}
 		for _, d := range deadlines() {
 			key := string(d.Kind) + string(d.Province)
+			if d.Kind == TLCPCertificate { // a node has several
+				key += d.Name
+			}
 			switch last, known := logged[key]; {
 			case !d.Due(now()):
 				delete(logged, key)
@@ -52,9 +55,16 @@ type collector struct {
 // Describe implements prometheus.Collector.
 func (c collector) Describe(out chan<- *prometheus.Desc) { out <- c.until }
 
-// Collect implements prometheus.Collector.
+// Collect implements prometheus.Collector. It reports the earliest deadline for each set of labels.
 func (c collector) Collect(out chan<- prometheus.Metric) {
+	earliest := map[[2]string]trust.Time{}
 	for _, d := range c.deadlines() {
-		out <- prometheus.MustNewConstMetric(c.until, prometheus.GaugeValue, float64(d.Until), string(d.Kind), string(d.Province))
+		labels := [2]string{string(d.Kind), string(d.Province)}
+		if until, ok := earliest[labels]; !ok || d.Until < until {
+			earliest[labels] = d.Until
+		}
+	}
+	for labels, until := range earliest {
+		out <- prometheus.MustNewConstMetric(c.until, prometheus.GaugeValue, float64(until), labels[:]...)
 	}
 }

@@ -31,6 +31,7 @@ const renewals = {
   anchor: [30, t("更换签发机关的证书", "Renew an authority's certificate"), t("到期后该机关不能签发新证照。", "The authority cannot issue after it expires.")],
   "cluster-certificate": [30, t("更换节点证书", "Renew the node's certificate"), apart],
   "cluster-ca": [30, t("更换集群根证书", "Renew the cluster's CA"), apart],
+  "tlcp-certificate": [30, t("更换 TLCP 证书", "Renew the TLCP certificates"), t("到期后对端拒绝连接。", "Peers refuse connections after they expire.")],
   "api-certificate": [30, t("更换 HTTPS 证书", "Renew the HTTPS certificate"), t("到期后浏览器打不开本页。", "Browsers refuse this page after it expires.")],
   "status-list": [0, t("状态列表缺失或过期", "A status list is missing or expired"), t("引用它的证照“无法判定”。", "Credentials that refer to it are undecided.")],
 };
