@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -13,6 +14,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -33,6 +36,10 @@ type Config struct {
 	Allow []netip.Prefix
 	// NetworkKey is an optional key that all nodes of the federation share. A peer without it cannot start a handshake.
 	NetworkKey *[32]byte
+	// TLCP, if set, is the outermost layer of every connection.
+	TLCP transport.Channel
+	// Via replaces listed addresses by the ports of local gateways. Allow must include the gateways.
+	Via admission.Via
 
 	// Exchange is the interval of the leader's periodic exchange, ±20%. Zero means DefaultExchange.
 	Exchange time.Duration
@@ -86,7 +93,7 @@ func (c Config) complete() (Config, error) {
 			wrong("allow[%d]: invalid address range", i)
 		}
 	}
-	c.Allow = slices.Clone(c.Allow)
+	c.Allow, c.Via = slices.Clone(c.Allow), maps.Clone(c.Via)
 	if c.NetworkKey != nil {
 		if *c.NetworkKey == [32]byte{} {
 			wrong("network key: all zero")

@@ -39,7 +39,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	m, reg, log := newMetrics(cfg.Registerer), cfg.Registry, cfg.Logger
 	net, err := transport.Open(transport.Config{
-		Identity: cfg.Identity, Listen: cfg.Listen, Allow: cfg.Allow, NetworkKey: cfg.NetworkKey,
+		Identity: cfg.Identity, Listen: cfg.Listen, Allow: cfg.Allow, NetworkKey: cfg.NetworkKey, TLCP: cfg.TLCP, Via: cfg.Via,
 		Logger: log, Registerer: cfg.Registerer, Rejected: m.reject, Host: cfg.host, LimitLoopback: cfg.limitLoopback,
 	})
 	if err != nil {

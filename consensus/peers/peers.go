@@ -74,7 +74,7 @@ func (n *Node) Listen() (_ raft.Transport, err error) {
 		return c.Transport, nil
 	}
 	n.port, err = transport.Listen(transport.Config{
-		Bind: c.Bind, Advertise: c.Advertise, Own: c.Own, Credentials: c.TLS, Members: n.Servers, Removed: n.records.Removed,
+		Bind: c.Bind, Advertise: c.Advertise, Own: c.Own, Credentials: c.TLS, Channel: c.TLCP, Members: n.Servers, Removed: n.records.Removed,
 	})
 	if err != nil {
 		return nil, err

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/hutong-project/hutong/consensus/transport"
 )
 
 const (
@@ -27,6 +29,7 @@ const (
 		"and restart the nodes"
 	remedyExpired = "a certificate of the cluster has expired, or a clock is wrong: issue new ones with `hutong province renew --dir DIR` and copy each node's " +
 		"cluster.pem to it; no restart is needed"
+	remedyMixed   = "restart the remaining nodes with cluster.tlcp"
 	remedyRefused = "they are running and reject this node: check whether `hutong cluster members --node URL` of one of them lists it. A node that was left out of a restore " +
 		"cannot return: add a new one with `hutong province add-node`"
 )
@@ -81,9 +84,11 @@ func (n *Node) Unreached() []Absence {
 func remedyFor(why error, expired bool) string {
 	var invalid x509.CertificateInvalidError
 	var network *net.OpError
-	refused := errors.Is(why, errRefused) || errors.As(why, &network) && network.Op == "remote error" // a TLS alert
+	refused := errors.Is(why, errRefused) || errors.Is(why, transport.ErrRejected) || errors.As(why, &network) && network.Op == "remote error" // a TLS alert
 	switch {
-	case errors.As(why, &invalid) && invalid.Reason == x509.Expired, refused && expired:
+	case errors.Is(why, transport.ErrOtherProtocol):
+		return remedyMixed
+	case errors.As(why, &invalid) && invalid.Reason == x509.Expired, errors.Is(why, transport.ErrExpired), refused && expired:
 		return remedyExpired
 	case refused:
 		return remedyRefused
@@ -93,6 +98,9 @@ func remedyFor(why error, expired bool) string {
 
 // certificateExpired reports whether this node's certificate has expired.
 func (n *Node) certificateExpired() bool {
+	if n.cfg.TLCP != nil {
+		return time.Now().After(n.cfg.TLCP.Expires())
+	}
 	if n.cfg.TLS == nil {
 		return false
 	}

@@ -68,6 +68,8 @@ type Config struct {
 
 	// TLS protects the traffic between the nodes. It may be nil only if all members are on this machine.
 	TLS transport.Credentials
+	// TLCP, if set, replaces TLS.
+	TLCP transport.Channel
 
 	// PeerClock returns how far this node's clock is behind the median of the other provinces, if that is known. It may be nil. It must
 	// be safe for concurrent use and must not block.
@@ -154,7 +156,7 @@ func (c Config) CheckNetwork() error {
 		problems = append(problems, fmt.Errorf("reading Bind: %w", err))
 	}
 	for _, m := range c.Members {
-		if c.TLS == nil && m.Address != "" && !Loopback(m.Address) {
+		if c.TLS == nil && c.TLCP == nil && m.Address != "" && !Loopback(m.Address) {
 			problems = append(problems, fmt.Errorf("TLS: is missing, and member %s at %s is on another machine; %s", m.ID, m.Address, RemedyNoTLS))
 		}
 	}

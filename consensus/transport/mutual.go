@@ -40,6 +40,7 @@ type mutual struct {
 	advertise   string
 	own         trust.Province
 	credentials Credentials
+	channel     Channel // if set, it replaces TLS and credentials
 	members     Members
 	removed     func(id string) bool // may be nil
 	recheck     time.Duration        // how long a connection is trusted before its member is looked up again
@@ -57,20 +58,23 @@ func (m *mutual) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	c, err := m.settings(x509.ExtKeyUsageServerAuth, func(id string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	raw, err := new(net.Dialer).DialContext(ctx, "tcp", string(to))
+	if err != nil {
+		return nil, fmt.Errorf("connecting to %s: %w", want, err)
+	}
+	conn, err := m.client(raw, func(id string) error {
 		if id != want {
 			return fmt.Errorf("%w: %s is at %s, want %s", ErrWrongPeer, id, to, want)
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = conn.HandshakeContext(ctx)
 	}
-	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: timeout}, Config: c}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	conn, err := dialer.DialContext(ctx, "tcp", string(to))
 	if err != nil {
+		raw.Close()
 		return nil, fmt.Errorf("connecting to %s: %w", want, err)
 	}
 	return conn, nil
@@ -83,20 +87,46 @@ func (m *mutual) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	a := &accepted{from: m}
-	a.Conn = tls.Server(raw, &tls.Config{
-		MinVersion: tls.VersionTLS13,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			return m.settings(x509.ExtKeyUsageClientAuth, func(id string) error {
-				a.id, a.checked = id, time.Now()
-				if m.removed != nil && m.removed(id) {
-					return nil
-				}
-				_, err := m.members.ServerAddr(raft.ServerID(id))
-				return err
-			})
-		},
+	a.SecureConn = m.server(raw, func(id string) error {
+		a.id, a.checked = id, time.Now()
+		if m.removed != nil && m.removed(id) {
+			return nil
+		}
+		_, err := m.members.ServerAddr(raft.ServerID(id))
+		return err
 	})
 	return a, nil
+}
+
+func (m *mutual) client(raw net.Conn, check func(id string) error) (SecureConn, error) {
+	if m.channel != nil {
+		return m.channel.Secure(raw, false, m.inProvince(check)), nil
+	}
+	c, err := m.settings(x509.ExtKeyUsageServerAuth, check)
+	if err != nil {
+		return nil, err
+	}
+	return tls.Client(raw, c), nil
+}
+
+func (m *mutual) server(raw net.Conn, check func(id string) error) SecureConn {
+	if m.channel != nil {
+		return m.channel.Secure(raw, true, m.inProvince(check))
+	}
+	return tls.Server(raw, &tls.Config{
+		MinVersion:         tls.VersionTLS13,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return m.settings(x509.ExtKeyUsageClientAuth, check) },
+	})
+}
+
+// inProvince extends check to reject the nodes of other provinces.
+func (m *mutual) inProvince(check func(id string) error) func(trust.Province, string) error {
+	return func(p trust.Province, id string) error {
+		if p != m.own {
+			return fmt.Errorf("%w: its certificate is for %.100q, want %s", ErrWrongPeer, NodeURI(p, id), NodeURI(m.own, "…"))
+		}
+		return check(id)
+	}
 }
 
 // settings returns the TLS configuration of one handshake. check receives the id from the verified certificate.
@@ -152,7 +182,7 @@ func nodeOf(c *x509.Certificate, own trust.Province) (string, error) {
 
 // accepted is an incoming connection. Its handshake has a timeout, and reads fail once its member is removed. One goroutine reads it.
 type accepted struct {
-	*tls.Conn
+	SecureConn
 	from       *mutual
 	handshaken bool
 	id         string
@@ -172,7 +202,7 @@ func (a *accepted) Read(b []byte) (int, error) {
 		}
 		a.handshaken = true
 	}
-	n, err := a.Conn.Read(b)
+	n, err := a.SecureConn.Read(b)
 	if err != nil {
 		return n, err
 	}

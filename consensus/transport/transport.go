@@ -21,7 +21,8 @@ type Config struct {
 	Bind        string // host:port to listen on
 	Advertise   string // host:port under which the others reach it
 	Own         trust.Province
-	Credentials Credentials // nil: plain TCP, for nodes on one machine
+	Credentials Credentials // for TLS
+	Channel     Channel     // replaces TLS; with neither, plain TCP for nodes on one machine
 	Members     Members
 	// Removed reports whether a node was removed. Such a node may connect to learn of its removal.
 	Removed func(id string) bool
@@ -64,11 +65,12 @@ func Listen(c Config) (*Port, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listening for the cluster on %s (set cluster.listen if the announced address does not belong to this machine): %w", c.Bind, err)
 	}
-	if c.Credentials == nil {
+	if c.Credentials == nil && c.Channel == nil {
 		return Over(plain{Listener: l, advertise: c.Advertise}), nil
 	}
 	return Over(&mutual{
-		Listener: l, advertise: c.Advertise, own: c.Own, credentials: c.Credentials, members: c.Members, removed: c.Removed, recheck: memberRecheck,
+		Listener: l, advertise: c.Advertise, own: c.Own, credentials: c.Credentials, channel: c.Channel,
+		members: c.Members, removed: c.Removed, recheck: memberRecheck,
 	}), nil
 }
 

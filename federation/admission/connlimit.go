@@ -1,7 +1,9 @@
 package admission
 
 import (
+	"io"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +23,9 @@ type connLimiter struct {
 	known    map[netip.Addr]int // number of listed peers at each address
 	addrs    map[netip.Prefix]*addrState
 	unlisted int // pending connections from unlisted addresses
+
+	gateway addrState  // all gateways together
+	waiting []*inbound // their pending connections, oldest first
 }
 
 // An addrState counts the connections of one address.
@@ -99,6 +104,30 @@ func (l *connLimiter) enter(addr netip.Addr, now time.Time) *inbound {
 	return &inbound{limiter: l, addr: a, unlisted: n == 0, pending: true}
 }
 
+// enterGateway counts a connection from a gateway, or returns nil if it exceeds the rate. A gateway hides the addresses of all peers, so
+// it gets the sum of their rates. A new handshake evicts the oldest, so stalled ones lock nobody out. The caller closes evicted.
+// The limits by peer bound the authenticated connections.
+func (l *connLimiter) enterGateway(now time.Time) (c *inbound, evicted io.Closer) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, _, each := l.bounds(1)
+	if n := float64(l.peers); !l.gateway.rate.spend(Rate{n * each.PerSecond, n * each.Burst}, 1, now) {
+		l.rejected(ReasonAddressRate)
+		return nil, nil
+	}
+	l.waiting = slices.DeleteFunc(l.waiting, func(c *inbound) bool { return !c.pending })
+	if len(l.waiting) >= 16+l.peers { // every peer at once, and fewer than the unlisted addresses leave free
+		l.rejected(ReasonAddressBusy)
+		l.waiting[0].endPending()
+		evicted = l.waiting[0].closer
+	}
+	l.gateway.open++
+	l.gateway.pending++
+	c = &inbound{limiter: l, addr: &l.gateway, pending: true}
+	l.waiting = append(l.waiting, c)
+	return c, evicted
+}
+
 // forget drops addresses with no open connection and a full bucket. The caller holds mu.
 func (l *connLimiter) forget(now time.Time) {
 	for key, a := range l.addrs {
@@ -113,8 +142,9 @@ type inbound struct {
 	limiter  *connLimiter
 	addr     *addrState
 	unlisted bool
-	pending  bool // guarded by limiter.mu, like closed
+	pending  bool // guarded by limiter.mu, like the following
 	closed   bool
+	closer   io.Closer // may be nil
 }
 
 // authenticated records that the handshake proved an admitted peer.

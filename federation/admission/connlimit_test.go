@@ -198,7 +198,7 @@ func TestResourcesFollowTheLists(t *testing.T) {
 	}
 	counts := rejections{}
 	a := listed(25)
-	r, err := NewResources(false, counts.count)
+	r, err := NewResources(false, nil, counts.count)
 	if err == nil {
 		err = r.Resize(a)
 	}

@@ -86,4 +86,5 @@ const (
 	ReasonAddress     = "address"
 	ReasonAddressBusy = "address-busy"
 	ReasonAddressRate = "address-rate"
+	ReasonTLCP        = "tlcp"
 )

@@ -3,6 +3,7 @@ package admission
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net/netip"
 	"time"
@@ -21,6 +22,7 @@ type Resources struct {
 	network.ResourceManager
 	limiter       *connLimiter
 	limitLoopback bool
+	via           Via
 }
 
 var errConnLimit = errors.New("too many connections from this address")
@@ -33,8 +35,8 @@ const (
 )
 
 // NewResources returns the limits for an empty Set. It calls rejected with the reason for each rejected connection. The limits by
-// address apply to loopback only if limitLoopback is set: a local attacker needs no network to do harm.
-func NewResources(limitLoopback bool, rejected func(reason string)) (*Resources, error) {
+// address apply to loopback only if limitLoopback is set or via names a gateway: a local attacker needs no network to do harm.
+func NewResources(limitLoopback bool, via Via, rejected func(reason string)) (*Resources, error) {
 	everything := func(prefix string) []rcmgr.NetworkPrefixLimit {
 		return []rcmgr.NetworkPrefixLimit{{Network: netip.MustParsePrefix(prefix), ConnCount: math.MaxInt}}
 	}
@@ -46,7 +48,7 @@ func NewResources(limitLoopback bool, rejected func(reason string)) (*Resources,
 	if err != nil {
 		return nil, fmt.Errorf("setting the limits of libp2p: %w", err)
 	}
-	return &Resources{ResourceManager: manager, limiter: newConnLimiter(rejected), limitLoopback: limitLoopback}, nil
+	return &Resources{ResourceManager: manager, limiter: newConnLimiter(rejected), limitLoopback: limitLoopback, via: via}, nil
 }
 
 // concreteLimits returns libp2p's limits for a number of listed peers.
@@ -103,10 +105,18 @@ func (r *Resources) OpenConnection(direction network.Direction, usesFD bool, end
 	if !ok {
 		return nil, fmt.Errorf("connection from %s: it has no IP address", endpoint)
 	}
-	if addr.IsLoopback() && !r.limitLoopback {
+	var conn *inbound
+	switch {
+	case r.via.isGateway(addr):
+		var evicted io.Closer
+		if conn, evicted = r.limiter.enterGateway(time.Now()); evicted != nil {
+			_ = evicted.Close()
+		}
+	case addr.IsLoopback() && !r.limitLoopback:
 		return r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
+	default:
+		conn = r.limiter.enter(addr, time.Now())
 	}
-	conn := r.limiter.enter(addr, time.Now())
 	if conn == nil {
 		return nil, errConnLimit
 	}

@@ -7,6 +7,7 @@ package admission
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multiaddr"
@@ -192,4 +193,10 @@ func isName(c *multiaddr.Component) bool {
 func (a *Set) SpeaksFor(id peer.ID, code trust.Province) bool {
 	m := a.Peers[id]
 	return m != nil && slices.Contains(m.Provinces, code)
+}
+
+// InCluster reports whether id is a node of the province's cluster. Unlike in SpeaksFor, a trust list cannot claim an entry peer.
+func (a *Set) InCluster(id peer.ID, code trust.Province) bool {
+	m := a.Peers[id]
+	return m != nil && slices.Contains(strings.Split(string(m.Account), "+"), string(code))
 }

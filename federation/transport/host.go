@@ -27,7 +27,7 @@ import (
 	"github.com/hutong-project/hutong/federation/admission"
 )
 
-// DialTimeout bounds one dial, including both handshakes.
+// DialTimeout bounds one dial, including all handshakes.
 const DialTimeout = 5 * time.Second
 
 // wireDesc covers all protocols, including those of libp2p, without the overhead of Noise, yamux and TCP.
@@ -112,7 +112,7 @@ func newSwarm(cfg Config, g *admission.Gate, r *admission.Resources, traffic ban
 	)
 }
 
-// newTCP returns TCP with Noise and yamux, wrapped in the network key if there is one.
+// newTCP returns TCP with Noise and yamux, wrapped in the network key and then in TLCP if they are configured.
 func newTCP(cfg Config, g *admission.Gate, r *admission.Resources) (*tcp.TcpTransport, error) {
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
 	secure, err := noise.New(noise.ID, cfg.Identity, muxers)
@@ -123,10 +123,14 @@ func newTCP(cfg Config, g *admission.Gate, r *admission.Resources) (*tcp.TcpTran
 	if cfg.NetworkKey != nil {
 		key = cfg.NetworkKey[:]
 	}
-	u, err := upgrader.New([]sec.SecureTransport{secure}, muxers, key, r, g)
+	var gate connmgr.ConnectionGater = g
+	if cfg.TLCP != nil {
+		gate = channelGate{g, cfg}
+	}
+	u, err := upgrader.New([]sec.SecureTransport{secure}, muxers, key, r, gate)
 	if err != nil {
 		return nil, err
 	}
 	// With port reuse, a second process could listen on the same port and take half of the connections, unnoticed.
-	return tcp.NewTCPTransport(u, r, nil, tcp.DisableReuseport())
+	return tcp.NewTCPTransport(wrapper{u, cfg}, r, nil, tcp.DisableReuseport())
 }

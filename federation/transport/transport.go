@@ -35,6 +35,8 @@ type Config struct {
 	Listen     string
 	Allow      []netip.Prefix
 	NetworkKey *[32]byte
+	TLCP       Channel
+	Via        admission.Via
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 	Rejected   func(reason string) // counts a rejected connection or stream
@@ -48,6 +50,7 @@ type Transport struct {
 	host      host.Host
 	gate      *admission.Gate
 	resources *admission.Resources // nil with Config.Host
+	via       admission.Via
 	budgets   admission.Budgets
 	questions admission.Budgets // separate, so that questions cannot delay revocations
 	streams   admission.StreamCounts
@@ -65,12 +68,12 @@ type Transport struct {
 // Open starts listening. It rejects all peers until Admit is called.
 func Open(cfg Config) (t *Transport, err error) {
 	t = &Transport{
-		host: cfg.Host, gate: admission.NewGate(cfg.Allow, cfg.Rejected), log: cfg.Logger, rejected: cfg.Rejected,
+		host: cfg.Host, gate: admission.NewGate(cfg.Allow, cfg.Rejected), log: cfg.Logger, rejected: cfg.Rejected, via: cfg.Via,
 		peers:     make(map[peer.ID]PeerState),
 		questions: admission.Budgets{Streams: questionRate},
 	}
 	if t.host == nil {
-		if t.resources, err = admission.NewResources(cfg.LimitLoopback, cfg.Rejected); err != nil {
+		if t.resources, err = admission.NewResources(cfg.LimitLoopback, cfg.Via, cfg.Rejected); err != nil {
 			return nil, err
 		}
 		if t.host, err = newHost(cfg, t.gate, t.resources); err != nil {
@@ -125,6 +128,7 @@ func (t *Transport) Admitted() *admission.Set { return t.gate.Admitted() }
 
 // Admit replaces the admitted peers and disconnects all others. Calls must not overlap.
 func (t *Transport) Admit(a *admission.Set) {
+	a = t.via.Apply(a)
 	store := t.host.Peerstore()
 	for id, old := range t.gate.Swap(a).Peers {
 		if p := a.Peers[id]; p == nil || !slices.EqualFunc(old.Addrs, p.Addrs, multiaddr.Multiaddr.Equal) {

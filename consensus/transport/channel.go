@@ -1,0 +1,34 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// A SecureConn is a connection whose handshake has not started.
+type SecureConn interface {
+	net.Conn
+	HandshakeContext(context.Context) error
+}
+
+// A Channel is a mutually authenticated protocol that replaces TLS. It must be safe for concurrent use.
+type Channel interface {
+	// Secure wraps raw without I/O. The handshake must verify the peer's certificates, pass their node to check, and fail if check fails.
+	Secure(raw net.Conn, server bool, check func(p trust.Province, id string) error) SecureConn
+	// Expires returns when this node's certificates expire.
+	Expires() time.Time
+}
+
+// Errors that a Channel's handshake wraps, so that the operator gets the right remedy.
+var (
+	// ErrOtherProtocol is returned when the peer does not speak the Channel's protocol.
+	ErrOtherProtocol = errors.New("either all nodes have cluster.tlcp or none")
+	// ErrExpired is returned when the peer's certificate is not in force.
+	ErrExpired = errors.New("the peer's certificate is not in force")
+	// ErrRejected is returned when the peer aborts the handshake.
+	ErrRejected = errors.New("the peer rejects the handshake")
+)

@@ -1,0 +1,147 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	libtransport "github.com/libp2p/go-libp2p/core/transport"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/hutong-project/hutong/federation/admission"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// A SecureConn is a connection whose handshake has not started. Close interrupts the handshake.
+type SecureConn interface {
+	net.Conn
+	Handshake() error
+}
+
+// A Channel is a mutually authenticated protocol, TLCP, around all bytes of libp2p. It must be safe for concurrent use.
+type Channel interface {
+	// Secure wraps raw without I/O. The handshake must verify the peer's certificates and pass their province to verified.
+	Secure(raw net.Conn, server bool, verified func(trust.Province)) SecureConn
+}
+
+const remedyMixed = "either both nodes have federation.tlcp (or a gateway) or neither; see docs/tlcp-nodes.md"
+
+// A wrapper puts the Channel between TCP and libp2p's upgrader, and thus outside the network key and Noise.
+type wrapper struct {
+	libtransport.Upgrader
+	cfg Config
+}
+
+// Upgrade receives the outbound connections.
+func (w wrapper) Upgrade(ctx context.Context, t libtransport.Transport, raw manet.Conn, dir network.Direction, id peer.ID, scope network.ConnManagementScope) (libtransport.CapableConn, error) {
+	return w.Upgrader.Upgrade(ctx, t, w.wrap(raw, dir == network.DirInbound), dir, id, scope)
+}
+
+// UpgradeGatedMaListener receives a listener that has already applied the gate and the limits by address.
+func (w wrapper) UpgradeGatedMaListener(t libtransport.Transport, l libtransport.GatedMaListener) libtransport.Listener {
+	return w.Upgrader.UpgradeGatedMaListener(t, wrappingListener{l, w})
+}
+
+func (w wrapper) wrap(raw manet.Conn, server bool) manet.Conn {
+	if w.cfg.TLCP == nil {
+		return &bareConn{Conn: raw, log: w.cfg.Logger}
+	}
+	c := &channelConn{ConnMultiaddrs: raw}
+	secure := w.cfg.TLCP.Secure(raw, server, func(p trust.Province) { c.province = p })
+	c.Conn, c.handshake = secure, sync.OnceValue(func() error {
+		err := secure.Handshake()
+		if err == nil || errors.Is(err, net.ErrClosed) || server && errors.Is(err, io.EOF) { // the last is a port check
+			return err
+		}
+		if server {
+			w.cfg.Rejected(admission.ReasonTLCP)
+		}
+		w.cfg.Logger.Warn("the TLCP handshake with another province failed", "address", raw.RemoteAddr().String(), "error", err, "remedy", remedyMixed)
+		return err
+	})
+	return c
+}
+
+type wrappingListener struct {
+	libtransport.GatedMaListener
+	wrapper wrapper
+}
+
+// Accept does not wait for the handshake, which runs in the upgrader's goroutine for the connection.
+func (l wrappingListener) Accept() (manet.Conn, network.ConnManagementScope, error) {
+	raw, scope, err := l.GatedMaListener.Accept()
+	if err != nil {
+		return nil, nil, err
+	}
+	admission.CloseOnEviction(scope, raw)
+	return l.wrapper.wrap(raw, true), scope, nil
+}
+
+// A channelConn performs the Channel's handshake on first use.
+type channelConn struct {
+	net.Conn
+	network.ConnMultiaddrs
+	handshake func() error
+	province  trust.Province // of the peer's certificates; proven once the handshake has succeeded
+}
+
+// Read implements net.Conn.
+func (c *channelConn) Read(b []byte) (int, error) {
+	if err := c.handshake(); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(b)
+}
+
+// Write implements net.Conn.
+func (c *channelConn) Write(b []byte) (int, error) {
+	if err := c.handshake(); err != nil {
+		return 0, err
+	}
+	return c.Conn.Write(b)
+}
+
+// A channelGate also requires that the peer of Noise belongs to the province of the Channel's certificates.
+type channelGate struct {
+	*admission.Gate
+	cfg Config
+}
+
+// InterceptSecured runs after both handshakes, in both directions.
+func (g channelGate) InterceptSecured(dir network.Direction, id peer.ID, conn network.ConnMultiaddrs) bool {
+	c, ok := conn.(*channelConn)
+	if !ok || c.handshake() != nil || !g.Gate.InterceptSecured(dir, id, conn) {
+		return false
+	}
+	if !g.Admitted().InCluster(id, c.province) {
+		g.cfg.Rejected(admission.ReasonTLCP)
+		g.cfg.Logger.Warn("a peer showed the TLCP certificates of another province", "peer", id, "certified", string(c.province))
+		return false
+	}
+	return true
+}
+
+// A bareConn has no Channel. It logs if the peer starts with a TLCP record, because libp2p would drop the connection silently.
+type bareConn struct {
+	manet.Conn
+	log   *slog.Logger
+	start []byte // the first 3 bytes; owned by the reader
+}
+
+// Read implements net.Conn.
+func (c *bareConn) Read(b []byte) (int, error) {
+	const alert, handshake = "\x15\x01\x01", "\x16\x01\x01" // record type and version
+	n, err := c.Conn.Read(b)
+	if missing := len(alert) - len(c.start); missing > 0 {
+		c.start = append(c.start, b[:min(n, missing)]...)
+		if s := string(c.start); s == alert || s == handshake {
+			c.log.Warn("a peer speaks TLCP, but this node has no federation.tlcp", "address", c.RemoteAddr().String(), "remedy", remedyMixed)
+		}
+	}
+	return n, err
+}
