@@ -115,7 +115,7 @@ func TestCreateRefuses(t *testing.T) {
 
 func TestKeysAreGuarded(t *testing.T) {
 	_, dir := create(t)
-	wrong, err := authority.Load(dir, []byte("another"))
+	wrong, err := authority.Load(dir, keyfile.Under("another"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -33,7 +34,7 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 		t.Error("NewStatusKey: want another status key and the same credential key")
 	}
 	c.a = a
-	wrong, err := authority.Load(dir, []byte("another"))
+	wrong, err := authority.Load(dir, keyfile.Under("another"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 )
@@ -191,7 +192,7 @@ func TestRemoveNode(t *testing.T) {
 	configs := w.join()
 	p := w.province
 	gone := p.State.Nodes[1]
-	if _, err := p.Cluster.RemoveNode(gone.ID, []byte("another")); err == nil || p.State.Nodes[1].Gone {
+	if _, err := p.Cluster.RemoveNode(gone.ID, keyfile.Under("another")); err == nil || p.State.Nodes[1].Gone {
 		t.Errorf("RemoveNode() with a wrong passphrase = %v, the node gone: %v; want an error and no change", err, p.State.Nodes[1].Gone)
 	}
 	request, err := p.Cluster.RemoveNode(gone.ID, guard)

@@ -354,7 +354,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 		open := func() (*clustertls.Files, error) {
 			return clustertls.Open(clustertls.Config{
 				Province: shanghai, Node: cfg.Node, Certificate: cfg.Cluster.TLS.Certificate, Key: cfg.Cluster.TLS.Key, CA: cfg.Cluster.TLS.CA,
-				Passphrase: guard, Logger: slog.New(slog.DiscardHandler),
+				Guard: guard, Logger: slog.New(slog.DiscardHandler),
 			})
 		}
 		opened, err := open()
