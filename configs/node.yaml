@@ -21,6 +21,8 @@ cluster:
     certificate: keys/cluster.pem    # with this node's id: `hutong province nodes` and `hutong province renew` make it
     key: keys/cluster-key.pem        # encrypted, mode 0600
     ca: keys/cluster-ca.pem          # of this cluster alone
+  # TLCP in place of tls; `hutong province tlcp enable` writes it (docs/tlcp-nodes.md)
+  # tlcp: {certificate: tlcp-cluster.pem, signKey: tlcp-cluster-sign-key.pem, encryptKey: tlcp-cluster-encrypt-key.pem, ca: tlcp-ca.pem}
 
 disk:
   limit: 5s                            # how long the disk may hang or fail before the node transfers leadership and exits
@@ -36,6 +38,8 @@ federation:
   listen: 10.31.0.1:7200             # for other provinces; the lists name the address that they dial
   exchange: 10s                      # interval of the exchange with random peers; new heads are pushed immediately
   # allow: [10.0.0.0/8]              # ranges for inbound and outbound connections; default: all
+  # tlcp: {certificate: tlcp-federation.pem, signKey: tlcp-federation-sign-key.pem, encryptKey: tlcp-federation-encrypt-key.pem}
+  # via: {"10.33.0.1:7200": "10.31.0.9:9331"}   # listed address: the port of the local gateway that forwards to it
   # networkKey: keys/federation.key   # shared by all nodes of the federation: `hutong national federation-key` makes it
   # guests: {MO: "http://10.0.0.9:8200"}   # gateways of hosted jurisdictions (`hutong guest`)
 

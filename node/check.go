@@ -38,7 +38,10 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if _, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, guard); err != nil {
 		return false, err
 	}
-	certificate, err := openCertificate(cfg, guard, slog.New(slog.DiscardHandler))
+	if err := checkFederationTLCP(cfg, guard); err != nil {
+		return false, err
+	}
+	certificate, err := openClusterCertificate(cfg, guard, slog.New(slog.DiscardHandler))
 	if err == nil && certificate != nil {
 		err = certificate.CheckValidity()
 	}
@@ -53,6 +56,11 @@ func readable(cfg *config.Config) error {
 	var open []string
 	if t := cfg.Cluster.TLS; t != nil {
 		secret, open = append(secret, t.Key), []string{t.Certificate, t.CA}
+	}
+	for _, t := range []*config.TLCP{cfg.Cluster.TLCP, cfg.Federation.TLCP} {
+		if t != nil {
+			secret, open = append(secret, t.SignKey, t.EncryptKey), append(open, t.Certificate)
+		}
 	}
 	var errs []error
 	for _, file := range secret {

@@ -22,7 +22,6 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/apitls"
-	"github.com/hutong-project/hutong/node/clustertls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/node/httpapi"
@@ -32,6 +31,7 @@ import (
 	"github.com/hutong-project/hutong/node/sdnotify"
 	"github.com/hutong-project/hutong/node/statuslists"
 	"github.com/hutong-project/hutong/node/subjectkeys"
+	"github.com/hutong-project/hutong/node/tlcpnodes"
 	"github.com/hutong-project/hutong/node/upstream"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -60,10 +60,13 @@ type Node struct {
 	records     *records.Keeper // nil if records are off
 	api         *httpapi.Server
 	listener    net.Listener
-	https       *apitls.Files     // nil without api.tls
-	certificate *clustertls.Files // nil without cluster.tls
-	clock       func() time.Time
-	service     *sdnotify.Service // nil without a service manager
+	https       *apitls.Files      // nil without api.tls
+	certificate clusterCertificate // nil for plain TCP
+
+	federationTLCP *tlcpnodes.Federation // nil without federation.tlcp
+
+	clock   func() time.Time
+	service *sdnotify.Service // nil without a service manager
 }
 
 // Addr returns the address on which HTTP is served.
@@ -79,6 +82,9 @@ func (n *Node) deadlines() []expiry.Deadline {
 	}
 	if n.certificate != nil {
 		all = append(all, n.certificate.Deadlines()...)
+	}
+	if n.federationTLCP != nil {
+		all = append(all, n.federationTLCP.Deadlines(n.cfg.Code())...)
 	}
 	return append(all, n.lists.Deadlines()...)
 }

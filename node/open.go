@@ -48,7 +48,8 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 		{"setting up sessions", s.openSessions},
 		{"listening for HTTP on api.listen", s.listen}, // the most common failure; nothing has been written yet
 		{"setting up api.tls", s.openHTTPS},
-		{"setting up cluster.tls", s.openCertificate},
+		{"setting up cluster.tls or cluster.tlcp", s.openCertificate},
+		{"setting up federation.tlcp", s.openFederationTLCP},
 		{"opening the registry", s.openRegistry},
 		{"setting up the caches", s.openCaches},
 		{"setting up the status lists", s.openStatusLists},
@@ -108,7 +109,7 @@ func (s *startup) listen() (err error) {
 }
 
 func (s *startup) openCertificate() (err error) {
-	s.certificate, err = openCertificate(s.cfg, s.guard, s.log)
+	s.certificate, err = openClusterCertificate(s.cfg, s.guard, s.log)
 	return err
 }
 
@@ -116,7 +117,7 @@ func (s *startup) openRegistry() (err error) {
 	c := registryConfig(s.cfg, s.keys, s.witnesses, s.log)
 	c.Clock, c.Permit, c.Calls = s.clock, permit(s.cluster.sessions), s.cluster.table()
 	if s.certificate != nil {
-		c.TLS = s.certificate
+		s.certificate.protect(&c)
 	}
 	if s.registry, err = consensus.Open(c); err != nil {
 		return err
@@ -188,11 +189,14 @@ func (s *startup) openRecords() error {
 func (s *startup) openFederation() (err error) {
 	f := s.cfg.Federation
 	c := federation.Config{
-		Listen: f.Listen, Own: s.cfg.Code(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects, Allow: f.Ranges(),
+		Listen: f.Listen, Own: s.cfg.Code(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects, Allow: f.Ranges(), Via: f.Gateways(),
 		Exchange: time.Duration(f.Exchange), Clock: s.clock, Logger: s.log.With("part", "federation"), Registerer: s.metrics,
 	}
 	if c.Identity, err = keyfile.LoadIdentity(f.Identity, s.cfg.Node, s.guard); err != nil {
 		return err
+	}
+	if s.federationTLCP != nil {
+		c.TLCP = s.federationTLCP
 	}
 	if f.NetworkKey != "" {
 		if c.NetworkKey, err = keyfile.LoadFederationKey(f.NetworkKey); err != nil {

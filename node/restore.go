@@ -42,12 +42,12 @@ func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logg
 	if err != nil {
 		return repair.Resynced{}, err
 	}
-	certificate, err := openCertificate(cfg, guard, log)
+	certificate, err := openClusterCertificate(cfg, guard, log)
 	if err != nil {
 		return repair.Resynced{}, err
 	}
 	if certificate != nil {
-		registry.TLS = certificate
+		certificate.protect(&registry)
 	}
 	return repair.Resync(ctx, registry, from)
 }

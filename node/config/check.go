@@ -29,6 +29,7 @@ func (c *Config) check() error {
 		p.add("dataDir", "missing: name a directory that only this node uses")
 	}
 	c.checkCluster(p)
+	c.checkWires(p)
 	if c.Federation.Identity == "" {
 		p.add("federation.identity", "missing: name the file of this node's peer key")
 	}
@@ -115,6 +116,9 @@ func (c *Config) checkCluster(p *problems) {
 func (c *Config) checkTLS(p *problems) {
 	if _, err := trust.ParseDigest(c.Cluster.ID); c.Cluster.ID != "" && err != nil {
 		p.add("cluster.id", "%v", err)
+	}
+	if c.Cluster.TLCP != nil {
+		return
 	}
 	if t := c.Cluster.TLS; t != nil {
 		for key, file := range map[string]string{"certificate": t.Certificate, "key": t.Key, "ca": t.CA} {

@@ -57,7 +57,8 @@ type Cluster struct {
 	Bootstrap bool     `yaml:"bootstrap"`     // if the data directory is empty, form a cluster of the Members that are not Joined
 	ID        string   `yaml:"id,omitempty"`  // 64 random hexadecimal digits; if empty, the ids of Members identify the cluster
 	Members   []Member `yaml:"members"`       // the nodes of the cluster when this was written, this one included
-	TLS       *TLS     `yaml:"tls,omitempty"` // required unless all members are on this machine
+	TLS       *TLS     `yaml:"tls,omitempty"` // this or TLCP is required unless all members are on this machine
+	TLCP      *TLCP    `yaml:"tlcp,omitempty"`
 	// Listen is the local host:port behind a gateway or in a container. The default is the node's address in Members.
 	Listen    string   `yaml:"listen,omitempty"`
 	Heartbeat Duration `yaml:"heartbeat"` // Raft heartbeat and election timeout; default 1s
@@ -109,6 +110,10 @@ type Federation struct {
 	LogShrunk float64 `yaml:"logShrunk,omitempty"`
 	// NetworkKey is the file of a key that all nodes of the federation share. A peer without it cannot start a handshake.
 	NetworkKey string `yaml:"networkKey,omitempty"`
+	// TLCP wraps every connection. Its CA is optional and adds to the provinces' CAs under the national roots.
+	TLCP *TLCP `yaml:"tlcp,omitempty"`
+	// Via maps a listed host:port to the IP address and port of a local gateway that forwards to it.
+	Via map[string]string `yaml:"via,omitempty"`
 	// Guests maps hosted jurisdictions to the URLs of their gateways, which receive their sealed questions.
 	Guests map[string]string `yaml:"guests,omitempty"`
 }
@@ -340,6 +345,7 @@ func (c *Config) Files() []*string {
 	all := []*string{
 		&c.Federation.Identity, &c.Federation.NetworkKey, &c.API.Tokens, &c.StatusLists.CA, &c.Keys.Operator, &c.Keys.StatusLists, &c.Keys.PassphraseFile,
 	}
+	all = slices.Concat(all, c.Cluster.TLCP.Files(), c.Federation.TLCP.Files())
 	if t := c.Cluster.TLS; t != nil {
 		all = append(all, &t.Certificate, &t.Key, &t.CA)
 	}

@@ -2,7 +2,10 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
@@ -51,6 +54,28 @@ func SetStatusLists(path, published string, from []string) error {
 			return nil
 		}
 		return set(whole, "statusLists", "allow", from)
+	})
+}
+
+// Replace replaces keys of a section in the file at path, all at once. A nil value removes the key.
+func Replace(path, section string, values map[string]any) error {
+	return change(path, func(whole *ast.File) error {
+		place, err := yaml.PathString("$." + section)
+		if err != nil {
+			return err
+		}
+		node, err := place.FilterFile(whole)
+		mapping, ok := node.(*ast.MappingNode)
+		if !ok {
+			return cmp.Or(err, yaml.ErrNotFoundNode)
+		}
+		for _, key := range slices.Sorted(maps.Keys(values)) {
+			mapping.Values = slices.DeleteFunc(mapping.Values, func(v *ast.MappingValueNode) bool { return v.Key.GetToken().Value == key })
+			if values[key] != nil {
+				err = cmp.Or(err, set(whole, section, key, values[key]))
+			}
+		}
+		return err
 	})
 }
 

@@ -89,6 +89,9 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 			cp.Configure(&n.Config)
 		}
 	}
+	if cp.TLCP {
+		return writePairs(c, NodeAuthority(f.World, p))
+	}
 	if cp.TLS {
 		return writeCertificates(c)
 	}

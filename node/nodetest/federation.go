@@ -41,6 +41,7 @@ type ClusterPlan struct {
 	Nodes       int                  // 0 means 1
 	IPs         []string             // of each node, for Raft and libp2p; nil means 127.0.0.1
 	TLS         bool                 // use mutual TLS between the nodes
+	TLCP        bool                 // use TLCP instead, and also towards other provinces
 	Types       []string             // credential type patterns that it may grant; nil means all
 	Authorities []trusttest.Grant    // requires Plan.Roots to be nil
 	Hosts       []Partner            // hosted jurisdictions

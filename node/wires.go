@@ -1,0 +1,79 @@
+package node
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/clustertls"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/expiry"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/tlcpcert"
+	"github.com/hutong-project/hutong/node/tlcpnodes"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+)
+
+// A clusterCertificate is the content of cluster.tls or of cluster.tlcp.
+type clusterCertificate interface {
+	Expires() time.Time
+	Deadlines() []expiry.Deadline
+	CheckValidity() error
+	protect(*consensus.Config)
+}
+
+type clusterTLS struct{ *clustertls.Files }
+
+func (t clusterTLS) protect(c *consensus.Config) { c.TLS = t.Files }
+
+type clusterTLCP struct {
+	*tlcpnodes.Cluster
+	own trust.Province
+}
+
+func (t clusterTLCP) protect(c *consensus.Config) { c.TLCP = t.Cluster }
+
+// Deadlines implements clusterCertificate.
+func (t clusterTLCP) Deadlines() []expiry.Deadline { return t.Cluster.Deadlines(t.own) }
+
+// openClusterCertificate returns nil if the cluster uses plain TCP.
+func openClusterCertificate(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) (clusterCertificate, error) {
+	if t := cfg.Cluster.TLCP; t != nil {
+		channel, err := tlcpnodes.OpenCluster(nodePair(t, guard, log), cfg.Code(), cfg.Node)
+		if err != nil {
+			return nil, err
+		}
+		return clusterTLCP{channel, cfg.Code()}, nil
+	}
+	files, err := openCertificate(cfg, guard, log)
+	if files == nil {
+		return nil, err
+	}
+	return clusterTLS{files}, nil
+}
+
+func (s *startup) openFederationTLCP() (err error) {
+	if t := s.cfg.Federation.TLCP; t != nil {
+		adopted := func() *national.Document { return registryAdapter{s.registry}.View().National }
+		s.federationTLCP, err = tlcpnodes.OpenFederation(nodePair(t, s.guard, s.log), s.cfg.Code(), s.cfg.Node, adopted)
+	}
+	return err
+}
+
+// checkFederationTLCP checks the keys, name and dates of the pair. Its chain depends on the national list in the data directory.
+func checkFederationTLCP(cfg *config.Config, guard keyfile.Guard) error {
+	if cfg.Federation.TLCP == nil {
+		return nil
+	}
+	channel, err := tlcpnodes.OpenFederation(nodePair(cfg.Federation.TLCP, guard, nil), cfg.Code(), cfg.Node, nil)
+	if err != nil {
+		return err
+	}
+	return channel.CheckValidity()
+}
+
+func nodePair(t *config.TLCP, guard keyfile.Guard, log *slog.Logger) tlcpcert.Config {
+	return tlcpcert.Config{Paths: *t, Logger: log, LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, guard) }}
+}
