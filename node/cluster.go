@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/node/subjectkeys"
@@ -27,6 +28,7 @@ const (
 	callUses          = "uses"
 	callSubjectKey    = "subject-key"
 	callSignOut       = "sign-out"
+	callNonce         = "nonce"
 	callVitals        = "vitals"
 	callTicket        = "backup-ticket"
 )
@@ -38,13 +40,15 @@ const (
 )
 
 // A cluster makes and serves the calls between the nodes of a cluster that concern data outside the registry: confirmations of other
-// provinces, records of use, subject keys, sign-outs, reports and backup tickets.
+// provinces, records of use, subject keys, sign-outs, nonces, reports and backup tickets.
 type cluster struct {
 	serving    atomic.Bool // the other fields are set; the Raft port opens before that
 	registry   *consensus.Registry
 	federation *federation.Node
 	subjects   *subjectkeys.Keeper
 	sessions   *session.Manager
+	nonces     *login.Nonces
+	clock      func() time.Time
 	operations operations
 	records    *records.Keeper // nil if records are off
 }
@@ -55,6 +59,7 @@ func (c *cluster) table() (t calls.Table) {
 	calls.Handle(&t, callUses, membersOnly(c, c.serveUses))
 	calls.Handle(&t, callSubjectKey, membersOnly(c, c.serveSubjectKey))
 	calls.Handle(&t, callSignOut, membersOnly(c, c.serveSignOut))
+	calls.Handle(&t, callNonce, membersOnly(c, c.serveNonce))
 	calls.Handle(&t, callVitals, membersOnly(c, c.operations.serveReport))
 	calls.Handle(&t, callTicket, membersOnly(c, c.operations.serveTicket))
 	return t

@@ -92,7 +92,7 @@ func (s *startup) openKeys() (err error) {
 
 func (s *startup) openAccess() (err error) {
 	api := s.cfg.API
-	if s.tokens, err = access.OpenTokens(api.Tokens); err != nil {
+	if s.tokens, err = access.Open(api.Tokens, access.Options{MachineTokensOnly: api.MachineTokensOnly, Clock: s.clock}); err != nil {
 		return err
 	}
 	s.tokens.LogTo(s.log)
@@ -233,6 +233,7 @@ func (s *startup) openAPI() error {
 		LogShrunk:   s.cfg.Federation.LogShrunk,
 		Publication: &s.cluster, Backups: s.cluster.operations.journal, Health: s.registry,
 		Tokens: s.tokens, Sessions: s.cluster.sessions, OIDC: s.oidc, Proxies: s.cfg.API.Proxies(), Gate: s.gate, SubjectKeys: s.subjects,
+		Signatures: s.signedRequests(), Challenge: s.cluster.nonces.Challenge(),
 		Proposals: s.registry, SecondOfficer: s.cfg.API.SecondOfficer, Confirmations: &s.cluster,
 		Metrics: promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}),
 		Usage:   httpapi.NewUsage(s.metrics), Operations: &s.cluster.operations,

@@ -31,13 +31,13 @@ func (s *startup) openSharing() error {
 	if err != nil {
 		return err
 	}
-	tokens, ledger := s.tokens, registryAdapter{s.registry}
+	sessions, ledger := s.cluster.sessions, registryAdapter{s.registry}
 	s.sharing = sharing.New(sharing.Config{
 		Asker: s.services.asker, Settings: *s.cfg.API.Sharing, Now: s.now, Explain: services.Explain,
 		LinkKey: [16]byte(key[:]), Spend: ledger.spendLink,
 		HomeOf: func(id string) (trust.Province, error) { return services.HomeOf(ledger.View(), id) },
 		Authenticate: func(token string) (sharing.Client, bool) {
-			p, err := tokens.Principal(token)
+			p, err := sessions.Direct(token)
 			return sharing.Client{Name: p.Name, Authority: p.Asker()}, err == nil && p.Asker() != ""
 		},
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/apitls"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/openid"
 	"github.com/hutong-project/hutong/node/session"
 )
@@ -37,6 +38,7 @@ func (s *startup) openSessions() error {
 		s.oidc, c.Grants = openid.New(provider), o.Roles
 	}
 	s.cluster.sessions = session.New(c)
+	s.cluster.nonces, s.cluster.clock = login.NewNonces(s.cfg.Node), s.clock
 	return nil
 }
 

@@ -1,4 +1,4 @@
-// Package access controls access to a node's API with bearer tokens, allowed address ranges and a rate limit per address.
+// Package access controls access to a node's API with bearer tokens, enrolled certificates, allowed address ranges and a rate limit per address.
 //
 // Reading and verifying need no token, because the responses reveal no stored personal data. Lists need none, because they are signed.
 // Pushing status events needs a token in addition to the batch's signature.
@@ -22,7 +22,9 @@ import (
 
 	"github.com/hutong-project/hutong/node/atomicfile"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
@@ -40,13 +42,17 @@ const (
 	RoleAsker     = "asker"     // an office that asks questions and issues nothing
 )
 
-// A Principal is the owner of a token. Only an authority may push status events, and only its own.
+// A Principal is the owner of a token or a certificate. Only an authority may push status events, and only its own.
 type Principal struct {
 	Name      string `yaml:"name"`                // for logs
 	Role      string `yaml:"role,omitempty"`      // authority (default), operator, holders or asker
 	Authority string `yaml:"authority,omitempty"` // 统一社会信用代码; empty for other roles
 	Office    string `yaml:"office,omitempty"`    // 统一社会信用代码; only with the role asker
-	Digest    string `yaml:"digest"`              // SM3 of the token, hexadecimal; the token itself is stored nowhere
+	Digest    string `yaml:"digest"`              // SM3 of the token or certificate, hexadecimal; a token itself is stored nowhere
+
+	Certificate string `yaml:"certificate,omitempty"` // DER in base64; empty for a token
+	Machine     bool   `yaml:"machine,omitempty"`     // a program: it cannot sign in to the console or decide proposals
+	enrolled    *certs.Certificate
 }
 
 // Operator reports whether the principal runs the cluster.
@@ -85,7 +91,7 @@ type tokenFile struct {
 	Tokens []Principal `yaml:"tokens"`
 }
 
-// maxTokenFile is the size limit of the file: about 8,000 tokens.
+// maxTokenFile is the size limit of the file: about 8,000 tokens or 1,000 certificates.
 const maxTokenFile = 1 << 20
 
 // The file must end with YAML's end-of-document marker, which reveals truncation between two tokens. Only noTokens is valid without it.
@@ -108,7 +114,8 @@ func NewToken() (token string, digest trust.Digest) {
 // Tokens looks up principals by token and reloads its file when it changes. While the file is unreadable or truncated, the previous
 // tokens stay in force and the error is logged. It is safe for concurrent use.
 type Tokens struct {
-	path string
+	path    string
+	options Options
 
 	mu         sync.Mutex
 	log        *slog.Logger
@@ -126,8 +133,21 @@ type stamp struct {
 }
 
 // OpenTokens reads the token file at path. With an empty path, every token is unknown.
-func OpenTokens(path string) (*Tokens, error) {
-	t := &Tokens{path: path, log: slog.New(slog.DiscardHandler)}
+func OpenTokens(path string) (*Tokens, error) { return Open(path, Options{}) }
+
+// Options restrict what Tokens accepts.
+type Options struct {
+	Signed            *signedfile.Verifier // checks the file at each reading; may be nil
+	MachineTokensOnly bool                 // refuse tokens without Principal.Machine
+	Clock             func() time.Time     // for the validity of certificates; nil means time.Now
+}
+
+// Open is OpenTokens with options.
+func Open(path string, o Options) (*Tokens, error) {
+	if o.Clock == nil {
+		o.Clock = time.Now
+	}
+	t := &Tokens{path: path, options: o, log: slog.New(slog.DiscardHandler)}
 	if path == "" {
 		return t, nil
 	}
@@ -137,13 +157,24 @@ func OpenTokens(path string) (*Tokens, error) {
 // LogTo sets the logger for reload errors. It must be called before the first lookup.
 func (t *Tokens) LogTo(log *slog.Logger) { t.log = log }
 
-// Principal returns the holder of token, or ErrUnknownToken.
+// Principal returns the holder of token, or ErrUnknownToken or ErrCertificateRequired.
 func (t *Tokens) Principal(token string) (Principal, error) {
-	return t.ByDigest(sm3.Sum([]byte(token)).String())
+	p, known := t.lookup(sm3.Sum([]byte(token)).String())
+	if !known || p.enrolled != nil { // a certificate is public, so its bytes are no token
+		return Principal{}, ErrUnknownToken
+	}
+	return t.usable(p)
 }
 
-// ByDigest returns the principal with the given Digest, or ErrUnknownToken. It authenticates nobody: a digest is not a secret.
+// ByDigest returns the principal with the given Digest if it may sign in now. It authenticates nobody: a digest is not a secret.
 func (t *Tokens) ByDigest(digest string) (Principal, error) {
+	if p, known := t.lookup(digest); known {
+		return t.usable(p)
+	}
+	return Principal{}, ErrUnknownToken
+}
+
+func (t *Tokens) lookup(digest string) (Principal, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, known := t.principals[digest]; !known && !t.failing {
@@ -151,10 +182,8 @@ func (t *Tokens) ByDigest(digest string) (Principal, error) {
 	}
 	t.refresh()
 	// The key is the digest of a 256-bit secret, so the lookup time reveals nothing about the secret.
-	if p, ok := t.principals[digest]; ok {
-		return p, nil
-	}
-	return Principal{}, ErrUnknownToken
+	p, known := t.principals[digest]
+	return p, known
 }
 
 // Stale reports whether the file is unusable, so that earlier tokens are still in force.
@@ -193,7 +222,7 @@ func (t *Tokens) reload() error {
 	if now == t.seen && !t.failing {
 		return nil
 	}
-	file, err := readTokens(t.path)
+	file, err := readTokens(t.path, t.options.Signed)
 	if err != nil {
 		return err
 	}
@@ -204,12 +233,15 @@ func (t *Tokens) reload() error {
 	return nil
 }
 
-func readTokens(path string) (*tokenFile, error) {
+func readTokens(path string, signed *signedfile.Verifier) (*tokenFile, error) {
 	data, err := keyfile.ReadUpTo(path, maxTokenFile)
 	if err != nil {
 		return nil, err
 	}
-	if text := bytes.TrimSpace(data); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != noTokens {
+	if err := signed.Check(path, signedfile.Access, data); err != nil {
+		return nil, err
+	}
+	if text := bytes.TrimSpace(signedfile.Body(data)); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != noTokens {
 		return nil, fmt.Errorf("reading the access tokens in %s: the last line is not `...`, so the file was cut off; copy it again, or add that line", path)
 	}
 	var file tokenFile
@@ -221,34 +253,38 @@ func readTokens(path string) (*tokenFile, error) {
 		if !p.complete() {
 			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d] needs name, the digest of a token, and either an authority or role: operator or holders, or role: asker with an office", path, i)
 		}
+		if err := file.Tokens[i].parseCertificate(); err != nil {
+			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d].certificate: %w", path, i, err)
+		}
 	}
 	return &file, nil
 }
 
 // AddToken returns a new token for an authority and adds its digest to the file at path, creating the file if necessary.
 func AddToken(path, name, authority string) (string, error) {
-	return addToken(path, Principal{Name: name, Authority: authority})
+	return Add(path, Principal{Name: name, Authority: authority})
 }
 
 // AddOperatorToken is AddToken for an operator of the cluster.
 func AddOperatorToken(path, name string) (string, error) {
-	return addToken(path, Principal{Name: name, Role: RoleOperator})
+	return Add(path, Principal{Name: name, Role: RoleOperator})
 }
 
 // AddHoldersToken is AddToken for the holder platform.
 func AddHoldersToken(path, name string) (string, error) {
-	return addToken(path, Principal{Name: name, Role: RoleHolders})
+	return Add(path, Principal{Name: name, Role: RoleHolders})
 }
 
 // AddAskerToken is AddToken for an office that only asks questions.
 func AddAskerToken(path, name, office string) (string, error) {
-	return addToken(path, Principal{Name: name, Role: RoleAsker, Office: office})
+	return Add(path, Principal{Name: name, Role: RoleAsker, Office: office})
 }
 
-func addToken(path string, who Principal) (string, error) {
+// Add is AddToken for any role. It sets who.Digest.
+func Add(path string, who Principal) (string, error) {
 	file := &tokenFile{}
 	if _, err := os.Stat(path); err == nil {
-		if file, err = readTokens(path); err != nil {
+		if file, err = readTokens(path, nil); err != nil {
 			return "", err
 		}
 	}
@@ -270,7 +306,7 @@ func writeTokens(path string, file *tokenFile) error {
 	}
 	text = append(bytes.TrimSpace(text), endMarker+"\n"...)
 	return atomicfile.Replace(path, text, func(path string) error {
-		_, err := readTokens(path)
+		_, err := readTokens(path, nil)
 		return err
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/node/httpapi"
@@ -42,6 +43,7 @@ func (e *ProblemError) Error() string {
 type Client struct {
 	base      string
 	transport *http.Transport
+	challenge atomic.Pointer[string] // for signed requests; nil until it is needed
 }
 
 // New returns a client of the node at base, such as http://127.0.0.1:8101. For HTTPS it uses the file that CAVariable names.

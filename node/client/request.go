@@ -20,6 +20,7 @@ type request struct {
 	key         string // idempotency key, if any
 	json        any    // encoded as the body; alternative to body and contentType
 	body        io.Reader
+	content     []byte        // of body, for the signature
 	contentType string        // default: application/json
 	timeout     time.Duration // including the response body; default: defaultTimeout
 }
@@ -67,8 +68,8 @@ func download(ctx context.Context, c *Client, r request, w io.Writer) (int64, er
 	return n, err
 }
 
-// open sends r and returns the body of a 200 response, which the caller must close. Any other status is an error.
-func (c *Client) open(ctx context.Context, r request) (io.ReadCloser, error) {
+// openOnce sends r and returns the body of a 200 response, which the caller must close. Any other status is an error.
+func (c *Client) openOnce(ctx context.Context, r request) (io.ReadCloser, error) {
 	resp, err := c.send(ctx, r)
 	if err != nil {
 		return nil, err
@@ -93,7 +94,7 @@ func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.body = bytes.NewReader(body)
+		r.body, r.content = bytes.NewReader(body), body
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+r.path, r.body)
 	if err != nil {
@@ -103,14 +104,14 @@ func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
 		req.Method = http.MethodPost
 		req.Header.Set("Content-Type", cmp.Or(r.contentType, "application/json"))
 	}
-	if r.token != "" {
-		req.Header.Set("Authorization", "Bearer "+r.token)
-	}
 	if r.key != "" {
 		req.Header.Set(httpapi.IdempotencyKey, r.key)
 		// Go's transport retries requests with this header and reports only the last attempt, for example "connection refused"
 		// after an attempt that took effect. Leave retries to the caller, which then knows that the outcome is unknown.
 		req.GetBody = nil
+	}
+	if err := c.authorize(req, r); err != nil {
+		return nil, err
 	}
 	client := http.Client{Transport: c.transport, Timeout: max(cmp.Or(r.timeout, defaultTimeout), 0)}
 	resp, err := client.Do(req)

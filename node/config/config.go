@@ -149,6 +149,9 @@ type API struct {
 	// SecondOfficer makes the cluster sign final status changes only after a second officer has approved them. It must be the same on
 	// all nodes.
 	SecondOfficer bool `yaml:"secondOfficer,omitempty"`
+	// MachineTokensOnly refuses tokens that are not marked as a machine's, so that people must use certificates. It must be the same on
+	// all nodes.
+	MachineTokensOnly bool `yaml:"machineTokensOnly,omitempty"`
 
 	Sharing *Sharing `yaml:"sharing,omitempty"` // nil disables GB/T 36906 and CertShare
 }

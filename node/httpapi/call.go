@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
@@ -32,7 +33,10 @@ func (c *call) serve(rt *route) {
 			c.claim.release()
 		}
 	}()
-	err := rt.auth(c)
+	err := loginError(c.r)
+	if err == nil {
+		err = rt.auth(c)
+	}
 	if err == nil {
 		err = rt.handle(c)
 	}
@@ -65,7 +69,7 @@ func (c *call) readJSON(quota *bodyQuota, limit int64, v any) error {
 
 // readError reports an error from reading a body as the client's fault. It returns nil for nil.
 func readError(err error) error {
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge || err == nil {
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge || err == nil || errors.Is(err, login.ErrBody) {
 		return err
 	}
 	return trust.Refuse(trust.Malformed, "the body was truncated or arrived too slowly")

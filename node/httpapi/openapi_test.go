@@ -111,7 +111,8 @@ var routeDocs = []routeDoc{
 	{pattern: "POST /v1/cluster/upgrade", zh: "确认升级", en: "Finalize an upgrade", out: members.Versions{}, token: "operator"},
 	{pattern: "POST /v1/cluster/join", zh: "加入集群", en: "Join the cluster", in: Join{}, out: Cluster{}, token: "join token"},
 	{pattern: "GET /v1/session", zh: "当前登录状态", en: "Who is signed in", out: SessionState{}},
-	{pattern: "POST /v1/session", zh: "用访问口令登录", en: "Sign in with an access token", out: SessionState{}, token: "any"},
+	{pattern: "POST /v1/session", zh: "用访问口令或证书登录", en: "Sign in with an access token or a certificate", out: SessionState{}, token: "any"},
+	{pattern: "GET /v1/session/challenge", zh: "签名请求的挑战值", en: "The challenge for signed requests", out: Challenge{}},
 	{pattern: "POST /v1/session/renew", zh: "延长登录", en: "Renew the session", out: SessionState{}, token: "session"},
 	{pattern: "POST /v1/session/end", zh: "退出登录", en: "Sign out", out: SessionState{}, token: "session"},
 	{pattern: "GET /v1/session/oidc", zh: "转到统一身份认证", en: "Begin signing in with OpenID Connect", query: "role"},
@@ -331,6 +332,9 @@ func openAPI(t *testing.T) []byte {
 		operation["responses"] = r.responses(content)
 		if r.token != "" {
 			operation["security"] = r.security()
+			if r.token != "session" && r.token != "join token" {
+				operation["security"] = append(r.security(), object{"signature": []string{}}, object{"tlcp": []string{}})
+			}
 			operation["description"] = "访问口令 Access token: " + r.token
 		}
 		if paths[path] == nil {
@@ -354,8 +358,10 @@ func openAPI(t *testing.T) []byte {
 		"components": object{
 			"schemas": json.RawMessage(bytes.ReplaceAll(components, []byte("#/$defs/"), []byte("#/components/schemas/"))),
 			"securitySchemes": object{
-				"token":   object{"type": "http", "scheme": "bearer"},
-				"session": object{"type": "apiKey", "in": "header", "name": SessionHeader, "description": "SessionUser.id, together with the session cookie"},
+				"token":     object{"type": "http", "scheme": "bearer"},
+				"signature": object{"type": "apiKey", "in": "header", "name": "Signature", "description": "RFC 9421 with SM2, with Signature-Input and Content-Digest; see docs/formats/signed-request.md"},
+				"tlcp":      object{"type": "apiKey", "in": "header", "name": LoginHeader, "description": "The value tlcp, together with an enrolled TLCP client certificate"},
+				"session":   object{"type": "apiKey", "in": "header", "name": SessionHeader, "description": "SessionUser.id, together with the session cookie"},
 			},
 		},
 	}, "", " ")

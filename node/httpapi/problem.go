@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
@@ -77,6 +78,12 @@ var refusalStatus = map[trust.RefusalCode]int{
 	trust.Behind:           http.StatusConflict,
 	trust.WrongDrop:        http.StatusConflict,
 	trust.Baseless:         http.StatusConflict,
+	login.WrongSignature:   http.StatusUnauthorized,
+	login.WrongAudience:    http.StatusUnauthorized,
+	login.Replayed:         http.StatusUnauthorized,
+	login.StaleChallenge:   http.StatusUnauthorized,
+	login.WrongTime:        http.StatusUnauthorized,
+	login.Limited:          http.StatusTooManyRequests,
 	state.Conflict:         http.StatusConflict,
 	state.SameOfficer:      http.StatusForbidden,
 	state.QuotaUsed:        http.StatusTooManyRequests,
@@ -97,6 +104,10 @@ var errorTable = []struct {
 	{context.DeadlineExceeded, errUnknownOutcome},
 	{session.ErrEnded, problem(http.StatusUnauthorized, "session-ended", "The session has ended; sign in again", "")},
 	{objections.ErrNotFound, problem(http.StatusNotFound, "not-found", "This caller has no such objection", "")},
+	{access.ErrUnknownCertificate, problem(http.StatusUnauthorized, "unknown-certificate", "The certificate is not enrolled", "")},
+	{access.ErrCertificateExpired, problem(http.StatusUnauthorized, "certificate-expired", "The certificate has expired or is not yet valid", "")},
+	{access.ErrCertificateRequired, problem(http.StatusUnauthorized, "certificate-required", "People must sign in with a certificate", "")},
+	{session.ErrMachine, problem(http.StatusForbidden, "machine", "Only a person may do this", "")},
 	{access.ErrUnknownToken, problem(http.StatusUnauthorized, "unauthorized", "The access token is not known", "")},
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -93,6 +94,9 @@ func (h *eventHandler) showProposal(c *call) error {
 // decide returns the handler that moves a proposal to a stage. The state machine enforces who may do so, and that one decision wins.
 func (h *eventHandler) decide(stage state.Stage) func(*call) error {
 	return func(c *call) error {
+		if c.principal.Machine {
+			return session.ErrMachine
+		}
 		id, err := trust.ParseDigest(c.r.PathValue("id"))
 		if err != nil {
 			return malformed("id", err)

@@ -52,6 +52,7 @@ func (h *handlers) routes() []route {
 	return []route{
 		{"GET /v1/session", anyone, h.session.state, sessions},
 		{"POST /v1/session", ownPages, h.session.signIn, sessions},
+		{"GET /v1/session/challenge", anyone, h.session.showChallenge, h.session.signatures != nil},
 		{"POST /v1/session/renew", ownPages, h.session.renew, sessions},
 		{"POST /v1/session/end", ownPages, h.session.signOut, sessions},
 		{"GET /v1/session/oidc", ownPages, h.session.beginOIDC, h.session.oidc != nil},
@@ -140,7 +141,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 	listBodies := newBodyQuota(maxListBodies, maxListBodies/4)
 	verifyBodies := newBodyQuota(maxVerifyBodies, maxVerifyBodies/4)
 	return &handlers{
-		session: &sessionHandler{province: cfg.Province, sessions: cfg.Sessions, oidc: cfg.OIDC},
+		session: &sessionHandler{province: cfg.Province, sessions: cfg.Sessions, oidc: cfg.OIDC, signatures: cfg.Signatures, challenge: cfg.Challenge},
 		verify: &verifyHandler{
 			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies, signer: receiptSigner{cfg.Province, cfg.Node, cfg.HeadKeys},
 			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, health: cfg.Health, records: cfg.Records, usage: cfg.Usage},

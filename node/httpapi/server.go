@@ -14,6 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/openid"
 	"github.com/hutong-project/hutong/node/services"
@@ -66,6 +67,9 @@ type Config struct {
 
 	Connections int // maximum of open connections; default 4,096
 	PerAddress  int // maximum of open connections per address; default 1,024
+
+	Signatures *login.Verifier // nil disables log-in by certificate; needs Sessions
+	Challenge  string          // for signed requests
 
 	Proposals     Proposals     // nil disables the routes of proposals
 	SecondOfficer bool          // final changes that the cluster signs need an approved proposal
@@ -191,9 +195,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			writeProblem(w, r, loggedProblem(s.log, "session", err))
 			return
 		}
-		if token := bearerToken(authorized); token != "" {
+		r = s.handlers.session.byCertificate(authorized)
+		if token := bearerToken(r); token != "" {
 			w.Header().Set("Cache-Control", "no-store") // caches do not know that a cookie makes a response private
-			r = authorized.WithContext(consensus.WithAccess(r.Context(), token))
+			r = r.WithContext(consensus.WithAccess(r.Context(), token))
 		}
 		s.mux.ServeHTTP(w, r)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/openid"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
@@ -28,6 +29,8 @@ type SessionState struct {
 	User   *SessionUser `json:"user,omitzero"` // absent if nobody is signed in
 	Secure bool         `json:"secure"`        // whether the connection allows signing in
 	OIDC   bool         `json:"oidc"`          // whether the node offers OpenID Connect
+
+	Certificate bool `json:"certificate,omitzero"` // whether the browser has presented a TLCP client certificate
 }
 
 // A SessionUser is the person who is signed in.
@@ -45,6 +48,9 @@ type sessionHandler struct {
 	province trust.Province
 	sessions *session.Manager
 	oidc     *openid.Client // may be nil
+
+	signatures *login.Verifier // nil disables log-in by certificate
+	challenge  string
 }
 
 // secureContext reports whether the browser uses HTTPS or addresses its own machine (W3C Secure Contexts, section 3.1). A client that
@@ -156,7 +162,7 @@ func (h *sessionHandler) store(c *call, s session.Session) error {
 }
 
 func (h *sessionHandler) describe(c *call, s session.Session) error {
-	state := SessionState{Secure: secureContext(c.r), OIDC: h.oidc != nil}
+	state := SessionState{Secure: secureContext(c.r), OIDC: h.oidc != nil, Certificate: clientCertificate(c.r) != nil}
 	if p := s.Principal; s.Ticket != "" {
 		state.User = &SessionUser{
 			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Asker(),

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/ndjson"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -33,6 +34,13 @@ func (h *verifyHandler) batch(c *call) error {
 	defaults, err := withQuery(verdict.Request{}, c.r.URL.RawQuery)
 	if err != nil {
 		return err
+	}
+	if login.Signed(c.r) {
+		body, err := c.readBody(h.bodies, maxSignedBatch)
+		if err != nil {
+			return err
+		}
+		c.r.Body = io.NopCloser(bytes.NewReader(body))
 	}
 	ctx, cancel := context.WithCancelCause(c.r.Context())
 	defer cancel(nil)

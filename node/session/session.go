@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
@@ -29,6 +30,9 @@ const TicketPrefix = "hs_"
 
 // ErrEnded is returned for a ticket that is forged, expired or signed out, or whose user has lost access.
 var ErrEnded = errors.New("the session has ended")
+
+// ErrMachine is returned when a program tries what only a person may do.
+var ErrMachine = errors.New("only a person may do this")
 
 // Config holds the dependencies of a Manager.
 type Config struct {
@@ -58,7 +62,8 @@ type Session struct {
 
 // claims is the content of a ticket. It has either Digest, or Name and Group.
 type claims struct {
-	Digest           string // of the access token
+	Digest           string // of the access token or certificate
+	Request          bool   `json:",omitempty"` // from RequestTicket
 	Name, Group      string
 	DisplayName      string
 	Started, Expires time.Time
@@ -81,13 +86,35 @@ type Manager struct {
 // New returns a manager that knows of no sign-outs.
 func New(cfg Config) *Manager { return &Manager{cfg: cfg, signedOut: map[string]int64{}} }
 
-// StartWithToken starts a session for the holder of an access token, or returns access.ErrUnknownToken.
+// StartWithToken starts a session for the holder of an access token or a request ticket. It fails like Direct, or with ErrMachine.
 func (m *Manager) StartWithToken(token string) (Session, error) {
-	p, err := m.cfg.Tokens.Principal(token)
+	p, err := m.Direct(token)
 	if err != nil {
 		return Session{}, err
 	}
+	if p.Machine {
+		return Session{}, ErrMachine
+	}
 	return m.issue(claims{Digest: p.Digest, Started: m.cfg.Clock()})
+}
+
+// RequestTicket returns a ticket that stands for a certificate inside the cluster, for example when a write goes to the leader. The caller
+// must have checked the client's key, and must not reveal the ticket. It fails like access.Tokens.ByCertificate.
+func (m *Manager) RequestTicket(certificate trust.Digest) (string, error) {
+	p, err := m.cfg.Tokens.ByCertificate(certificate)
+	if err != nil {
+		return "", err
+	}
+	s, err := m.issue(claims{Digest: p.Digest, Request: true, Started: m.cfg.Clock()})
+	return s.Ticket, err
+}
+
+// Direct is like access.Tokens.Principal, and also accepts a request ticket. It refuses the ticket of a browser.
+func (m *Manager) Direct(secret string) (access.Principal, error) {
+	if s, err := m.Open(secret); err == nil && s.claims.Request {
+		return s.Principal, nil
+	}
+	return m.cfg.Tokens.Principal(secret)
 }
 
 // StartWithIdentity starts a session with the grant that access.ChooseGrant picks, or returns access.ErrNoGrant.
@@ -132,7 +159,7 @@ func (m *Manager) Open(ticket string) (Session, error) {
 	user := sm3.Sum([]byte(cmp.Or(p.Role, access.RoleAuthority) + "\n" + p.Authority + "\n" + p.Name)).String()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if c.Started.UnixNano() <= m.signedOut[user] {
+	if !c.Request && c.Started.UnixNano() <= m.signedOut[user] {
 		return Session{}, ErrEnded
 	}
 	return Session{Ticket: ticket, Principal: p, DisplayName: cmp.Or(c.DisplayName, p.Name), User: user, Left: left, claims: c}, nil

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -24,6 +25,10 @@ func Outcome(err error) error {
 	switch {
 	case problem.Code == string(trust.WrongNumber) && problem.Expected > 0:
 		return &ExpectedError{Number: problem.Expected}
+	case problem.Code == string(login.Replayed): // the first copy may have been accepted
+		return err
+	case problem.Status == http.StatusUnauthorized:
+		return trust.Refuse("unauthorized", "%s", problem.Error())
 	case problem.Status >= 400 && problem.Status < 500 && problem.Status != http.StatusTooManyRequests:
 		return trust.Refuse(trust.RefusalCode(problem.Code), "%s", problem.Error())
 	}

@@ -102,6 +102,7 @@ func (c *Cluster) inheritSettings(cfg *config.Config) error {
 	inherit(cfg, others, func(cfg *config.Config) *config.StatusLists { return &cfg.StatusLists })
 	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Federation.NetworkKey })
 	inherit(cfg, others, func(cfg *config.Config) *map[string]string { return &cfg.Federation.Guests })
+	inherit(cfg, others, func(cfg *config.Config) *bool { return &cfg.API.MachineTokensOnly })
 	inherit(cfg, others, func(cfg *config.Config) *bool { return &cfg.Records.Off })
 	inherit(cfg, others, func(cfg *config.Config) *config.Duration { return &cfg.API.Drain })
 	return nil

@@ -10,6 +10,9 @@ export const outcomeChannel = "signin";
 /** Why signing in can fail. */
 export const failures = {
   token: t("口令不对，或已停用。", "The token is wrong or no longer in use."),
+  certificate: t("证书未登记或已过期，或者登录码已失效。", "The certificate is not enrolled or has expired, or the sign-in code is no longer valid."),
+  "certificate-required": t("请用证书登录，或粘贴 hutong login code 生成的登录码。", "Sign in with a certificate, or paste the code from hutong login code."),
+  machine: t("这是供程序使用的凭据，不能登录。", "This access is for a program and cannot sign in."),
   file: t("这个文件里应当有且只有一个访问口令。", "The file must contain exactly one access token."),
   node: t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly."),
   cookie: t("浏览器没有保存登录状态，请允许本站使用 Cookie。", "The browser did not keep the session. Allow cookies for this site."),
@@ -49,9 +52,27 @@ export function signInForm(state, { role, objection, onDone }) {
   async function send(token) {
     field.value = "";
     fill(message);
+    if (token.startsWith("hl_")) return sendCode(token.slice(3));
     if (!/^[!-~]{1,512}$/.test(token)) return fail(failures.token);
-    const request = api("/v1/session", { method: "POST", headers: { Authorization: `Bearer ${token}` }, timeout: 10_000 });
-    await request.then(finish, (error) => fail(error.status === 401 ? failures.token : failures.node));
+    await start({ Authorization: `Bearer ${token}` }, failures.token);
+  }
+
+  // A code is the three headers of a signed request.
+  function sendCode(code) {
+    try {
+      const [digest, input, signature] = atob(code).split("\n");
+      return start({ "Content-Digest": digest, "Signature-Input": input, Signature: signature }, failures.certificate);
+    } catch {
+      return fail(failures.certificate);
+    }
+  }
+
+  async function start(headers, refused) {
+    const request = api("/v1/session", { method: "POST", headers, timeout: 10_000 });
+    await request.then(finish, (error) => {
+      if (["certificate-required", "machine"].includes(error.problem.code)) return fail(failures[error.problem.code]);
+      fail([400, 401, 403].includes(error.status) ? refused : failures.node);
+    });
   }
 
   async function readFile() {
@@ -78,6 +99,7 @@ export function signInForm(state, { role, objection, onDone }) {
     h("div.buttons",
       h("button.button.first", { type: "submit" }, t("登录", "Sign in")),
       button(t("从文件读取", "Read from a file"), () => picker.click()),
+      state.certificate && button(t("用证书登录", "Use my certificate"), () => start({ "Hutong-Login": "tlcp" }, failures.certificate)),
       state.oidc && button(t("用统一身份认证登录", "Use single sign-on"), openProvider)),
     picker)];
 }

@@ -1,0 +1,97 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/login"
+)
+
+// ByCertificate replaces an access token in any call. The client then signs the request if the context comes from WithSigner, and
+// otherwise asks the node to use the TLCP client certificate.
+const ByCertificate = "(certificate)"
+
+type signerKey struct{}
+
+// WithSigner returns a context in which s signs the calls that pass ByCertificate.
+func WithSigner(ctx context.Context, s *login.Signer) context.Context {
+	return context.WithValue(ctx, signerKey{}, s)
+}
+
+func signerOf(ctx context.Context) *login.Signer {
+	s, _ := ctx.Value(signerKey{}).(*login.Signer)
+	return s
+}
+
+// open is like openOnce. It signs a request once more if the node has refused the challenge, which it does before any effect.
+func (c *Client) open(ctx context.Context, r request) (_ io.ReadCloser, err error) {
+	if r.token != ByCertificate || signerOf(ctx) == nil {
+		return c.openOnce(ctx, r)
+	}
+	if r.body != nil {
+		if r.content, err = io.ReadAll(r.body); err != nil {
+			return nil, err
+		}
+	}
+	for first := true; ; first = false {
+		if r.body != nil {
+			r.body = bytes.NewReader(r.content)
+		}
+		body, err := c.openOnce(ctx, r)
+		p, refused := errors.AsType[*ProblemError](err)
+		// The transport itself replays a GET on a broken connection.
+		again := refused && (p.Code == string(login.StaleChallenge) || p.Code == string(login.Replayed) && r.body == nil && r.json == nil)
+		if !first || !again {
+			return body, err
+		}
+		c.challenge.Store(nil)
+	}
+}
+
+// authorize adds the headers for r.token to req, which must be complete otherwise.
+func (c *Client) authorize(req *http.Request, r request) error {
+	switch signer := signerOf(req.Context()); {
+	case r.token == "":
+	case r.token != ByCertificate:
+		req.Header.Set("Authorization", "Bearer "+r.token)
+	case signer == nil:
+		req.Header.Set(httpapi.LoginHeader, "tlcp")
+	default:
+		challenge := c.challenge.Load()
+		if challenge == nil {
+			out, err := call[httpapi.Challenge](req.Context(), c, request{path: "/v1/session/challenge"})
+			if err != nil {
+				return err
+			}
+			challenge = &out.Challenge
+			c.challenge.Store(challenge)
+		}
+		return signer.Sign(req, r.content, *challenge, time.Now())
+	}
+	return nil
+}
+
+// ConsoleCode returns a signed POST /v1/session as text for the console's sign-in form. It works once, within login.Window. ctx must come
+// from WithSigner.
+func ConsoleCode(ctx context.Context, c *Client) (string, error) {
+	if signerOf(ctx) == nil {
+		return "", errors.New("a sign-in code needs a log-in certificate; pass --login")
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+"/v1/session", nil)
+	if err != nil {
+		return "", err
+	}
+	c.challenge.Store(nil)
+	if err := c.authorize(req, request{token: ByCertificate}); err != nil {
+		return "", err
+	}
+	lines := []string{req.Header.Get(login.DigestHeader), req.Header.Get(login.InputHeader), req.Header.Get(login.SignatureHeader)}
+	return "hl_" + base64.StdEncoding.EncodeToString([]byte(strings.Join(lines, "\n"))), nil
+}

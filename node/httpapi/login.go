@@ -1,0 +1,82 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/hutong-project/hutong/node/login"
+	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// LoginHeader, with the value tlcp, asks the node to authorize a request by the TLCP client certificate. Without it the certificate grants
+// nothing, because a browser also presents it for pages of other origins. Those cannot send the header.
+const LoginHeader = "Hutong-Login"
+
+// maxSignedBatch bounds a signed request to POST /v1/verify/batch in bytes. The node must check the whole body before it answers.
+const maxSignedBatch = 16 << 20
+
+var (
+	errNoCertificate = problem(http.StatusUnauthorized, "no-certificate", "The connection has no TLCP client certificate", "")
+	errTwoLogins     = trust.Refuse(trust.Malformed, "send either a token, a session or a certificate")
+)
+
+// A Challenge starts the nonces of signed requests. All nodes of the cluster accept it while its node runs.
+type Challenge struct {
+	Challenge string `json:"challenge"`
+}
+
+func (h *sessionHandler) showChallenge(c *call) error {
+	return c.writePrivateJSON(Challenge{h.challenge})
+}
+
+type loginErrorKey struct{}
+
+// byCertificate turns a signature or a TLCP client certificate into a bearer token, like asBearer. It leaves a failure to loginError, so
+// that the route counts and records it like a wrong token.
+func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
+	if h.signatures == nil || !login.Signed(r) && r.Header.Get(LoginHeader) != "tlcp" {
+		return r
+	}
+	r = r.Clone(r.Context())
+	var ticket string
+	certificate, err := h.provenCertificate(r)
+	if err == nil {
+		ticket, err = h.sessions.RequestTicket(certificate)
+	}
+	if err != nil {
+		return r.WithContext(context.WithValue(r.Context(), loginErrorKey{}, err))
+	}
+	r.Header.Set("Authorization", "Bearer "+ticket)
+	return r
+}
+
+func loginError(r *http.Request) error {
+	err, _ := r.Context().Value(loginErrorKey{}).(error)
+	return err
+}
+
+// provenCertificate returns the digest of a certificate whose key the client has used.
+func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, _ error) {
+	site, peer := r.Header.Get("Sec-Fetch-Site"), clientCertificate(r)
+	switch {
+	case r.Header.Get("Authorization") != "":
+		return none, errTwoLogins
+	case login.Signed(r):
+		return h.signatures.Verify(r, clientPrefix(r.RemoteAddr))
+	case site != "" && site != "same-origin":
+		return none, errCrossOrigin
+	case peer == nil:
+		return none, errNoCertificate
+	}
+	return peer.Sign.Digest(), nil
+}
+
+// clientCertificate returns nil for a forwarded request, because the certificate is then the proxy's.
+func clientCertificate(r *http.Request) *tlcp.Peer {
+	if r.Header.Get("X-Forwarded-For") != "" {
+		return nil
+	}
+	state, _ := tlcp.FromContext(r.Context())
+	return state.Peer
+}
