@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/config"
@@ -35,6 +36,9 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if _, err := openKeys(cfg, guard); err != nil {
 		return false, err
 	}
+	if err := checkHTTPPairs(cfg, guard); err != nil {
+		return false, err
+	}
 	if _, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, guard); err != nil {
 		return false, err
 	}
@@ -61,6 +65,10 @@ func readable(cfg *config.Config) error {
 		if t != nil {
 			secret, open = append(secret, t.SignKey, t.EncryptKey), append(open, t.Certificate)
 		}
+	}
+	for _, s := range cfg.HTTPOverTLCP() {
+		secret = append(secret, s.SignKey, s.EncryptKey)
+		open = append(open, slices.DeleteFunc([]string{s.Certificate, s.CA}, func(file string) bool { return file == "" })...)
 	}
 	var errs []error
 	for _, file := range secret {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/courier"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -15,7 +16,8 @@ func (s *startup) openCourier(home courier.Home) (*courier.Courier, error) {
 	c := courier.New(courier.Config{
 		Own: s.cfg.Code(), Sealer: ask.NewSealer(s.cfg.Code(), s.keys.operator, s.keys.encryption...),
 		View: registryAdapter{s.registry}.View, Network: s.federation, Home: home, Guests: guests,
-		Clock: s.clock, Logger: s.log.With("part", "courier"),
+		GuestTLCP: s.httpPairs[config.GuestTLCP].ClientConfig(),
+		Clock:     s.clock, Logger: s.log.With("part", "courier"),
 	})
 	s.federation.ServeQuestions(c.Receive)
 	return c, s.metrics.Register(c)

@@ -60,6 +60,8 @@ type Node struct {
 	records     *records.Keeper // nil if records are off
 	api         *httpapi.Server
 	listener    net.Listener
+	sides       []sideListener
+	httpPairs   httpPairs
 	https       *apitls.Files      // nil without api.tls
 	certificate clusterCertificate // nil for plain TCP
 
@@ -77,6 +79,9 @@ func (n *Node) now() trust.Time { return trust.TimeOf(n.clock()) }
 // deadlines returns the expiry times of the lists, heads and certificates that the node depends on.
 func (n *Node) deadlines() []expiry.Deadline {
 	all := expiry.Of(registryAdapter{n.registry}.View(), n.now())
+	for _, s := range n.cfg.HTTPOverTLCP() {
+		all = append(all, n.httpPairs[s.Name].Deadlines(n.cfg.Code())...)
+	}
 	if n.https != nil {
 		all = append(all, n.https.Deadline(n.cfg.Code()))
 	}
@@ -109,6 +114,9 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	if n.records != nil {
 		parts = append(parts, func() error { return n.records.Run(work, n.federation) })
+	}
+	for _, side := range n.sides {
+		parts = append(parts, func() error { return side.serve(n.api, side.Listener) })
 	}
 	ended := make(chan error, len(parts))
 	for _, part := range parts {
@@ -169,6 +177,9 @@ func (n *Node) Close() error {
 		if err := n.listener.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
 			errs = append(errs, err)
 		}
+	}
+	for _, side := range n.sides {
+		_ = side.Close() // Shutdown may have closed it
 	}
 	if n.federation != nil {
 		errs = append(errs, n.federation.Close())
@@ -231,6 +242,20 @@ func Run(ctx context.Context, cfg *config.Config, log *slog.Logger, changes <-ch
 // alive is the watchdog's probe. It sends an HTTP request to the node and calls the registry and the federation, so it fails or hangs
 // if they do. It ignores readiness: a restart fixes a hung node, but not a missing leader or a partition.
 func (n *Node) alive(ctx context.Context) error {
+	if err := n.probeHTTP(ctx); err != nil {
+		return fmt.Errorf("probing this node: %w", err)
+	}
+	reading := n.registry.Reading()
+	defer reading.Close()
+	n.registry.Leader()
+	n.federation.Connected()
+	return nil
+}
+
+func (n *Node) probeHTTP(ctx context.Context) error {
+	if n.cfg.API.TLCP != nil {
+		return probePort(ctx, n.Addr())
+	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Addr()+"/livez", nil)
 	if err != nil {
 		return err
@@ -242,14 +267,7 @@ func (n *Node) alive(ctx context.Context) error {
 	// A new connection also tests the listener. Any status counts, because api.allow may exclude the node's own address.
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
-		return fmt.Errorf("probing this node: %w", err)
+		return err
 	}
-	if err := resp.Body.Close(); err != nil {
-		return fmt.Errorf("probing this node: %w", err)
-	}
-	reading := n.registry.Reading()
-	defer reading.Close()
-	n.registry.Leader()
-	n.federation.Connected()
-	return nil
+	return resp.Body.Close()
 }

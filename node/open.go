@@ -50,6 +50,7 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 		{"setting up api.tls", s.openHTTPS},
 		{"setting up cluster.tls or cluster.tlcp", s.openCertificate},
 		{"setting up federation.tlcp", s.openFederationTLCP},
+		{"setting up TLCP for HTTP, api.console and api.monitor", s.openListeners},
 		{"opening the registry", s.openRegistry},
 		{"setting up the caches", s.openCaches},
 		{"setting up the status lists", s.openStatusLists},
@@ -165,6 +166,7 @@ func (s *startup) openStatusLists() (err error) {
 	if settings.Roots, err = readRoots("statusLists.ca", s.cfg.StatusLists.CA); err != nil {
 		return err
 	}
+	settings.TLCP = s.httpPairs[config.StatusListsTLCP].ClientConfig()
 	s.lists = statuslists.New(settings)
 	return nil
 }
@@ -249,6 +251,7 @@ func (s *startup) openAPI() error {
 		lists := ownlists.New(ownlists.Config{Own: s.cfg.Code(), Source: s.registry, Signer: s.keys.lists, Clock: s.clock})
 		c.PublicLists = publicLists{s.registry, lists}
 	}
+	c.TLCP = s.httpPairs[config.APITLCP].ServerConfig(s.cfg.API.RequireClientCertificate)
 	if s.https != nil {
 		c.TLS = s.https.ServerConfig()
 	}

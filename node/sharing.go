@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/node/sharing"
 	"github.com/hutong-project/hutong/node/upstream"
@@ -17,6 +18,9 @@ func (s *startup) openUpstream() (err error) {
 	}
 	if s.upstream, err = upstream.Open(*s.cfg.Store, s.guard); err == nil {
 		s.upstream.Log = s.log.With("part", "store")
+		if files := s.httpPairs[config.StoreTLCP]; files != nil {
+			s.upstream.UseTLCP(files.ClientConfig())
+		}
 		s.services.store = s.upstream
 	}
 	return err

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -92,6 +93,10 @@ func message(err error) string {
 		return "interrupted"
 	case errors.As(err, new(x509.UnknownAuthorityError)) && errors.As(err, new(*url.Error)):
 		return text + "; name the node's certificate or its CA in --cacert or HUTONG_CACERT"
+	case errors.Is(err, tlcp.ErrHandshake):
+		return text + "; check --cacert, --tlcp-cert and the node's api.allow"
+	case strings.Contains(text, "tls: protocol version not supported"), strings.Contains(text, `malformed HTTP response "\x15\x01\x01`):
+		return text + "; a node with TLCP needs an https address and its SM2 CA in --cacert"
 	case errors.As(err, &network) && network.Op == "dial":
 		return text + "; is a node running there? `hutong node --config FILE` starts one"
 	case errors.As(err, &problem) && problem.Status == http.StatusUnauthorized,

@@ -39,10 +39,12 @@ func nodeFlag(c *cobra.Command) *string {
 	return requiredFlag(c, "node", "address of a node, such as http://127.0.0.1:8101")
 }
 
-// caFlag adds --cacert to c and its subcommands. It overrides the variable that every client reads.
+// caFlag adds --cacert and --tlcp-cert to c and its subcommands. They override the variables that every client reads.
 func caFlag(c *cobra.Command) {
-	c.PersistentFlags().Func("cacert", "PEM file with the node's HTTPS certificate or its CA (default: $HUTONG_CACERT, or the system's CAs)",
+	c.PersistentFlags().Func("cacert", "PEM file with the node's HTTPS certificate or its CA; an SM2 CA selects TLCP (default: $HUTONG_CACERT, or the system's CAs)",
 		func(file string) error { return os.Setenv(client.CAVariable, file) })
+	c.PersistentFlags().Func("tlcp-cert", "PEM file with this client's TLCP certificate pair; its keys lie beside it (default: $HUTONG_TLCP_CERT)",
+		func(file string) error { return os.Setenv(client.CertificateVariable, file) })
 }
 
 const operatorToken = "an operator's access token"

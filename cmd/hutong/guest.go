@@ -24,6 +24,7 @@ func guestCommand() *cobra.Command {
 	platform := requiredFlag(c, "platform", "loopback URL of the platform that answers the opened questions")
 	askers := c.Flags().StringSlice("askers", nil, "codes of the provinces that may ask")
 	require(c, "askers")
+	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) { return net.Listen("tcp", address) })
 	return does(c, func([]string) error {
 		if u, err := url.Parse(*platform); err != nil || !net.ParseIP(u.Hostname()).IsLoopback() {
 			return errors.New("--platform receives personal data: want a loopback address, such as http://127.0.0.1:8300/questions")
@@ -53,7 +54,7 @@ func guestCommand() *cobra.Command {
 		if cfg.Node, err = client.New(*node); err != nil {
 			return err
 		}
-		l, err := net.Listen("tcp", *listen)
+		l, err := listenOn(*listen, guard)
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/help"
+	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -44,6 +45,7 @@ func rootCommand() *cobra.Command {
 	output := flags.StringP("output", "o", "table", "table or json (one object on standard output)")
 	flags.String("passphrase-file", "", "file with the passphrase of the keys (default: $"+keyfile.PassphraseVariable+", or a prompt)")
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		client.SetGuard(func() (keyfile.Guard, error) { return readGuard(c) })
 		if *output != "table" && *output != "json" {
 			return fmt.Errorf("-o %.20q, want table or json", *output)
 		}

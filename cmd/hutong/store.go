@@ -15,6 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/licences"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -29,9 +30,11 @@ The subcommands need a stopped store. A running store accepts new files at POST 
 	certificate := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
 	key := c.Flags().String("tls-key", "", "PEM file with the server's key")
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
+	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) { return listenPrivately(address, *certificate, *key) })
+	c.MarkFlagsMutuallyExclusive("tls-certificate", "tlcp-server-cert")
 	c.AddCommand(storeInit(), storeAdd(), storeList(), storeRemove())
-	return withStore(c, issuers, func(s *licences.Store, _ []string) error {
-		l, err := listenPrivately(*listen, *certificate, *key)
+	return withStore(c, issuers, func(s *licences.Store, guard keyfile.Guard, _ []string) error {
+		l, err := listenOn(*listen, guard)
 		if err != nil {
 			return err
 		}
@@ -59,7 +62,7 @@ func listenPrivately(address, certificate, key string) (net.Listener, error) {
 }
 
 // withStore adds --dir and runs action on the open store. issuers lists the key directories of its sealers.
-func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Store, args []string) error) *cobra.Command {
+func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Store, guard keyfile.Guard, args []string) error) *cobra.Command {
 	dir := requiredFlag(c, "dir", "the store's directory")
 	return does(c, func(args []string) error {
 		guard, err := readGuard(c)
@@ -83,7 +86,7 @@ func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Stor
 		if err != nil {
 			return err
 		}
-		return errors.Join(action(s, args), s.Close())
+		return errors.Join(action(s, guard, args), s.Close())
 	})
 }
 
@@ -105,7 +108,7 @@ func storeInit() *cobra.Command {
 
 func storeAdd() *cobra.Command {
 	c := command("add --dir DIR FILE...", cobra.MinimumNArgs(1), "Add sealed OFD originals, replacing those with the same identifiers")
-	return withStore(c, new([]string), func(s *licences.Store, files []string) error {
+	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, files []string) error {
 		var added []ask.Found
 		for _, name := range files {
 			var l *licences.Licence
@@ -124,7 +127,7 @@ func storeAdd() *cobra.Command {
 
 func storeList() *cobra.Command {
 	c := command("list --dir DIR", cobra.NoArgs, "Print the identifier and title of every licence")
-	return withStore(c, new([]string), func(s *licences.Store, _ []string) error {
+	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, _ []string) error {
 		all := []ask.Found{}
 		if err := s.Each(func(l *licences.Licence) { all = append(all, l.Summary()) }); err != nil {
 			return err
@@ -136,7 +139,7 @@ func storeList() *cobra.Command {
 
 func storeRemove() *cobra.Command {
 	c := command("remove --dir DIR IDENTIFIER", cobra.ExactArgs(1), "Delete a licence from the store, without revoking it")
-	return withStore(c, new([]string), func(s *licences.Store, args []string) error {
+	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, args []string) error {
 		if err := s.Remove(args[0]); err != nil {
 			return err
 		}

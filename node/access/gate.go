@@ -58,6 +58,12 @@ func (g *Gate) Admit(r *http.Request) int {
 	return 0
 }
 
+// Allows reports whether an IP address, with an optional port, is in the allowed ranges.
+func (g *Gate) Allows(address string) bool {
+	addr := parseAddress(address)
+	return slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(addr) })
+}
+
 // Wait blocks until the rate limit allows the admitted client of r another n requests, or returns the cause of ctx. It leaves half of
 // the burst to single requests from the same address, so that a long batch does not get them rejected.
 func (g *Gate) Wait(ctx context.Context, r *http.Request, n int) error {

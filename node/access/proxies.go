@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/hutong-project/hutong/node/tlcp"
 )
 
 // Proxies lists the address ranges of the reverse proxies whose X-Forwarded-For and X-Forwarded-Proto a node believes.
@@ -26,7 +28,7 @@ func (p Proxies) Resolve(r *http.Request) *http.Request {
 	if len(p) == 0 || !p.Contains(r.RemoteAddr) {
 		return r
 	}
-	https := r.TLS != nil
+	https := encrypted(r)
 	if schemes := listItems(r.Header, "X-Forwarded-Proto"); len(schemes) > 0 {
 		https = strings.EqualFold(schemes[len(schemes)-1], "https")
 	}
@@ -40,12 +42,17 @@ func (p Proxies) Resolve(r *http.Request) *http.Request {
 	return r
 }
 
-// HTTPS reports whether the client used HTTPS, to this node or to a trusted proxy. r must come from Proxies.Resolve.
+// HTTPS reports whether the client used TLS or TLCP, to this node or to a trusted proxy. r must come from Proxies.Resolve.
 func HTTPS(r *http.Request) bool {
 	if https, forwarded := r.Context().Value(forwardedHTTPS{}).(bool); forwarded {
 		return https
 	}
-	return r.TLS != nil
+	return encrypted(r)
+}
+
+func encrypted(r *http.Request) bool {
+	_, overTLCP := tlcp.FromContext(r.Context())
+	return overTLCP || r.TLS != nil
 }
 
 // listItems returns the comma-separated items of all header lines with a name.

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -52,15 +53,21 @@ func New(base string) (*Client, error) { return NewTrusting(base, os.Getenv(CAVa
 // CAVariable is the environment variable that names a PEM file with the node's HTTPS certificate or its CA.
 const CAVariable = "HUTONG_CACERT"
 
-// NewTrusting is like New, but trusts only the certificates in caFile. An empty name selects the system's CAs.
+// NewTrusting is like New, but trusts only the certificates in caFile. An empty name selects the system's CAs. A file with only SM2
+// certificates selects TLCP, with the client certificates that CertificateVariable names.
 func NewTrusting(base, caFile string) (*Client, error) {
-	u, err := url.Parse(base)
-	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return nil, fmt.Errorf("reading a node's address: %.80q, want http://host:port", base)
+	c, u, err := newPlain(base)
+	if err != nil {
+		return nil, err
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConnsPerHost = 64
-	transport.Proxy = nil
+	config, err := tlcpFor(u, caFile, os.Getenv(CertificateVariable))
+	if err != nil {
+		return nil, err
+	}
+	if config != nil {
+		tlcp.ConfigureTransport(c.transport, config)
+		return c, nil
+	}
 	if caFile != "" && u.Scheme == "https" {
 		text, err := os.ReadFile(caFile)
 		if err != nil {
@@ -70,9 +77,20 @@ func NewTrusting(base, caFile string) (*Client, error) {
 		if !roots.AppendCertsFromPEM(text) {
 			return nil, fmt.Errorf("%s has no PEM certificate that HTTPS can use", caFile)
 		}
-		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+		c.transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 	}
-	return &Client{base: strings.TrimRight(base, "/"), transport: transport}, nil
+	return c, nil
+}
+
+func newPlain(base string) (*Client, *url.URL, error) {
+	u, err := url.Parse(base)
+	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+		return nil, nil, fmt.Errorf("reading a node's address: %.80q, want http://host:port", base)
+	}
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.MaxIdleConnsPerHost = 64
+	transport.Proxy = nil
+	return &Client{base: strings.TrimRight(base, "/"), transport: transport}, u, nil
 }
 
 // DialWith sets the function that opens connections. It must be called before the first request.

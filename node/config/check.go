@@ -60,6 +60,7 @@ func (c *Config) check() error {
 	within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
 	p.ranges("statusLists.allow", c.StatusLists.Allow)
 	c.checkAPI(p)
+	c.checkHTTPOverTLCP(p)
 	if len(c.Keys.Head) == 0 {
 		p.add("keys.head", "missing: name the key that signs the province's heads")
 	}

@@ -116,6 +116,8 @@ type Federation struct {
 	Via map[string]string `yaml:"via,omitempty"`
 	// Guests maps hosted jurisdictions to the URLs of their gateways, which receive their sealed questions.
 	Guests map[string]string `yaml:"guests,omitempty"`
+	// GuestTLCP makes the node speak only TLCP to those gateways.
+	GuestTLCP *TLCP `yaml:"guestTLCP,omitempty"`
 }
 
 // Ranges returns Allow in parsed form.
@@ -153,6 +155,13 @@ type API struct {
 	// all nodes.
 	MachineTokensOnly bool `yaml:"machineTokensOnly,omitempty"`
 
+	// TLCP makes Listen speak only TLCP. Its CA, if any, verifies client certificates. The console's pages then need Console.
+	TLCP                     *TLCP    `yaml:"tlcp,omitempty"`
+	RequireClientCertificate bool     `yaml:"requireClientCertificate,omitempty"`
+	Console                  *Console `yaml:"console,omitempty"`
+	// Monitor is a loopback host:port that serves only the probes, the metrics and the node's state, over plain HTTP.
+	Monitor string `yaml:"monitor,omitempty"`
+
 	Sharing *Sharing `yaml:"sharing,omitempty"` // nil disables GB/T 36906 and CertShare
 }
 
@@ -186,6 +195,7 @@ func (r Records) Bytes() int64 { return int64(r.MaxMiB) << 20 }
 type StatusLists struct {
 	Allow []string `yaml:"allow,omitempty"` // allowed non-public address ranges, such as the province's intranet
 	CA    string   `yaml:"ca,omitempty"`    // PEM file of trusted server CAs; default: the system's
+	TLCP  *TLCP    `yaml:"tlcp,omitempty"`  // fetch all lists over TLCP only
 }
 
 // Ranges returns Allow in parsed form.
@@ -357,6 +367,9 @@ func (c *Config) Files() []*string {
 	}
 	if s := c.Store; s != nil {
 		all = append(all, &s.TokenFile, &s.Key, &s.CA)
+	}
+	for _, s := range c.HTTPOverTLCP() {
+		all = append(all, s.Files()...)
 	}
 	if o := c.API.OIDC; o != nil {
 		all = append(all, &o.ClientSecretFile, &o.CA)

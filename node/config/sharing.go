@@ -43,6 +43,7 @@ type Store struct {
 	AccessID  string            `yaml:"accessId,omitempty"`  // the account; default: a new ID for each call
 	Key       string            `yaml:"key,omitempty"`       // encrypted PEM of the SM2 key that opens sealed answers
 	CA        string            `yaml:"ca,omitempty"`        // PEM file of trusted server CAs; default: the system's
+	TLCP      *TLCP             `yaml:"tlcp,omitempty"`      // speak only TLCP
 	PlainHTTP bool              `yaml:"plainHTTP,omitempty"` // allow http to another machine
 	Fields    map[string]string `yaml:"fields,omitempty"`    // long names of GB/T 36903, by the store's own names
 }

@@ -7,11 +7,13 @@ package courier
 import (
 	"context"
 	"log/slog"
+	"net/http"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/list"
@@ -57,10 +59,13 @@ type Config struct {
 	Guests  map[trust.Province]string // URL of the gateway of each hosted jurisdiction; may be nil
 	Clock   func() time.Time
 	Logger  *slog.Logger
+
+	GuestTLCP *tlcp.Config // if set, the only channel to Guests
 }
 
 // A Courier is safe for concurrent use. It implements prometheus.Collector.
 type Courier struct {
+	toGuests  *http.Transport
 	cfg       Config
 	seen      seenIDs
 	questions *prometheus.CounterVec
@@ -71,7 +76,7 @@ type Courier struct {
 
 // New returns a Courier.
 func New(cfg Config) *Courier {
-	return &Courier{cfg: cfg, queues: map[trust.Province]*queue{}, questions: prometheus.NewCounterVec(prometheus.CounterOpts{
+	return &Courier{cfg: cfg, toGuests: guestTransport(cfg.GuestTLCP), queues: map[trust.Province]*queue{}, questions: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "hutong_courier_questions_total", Help: "Sealed questions, by direction, other province and result.",
 	}, []string{"direction", "province", "result"})}
 }

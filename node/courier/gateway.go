@@ -36,7 +36,7 @@ type Platform string
 func (p Platform) Ask(ctx context.Context, q ask.Question) (a ask.Answer) {
 	body, err := strictjson.Marshal(q)
 	if err == nil {
-		body, err = post(ctx, string(p), "application/json", body)
+		body, err = post(ctx, direct, string(p), "application/json", body)
 	}
 	if err != nil {
 		return ask.Answer{ID: q.ID, Outcome: ask.TryLater, Reason: ReasonUnreachable}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -80,7 +81,7 @@ func (c *Courier) forward(ctx context.Context, view *registry.View, question *as
 }
 
 func (c *Courier) postToGuest(ctx context.Context, question *ask.Message) (*ask.Message, error) {
-	raw, err := post(ctx, c.cfg.Guests[question.To], "application/octet-stream", question.Raw)
+	raw, err := post(ctx, c.toGuests, c.cfg.Guests[question.To], "application/octet-stream", question.Raw)
 	if err != nil {
 		return nil, fmt.Errorf("calling the gateway of %s: %w", question.To, err)
 	}
@@ -90,14 +91,23 @@ func (c *Courier) postToGuest(ctx context.Context, question *ask.Message) (*ask.
 // direct uses no proxy and follows no redirect.
 var direct = &http.Transport{MaxIdleConnsPerHost: maxOpenGuest, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 16 << 10}
 
+func guestTransport(config *tlcp.Config) *http.Transport {
+	if config == nil {
+		return direct
+	}
+	t := direct.Clone()
+	tlcp.ConfigureTransport(t, config)
+	return t
+}
+
 // post returns the body of a response with status 200.
-func post(ctx context.Context, url, contentType string, body []byte) ([]byte, error) {
+func post(ctx context.Context, via *http.Transport, url, contentType string, body []byte) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set("Content-Type", contentType)
-	response, err := direct.RoundTrip(request)
+	response, err := via.RoundTrip(request)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,7 @@ func (r *Report) configuration(o Options) *config.Config {
 			advice{operator, "Add nodes with `hutong province add-node` and `hutong cluster join`."})
 	}
 	host, _, _ := net.SplitHostPort(cfg.API.Listen)
-	if local := host == "localhost" || net.ParseIP(host).IsLoopback(); !local && cfg.API.TLS == nil && len(cfg.API.TrustedProxies) == 0 {
+	if local := host == "localhost" || net.ParseIP(host).IsLoopback(); !local && cfg.API.TLS == nil && cfg.API.TLCP == nil && len(cfg.API.TrustedProxies) == 0 {
 		r.add(Warning, "plain-http", "tokens and credentials reach this node unencrypted",
 			advice{operator, "Set api.tls, or name an HTTPS front end in api.trustedProxies. Then restart the node."})
 	}

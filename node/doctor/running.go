@@ -13,6 +13,8 @@ import (
 
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/node/tlcpcert"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -60,6 +62,9 @@ func connect(cfg *config.Config, address string) (*client.Client, error) {
 		host = "127.0.0.1"
 	}
 	address = net.JoinHostPort(host, port)
+	if cfg.API.TLCP != nil {
+		return connectTLCP(cfg.API, address)
+	}
 	if cfg.API.TLS == nil {
 		return client.New("http://" + address)
 	}
@@ -81,6 +86,23 @@ func connect(cfg *config.Config, address string) (*client.Client, error) {
 	return n, err
 }
 
+// connectTLCP prefers api.monitor, which needs neither the key holder nor a client certificate.
+func connectTLCP(api config.API, address string) (*client.Client, error) {
+	if api.Monitor != "" {
+		return client.New("http://" + api.Monitor)
+	}
+	own, err := tlcpcert.ReadPair(api.TLCP.Certificate)
+	if err != nil {
+		return nil, err
+	}
+	return client.NewTLCP("https://"+address, &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
+		if p.Sign.Digest() != own.Sign.Digest() {
+			return errors.New("the server does not use the certificate of api.tlcp")
+		}
+		return nil
+	}})
+}
+
 // unreachable explains a failed request and reports whether a server responded.
 func (r *Report) unreachable(err error) (responds bool) {
 	var certificate *tls.CertificateVerificationError
@@ -88,6 +110,8 @@ func (r *Report) unreachable(err error) (responds bool) {
 	switch {
 	case errors.As(err, &certificate):
 		r.add(Problem, "https", err.Error(), advice{operator, "Set HUTONG_CACERT to the node's certificate or its CA, and use a name in that certificate. If it has expired, replace the files of api.tls."})
+	case errors.Is(err, tlcp.ErrHandshake):
+		r.add(Problem, "https", err.Error(), advice{operator, "Check api.allow, the key holder, --cacert and --tlcp-cert. With api.monitor, this command needs no TLCP."})
 	case errors.As(err, &problem) && problem.Status == http.StatusForbidden:
 		r.add(Problem, "access", err.Error(), advice{operator, "Add this machine's address to api.allow and restart the node."})
 	case problem != nil, errors.Is(err, client.ErrResponse), errors.Is(err, http.ErrSchemeMismatch):

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"container/list"
-	"crypto/tls"
 	"net"
 	"net/http"
 	"net/netip"
@@ -119,7 +118,7 @@ func (c *connections) forget(o *connection) {
 
 // track implements http.Server.ConnState.
 func (c *connections) track(conn net.Conn, state http.ConnState) {
-	if encrypted, ok := conn.(*tls.Conn); ok {
+	if encrypted, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		conn = encrypted.NetConn() // the one that admit saw
 	}
 	c.mu.Lock()

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -20,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/node/sharing"
+	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -45,6 +45,7 @@ type Config struct {
 	Sessions    *session.Manager // nil disables signing in
 	OIDC        *openid.Client   // nil disables OpenID Connect; needs Sessions
 	TLS         *tls.Config      // nil means plain HTTP
+	TLCP        *tlcp.Config     // replaces TLS, and leaves the pages to ServeConsole; may be nil
 	Compactor   Compactor        // nil disables the compaction routes
 	LogShrunk   float64          // fraction of a log that a compaction may drop without a warning; default DefaultLogShrunk
 	Records     Records          // nil disables records of use
@@ -103,6 +104,7 @@ type Server struct {
 	gate        *access.Gate
 	proxies     access.Proxies
 	tls         *tls.Config
+	tlcp        *tlcp.Config
 	handlers    *handlers
 	console     Console
 	sharing     *sharing.Handler
@@ -116,7 +118,7 @@ func New(cfg Config) *Server {
 	stopping, stop := context.WithCancel(context.Background())
 	s := &Server{
 		connections: newConnections(cmp.Or(cfg.Connections, maxConnections), cmp.Or(cfg.PerAddress, maxPerAddress)),
-		gate:        cfg.Gate, proxies: cfg.Proxies, tls: cfg.TLS, sharing: cfg.Sharing,
+		gate:        cfg.Gate, proxies: cfg.Proxies, tls: cfg.TLS, tlcp: cfg.TLCP, sharing: cfg.Sharing,
 		handlers: newHandlers(stopping, cfg), mux: http.NewServeMux(), log: cfg.Logger, usage: cfg.Usage,
 	}
 	s.connections.proxies = cfg.Proxies
@@ -142,6 +144,8 @@ func New(cfg Config) *Server {
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeader,
 		ConnState:         s.connections.track,
+		BaseContext:       baseContext,
+		ConnContext:       tlcp.NewContext,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	s.http.RegisterOnShutdown(stop)
@@ -150,14 +154,14 @@ func New(cfg Config) *Server {
 
 // Serve serves requests on l. It returns nil after Shutdown.
 func (s *Server) Serve(l net.Listener) error {
+	if s.tlcp != nil {
+		return s.serveScope(s.overTLCP(l, s.tlcp), apiOnly)
+	}
 	l = limitedListener{l, s.connections}
 	if s.tls != nil {
 		l = tls.NewListener(l, s.tls)
 	}
-	if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return err
-	}
-	return nil
+	return s.serveScope(l, apiAndPages)
 }
 
 // Drain makes /readyz fail and closes each connection after its next response, so that clients move to other nodes. The server
@@ -178,6 +182,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}()
 	if s.handlers.node.draining.Load() {
 		w.Header().Set("Connection", "close")
+	}
+	if !inScope(r) {
+		writeProblem(w, r, loggedProblem(s.log, "scope", notFound("No such resource")))
+		return
 	}
 	r = s.proxies.Resolve(r)
 	switch s.gate.Admit(r) {

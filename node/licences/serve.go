@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/sharing"
+	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -84,7 +85,7 @@ func (s *Store) Serve(ctx context.Context, l net.Listener, log *slog.Logger) err
 	}
 	server := &http.Server{
 		Handler: handler, ReadTimeout: httpTimeout, WriteTimeout: httpTimeout, IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn), ConnContext: tlcp.NewContext,
 	}
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	log.Info("serving", "address", l.Addr().String())

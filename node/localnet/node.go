@@ -20,6 +20,8 @@ import (
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/node/tlcpcert"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -30,6 +32,8 @@ type Node struct {
 	ConfigFile string         // read at each Start
 	Config     config.Config  // written by Configure; paths are relative to ConfigFile
 	Client     *client.Client // set by Configure
+	// TLCP configures Client for a node with api.tlcp. Nil means an anonymous client that trusts api.tlcp.ca.
+	TLCP *tlcp.Config
 
 	// If Binary is set, the node is a child process: `Binary node --config ConfigFile`. It logs to ConfigFile + ".log".
 	Binary string
@@ -58,10 +62,28 @@ func (n *Node) Configure() error {
 	if err != nil {
 		return err
 	}
-	if n.Client, err = client.New("http://" + n.API()); err != nil {
+	if n.Client, err = n.newClient(); err != nil {
 		return err
 	}
 	return config.Write(n.ConfigFile, text)
+}
+
+func (n *Node) newClient() (*client.Client, error) {
+	if n.Config.API.TLCP == nil {
+		return client.New("http://" + n.API())
+	}
+	if n.TLCP != nil {
+		return client.NewTLCP("https://"+n.API(), n.TLCP)
+	}
+	ca := n.Config.API.TLCP.CA
+	if !filepath.IsAbs(ca) {
+		ca = filepath.Join(filepath.Dir(n.ConfigFile), ca)
+	}
+	files, err := tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca}})
+	if err != nil {
+		return nil, err
+	}
+	return client.NewTLCP("https://"+n.API(), files.ClientConfig())
 }
 
 // API returns the host and port of the HTTP API.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/sharing/dialect"
+	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/sm3"
@@ -52,7 +53,7 @@ func (x *exchange) link(q ask.Question) (any, error) {
 		Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Format: q.Format, Until: q.Until,
 	})
 	base := "http://" + x.r.Host
-	if x.r.TLS != nil {
+	if _, overTLCP := tlcp.FromContext(x.r.Context()); overTLCP || x.r.TLS != nil {
 		base = "https://" + x.r.Host
 	}
 	base = cmp.Or(strings.TrimSuffix(x.cfg.Settings.PublicURL, "/"), base)

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/node/expiry"
+	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -54,6 +55,7 @@ type Config struct {
 	Registry Registry
 	Allow    []netip.Prefix // non-public ranges from which lists may be fetched
 	Roots    *x509.CertPool // TLS roots; nil selects the system's
+	TLCP     *tlcp.Config   // replaces TLS; may be nil
 	Logger   *slog.Logger
 }
 
@@ -80,8 +82,12 @@ type listKey struct {
 
 // New returns a Keeper. It fetches nothing until Run is called.
 func New(cfg Config) *Keeper {
+	client := newClient(cfg.Allow, cfg.Roots)
+	if cfg.TLCP != nil {
+		tlcp.ConfigureTransport(client.Transport.(*http.Transport), cfg.TLCP)
+	}
 	return &Keeper{
-		cfg: cfg, client: newClient(cfg.Allow, cfg.Roots), adopting: make(chan struct{}, maxConcurrent),
+		cfg: cfg, client: client, adopting: make(chan struct{}, maxConcurrent),
 		busy: map[origin]bool{}, next: map[listKey]time.Time{}, fault: map[listKey]string{},
 	}
 }

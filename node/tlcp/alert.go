@@ -45,6 +45,9 @@ type failure struct {
 
 func (f failure) Unwrap() error { return f.error }
 
+// ErrHandshake is returned, together with the cause, when a handshake fails.
+var ErrHandshake = errors.New("TLCP handshake")
+
 // ErrNotTLCP is returned when the peer speaks another protocol, such as TLS or plain HTTP.
 var ErrNotTLCP error = failure{protocolVersion, errors.New("the peer does not speak TLCP 1.1")}
 

@@ -6,7 +6,6 @@
 package tlcp
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"time"
@@ -93,20 +92,4 @@ func (l *listener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	return Server(conn, l.config), nil
-}
-
-type contextKey struct{}
-
-// NewContext remembers conn for FromContext. It fits http.Server.ConnContext.
-func NewContext(ctx context.Context, conn net.Conn) context.Context {
-	return context.WithValue(ctx, contextKey{}, conn)
-}
-
-// FromContext returns the state of the connection given to NewContext, or false if that is not a *Conn.
-func FromContext(ctx context.Context) (State, bool) {
-	conn, ok := ctx.Value(contextKey{}).(*Conn)
-	if !ok {
-		return State{}, false
-	}
-	return conn.State(), true
 }

@@ -70,7 +70,7 @@ func (c *Conn) HandshakeContext(ctx context.Context) error {
 			c.established.Store(true)
 			return
 		}
-		c.handshakeErr = fmt.Errorf("TLCP handshake: %w", err)
+		c.handshakeErr = fmt.Errorf("%w: %w", ErrHandshake, err)
 		if c.config.Failed != nil {
 			c.config.Failed(c.RemoteAddr(), err)
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/sharing/dialect"
+	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
@@ -67,6 +68,9 @@ func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 			return nil, fmt.Errorf("reading store.key: %w", err)
 		}
 	}
+	if cfg.TLCP != nil {
+		s.UseTLCP(new(tlcp.Config)) // trusts no server until the caller supplies the files
+	}
 	if cfg.CA != "" {
 		roots := x509.NewCertPool()
 		if text, err := os.ReadFile(cfg.CA); err != nil || !roots.AppendCertsFromPEM(text) {
@@ -76,6 +80,9 @@ func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 	}
 	return s, nil
 }
+
+// UseTLCP supplies the opened files of store.tlcp. Call it before the first question.
+func (s *Store) UseTLCP(c *tlcp.Config) { tlcp.ConfigureTransport(s.transport, c) }
 
 // Close closes idle connections.
 func (s *Store) Close() { s.transport.CloseIdleConnections() }

@@ -26,8 +26,10 @@ const (
 	passphraseFile = "passphrase"
 	volume         = "/var/lib/hutong/"
 
-	containerAPI   = "0.0.0.0:8100" // the same for all nodes, because the pods of a StatefulSet share their probes
-	containerDrain = config.Duration(5 * time.Second)
+	containerAPI     = "0.0.0.0:8100" // the same for all nodes, because the pods of a StatefulSet share their probes
+	containerConsole = "0.0.0.0:8101"
+	containerMonitor = "127.0.0.1:8102" // for the probes, if the API speaks TLCP
+	containerDrain   = config.Duration(5 * time.Second)
 )
 
 // Options adapt the configurations to their destination.
@@ -109,6 +111,12 @@ func (o Options) place(c *config.Config) error {
 		return nil
 	}
 	c.API.Listen, c.API.Drain = containerAPI, cmp.Or(c.API.Drain, containerDrain)
+	if c.API.TLCP != nil {
+		c.API.Monitor = containerMonitor
+	}
+	if c.API.Console != nil {
+		c.API.Console.Listen = containerConsole
+	}
 	c.Federation.Listen = withHost(c.Federation.Listen, "0.0.0.0")
 	// A container owns only an IP address of its cluster's network. A pod's name may still resolve to its predecessor.
 	if _, err := netip.ParseAddrPort(c.Self().Address); err != nil || len(o.ClusterHosts) == 0 {
