@@ -1,0 +1,71 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"github.com/hutong-project/hutong/node/keyholder"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/strictjson"
+)
+
+var logName = regexp.MustCompile(`^[!-~]{1,128}$`)
+
+// markOf returns nil for a kind without numbers. It uses the verifiers' parser, so both read the same numbers.
+func markOf(kind string, payload []byte) (*keyholder.Mark, error) {
+	mark := func(series string, session, number uint64) *keyholder.Mark {
+		return &keyholder.Mark{Series: series, Session: session, Number: number, Payload: sm3.Sum(payload)}
+	}
+	switch kind {
+	case "head":
+		h, err := head.ReadPayload(payload)
+		if err != nil {
+			return nil, err
+		}
+		return mark("head/"+string(h.Province), h.Session, h.Sequence), nil
+	case "trust-list":
+		var l list.List
+		if err := strictjson.Unmarshal(payload, &l); err != nil {
+			return nil, err
+		}
+		if _, err := trust.ParseProvince(string(l.Province)); err != nil {
+			return nil, err
+		}
+		return mark("list/"+string(l.Province), l.Session, l.Number), nil
+	case "national-list":
+		var l national.List
+		if err := strictjson.Unmarshal(payload, &l); err != nil {
+			return nil, err
+		}
+		return mark("national", 0, l.Sequence), nil
+	case "audit-seal":
+		var seal struct {
+			Log    string       `json:"log"`
+			Number uint64       `json:"number"`
+			Chain  trust.Digest `json:"chain"`
+		}
+		if err := strictjson.Unmarshal(payload, &seal); err != nil || !logName.MatchString(seal.Log) {
+			return nil, cmp.Or(err, strconv.ErrSyntax)
+		}
+		return mark("audit/"+seal.Log, 0, seal.Number), nil
+	}
+	return nil, nil
+}
+
+// Follows returns an error unless next is higher than last or is the same statement.
+func Follows(last, next keyholder.Mark) error {
+	switch order := cmp.Or(cmp.Compare(next.Session, last.Session), cmp.Compare(next.Number, last.Number)); {
+	case order < 0:
+		return fmt.Errorf("%s: (%d, %d) is below (%d, %d), which it has signed; see `hutong keys reset-mark --help`",
+			next.Series, next.Session, next.Number, last.Session, last.Number)
+	case order == 0 && next.Payload != last.Payload:
+		return fmt.Errorf("%s: it has signed another payload as (%d, %d); see `hutong keys reset-mark --help`", next.Series, next.Session, next.Number)
+	}
+	return nil
+}
