@@ -42,7 +42,7 @@ func TestBackupHoldsTheState(t *testing.T) {
 		}()
 		for range 5 {
 			file := backupOf(t, m)
-			label, view, err := backup.Inspect(bytes.NewReader(file), vfs.NewMem(), "inspected")
+			label, view, err := backup.Inspect(bytes.NewReader(file), vfs.NewMem(), "inspected", nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -54,7 +54,7 @@ func TestBackupHoldsTheState(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.settle()
-		_, view, err := backup.Inspect(bytes.NewReader(backupOf(t, m)), vfs.NewMem(), "inspected")
+		_, view, err := backup.Inspect(bytes.NewReader(backupOf(t, m)), vfs.NewMem(), "inspected", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -105,7 +105,7 @@ func TestDamagedBackup(t *testing.T) {
 		for _, at := range []int{len(file) / 3, len(file) - 5} {
 			bad := bytes.Clone(file)
 			bad[at] ^= 1
-			if _, _, err := backup.Inspect(bytes.NewReader(bad), vfs.NewMem(), "inspected"); !errors.Is(err, backup.ErrInvalid) {
+			if _, _, err := backup.Inspect(bytes.NewReader(bad), vfs.NewMem(), "inspected", nil); !errors.Is(err, backup.ErrInvalid) {
 				t.Errorf("InspectBackup(byte %d changed) = %v, want ErrNotBackup", at, err)
 			}
 		}

@@ -263,7 +263,7 @@ func TestNothingLost(t *testing.T) {
 		signed := c.world.Provinces[consensustest.Own].Batch(3, consensustest.Revoked("in no head yet"))
 		receipt := consensustest.Must(c.leader().AppendBatch(t.Context(), signed))
 		saved := backupOf(t, c.nodes[0])
-		_, view, err := backup.Inspect(bytes.NewReader(saved), vfs.NewMem(), "inspected")
+		_, view, err := backup.Inspect(bytes.NewReader(saved), vfs.NewMem(), "inspected", nil)
 		if p := view.Provinces[consensustest.Own]; err != nil || p.Head.Log.Size >= p.Log.Size {
 			t.Fatalf("the backup's head pins %d of %d leaves, %v; want leaves beyond it", p.Head.Log.Size, p.Log.Size, err)
 		}

@@ -96,7 +96,7 @@ func inspectSnapshot(path string) (out inspectOutput, err error) {
 		return out, fmt.Errorf("inspecting a snapshot: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	label, view, err := backup.Inspect(f, store.Disk, dir)
+	label, view, err := backup.Inspect(f, store.Disk, dir, nil)
 	if err != nil {
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}

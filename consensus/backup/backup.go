@@ -2,6 +2,7 @@
 package backup
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -23,6 +25,8 @@ import (
 //	magic "HUTONGBACKUP\x00\x00\x00\x02" (16 bytes; the last one is the format's version)
 //	length of the label (4), the label (JSON), SM3 of everything before (32)
 //	a snapshot archive of consensus/store, which ends with its own SM3
+//
+// If the label names a storage key, the archive is an encrypted stream whose purpose contains the label.
 const backupMagic = "HUTONGBACKUP\x00\x00\x00\x02"
 
 // Version is the version of the format that is written and read.
@@ -42,10 +46,12 @@ type Label struct {
 	Made     trust.Time     `json:"made"`  // by that node's clock
 	Index    uint64         `json:"index"` // the last applied Raft entry
 	Term     uint64         `json:"term"`
+
+	StorageKey string `json:"storageKey,omitzero"` // encrypts the archive; empty: it is plain
 }
 
 // Write writes a backup of s, and returns label with Cluster, Index and Term filled in. It uses bounded memory and does not block writes.
-// Obsolete files of the state stay on disk until it returns.
+// Obsolete files of the state stay on disk until it returns. The backup is encrypted if s is.
 func Write(w io.Writer, s *store.Store, label Label, log *slog.Logger) (Label, error) {
 	c, err := s.Checkpoint()
 	if err != nil {
@@ -58,17 +64,51 @@ func Write(w io.Writer, s *store.Store, label Label, log *slog.Logger) (Label, e
 	}()
 	h := c.Header()
 	label.Cluster, label.Index, label.Term = h.Cluster, h.Index, h.Term
+	if s.Keys() != nil {
+		label.StorageKey = s.Keys().Current()
+	}
 	head, err := label.bytes()
 	if err == nil {
 		_, err = w.Write(head)
 	}
 	if err == nil {
-		_, err = c.WriteTo(w)
+		err = writeArchive(w, c, s.Keys(), head)
 	}
 	if err != nil {
 		return label, fmt.Errorf("writing a backup: %w", err)
 	}
 	return label, nil
+}
+
+func writeArchive(w io.Writer, c *store.Checkpoint, keys *atrest.Keys, head []byte) error {
+	if keys == nil {
+		_, err := c.WriteTo(w)
+		return err
+	}
+	encrypted := keys.NewWriter(w, purpose(head))
+	if _, err := c.WriteTo(encrypted); err != nil {
+		return err
+	}
+	return encrypted.Close()
+}
+
+func purpose(head []byte) string { return "backup/" + string(head) }
+
+// Open returns the label and the plain archive of a backup. With keys it authenticates both, and accepts a plain backup only with
+// fromPlain. The error wraps atrest.ErrKey for a missing key, and ErrInvalid otherwise.
+func Open(r io.Reader, keys *atrest.Keys, fromPlain bool) (Label, io.Reader, error) {
+	var head bytes.Buffer
+	label, err := ReadLabel(io.TeeReader(r, &head))
+	switch {
+	case err != nil:
+	case label.StorageKey != "":
+		if r, err = keys.NewReader(r, purpose(head.Bytes())); err != nil && !errors.Is(err, atrest.ErrKey) {
+			err = fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+	case keys != nil && !fromPlain:
+		err = fmt.Errorf("%w: %w; if it predates the key and you trust its origin, restore it with --from-plain", ErrInvalid, atrest.ErrPlain)
+	}
+	return label, r, err
 }
 
 func (l Label) bytes() ([]byte, error) {
@@ -113,11 +153,17 @@ func ReadLabel(r io.Reader) (l Label, err error) {
 	return l, nil
 }
 
-// Verify reads a whole backup and checks its digests, without unpacking it.
+// Verify reads a whole backup and checks its digests, without unpacking it. It needs no keys, and detects accidents but no forgery.
 func Verify(r io.Reader) (Label, error) {
 	label, err := ReadLabel(r)
 	if err != nil {
 		return label, err
+	}
+	if label.StorageKey != "" {
+		if err := atrest.Scan(r); err != nil {
+			return label, fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+		return label, nil
 	}
 	h, err := store.Verify(r)
 	if err == nil && (h.Cluster != label.Cluster || h.Index != label.Index || h.Term != label.Term) {
@@ -130,13 +176,13 @@ func Verify(r io.Reader) (Label, error) {
 }
 
 // Inspect verifies a backup, unpacks it into the empty directory dir and returns its View. The caller removes dir. The error wraps
-// ErrInvalid if the file is at fault.
-func Inspect(r io.Reader, disk vfs.FS, dir string) (Label, *registry.View, error) {
-	label, err := ReadLabel(r)
+// ErrInvalid if the file is at fault. keys may be nil; they also encrypt the files in dir.
+func Inspect(r io.Reader, disk vfs.FS, dir string, keys *atrest.Keys) (Label, *registry.View, error) {
+	label, r, err := Open(r, keys, false)
 	if err != nil {
 		return label, nil, err
 	}
-	s, err := Unpack(r, label, disk, dir)
+	s, err := Unpack(r, label, store.Config{FS: disk, Dir: dir, Keys: keys})
 	if err != nil {
 		return label, nil, err
 	}
@@ -148,9 +194,9 @@ func Inspect(r io.Reader, disk vfs.FS, dir string) (Label, *registry.View, error
 	return label, view, nil
 }
 
-// Unpack opens a store in dir and restores the archive that follows the label.
-func Unpack(r io.Reader, label Label, disk vfs.FS, dir string) (*store.Store, error) {
-	s, err := store.Open(store.Config{FS: disk, Dir: dir, Cluster: label.Cluster, Logger: slog.New(slog.DiscardHandler)})
+// Unpack opens a store with the FS, Dir and Keys of at, and restores the archive that Open returned.
+func Unpack(r io.Reader, label Label, at store.Config) (*store.Store, error) {
+	s, err := store.Open(store.Config{FS: at.FS, Dir: at.Dir, Keys: at.Keys, Cluster: label.Cluster, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, err
 	}

@@ -61,7 +61,7 @@ func inspect(cfg settings.Config, then func([]raft.Server) error) (Inspection, e
 		return found, fmt.Errorf("opening %s: %w", cfg.Dir, err)
 	}
 	defer logs.Close()
-	servers, err := found.read(logs, at)
+	servers, err := found.read(raftlog.Encrypted{Log: logs, Keys: cfg.Storage}, at)
 	if err != nil {
 		return found, fmt.Errorf("reading the Raft log of %s: %w", cfg.Dir, err)
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	// ErrRunning is returned by CompactLog when the node is running.
+	// ErrRunning is returned by CompactLog and WhileStopped when the node is running.
 	ErrRunning = errors.New("the node is running; stop it first")
 	// ErrRestore is returned when an intact backup is rejected.
 	ErrRestore = errors.New("the backup is not restored")

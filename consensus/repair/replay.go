@@ -36,7 +36,7 @@ func ReplayLog(cfg settings.Config, dir string) (done Replay, err error) {
 	cfg.Dir = dir
 	core := replica.New(cfg)
 	if err = core.OpenState(); err == nil {
-		err = done.apply(core, logs)
+		err = done.apply(core, raftlog.Encrypted{Log: logs, Keys: cfg.Storage})
 	}
 	if err = errors.Join(err, core.Close(nil)); err != nil {
 		return done, fmt.Errorf("replaying a Raft log: %w", err)

@@ -24,6 +24,7 @@ import (
 type RestoreOptions struct {
 	Force           bool // accept a backup of another cluster of the province, or one that is older than the existing state
 	NoOtherProvince bool // no other province has data of this one
+	FromPlain       bool // accept a plain backup, which nothing authenticates, although the node has storage keys
 
 	// Members are the nodes of the restored cluster and must be the same on each of them. An empty address or an empty list defaults to
 	// the backup. The configuration is not used for this, because it may be older than the backup.
@@ -41,7 +42,7 @@ func Restore(cfg settings.Config, file io.Reader, how RestoreOptions) (label bac
 	if err := cfg.Fill(); err != nil {
 		return label, err
 	}
-	if label, err = backup.ReadLabel(file); err != nil {
+	if label, file, err = backup.Open(file, cfg.Storage, how.FromPlain); err != nil {
 		return label, err
 	}
 	if err := how.checkLabel(cfg, label); err != nil {
@@ -92,7 +93,7 @@ func (how RestoreOptions) build(cfg settings.Config, file io.Reader, label backu
 	if err != nil {
 		return err
 	}
-	s, err := backup.Unpack(file, label, cfg.Disk(), cfg.Store().Dir)
+	s, err := backup.Unpack(file, label, cfg.Store())
 	if err != nil {
 		return err
 	}

@@ -68,7 +68,14 @@ func OpenLog(cfg settings.Config) (*Log, error) {
 			return nil, errors.Join(err, file.Close())
 		}
 	}
-	return &Log{file, cfg, file}, nil
+	encrypted := raftlog.Encrypted{Log: file, Keys: cfg.Storage}
+	if _, err := encrypted.Verify(); err != nil { // later, a missing key would look like a failed disk
+		return nil, errors.Join(err, file.Close())
+	}
+	if cfg.Storage == nil {
+		return &Log{file, cfg, file}, nil
+	}
+	return &Log{encrypted, cfg, file}, nil
 }
 
 // Close closes the file that OpenLog opened.

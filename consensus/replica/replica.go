@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/agreement"
 	"github.com/hutong-project/hutong/consensus/calls"
+	"github.com/hutong-project/hutong/consensus/cryptfs"
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/disk"
 	"github.com/hutong-project/hutong/consensus/generations"
@@ -102,7 +103,9 @@ func (r *Replica) OpenState() (err error) {
 			go r.life.DiskFailed(err)
 		}
 	}
-	if r.store, err = store.Open(c); err != nil {
+	if r.store, err = store.Open(c); cryptfs.IsMismatch(err) {
+		return err
+	} else if err != nil {
 		return fmt.Errorf("%w (is another process using the directory?)", err)
 	}
 	r.snapshots = &Snapshots{store: r.store, life: r.life, log: r.cfg.Logger, clock: r.cfg.Clock}

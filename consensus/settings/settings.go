@@ -24,6 +24,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/sm4/atrest"
 )
 
 // MaxLag is how many entries a node may lag behind the leader when it is promoted.
@@ -60,6 +61,7 @@ type Config struct {
 	Founded     trust.Digest         // random value that distinguishes clusters of one province and pin; zero: the member ids do
 	HeadKeys    []*sm2sig.PrivateKey // for the own and hosted provinces; used once the national list names them
 	OperatorKey *sm2sig.PrivateKey   // signs status events for authorities that cannot; may be nil
+	Storage     *atrest.Keys         // encrypt the state, the Raft log and backups; nil: plain
 	PublicLists string               // public https URL of the Token Status Lists, without the list number; empty: none are published
 
 	// Witnesses report which of this province's heads the other provinces have. If it is nil, a recovery finishes only if an operator
@@ -223,7 +225,7 @@ func (c Config) Timeout() time.Duration { return 4 * c.ElectionTimeout }
 
 // Store returns the configuration of the state's database.
 func (c Config) Store() store.Config {
-	return store.Config{FS: c.Disk(), Dir: c.Disk().PathJoin(c.Dir, "state"), Cluster: c.ClusterID(), Logger: c.Logger, Cache: c.Cache}
+	return store.Config{FS: c.Disk(), Dir: c.Disk().PathJoin(c.Dir, "state"), Cluster: c.ClusterID(), Logger: c.Logger, Cache: c.Cache, Keys: c.Storage}
 }
 
 // Raft returns the configuration of the Raft library.

@@ -16,8 +16,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/hutong-project/hutong/consensus/cryptfs"
 	"github.com/hutong-project/hutong/consensus/disk"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm4/atrest"
 )
 
 const (
@@ -31,7 +33,8 @@ type Config struct {
 	Dir     string // contains CURRENT and the databases; created if missing
 	Cluster trust.Digest
 	Logger  *slog.Logger
-	Cache   int64 // block cache size in bytes; 0: 192 MiB, and more for a state above 2.6 GiB
+	Cache   int64        // block cache size in bytes; 0: 192 MiB, and more for a state above 2.6 GiB
+	Keys    *atrest.Keys // encrypt the databases and checkpoints; nil: plain. Archives are always plain.
 
 	// Fatal is called when a failed commit or sync leaves the disk in an unknown state. It must not return. If it does, the calling
 	// goroutine exits. The default panics.
@@ -44,10 +47,16 @@ type Config struct {
 	Damaged func(error)
 }
 
+// Files describes how the databases below Dir are stored.
+func (c Config) Files() cryptfs.Database {
+	return cryptfs.Database{Disk: c.FS, Keys: c.Keys, Name: "state"}
+}
+
 // A Store is the state of one node. Commit, Adopt and Restore must be called by one goroutine at a time (Raft's state
 // machine goroutine); View, Checkpoint and Sync may be called by any.
 type Store struct {
-	cfg Config
+	cfg   Config // its FS encrypts
+	files cryptfs.Database
 
 	mu     sync.Mutex
 	db     *handle // the current database
@@ -67,7 +76,7 @@ type Store struct {
 }
 
 // Open opens the database that CURRENT names or creates an empty one. It removes leftovers of a crash. Corruption is a
-// disk.DamagedError.
+// disk.DamagedError. Keys that do not fit satisfy cryptfs.IsMismatch and change nothing.
 func Open(cfg Config) (*Store, error) {
 	if cfg.FS == nil {
 		cfg.FS = Disk
@@ -75,7 +84,9 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.Fatal == nil {
 		cfg.Fatal = func(err error) { panic(err) }
 	}
-	s := &Store{cfg: cfg}
+	files := cfg.Files()
+	cfg.FS = files.FS()
+	s := &Store{cfg: cfg, files: files}
 	s.watched, s.unwatch = vfs.WithDiskHealthChecks(cfg.FS, slowDisk, nil, s.diskSlow)
 	if err := s.load(); err != nil {
 		s.unwatch.Close()
@@ -99,6 +110,9 @@ func (s *Store) load() error {
 		if err := s.create(); err != nil {
 			return fmt.Errorf("creating the state in %s: %w", cfg.Dir, err)
 		}
+	}
+	if err := s.files.Check(s.path(number)); err != nil {
+		return err
 	}
 	db, err := openDB(s, number, !fresh)
 	if err != nil {
@@ -196,6 +210,9 @@ func (s *Store) Sync() error {
 		}
 	}
 }
+
+// Keys returns Config.Keys.
+func (s *Store) Keys() *atrest.Keys { return s.cfg.Keys }
 
 // Durable returns the last entry known to be on disk. The Raft log must not be truncated beyond it.
 func (s *Store) Durable() uint64 { return s.durable.Load() }

@@ -22,9 +22,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/hutong-project/hutong/consensus/cryptfs"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -60,6 +62,12 @@ type Config struct {
 	Logger    *slog.Logger
 	Clock     func() time.Time // nil: time.Now
 	FS        vfs.FS           // nil: the system's
+	Keys      *atrest.Keys     // encrypt the store; nil: plain
+}
+
+// Files describes how the records are stored.
+func (c Config) Files() cryptfs.Database {
+	return cryptfs.Database{Disk: c.FS, Keys: c.Keys, Name: "records"}
 }
 
 // A Keeper keeps the records of one node. Its methods are safe for concurrent use.
@@ -87,7 +95,7 @@ func Open(cfg Config) *Keeper {
 	if cfg.Clock == nil {
 		cfg.Clock = time.Now
 	}
-	return &Keeper{cfg: cfg, store: openStore(cfg.FS, cfg.Dir, cfg.Logger), metrics: newMetrics()}
+	return &Keeper{cfg: cfg, store: openStore(cfg.Files(), cfg.Dir, cfg.Logger), metrics: newMetrics()}
 }
 
 func (k *Keeper) now() trust.Time { return trust.TimeOf(k.cfg.Clock()) }

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/hutong-project/hutong/consensus/cryptfs"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -40,6 +41,7 @@ var (
 // A store keeps records in a Pebble database of its own. It may be used concurrently.
 type store struct {
 	fs     vfs.FS
+	tables vfs.FS // fs with encryption
 	dir    string
 	db     *pebble.DB
 	log    *slog.Logger
@@ -48,13 +50,14 @@ type store struct {
 
 // openStore opens the database in dir. It moves a damaged one aside, replacing any earlier damaged copy. On other errors it returns a
 // broken store.
-func openStore(fs vfs.FS, dir string, log *slog.Logger) *store {
-	s := &store{fs: fs, dir: dir, log: log}
-	err := errors.Join(fs.MkdirAll(dir, 0o700), s.checkSpace())
+func openStore(files cryptfs.Database, dir string, log *slog.Logger) *store {
+	fs := files.Disk
+	s := &store{fs: fs, tables: files.FS(), dir: dir, log: log}
+	err := errors.Join(fs.MkdirAll(dir, 0o700), s.checkSpace(), files.Check(dir))
 	if err == nil {
 		err = s.open()
 	}
-	if err != nil && !isSystemError(err) {
+	if err != nil && !isSystemError(err) && !cryptfs.IsMismatch(err) {
 		aside := dir + damagedSuffix
 		log.Error("the record store is damaged; moving it aside and starting a new one", "aside", fs.PathBase(aside), "error", err)
 		s.broken.Store(nil)
@@ -83,7 +86,7 @@ func (s *store) open() (err error) {
 			}
 		}()
 		s.db, err = pebble.Open(s.dir, &pebble.Options{
-			FS: s.fs, CacheSize: cacheSize, FormatMajorVersion: pebble.FormatTableFormatV6, Logger: logger{s},
+			FS: s.tables, CacheSize: cacheSize, FormatMajorVersion: pebble.FormatTableFormatV6, Logger: logger{s},
 			MemTableSize: memTableSize, L0CompactionThreshold: mergeFrom, L0StopWritesThreshold: stopWritesFrom, LBaseMaxBytes: baseSize,
 			Cleaner: cleaner{},
 			EventListener: &pebble.EventListener{DataCorruption: func(info pebble.DataCorruptionInfo) {

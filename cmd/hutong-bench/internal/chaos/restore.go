@@ -103,7 +103,7 @@ func (b *savedBackup) inspect() error {
 	if err != nil {
 		return err
 	}
-	_, view, err := backup.Inspect(f, store.Disk, dir)
+	_, view, err := backup.Inspect(f, store.Disk, dir, nil)
 	if err = errors.Join(err, os.RemoveAll(dir)); err != nil {
 		return fmt.Errorf("%w: %w", ErrWrong, err)
 	}

@@ -1,0 +1,49 @@
+package repair
+
+import (
+	"errors"
+
+	"github.com/hutong-project/hutong/consensus/cryptfs"
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/raftlog"
+	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/consensus/settings"
+	"github.com/hutong-project/hutong/consensus/store"
+)
+
+// WhileStopped calls f and keeps the node from starting meanwhile. It returns ErrRunning if the node is running.
+func WhileStopped(cfg settings.Config, f func() error) error {
+	if _, err := datadir.Load(cfg.Disk(), cfg.Dir, cfg.Identity()); err != nil {
+		return err
+	}
+	lock, err := store.Lock(cfg.Disk(), cfg.Store().Dir)
+	if inUse(err) {
+		return ErrRunning
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(f(), lock.Close())
+}
+
+// EncryptLog rewrites the Raft log under the current storage key, and drops the pages with the old entries. Call it in WhileStopped.
+func EncryptLog(cfg settings.Config, fromPlain bool) error {
+	file, err := raftlog.Open(replica.LogFile(cfg.Dir))
+	if err != nil {
+		return err
+	}
+	if err = errors.Join(raftlog.Encrypted{Log: file, Keys: cfg.Storage}.Encrypt(fromPlain), file.Close()); err == nil {
+		_, err = raftlog.Compact(replica.LogFile(cfg.Dir))
+	}
+	return err
+}
+
+// VerifyLog authenticates and counts the entries of the Raft log. Call it in WhileStopped.
+func VerifyLog(cfg settings.Config) (cryptfs.Census, error) {
+	file, err := raftlog.Open(replica.LogFile(cfg.Dir))
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return raftlog.Encrypted{Log: file, Keys: cfg.Storage}.Verify()
+}
