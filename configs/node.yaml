@@ -92,6 +92,7 @@ api:
 keys:
   head: [keys/head.pem]              # shared by the cluster
   # subject: [keys/subject-1.pem]    # derive subjects from identifiers; `hutong province subject-key add` creates them
+  # storage: [keys/storage-1.pem]    # encrypt data and backups, newest first; `hutong province storage-key add` creates them
   # encryption: [keys/encryption-1.pem]   # decrypt questions and answers; `hutong province encryption-key add` creates them
   operator: keys/operator.pem        # signs for authorities that cannot; leave out to refuse such events
   # statusLists: keys/lists.pem      # signs the lists of api.statusLists, with SM2 or on P-256; default: the operator's

@@ -81,7 +81,7 @@ func (c *cluster) config(m *node) Config {
 		OperatorKey: own.OperatorKey(),
 		Permit:      func(string, string) error { return nil },
 		Logger:      slog.New(slog.DiscardHandler),
-		FS:          m.fs, Transport: m.transport, Link: link{c, m.id}, Logs: m.logs,
+		FS:          m.fs, Transport: m.transport, Link: link{c, m.id}, Logs: m.logs, Storage: storageKeys(),
 		Exit: func(int) { panic("the node ended the process") },
 	}
 	if c.edit != nil {

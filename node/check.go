@@ -33,7 +33,9 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("reading %s: %w", cfg.Keys.PassphraseFile, err)
 	}
-	if _, err := openKeys(cfg, guard); err != nil {
+	if held, err := openKeys(cfg, guard); err != nil {
+		return false, err
+	} else if err := checkStorage(cfg, held.storage); err != nil {
 		return false, err
 	}
 	if err := checkHTTPPairs(cfg, guard); err != nil {
@@ -56,6 +58,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 func readable(cfg *config.Config) error {
 	secret := append([]string{cfg.Keys.Operator, cfg.Keys.PassphraseFile, cfg.Federation.Identity, cfg.Federation.NetworkKey, cfg.API.Tokens}, cfg.Keys.Head...)
 	secret = append(secret, cfg.Keys.Subject...)
+	secret = append(secret, cfg.Keys.Storage...)
 	secret = append(secret, cfg.Keys.Encryption...)
 	var open []string
 	if t := cfg.Cluster.TLS; t != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
@@ -22,6 +23,7 @@ type keys struct {
 	encryption []*sm2sig.PrivateKey
 	subject    []*statuslog.SubjectKey
 	lists      *tokenstatus.Signer // nil: none
+	storage    *atrest.Keys        // nil: none
 }
 
 func openKeys(cfg *config.Config, guard keyfile.Guard) (held keys, err error) {
@@ -50,6 +52,9 @@ func openKeys(cfg *config.Config, guard keyfile.Guard) (held keys, err error) {
 		if held.operator, err = keyfile.LoadSM2(cfg.Keys.Operator, guard); err != nil {
 			return held, err
 		}
+	}
+	if held.storage, err = openStorageKeys(cfg, guard); err != nil {
+		return held, err
 	}
 	held.lists, err = listSigner(cfg, guard, held)
 	return held, err

@@ -88,6 +88,7 @@ func (s *startup) openKeys() (err error) {
 		return err
 	}
 	s.keys, err = openKeys(s.cfg, s.guard)
+	s.log = withPseudonyms(s.log, s.keys.storage)
 	return err
 }
 
@@ -131,8 +132,8 @@ func registryConfig(cfg *config.Config, held keys, w *witnesses, log *slog.Logge
 	c := consensus.Config{
 		Dir: cfg.DataDir, NodeID: cfg.Node, Bind: cmp.Or(cfg.Cluster.Listen, cfg.Self().Address), Advertise: cfg.Self().Address, Bootstrap: cfg.Cluster.Bootstrap,
 		Reads: cfg.Reads, Own: cfg.Code(), Pin: cfg.Pin(), Founded: cfg.Founded(), HeadKeys: held.head, OperatorKey: held.operator,
-		PublicLists: cfg.API.StatusLists,
-		Witnesses:   w, PeerClock: w.peerClock, PeerProgress: w.peerProgress, Logger: log.With("part", "consensus"),
+		PublicLists: cfg.API.StatusLists, Storage: held.storage,
+		Witnesses: w, PeerClock: w.peerClock, PeerProgress: w.peerProgress, Logger: log.With("part", "consensus"),
 		HeartbeatTimeout: heartbeat, ElectionTimeout: heartbeat,
 		DiskLimit: time.Duration(cfg.Disk.Limit), Reserve: cfg.Disk.Reserve(), Cache: int64(cfg.Disk.CacheMiB) << 20, AuditShare: cfg.Disk.AuditShare,
 		Autopilot: consensus.Autopilot{
@@ -184,6 +185,7 @@ func (s *startup) openRecords() error {
 	s.records = records.Open(records.Config{
 		Dir: dir, Own: cfg.Code(), Node: cfg.Node, Keep: time.Duration(cfg.Records.Keep), MaxBytes: cfg.Records.Bytes(),
 		SendEvery: time.Duration(cfg.Federation.Exchange), Registry: registryAdapter{s.registry}, Logger: log, Clock: s.clock, FS: store.Disk,
+		Keys: s.keys.storage,
 	})
 	return s.metrics.Register(s.records)
 }

@@ -15,10 +15,14 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-// Restore rebuilds the data directory of a stopped node from a backup. It needs no keys. It keeps the node's records of use, which are
+// Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage keys. It keeps the node's records of use, which are
 // not part of a backup.
-func Restore(cfg *config.Config, backup io.Reader, how repair.RestoreOptions, log *slog.Logger) (backup.Label, error) {
-	label, err := repair.Restore(registryConfig(cfg, keys{}, &witnesses{}, log), backup, how)
+func Restore(cfg *config.Config, file io.Reader, how repair.RestoreOptions, log *slog.Logger) (backup.Label, error) {
+	registry, err := stoppedRegistry(cfg, log)
+	if err != nil {
+		return backup.Label{}, err
+	}
+	label, err := repair.Restore(registry, file, how)
 	if err != nil {
 		return label, err
 	}
@@ -32,12 +36,19 @@ func Restore(cfg *config.Config, backup io.Reader, how repair.RestoreOptions, lo
 
 // Recover makes a cluster of one from a stopped node whose cluster permanently lost its majority: see repair.Recover.
 func Recover(ctx context.Context, cfg *config.Config, how repair.RecoverOptions, log *slog.Logger) (repair.Inspection, error) {
-	return repair.Recover(ctx, registryConfig(cfg, keys{}, &witnesses{}, log), how)
+	registry, err := stoppedRegistry(cfg, log)
+	if err != nil {
+		return repair.Inspection{}, err
+	}
+	return repair.Recover(ctx, registry, how)
 }
 
 // Resync copies the state of the other members to a stopped node over the Raft port: see repair.Resync.
 func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logger) (repair.Resynced, error) {
-	registry := registryConfig(cfg, keys{}, &witnesses{}, log)
+	registry, err := stoppedRegistry(cfg, log)
+	if err != nil {
+		return repair.Resynced{}, err
+	}
 	guard, err := guardOf(cfg)
 	if err != nil {
 		return repair.Resynced{}, err
@@ -54,5 +65,9 @@ func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logg
 
 // Inspect describes the data directory of a stopped node: see repair.Inspect.
 func Inspect(cfg *config.Config, log *slog.Logger) (repair.Inspection, error) {
-	return repair.Inspect(registryConfig(cfg, keys{}, &witnesses{}, log))
+	registry, err := stoppedRegistry(cfg, log)
+	if err != nil {
+		return repair.Inspection{}, err
+	}
+	return repair.Inspect(registry)
 }

@@ -40,7 +40,7 @@ func root() *cobra.Command {
 		}
 		return nil
 	}
-	c.AddCommand(verify(), registry(), federation(), lists(), hostile(), services(), compare(), soakCommand(), node(), soakNode())
+	c.AddCommand(verify(), registry(), snapshots(), federation(), lists(), hostile(), services(), compare(), soakCommand(), node(), soakNode())
 	return c
 }
 

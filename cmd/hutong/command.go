@@ -135,6 +135,9 @@ func withStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []st
 		if err := keydir.CheckUser(cfg.DataDir); err != nil {
 			return err
 		}
+		if err := unlockStorage(c, cfg); err != nil {
+			return err
+		}
 		return action(cfg, args)
 	})
 }

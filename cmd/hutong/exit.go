@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -66,6 +67,7 @@ func exitCode(err error) int {
 		}
 		return exitRefused
 	case errors.Is(err, backup.ErrInvalid), errors.Is(err, repair.ErrRestore), errors.Is(err, repair.ErrRecover), errors.Is(err, repair.ErrResync),
+		errors.Is(err, atrest.ErrAltered), errors.Is(err, atrest.ErrPlain),
 		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete):
 		return exitRefused
 	}

@@ -36,7 +36,7 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 func rootCommand() *cobra.Command {
 	root := group("hutong", "Verify electronic credentials of every province, and run a province's node",
 		nationalCommand(), provinceCommand(), issuerCommand(), holderCommand(), verifyCommand(), askCommand(), objectionCommand(), statusCommand(),
-		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), nodeCommand(), guestCommand(), storeCommand(), demoCommand(), versionCommand())
+		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), storageCommand(), nodeCommand(), guestCommand(), storeCommand(), demoCommand(), versionCommand())
 	root.AddCommand(doctorCommand(), verifyReleaseCommand(), selfTestCommand())
 	caFlag(root)
 	help.Install(root)

@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/sm4/atrest"
 )
 
 func snapshotCommand() *cobra.Command {
@@ -65,13 +66,24 @@ type inspectedProvince struct {
 func snapshotInspect() *cobra.Command {
 	c := command("inspect FILE", cobra.ExactArgs(1),
 		"Verify and summarize a snapshot offline; needs its size in temporary disk space")
+	file := c.Flags().String("config", "", "a node's configuration (YAML), for its storage keys")
 	return does(c, func(args []string) error {
-		out, err := inspectSnapshot(args[0])
+		keys, err := storageKeysOf(c, *file)
+		if err != nil {
+			return err
+		}
+		out, err := inspectSnapshot(args[0], keys)
+		if errors.Is(err, atrest.ErrKey) {
+			return fmt.Errorf("%w; name a configuration that has the key with --config", err)
+		}
 		if err != nil {
 			return err
 		}
 		return emit(c, out, func(w io.Writer) {
 			fmt.Fprintf(w, "%s: format %d, undamaged\n", out.File, out.FormatVersion)
+			if out.StorageKey != "" {
+				fmt.Fprintf(w, "encrypted with SM4-GCM under storage key %s, authentic\n", out.StorageKey)
+			}
 			fmt.Fprintf(w, "cluster %s of province %s, by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
 			fmt.Fprintf(w, "applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
 			var t table
@@ -85,7 +97,7 @@ func snapshotInspect() *cobra.Command {
 	})
 }
 
-func inspectSnapshot(path string) (out inspectOutput, err error) {
+func inspectSnapshot(path string, keys *atrest.Keys) (out inspectOutput, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return out, fmt.Errorf("inspecting a snapshot: %w", err)
@@ -96,7 +108,7 @@ func inspectSnapshot(path string) (out inspectOutput, err error) {
 		return out, fmt.Errorf("inspecting a snapshot: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	label, view, err := backup.Inspect(f, store.Disk, dir, nil)
+	label, view, err := backup.Inspect(f, store.Disk, dir, keys)
 	if err != nil {
 		return out, fmt.Errorf("inspecting %s: %w", path, err)
 	}
@@ -141,6 +153,7 @@ and signs nothing until it has fetched its published data from the other provinc
 	c.Flags().StringSliceVar(&members, "members", nil, "comma-separated nodes of the restored cluster, each ID=HOST:PORT, or ID to keep the address in the snapshot")
 	c.Flags().BoolVar(&how.Force, "force", false, "accept a backup of another cluster of the same province, or one that is older than the existing state")
 	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
+	c.Flags().BoolVar(&how.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
 	return withStoppedNode(c, func(cfg *config.Config, args []string) (err error) {
 		if how.Members, err = readMembers(members); err != nil {
 			return err
@@ -153,7 +166,7 @@ and signs nothing until it has fetched its published data from the other provinc
 		out := restoredOutput{File: args[0], DataDir: cfg.DataDir}
 		log := commandLog(c, slog.LevelWarn)
 		if out.Label, err = node.Restore(cfg, snapshot, how, log); err != nil {
-			return err
+			return fmt.Errorf("restoring %s: %w", args[0], err)
 		}
 		return emitf(c, out, "%s has the state of %s as of %s, at entry %d; it is recovering until it has asked the other provinces\n",
 			out.DataDir, out.Province, out.Made, out.Index)

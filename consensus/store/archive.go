@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash"
+	"hash/crc32"
 	"io"
 	"math"
 
@@ -22,6 +23,10 @@ import (
 // The applied index and term come from the database inside: an archive cannot claim an entry that it lacks.
 const magic = "HUTONGSTATE\x00\x00\x00\x00\x03"
 
+// crcMagic starts the archives of an encrypted store. They end with a CRC-32C and 28 zeros instead of the SM3, which costs twice as much
+// as the encryption. Either detects only accidents; SM4-GCM authenticates a backup, and the cluster's channel a snapshot.
+const crcMagic = "HUTONGSTATE\x00\x00\x00\x01\x03"
+
 const (
 	headerSize = len(magic) + trust.HashSize + 24
 	maxFiles   = 1 << 20
@@ -32,6 +37,23 @@ type Header struct {
 	Cluster     trust.Digest
 	Index, Term uint64 // the last applied entry in the archive
 	Size        uint64 // bytes of the whole archive
+
+	crc bool // see crcMagic
+}
+
+func (h Header) newHash() hash.Hash {
+	if h.crc {
+		return crc32.New(castagnoli)
+	}
+	return sm3.New()
+}
+
+// openArchive reads the header and returns a reader for the rest.
+func openArchive(r io.Reader) (Header, *digestReader, error) {
+	head, err := ReadHeader(r)
+	h := head.newHash()
+	h.Write(head.bytes())
+	return head, &digestReader{r, h}, err
 }
 
 // ReadHeader reads the beginning of an archive.
@@ -40,7 +62,7 @@ func ReadHeader(r io.Reader) (h Header, err error) {
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return h, fmt.Errorf("reading the header of an archive: %w", err)
 	}
-	if string(b[:len(magic)]) != magic {
+	if h.crc = string(b[:len(magic)]) == crcMagic; !h.crc && string(b[:len(magic)]) != magic {
 		return h, fmt.Errorf("reading the header of an archive: it starts with %q, want %q", b[:len(magic)], magic)
 	}
 	rest := b[len(magic):]
@@ -53,6 +75,9 @@ func ReadHeader(r io.Reader) (h Header, err error) {
 
 func (h Header) bytes() []byte {
 	b := append([]byte(magic), h.Cluster[:]...)
+	if h.crc {
+		copy(b, crcMagic)
+	}
 	b = binary.BigEndian.AppendUint64(b, h.Index)
 	b = binary.BigEndian.AppendUint64(b, h.Term)
 	return binary.BigEndian.AppendUint64(b, h.Size)
@@ -60,8 +85,7 @@ func (h Header) bytes() []byte {
 
 // Verify reads a whole archive and checks its digest without extracting it.
 func Verify(r io.Reader) (Header, error) {
-	in := &digestReader{r: bufio.NewReaderSize(r, 1<<20), h: sm3.New()}
-	head, err := ReadHeader(in)
+	head, in, err := openArchive(bufio.NewReaderSize(r, 1<<20))
 	if err != nil {
 		return head, err
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/sm3"
 )
 
 // A Checkpoint is a hard-linked copy of the database at one entry. It is not safe for concurrent use.
@@ -36,7 +35,7 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 	s.checkpoints++
 	dir := s.cfg.FS.PathJoin(s.cfg.Dir, fmt.Sprintf("checkpoint-%d", s.checkpoints))
 	s.mu.Unlock()
-	c := &Checkpoint{store: s, dir: dir, head: Header{Cluster: s.cfg.Cluster}, values: map[string][]byte{}}
+	c := &Checkpoint{store: s, dir: dir, head: Header{Cluster: s.cfg.Cluster, crc: s.cfg.Keys != nil}, values: map[string][]byte{}}
 	if err := s.cfg.FS.RemoveAll(dir); err != nil {
 		return nil, fmt.Errorf("making a checkpoint: %w", err)
 	}
@@ -102,7 +101,7 @@ func (c *Checkpoint) Remove() error { return c.store.cfg.FS.RemoveAll(c.dir) }
 
 // WriteTo writes the checkpoint as an archive.
 func (c *Checkpoint) WriteTo(w io.Writer) (int64, error) {
-	out := &digestWriter{w: bufio.NewWriterSize(w, 1<<20), h: sm3.New()}
+	out := &digestWriter{w: bufio.NewWriterSize(w, 1<<20), h: c.head.newHash()}
 	out.Write(c.head.bytes())
 	for _, name := range c.names {
 		if err := c.writeFile(out, name); err != nil {
@@ -110,7 +109,9 @@ func (c *Checkpoint) WriteTo(w io.Writer) (int64, error) {
 		}
 	}
 	out.Write([]byte{0, 0})
-	out.Write(out.h.Sum(nil))
+	var sum trust.Digest
+	out.h.Sum(sum[:0])
+	out.Write(sum[:])
 	if out.err == nil && out.n != int64(c.head.Size) {
 		out.err = fmt.Errorf("%d bytes, want %d", out.n, c.head.Size)
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/hutong-project/hutong/consensus/disk"
-	"github.com/hutong-project/hutong/trust/sm3"
 )
 
 // An Incoming extracts an archive into a new database next to the live one. Call Write, Finish and Store.Adopt in order. Before Adopt,
@@ -157,8 +156,7 @@ func checkRestored(db *pebble.DB, head Header) error {
 // unpack extracts the archive and syncs its files. It does not change CURRENT.
 func (in *Incoming) unpack(r io.Reader) error {
 	fs, dir := in.store.cfg.FS, in.store.path(in.number)
-	archive := &digestReader{r: r, h: sm3.New()}
-	head, err := ReadHeader(archive)
+	head, archive, err := openArchive(r)
 	if err != nil {
 		return err
 	}

@@ -206,6 +206,8 @@ type Keys struct {
 	Head     []string `yaml:"head"`              // head keys of the province and of those that it hosts
 	Subject  []string `yaml:"subject,omitempty"` // subject keys of the province, the present one and earlier ones
 	Operator string   `yaml:"operator"`          // operator status key; none: operator-signed events are refused
+	// Storage lists the keys of the data directory and of backups. The first encrypts, and all decrypt. Without one, the data is plain.
+	Storage []string `yaml:"storage,omitempty"`
 	// Encryption lists the keys that decrypt questions and answers: the one in the trust list, and its neighbors during a rotation.
 	Encryption []string `yaml:"encryption,omitempty"`
 	// StatusLists is the SM2 or P-256 key that signs the lists of api.statusLists. The default is Operator.
@@ -374,7 +376,7 @@ func (c *Config) Files() []*string {
 	if o := c.API.OIDC; o != nil {
 		all = append(all, &o.ClientSecretFile, &o.CA)
 	}
-	for _, keys := range [][]string{c.Keys.Head, c.Keys.Encryption, c.Keys.Subject} {
+	for _, keys := range [][]string{c.Keys.Head, c.Keys.Encryption, c.Keys.Storage, c.Keys.Subject} {
 		for i := range keys {
 			all = append(all, &keys[i])
 		}

@@ -42,6 +42,11 @@ func SetEncryptionKeys(path string, files []string) error {
 	return change(path, func(whole *ast.File) error { return set(whole, "keys", "encryption", files) })
 }
 
+// SetStorageKeys replaces keys.storage in the file at path.
+func SetStorageKeys(path string, files []string) error {
+	return change(path, func(whole *ast.File) error { return set(whole, "keys", "storage", files) })
+}
+
 // SetStatusLists sets api.statusLists to published and statusLists.allow to from in the file at path. It skips empty arguments.
 func SetStatusLists(path, published string, from []string) error {
 	return change(path, func(whole *ast.File) error {

@@ -24,6 +24,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -87,7 +88,7 @@ func (s search) inDir(t *testing.T, dir string) map[string][]string {
 			return err
 		}
 		data := must(os.ReadFile(path))
-		if filepath.Ext(path) == ".sst" {
+		if _, err := atrest.KeyOf(data); err != nil && filepath.Ext(path) == ".sst" {
 			data = append(tableEntries(t, data), data...)
 		}
 		if secrets := s.in(append([]byte(path), data...)); secrets != nil {

@@ -10,12 +10,12 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// damagedSuffix is appended to the directory name of a damaged store.
-const damagedSuffix = ".damaged"
+// DamagedSuffix is appended to the directory name of a damaged store.
+const DamagedSuffix = ".damaged"
 
 // Remove deletes the store in dir and any damaged copy. It logs errors.
 func Remove(disk vfs.FS, dir string, log *slog.Logger) {
-	for _, path := range []string{dir, dir + damagedSuffix} {
+	for _, path := range []string{dir, dir + DamagedSuffix} {
 		if _, err := disk.Stat(path); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -29,7 +29,7 @@ func Remove(disk vfs.FS, dir string, log *slog.Logger) {
 
 // expireDamaged deletes a damaged store if none of its files was modified after last.
 func (s *store) expireDamaged(last trust.Time) error {
-	aside := s.dir + damagedSuffix
+	aside := s.dir + DamagedSuffix
 	names, err := s.fs.List(aside)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -58,7 +58,7 @@ func openStore(files cryptfs.Database, dir string, log *slog.Logger) *store {
 		err = s.open()
 	}
 	if err != nil && !isSystemError(err) && !cryptfs.IsMismatch(err) {
-		aside := dir + damagedSuffix
+		aside := dir + DamagedSuffix
 		log.Error("the record store is damaged; moving it aside and starting a new one", "aside", fs.PathBase(aside), "error", err)
 		s.broken.Store(nil)
 		err = errors.Join(fs.RemoveAll(aside), fs.Rename(dir, aside), fs.MkdirAll(dir, 0o700), s.open())

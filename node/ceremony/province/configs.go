@@ -46,6 +46,7 @@ func (c *Cluster) NodeConfig(i int) config.Config {
 	}
 	cfg.Cluster.Members = c.members()
 	cfg.Keys.Encryption = c.encryptionFiles()
+	cfg.Keys.Storage = c.remaining(c.state.StorageFiles)
 	if n := c.state.Nodes[i]; n.Listen != "" {
 		cfg.Cluster.Listen = n.listenOn(n.Raft)
 	}

@@ -70,9 +70,11 @@ func (p *Province) Sealer(guard keyfile.Guard) (*ask.Sealer, error) {
 	return ask.NewSealer(p.Code, keys[0], keys[1:]...), nil
 }
 
-// encryptionFiles omits the keys that the operator has destroyed.
-func (c *Cluster) encryptionFiles() (files []string) {
-	for _, file := range c.state.EncryptionFiles {
+func (c *Cluster) encryptionFiles() []string { return c.remaining(c.state.EncryptionFiles) }
+
+// remaining omits the keys that the operator has destroyed.
+func (c *Cluster) remaining(all []string) (files []string) {
+	for _, file := range all {
 		if keydir.Exists(filepath.Join(c.dir, file)) {
 			files = append(files, file)
 		}

@@ -64,6 +64,8 @@ type State struct {
 	// SubjectFiles are the files of the subject keys, oldest first.
 	SubjectFiles []string `json:"subjectKeyFiles,omitzero"`
 	Founding     int      `json:"founding,omitzero"` // number of Nodes that bootstrap the cluster; 0: all
+	// StorageFiles are the files of the storage keys, newest first.
+	StorageFiles []string `json:"storageKeyFiles,omitzero"`
 	// EncryptionFiles are the files of the encryption keys, oldest first.
 	EncryptionFiles []string `json:"encryptionKeyFiles,omitzero"`
 	// Pin is the digest of the national list that the cluster starts from. It is part of the cluster's identity.

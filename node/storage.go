@@ -1,0 +1,136 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/cryptfs"
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/records"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/sm4/atrest"
+)
+
+// ErrNoStorageKey is returned when an operation needs keys.storage and the setting is empty.
+var ErrNoStorageKey = errors.New("keys.storage is not set: run `hutong province storage-key add`")
+
+// StorageKeys opens keys.storage. Without that setting it returns nil, and needs neither a passphrase nor a holder.
+func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
+	if len(cfg.Keys.Storage) == 0 {
+		return nil, nil
+	}
+	guard, err := guardOf(cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer guard.Close()
+	return openStorageKeys(cfg, guard)
+}
+
+func openStorageKeys(cfg *config.Config, guard keyfile.Guard) (_ *atrest.Keys, err error) {
+	all := make([]*sm2sig.PrivateKey, len(cfg.Keys.Storage))
+	for i, file := range cfg.Keys.Storage {
+		if all[i], err = keyfile.LoadSM2(file, guard); err != nil {
+			return nil, err
+		}
+	}
+	return atrest.NewKeys(all...)
+}
+
+// A StorageReport says which storage keys encrypt a data directory.
+type StorageReport struct {
+	State   cryptfs.Census `json:"state"`            // files
+	Records cryptfs.Census `json:"records"`          // files
+	RaftLog cryptfs.Census `json:"raftLog,omitzero"` // entries; nil from SurveyStorage
+	Copies  []string       `json:"copies,omitzero"`  // directories that a repair left behind; they are not examined and may be plain
+}
+
+// A database is one of a node's Pebble databases.
+type database struct {
+	cryptfs.Database
+	dir string
+}
+
+func databasesOf(cfg *config.Config, keys *atrest.Keys) (state, uses database) {
+	c := consensus.Config{Dir: cfg.DataDir, Storage: keys}.Store()
+	return database{c.Files(), c.Dir}, database{records.Config{FS: store.Disk, Keys: keys}.Files(), filepath.Join(cfg.DataDir, recordsDir)}
+}
+
+// checkStorage returns an error if keys do not fit the existing data.
+func checkStorage(cfg *config.Config, keys *atrest.Keys) error {
+	state, uses := databasesOf(cfg, keys)
+	if err := cmp.Or(state.Check(state.dir), uses.Check(uses.dir)); cryptfs.IsMismatch(err) {
+		return err
+	}
+	return nil
+}
+
+// SurveyStorage reads the headers of a node's database files. It needs no keys and authenticates nothing. The node may be running.
+func SurveyStorage(cfg *config.Config) (r StorageReport, err error) {
+	state, uses := databasesOf(cfg, nil)
+	for _, dir := range []string{
+		cfg.DataDir + datadir.BeforeRestore, cfg.DataDir + datadir.BeforeRecover, cfg.DataDir + datadir.Restoring, cfg.DataDir + datadir.Recovering,
+		uses.dir + records.DamagedSuffix,
+	} {
+		if _, err := os.Stat(dir); err == nil {
+			r.Copies = append(r.Copies, dir)
+		}
+	}
+	if r.State, err = state.Count(state.dir); err == nil {
+		r.Records, err = uses.Count(uses.dir)
+	}
+	return r, err
+}
+
+// VerifyStorage authenticates the state, the Raft log and the records of use of a node that has stopped cleanly. The error names the
+// first file that is altered, plain or under a missing key.
+func VerifyStorage(cfg *config.Config) (StorageReport, error) {
+	return verifyAfter(cfg, func(consensus.Config) error { return nil })
+}
+
+// EncryptStorage rewrites that data under the first storage key and verifies it. It accepts plain data only with fromPlain. A second
+// call finishes an interrupted one.
+func EncryptStorage(cfg *config.Config, fromPlain bool) (StorageReport, error) {
+	return verifyAfter(cfg, func(registry consensus.Config) error {
+		state, uses := databasesOf(cfg, registry.Storage)
+		if err := repair.EncryptLog(registry, fromPlain); err != nil {
+			return err
+		}
+		if err := uses.Encrypt(uses.dir, fromPlain); err != nil {
+			return err
+		}
+		return state.Encrypt(state.dir, fromPlain) // last, so that the node refuses to start while anything is plain
+	})
+}
+
+func verifyAfter(cfg *config.Config, change func(consensus.Config) error) (r StorageReport, _ error) {
+	registry, err := stoppedRegistry(cfg, slog.New(slog.DiscardHandler))
+	if registry.Storage == nil {
+		return r, cmp.Or(err, ErrNoStorageKey)
+	}
+	state, uses := databasesOf(cfg, registry.Storage)
+	err = repair.WhileStopped(registry, func() error {
+		if err := change(registry); err != nil {
+			return err
+		}
+		entries, logErr := repair.VerifyLog(registry)
+		r, err = SurveyStorage(cfg)
+		r.RaftLog = entries
+		return cmp.Or(logErr, state.Verify(state.dir), uses.Verify(uses.dir), err)
+	})
+	return r, err
+}
+
+// stoppedRegistry configures work on the files of a stopped node, which needs only the storage keys.
+func stoppedRegistry(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
+	storage, err := StorageKeys(cfg)
+	return registryConfig(cfg, keys{storage: storage}, &witnesses{}, log), err
+}
