@@ -1,0 +1,102 @@
+package node_test
+
+import (
+	"bytes"
+	"encoding/hex"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/keyholder"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// filesWith returns the contents of the files below dir that contain text, by path.
+func filesWith(dir, text string) map[string][]byte {
+	found := map[string][]byte{}
+	return trusttest.Must(found, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() {
+			if data := trusttest.Must(os.ReadFile(path)); bytes.Contains(data, []byte(text)) {
+				found[path] = data
+			}
+		}
+		return err
+	}))
+}
+
+// A cluster switches encryption on, one node at a time. An officer's name and a subject are on its disks before, and gone afterwards.
+func TestEncryptingACluster(t *testing.T) {
+	slow.Test(t)
+	const name = "欧阳示例"
+	must := func(err error) {
+		if t.Helper(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f := start(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+		{Province: home, Nodes: 3, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}, Operated: true}}},
+	}})
+	nodes, police, key := f.Nodes(), f.Provinces[home].Authorities[0], filepath.Join(t.TempDir(), "storage.pem")
+	first := nodes[0]
+	trusttest.Must(keydir.NewKey(key, keyholder.RoleStorage, nodetest.Guard))
+	o := officers{T: t, authority: police, li: officer{t, first, trusttest.Must(access.AddToken(first.Config.API.Tokens, name, police.Code))}}
+	must(f.PublishAll(t.Context()))
+	o.li.until("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
+	code, handle := police.Issue()
+	var h httpapi.History
+	o.li.want("ok", "credentials/history", httpapi.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
+	subject, records := string(h.Subject[:]), filepath.Join(first.DataDir(), "records")
+	work := func() string {
+		o.li.until("a verdict", func() bool {
+			v, err := first.Client.Verify(t.Context(), verdict.Request{Credential: code})
+			return err == nil && v.Result == verdict.Valid
+		})
+		return o.propose(o.change(o.credential(), "revoked"))
+	}
+	proposal := work()
+	must(first.Stop())
+	plain := filesWith(records, subject)
+	if len(plain) == 0 || len(filesWith(first.DataDir(), name)) < 2 {
+		t.Fatal("the search misses the subject in the plain records, or the name in the plain state and Raft log")
+	}
+	for _, n := range nodes {
+		must(n.Stop())
+		must(config.SetStorageKeys(n.ConfigFile, []string{key}))
+		trusttest.Must(node.EncryptStorage(trusttest.Must(config.Load(n.ConfigFile)), true))
+		must(n.Start())
+		work()
+	}
+	var p httpapi.Proposal
+	if o.li.want("ok", proposal, nil, &p); p.Proposer != name {
+		t.Errorf("proposer = %q, want %q", p.Proposer, name)
+	}
+	for _, n := range nodes {
+		must(n.Stop())
+		for _, secret := range []string{name, subject, police.Code} {
+			for path := range filesWith(n.DataDir(), secret) {
+				t.Errorf("%s contains %q", path, secret)
+			}
+		}
+	}
+
+	// A plain file among the records is refused, and the node discards nothing.
+	for path, data := range plain {
+		must(os.WriteFile(path, data, 0o600))
+		must(first.Start())
+		must(first.Stop())
+		if _, err := node.Check(trusttest.Must(config.Load(first.ConfigFile))); err == nil || !strings.Contains(err.Error(), path) {
+			t.Errorf("Check() = %v, want a refusal of %s", err, path)
+		}
+		must(os.Remove(path))
+	}
+}
