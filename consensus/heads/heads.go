@@ -3,6 +3,7 @@ package heads
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -45,23 +46,57 @@ type Config struct {
 
 // A Signer signs heads while its node is the leader. It is not safe for concurrent use.
 type Signer struct {
-	cfg   Config
-	paces map[trust.Province]*pace
+	cfg      Config
+	paces    map[trust.Province]*pace
+	attempts sync.WaitGroup
+	finished chan struct{}
 }
 
 // New returns a Signer for one period of leadership.
-func New(cfg Config) *Signer { return &Signer{cfg: cfg, paces: map[trust.Province]*pace{}} }
+func New(cfg Config) *Signer {
+	return &Signer{cfg: cfg, paces: map[trust.Province]*pace{}, finished: make(chan struct{}, 1)}
+}
 
 // A pace limits how often a province's head is cut.
 type pace struct {
-	last     time.Time // of the last attempt
-	spacing  time.Duration
-	obstacle string // as last logged
-	failure  string // as last logged
+	last        time.Time // of the last attempt
+	spacing     time.Duration
+	obstacle    string     // as last logged
+	failure     string     // as last logged
+	result      chan error // of the attempt in progress; nil if there is none
+	unavailable time.Time  // since when the key holder has failed every attempt; may be zero
 }
 
-// report logs a failure unless it repeats the previous one.
-func (c *pace) report(log *slog.Logger, p trust.Province, err error) {
+// Finished signals that an attempt has ended.
+func (s *Signer) Finished() <-chan struct{} { return s.finished }
+
+// Collect takes the results of the attempts that have ended. The next Cut needs a reading from after this call. Collect returns for how
+// long a key holder has been unavailable, or 0.
+func (s *Signer) Collect() (unavailable time.Duration) {
+	for code, c := range s.paces {
+		select {
+		case err := <-c.result:
+			c.finish(s.cfg.Logger, code, err)
+			if !c.unavailable.IsZero() {
+				unavailable = max(unavailable, time.Since(c.unavailable))
+			}
+		default:
+		}
+	}
+	return unavailable
+}
+
+// Wait waits for the attempts in progress.
+func (s *Signer) Wait() { s.attempts.Wait() }
+
+// finish ends an attempt. It logs a failure unless it repeats the previous one.
+func (c *pace) finish(log *slog.Logger, p trust.Province, err error) {
+	c.result = nil
+	if !errors.Is(err, sm2sig.ErrUnavailable) {
+		c.unavailable = time.Time{}
+	} else if c.unavailable.IsZero() {
+		c.unavailable = c.last
+	}
 	if err == nil {
 		c.failure = ""
 		return
@@ -72,10 +107,10 @@ func (c *pace) report(log *slog.Logger, p trust.Province, err error) {
 	}
 }
 
-// Cut cuts and signs all heads that are due, and returns how long to wait until the next one is, if nothing changes.
+// Cut starts an attempt for each head that is due, and returns how long to wait until the next one is, if nothing changes. It does not
+// wait for the attempts, so a slow key delays only its own province.
 func (s *Signer) Cut(ctx context.Context, d *reading.Reading) time.Duration {
 	wait := idle
-	var group sync.WaitGroup
 	for _, code := range d.View.Codes() {
 		p := d.View.Provinces[code]
 		if !p.Local {
@@ -86,6 +121,9 @@ func (s *Signer) Cut(ctx context.Context, d *reading.Reading) time.Duration {
 			c = &pace{spacing: minSpacing}
 			s.paces[code] = c
 		}
+		if c.result != nil {
+			continue
+		}
 		key, in := s.due(d, p, c)
 		if key == nil || in > 0 {
 			wait = min(wait, in)
@@ -93,9 +131,16 @@ func (s *Signer) Cut(ctx context.Context, d *reading.Reading) time.Duration {
 		}
 		wait = min(wait, c.spacing)
 		c.next(time.Now())
-		group.Go(func() { c.report(s.cfg.Logger, code, s.cutHead(ctx, d, p, key)) })
+		result := make(chan error, 1)
+		c.result = result
+		s.attempts.Go(func() {
+			result <- s.cutHead(ctx, code, key)
+			select {
+			case s.finished <- struct{}{}:
+			default:
+			}
+		})
 	}
-	group.Wait()
 	return wait
 }
 
@@ -174,16 +219,18 @@ func (s *Signer) pending(d *reading.Reading, p trust.Province) ([]byte, error) {
 }
 
 // cutHead commits the next payload unless one is pending, signs it and commits the signature.
-func (s *Signer) cutHead(ctx context.Context, d *reading.Reading, p *registry.Province, key *sm2sig.PrivateKey) error {
+func (s *Signer) cutHead(ctx context.Context, p trust.Province, key *sm2sig.PrivateKey) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
 	defer cancel()
-	payload, err := s.pending(d, p.Code)
+	d := s.cfg.Source.Reading()
+	payload, err := s.pending(d, p)
+	made := d.View.Applied
+	d.Close()
 	if err != nil {
 		return err
 	}
-	made := d.View.Applied
 	if payload == nil {
-		if payload, made, err = s.commitPayload(ctx, p.Code); err != nil || payload == nil {
+		if payload, made, err = s.commitPayload(ctx, p); err != nil || payload == nil {
 			return err
 		}
 	}
@@ -193,7 +240,7 @@ func (s *Signer) cutHead(ctx context.Context, d *reading.Reading, p *registry.Pr
 	if err != nil {
 		return err
 	}
-	return s.proposeSigned(ctx, p.Code, raw)
+	return s.proposeSigned(ctx, p, raw)
 }
 
 // commitPayload commits the next payload and returns it with the index of its entry.

@@ -42,7 +42,8 @@ type Config struct {
 type leader struct {
 	Config
 	log        *slog.Logger
-	clockDoubt bool // already logged
+	clockDoubt bool      // already logged
+	handedOver time.Time // last attempt
 }
 
 // Run performs the leader's duties whenever this node is elected. It returns nil when ctx is done or the node is closed, and the reason
@@ -80,6 +81,7 @@ func (l *leader) lead(ctx context.Context) error {
 		Keys: l.Settings.HeadKeys, Source: l.Source, Clock: l.Settings.Clock, Timeout: l.Settings.Timeout(), Logger: l.log,
 		Propose: l.Proposer.Commit, Compare: l.compare, Delay: l.Delay,
 	})
+	defer signer.Wait()
 	for l.Node.Leads() && ctx.Err() == nil && l.Life.Usable() == nil {
 		if err := replica.Outdated(l.Source.View()); err != nil {
 			l.log.Error("this node leads its cluster and accepts no writes", "error", err)
@@ -89,6 +91,7 @@ func (l *leader) lead(ctx context.Context) error {
 			break
 		}
 		if !l.Proposer.Ready() {
+			signer.Wait()
 			if err := l.Barrier(ctx); err != nil {
 				return fmt.Errorf("waiting for the entries of earlier leaders: %w", err)
 			}
@@ -96,10 +99,12 @@ func (l *leader) lead(ctx context.Context) error {
 			l.Recoverer.CheckPeers(ctx) // before anything is signed
 		}
 		startAutopilot()
+		l.handOver(ctx, signer.Collect())
 		changed := l.Source.Changed()
 		wait := l.step(ctx, signer)
 		select {
 		case <-changed:
+		case <-signer.Finished():
 		case <-time.After(wait):
 		case <-l.Node.Raft().LeaderCh(): // leadership may have been lost and regained
 			l.Proposer.SetReady(false)
@@ -123,6 +128,7 @@ func (l *leader) step(ctx context.Context, signer *heads.Signer) time.Duration {
 	d := l.Source.Reading()
 	defer d.Close()
 	if d.View.Recovering != nil {
+		signer.Wait()
 		return l.Recoverer.Step(ctx, d)
 	}
 	if d.View.National == nil {
@@ -139,6 +145,7 @@ func (l *leader) step(ctx context.Context, signer *heads.Signer) time.Duration {
 		if !mayReset {
 			return RetryInterval
 		}
+		signer.Wait()
 		now := l.Settings.Now()
 		_, err := l.Proposer.Commit(ctx, &state.ResetTime{Now: now})
 		l.log.Warn("the registry's time was in the future and has been reset", "was", d.View.Newest, "is", now, "error", err)

@@ -3,6 +3,7 @@ package propose
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/wire"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -187,7 +189,9 @@ func (o *Operator) appendNumbered(authority string, parts []*part, number uint64
 			batch.Events = append(batch.Events, e)
 		}
 	}
-	if c.Signed, err = batch.Sign(o.cfg.OperatorKey); err != nil {
+	if c.Signed, err = batch.Sign(o.cfg.OperatorKey); errors.Is(err, sm2sig.ErrUnavailable) {
+		return state.Reply{}, fmt.Errorf("%w: %v", state.ErrBusy, sm2sig.ErrUnavailable) // not a refusal, or flush would try each part
+	} else if err != nil {
 		return state.Refusal(err)
 	}
 	s, err := statuslog.ReadBatch(c.Signed)
