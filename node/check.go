@@ -15,23 +15,27 @@ import (
 // Check opens the files that a configuration names and starts nothing. The error lists each file that is unreadable or exposed to other
 // users. Without a passphrase, the contents of key files are not checked and decrypted is false.
 func Check(cfg *config.Config) (decrypted bool, err error) {
-	if err := errors.Join(readable(cfg), checkSignIn(cfg.API)); err != nil {
+	guard, noGuard := guardOf(cfg)
+	defer guard.Close()
+	if err := checkHeld(guard, SecretFiles(cfg)); err != nil {
+		return false, err
+	}
+	if err := errors.Join(readable(cfg), checkSignIn(cfg.API, guard)); err != nil {
 		return false, err
 	}
 	if _, err := access.OpenTokens(cfg.API.Tokens); err != nil {
 		return false, err
 	}
 	if file := cfg.Federation.NetworkKey; file != "" {
-		if _, err := keyfile.LoadFederationKey(file); err != nil {
+		if _, err := keyfile.LoadFederationKey(file, guard); err != nil {
 			return false, err
 		}
 	}
-	guard, err := guardOf(cfg)
-	if errors.Is(err, keyfile.ErrNoPassphrase) && cfg.Keys.PassphraseFile == "" {
+	if errors.Is(noGuard, keyfile.ErrNoPassphrase) && cfg.Keys.PassphraseFile == "" {
 		return false, nil
 	}
-	if err != nil {
-		return false, fmt.Errorf("reading %s: %w", cfg.Keys.PassphraseFile, err)
+	if noGuard != nil {
+		return false, fmt.Errorf("reading %s: %w", cfg.Keys.PassphraseFile, noGuard)
 	}
 	if held, err := openKeys(cfg, guard); err != nil {
 		return false, err
@@ -39,9 +43,6 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 		return false, err
 	}
 	if err := checkHTTPPairs(cfg, guard); err != nil {
-		return false, err
-	}
-	if _, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, guard); err != nil {
 		return false, err
 	}
 	if err := checkFederationTLCP(cfg, guard); err != nil {

@@ -1,11 +1,15 @@
 package node
 
 import (
+	"cmp"
 	"crypto/elliptic"
 	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/hutong-project/hutong/node/clustertls"
 	"github.com/hutong-project/hutong/node/config"
@@ -18,6 +22,7 @@ import (
 
 // keys are the private keys that a node holds.
 type keys struct {
+	identity   crypto.PrivKey
 	head       []*sm2sig.PrivateKey
 	operator   *sm2sig.PrivateKey
 	encryption []*sm2sig.PrivateKey
@@ -26,38 +31,47 @@ type keys struct {
 	storage    *atrest.Keys        // nil: none
 }
 
+// openKeys opens the files in parallel, because each derivation from a passphrase is slow on purpose.
 func openKeys(cfg *config.Config, guard keyfile.Guard) (held keys, err error) {
-	for _, file := range cfg.Keys.Head {
-		key, err := keyfile.LoadSM2(file, guard)
-		if err != nil {
-			return held, err
+	var tasks []func() error
+	held.head = loadLater(&tasks, cfg.Keys.Head, guard, keyfile.LoadSM2)
+	held.encryption = loadLater(&tasks, cfg.Keys.Encryption, guard, keyfile.LoadSM2)
+	held.subject = loadLater(&tasks, cfg.Keys.Subject, guard, keyfile.LoadSubjectKey)
+	tasks = append(tasks, func() (err error) {
+		if cfg.Keys.Operator != "" {
+			held.operator, err = keyfile.LoadSM2(cfg.Keys.Operator, guard)
 		}
-		held.head = append(held.head, key)
+		return err
+	}, func() (err error) {
+		held.identity, err = keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, guard)
+		return err
+	})
+	errs := make([]error, len(tasks))
+	var group sync.WaitGroup
+	for i, task := range tasks {
+		group.Go(func() { errs[i] = task() })
 	}
-	for _, file := range cfg.Keys.Encryption {
-		key, err := keyfile.LoadSM2(file, guard)
-		if err != nil {
-			return held, err
-		}
-		held.encryption = append(held.encryption, key)
-	}
-	for _, file := range cfg.Keys.Subject {
-		key, err := keyfile.LoadSubjectKey(file, guard)
-		if err != nil {
-			return held, err
-		}
-		held.subject = append(held.subject, key)
-	}
-	if cfg.Keys.Operator != "" {
-		if held.operator, err = keyfile.LoadSM2(cfg.Keys.Operator, guard); err != nil {
-			return held, err
-		}
+	group.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return held, err
 	}
 	if held.storage, err = openStorageKeys(cfg, guard); err != nil {
 		return held, err
 	}
 	held.lists, err = listSigner(cfg, guard, held)
 	return held, err
+}
+
+// loadLater adds a task for each file, and returns the slice that the tasks fill.
+func loadLater[K any](tasks *[]func() error, files []string, guard keyfile.Guard, load func(string, keyfile.Guard) (K, error)) []K {
+	all := make([]K, len(files))
+	for i, file := range files {
+		*tasks = append(*tasks, func() (err error) {
+			all[i], err = load(file, guard)
+			return err
+		})
+	}
+	return all
 }
 
 // listSigner returns the signer of the public status lists: keys.statusLists, or else the operator key.
@@ -111,12 +125,4 @@ func readRoots(setting, file string) (*x509.CertPool, error) {
 		return nil, fmt.Errorf("reading %s: %s contains no usable PEM certificate", setting, file)
 	}
 	return roots, nil
-}
-
-func guardOf(cfg *config.Config) (guard keyfile.Guard, err error) {
-	if cfg.Keys.Passphrase != nil {
-		return keyfile.Guard{Passphrase: cfg.Keys.Passphrase}, nil
-	}
-	guard.Passphrase, err = keyfile.Passphrase(cfg.Keys.PassphraseFile)
-	return guard, err
 }

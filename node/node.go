@@ -25,6 +25,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/knownkeys"
 	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/records"
@@ -47,6 +48,8 @@ const (
 type Node struct {
 	cfg         *config.Config
 	log         *slog.Logger
+	guard       keyfile.Guard
+	holder      *holderWatch
 	registry    *consensus.Registry
 	federation  *federation.Node
 	cluster     cluster
@@ -106,6 +109,7 @@ func (n *Node) Run(ctx context.Context) error {
 		func() error { return n.lists.Run(work, n.federation) },
 		func() error { return n.ahead.run(work) },
 		func() error { return n.known.Run(work) },
+		func() error { return n.holder.run(work) },
 		func() error { return n.objections.Run(work) },
 		func() error { return n.cluster.operations.history.Run(work) },
 		func() error { return n.cluster.operations.timePublications(work) },
@@ -172,6 +176,7 @@ func (n *Node) Run(ctx context.Context) error {
 
 // Close releases everything that Open acquired, without waiting for requests. It is idempotent.
 func (n *Node) Close() error {
+	defer n.guard.Close()
 	var errs []error
 	if n.listener != nil {
 		if err := n.listener.Close(); err != nil && !errors.Is(err, net.ErrClosed) {

@@ -73,7 +73,6 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 // A startup is a Node under construction, with the values that only the steps of OpenAt share.
 type startup struct {
 	*Node
-	guard     keyfile.Guard
 	keys      keys
 	tokens    *access.Tokens
 	gate      *access.Gate
@@ -84,9 +83,12 @@ type startup struct {
 }
 
 func (s *startup) openKeys() (err error) {
-	if s.guard, err = guardOf(s.cfg); err != nil {
+	s.holder = newHolderWatch(s.log, s.metrics)
+	if s.guard, err = observedGuard(s.cfg, s.holder.observe); err != nil {
 		return err
 	}
+	files := SecretFiles(s.cfg)
+	s.holder.probe = func() error { return checkHeld(s.guard, files) }
 	s.keys, err = openKeys(s.cfg, s.guard)
 	s.log = withPseudonyms(s.log, s.keys.storage)
 	return err
@@ -196,14 +198,12 @@ func (s *startup) openFederation() (err error) {
 		Listen: f.Listen, Own: s.cfg.Code(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects, Allow: f.Ranges(), Via: f.Gateways(),
 		Exchange: time.Duration(f.Exchange), Clock: s.clock, Logger: s.log.With("part", "federation"), Registerer: s.metrics,
 	}
-	if c.Identity, err = keyfile.LoadIdentity(f.Identity, s.cfg.Node, s.guard); err != nil {
-		return err
-	}
+	c.Identity = s.keys.identity
 	if s.federationTLCP != nil {
 		c.TLCP = s.federationTLCP
 	}
 	if f.NetworkKey != "" {
-		if c.NetworkKey, err = keyfile.LoadFederationKey(f.NetworkKey); err != nil {
+		if c.NetworkKey, err = keyfile.LoadFederationKey(f.NetworkKey, s.guard); err != nil {
 			return err
 		}
 	}
@@ -257,6 +257,7 @@ func (s *startup) openAPI() error {
 	if s.https != nil {
 		c.TLS = s.https.ServerConfig()
 	}
+	c.HolderFailing = s.holder.failing.Load
 	s.api = httpapi.New(c)
 	return nil
 }

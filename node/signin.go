@@ -27,7 +27,7 @@ func (s *startup) openSessions() error {
 	}
 	c := session.Config{Key: key, Tokens: s.tokens, Announce: s.announceSignOut, Clock: s.clock}
 	if o := s.cfg.API.OIDC; o != nil {
-		provider, err := readOIDC(o)
+		provider, err := readOIDC(o, s.guard)
 		if err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func (s *startup) openHTTPS() (err error) {
 	if t == nil {
 		return nil
 	}
-	files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Logger: s.log}
+	files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: s.guard, Logger: s.log}
 	if len(t.SelfSigned) > 0 && files.Missing() {
 		if err := apitls.Create(files, t.SelfSigned); err != nil {
 			return err
@@ -76,10 +76,10 @@ func (s *startup) openHTTPS() (err error) {
 }
 
 // readOIDC reads the files that o names. The result lacks Key and Clock.
-func readOIDC(o *config.OIDC) (c openid.Config, err error) {
+func readOIDC(o *config.OIDC, guard keyfile.Guard) (c openid.Config, err error) {
 	c = openid.Config{Issuer: o.Issuer, ClientID: o.ClientID, RedirectURL: o.RedirectURL, Scopes: o.Scopes, NameClaim: o.NameClaim, GroupsClaim: o.GroupsClaim}
 	if o.ClientSecretFile != "" {
-		secret, err := keyfile.Read(o.ClientSecretFile)
+		secret, err := keyfile.LoadSecret(o.ClientSecretFile, guard)
 		if err != nil {
 			return c, err
 		}
@@ -90,13 +90,13 @@ func readOIDC(o *config.OIDC) (c openid.Config, err error) {
 }
 
 // checkSignIn reads the files of api.oidc and api.tls, and creates none.
-func checkSignIn(api config.API) error {
+func checkSignIn(api config.API, guard keyfile.Guard) error {
 	var oidcErr, tlsErr error
 	if api.OIDC != nil {
-		_, oidcErr = readOIDC(api.OIDC)
+		_, oidcErr = readOIDC(api.OIDC, guard)
 	}
 	if t := api.TLS; t != nil {
-		files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Logger: slog.New(slog.DiscardHandler)}
+		files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: guard, Logger: slog.New(slog.DiscardHandler)}
 		if len(t.SelfSigned) == 0 || !files.Missing() {
 			_, tlsErr = apitls.Open(files)
 		}

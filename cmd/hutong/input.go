@@ -14,8 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 )
@@ -30,7 +32,7 @@ const maxCredential = formats.MaxFile
 func readToken(file string) (string, error) {
 	text := os.Getenv(tokenVariable)
 	if file != "" {
-		data, err := keyfile.Read(file)
+		data, err := keyfile.LoadSecret(file, holderGuard())
 		if err != nil {
 			return "", err
 		}
@@ -80,15 +82,30 @@ func readCredential(r io.Reader) (string, error) {
 
 func passphraseFile(c *cobra.Command) string { return c.Flag("passphrase-file").Value.String() }
 
-// readGuard returns the passphrase of the keys from the file, the environment or the terminal, in that order.
+// readGuard returns the key holder, or else the passphrase of the keys from the file, the environment or the terminal, in that order.
 func readGuard(c *cobra.Command) (keyfile.Guard, error) { return askGuard(c, false) }
 
 // newGuard is readGuard for new keys. On a terminal it asks twice.
 func newGuard(c *cobra.Command) (keyfile.Guard, error) { return askGuard(c, true) }
 
 func askGuard(c *cobra.Command, twice bool) (guard keyfile.Guard, err error) {
-	guard.Passphrase, err = askPassphrase(c, twice)
+	if guard = holderGuard(); guard.Holder == nil {
+		guard.Passphrase, err = askPassphrase(c, twice)
+		return guard, err
+	}
+	// Some files may not be held yet.
+	if guard.Passphrase, err = keyfile.Passphrase(passphraseFile(c)); errors.Is(err, keyfile.ErrNoPassphrase) {
+		err = nil
+	}
 	return guard, err
+}
+
+// holderGuard returns the guard of --key-holder, or the zero Guard.
+func holderGuard() (guard keyfile.Guard) {
+	if socket := os.Getenv(keyfile.HolderVariable); socket != "" {
+		guard.Holder = keyholder.New(keyholder.Config{Socket: socket})
+	}
+	return guard
 }
 
 func askPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
@@ -121,9 +138,9 @@ func askPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
 	return typed, nil
 }
 
-// nodeGuard reads the passphrase of a node's keys into cfg, unless the node is to read it from keys.passphraseFile.
+// nodeGuard reads the passphrase of a node's keys into cfg, unless the node has keys.passphraseFile or a key holder.
 func nodeGuard(c *cobra.Command, cfg *config.Config) (err error) {
-	if cfg.Keys.PassphraseFile == "" || passphraseFile(c) != "" {
+	if cfg.Keys.PassphraseFile == "" && node.HolderSocket(cfg) == "" || passphraseFile(c) != "" {
 		cfg.Keys.Passphrase, err = askPassphrase(c, false)
 	}
 	return err

@@ -24,6 +24,7 @@ type nodeCheckOutput struct {
 	Node     string         `json:"node"`
 	Province trust.Province `json:"province"`
 	Keys     bool           `json:"keysOpened"` // false: no passphrase was given
+	Warnings []string       `json:"warnings,omitzero"`
 }
 
 func nodeCommand() *cobra.Command {
@@ -56,8 +57,12 @@ stopped on a full disk. The node recreates the file once there is space.`
 			if err != nil {
 				return fmt.Errorf("checking the files that %s names: %w", file, err)
 			}
-			return emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened}, func(w io.Writer) {
+			warnings := node.SecretWarnings(cfg)
+			return emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened, warnings}, func(w io.Writer) {
 				fmt.Fprintf(w, "%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
+				for _, warning := range warnings {
+					fmt.Fprintf(w, "warning: %s\n", warning)
+				}
 				if !opened {
 					fmt.Fprintf(w, "the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n", keyfile.PassphraseVariable)
 				}

@@ -15,7 +15,7 @@ import (
 
 func provinceCommand() *cobra.Command {
 	return group("province", "For a province's operator: its nodes, its trust list, its access tokens",
-		provinceInit(), provinceNodes(), provincePack(), provinceAddNode(), provinceRemoveNode(), provinceMoveNode(), provinceRenew(), provinceRotatePeer(),
+		provinceInit(), provinceNodes(), provincePack(), provinceNodePassphrase(), provinceAddNode(), provinceRemoveNode(), provinceMoveNode(), provinceRenew(), provinceRotatePeer(),
 		group("key", "The keys that the national list names for the province",
 			provinceKeyChange("add --dir DIR --role list|head", "Generate a list key or head key and add it to the request", true),
 			provinceKeyChange("drop --dir DIR --role list|head --id KEYID", "Drop a key from the request once a newer key has signed; its file is kept", false)),

@@ -11,8 +11,11 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/packing"
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 )
+
+var errNoConfigurations = errors.New("the nodes have no configurations yet; run `hutong province nodes`")
 
 type provincePackOutput struct {
 	Written []string `json:"written"`
@@ -21,12 +24,14 @@ type provincePackOutput struct {
 func provincePack() *cobra.Command {
 	var o packing.Options
 	c := command("pack --dir DIR --out DIR", cobra.NoArgs, "Collect each node's configuration and keys for its machine, container or pod")
-	c.Long = `Writes a directory for each node with node.yaml, the files that it names, and the passphrase. Copy its content to /etc/hutong.
-The list keys and CA keys stay behind, but the same passphrase opens them: keep them off the nodes. Delete the output after use.`
+	c.Long = `Writes a directory for each node with node.yaml and the files that it names. Copy its content to /etc/hutong.
+The list keys and CA keys stay behind. No passphrase is written: the nodes need a key holder, or the output of node-passphrase.`
 	out := requiredFlag(c, "out", "directory to create")
 	c.Flags().StringSliceVar(&o.Allow, "allow", nil, "address ranges to add to api.allow")
 	c.Flags().BoolVar(&o.Container, "container", false, "listen on all addresses, with HTTP on port 8100")
 	c.Flags().StringSliceVar(&o.ClusterHosts, "cluster-host", nil, "the host of each node in the cluster's private network")
+	c.Flags().StringVar(&o.PassphraseFile, "node-passphrase-file", packing.DefaultPassphraseFile, "where a node reads its passphrase")
+	c.Flags().StringVar(&o.Holder, "node-key-holder", packing.DefaultHolder, "where a node finds its key holder, with --key-holder")
 	manifest := c.Flags().String("kubernetes", "", "check this manifest, and write secrets.json for it instead of directories")
 	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")
 	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) (err error) {
@@ -34,7 +39,7 @@ The list keys and CA keys stay behind, but the same passphrase opens them: keep 
 		var written []string
 		switch files := p.Cluster.ConfigFiles(); {
 		case len(files) == 0:
-			err = errors.New("the nodes have no configurations yet; run `hutong province nodes`")
+			err = errNoConfigurations
 		case *manifest != "":
 			written, err = packSecrets(files, o, *manifest, *out)
 		default:
@@ -46,6 +51,9 @@ The list keys and CA keys stay behind, but the same passphrase opens them: keep 
 		return emit(c, provincePackOutput{written}, func(w io.Writer) {
 			for _, path := range written {
 				fmt.Fprintf(w, "wrote %s\n", path)
+			}
+			if guard.Holder == nil {
+				fmt.Fprintf(w, "Each node needs the output of `hutong province node-passphrase` in %s.\n", o.PassphraseFile)
 			}
 		})
 	})
@@ -80,4 +88,30 @@ func packSecrets(files []string, o packing.Options, manifest, out string) (writt
 	}
 	file := filepath.Join(out, "secrets.json")
 	return []string{file}, keyfile.Write(file, secrets)
+}
+
+type nodePassphraseOutput struct {
+	Passphrase string `json:"passphrase"`
+}
+
+func provinceNodePassphrase() *cobra.Command {
+	c := command("node-passphrase --dir DIR", cobra.NoArgs, "Print the passphrase of the packed keys, which does not open the key directory")
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
+		files := p.Cluster.ConfigFiles()
+		if len(files) == 0 {
+			return errNoConfigurations
+		}
+		if guard.Holder != nil {
+			return errors.New("nodes with a key holder need no passphrase")
+		}
+		cfg, err := config.Load(files[0])
+		if err != nil {
+			return err
+		}
+		passphrase, err := packing.NodePassphrase(cfg, guard.Passphrase)
+		if err != nil {
+			return err
+		}
+		return emit(c, nodePassphraseOutput{passphrase}, func(io.Writer) { fmt.Fprintln(c.OutOrStdout(), passphrase) })
+	})
 }

@@ -44,6 +44,8 @@ func rootCommand() *cobra.Command {
 	flags := root.PersistentFlags()
 	output := flags.StringP("output", "o", "table", "table or json (one object on standard output)")
 	flags.String("passphrase-file", "", "file with the passphrase of the keys (default: $"+keyfile.PassphraseVariable+", or a prompt)")
+	flags.Func("key-holder", "the `socket` of a key holder that makes and uses the keys (default: $"+keyfile.HolderVariable+")",
+		func(socket string) error { return os.Setenv(keyfile.HolderVariable, socket) })
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		client.SetGuard(func() (keyfile.Guard, error) { return readGuard(c) })
 		if *output != "table" && *output != "json" {

@@ -23,20 +23,22 @@ const reloadEvery = time.Second
 // Config names the files.
 type Config struct {
 	Certificate string // PEM: the leaf, then its intermediates
-	Key         string // PEM, not encrypted; only its owner may read it
+	Key         string // PEM in a keyfile.Secret
+	Guard       keyfile.Guard
 	Logger      *slog.Logger
 }
 
 // Files holds the latest usable pair of certificate and key. It is safe for concurrent use.
 type Files struct {
 	cfg     Config
+	key     *keyfile.Secret
 	pair    atomic.Pointer[tls.Certificate]
 	checked atomic.Pointer[time.Time]
 }
 
 // Open reads the files. It accepts an expired certificate, so that the node still starts and votes in its cluster.
 func Open(cfg Config) (*Files, error) {
-	f := &Files{cfg: cfg}
+	f := &Files{cfg: cfg, key: keyfile.NewSecret(cfg.Key, cfg.Guard)}
 	f.checked.Store(new(time.Now()))
 	if err := f.reload(); err != nil {
 		return nil, err
@@ -77,7 +79,7 @@ func (f *Files) reload() error {
 	if err != nil {
 		return err
 	}
-	key, err := keyfile.Read(f.cfg.Key)
+	key, err := f.key.Load()
 	if err != nil {
 		return err
 	}

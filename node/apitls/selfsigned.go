@@ -39,11 +39,14 @@ func Create(cfg Config, hosts []string) error {
 	if err != nil {
 		return fmt.Errorf("creating a self-signed certificate: %w", err)
 	}
-	if err := keyfile.Write(cfg.Key, key); err != nil {
+	if err := keyfile.SaveSecret(cfg.Key, key, cfg.Guard); err != nil {
 		return err
 	}
 	err = atomicfile.Replace(cfg.Certificate, certificate, func(path string) error {
-		_, err := tls.LoadX509KeyPair(path, cfg.Key)
+		written, err := os.ReadFile(path)
+		if err == nil {
+			_, err = tls.X509KeyPair(written, key)
+		}
 		return err
 	})
 	if err != nil {

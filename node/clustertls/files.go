@@ -4,6 +4,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 const maxBytes = 64 << 10
@@ -37,7 +39,8 @@ type Files struct {
 	cfg Config
 
 	mu          sync.Mutex
-	seen        []stamp // versions of the files at the last check
+	seen        []stamp   // versions of the files at the last check
+	retry       time.Time // when to read unchanged files again, because the key holder was unavailable
 	certificate *tls.Certificate
 	authorities []*x509.Certificate
 	roots       *x509.CertPool
@@ -130,7 +133,7 @@ func (f *Files) deadline(kind expiry.Kind, c *x509.Certificate, name, remedy str
 // refresh reloads the files once per change. The caller holds mu.
 func (f *Files) refresh() {
 	seen, err := f.stamps()
-	if err == nil && slices.Equal(seen, f.seen) {
+	if err == nil && slices.Equal(seen, f.seen) && (f.retry.IsZero() || time.Now().Before(f.retry)) {
 		return
 	}
 	if err == nil {
@@ -143,7 +146,10 @@ func (f *Files) refresh() {
 	} else {
 		f.cfg.Logger.Info("the certificate of the cluster was renewed", "until", f.certificate.Leaf.NotAfter)
 	}
-	f.seen = seen
+	f.seen, f.retry = seen, time.Time{}
+	if errors.Is(err, sm2sig.ErrUnavailable) {
+		f.retry = time.Now().Add(time.Minute)
+	}
 }
 
 // stamps returns the versions of the files, or nil and an error if one is missing.

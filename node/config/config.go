@@ -213,6 +213,8 @@ type Keys struct {
 	// StatusLists is the SM2 or P-256 key that signs the lists of api.statusLists. The default is Operator.
 	StatusLists    string `yaml:"statusLists,omitempty"`
 	PassphraseFile string `yaml:"passphraseFile"` // else the environment's HUTONG_PASSPHRASE
+	// Holder is the socket of the key holder. The default is the environment's HUTONG_KEY_HOLDER.
+	Holder string `yaml:"holder,omitempty"`
 	// Passphrase is set by a command that has already read or prompted for it. It is never part of the file.
 	Passphrase []byte `yaml:"-" json:"-"`
 }
@@ -348,8 +350,8 @@ func (c *Config) fill() {
 func setDefault[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }
 
 func (c *Config) resolve(dir string) {
-	for _, p := range append(c.Files(), &c.DataDir) {
-		if !filepath.IsAbs(*p) {
+	for _, p := range append(c.Files(), &c.DataDir, &c.Keys.Holder) {
+		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Join(dir, *p)
 		}
 	}

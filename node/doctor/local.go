@@ -15,7 +15,10 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 )
+
+var startHolder = advice{administrator, "Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running."}
 
 // configuration checks the configuration and the files that it names. It returns nil if the configuration is invalid.
 func (r *Report) configuration(o Options) *config.Config {
@@ -30,13 +33,18 @@ func (r *Report) configuration(o Options) *config.Config {
 			advice{operator, "Run `runuser -u hutong -- hutong doctor`."})
 	}
 	cfg.Keys.PassphraseFile = cmp.Or(o.PassphraseFile, cfg.Keys.PassphraseFile)
-	if decrypted, err := node.Check(cfg); err != nil {
+	if decrypted, err := node.Check(cfg); errors.Is(err, sm2sig.ErrUnavailable) {
+		r.add(Problem, "key-holder", err.Error(), startHolder)
+	} else if err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			r.add(Problem, "files", line, advice{operator, "Check the passphrase, or copy the file again from the province's key directory. Keys need the node's user as owner and mode 0600. Do not restart a running node before that."})
 		}
 	} else if !decrypted {
 		r.add(Warning, "passphrase", "there is no passphrase, so the keys were not opened",
 			advice{operator, "Set keys.passphraseFile, so that the node can restart unattended."})
+	}
+	for _, warning := range node.SecretWarnings(cfg) {
+		r.add(Warning, "secrets", warning, advice{operator, "Follow docs/secrets.md, and pack the node's files again."})
 	}
 	if _, err := datadir.ReadIdentity(store.Disk, cfg.DataDir); errors.Is(err, state.ErrNewer) {
 		r.add(Problem, "release", err.Error(),

@@ -46,6 +46,7 @@ type nodeHandler struct {
 	statusLists StatusLists
 	tokens      *access.Tokens
 	prepared    func() bool
+	noHolder    func() bool
 	shrinkLimit float64 // see Config.LogShrunk
 	now         func() trust.Time
 	draining    atomic.Bool

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -100,6 +101,7 @@ var errorTable = []struct {
 	{consensus.ErrBusy, unavailable("busy", "Too much is in flight; try again")},
 	{consensus.ErrClosed, unavailable("stopping", "The node is stopping")},
 	{consensus.ErrStopped, unavailable("stopping", "The node has stopped itself")},
+	{sm2sig.ErrUnavailable, unavailable("not-ready", "The key holder is unavailable; try again")},
 	{context.Canceled, errUnknownOutcome}, // the client has disconnected
 	{context.DeadlineExceeded, errUnknownOutcome},
 	{session.ErrEnded, problem(http.StatusUnauthorized, "session-ended", "The session has ended; sign in again", "")},

@@ -124,8 +124,14 @@ func (h *nodeHandler) clockDoubt(v *registry.View) string {
 	return h.health.Health().Clock
 }
 
+// HolderWarning is among a node's warnings while its key holder fails.
+const HolderWarning = "the key holder does not work: this node cannot sign or decrypt, and must not be restarted"
+
 // warnings returns the problems that need an operator although this node's verdicts are reliable.
 func (h *nodeHandler) warnings(v *registry.View) (all []string) {
+	if h.noHolder != nil && h.noHolder() {
+		all = append(all, HolderWarning)
+	}
 	if h.tokens != nil && h.tokens.Stale() { // the error may quote the file, so only the log has it
 		all = append(all, "the token file (api.tokens) is unusable: removed tokens still work and new ones do not; the node's log has the reason")
 	}

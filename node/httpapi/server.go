@@ -78,6 +78,8 @@ type Config struct {
 
 	Sharing    *sharing.Handler    // nil disables GB/T 36906 and CertShare
 	Objections *objections.Service // nil disables objections
+
+	HolderFailing func() bool // reports that the key holder does not work; may be nil
 }
 
 // Limits of a request's size.

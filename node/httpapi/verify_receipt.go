@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/receipt"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -38,25 +37,21 @@ func (h *verifyHandler) receipt(c *call) error {
 	if err != nil {
 		return err
 	}
+	s := h.signer
+	envelope, err := receipt.New(s.province, s.node, v).Sign(&current.List, s.keys) // without a slot: a key holder may be slow
+	if errors.Is(err, receipt.ErrNoKey) {
+		return errNoReceiptKey
+	} else if err != nil {
+		return err
+	}
 	// Drawing the code costs far more than judging one, so receipts share the cores that files may use.
 	if err := h.awaitFileSlot(c.r); err != nil {
 		return err
 	}
-	signed, err := h.signer.sign(&current.List, v)
+	png, err := receipt.PNG(envelope)
 	h.files.release()
 	if err != nil {
 		return err
 	}
-	return c.writePrivateJSON(signed)
-}
-
-func (s receiptSigner) sign(l *national.List, v *verdict.Verdict) (none SignedVerdict, _ error) {
-	envelope, err := receipt.New(s.province, s.node, v).Sign(l, s.keys)
-	if errors.Is(err, receipt.ErrNoKey) {
-		return none, errNoReceiptKey
-	} else if err != nil {
-		return none, err
-	}
-	png, err := receipt.PNG(envelope)
-	return SignedVerdict{Verdict: v, Province: s.province, Node: s.node, Envelope: string(envelope), PNG: png}, err
+	return c.writePrivateJSON(SignedVerdict{Verdict: v, Province: s.province, Node: s.node, Envelope: string(envelope), PNG: png})
 }

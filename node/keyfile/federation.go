@@ -22,8 +22,8 @@ func NewFederationKey(path string) error {
 }
 
 // LoadFederationKey reads the key that all nodes of a federation share.
-func LoadFederationKey(path string) (*[FederationKeySize]byte, error) {
-	data, err := Read(path)
+func LoadFederationKey(path string, guard Guard) (*[FederationKeySize]byte, error) {
+	data, err := LoadSecret(path, guard)
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ func TestFederationKey(t *testing.T) {
 	if err := keyfile.NewFederationKey(path); err != nil {
 		t.Fatal(err)
 	}
-	key, err := keyfile.LoadFederationKey(path)
+	key, err := keyfile.LoadFederationKey(path, keyfile.Guard{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestFederationKey(t *testing.T) {
 	if err := os.Chmod(path, 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := keyfile.LoadFederationKey(path); !errors.Is(err, keyfile.ErrExposed) {
+	if _, err := keyfile.LoadFederationKey(path, keyfile.Guard{}); !errors.Is(err, keyfile.ErrExposed) {
 		t.Errorf("LoadFederationKey() of a file that the group reads = %v, want %v", err, keyfile.ErrExposed)
 	}
 	for name, text := range map[string]string{
@@ -50,7 +50,7 @@ func TestFederationKey(t *testing.T) {
 		if err := keyfile.Write(bad, []byte(text)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := keyfile.LoadFederationKey(bad); err == nil {
+		if _, err := keyfile.LoadFederationKey(bad, keyfile.Guard{}); err == nil {
 			t.Errorf("LoadFederationKey() of %s = nil, want an error", name)
 		}
 	}

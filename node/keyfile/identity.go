@@ -7,6 +7,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/hutong-project/hutong/node/keyholder"
 )
 
 // ownerPrefix starts the line before the PEM block (RFC 7468, 5.2) that names the node of a peer key.
@@ -19,7 +21,8 @@ func NewIdentity(path, node string, guard Guard) (peer.ID, error) {
 	if err != nil {
 		return "", fmt.Errorf("generating a peer key: %w", err)
 	}
-	if err := savePKCS8(path, ownerPrefix+node+"\n", private, guard.Passphrase); err != nil {
+	data, err := guard.sealPKCS8(path, keyholder.RoleSecret, private)
+	if err := save(path, append([]byte(ownerPrefix+node+"\n"), data...), err); err != nil {
 		return "", err
 	}
 	key, err := crypto.UnmarshalEd25519PrivateKey(private)
@@ -31,12 +34,12 @@ func NewIdentity(path, node string, guard Guard) (peer.ID, error) {
 
 // LoadIdentity opens a node's libp2p key. It rejects a file that names another node; an empty node accepts any.
 func LoadIdentity(path, node string, guard Guard) (crypto.PrivKey, error) {
-	private, err := load(path, guard, func(data, passphrase []byte) (ed25519.PrivateKey, error) {
+	private, err := load(path, guard, func(data []byte) (ed25519.PrivateKey, error) {
 		line, _, _ := strings.Cut(string(data), "\n")
 		if owner, named := strings.CutPrefix(strings.TrimSpace(line), ownerPrefix); named && node != "" && owner != node {
 			return nil, fmt.Errorf("the key belongs to %.64s, but this node is %s", owner, node)
 		}
-		return decryptPKCS8[ed25519.PrivateKey]("Ed25519")(data, passphrase)
+		return openPKCS8[ed25519.PrivateKey](guard, "Ed25519", data)
 	})
 	if err != nil {
 		return nil, err

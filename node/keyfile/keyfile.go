@@ -1,5 +1,5 @@
 // Package keyfile stores private keys as encrypted PEM that OpenSSL can read: PKCS#8 with PBES2, 100,000 rounds of PBKDF2-HMAC-SHA256
-// and SM4-CBC.
+// and SM4-CBC. With a key holder, the files have the format of package keyholder instead.
 //
 // A file that other users can read is rejected. Existing files are never overwritten. Errors contain no keys or passphrases.
 package keyfile
@@ -79,7 +79,7 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 }
 
 // load reads a PEM key file and decrypts it.
-func load[K any](path string, guard Guard, decrypt func(data, passphrase []byte) (K, error)) (key K, err error) {
+func load[K any](path string, guard Guard, decrypt func(data []byte) (K, error)) (key K, err error) {
 	data, err := Read(path)
 	if err != nil {
 		return key, err
@@ -87,7 +87,10 @@ func load[K any](path string, guard Guard, decrypt func(data, passphrase []byte)
 	if !bytes.Contains(data, []byte("-----END ")) {
 		return key, fmt.Errorf("opening key file %s: it is truncated or not a key; restore it from a backup", path)
 	}
-	if key, err = decrypt(data, guard.Passphrase); err != nil {
+	if err = guard.opens(data); err == nil {
+		key, err = decrypt(data)
+	}
+	if err != nil {
 		return key, fmt.Errorf("opening key file %s: %w", path, err)
 	}
 	return key, nil
@@ -108,12 +111,17 @@ func Write(path string, data []byte) error {
 
 // LoadSM2 opens an SM2 key.
 func LoadSM2(path string, guard Guard) (*sm2sig.PrivateKey, error) {
-	return load(path, guard, sm2sig.DecryptPEM)
+	return load(path, guard, guard.openSM2)
 }
 
 // SaveSM2 stores an SM2 key in a new file.
 func SaveSM2(path string, role keyholder.Role, key *sm2sig.PrivateKey, guard Guard) error {
-	data, err := key.EncryptPEM(guard.Passphrase)
+	data, err := guard.sealSM2(path, role, key)
+	return save(path, data, err)
+}
+
+// save writes the result of an encryption.
+func save(path string, data []byte, err error) error {
 	if err != nil {
 		return fmt.Errorf("encrypting the key for %s: %w", path, err)
 	}

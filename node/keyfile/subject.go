@@ -10,6 +10,7 @@ import (
 
 	"github.com/emmansun/gmsm/pkcs"
 
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -35,11 +36,15 @@ func NewSubjectKey(path string, guard Guard) (*statuslog.SubjectKey, error) {
 
 // SaveSubjectKey stores a province's subject key in a new file.
 func SaveSubjectKey(path string, key *statuslog.SubjectKey, guard Guard) error {
-	data, err := encryptSubjectKey(key, guard.Passphrase)
-	if err != nil {
-		return fmt.Errorf("encrypting the key for %s: %w", path, err)
+	data, err := guard.sealSubjectKey(path, key)
+	return save(path, data, err)
+}
+
+func (g Guard) sealSubjectKey(path string, key *statuslog.SubjectKey) ([]byte, error) {
+	if g.Holder != nil {
+		return g.Holder.Wrap(keyholder.RoleSecret, label(path), key.Bytes())
 	}
-	return Write(path, data)
+	return encryptSubjectKey(key, g.Passphrase)
 }
 
 // encryptSubjectKey returns the file content for a key: its 32 bytes under PBES2 with SM4-GCM, which detects a wrong passphrase.
@@ -61,7 +66,18 @@ func encryptSubjectKey(key *statuslog.SubjectKey, passphrase []byte) ([]byte, er
 
 // LoadSubjectKey opens a province's subject key.
 func LoadSubjectKey(path string, guard Guard) (*statuslog.SubjectKey, error) {
-	return load(path, guard, decryptSubjectKey)
+	return load(path, guard, guard.openSubjectKey)
+}
+
+func (g Guard) openSubjectKey(data []byte) (*statuslog.SubjectKey, error) {
+	if !keyholder.IsFile(data) {
+		return decryptSubjectKey(data, g.Passphrase)
+	}
+	secret, err := g.Holder.Unwrap(data)
+	if err != nil {
+		return nil, err
+	}
+	return statuslog.ReadSubjectKey(secret)
 }
 
 func decryptSubjectKey(data, passphrase []byte) (*statuslog.SubjectKey, error) {

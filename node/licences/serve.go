@@ -71,7 +71,7 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 }
 
 func (s *Store) tokenCheck(file string) (func(string) bool, error) {
-	want, err := keyfile.Read(filepath.Join(s.dir, file))
+	want, err := keyfile.LoadSecret(filepath.Join(s.dir, file), s.guard)
 	return func(token string) bool {
 		return token != "" && subtle.ConstantTimeCompare([]byte(token), bytes.TrimSpace(want)) == 1
 	}, err

@@ -48,6 +48,7 @@ type Store struct {
 	db       *pebble.DB
 	indexKey [32]byte
 	cipher   *sm4.Cipher
+	guard    keyfile.Guard
 	sealers  []*sm2sig.PrivateKey
 	writing  sync.Mutex // keeps the three tables consistent
 }
@@ -83,7 +84,7 @@ func Open(dir string, guard keyfile.Guard, sealers ...*sm2sig.PrivateKey) (*Stor
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("checking that %s belongs to the database in %s: %w", keyFile, dir, err), s.Close())
 	}
-	s.sealers = sealers
+	s.guard, s.sealers = guard, sealers
 	return s, closer.Close()
 }
 
@@ -92,7 +93,9 @@ func (s *Store) marker() []byte { return s.key(0, "version 1") }
 
 func open(dir string, guard keyfile.Guard, o *pebble.Options) (*Store, error) {
 	secret, err := keyfile.LoadSubjectKey(filepath.Join(dir, keyFile), guard)
-	if err != nil {
+	if errors.Is(err, sm2sig.ErrUnavailable) || errors.Is(err, keyfile.ErrNoHolder) {
+		return nil, err
+	} else if err != nil {
 		return nil, keydir.Remedy(err, "hutong store init")
 	}
 	valueKey := sm3.HMAC(secret.Bytes(), []byte("hutong store values"))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
@@ -57,7 +58,7 @@ type slot struct {
 
 // An Issued is a list that is ready to serve. It is read-only.
 type Issued struct {
-	JWT, CWT func() ([]byte, error) // signed by the first call
+	JWT, CWT func() ([]byte, error) // signed by the first call that succeeds
 	Digest   trust.Digest           // covers the content and the issue time of both forms
 	MaxAge   time.Duration          // how long caches may serve it
 
@@ -150,8 +151,8 @@ func (l *Lists) issue(v *registry.View, own *registry.Province, p *page) *Issued
 	now.Packed = bytes.Clone(p.list.Packed)
 	p.changed = false
 	return l.put(p, &Issued{
-		JWT:    sync.OnceValues(func() ([]byte, error) { return now.JWT(*l.cfg.Signer) }),
-		CWT:    sync.OnceValues(func() ([]byte, error) { return now.CWT(*l.cfg.Signer) }),
+		JWT:    signOnce(func() ([]byte, error) { return now.JWT(*l.cfg.Signer) }),
+		CWT:    signOnce(func() ([]byte, error) { return now.CWT(*l.cfg.Signer) }),
 		Digest: sm3.Sum([]byte(now.Address), []byte(now.Issued.String()), now.Packed), MaxAge: ttl / 5, issued: v.Newest, until: until,
 	})
 }
@@ -161,4 +162,18 @@ func (l *Lists) put(p *page, i *Issued) *Issued {
 	defer l.mu.Unlock()
 	p.issued = i
 	return i
+}
+
+// signOnce is like sync.OnceValues, but forgets a failure, because a key holder may come back.
+func signOnce(sign func() ([]byte, error)) func() ([]byte, error) {
+	var current atomic.Pointer[func() ([]byte, error)]
+	current.Store(new(sync.OnceValues(sign)))
+	return func() ([]byte, error) {
+		attempt := current.Load()
+		signed, err := (*attempt)()
+		if err != nil {
+			current.CompareAndSwap(attempt, new(sync.OnceValues(sign)))
+		}
+		return signed, err
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -23,6 +24,7 @@ import (
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -88,26 +90,36 @@ func Open(cfg Config) (*Keeper, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening the subject keys: %w", err)
 	}
+	var group errgroup.Group
+	group.SetLimit(runtime.GOMAXPROCS(0))
 	for _, e := range entries {
 		name, isKey := strings.CutSuffix(e.Name(), extension)
-		digest, err := trust.ParseDigest(name)
-		if !isKey || err != nil {
-			continue
+		if digest, err := trust.ParseDigest(name); isKey && err == nil {
+			group.Go(func() error { return k.load(digest) })
 		}
-		key, err := keyfile.LoadSubjectKey(filepath.Join(cfg.Dir, e.Name()), cfg.Guard)
-		if err == nil && key.Digest() != digest {
-			err = errors.New("the key does not match the file name")
-		}
-		if err != nil {
-			cfg.Logger.Warn("a stored subject key cannot be read and is fetched again", "file", e.Name(), "error", err)
-			if err := k.remove(digest); err != nil {
-				return nil, fmt.Errorf("opening the subject keys: %w", err)
-			}
-			continue
-		}
-		k.held[digest] = key
+	}
+	if err := group.Wait(); err != nil {
+		return nil, fmt.Errorf("opening the subject keys: %w", err)
 	}
 	return k, nil
+}
+
+// load reads a stored key, or deletes it if the file is at fault.
+func (k *Keeper) load(digest trust.Digest) error {
+	key, err := keyfile.LoadSubjectKey(k.path(digest), k.cfg.Guard)
+	if err == nil && key.Digest() != digest {
+		err = errors.New("the key does not match the file name")
+	}
+	if errors.Is(err, sm2sig.ErrUnavailable) {
+		return err
+	} else if err != nil {
+		k.cfg.Logger.Warn("a stored subject key cannot be read and is fetched again", "file", filepath.Base(k.path(digest)), "error", err)
+		return k.remove(digest)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.held[digest] = key
+	return nil
 }
 
 // SubjectKey returns the key with the given SM3, or nil.

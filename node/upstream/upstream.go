@@ -19,7 +19,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hutong-project/hutong/node/config"
@@ -45,9 +45,9 @@ type Store struct {
 	key       *sm2sig.PrivateKey // may be nil
 	transport *http.Transport    // used directly, so that no redirect or proxy gets the token
 
-	mu     sync.Mutex
-	token  string
-	loaded time.Time
+	tokenFile *keyfile.Secret
+	token     atomic.Pointer[string]
+	loaded    atomic.Pointer[time.Time]
 }
 
 // Open reads the files that cfg names. It does not contact the store. guard opens cfg.Key.
@@ -60,7 +60,9 @@ func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 	if cfg.Dialect == "certshare" {
 		s.dialect = dialect.CertShare
 	}
-	if s.token, err = readToken(cfg.TokenFile); err != nil {
+	s.tokenFile = keyfile.NewSecret(cfg.TokenFile, guard)
+	s.loaded.Store(new(time.Time))
+	if err := s.loadToken(); err != nil {
 		return nil, fmt.Errorf("reading store.tokenFile: %w", err)
 	}
 	if cfg.Key != "" {
@@ -87,25 +89,21 @@ func (s *Store) UseTLCP(c *tlcp.Config) { tlcp.ConfigureTransport(s.transport, c
 // Close closes idle connections.
 func (s *Store) Close() { s.transport.CloseIdleConnections() }
 
-func readToken(file string) (string, error) {
-	text, err := keyfile.Read(file)
-	if text = bytes.TrimSpace(text); err == nil && len(text) == 0 {
-		err = errors.New("the file is empty")
+func (s *Store) loadToken() error {
+	text, err := s.tokenFile.Load()
+	if text = bytes.TrimSpace(text); len(text) == 0 {
+		return cmp.Or(err, errors.New("the file is empty"))
 	}
-	return string(text), err
+	s.token.Store(new(string(text)))
+	return nil
 }
 
 // currentToken reloads the file at most once a second. While it is unreadable, the previous token stays in use.
 func (s *Store) currentToken() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if time.Since(s.loaded) > time.Second {
-		s.loaded = time.Now()
-		if token, err := readToken(s.cfg.TokenFile); err == nil {
-			s.token = token
-		}
+	if last := s.loaded.Load(); time.Since(*last) > time.Second && s.loaded.CompareAndSwap(last, new(time.Now())) {
+		_ = s.loadToken()
 	}
-	return s.token
+	return *s.token.Load()
 }
 
 // The answers for failures.
@@ -146,6 +144,9 @@ func (s *Store) call(ctx context.Context, operation string, request map[string]s
 		return s.refusal(code)
 	}
 	a = decode(&r, r.Unseal(s.key, data))
+	if errors.Is(r.Err, sm2sig.ErrUnavailable) {
+		return unreachable
+	}
 	if a.Outcome = cmp.Or(a.Outcome, ask.Answered); r.Err != nil || a.Check() != nil {
 		return unusable
 	}

@@ -25,11 +25,11 @@ func NewStatusKey(dir string, guard keyfile.Guard) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := sm2sig.Generate(nil)
+	key, file, err := guard.Generate(keyholder.RoleStatus, statusKey)
 	if err != nil {
 		return nil, err
 	}
-	if err := keyfile.SaveSM2(laterStatusKey(dir, key.Public()), keyholder.RoleStatus, key, guard); err != nil {
+	if err := keyfile.Write(laterStatusKey(dir, key.Public()), file); err != nil {
 		return nil, err
 	}
 	return a.Request.save(dir, guard, credential, key)

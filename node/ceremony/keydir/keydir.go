@@ -139,11 +139,11 @@ func WriteCertificate(path string, der []byte) error {
 
 // NewKey generates an SM2 key and saves it at path, protected by guard. It fails if the file exists.
 func NewKey(path string, role keyholder.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
-	key, err := sm2sig.Generate(nil)
+	key, file, err := guard.Generate(role, path)
 	if err != nil {
 		return nil, err
 	}
-	return key, keyfile.SaveSM2(path, role, key, guard)
+	return key, keyfile.Write(path, file)
 }
 
 // UnusedName returns the first name that does not exist in dir. It formats the numbers from, from+1, … with format.

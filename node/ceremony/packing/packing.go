@@ -22,9 +22,8 @@ import (
 )
 
 const (
-	configFile     = "node.yaml"
-	passphraseFile = "passphrase"
-	volume         = "/var/lib/hutong/"
+	configFile = "node.yaml"
+	volume     = "/var/lib/hutong/"
 
 	containerAPI     = "0.0.0.0:8100" // the same for all nodes, because the pods of a StatefulSet share their probes
 	containerConsole = "0.0.0.0:8101"
@@ -38,6 +37,9 @@ type Options struct {
 	Allow        []string // added to api.allow
 	Container    bool     // listen on all addresses, with HTTP on port 8100, and drain before stopping
 	ClusterHosts []string // replace the hosts of cluster.members, in that order; may be empty
+
+	PassphraseFile string // on the node; default DefaultPassphraseFile
+	Holder         string // socket on the node; default DefaultHolder
 }
 
 // A Node is the content of one node's configuration directory.
@@ -53,16 +55,13 @@ func Pack(file string, o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := keyfile.LoadIdentity(source.Federation.Identity, source.Node, o.Guard); err != nil { // checks the passphrase
-		return nil, err
-	}
 	n := &Node{Name: nameOf(file), Files: map[string][]byte{}}
 	// Read it again without the defaults, which a later release may change.
 	if _, err := keydir.Parse(file, func(text []byte) (any, error) { return nil, yaml.Unmarshal(text, &n.Config) }); err != nil {
 		return nil, err
 	}
 	n.Config.API.Allow = slices.Concat(source.API.Allow, o.Allow)
-	if err := cmp.Or(n.collect(source, o.Guard), o.place(&n.Config)); err != nil {
+	if err := cmp.Or(n.collect(source), n.protect(source, o), o.place(&n.Config)); err != nil {
 		return nil, err
 	}
 	if n.Files[configFile], err = yaml.Marshal(n.Config); err == nil {
@@ -72,10 +71,10 @@ func Pack(file string, o Options) (*Node, error) {
 }
 
 // collect reads the files that source names, and makes n.Config name the copies.
-func (n *Node) collect(source *config.Config, guard keyfile.Guard) error {
+func (n *Node) collect(source *config.Config) error {
 	c := &n.Config
 	source.Keys.PassphraseFile, c.Keys.PassphraseFile = "", ""
-	origins := map[string]string{configFile: configFile, passphraseFile: passphraseFile}
+	origins := map[string]string{configFile: configFile}
 	paths := source.Files()
 	for i, setting := range c.Files() {
 		path, name := *paths[i], filepath.Base(*paths[i])
@@ -94,7 +93,6 @@ func (n *Node) collect(source *config.Config, guard keyfile.Guard) error {
 			return err
 		}
 	}
-	c.Keys.PassphraseFile, n.Files[passphraseFile] = passphraseFile, slices.Concat(guard.Passphrase, []byte("\n"))
 	return nil
 }
 

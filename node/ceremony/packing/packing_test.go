@@ -57,16 +57,22 @@ func TestPack(t *testing.T) {
 	}
 
 	n, dir := trusttest.Must(Pack(files[0], o)), t.TempDir()
-	const want = "access.yaml cluster-ca.pem cluster-key.pem cluster.pem head-310000.pem node.yaml operator.pem passphrase peer.pem"
+	const want = "access.yaml cluster-ca.pem cluster-key.pem cluster.pem head-310000.pem node.yaml operator.pem peer.pem"
 	if got := strings.Join(slices.Sorted(maps.Keys(n.Files)), " "); got != want {
 		t.Errorf("packed %s, want %s", got, want)
 	}
 	if err := n.Write(dir); err != nil {
 		t.Fatal(err)
 	}
+	passphrase := trusttest.Must(NodePassphrase(trusttest.Must(config.Load(files[1])), o.Guard.Passphrase))
 	os.RemoveAll(f.Clusters[0].Dir)
 	cfg := trusttest.Must(config.Load(filepath.Join(dir, configFile)))
 	cfg.DataDir = filepath.Join(dir, "data")
+	cfg.Keys.PassphraseFile, cfg.Keys.Passphrase = "", o.Guard.Passphrase
+	if _, err := node.Check(cfg); err == nil {
+		t.Error("the packed keys have the passphrase of the offline keys")
+	}
+	cfg.Keys.Passphrase = []byte(passphrase)
 	if opened, err := node.Check(cfg); !opened || err != nil {
 		t.Errorf("Check() without the key directory = %v, %v, want opened keys", opened, err)
 	}

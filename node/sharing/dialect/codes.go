@@ -121,6 +121,10 @@ func (r *Reader) Unseal(key *sm2sig.PrivateKey, v any) any {
 	}
 	sealed, hexErr := hex.DecodeString(text)
 	plain, err := key.Decrypt(sealed, sm2sig.C1C2C3)
+	if errors.Is(err, sm2sig.ErrUnavailable) {
+		r.fail(err)
+		return nil
+	}
 	if hexErr != nil || err != nil {
 		r.fail(sm2sig.ErrDecryption)
 		return nil

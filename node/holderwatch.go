@@ -1,0 +1,75 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/hutong-project/hutong/trust/sm2sig"
+)
+
+// holderProbeEvery is how often a node tests its key holder. A follower may not need it otherwise until it is elected.
+const holderProbeEvery = 5 * time.Second
+
+// A holderWatch reports whether the key holder works. A failure lasts until a whole interval and its probe pass without one.
+type holderWatch struct {
+	log      *slog.Logger
+	probe    func() error
+	calls    *prometheus.HistogramVec
+	failures atomic.Uint64
+	failing  atomic.Bool
+}
+
+func newHolderWatch(log *slog.Logger, metrics prometheus.Registerer) *holderWatch {
+	w := &holderWatch{log: log, calls: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name: "hutong_key_holder_seconds", Help: "Duration of calls to the key holder.", Buckets: prometheus.ExponentialBuckets(0.0005, 4, 7),
+	}, []string{"operation", "outcome"})}
+	metrics.MustRegister(w.calls, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "hutong_key_holder_failing", Help: "1 while the key holder is absent, too slow or answers wrongly.",
+	}, func() float64 {
+		if w.failing.Load() {
+			return 1
+		}
+		return 0
+	}))
+	return w
+}
+
+// observe counts a call. A refusal is not a failure, because a stranger can cause one with a bad ciphertext.
+func (w *holderWatch) observe(operation string, took time.Duration, err error) {
+	outcome := "ok"
+	if errors.Is(err, sm2sig.ErrUnavailable) {
+		outcome = "unavailable"
+		w.fail(err)
+	} else if err != nil {
+		outcome = "refused"
+	}
+	w.calls.WithLabelValues(operation, outcome).Observe(took.Seconds())
+}
+
+func (w *holderWatch) fail(err error) {
+	w.failures.Add(1)
+	if !w.failing.Swap(true) {
+		w.log.Error("the key holder does not work", "error", err)
+	}
+}
+
+func (w *holderWatch) run(ctx context.Context) error {
+	for {
+		before := w.failures.Load()
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(holderProbeEvery):
+		}
+		if err := w.probe(); err != nil {
+			w.fail(err)
+		} else if w.failures.Load() == before && w.failing.Swap(false) {
+			w.log.Info("the key holder works again")
+		}
+	}
+}
