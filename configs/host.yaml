@@ -22,7 +22,7 @@ api:
 
 keys:
   head: [keys/head.pem, keys/hosted/at-head.pem, keys/hosted/mo-head.pem]
-  passphraseFile: keys/passphrase
+  passphraseFile: /run/hutong/passphrase
 
 # Keep this required setting last: a truncated file is then rejected.
 nationalPin: "0000000000000000000000000000000000000000000000000000000000000000"

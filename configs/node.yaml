@@ -96,7 +96,8 @@ keys:
   # encryption: [keys/encryption-1.pem]   # decrypt questions and answers; `hutong province encryption-key add` creates them
   operator: keys/operator.pem        # signs for authorities that cannot; leave out to refuse such events
   # statusLists: keys/lists.pem      # signs the lists of api.statusLists, with SM2 or on P-256; default: the operator's
-  passphraseFile: keys/passphrase    # mode 0600; else the environment's HUTONG_PASSPHRASE
+  passphraseFile: /run/hutong/passphrase # mode 0600, never beside the keys; else the environment's HUTONG_PASSPHRASE
+  # holder: /run/hutong-keys/socket  # a key holder in place of passphraseFile (docs/secrets.md); else HUTONG_KEY_HOLDER
 
 log:
   level: info

@@ -20,7 +20,7 @@ code 0 hutong national admit --dir national shanghai/request.json
 code 0 hutong national sign --dir national --key national/keys/national-1.pem --yes
 code 0 hutong national sign --dir national --key national/keys/national-2.pem --yes
 code 0 hutong province nodes --dir shanghai --national national/national.json --ca national/certificates/310000-ca.pem
-mkdir etc var
+mkdir etc var run
 cd shanghai
 exec bash -e ../pack.sh
 cd ..
@@ -31,7 +31,7 @@ env PATH=$WORK/bin:$PATH
 stdin passphrase
 exec bash -e install.sh
 stdout 'node.yaml can be used: node 310000-1'
-! stdout 'not checked'
+! stdout 'not checked|warning'
 exec hutong node --config etc/hutong/node.yaml &node&
 code 0 hutong status --node $SH_API --wait 60s
 code 0 hutong national publish --dir national --node $SH_API
@@ -44,7 +44,7 @@ code 3 hutong node --config etc/hutong/node.yaml --check
 stderr 'node-1/cluster-key.pem: no such file'
 stderr 'chmod 600 .*keys/head.pem'
 chmod 600 etc/hutong/keys/head.pem
-rm etc/hutong/passphrase
+rm run/passphrase
 code 3 hutong node --config etc/hutong/node.yaml --check
 stderr 'passphrase: no such file'
 kill -INT node
@@ -68,7 +68,8 @@ func TestServicePage(t *testing.T) {
 	if len(blocks) != 2 {
 		t.Fatalf("%d blocks of commands in the section on systemd, want one for each machine", len(blocks))
 	}
-	here := strings.NewReplacer("/etc/hutong", "$WORK/etc/hutong", "/var/lib/hutong", "$WORK/var/hutong", `'s|`, `"s|`, `|'`, `|"`)
+	here := strings.NewReplacer("/etc/credstore", "$WORK/etc/credstore", "/run/hutong", "$WORK/run",
+		"/etc/hutong", "$WORK/etc/hutong", "/var/lib/hutong", "$WORK/var/hutong", `'s|`, `"s|`, `|'`, `|"`)
 	var script strings.Builder
 	fmt.Fprintf(&script, "%s-- pack.sh --\n%s-- install.sh --\n%s", servicePage, here.Replace(blocks[0][2]), here.Replace(blocks[1][2]))
 	file := filepath.Join(t.TempDir(), "service.txtar")
@@ -82,7 +83,9 @@ func TestServicePage(t *testing.T) {
 		if err := os.Mkdir(bin, 0o700); err != nil {
 			return err
 		}
-		for name, does := range map[string]string{"useradd": "", "chown": "", "systemctl": "", "runuser": `shift 3; exec "$@"`} {
+		for name, does := range map[string]string{
+			"systemd-creds": `umask 077; cat >"$WORK/run/passphrase"`, "useradd": "", "chown": "", "systemctl": "", "runuser": `shift 3; exec "$@"`,
+		} {
 			if err := os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+does+"\n"), 0o700); err != nil {
 				return err
 			}

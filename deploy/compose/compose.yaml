@@ -7,6 +7,7 @@
 #
 #   HUTONG_IMAGE   the image, built from deploy/Dockerfile
 #   HUTONG_FOLDER  directory with a subdirectory for each node: node.yaml and the keys that it holds
+#   HUTONG_SECRETS another directory, with the nodes' passphrase of each province
 #   HUTONG_NET     first two bytes of the networks' addresses; the configurations name the same
 #   HUTONG_USER    numeric user and group that own the files in HUTONG_FOLDER
 
@@ -27,6 +28,7 @@ services:
   shanghai-1:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/shanghai-1:/etc/hutong:ro", "shanghai-1:/var/lib/hutong"]
+    secrets: [{source: shanghai, target: /run/hutong/passphrase}]
     ports: ["127.0.0.1::8100"]
     networks:
       shanghai: {ipv4_address: "${HUTONG_NET}.31.11"}
@@ -41,6 +43,7 @@ services:
   shanghai-2:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/shanghai-2:/etc/hutong:ro", "shanghai-2:/var/lib/hutong"]
+    secrets: [{source: shanghai, target: /run/hutong/passphrase}]
     ports: ["127.0.0.1::8100"]
     networks:
       shanghai: {ipv4_address: "${HUTONG_NET}.31.12"}
@@ -55,6 +58,7 @@ services:
   shanghai-3:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/shanghai-3:/etc/hutong:ro", "shanghai-3:/var/lib/hutong"]
+    secrets: [{source: shanghai, target: /run/hutong/passphrase}]
     ports: ["127.0.0.1::8100"]
     networks:
       shanghai: {ipv4_address: "${HUTONG_NET}.31.13"}
@@ -69,6 +73,7 @@ services:
   zhejiang-1:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/zhejiang-1:/etc/hutong:ro", "zhejiang-1:/var/lib/hutong"]
+    secrets: [{source: zhejiang, target: /run/hutong/passphrase}]
     ports: ["127.0.0.1::8100"]
     networks:
       zhejiang: {ipv4_address: "${HUTONG_NET}.33.11"}
@@ -83,6 +88,7 @@ services:
   zhejiang-2:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/zhejiang-2:/etc/hutong:ro", "zhejiang-2:/var/lib/hutong"]
+    secrets: [{source: zhejiang, target: /run/hutong/passphrase}]
     ports: ["127.0.0.1::8100"]
     networks:
       zhejiang: {ipv4_address: "${HUTONG_NET}.33.12"}
@@ -97,6 +103,7 @@ services:
   zhejiang-3:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/zhejiang-3:/etc/hutong:ro", "zhejiang-3:/var/lib/hutong"]
+    secrets: [{source: zhejiang, target: /run/hutong/passphrase}]
     ports: ["127.0.0.1::8100"]
     networks:
       zhejiang: {ipv4_address: "${HUTONG_NET}.33.13"}
@@ -111,6 +118,7 @@ services:
   guangdong-1:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/guangdong-1:/etc/hutong:ro", "guangdong-1:/var/lib/hutong"]
+    secrets: [{source: guangdong, target: /run/hutong/passphrase}]
     ports: ["127.0.0.1::8100"]
     networks:
       guangdong: {ipv4_address: "${HUTONG_NET}.44.11"}
@@ -125,6 +133,7 @@ services:
   guangdong-2:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/guangdong-2:/etc/hutong:ro", "guangdong-2:/var/lib/hutong"]
+    secrets: [{source: guangdong, target: /run/hutong/passphrase}]
     ports: ["127.0.0.1::8100"]
     networks:
       guangdong: {ipv4_address: "${HUTONG_NET}.44.12"}
@@ -139,6 +148,7 @@ services:
   guangdong-3:
     <<: *node
     volumes: ["${HUTONG_FOLDER}/guangdong-3:/etc/hutong:ro", "guangdong-3:/var/lib/hutong"]
+    secrets: [{source: guangdong, target: /run/hutong/passphrase}]
     ports: ["127.0.0.1::8100"]
     networks:
       guangdong: {ipv4_address: "${HUTONG_NET}.44.13"}
@@ -173,3 +183,8 @@ volumes:
   guangdong-1:
   guangdong-2:
   guangdong-3:
+
+secrets:
+  shanghai: {file: "${HUTONG_SECRETS}/shanghai"}
+  zhejiang: {file: "${HUTONG_SECRETS}/zhejiang"}
+  guangdong: {file: "${HUTONG_SECRETS}/guangdong"}

@@ -1,5 +1,5 @@
 # One province's cluster. docs/kubernetes.md has the steps. Set the image, the disk and the addresses of the Services hutong-N, then
-# check the file and create its Secrets with `hutong province pack --kubernetes`.
+# check the file and create its Secrets with `hutong province pack --kubernetes`. The passphrase has a Secret of its own.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -72,10 +72,12 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/hutong}
+            - {name: passphrase, mountPath: /run/hutong, readOnly: true}
             - {name: hutong-0, mountPath: /etc/hutong/hutong-0, readOnly: true}
             - {name: hutong-1, mountPath: /etc/hutong/hutong-1, readOnly: true}
             - {name: hutong-2, mountPath: /etc/hutong/hutong-2, readOnly: true}
       volumes: # 288 is mode 0440
+        - {name: passphrase, secret: {secretName: hutong-passphrase, defaultMode: 288}}
         - {name: hutong-0, secret: {secretName: hutong-0, defaultMode: 288}}
         - {name: hutong-1, secret: {secretName: hutong-1, defaultMode: 288}}
         - {name: hutong-2, secret: {secretName: hutong-2, defaultMode: 288}}

@@ -15,6 +15,7 @@ import (
 	"github.com/google/jsonschema-go/jsonschema"
 
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -85,6 +86,9 @@ func TestKubernetes(t *testing.T) {
 	text := trusttest.Must(os.ReadFile("out/secrets.json"))
 	must(t, json.Unmarshal(text, &secrets))
 	must(t, json.Unmarshal(text, &raw))
+	passphrase := secret{Data: map[string][]byte{"passphrase": []byte(hutong(t, "province node-passphrase --dir shanghai"))}}
+	passphrase.Metadata.Name = "hutong-passphrase"
+	secrets.Items = append(secrets.Items, passphrase)
 	documents := strings.Split(manifest, "\n---\n")
 	var set statefulSet
 	decode(t, documents[0], &set)
@@ -119,13 +123,16 @@ func TestKubernetes(t *testing.T) {
 	t.Run("pods", func(t *testing.T) { testPods(t, set, secrets.Items, deploy+"/Dockerfile") })
 }
 
-// compareFiles allows only the cluster's addresses to differ.
+// compareFiles allows only the cluster's addresses and the encrypted keys, which are salted, to differ.
 func compareFiles(t *testing.T, s secret, dir string) {
 	files := trusttest.Must(os.ReadDir(dir))
 	if len(files) != len(s.Data) {
 		t.Errorf("%s has %d files, the Secret has %d", dir, len(files), len(s.Data))
 	}
 	comparable := func(name string, content []byte) any {
+		if p := keyfile.ProtectionOf(content); p != keyfile.InClear {
+			return p
+		}
 		if name != "node.yaml" {
 			return content
 		}

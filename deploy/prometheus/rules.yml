@@ -120,3 +120,9 @@ groups:
           ) > 0
         labels: {severity: warning}
         annotations: {summary: "An asker has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
+
+      - alert: HutongKeyHolderFailing
+        expr: hutong_key_holder_failing > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "A node's key holder does not work.", summary_zh: "节点的密钥保管进程不能工作。"}

@@ -195,3 +195,13 @@ tests:
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
             exp_annotations: {summary: "Authorities keep getting busy.", summary_zh: "发证机关的提交持续因繁忙被拒。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_key_holder_failing{job="hutong"}', values: 0x59 1x60}
+    alert_rule_test:
+      - {alertname: HutongKeyHolderFailing, eval_time: 59m}
+      - alertname: HutongKeyHolderFailing
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "A node's key holder does not work.", summary_zh: "节点的密钥保管进程不能工作。"}

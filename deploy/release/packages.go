@@ -35,6 +35,8 @@ func (b build) pack(format nfpm.Packager, units string, depends ...string) error
 	info.Contents = files.Contents{
 		{Source: b.binary, Destination: "/usr/bin/hutong"},
 		{Source: "deploy/hutong.service", Destination: units + "/hutong.service"},
+		{Source: "deploy/hutong-keys.service", Destination: units + "/hutong-keys.service"},
+		{Source: "deploy/hutong-passphrase.service", Destination: units + "/hutong-passphrase.service"},
 		{Destination: "/usr/share/hutong", Type: files.TypeDir},
 		{Source: "deploy/prometheus/rules.yml", Destination: "/usr/share/hutong/rules.yml"},
 		{Source: "deploy/grafana/hutong.json", Destination: "/usr/share/hutong/grafana.json"},

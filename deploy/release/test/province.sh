@@ -50,6 +50,7 @@ found_federation() {
     useradd --system hutong
     cp -r packed/node-1 /etc/hutong
     chown -R hutong: /etc/hutong
+    hutong province node-passphrase --dir keys | install -D -o hutong -m 400 /dev/stdin /run/hutong/passphrase
     systemctl enable --now hutong
     hutong status $zhejiang --wait 60s
     hutong national publish --dir national $zhejiang
