@@ -144,7 +144,7 @@ bounded "$here/up.sh" "$dir" >"$work/up.log" 2>&1 || { cat "$work/up.log"; die "
 grep '^issued in' "$work/up.log"
 say "up after ${SECONDS}s"
 
-HUTONG_PASSPHRASE=$(cat "$dir/passphrase")
+HUTONG_PASSPHRASE=$(cat "$dir/secrets/passphrase")
 HUTONG_TOKEN=$(cat "$dir/token")
 export HUTONG_PASSPHRASE HUTONG_TOKEN
 issue() { hutong issuer issue --dir "$dir/police" --type 11100000000013338W011; }

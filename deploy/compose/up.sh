@@ -66,6 +66,7 @@ choose_names() {
   {
     printf 'HUTONG_PROJECT=%q\nHUTONG_IMAGE=%q\n' "$project" "$project:local"
     printf 'HUTONG_FOLDER=%q\nHUTONG_NET=%q\nHUTONG_USER=%q\n' "$dir/nodes" "$net" "$user"
+    printf 'HUTONG_SECRETS=%q\n' "$dir/secrets/nodes"
   } >"$dir/compose.env"
   load
 }
@@ -102,7 +103,8 @@ image() {
 found() {
   HUTONG_PASSPHRASE=$(od -An -N16 -tx4 /dev/urandom | tr -d ' ')
   export HUTONG_PASSPHRASE
-  printf '%s\n' "$HUTONG_PASSPHRASE" >"$dir/passphrase"
+  mkdir -p "$HUTONG_SECRETS" # for a trial only: in production no passphrase shares a disk with the keys
+  printf '%s\n' "$HUTONG_PASSPHRASE" >"$dir/secrets/passphrase"
   hutong national init --dir "$dir/national" --operator 国家政务服务平台
   local name code net tens
   for province in "${provinces[@]}"; do
@@ -126,10 +128,11 @@ found() {
     # Raft uses the province's own network. HTTP also accepts this machine.
     hutong province pack --dir "$dir/$name" --out "$dir/nodes" --container --allow "$HUTONG_NET.0.1/32" \
       --cluster-host "$HUTONG_NET.$net.11,$HUTONG_NET.$net.12,$HUTONG_NET.$net.13"
+    hutong province node-passphrase --dir "$dir/$name" >"$HUTONG_SECRETS/$name"
     for i in 1 2 3; do mv "$dir/nodes/node-$i" "$dir/nodes/$name-$i"; done
   done
   if [ "$(id -u)" -eq 0 ]; then
-    chown -R "$HUTONG_USER" "$dir/nodes"
+    chown -R "$HUTONG_USER" "$dir/nodes" "$HUTONG_SECRETS"
   fi
 }
 

@@ -169,6 +169,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		node: &nodeHandler{
 			id: cfg.Node, province: cfg.Province, source: src, peers: cfg.Peers, health: cfg.Health, certificate: cfg.Certificate,
 			statusLists: cfg.StatusLists, tokens: cfg.Tokens, prepared: cfg.Prepared, shrinkLimit: cfg.LogShrunk, now: now,
+			noHolder: cfg.HolderFailing,
 		},
 		metrics: cfg.Metrics,
 	}

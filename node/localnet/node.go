@@ -44,6 +44,7 @@ type Node struct {
 	Logger *slog.Logger // required
 	Reads  int          // newest format version that the node understands, to imitate another build; 0 means this build's
 
+	input   string              // of the child
 	current atomic.Pointer[run] // nil while stopped
 }
 
@@ -125,7 +126,7 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Reads = n.Reads
+	cfg.Reads, cfg.Keys.Passphrase = n.Reads, n.Config.Keys.Passphrase
 	opened, err := node.Open(cfg, n.Logger.With("node", n.Name))
 	if err != nil {
 		return nil, err
@@ -146,7 +147,7 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 		cmd = exec.Command(n.Binary, n.Args...)
 	}
 	cmd.Env, cmd.SysProcAttr = append(os.Environ(), n.Env...), childAttributes()
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(n.input), log, log
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}

@@ -98,7 +98,7 @@ func (w *world) launch(ctx context.Context) error {
 		for i, n := range m.cluster.Nodes {
 			n.Name, n.ConfigFile, n.Config = m.State.Nodes[i].ID, files[i], m.Cluster.NodeConfig(i)
 			n.Config.Cluster.Heartbeat, n.Config.Federation.Exchange = config.Duration(heartbeat), config.Duration(exchange)
-			n.Config.Keys.PassphraseFile = w.passphraseFile
+			n.Config.Keys.Passphrase = w.guard.Passphrase // for nodes that run in this process
 			w.visit.configure(m, &n.Config)
 			if err := errors.Join(n.Configure(), n.Start()); err != nil {
 				return err

@@ -10,9 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"path/filepath"
 
-	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/sm4"
@@ -30,13 +28,10 @@ func SelfTest(ctx context.Context, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	w := &world{passphraseFile: filepath.Join(dir, "passphrase")}
+	w := new(world)
 	s := &story{world: w, report: &report{out: out}, valid: map[*member]issued{}}
 	defer func() { err = errors.Join(err, s.Close(), os.RemoveAll(dir)) }()
 	if err := s.create(dir, "", 1); err != nil {
-		return err
-	}
-	if err := keyfile.Write(s.passphraseFile, s.guard.Passphrase); err != nil {
 		return err
 	}
 	for _, n := range s.Nodes() {

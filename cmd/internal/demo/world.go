@@ -57,8 +57,6 @@ type world struct {
 	national    []byte // envelope of the national list
 	members     []*member
 	visit       visit
-
-	passphraseFile string // for nodes that run in this process
 }
 
 // A member is a province with its nodes and authorities.

@@ -31,6 +31,8 @@ var roles = []struct {
 	{"operator*.pem", "", keyholder.RoleOperator},
 	{"encryption*.pem", "", keyholder.RoleEncryption},
 	{"storage*.pem", "", keyholder.RoleStorage},
+	{"audit-*.pem", "", keyholder.RoleAudit},
+	{"config.pem", "", keyholder.RoleConfig},
 	{"credential.pem", "", keyholder.RoleCredential},
 	{"status*.pem", "credential.pem", keyholder.RoleStatus},
 	{"subject*.pem", "", keyholder.RoleSecret},

@@ -1,0 +1,162 @@
+package node_test
+
+import (
+	"context"
+	"encoding/hex"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/doctor"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/keyholder"
+	"github.com/hutong-project/hutong/node/keyholder/frame"
+	"github.com/hutong-project/hutong/node/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A faultyHolder stands between a node and its real holder.
+type faultyHolder struct {
+	*holdertest.Holder
+	fault atomic.Value // "wrong", "slow" or anything else
+}
+
+func (h *faultyHolder) listen(t *testing.T) (socket string) {
+	l := trusttest.Must(net.Listen("unix", h.Socket+"2"))
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go h.relay(conn)
+		}
+	}()
+	return l.Addr().String()
+}
+
+func (h *faultyHolder) relay(node net.Conn) {
+	defer node.Close()
+	holder, err := net.Dial("unix", h.Socket)
+	if err != nil {
+		return
+	}
+	go func() { io.Copy(holder, node); holder.Close() }()
+	for answer, err := frame.Read(holder); err == nil; answer, err = frame.Read(holder) {
+		if h.fault.Load() == "wrong" && len(answer.Data) > 0 {
+			answer.Data[0] ^= 1
+		}
+		if h.fault.Load() != "slow" { // otherwise the holder has signed, but the node gives up first
+			frame.Write(node, answer)
+		}
+	}
+}
+
+// startHeld starts a pair, moves the keys at home into holders, and restarts those nodes without a passphrase.
+func startHeld(t *testing.T, ctx context.Context, nodes int) (*pair, map[*nodetest.Node]*faultyHolder) {
+	if !slow.Enabled() {
+		t.Skip("needs HUTONG_SLOW=1")
+	}
+	t.Parallel()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	p, desk, guard := startPair(t, ctx, nodes), holdertest.Start(t), nodetest.Guard
+	guard.Holder = desk.Client
+	must(p.Close())
+	must(keydir.Import(trusttest.Must(keydir.PlanImport(p.Clusters[0].Dir, "")), guard))
+	holders := map[*nodetest.Node]*faultyHolder{}
+	for _, n := range p.Clusters[0].Nodes {
+		holders[n] = &faultyHolder{Holder: desk.Sibling(t, keyholder.NodeRoles)}
+		n.Config.Keys.PassphraseFile, n.Config.Keys.Holder = "", holders[n].listen(t)
+		log := trusttest.Must(os.Create(n.ConfigFile + ".log"))
+		t.Cleanup(func() { log.Close() })
+		n.Logger = slog.New(slog.NewTextHandler(log, nil))
+		must(n.Configure())
+	}
+	must(p.Start())
+	must(p.Await(ctx, "ready", time.Minute, (*nodetest.Node).Ready))
+	return p, holders
+}
+
+func awaitHolderWarning(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
+	t.Helper()
+	if err := nodetest.Until(ctx, "the status tells the holder's state", func() (bool, error) {
+		s, err := n.Client.Node(ctx)
+		return err == nil && slices.Contains(s.Warnings, httpapi.HolderWarning) == want, err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	response := trusttest.Must(http.Get("http://" + n.API() + "/metrics"))
+	defer response.Body.Close()
+	metric := strings.Contains(string(trusttest.Must(io.ReadAll(response.Body))), "\nhutong_key_holder_failing 1")
+	report := doctor.Examine(ctx, doctor.Options{Node: "http://" + n.API(), Now: trust.TimeOf(time.Now())})
+	found := slices.ContainsFunc(report.Findings, func(f doctor.Finding) bool { return f.Check == "key-holder" })
+	log := string(trusttest.Must(os.ReadFile(n.ConfigFile + ".log")))
+	logged := strings.LastIndex(log, "holder does not work") > strings.LastIndex(log, "holder works again")
+	if metric != want || found != want || logged != want {
+		t.Errorf("failing by the metric %v, the doctor %v, the log %v, want %v", metric, found, logged, want)
+	}
+}
+
+func TestNodeOutlivesItsKeyHolder(t *testing.T) {
+	for _, fault := range []string{"wrong", "slow", "absent"} {
+		t.Run(fault, func(t *testing.T) {
+			ctx := t.Context()
+			p, holders := startHeld(t, ctx, 1)
+			ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+			defer cancel()
+			h, claims, operated := holders[p.here], p.police.Claims(), p.hospital.Claims()
+			text := issue(t, p.police, claims)
+			if h.fault.Store(fault); fault == "absent" {
+				h.Stop()
+			}
+			awaitHolderWarning(t, ctx, p.here, true)
+			wants(t, "without a holder", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid, "")
+			trusttest.Must(p.here.Client.PushBatch(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
+			becomes(t, ctx, p.here, text, verdict.Invalid, verdict.CredentialRevoked)
+			push := func() error {
+				events := []httpapi.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}}
+				_, err := p.here.Client.PushEvents(ctx, p.hospital.Token, httpapi.Events{Authority: p.hospital.Code, Events: events})
+				return err
+			}
+			refused(t, ctx, p, []refusal{{"events", push, 503, "busy"}})
+			response := trusttest.Must(http.Post("http://"+p.here.API()+"/v1/verify/receipt", "text/plain", strings.NewReader(text)))
+			if response.Body.Close(); response.StatusCode != 503 {
+				t.Errorf("a receipt: %s, want 503", response.Status)
+			}
+
+			h.Restart()
+			h.fault.Store("")
+			becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialRevoked)
+			if err := push(); err != nil {
+				t.Errorf("PushEvents() after the holder's return = %v", err)
+			}
+			awaitHolderWarning(t, ctx, p.here, false)
+		})
+	}
+}
+
+func TestLeaderWithoutKeyHolderHandsOver(t *testing.T) {
+	p, holders := startHeld(t, t.Context(), 3)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	leader, claims := trusttest.Must(p.Clusters[0].WaitLeader(ctx)), p.police.Claims()
+	holders[leader].Stop()
+	trusttest.Must(leader.Client.PushBatch(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
+	becomes(t, ctx, p.there, issue(t, p.police, claims), verdict.Invalid, verdict.CredentialRevoked)
+	awaitHolderWarning(t, ctx, leader, true)
+}
