@@ -65,7 +65,7 @@ var harmless = map[string]string{
 // Unicode tables, the environment, the clock, map order, floating point or unstable parsers. Nodes run different builds during an
 // upgrade, and a different result would split the cluster.
 func TestApplyRestsOnStateAndCommand(t *testing.T) {
-	r := loadReach(t, "./consensus/state", "consensus/store")
+	r := loadReach(t, "./consensus/state", "consensus/store", "consensus/cryptfs", "trust/sm4/atrest") // the database and its files
 	r.start(t, "consensus/state.Load")
 	r.start(t, "(*consensus/state.Machine).Apply")
 	sorted := map[ast.Node]bool{} // what slices.Sorted is called with

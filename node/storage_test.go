@@ -3,20 +3,28 @@ package node_test
 import (
 	"bytes"
 	"encoding/hex"
+	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/consensustest/slow"
+	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder"
+	"github.com/hutong-project/hutong/node/keyholder/holdertest"
 	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -98,5 +106,41 @@ func TestEncryptingACluster(t *testing.T) {
 			t.Errorf("Check() = %v, want a refusal of %s", err, path)
 		}
 		must(os.Remove(path))
+	}
+
+	// A changed byte in the state keeps the node from starting.
+	logs := trusttest.Must(filepath.Glob(filepath.Join(first.DataDir(), "state", "*", "*.log")))
+	path := logs[len(logs)-1]
+	data := trusttest.Must(os.ReadFile(path))
+	data[len(data)/2] ^= 1
+	must(os.WriteFile(path, data, 0o600))
+	err := first.Start()
+	if stop, ok := errors.AsType[*lifecycle.StopError](err); !ok || stop.Code != lifecycle.ExitState || !strings.Contains(err.Error(), path) {
+		t.Errorf("Start() = %v, want exit code 77 for %s", err, path)
+	}
+}
+
+// Without its holder a node writes backups but does not start, and it keeps its data.
+func TestStorageOutlivesTheHolder(t *testing.T) {
+	slow.Test(t)
+	h, key := holdertest.Start(t), filepath.Join(t.TempDir(), "storage.pem")
+	trusttest.Must(keydir.NewKey(key, keyholder.RoleStorage, keyfile.Guard{Holder: h.Client}))
+	var token string
+	n := start(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Configure: func(c *config.Config) {
+		c.Keys.Holder, c.Keys.Storage = h.Socket, []string{key}
+		token = trusttest.Must(access.AddOperatorToken(c.API.Tokens, "backup"))
+	}}}}).Nodes()[0]
+	h.Stop()
+	var saved bytes.Buffer
+	trusttest.Must(n.Client.Snapshot(t.Context(), token, &saved))
+	trusttest.Must(0, n.Stop())
+	before := filesWith(n.DataDir(), "")
+	if err := n.Start(); !errors.Is(err, sm2sig.ErrUnavailable) || !maps.EqualFunc(before, filesWith(n.DataDir(), ""), bytes.Equal) {
+		t.Fatalf("Start() = %v, want ErrUnavailable and unchanged files", err)
+	}
+	h.Restart()
+	_, _, err := backup.Inspect(&saved, store.Disk, t.TempDir(), trusttest.Must(node.StorageKeys(&n.Config)))
+	if err := errors.Join(err, n.Start()); err != nil {
+		t.Fatal(err)
 	}
 }

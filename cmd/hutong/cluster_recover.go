@@ -73,8 +73,10 @@ version of hutong that they run. The command copies the state on which a majorit
 node named by --from. The node keeps its Raft log, its vote and its id.`
 	c.Flags().StringVar(&from, "from", "", "id of the node with the correct state, if no majority agrees")
 	return withStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
-		if err := nodeGuard(c, cfg); err != nil {
-			return err
+		if len(cfg.Keys.Storage) == 0 { // otherwise withStoppedNode has asked
+			if err := nodeGuard(c, cfg); err != nil {
+				return err
+			}
 		}
 		done, err := node.Resync(c.Context(), cfg, from, commandLog(c, slog.LevelError))
 		if err != nil {
