@@ -46,6 +46,7 @@ var importers = map[string][]string{
 	"github.com/chromedp":                 {"node/console"},
 	"github.com/coreos/go-oidc":           {"node/openid"},
 	"golang.org/x/oauth2":                 {"node/openid"},
+	"github.com/ebitengine/purego":        {"cmd/hutong-sdf"},
 	"github.com/twmb/franz-go":            {"cmd/hutong-kafka"},
 	"github.com/spf13/cobra":              {"cmd"},
 	"github.com/tjfoc/gmsm":               {"node/tlcp"},

@@ -41,6 +41,7 @@ func root() *cobra.Command {
 		return nil
 	}
 	c.AddCommand(verify(), registry(), snapshots(), federation(), lists(), hostile(), services(), compare(), soakCommand(), node(), soakNode())
+	c.AddCommand(keyHolder(), keyHolderServer())
 	return c
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/keyholder/keylog"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm4/atrest"
@@ -68,7 +69,7 @@ func exitCode(err error) int {
 		return exitRefused
 	case errors.Is(err, backup.ErrInvalid), errors.Is(err, repair.ErrRestore), errors.Is(err, repair.ErrRecover), errors.Is(err, repair.ErrResync),
 		errors.Is(err, atrest.ErrAltered), errors.Is(err, atrest.ErrPlain),
-		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete):
+		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete), errors.Is(err, keylog.ErrDamaged):
 		return exitRefused
 	}
 	if _, ok := trust.AsRefusal(err); ok {

@@ -114,6 +114,11 @@ func askPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
 	if missing == nil || passphraseFile(c) != "" || !ok || !term.IsTerminal(int(terminal.Fd())) {
 		return given, missing
 	}
+	return promptPassphrase(c, terminal, "Passphrase of the keys 密钥口令: ", twice, missing)
+}
+
+// promptPassphrase reads from the terminal without echo. It returns missing for an empty answer.
+func promptPassphrase(c *cobra.Command, terminal *os.File, prompt string, twice bool, missing error) ([]byte, error) {
 	ask := func(question string) ([]byte, error) {
 		fd := int(terminal.Fd())
 		before, err := term.GetState(fd)
@@ -125,7 +130,7 @@ func askPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
 		defer fmt.Fprintln(c.ErrOrStderr())
 		return interruptible(c.Context(), func() ([]byte, error) { return term.ReadPassword(fd) })
 	}
-	typed, err := ask("Passphrase of the keys 密钥口令: ")
+	typed, err := ask(prompt)
 	if err != nil || len(typed) == 0 {
 		return nil, errors.Join(missing, err)
 	}

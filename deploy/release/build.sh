@@ -32,6 +32,7 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
     tags=
     [ "$arch" != loong64 ] || tags=purego # see docs/decisions/0041-releases.md
     GOOS=linux GOARCH=$arch go build -tags="$tags" -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
+    GOOS=linux GOARCH=$arch go build -tags="$tags" -ldflags="-s -w" -o "$binary-sdf" ./cmd/hutong-sdf
     "$work/package" -version "$version" -arch "$arch" -time "$SOURCE_DATE_EPOCH" -binary "$binary"
   done
   cd "$work/out"

@@ -16,11 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/holder"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
-	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/head"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
-	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -37,15 +33,7 @@ func want(t *testing.T, what string, got, want error) {
 	}
 }
 
-// signHead signs a head whose payload depends on variant.
-func signHead(key *sm2sig.PrivateKey, province trust.Province, session, number uint64, variant int) error {
-	h := head.Head{
-		Version: 1, Province: province, Session: session, Sequence: number, Issued: trust.Time(1 + variant),
-		TrustList: head.ListRef{Number: 1, Digest: sm3.Sum()}, NationalList: head.NationalRef{Sequence: 1, Digest: sm3.Sum()},
-		Log: national.LogState{Generation: 1, Root: sm3.Sum()},
-	}
-	return errOf(h.Sign(key))
-}
+var signHead = holdertest.SignHead
 
 func TestMarks(t *testing.T) {
 	h := holdertest.Start(t)

@@ -11,7 +11,11 @@ import (
 
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/holder"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/sm3"
 )
 
 // Passphrase opens the holders of Start.
@@ -93,6 +97,17 @@ func (h *Holder) Key(role keyholder.Role) (*sm2sig.PrivateKey, []byte) {
 	key, err := h.Client.Open(file)
 	check(h.t, err)
 	return key, file
+}
+
+// SignHead signs a head whose payload depends on variant.
+func SignHead(key *sm2sig.PrivateKey, province trust.Province, session, number uint64, variant int) error {
+	h := head.Head{
+		Version: 1, Province: province, Session: session, Sequence: number, Issued: trust.Time(1 + variant),
+		TrustList: head.ListRef{Number: 1, Digest: sm3.Sum()}, NationalList: head.NationalRef{Sequence: 1, Digest: sm3.Sum()},
+		Log: national.LogState{Generation: 1, Root: sm3.Sum()},
+	}
+	_, err := h.Sign(key)
+	return err
 }
 
 func check(t testing.TB, err error) {

@@ -1,0 +1,56 @@
+//go:build linux
+
+// Command hutong-sdf loads a vendor's GM/T 0018 library and serves one session of the device to the key holder that started it.
+// It is a separate program because loading a library needs dynamic linking. Package sdf defines the requests.
+package main
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"runtime"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/hutong-project/hutong/node/keyholder/frame"
+	"github.com/hutong-project/hutong/node/keyholder/sdf"
+)
+
+// Some libraries tie a session to its thread.
+func init() { runtime.LockOSThread() }
+
+func main() {
+	short := flag.Bool("short-decrypt", false, "SDF_InternalDecrypt_ECC has no argument uiAlgID")
+	if flag.Parse(); flag.NArg() != 1 {
+		fmt.Fprintln(os.Stderr, "hutong-sdf is started by `hutong keys serve`. 本程序由 `hutong keys serve` 启动。")
+		os.Exit(3)
+	}
+	signal.Ignore(os.Interrupt, syscall.SIGTERM)     // the holder closes the pipe, so the session ends in order
+	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // a core dump would contain the PIN; these arguments cannot fail
+	requests, responses := os.NewFile(3, "requests"), os.NewFile(4, "responses")
+	first, err := frame.Read(requests)
+	if err != nil || first.Code != sdf.OpOpen {
+		os.Exit(3)
+	}
+	s, err := open(flag.Arg(0), first.Data, *short)
+	if err != nil {
+		_ = frame.Write(responses, failure(frame.Failed, err))
+		os.Exit(3)
+	}
+	defer s.close()
+	for response := success(nil); frame.Write(responses, response) == nil; {
+		request, err := frame.Read(requests)
+		if err != nil {
+			return
+		}
+		response = s.respond(request)
+	}
+}
+
+func success(data []byte) frame.Frame { return frame.Frame{Code: frame.OK, Data: data} }
+
+func failure(code frame.Code, err error) frame.Frame {
+	return frame.Frame{Code: code, Data: []byte(err.Error())}
+}

@@ -1,0 +1,169 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest/slow"
+	"github.com/hutong-project/hutong/node/keyholder"
+	"github.com/hutong-project/hutong/node/keyholder/holder"
+	"github.com/hutong-project/hutong/node/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/keyholder/sdf"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// The holder starts the test binary as hutong-sdf.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "-short-decrypt") {
+		main()
+		return
+	}
+	m.Run()
+}
+
+var (
+	pin, secret = []byte("11111111"), []byte("sixteen  bytes !")
+	unavailable = sm2sig.ErrUnavailable
+)
+
+func must[T any](v T, err error) T { return trusttest.Must(v, err) }
+
+func errOf[T any](_ T, err error) error { return err }
+
+// A rig is a holder on the device of testdata/double.c.
+type rig struct {
+	*holdertest.Holder
+	t      *testing.T
+	device string
+}
+
+func start(t *testing.T, short bool) rig {
+	if !slow.Enabled() {
+		t.Skip("needs HUTONG_SLOW=1, gcc and libssl-dev")
+	}
+	device, dir := t.TempDir(), t.TempDir()
+	t.Setenv("SDF_DOUBLE", device)
+	s := &sdf.Settings{Program: must(os.Executable()), Library: filepath.Join(device, "libdouble.so"), MasterIndex: 1, Sessions: 3, TimeoutSeconds: 5, ShortDecrypt: short}
+	gcc := exec.Command("gcc", "-shared", "-fPIC", "-o", s.Library, "testdata/double.c", "-lcrypto")
+	if short {
+		gcc.Args = append(gcc.Args, "-DSHORT_DECRYPT")
+	}
+	if out, err := gcc.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	if err := holder.CreateWith(dir, pin, s); err != nil {
+		t.Fatal(err)
+	}
+	return rig{holdertest.Serve(t, holder.Config{Dir: dir, Passphrase: pin, Indexes: []uint32{1, 2, 3}}), t, device}
+}
+
+func (r rig) want(what string, got, want error) {
+	r.t.Helper()
+	if !errors.Is(got, want) {
+		r.t.Errorf("%s = %v, want %v", what, got, want)
+	}
+}
+
+// during runs f with a fault of the double, and then waits until the device answers again.
+func (r rig) during(fault string, f func()) {
+	r.want(fault, os.WriteFile(filepath.Join(r.device, fault), nil, 0o600), nil)
+	f()
+	os.Remove(filepath.Join(r.device, fault))
+	os.Remove(filepath.Join(r.device, "out"))
+	for deadline := time.Now().Add(time.Minute); r.Client.Ping() != nil; {
+		if time.Now().After(deadline) {
+			r.t.Fatalf("the device stays absent after %s", fault)
+		}
+	}
+}
+
+func TestKeysInTheDevice(t *testing.T) {
+	for _, short := range []bool{false, true} {
+		r := start(t, short)
+		head, file := r.Key(keyholder.RoleHead)
+		encryption, _ := r.Key(keyholder.RoleEncryption)
+		wrapped := must(r.Client.Wrap(keyholder.RoleSecret, "", secret))
+		imported := must(r.Client.Open(must(r.Client.Import(keyholder.RoleHead, "", trusttest.NewKey()))))
+		r.Restart()
+		r.want("a key at the master index or a used one", errOf(r.Client.Generate(keyholder.RoleEncryption, "")), keyholder.ErrRefused)
+		r.want("a head", holdertest.SignHead(head, "310000", 1, 1, 0), nil)
+		r.want("a rival", holdertest.SignHead(head, "310000", 1, 1, 1), keyholder.ErrRefused)
+		r.want("an imported key", holdertest.SignHead(imported, "310000", 1, 2, 0), nil)
+
+		ciphertext := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2))
+		node := r.Sibling(t, keyholder.NodeRoles).Client
+		if !bytes.Equal(must(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), secret) || !bytes.Equal(must(node.Unwrap(wrapped)), secret) {
+			t.Error("the device returned another secret")
+		}
+		for _, at := range []int{100, 10} { // C2, then C1
+			ciphertext[at] ^= 1
+			r.want("a changed ciphertext", errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), sm2sig.ErrDecryption)
+		}
+		if a := must(head.DeriveKey("hutong/v1/a")); a != must(must(node.Open(file)).DeriveKey("hutong/v1/a")) || a == must(head.DeriveKey("hutong/v1/b")) {
+			t.Error("a derived key must depend on the purpose and not on the holder")
+		}
+		if got := must(r.Client.Report()).Device; got != "Hutong double 1" {
+			t.Errorf("Device = %q", got)
+		}
+	}
+}
+
+func TestFaultsOfTheDevice(t *testing.T) {
+	r := start(t, false)
+	head, file := r.Key(keyholder.RoleHead)
+	encryption, _ := r.Key(keyholder.RoleEncryption)
+	ciphertext, wrapped := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2)), must(r.Client.Wrap(keyholder.RoleSecret, "", secret))
+	for i, fault := range []string{"pull", "crash", "garble", "other", "hang"} {
+		number := uint64(i + 1)
+		r.during(fault, func() { r.want(fault, holdertest.SignHead(head, "310000", 1, number, 0), unavailable) })
+		r.want("the same number after "+fault, holdertest.SignHead(head, "310000", 1, number, 1), nil)
+	}
+	for _, fault := range []string{"pull", "other"} {
+		r.during(fault, func() {
+			r.want("Decrypt", errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), unavailable)
+			r.want("Unwrap", errOf(r.Client.Unwrap(wrapped)), unavailable)
+			r.want("Check", r.Client.Check(file), unavailable)
+		})
+		r.want("Decrypt after "+fault, errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), nil)
+	}
+
+	r.Restart()
+	r.during("new-pin", func() {
+		for range 5 {
+			r.want("a wrong PIN", r.Client.Check(file), unavailable)
+		}
+		if attempts := len(must(os.ReadFile(filepath.Join(r.device, "new-pin")))); attempts != 1 {
+			t.Errorf("the holder tried a wrong PIN %d times, want 1", attempts)
+		}
+	})
+}
+
+func TestHeadsAreSignedSideBySide(t *testing.T) {
+	r := start(t, false)
+	head, _ := r.Key(keyholder.RoleHead)
+	gate, fifo := must(os.Open(r.device)), filepath.Join(r.device, "meet")
+	r.want("closing the gate", errors.Join(syscall.Flock(int(gate.Fd()), syscall.LOCK_EX), syscall.Mkfifo(fifo, 0o600)), nil)
+	arrivals := must(os.OpenFile(fifo, os.O_RDWR, 0))
+	defer arrivals.Close()
+	var group sync.WaitGroup
+	for _, province := range []trust.Province{"110000", "310000", "440000"} {
+		group.Go(func() { r.want("a head", holdertest.SignHead(head, province, 1, 1, 0), nil) })
+	}
+	arrivals.SetDeadline(time.Now().Add(time.Minute))
+	r.want("three signatures inside the device", errOf(io.ReadFull(arrivals, make([]byte, 3))), nil)
+	gate.Close()
+	group.Wait()
+}
