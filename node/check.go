@@ -15,12 +15,15 @@ import (
 // Check opens the files that a configuration names and starts nothing. The error lists each file that is unreadable or exposed to other
 // users. Without a passphrase, the contents of key files are not checked and decrypted is false.
 func Check(cfg *config.Config) (decrypted bool, err error) {
+	if err := CheckSigned(cfg); err != nil {
+		return false, err
+	}
 	guard, noGuard := guardOf(cfg)
 	defer guard.Close()
 	if err := checkHeld(guard, SecretFiles(cfg)); err != nil {
 		return false, err
 	}
-	if err := errors.Join(readable(cfg), checkSignIn(cfg.API, guard)); err != nil {
+	if err := errors.Join(readable(cfg), checkSignIn(cfg, guard)); err != nil {
 		return false, err
 	}
 	if _, err := access.OpenTokens(cfg.API.Tokens); err != nil {

@@ -106,17 +106,20 @@ func openCertificate(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) 
 		return nil, nil
 	}
 	return clustertls.Open(clustertls.Config{
-		Province: cfg.Code(), Node: cfg.Node, Certificate: t.Certificate, Key: t.Key, CA: t.CA,
+		Province: cfg.Code(), Node: cfg.Node, Certificate: t.Certificate, Key: t.Key, CA: t.CA, Signed: cfg.Source.Signed,
 		Guard: guard, Logger: log.With("part", "consensus"),
 	})
 }
 
 // readRoots reads the PEM certificates in the file that a setting names. Without a file it returns nil, which means the system's roots.
-func readRoots(setting, file string) (*x509.CertPool, error) {
+func readRoots(cfg *config.Config, setting, file string) (*x509.CertPool, error) {
 	if file == "" {
 		return nil, nil
 	}
 	text, err := os.ReadFile(file)
+	if err == nil {
+		err = cfg.Source.Signed.CheckCovered(file, text)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", setting, err)
 	}

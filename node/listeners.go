@@ -20,7 +20,7 @@ type httpPairs map[string]*tlcpcert.Files
 func openHTTPPairs(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) (httpPairs, error) {
 	pairs := httpPairs{}
 	for _, s := range cfg.HTTPOverTLCP() {
-		c := nodePair(s.TLCP, guard, log)
+		c := nodePair(cfg, s.TLCP, guard, log)
 		c.Setting = s.Name
 		files, err := tlcpcert.Open(c)
 		if err != nil {

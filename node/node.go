@@ -205,6 +205,7 @@ func (n *Node) Close() error {
 func (n *Node) Reconfigure(cfg *config.Config) (restart bool) {
 	n.known.SetBudget(cfg.Verify.Tables())
 	same := *cfg
+	same.Source = n.cfg.Source
 	same.Verify.TablesMiB, same.Log, same.Keys.PassphraseFile = n.cfg.Verify.TablesMiB, n.cfg.Log, n.cfg.Keys.PassphraseFile
 	same.Keys.Passphrase = n.cfg.Keys.Passphrase
 	return !reflect.DeepEqual(&same, n.cfg)
@@ -233,6 +234,10 @@ func Run(ctx context.Context, cfg *config.Config, log *slog.Logger, changes <-ch
 			case <-following.Done():
 				return
 			case changed := <-changes:
+				if err := cfg.Source.Signed.Check(changed.Source.Path, cfg.Subject(), changed.Source.Text); err != nil { // stores the serial
+					log.Error("reloading the configuration: keeping the current one", "error", err)
+					continue
+				}
 				restart := n.Reconfigure(changed)
 				log.Info("reloaded the configuration", "tablesMiB", *changed.Verify.TablesMiB, "restartForTheRest", restart)
 			}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -22,11 +24,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// An officer calls one node with one token.
+// An officer calls one node with one token or certificate.
 type officer struct {
 	t     *testing.T
 	node  *nodetest.Node
-	token string
+	token any // a string or a *login.Signer
 }
 
 // call returns "ok" or the code of the problem. It uses GET if in is nil, and repeats the request while the cluster is unavailable.
@@ -38,7 +40,14 @@ func (o officer) call(path string, in, out any) string {
 	problem := httpapi.Problem{}
 	o.until(path+" is available", func() bool {
 		r := trusttest.Must(http.NewRequest(method, "http://"+o.node.API()+"/v1/"+path, bytes.NewReader(body)))
-		r.Header = http.Header{"Authorization": {"Bearer " + o.token}, "Content-Type": {"application/json"}}
+		r.Header = http.Header{"Content-Type": {"application/json"}}
+		if signer, ok := o.token.(*login.Signer); ok {
+			var c httpapi.Challenge
+			_ = json.Unmarshal(trusttest.Must(o.node.Client.Raw(o.t.Context(), "/v1/session/challenge")), &c)
+			trusttest.Must(r, signer.Sign(r, body, c.Challenge, time.Now()))
+		} else {
+			r.Header.Set("Authorization", fmt.Sprint("Bearer ", o.token))
+		}
 		r.Close = true
 		resp := trusttest.Must(http.DefaultClient.Do(r))
 		defer resp.Body.Close()
@@ -105,6 +114,15 @@ func TestOfficers(t *testing.T) {
 	for _, n := range nodes {
 		o.li.until("the tokens are loaded", func() bool { return officer{t, n, o.zhao.token}.call("authority", nil, nil) == "ok" })
 	}
+	file, tokens := filepath.Join(t.TempDir(), "wang.pem"), nodes[0].Config.API.Tokens
+	certificate := trusttest.Must(login.Create(file, "wang", 1, nodetest.Guard))
+	if err := access.Enrol(tokens, access.Principal{Name: "wang", Authority: o.authority.Code}, certificate); err != nil {
+		t.Fatal(err)
+	}
+	o.wang.token = trusttest.Must(login.Load(file, home, nodetest.Guard))
+	machine := officer{t, nodes[0], trusttest.Must(access.Add(tokens, access.Principal{Name: "robot", Authority: o.authority.Code, Machine: true}))}
+	machine.want("machine", "session", struct{}{}, nil)
+	machine.want("machine", "status-proposals/"+trust.Digest{}.String()+"/approve", struct{}{}, nil)
 	position := o.approval()
 	for range 5 {
 		o.decisionsAtOnce()

@@ -43,6 +43,7 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 		name string
 		run  func() error
 	}{
+		{"checking the signed files", s.checkSignature},
 		{"opening the keys", s.openKeys},
 		{"setting up access control", s.openAccess},
 		{"setting up sessions", s.openSessions},
@@ -96,7 +97,7 @@ func (s *startup) openKeys() (err error) {
 
 func (s *startup) openAccess() (err error) {
 	api := s.cfg.API
-	if s.tokens, err = access.Open(api.Tokens, access.Options{MachineTokensOnly: api.MachineTokensOnly, Clock: s.clock}); err != nil {
+	if s.tokens, err = access.Open(api.Tokens, access.Options{Signed: s.cfg.Source.Signed, MachineTokensOnly: api.MachineTokensOnly, Clock: s.clock}); err != nil {
 		return err
 	}
 	s.tokens.LogTo(s.log)
@@ -166,7 +167,7 @@ func (s *startup) openCaches() (err error) {
 
 func (s *startup) openStatusLists() (err error) {
 	settings := statuslists.Config{Registry: registryAdapter{s.registry}, Allow: s.cfg.StatusLists.Ranges(), Logger: s.log.With("part", "statuslists")}
-	if settings.Roots, err = readRoots("statusLists.ca", s.cfg.StatusLists.CA); err != nil {
+	if settings.Roots, err = readRoots(s.cfg, "statusLists.ca", s.cfg.StatusLists.CA); err != nil {
 		return err
 	}
 	settings.TLCP = s.httpPairs[config.StatusListsTLCP].ClientConfig()

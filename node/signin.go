@@ -27,7 +27,7 @@ func (s *startup) openSessions() error {
 	}
 	c := session.Config{Key: key, Tokens: s.tokens, Announce: s.announceSignOut, Clock: s.clock}
 	if o := s.cfg.API.OIDC; o != nil {
-		provider, err := readOIDC(o, s.guard)
+		provider, err := readOIDC(s.cfg, s.guard)
 		if err != nil {
 			return err
 		}
@@ -75,8 +75,9 @@ func (s *startup) openHTTPS() (err error) {
 	return err
 }
 
-// readOIDC reads the files that o names. The result lacks Key and Clock.
-func readOIDC(o *config.OIDC, guard keyfile.Guard) (c openid.Config, err error) {
+// readOIDC reads the files that api.oidc names. The result lacks Key and Clock.
+func readOIDC(cfg *config.Config, guard keyfile.Guard) (c openid.Config, err error) {
+	o := cfg.API.OIDC
 	c = openid.Config{Issuer: o.Issuer, ClientID: o.ClientID, RedirectURL: o.RedirectURL, Scopes: o.Scopes, NameClaim: o.NameClaim, GroupsClaim: o.GroupsClaim}
 	if o.ClientSecretFile != "" {
 		secret, err := keyfile.LoadSecret(o.ClientSecretFile, guard)
@@ -85,15 +86,16 @@ func readOIDC(o *config.OIDC, guard keyfile.Guard) (c openid.Config, err error) 
 		}
 		c.ClientSecret = strings.TrimSpace(string(secret))
 	}
-	c.Roots, err = readRoots("api.oidc.ca", o.CA)
+	c.Roots, err = readRoots(cfg, "api.oidc.ca", o.CA)
 	return c, err
 }
 
 // checkSignIn reads the files of api.oidc and api.tls, and creates none.
-func checkSignIn(api config.API, guard keyfile.Guard) error {
+func checkSignIn(cfg *config.Config, guard keyfile.Guard) error {
+	api := cfg.API
 	var oidcErr, tlsErr error
 	if api.OIDC != nil {
-		_, oidcErr = readOIDC(api.OIDC, guard)
+		_, oidcErr = readOIDC(cfg, guard)
 	}
 	if t := api.TLS; t != nil {
 		files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: guard, Logger: slog.New(slog.DiscardHandler)}

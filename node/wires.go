@@ -41,7 +41,7 @@ func (t clusterTLCP) Deadlines() []expiry.Deadline { return t.Cluster.Deadlines(
 // openClusterCertificate returns nil if the cluster uses plain TCP.
 func openClusterCertificate(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) (clusterCertificate, error) {
 	if t := cfg.Cluster.TLCP; t != nil {
-		channel, err := tlcpnodes.OpenCluster(nodePair(t, guard, log), cfg.Code(), cfg.Node)
+		channel, err := tlcpnodes.OpenCluster(nodePair(cfg, t, guard, log), cfg.Code(), cfg.Node)
 		if err != nil {
 			return nil, err
 		}
@@ -57,7 +57,7 @@ func openClusterCertificate(cfg *config.Config, guard keyfile.Guard, log *slog.L
 func (s *startup) openFederationTLCP() (err error) {
 	if t := s.cfg.Federation.TLCP; t != nil {
 		adopted := func() *national.Document { return registryAdapter{s.registry}.View().National }
-		s.federationTLCP, err = tlcpnodes.OpenFederation(nodePair(t, s.guard, s.log), s.cfg.Code(), s.cfg.Node, adopted)
+		s.federationTLCP, err = tlcpnodes.OpenFederation(nodePair(s.cfg, t, s.guard, s.log), s.cfg.Code(), s.cfg.Node, adopted)
 	}
 	return err
 }
@@ -67,13 +67,13 @@ func checkFederationTLCP(cfg *config.Config, guard keyfile.Guard) error {
 	if cfg.Federation.TLCP == nil {
 		return nil
 	}
-	channel, err := tlcpnodes.OpenFederation(nodePair(cfg.Federation.TLCP, guard, nil), cfg.Code(), cfg.Node, nil)
+	channel, err := tlcpnodes.OpenFederation(nodePair(cfg, cfg.Federation.TLCP, guard, nil), cfg.Code(), cfg.Node, nil)
 	if err != nil {
 		return err
 	}
 	return channel.CheckValidity()
 }
 
-func nodePair(t *config.TLCP, guard keyfile.Guard, log *slog.Logger) tlcpcert.Config {
-	return tlcpcert.Config{Paths: *t, Logger: log, LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, guard) }}
+func nodePair(cfg *config.Config, t *config.TLCP, guard keyfile.Guard, log *slog.Logger) tlcpcert.Config {
+	return tlcpcert.Config{Paths: *t, Signed: cfg.Source.Signed, Logger: log, LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, guard) }}
 }

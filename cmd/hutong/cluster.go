@@ -1,7 +1,7 @@
 package main
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -35,7 +35,7 @@ for so long that it knows no current member, update its configuration with --wri
 	return withNode(c, operatorToken, func(n *client.Client, token string, _ []string) error {
 		nodes, err := n.Members(c.Context(), token)
 		if err == nil && file != "" {
-			err = refreshMembers(file, nodes)
+			err = editConfig(c, file, func() error { return refreshMembers(file, nodes) })
 		}
 		if err != nil {
 			return err
@@ -90,7 +90,7 @@ joined with --read-only or cluster.autopilot is off.`
 	c.Flags().BoolVar(&readOnly, "read-only", false, "never promote the node automatically; it only replicates and verifies")
 	require(c, "config")
 	return withNode(c, "a join token", func(n *client.Client, token string, _ []string) error {
-		nodes, err := join(c.Context(), n, token, file, readOnly)
+		nodes, err := join(c, n, token, file, readOnly)
 		if err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ joined with --read-only or cluster.autopilot is off.`
 	})
 }
 
-func join(ctx context.Context, n *client.Client, token, file string, readOnly bool) ([]httpapi.ClusterNode, error) {
+func join(c *cobra.Command, n *client.Client, token, file string, readOnly bool) ([]httpapi.ClusterNode, error) {
 	cfg, err := keydir.Parse(file, config.Parse)
 	if err != nil {
 		return nil, err
@@ -110,11 +110,15 @@ func join(ctx context.Context, n *client.Client, token, file string, readOnly bo
 		return nil, fmt.Errorf("%s has cluster.bootstrap: true, so its node starts a cluster and cannot join one; create a joining node with `hutong province add-node`", file)
 	}
 	self := cfg.Self()
-	nodes, err := n.Join(ctx, token, httpapi.Join{ID: self.ID, Address: self.Address, ReadOnly: readOnly})
+	nodes, err := n.Join(c.Context(), token, httpapi.Join{ID: self.ID, Address: self.Address, ReadOnly: readOnly})
 	if err != nil {
 		return nil, err
 	}
-	return nodes, writeMembers(file, cfg, nodes)
+	if err = editConfig(c, file, func() error { return writeMembers(file, cfg, nodes) }); errors.Is(err, errSignedElsewhere) {
+		fmt.Fprintln(stderr(c), err) // the node has joined, and add-node has written the members that it knew
+		return nodes, nil
+	}
+	return nodes, err
 }
 
 // refreshMembers writes the nodes of the cluster into the configuration of one of them.

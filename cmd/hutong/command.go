@@ -51,11 +51,13 @@ func does(c *cobra.Command, action func(args []string) error) *cobra.Command {
 type keyDir[T any] struct {
 	usage string
 	load  func(dir string) (T, error)
+	// around, if set, runs the action of with and withKeys.
+	around func(c *cobra.Command, loaded T, guard func() (keyfile.Guard, error), action func() error) error
 }
 
 var (
-	coordinatorDir = keyDir[*coordinator.Coordinator]{"the coordinator's key directory", coordinator.Load}
-	provinceDir    = keyDir[*province.Province]{"the province's key directory", province.Load}
+	coordinatorDir = keyDir[*coordinator.Coordinator]{"the coordinator's key directory", coordinator.Load, nil}
+	provinceDir    = keyDir[*province.Province]{"the province's key directory", province.Load, keepSigned}
 )
 
 // change locks and loads dir, and calls action.
@@ -76,11 +78,19 @@ func (k keyDir[T]) change(dir string, action func(T) error) error {
 	return action(loaded)
 }
 
+// run is change, with action inside k.around.
+func (k keyDir[T]) run(c *cobra.Command, dir string, guard func() (keyfile.Guard, error), action func(T) error) error {
+	if k.around == nil {
+		return k.change(dir, action)
+	}
+	return k.change(dir, func(loaded T) error { return k.around(c, loaded, guard, func() error { return action(loaded) }) })
+}
+
 // with adds --dir and runs action while that directory is locked.
 func (k keyDir[T]) with(c *cobra.Command, action func(loaded T, args []string) error) *cobra.Command {
 	dir := requiredFlag(c, "dir", k.usage)
 	return does(c, func(args []string) error {
-		return k.change(*dir, func(loaded T) error { return action(loaded, args) })
+		return k.run(c, *dir, func() (keyfile.Guard, error) { return readGuard(c) }, func(loaded T) error { return action(loaded, args) })
 	})
 }
 
@@ -92,7 +102,7 @@ func (k keyDir[T]) withKeys(c *cobra.Command, action func(loaded T, guard keyfil
 		if err != nil {
 			return err
 		}
-		return k.change(*dir, func(loaded T) error { return action(loaded, guard, args) })
+		return k.run(c, *dir, func() (keyfile.Guard, error) { return guard, nil }, func(loaded T) error { return action(loaded, guard, args) })
 	})
 }
 
@@ -129,6 +139,9 @@ func withStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []st
 	file := requiredFlag(c, "config", "the stopped node's configuration (YAML)")
 	return does(c, func(args []string) error {
 		cfg, err := config.Load(*file)
+		if err == nil {
+			err = cfg.CheckSignature()
+		}
 		if err != nil {
 			return err
 		}

@@ -102,6 +102,8 @@ func message(err error) string {
 		return text + "; a node with TLCP needs an https address and its SM2 CA in --cacert"
 	case errors.As(err, &network) && network.Op == "dial":
 		return text + "; is a node running there? `hutong node --config FILE` starts one"
+	case strings.Contains(text, "(401 ") && !strings.Contains(text, "(401 unauthorized)"):
+		return text + "; see docs/login.md"
 	case errors.As(err, &problem) && problem.Status == http.StatusUnauthorized,
 		errors.As(err, &refusal) && refusal.Code == "unauthorized": // the response to a batch: see authority.Outcome
 		return text + "; the province's operator creates a token with `hutong province token add`"

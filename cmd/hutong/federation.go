@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -28,7 +29,13 @@ func federationStatus() *cobra.Command {
 		if err != nil && (*tokenFile != "" || os.Getenv(tokenVariable) != "") {
 			return err
 		}
-		state, err := callNode(*node, func(n *client.Client) (httpapi.FederationState, error) { return n.Federation(c.Context(), secret) })
+		state, err := callNode(*node, func(n *client.Client) (httpapi.FederationState, error) {
+			state, err := n.Federation(c.Context(), secret)
+			if p, ok := errors.AsType[*client.ProblemError](err); ok && secret == client.ByCertificate && (p.Code == "forbidden" || p.Code == "unknown-certificate") {
+				return n.Federation(c.Context(), "") // the certificate may only serve to connect
+			}
+			return state, err
+		})
 		if err != nil {
 			return err
 		}

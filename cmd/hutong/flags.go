@@ -50,6 +50,7 @@ func caFlag(c *cobra.Command) {
 const operatorToken = "an operator's access token"
 
 func tokenFlag(c *cobra.Command, kind string) *string {
+	loginFlags(c)
 	return c.Flags().String("token-file", "", "file with "+kind+" (default: $"+tokenVariable+")")
 }
 

@@ -25,7 +25,7 @@ func guestCommand() *cobra.Command {
 	askers := c.Flags().StringSlice("askers", nil, "codes of the provinces that may ask")
 	require(c, "askers")
 	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) { return net.Listen("tcp", address) })
-	return does(c, func([]string) error {
+	does(c, func([]string) error {
 		if u, err := url.Parse(*platform); err != nil || !net.ParseIP(u.Hostname()).IsLoopback() {
 			return errors.New("--platform receives personal data: want a loopback address, such as http://127.0.0.1:8300/questions")
 		}
@@ -61,4 +61,5 @@ func guestCommand() *cobra.Command {
 		cfg.Logger.Info("serving", "http", l.Addr().String())
 		return guest.Run(c.Context(), l, cfg)
 	})
+	return signedService(c, []string{"node", "platform", "askers"}, "province.json", province.NationalFile)
 }

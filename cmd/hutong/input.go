@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder"
@@ -28,9 +29,13 @@ const tokenVariable = "HUTONG_TOKEN"
 // maxCredential is the largest credential, text or file. A node has limits of its own.
 const maxCredential = formats.MaxFile
 
-// readToken returns the access token from file, which only its owner may read, or from the environment.
+// readToken returns the access token from file, which only its owner may read, or from the environment. If there is only a
+// certificate, it returns client.ByCertificate.
 func readToken(file string) (string, error) {
 	text := os.Getenv(tokenVariable)
+	if text == "" && cmp.Or(os.Getenv(loginVariable), os.Getenv(client.CertificateVariable)) != "" {
+		text = client.ByCertificate
+	}
 	if file != "" {
 		data, err := keyfile.LoadSecret(file, holderGuard())
 		if err != nil {

@@ -43,6 +43,7 @@ func issuerIssue() *cobra.Command {
 	c.Flags().StringVar(&claims.Format, "format", "qr", "qr (or HT1) for the text of a QR code, or sd-jwt (or dc+sd-jwt) for selective disclosure")
 	c.Flags().StringVar(&holder, "holder", "", "SD-JWT only: the public key from hutong holder init, as text or as a file")
 	c.Flags().StringVar(&statusNode, "status-node", "", "SD-JWT only: a node of your province that assigns a Token Status List slot, for software that cannot read the status log")
+	loginFlags(c)
 	c.Flags().StringVar(&tokenFile, "token-file", "", "with --status-node: file with the access token (default: $"+tokenVariable+")")
 	c.Flags().StringVar(&image, "png", "", "QR code only: also write the image to this new file")
 	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry (长期)")

@@ -26,6 +26,7 @@ func tlcpServerFlags(c *cobra.Command, other func(address string) (net.Listener,
 		}
 		files, err := tlcpcert.Open(tlcpcert.Config{
 			Paths: tlcpcert.Beside(*pair, *ca), Setting: "--tlcp-server-cert", Logger: serviceLog(c, slog.LevelInfo),
+			Signed:  verifierOf(c),
 			LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, guard) },
 		})
 		if err != nil {

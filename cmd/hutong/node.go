@@ -63,10 +63,14 @@ stopped on a full disk. The node recreates the file once there is space.`
 				for _, warning := range warnings {
 					fmt.Fprintf(w, "warning: %s\n", warning)
 				}
+				notePin(w, cfg)
 				if !opened {
 					fmt.Fprintf(w, "the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n", keyfile.PassphraseVariable)
 				}
 			})
+		}
+		if err := cfg.CheckSignature(); err != nil {
+			return err
 		}
 		if free {
 			return freeReserve(c, cfg)
@@ -96,6 +100,9 @@ func reload(ctx context.Context, file string, hangup <-chan os.Signal, level *sl
 			case <-hangup:
 			}
 			cfg, err := config.Load(file)
+			if err == nil {
+				err = cfg.CheckSignature()
+			}
 			if err == nil {
 				err = level.UnmarshalText([]byte(cfg.Log.Level))
 			}

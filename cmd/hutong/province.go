@@ -9,7 +9,6 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"
 )
 
@@ -30,6 +29,7 @@ func provinceCommand() *cobra.Command {
 			provinceAnchorStatus("grant", "End the suspension or withdrawal of an anchor", list.Granted)),
 		group("list", "The trust list", provinceListSign(), provinceListPublish(), provinceListDiscard()),
 		group("compact", "Shorten the status log", provinceCompactPlan(), provinceCompactSign(), provinceCompactApply()),
+		group("access", "Who may use the HTTP interface", provinceAccessEnrol(), provinceAccessList(), provinceAccessRemove()),
 		group("token", "Access tokens for the HTTP interface", provinceTokenAdd()))
 }
 
@@ -95,38 +95,18 @@ type tokenOutput struct {
 }
 
 func provinceTokenAdd() *cobra.Command {
-	var out tokenOutput
-	var operator, holders, asker bool
 	c := command("add --dir DIR (--authority USCC [--asker] | --operator | --holders) --name NAME", cobra.NoArgs,
 		"Create an access token and print it once; only its digest is stored")
-	c.Flags().StringVar(&out.Authority, "authority", "", "统一社会信用代码 of the authority")
-	c.Flags().BoolVar(&operator, "operator", false, "for a cluster operator, who may take snapshots but not push status changes")
-	c.Flags().StringVar(&out.Name, "name", "", "name of the token, for logs")
-	c.Flags().BoolVar(&holders, "holders", false, "for the holders' platform, which looks up the uses of credentials and issues holders' codes")
-	c.Flags().BoolVar(&asker, "asker", false, "with --authority: for an office that only asks questions and issues nothing")
-	c.MarkFlagsMutuallyExclusive("asker", "operator", "holders")
-	exactlyOne(c, "authority", "operator", "holders")
-	require(c, "name")
-	return provinceDir.with(c, func(p *province.Province, _ []string) error {
-		var err error
-		switch {
-		case holders:
-			out.Token, err = access.AddHoldersToken(p.TokensFile(), out.Name)
-		case operator:
-			out.Token, err = access.AddOperatorToken(p.TokensFile(), out.Name)
-		default:
-			if _, err := identifier.ParseUSCC(out.Authority); err != nil {
-				return fmt.Errorf("--authority %.40q is not a 统一社会信用代码: %w", out.Authority, err)
-			}
-			add := access.AddToken
-			if asker {
-				add = access.AddAskerToken
-			}
-			out.Token, err = add(p.TokensFile(), out.Name, out.Authority)
-		}
+	principal := principalFlags(c)
+	return provinceDir.with(signsFiles(c), func(p *province.Province, _ []string) error {
+		who, err := principal()
 		if err != nil {
 			return err
 		}
-		return emit(c, out, func(w io.Writer) { fmt.Fprintln(w, out.Token) })
+		token, err := access.Add(p.TokensFile(), who)
+		if err != nil {
+			return err
+		}
+		return emit(c, tokenOutput{who.Name, who.Asker(), token}, func(w io.Writer) { fmt.Fprintln(w, token) })
 	})
 }

@@ -36,6 +36,12 @@ The list keys and CA keys stay behind. No passphrase is written: the nodes need 
 	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")
 	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) (err error) {
 		o.Guard = guard
+		if s := p.Signatures(); s.Enabled() {
+			o.Serial = s.NextSerial()
+			if o.ConfigKey, err = s.Key(guard); err != nil {
+				return err
+			}
+		}
 		var written []string
 		switch files := p.Cluster.ConfigFiles(); {
 		case len(files) == 0:

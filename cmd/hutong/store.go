@@ -33,13 +33,14 @@ The subcommands need a stopped store. A running store accepts new files at POST 
 	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) { return listenPrivately(address, *certificate, *key) })
 	c.MarkFlagsMutuallyExclusive("tls-certificate", "tlcp-server-cert")
 	c.AddCommand(storeInit(), storeAdd(), storeList(), storeRemove())
-	return withStore(c, issuers, func(s *licences.Store, guard keyfile.Guard, _ []string) error {
+	withStore(c, issuers, func(s *licences.Store, guard keyfile.Guard, _ []string) error {
 		l, err := listenOn(*listen, guard)
 		if err != nil {
 			return err
 		}
 		return s.Serve(c.Context(), l, serviceLog(c, slog.LevelInfo))
 	})
+	return signedService(c, []string{"issuer", "tls-certificate", "tls-key"}, licences.NodeTokenFile, licences.AdminTokenFile)
 }
 
 // listenPrivately listens with TLS, or else on loopback.

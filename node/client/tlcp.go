@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/node/tlcpcert"
 	"github.com/hutong-project/hutong/trust/certs"
@@ -24,6 +25,11 @@ var guardSource atomic.Pointer[func() (keyfile.Guard, error)]
 // SetGuard tells all clients of the process how to open the keys of CertificateVariable. They call source at most once, and only if
 // they need the keys, so it may prompt.
 func SetGuard(source func() (keyfile.Guard, error)) { guardSource.Store(new(sync.OnceValues(source))) }
+
+var verifier atomic.Pointer[signedfile.Verifier]
+
+// SetVerifier makes later clients of the process check their TLCP CA file with v at each reading.
+func SetVerifier(v *signedfile.Verifier) { verifier.Store(v) }
 
 func loadKey(path string) (_ *sm2sig.PrivateKey, err error) {
 	var guard keyfile.Guard
@@ -57,7 +63,7 @@ func tlcpFor(u *url.URL, caFile, pair string) (*tlcp.Config, error) {
 		}
 		return nil, nil // crypto/x509 reads the file by its own rules
 	}
-	files, err := tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Beside(pair, caFile), LoadKey: loadKey})
+	files, err := tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Beside(pair, caFile), LoadKey: loadKey, Signed: verifier.Load()})
 	if err != nil {
 		return nil, err
 	}

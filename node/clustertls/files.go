@@ -16,13 +16,14 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 const maxBytes = 64 << 10
 
-// Config identifies a node and its files. All fields are required.
+// Config identifies a node and its files. All fields but Signed are required.
 type Config struct {
 	Province    trust.Province
 	Node        string // id in the cluster
@@ -30,6 +31,7 @@ type Config struct {
 	Key         string // encrypted PEM file, mode 0600
 	CA          string // PEM file: one certificate, or several while the CA is being replaced
 	Guard       keyfile.Guard
+	Signed      *signedfile.Verifier // checks CA at each reading
 	Logger      *slog.Logger
 }
 
@@ -167,11 +169,11 @@ func (f *Files) stamps() ([]stamp, error) {
 
 // read loads the files if they are consistent. The caller holds mu or has exclusive access.
 func (f *Files) read() error {
-	chain, err := readCertificates(f.cfg.Certificate)
+	chain, err := readCertificates(f.cfg.Certificate, nil)
 	if err != nil {
 		return err
 	}
-	authorities, err := readCertificates(f.cfg.CA)
+	authorities, err := readCertificates(f.cfg.CA, f.cfg.Signed)
 	if err != nil {
 		return err
 	}
@@ -215,7 +217,7 @@ func checkChain(chain []*x509.Certificate, roots *x509.CertPool, at time.Time) e
 	return err
 }
 
-func readCertificates(path string) ([]*x509.Certificate, error) {
+func readCertificates(path string, signed *signedfile.Verifier) ([]*x509.Certificate, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -227,6 +229,9 @@ func readCertificates(path string) ([]*x509.Certificate, error) {
 	}
 	if len(data) > maxBytes {
 		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxBytes)
+	}
+	if err := signed.CheckCovered(path, data); err != nil {
+		return nil, err
 	}
 	all, err := Parse(data)
 	if err != nil {

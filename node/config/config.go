@@ -20,6 +20,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/hutong-project/hutong/node/atomicfile"
+	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -47,6 +48,9 @@ type Config struct {
 	// NationalPin is the SM3 of the payload of the national list to start from. It is required, has a fixed length and is written last, so
 	// a truncated file is always rejected.
 	NationalPin string `yaml:"nationalPin"`
+
+	// Source is set by Load.
+	Source Source `yaml:"-" json:"-"`
 
 	// Reads sets consensus.Config.Reads in tests. It is not read from the file.
 	Reads int `yaml:"-"`
@@ -247,6 +251,7 @@ func (d Duration) MarshalYAML() ([]byte, error) {
 }
 
 // Load reads and checks the file at path. It fills in defaults and resolves paths against the file's directory.
+// It leaves the signature to CheckSignature.
 func Load(path string) (*Config, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -269,6 +274,7 @@ func Load(path string) (*Config, error) {
 		return nil, err
 	}
 	cfg.resolve(dir)
+	cfg.Source = Source{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
 	return cfg, nil
 }
 

@@ -16,10 +16,13 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/console/browsertest"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/node/openid/openidtest"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 func signinFile(t *testing.T, content string) string {
@@ -136,4 +139,22 @@ func TestSignInWithOIDC(t *testing.T) {
 	p.Eval(`void import("/console/lib/session.js").then((s) => s.authorized("/v1/cluster/members")).then((r) => window.repeated = r.ok)`, nil)
 	p.Press("统一身份认证")
 	p.Wait(`window.repeated`)
+}
+
+func TestSignInWithCode(t *testing.T) {
+	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
+	file := filepath.Join(t.TempDir(), "li.pem")
+	certificate := trusttest.Must(login.Create(file, "li", 1, nodetest.Guard))
+	if err := access.Enrol(n.Config.API.Tokens, access.Principal{Name: "值班", Role: access.RoleOperator}, certificate); err != nil {
+		t.Fatal(err)
+	}
+	p := browsertest.Open(t, browsertest.URL(n, "signin.html"))
+	code := trusttest.Must(client.ConsoleCode(client.WithSigner(t.Context(), trusttest.Must(login.Load(file, "440000", nodetest.Guard))), n.Client))
+	p.SignIn(code)
+	p.WaitText("dd", "值班")
+	p.Press("退出登录")
+	p.Wait(`document.querySelector("#signin-token")`)
+	p.Fill("#signin-token", code)
+	p.Keys(kb.Enter)
+	p.WaitText(".notice", "登录码已失效")
 }

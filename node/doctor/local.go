@@ -50,6 +50,7 @@ func (r *Report) configuration(o Options) *config.Config {
 		r.add(Problem, "release", err.Error(),
 			advice{operator, "Install the release that the other nodes run. Do not restart a running node before that."})
 	}
+	r.access(cfg)
 	if len(cfg.Cluster.Members) < 3 {
 		r.add(Warning, "cluster-size", "cluster.members has fewer than three nodes, so one failure stops the province",
 			advice{operator, "Add nodes with `hutong province add-node` and `hutong cluster join`."})

@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/node/tlcpcert"
 	"github.com/hutong-project/hutong/trust"
@@ -32,6 +33,7 @@ type Node struct {
 	ConfigFile string         // read at each Start
 	Config     config.Config  // written by Configure; paths are relative to ConfigFile
 	Client     *client.Client // set by Configure
+	Pin        string         // the value of HUTONG_CONFIG_PIN, for a signed configuration
 	// TLCP configures Client for a node with api.tlcp. Nil means an anonymous client that trusts api.tlcp.ca.
 	TLCP *tlcp.Config
 
@@ -126,7 +128,7 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Reads, cfg.Keys.Passphrase = n.Reads, n.Config.Keys.Passphrase
+	cfg.Reads, cfg.Keys.Passphrase, cfg.Source.Pin = n.Reads, n.Config.Keys.Passphrase, n.Pin
 	opened, err := node.Open(cfg, n.Logger.With("node", n.Name))
 	if err != nil {
 		return nil, err
@@ -147,6 +149,7 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 		cmd = exec.Command(n.Binary, n.Args...)
 	}
 	cmd.Env, cmd.SysProcAttr = append(os.Environ(), n.Env...), childAttributes()
+	cmd.Env = append(cmd.Env, signedfile.PinVariable+"="+n.Pin)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(n.input), log, log
 	if err := cmd.Start(); err != nil {
 		return nil, err

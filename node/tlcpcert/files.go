@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/expiry"
+	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
@@ -59,7 +60,8 @@ type Config struct {
 	LoadKey func(path string) (*sm2sig.PrivateKey, error)
 	// Check can refuse a pair, at the start and at each reload. It may be nil.
 	Check  func(*tlcp.Identity, *tlcp.Authorities) error
-	Logger *slog.Logger // nil discards
+	Signed *signedfile.Verifier // checks CA at each reading; may be nil
+	Logger *slog.Logger         // nil discards
 }
 
 // Files provides the latest usable content of the files. It is safe for concurrent use.
@@ -169,7 +171,7 @@ func (f *Files) stamps() []stamp {
 func (f *Files) load() (err error) {
 	c := new(content)
 	if f.cfg.CA != "" {
-		if c.roots, err = Read(f.cfg.CA); err != nil {
+		if c.roots, err = read(f.cfg.CA, f.cfg.Signed); err != nil {
 			return err
 		}
 		c.authorities = tlcp.NewAuthorities(c.roots)
@@ -222,7 +224,9 @@ func ReadPair(path string) (*tlcp.Peer, error) {
 }
 
 // Read parses one or more certificates from a PEM file of at most 256 KiB.
-func Read(path string) ([]*certs.Certificate, error) {
+func Read(path string) ([]*certs.Certificate, error) { return read(path, nil) }
+
+func read(path string, signed *signedfile.Verifier) ([]*certs.Certificate, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -234,6 +238,9 @@ func Read(path string) ([]*certs.Certificate, error) {
 	}
 	if len(data) > maxBytes {
 		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxBytes)
+	}
+	if err := signed.CheckCovered(path, data); err != nil {
+		return nil, err
 	}
 	all, err := certs.ParsePEM(data)
 	if err != nil {

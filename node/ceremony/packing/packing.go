@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 const (
@@ -38,8 +39,10 @@ type Options struct {
 	Container    bool     // listen on all addresses, with HTTP on port 8100, and drain before stopping
 	ClusterHosts []string // replace the hosts of cluster.members, in that order; may be empty
 
-	PassphraseFile string // on the node; default DefaultPassphraseFile
-	Holder         string // socket on the node; default DefaultHolder
+	PassphraseFile string             // on the node; default DefaultPassphraseFile
+	Holder         string             // socket on the node; default DefaultHolder
+	ConfigKey      *sm2sig.PrivateKey // signs the packed configuration; required if the source is signed
+	Serial         uint64             // of that signature
 }
 
 // A Node is the content of one node's configuration directory.
@@ -57,7 +60,7 @@ func Pack(file string, o Options) (*Node, error) {
 	}
 	n := &Node{Name: nameOf(file), Files: map[string][]byte{}}
 	// Read it again without the defaults, which a later release may change.
-	if _, err := keydir.Parse(file, func(text []byte) (any, error) { return nil, yaml.Unmarshal(text, &n.Config) }); err != nil {
+	if err := yaml.Unmarshal(source.Source.Text, &n.Config); err != nil {
 		return nil, err
 	}
 	n.Config.API.Allow = slices.Concat(source.API.Allow, o.Allow)
@@ -67,7 +70,10 @@ func Pack(file string, o Options) (*Node, error) {
 	if n.Files[configFile], err = yaml.Marshal(n.Config); err == nil {
 		_, err = config.Parse(n.Files[configFile])
 	}
-	return n, err
+	if err != nil {
+		return nil, err
+	}
+	return n, n.sign(source.Source, o)
 }
 
 // collect reads the files that source names, and makes n.Config name the copies.

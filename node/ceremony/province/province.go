@@ -9,6 +9,7 @@
 //	node-1/peer.pem …      each node's identity in the federation
 //	keys/cluster-ca.pem    signs the nodes' TLS certificates; can be kept offline
 //	cluster-ca.pem         its certificate; the nodes have node-1/cluster.pem and cluster-key.pem …
+//	keys/config.pem        signs access.yaml and the configurations, if enabled; serials.json has their serials
 //	access.yaml            digests of the access tokens
 //	province.json          the State: code, nodes, addresses
 //	request.json           the request to the coordinator, signed by all its keys

@@ -1,0 +1,47 @@
+package config
+
+import (
+	"path/filepath"
+	"reflect"
+
+	"github.com/hutong-project/hutong/node/signedfile"
+)
+
+// A Source is the file from which Load read a configuration.
+type Source struct {
+	Path   string
+	Text   []byte
+	Pin    string               // from signedfile.PinVariable
+	Signed *signedfile.Verifier // set by CheckSignature; nil if the node does not use signed files
+}
+
+// Subject returns the subject of the configuration's signature.
+func (c *Config) Subject() string { return "node/" + c.Node }
+
+// CheckSignature verifies the text that Load read and the CA files, and sets Source.Signed. It writes nothing, and fails like
+// signedfile.Open. The serials lie beside the data directory, so that a restore keeps them.
+func (c *Config) CheckSignature() (err error) {
+	s := &c.Source
+	s.Signed, err = signedfile.Open(signedfile.Config{
+		Path: s.Path, Subject: c.Subject(), Text: s.Text, Pin: s.Pin, Serials: filepath.Clean(c.DataDir) + ".serials",
+	})
+	return err
+}
+
+// CAFiles returns the values of all settings named ca. It finds them by name, so that the signature also covers a new one.
+func (c *Config) CAFiles() []string { return caFiles(reflect.ValueOf(c)) }
+
+func caFiles(v reflect.Value) (files []string) {
+	if v = reflect.Indirect(v); v.Kind() != reflect.Struct {
+		return nil
+	}
+	for field, value := range v.Fields() {
+		switch {
+		case field.Name == "CA" && value.String() != "":
+			files = append(files, value.String())
+		case field.IsExported() && field.Tag.Get("yaml") != "-":
+			files = append(files, caFiles(value)...)
+		}
+	}
+	return files
+}

@@ -1,0 +1,117 @@
+package node_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/node/login"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/node/tlcpcert"
+	"github.com/hutong-project/hutong/node/tlcpcert/tlcpcerttest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestSignedRequestsInACluster(t *testing.T) {
+	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Nodes: 2})
+	file, guard := filepath.Join(t.TempDir(), "li.pem"), keyfile.Guard{Holder: holdertest.Start(t).Client}
+	certificate := trusttest.Must(login.Create(file, "li", 1, guard))
+	if err := access.Enrol(nodes[0].Config.API.Tokens, access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
+		t.Fatal(err)
+	}
+	signer := trusttest.Must(login.Load(file, home, guard))
+	var first httpapi.Challenge
+	_ = json.Unmarshal(trusttest.Must(nodes[0].Client.Raw(t.Context(), "/v1/session/challenge")), &first)
+	const write, body = "/v1/cluster/join-tokens", `{"seconds":60}`
+	sign := func(path string) http.Header {
+		r := trusttest.Must(http.NewRequest(http.MethodPost, path, nil))
+		return trusttest.Must(r.Header, signer.Sign(r, []byte(body), first.Challenge, time.Now()))
+	}
+	post := func(n *nodetest.Node, path string, header http.Header, body, want string) error {
+		r := trusttest.Must(http.NewRequest(http.MethodPost, n.Client.Base()+path, strings.NewReader(body)))
+		r.Header, r.Close = header, true
+		resp := trusttest.Must(http.DefaultClient.Do(r))
+		defer resp.Body.Close()
+		if got, _ := io.ReadAll(resp.Body); !bytes.Contains(got, []byte(want)) {
+			return errors.New(path + " at " + n.Name + " = " + string(got) + ", want " + want)
+		}
+		return nil
+	}
+	check := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var used http.Header
+	for _, n := range nodes { // one forwards to the leader, and one uses the other's challenge
+		check(localnet.Retry(t.Context(), write, time.Minute, func(context.Context) error {
+			used = sign(write)
+			return post(n, write, used, body, access.TokenPrefix)
+		}))
+		check(post(nodes[0], write, used, body, "replayed"), post(nodes[1], write, used, body, "replayed"))
+	}
+	for _, path := range []string{write, "/v1/verify", "/v1/verify/batch", "/v1/trust-lists"} {
+		check(post(nodes[0], path, sign(path), `{"seconds":99}`, "wrong-signature"))
+	}
+	check(post(nodes[1], "/v1/session", sign("/v1/session"), body, `"name":"li"`),
+		post(nodes[1], "/v1/verify/batch", sign("/v1/verify/batch"), body, `"line":1`),
+		post(nodes[0], write, http.Header{httpapi.LoginHeader: {"tlcp"}}, body, "no-certificate"))
+
+	read := func(n *nodetest.Node) error {
+		_, err := n.Client.Federation(client.WithSigner(t.Context(), signer), client.ByCertificate)
+		return err
+	}
+	check(read(nodes[0]), nodes[0].Stop(), post(nodes[1], write, used, body, "stale-challenge"), read(nodes[1])) // without a majority
+	check(nodes[0].Start(), post(nodes[0], write, used, body, "stale-challenge"), read(nodes[0]))
+}
+
+func TestLoginByTLCP(t *testing.T) {
+	ca := tlcpcerttest.New(t)
+	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Configure: func(c *config.Config) {
+		c.API.TLCP = new(ca.Issue(t, tlcpcert.Subject{Name: "api", Hosts: []string{"127.0.0.1"}}))
+	}})
+	pair, transport := ca.Open(t, tlcpcert.Subject{Name: "li", Client: true}), new(http.Transport)
+	tlcp.ConfigureTransport(transport, pair.ClientConfig())
+	defer transport.CloseIdleConnections()
+	signIn := func(want string, header ...string) {
+		t.Helper()
+		r := trusttest.Must(http.NewRequest(http.MethodPost, "https://"+nodes[0].API()+"/v1/session", nil))
+		for _, name := range header {
+			r.Header.Set(name, "tlcp")
+		}
+		resp := trusttest.Must(transport.RoundTrip(r))
+		defer resp.Body.Close()
+		if got, _ := io.ReadAll(resp.Body); !bytes.Contains(got, []byte(want)) {
+			t.Errorf("signing in with %v = %s, want %s", header, got, want)
+		}
+	}
+	signIn("unknown-certificate", httpapi.LoginHeader)
+	if err := access.Enrol(nodes[0].Config.API.Tokens, access.Principal{Name: "li", Role: access.RoleOperator}, pair.Identity().Sign); err != nil {
+		t.Fatal(err)
+	}
+	signIn(`"name":"li"`, httpapi.LoginHeader)
+	signIn("unauthorized")
+	signIn("cross-origin", httpapi.LoginHeader, "Sec-Fetch-Site")
+	signIn("no-certificate", httpapi.LoginHeader, "X-Forwarded-For")
+	c := trusttest.Must(client.NewTLCP("https://"+nodes[0].API(), pair.ClientConfig()))
+	defer c.Close()
+	if _, err := c.Members(t.Context(), client.ByCertificate); err != nil {
+		t.Error(err)
+	}
+}
