@@ -1,0 +1,90 @@
+package auditlog
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// A Code names a kind of tampering.
+type Code string
+
+// The codes. docs/audit.md explains them.
+const (
+	LineRemoved    Code = "line-removed"
+	LineChanged    Code = "line-changed"
+	LinesReordered Code = "lines-reordered"
+	SegmentRemoved Code = "segment-removed"
+	EndCutOff      Code = "end-cut-off"
+	Rewritten      Code = "rewritten"
+	UntrustedSeal  Code = "untrusted-seal"
+	RetiredKey     Code = "retired-key"
+	ExpiredEarly   Code = "expired-early"
+	WitnessMissing Code = "witness-missing"
+	OtherLog       Code = "other-log"
+)
+
+var explanations = map[Code]string{
+	LineRemoved:    "a line of the audit log was taken out",
+	LineChanged:    "a line of the audit log was changed or inserted",
+	LinesReordered: "lines of the audit log were reordered or repeated",
+	SegmentRemoved: "a segment of the audit log was removed",
+	EndCutOff:      "the end of the audit log was cut off",
+	Rewritten:      "the audit log differs from what its witness saw",
+	UntrustedSeal:  "no trusted key signed a seal of the audit log",
+	RetiredKey:     "a replaced key signed the audit log after its successor",
+	ExpiredEarly:   "segments of the audit log were deleted within 180 days",
+	WitnessMissing: "the node started without a witness of its audit log",
+	OtherLog:       "a segment belongs to the audit log of another node",
+}
+
+// A Finding locates tampering.
+type Finding struct {
+	Code    Code   `json:"code"`
+	Segment uint64 `json:"segment"`
+	Line    uint64 `json:"line"`
+}
+
+// A Span is a range of lines, both ends included.
+type Span struct {
+	From uint64 `json:"from"`
+	To   uint64 `json:"to"`
+}
+
+// A Crash is a start that no orderly stop precedes. The look-ups of the last seconds before it may be absent.
+type Crash struct {
+	Line      uint64     `json:"line"` // the first after the crash
+	Restarted trust.Time `json:"restarted"`
+	Discarded uint64     `json:"discardedBytes"` // of an interrupted write
+}
+
+// A Report is the result of Verify.
+type Report struct {
+	Log       string     `json:"log"`
+	Since     trust.Time `json:"since,omitzero"` // of the oldest segment
+	Lines     Span       `json:"lines"`
+	Segments  uint64     `json:"segments"`
+	Entries   uint64     `json:"entries"`
+	Seals     uint64     `json:"seals"`
+	Witnessed uint64     `json:"witnessed"` // the last line that a witness confirms; 0 if none does
+
+	Findings []Finding `json:"findings,omitempty"` // the first of each segment, and those about the ends
+	Crashes  []Crash   `json:"crashes,omitempty"`
+	Unsigned []Span    `json:"unsigned,omitempty"` // lines that their process never sealed; anybody may have written them
+	Torn     uint64    `json:"tornBytes,omitzero"` // of an interrupted write at the end
+}
+
+// Err returns a trust.Refusal for each of the first 20 findings, or nil if there are none.
+func (r *Report) Err() error {
+	var errs []error
+	for _, f := range r.Findings[:min(len(r.Findings), 20)] {
+		errs = append(errs, fmt.Errorf("segment %d, line %d: %w", f.Segment, f.Line, trust.Refuse(trust.RefusalCode(f.Code), "%s", explanations[f.Code])))
+	}
+	return errors.Join(errs...)
+}
+
+// Proven reports whether the log has no findings, is signed throughout, and agrees with at least one witness.
+func (r *Report) Proven() bool {
+	return r.Findings == nil && r.Unsigned == nil && r.Torn == 0 && r.Witnessed > 0
+}
