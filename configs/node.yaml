@@ -95,10 +95,19 @@ keys:
   # subject: [keys/subject-1.pem]    # derive subjects from identifiers; `hutong province subject-key add` creates them
   # storage: [keys/storage-1.pem]    # encrypt data and backups, newest first; `hutong province storage-key add` creates them
   # encryption: [keys/encryption-1.pem]   # decrypt questions and answers; `hutong province encryption-key add` creates them
+  # audit: keys/audit-1.pem          # signs the audit log and switches it on; `hutong province audit-key add` creates it
   operator: keys/operator.pem        # signs for authorities that cannot; leave out to refuse such events
   # statusLists: keys/lists.pem      # signs the lists of api.statusLists, with SM2 or on P-256; default: the operator's
   passphraseFile: /run/hutong/passphrase # mode 0600, never beside the keys; else the environment's HUTONG_PASSPHRASE
   # holder: /run/hutong-keys/socket  # a key holder in place of passphraseFile (docs/secrets.md); else HUTONG_KEY_HOLDER
+
+# audit:                             # needs keys.audit; see docs/audit.md
+#   readers: [MFkwEwYH...]           # SM2 public keys that can decrypt the entries
+#   dir: data-audit                  # default: dataDir with -audit appended
+#   checkpoint: data-audit.checkpoint   # witnesses the end of the log; best on another volume
+#   keepDays: 180                    # 180 to 3650
+#   anonymousMiB: 64                 # a day; further anonymous requests are only counted
+#   minFreeMiB: 512                  # with less free space, look-ups are only counted
 
 log:
   level: info

@@ -9,6 +9,9 @@ import (
 
 // openCourier passes the questions of other provinces to home from now on. It needs the federation.
 func (s *startup) openCourier(home courier.Home) (*courier.Courier, error) {
+	if s.audit != nil {
+		home = auditedHome{home, s.audit}
+	}
 	guests := map[trust.Province]string{}
 	for code, url := range s.cfg.Federation.Guests {
 		guests[trust.Province(code)] = url

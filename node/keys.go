@@ -25,6 +25,7 @@ type keys struct {
 	identity   crypto.PrivKey
 	head       []*sm2sig.PrivateKey
 	operator   *sm2sig.PrivateKey
+	audit      *sm2sig.PrivateKey
 	encryption []*sm2sig.PrivateKey
 	subject    []*statuslog.SubjectKey
 	lists      *tokenstatus.Signer // nil: none
@@ -38,6 +39,11 @@ func openKeys(cfg *config.Config, guard keyfile.Guard) (held keys, err error) {
 	held.encryption = loadLater(&tasks, cfg.Keys.Encryption, guard, keyfile.LoadSM2)
 	held.subject = loadLater(&tasks, cfg.Keys.Subject, guard, keyfile.LoadSubjectKey)
 	tasks = append(tasks, func() (err error) {
+		if cfg.Keys.Audit != "" {
+			held.audit, err = keyfile.LoadSM2(cfg.Keys.Audit, guard)
+		}
+		return err
+	}, func() (err error) {
 		if cfg.Keys.Operator != "" {
 			held.operator, err = keyfile.LoadSM2(cfg.Keys.Operator, guard)
 		}

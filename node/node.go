@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/apitls"
+	"github.com/hutong-project/hutong/node/auditlog"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/node/httpapi"
@@ -61,6 +62,7 @@ type Node struct {
 	upstream    *upstream.Store // nil without store
 	objections  *objections.Service
 	records     *records.Keeper // nil if records are off
+	audit       *auditlog.Log   // nil without keys.audit
 	api         *httpapi.Server
 	listener    net.Listener
 	sides       []sideListener
@@ -189,6 +191,7 @@ func (n *Node) Close() error {
 	if n.federation != nil {
 		errs = append(errs, n.federation.Close())
 	}
+	n.closeAudit() // after the federation, which receives questions
 	if n.upstream != nil {
 		n.upstream.Close()
 	}
@@ -203,6 +206,7 @@ func (n *Node) Close() error {
 
 // Reconfigure applies the settings that can change at run time. It reports whether other settings changed and need a restart.
 func (n *Node) Reconfigure(cfg *config.Config) (restart bool) {
+	n.auditOwn("reload", cfg)
 	n.known.SetBudget(cfg.Verify.Tables())
 	same := *cfg
 	same.Source = n.cfg.Source

@@ -53,6 +53,7 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 		{"setting up federation.tlcp", s.openFederationTLCP},
 		{"setting up TLCP for HTTP, api.console and api.monitor", s.openListeners},
 		{"opening the registry", s.openRegistry},
+		{"opening the audit log", s.openAudit},
 		{"setting up the caches", s.openCaches},
 		{"setting up the status lists", s.openStatusLists},
 		{"opening the records of use", s.openRecords},
@@ -259,6 +260,9 @@ func (s *startup) openAPI() error {
 		c.TLS = s.https.ServerConfig()
 	}
 	c.HolderFailing = s.holder.failing.Load
+	if s.audit != nil {
+		c.Audit = s.audit
+	}
 	s.api = httpapi.New(c)
 	return nil
 }

@@ -89,6 +89,7 @@ type Authenticator interface {
 
 type tokenFile struct {
 	Tokens []Principal `yaml:"tokens"`
+	digest trust.Digest
 }
 
 // maxTokenFile is the size limit of the file: about 8,000 tokens or 1,000 certificates.
@@ -123,6 +124,8 @@ type Tokens struct {
 	seen       stamp                // version last loaded
 	failing    bool                 // the last reload failed
 	principals map[string]Principal // by digest
+	digest     trust.Digest         // of the file in force
+	observe    func(Change)         // may be nil
 }
 
 // A stamp identifies a version of the file.
@@ -226,6 +229,8 @@ func (t *Tokens) reload() error {
 	if err != nil {
 		return err
 	}
+	defer t.report(t.principals)
+	t.digest = file.digest
 	t.seen, t.principals = now, make(map[string]Principal, len(file.Tokens))
 	for _, p := range file.Tokens {
 		t.principals[p.Digest] = p
@@ -257,6 +262,7 @@ func readTokens(path string, signed *signedfile.Verifier) (*tokenFile, error) {
 			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d].certificate: %w", path, i, err)
 		}
 	}
+	file.digest = sm3.Sum(data)
 	return &file, nil
 }
 

@@ -56,6 +56,7 @@ func (c *Config) check() error {
 	c.Store.check(p)
 	c.API.Sharing.check(p)
 	c.Objections.check(p)
+	c.checkAudit(p)
 	within(p, "records.keep", time.Duration(c.Records.Keep), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
 	within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
 	p.ranges("statusLists.allow", c.StatusLists.Allow)

@@ -41,6 +41,7 @@ type Config struct {
 	Store       *Store      `yaml:"store,omitempty"`
 	Objections  Objections  `yaml:"objections,omitempty"`
 	Records     Records     `yaml:"records,omitempty"`
+	Audit       Audit       `yaml:"audit,omitempty"`
 	StatusLists StatusLists `yaml:"statusLists,omitempty"`
 	Keys        Keys        `yaml:"keys"`
 	Log         Log         `yaml:"log"`
@@ -212,6 +213,7 @@ type Keys struct {
 	Operator string   `yaml:"operator"`          // operator status key; none: operator-signed events are refused
 	// Storage lists the keys of the data directory and of backups. The first encrypts, and all decrypt. Without one, the data is plain.
 	Storage []string `yaml:"storage,omitempty"`
+	Audit   string   `yaml:"audit,omitempty"` // signs the audit log; none: there is no audit log
 	// Encryption lists the keys that decrypt questions and answers: the one in the trust list, and its neighbors during a rotation.
 	Encryption []string `yaml:"encryption,omitempty"`
 	// StatusLists is the SM2 or P-256 key that signs the lists of api.statusLists. The default is Operator.
@@ -356,7 +358,7 @@ func (c *Config) fill() {
 func setDefault[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }
 
 func (c *Config) resolve(dir string) {
-	for _, p := range append(c.Files(), &c.DataDir, &c.Keys.Holder) {
+	for _, p := range append(c.Files(), &c.DataDir, &c.Keys.Holder, &c.Audit.Dir, &c.Audit.Checkpoint) {
 		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Join(dir, *p)
 		}
@@ -367,6 +369,7 @@ func (c *Config) resolve(dir string) {
 func (c *Config) Files() []*string {
 	all := []*string{
 		&c.Federation.Identity, &c.Federation.NetworkKey, &c.API.Tokens, &c.StatusLists.CA, &c.Keys.Operator, &c.Keys.StatusLists, &c.Keys.PassphraseFile,
+		&c.Keys.Audit,
 	}
 	all = slices.Concat(all, c.Cluster.TLCP.Files(), c.Federation.TLCP.Files())
 	if t := c.Cluster.TLS; t != nil {

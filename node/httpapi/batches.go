@@ -160,6 +160,7 @@ func (h *eventHandler) appendBatch(c *call) (none consensus.Receipt, _ []statusl
 		if batch.Authority != c.principal.Authority {
 			return none, nil, errOtherAuthority
 		}
+		c.trail.noteEvents(batch.Events)
 		receipt, err := h.statusLog.AppendSigned(ctx, batch)
 		return receipt, batch.Events, err
 	case jsonType:

@@ -154,6 +154,7 @@ func (h *bundleHandler) importLine(c *call) error {
 	if err != nil {
 		return err
 	}
+	c.trail.noteDocument(body)
 	l, err := bundle.Read(body)
 	if err != nil {
 		return err

@@ -24,6 +24,7 @@ type call struct {
 	tokens    access.Authenticator
 	principal access.Principal // zero unless a policy has checked a token
 	claim     *claim           // memory of the body, released when the handler returns; nil if none was claimed
+	trail     *trail           // nil without an audit log
 }
 
 // serve authorizes the call, runs its handler, and turns an error into a problem response.
@@ -38,11 +39,15 @@ func (c *call) serve(rt *route) {
 		err = rt.auth(c)
 	}
 	if err == nil {
+		err = c.trail.begin()
+	}
+	if err == nil {
 		err = rt.handle(c)
 	}
 	if err != nil {
 		problem := loggedProblem(c.log, rt.pattern, err)
 		c.usage.failed(problem.Status)
+		c.trail.note("problem", problem.Code)
 		writeProblem(c.w, c.r, problem)
 	}
 }
@@ -64,7 +69,11 @@ func (c *call) readJSON(quota *bodyQuota, limit int64, v any) error {
 	if err != nil {
 		return err
 	}
-	return malformed("", strictjson.Unmarshal(body, v))
+	if err := strictjson.Unmarshal(body, v); err != nil {
+		return malformed("", err)
+	}
+	c.trail.noteBody(v)
+	return nil
 }
 
 // readError reports an error from reading a body as the client's fault. It returns nil for nil.
@@ -93,6 +102,7 @@ func (c *call) write(contentType string, body []byte) error {
 }
 
 func (c *call) writeJSON(v any) error {
+	c.trail.noteBody(v)
 	body, err := strictjson.Marshal(v)
 	if err != nil {
 		return err

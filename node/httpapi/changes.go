@@ -65,6 +65,7 @@ func (h *eventHandler) readEvents(c *call, body []byte, key string) ([]statuslog
 	reading := h.source.Reading()
 	defer reading.Close()
 	events, err := in.read(h.keys.resolver(reading, h.province, in.Authority))
+	c.trail.noteEvents(events)
 	if err != nil || in.Revision == (trust.Digest{}) {
 		return events, key, err
 	}

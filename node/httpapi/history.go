@@ -104,7 +104,7 @@ func (h *statusHandler) identify(c *call, reading *consensus.Reading, in History
 	}
 	work := budget.New(verdict.MaxWork, c.r.Context().Done())
 	parsed, parseErr := formats.Read(in.Credential, work)
-	verifier := Verifier{View: reading.View, Status: reading, SubjectKeys: h.keys.held, Now: h.now}
+	verifier := Verifier{View: reading.View, Status: reading, SubjectKeys: h.keys.held, Now: h.now, trail: c.trail}
 	resp.Verdict = verifier.conclude(verdict.Input{Budget: work}, parsed, parseErr)
 	if issuer := resp.Verdict.Issuer; issuer != nil {
 		if resp.Foreign = issuer.Province != h.province || issuer.Authority != c.principal.Authority; !resp.Foreign {

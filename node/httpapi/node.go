@@ -37,6 +37,7 @@ type StatusLists interface{ Deadlines() []expiry.Deadline }
 
 // nodeHandler reports the state of the node and the federation. peers, health, certificate, statusLists and prepared may be nil.
 type nodeHandler struct {
+	audit       Audit // may be nil
 	id          string
 	province    trust.Province
 	source      source

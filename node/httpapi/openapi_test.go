@@ -99,6 +99,7 @@ var routeDocs = []routeDoc{
 	{pattern: "GET /v1/snapshot", zh: "备份", en: "Take a backup", answer: "application/vnd.hutong.backup", token: "operator"},
 	{pattern: "POST /v1/snapshot-links", zh: "生成一次性备份链接", en: "Create a single-use backup link", out: BackupLink{}, token: "operator"},
 	{pattern: "GET /v1/snapshot-links/{ticket}", zh: "凭链接下载备份", en: "Take a backup through a link", answer: "application/vnd.hutong.backup"},
+	{pattern: "GET /v1/audit/checkpoint", zh: "审计日志的最新检查点", en: "The latest seal of the audit log", answer: "application/json", token: "operator"},
 	{pattern: "GET /v1/cluster/reports", zh: "各节点运行情况", en: "Disk, deadlines, backups and use of each node", out: Reports{}, token: "operator"},
 	{pattern: "GET /v1/cluster/members", zh: "集群成员", en: "The nodes of the cluster", out: Cluster{}, token: "operator"},
 	{pattern: "POST /v1/cluster/join-tokens", zh: "签发入群令牌", en: "Create a join token", in: TokenRequest{}, out: JoinToken{}, token: "operator"},

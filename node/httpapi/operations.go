@@ -44,10 +44,13 @@ func (h *clusterHandler) reports(c *call) error {
 
 func (h *snapshotHandler) newLink(c *call) error {
 	c.log.Info("issuing a backup link")
-	return c.writePrivateJSON(BackupLink{"/v1/snapshot-links/" + url.PathEscape(h.operations.IssueTicket())})
+	ticket := h.operations.IssueTicket()
+	c.trail.noteTicket(ticket)
+	return c.writePrivateJSON(BackupLink{"/v1/snapshot-links/" + url.PathEscape(ticket)})
 }
 
 func (h *snapshotHandler) followLink(c *call) error {
+	c.trail.noteTicket(c.r.PathValue("ticket"))
 	c.w.Header().Set("Cache-Control", "no-store")
 	if err := refuseHead(c); err != nil {
 		return err

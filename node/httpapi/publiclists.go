@@ -68,6 +68,7 @@ func (h *publicListHandler) assign(c *call) (err error) {
 			return malformed(fmt.Sprintf("credentials[%d]", i), err)
 		}
 	}
+	c.trail.noteSubjects(subjects...)
 	ctx, cancel := c.proposing()
 	defer cancel()
 	places, err := h.lists.GivePlaces(ctx, in.Authority, subjects)

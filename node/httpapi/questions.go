@@ -114,7 +114,7 @@ func (h *questionHandler) checkIdentity(c *call) error {
 
 func (h *questionHandler) send(c *call, q ask.Question) error {
 	q.Authority = identifier.USCC(c.principal.Asker())
-	a := h.asker.Ask(c.r.Context(), q)
+	a := c.trail.Asked(&q, func() ask.Answer { return h.asker.Ask(c.r.Context(), q) })
 	var consent *ask.ConsentState
 	if q.Operation == ask.Consent && a.Outcome == ask.Answered {
 		if consent = new(ask.ConsentState); strictjson.Unmarshal(a.Body, consent) != nil {

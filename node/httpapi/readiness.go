@@ -132,6 +132,9 @@ func (h *nodeHandler) warnings(v *registry.View) (all []string) {
 	if h.noHolder != nil && h.noHolder() {
 		all = append(all, HolderWarning)
 	}
+	if h.audit != nil {
+		all = append(all, h.audit.Warnings()...)
+	}
 	if h.tokens != nil && h.tokens.Stale() { // the error may quote the file, so only the log has it
 		all = append(all, "the token file (api.tokens) is unusable: removed tokens still work and new ones do not; the node's log has the reason")
 	}

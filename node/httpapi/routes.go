@@ -37,11 +37,12 @@ type handlers struct {
 	snapshots   *snapshotHandler
 	cluster     *clusterHandler
 	node        *nodeHandler
+	audit       *auditHandler
 	metrics     http.Handler
 }
 
 // routes returns the table of all routes. To add one, write a method on a handler group, add a row here, and describe the route in
-// openapi_test.go and docs/http-api.md.
+// openapi_test.go and docs/http-api.md. Classify it in audit_routes.go.
 func (h *handlers) routes() []route {
 	const always = true
 	proposals := h.events.proposals != nil
@@ -113,6 +114,7 @@ func (h *handlers) routes() []route {
 		{"GET /v1/snapshot", operatorOnly, h.snapshots.stream, h.snapshots.backups != nil},
 		{"POST /v1/snapshot-links", operatorOnly, h.snapshots.newLink, links},
 		{"GET /v1/snapshot-links/{ticket}", anyone, h.snapshots.followLink, links}, // the ticket authorizes it
+		{"GET /v1/audit/checkpoint", operatorOnly, h.audit.checkpoint, h.audit.log != nil},
 		{"GET /v1/cluster/reports", operatorOnly, h.cluster.reports, h.cluster.operations != nil},
 		{"GET /v1/cluster/members", operatorOnly, h.cluster.list, cluster},
 		{"POST /v1/cluster/join-tokens", operatorOnly, h.cluster.newJoinToken, cluster},
@@ -170,8 +172,10 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 			id: cfg.Node, province: cfg.Province, source: src, peers: cfg.Peers, health: cfg.Health, certificate: cfg.Certificate,
 			statusLists: cfg.StatusLists, tokens: cfg.Tokens, prepared: cfg.Prepared, shrinkLimit: cfg.LogShrunk, now: now,
 			noHolder: cfg.HolderFailing,
+			audit:    cfg.Audit,
 		},
 		metrics: cfg.Metrics,
+		audit:   &auditHandler{log: cfg.Audit},
 	}
 }
 

@@ -80,6 +80,7 @@ type Config struct {
 	Objections *objections.Service // nil disables objections
 
 	HolderFailing func() bool // reports that the key holder does not work; may be nil
+	Audit         Audit       // nil disables the audit log
 }
 
 // Limits of a request's size.
@@ -131,7 +132,7 @@ func New(cfg Config) *Server {
 	for _, rt := range append(s.handlers.routes(), route{"/", anyone, s.noRoute, true}) {
 		if rt.enabled {
 			s.mux.HandleFunc(rt.pattern, s.usage.measure(func(w http.ResponseWriter, r *http.Request) {
-				(&call{w: w, r: r, log: cfg.Logger, tokens: tokens, usage: s.usage}).serve(&rt)
+				s.handlers.audit.serve(&call{w: w, r: r, log: cfg.Logger, tokens: tokens, usage: s.usage}, &rt)
 			}))
 		}
 	}
@@ -193,16 +194,20 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch s.gate.Admit(r) {
 	case http.StatusForbidden:
 		s.usage.failed(http.StatusForbidden)
+		s.handlers.audit.refused(r, "address-filter", http.StatusForbidden)
 		s.forbid(w, r)
 	case http.StatusTooManyRequests:
 		s.usage.failed(http.StatusTooManyRequests)
+		s.handlers.audit.refused(r, "rate-limit", http.StatusTooManyRequests)
 		if s.sharing == nil || !s.sharing.Throttle(w, r) {
 			writeProblem(w, r, errRateLimited.Problem)
 		}
 	default:
 		authorized, err := s.handlers.session.asBearer(r)
 		if err != nil {
-			writeProblem(w, r, loggedProblem(s.log, "session", err))
+			problem := loggedProblem(s.log, "session", err)
+			s.handlers.audit.refused(r, "session", problem.Status)
+			writeProblem(w, r, problem)
 			return
 		}
 		r = s.handlers.session.byCertificate(authorized)

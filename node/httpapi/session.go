@@ -157,6 +157,7 @@ func (h *sessionHandler) signOut(c *call) error {
 
 // store sets the cookie and describes s. The zero session deletes the cookie.
 func (h *sessionHandler) store(c *call, s session.Session) error {
+	c.trail.identify(s.Principal)
 	http.SetCookie(c.w, h.cookie(c.r, "session", s.Ticket))
 	return h.describe(c, s)
 }

@@ -27,6 +27,7 @@ func (h *sessionHandler) finishOIDC(c *call) error {
 	s, err := h.sessions.StartWithIdentity(id, role)
 	if err == nil {
 		c.log.Info("signed in", "account", s.Principal.Name)
+		c.trail.identify(s.Principal)
 		http.SetCookie(c.w, h.cookie(c.r, "session", s.Ticket))
 	}
 	return reportOIDC(c, err)
@@ -45,6 +46,7 @@ func reportOIDC(c *call, err error) error {
 		return seeOther(c, page+"done")
 	}
 	c.log.Warn("signing in with OpenID Connect", "error", err)
+	c.trail.refuse()
 	switch {
 	case errors.Is(err, access.ErrNoGrant):
 		return seeOther(c, page+"no-role")

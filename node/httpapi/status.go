@@ -57,6 +57,7 @@ type statusHandler struct {
 func (h *statusHandler) byQuery(c *call) (err error) {
 	query := c.r.URL.Query()
 	in := StatusRequest{Handle: query.Get("handle"), Consistency: query.Get("consistency")}
+	c.trail.noteBody(&in)
 	if in.Province, err = trust.ParseProvince(query.Get("province")); err != nil {
 		return malformed("", err)
 	}
@@ -106,6 +107,9 @@ func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error)
 		if subjects, err = h.keys.subjects(reading.View, in.Province, in.Identifier); err != nil {
 			return err
 		}
+	}
+	if in.Identifier != "" {
+		c.trail.noteSubjects(subjects...)
 	}
 	entries, err := verdict.CredentialEvents(reading, in.Province, "", subjects)
 	if err != nil {

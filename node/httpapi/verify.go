@@ -37,6 +37,7 @@ type Verifier struct {
 	records   Records // may be nil
 	requester string  // the authority to name in records of use, if any
 	usage     *Usage
+	trail     *trail // may be nil
 }
 
 // conclude returns the verdict on c, or on the error from parsing it. Every verdict of the API is made, recorded and counted here.
@@ -55,6 +56,7 @@ func (v *Verifier) conclude(in verdict.Input, c *credential.Credential, parseErr
 			v.records.Judged(out, v.requester)
 		}
 	}
+	v.trail.judged(c, out)
 	v.usage.judged(out.Result, format, time.Since(start))
 	return out
 }
@@ -99,10 +101,10 @@ func (h *verifyHandler) answer(c *call) (*verdict.Verdict, error) {
 
 // judge parses the credential, unless parseErr is already set, and returns the verdict. It stops work if the client disconnects.
 func (h *verifyHandler) judge(c *call, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
-	return h.judgeFor(c.r, requester(c), in, parseErr)
+	return h.judgeFor(c.r, c.trail, requester(c), in, parseErr)
 }
 
-func (h *verifyHandler) judgeFor(r *http.Request, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
+func (h *verifyHandler) judgeFor(r *http.Request, t *trail, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
 	if err := h.source.await(r.Context(), in.Consistency, in.Index); err != nil {
 		return nil, err
 	}
@@ -121,13 +123,13 @@ func (h *verifyHandler) judgeFor(r *http.Request, requester string, in verdict.R
 	}
 	reading := h.source.Reading()
 	defer reading.Close()
-	v := h.verifier(reading, requester)
+	v := h.verifier(reading, requester, t)
 	return v.conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr), nil
 }
 
-func (h *verifyHandler) verifier(reading *consensus.Reading, requester string) Verifier {
+func (h *verifyHandler) verifier(reading *consensus.Reading, requester string, t *trail) Verifier {
 	v := h.base
-	v.View, v.Status, v.requester = reading.View, reading, requester
+	v.View, v.Status, v.requester, v.trail = reading.View, reading, requester, t
 	return v
 }
 

@@ -77,7 +77,7 @@ func (h *verifyHandler) lineHandler(c *call, defaults verdict.Request) *lineHand
 				return Verifier{}, func() { <-h.cores }, err
 			}
 			reading := h.source.Reading()
-			return h.verifier(reading, authority), func() { _ = reading.Close(); <-h.cores }, nil
+			return h.verifier(reading, authority, c.trail), func() { _ = reading.Close(); <-h.cores }, nil
 		},
 	}
 }

@@ -33,6 +33,7 @@ const (
 	RoleWallet        Role = "wallet"
 	RoleLogin         Role = "login"
 	RoleConfig        Role = "config"
+	RoleAuditReader   Role = "audit-reader"
 	RoleOfflineSecret Role = "offline-secret" // like RoleSecret
 )
 
@@ -40,7 +41,7 @@ const (
 var (
 	NodeRoles = []Role{RoleHead, RoleOperator, RoleEncryption, RoleStatusLists, RoleTLCPSign, RoleTLCPEncrypt, RoleAudit, RoleStorage, RoleSecret}
 	AllRoles  = slices.Concat(NodeRoles, []Role{
-		RoleNational, RoleRoot, RoleList, RoleCA, RoleCredential, RoleStatus, RoleWallet, RoleLogin, RoleConfig, RoleOfflineSecret,
+		RoleNational, RoleRoot, RoleList, RoleCA, RoleCredential, RoleStatus, RoleWallet, RoleLogin, RoleConfig, RoleAuditReader, RoleOfflineSecret,
 	})
 )
 

@@ -111,6 +111,7 @@ func (x *exchange) useToken(token string) bool {
 	client, known := x.cfg.Authenticate(token)
 	if known {
 		x.token, x.client = token, client
+		x.resources.Trail.Identified(client)
 	}
 	return known
 }
@@ -173,7 +174,7 @@ func (x *exchange) ask(q ask.Question) (ask.Answer, error) {
 		return ask.Answer{}, err
 	}
 	q.Authority = identifier.USCC(x.client.Authority)
-	a := x.cfg.Asker.Ask(x.r.Context(), q)
+	a := x.resources.Trail.Asked(&q, func() ask.Answer { return x.cfg.Asker.Ask(x.r.Context(), q) })
 	switch {
 	case a.Outcome == ask.Answered:
 		return a, nil

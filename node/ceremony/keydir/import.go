@@ -32,6 +32,7 @@ var roles = []struct {
 	{"encryption*.pem", "", keyholder.RoleEncryption},
 	{"storage*.pem", "", keyholder.RoleStorage},
 	{"audit-*.pem", "", keyholder.RoleAudit},
+	{"auditor.pem", "", keyholder.RoleAuditReader},
 	{"config.pem", "", keyholder.RoleConfig},
 	{"credential.pem", "", keyholder.RoleCredential},
 	{"status*.pem", "credential.pem", keyholder.RoleStatus},

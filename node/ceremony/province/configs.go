@@ -45,6 +45,7 @@ func (c *Cluster) NodeConfig(i int) config.Config {
 		cfg.Cluster.ID = c.state.ClusterID.String()
 	}
 	cfg.Cluster.Members = c.members()
+	cfg.Keys.Audit, cfg.Audit.Readers = c.state.AuditFile, c.state.AuditReaders
 	cfg.Keys.Encryption = c.encryptionFiles()
 	cfg.Keys.Storage = c.remaining(c.state.StorageFiles)
 	if n := c.state.Nodes[i]; n.Listen != "" {
@@ -105,6 +106,7 @@ func (c *Cluster) inheritSettings(cfg *config.Config) error {
 	inherit(cfg, others, func(cfg *config.Config) *map[string]string { return &cfg.Federation.Guests })
 	inherit(cfg, others, func(cfg *config.Config) *bool { return &cfg.API.MachineTokensOnly })
 	inherit(cfg, others, func(cfg *config.Config) *bool { return &cfg.Records.Off })
+	inherit(cfg, others, func(cfg *config.Config) *int { return &cfg.Audit.KeepDays })
 	inherit(cfg, others, func(cfg *config.Config) *config.Duration { return &cfg.API.Drain })
 	return nil
 }

@@ -69,6 +69,10 @@ type State struct {
 	StorageFiles []string `json:"storageKeyFiles,omitzero"`
 	// EncryptionFiles are the files of the encryption keys, oldest first.
 	EncryptionFiles []string `json:"encryptionKeyFiles,omitzero"`
+
+	AuditFile    string   `json:"auditFile,omitzero"`     // the key that signs the audit logs
+	AuditReaders []string `json:"auditReaders,omitempty"` // as audit.readers
+
 	// Pin is the digest of the national list that the cluster starts from. It is part of the cluster's identity.
 	Pin trust.Digest `json:"pin,omitzero"`
 }

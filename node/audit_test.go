@@ -1,0 +1,108 @@
+package node_test
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/auditlog"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/keyholder"
+	"github.com/hutong-project/hutong/node/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestAuditLogWithAHolder(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	holder, keyFile := holdertest.Start(t), filepath.Join(t.TempDir(), "audit.pem")
+	key, file := holder.Key(keyholder.RoleAudit)
+	reader, _ := holder.Key(keyholder.RoleAuditReader)
+	check(os.WriteFile(keyFile, file, 0o600))
+	audited := func(c *config.Config) {
+		c.Keys.Holder, c.Keys.Audit = holder.Socket, keyFile
+		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
+	}
+	f := start(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906", Configure: audited}, {Province: elsewhere}}})
+	n, abroad, token := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Askers[home].Token
+	check(f.PublishAll(ctx))
+	check(f.WaitLists(ctx, n))
+	check(f.WaitLists(ctx, abroad))
+	const name, number = "示例甲", "990000199001010017"
+	id, _, err := f.Stores[home].Issue(name, number)
+	check(err)
+	post := func(path, token, body string) {
+		r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.API()+path, strings.NewReader(body)))
+		r.Header.Set("Authorization", "Bearer "+token)
+		check(trusttest.Must(http.DefaultClient.Do(r)).Body.Close())
+	}
+
+	trusttest.Must(abroad.Client.Ask(ctx, f.Askers[elsewhere].Token, httpapi.Question{Operation: ask.Status, Identifier: id}))
+	holder.Stop()
+	trusttest.Must(n.Client.Ask(ctx, token, httpapi.Question{Operation: ask.Consent, Identifier: id, Purpose: "示例事项"}))
+	trusttest.Must(n.Client.CheckIdentity(ctx, token, httpapi.IdentityCheck{Province: home, Name: name, Number: number, Purpose: "示例事项"}))
+	post("/license/national/query?token="+token, "", `{"data":{"certificateHolderCode":"`+number+`","certificateTypeCode":"11100000000013127D001"}}`)
+	post("/v1/session", f.Stores[home].HoldersToken, "")
+	post("/v1/session", "wrong", "")
+	if warnings := trusttest.Must(n.Client.Node(ctx)).Warnings; !strings.Contains(strings.Join(warnings, "\n"), "audit log cannot be signed") {
+		t.Errorf("warnings without the holder = %q", warnings)
+	}
+	holder.Restart()
+	check(n.Stop())
+
+	cfg := trusttest.Must(config.Load(n.ConfigFile))
+	export := func() (r *auditlog.Report, text string) {
+		r, _, err := auditlog.Export(trusttest.Must(node.AuditCheck(cfg, []*sm2sig.PublicKey{key.Public()})), []*sm2sig.PrivateKey{reader},
+			func(r *auditlog.Record) error {
+				text += strings.Join(append([]string{r.Entry.Action, r.Entry.Who, r.Entry.Outcome}, r.Entry.About...), ";") + "\n"
+				return nil
+			})
+		check(err)
+		return r, text
+	}
+	r, text := export()
+	for _, want := range []string{
+		"start;.*configuration:" + sm3.Sum(trusttest.Must(os.ReadFile(n.ConfigFile))).String(), "access;.*granted:", "stop;",
+		"POST /v1/trust-lists;;200;document:", "question;330000;answered;.*" + id, "POST /v1/questions;[^;]+;begun;.*" + id,
+		"POST /v1/questions;[^;]+;answered;.*" + id, "POST /v1/identity-checks;[^;]+;answered;.*holder:" + number,
+		"sharing;[^;]+;.*holder:" + number, "POST /v1/session;[^;]+;200", "POST /v1/session;;401",
+	} {
+		if !r.Proven() || strings.Contains(text, token) || !regexp.MustCompile("(?m)^"+want).MatchString(text) {
+			t.Fatalf("report %+v, want a proven log with %s and without tokens:\n%s", r, want, text)
+		}
+	}
+	settings := cfg.AuditSettings()
+	stored := trusttest.Must(os.ReadFile(filepath.Join(settings.Dir, "000000000001.log")))
+	for _, personal := range []string{name, number, id, "示例事项", "127.0.0.1"} {
+		if bytes.Contains(stored, []byte(personal)) || bytes.Contains(stored, []byte(sm3.Sum([]byte(personal)).String())) {
+			t.Errorf("the segment reveals %s", personal)
+		}
+	}
+
+	check(os.RemoveAll(settings.Dir))
+	check(os.Remove(settings.Checkpoint))
+	check(n.Start())
+	check(n.Stop())
+	if r, _ := export(); len(r.Findings) != 1 || r.Findings[0].Code != auditlog.EndCutOff || r.Unsigned != nil {
+		t.Errorf("after deleting everything and restarting: %+v, want a signed end-cut-off", r)
+	}
+}

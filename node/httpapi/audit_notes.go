@@ -1,0 +1,166 @@
+package httpapi
+
+import (
+	"encoding/hex"
+	"fmt"
+	"strconv"
+
+	"github.com/hutong-project/hutong/node/auditlog"
+	"github.com/hutong-project/hutong/node/objections"
+	"github.com/hutong-project/hutong/node/services"
+	"github.com/hutong-project/hutong/node/sharing"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// note names something that the call concerns. The value may be personal data, but no secret.
+func (t *trail) note(kind, value string) {
+	if t != nil {
+		t.entry.Note(kind, value)
+	}
+}
+
+// noteTicket links the use of a random secret to its issue.
+func (t *trail) noteTicket(secret string) { t.note("ticket", sm3.Sum([]byte(secret)).Short()) }
+
+func (t *trail) noteDocument(raw []byte) {
+	if t != nil {
+		t.note("document", sm3.Sum(raw).String())
+	}
+}
+
+func (t *trail) noteSubjects(subjects ...trust.Subject) {
+	for _, s := range subjects {
+		if t != nil && !s.IsZero() {
+			t.note("subject", hex.EncodeToString(s[:]))
+		}
+	}
+}
+
+func (t *trail) noteEvents(events []statuslog.Event) {
+	for i := range events {
+		t.noteSubjects(events[i].Subject)
+	}
+}
+
+func (t *trail) noteCredential(identifier, handle string, subject trust.Subject) {
+	if t != nil {
+		ofHandle, _ := handleSubject(handle)
+		t.note("identifier", identifier)
+		t.noteSubjects(ofHandle, subject)
+	}
+}
+
+// noteBody picks what an auditor needs from the JSON body of a request or response.
+func (t *trail) noteBody(body any) {
+	if t == nil {
+		return
+	}
+	switch b := body.(type) {
+	case *StatusRequest:
+		t.noteCredential(b.Identifier, b.Handle, trust.Subject{})
+	case *UsesRequest:
+		t.noteCredential(b.Identifier, b.Handle, b.Subject)
+	case *HistoryRequest:
+		t.note("identifier", b.Identifier)
+	case History:
+		t.noteSubjects(b.Subject)
+	case *HolderCodeRequest:
+		t.note("identifier", b.Identifier)
+		t.note("asker", b.Authority)
+		t.note("purpose", b.Purpose)
+	case *services.ConsentDecision:
+		t.note("granted", strconv.FormatBool(b.Granted))
+		for _, id := range b.Identifiers {
+			t.note("identifier", id)
+		}
+	case objections.Objection:
+		t.note("objection", b.ID.String()+" "+string(b.State))
+		t.note("identifier", b.Claim.Identifier)
+	case objections.ObjectionPage:
+		for _, o := range b.Objections {
+			t.noteBody(o)
+		}
+	case *CRLImport:
+		t.note("document", b.Content.String())
+		for _, r := range b.Receipts {
+			t.noteBody(r)
+		}
+	case *MemberChange:
+		t.note("member", b.ID)
+		t.note("address", b.Address)
+		t.note("force", strconv.FormatBool(b.Force))
+	case *Join:
+		t.note("member", b.ID)
+		t.note("address", b.Address)
+		t.noteTicket(bearerToken(t.call.r))
+	case JoinToken:
+		t.noteTicket(b.Token)
+	case Adopted:
+		t.note("document", b.Digest.String())
+	case Receipt:
+		t.note("batch", fmt.Sprintf("%d %s", b.Position, b.Digest))
+	case Proposal:
+		t.note("proposal", b.ID.String()+" "+b.Stage)
+		for _, e := range b.Events {
+			t.noteSubjects(*e.Subject)
+		}
+	}
+}
+
+// refuse marks a refusal that the HTTP status does not show.
+func (t *trail) refuse() {
+	if t != nil {
+		t.entry.Refused = true
+	}
+}
+
+// judged records a verdict. The lines of a batch call it concurrently. c may be nil.
+func (t *trail) judged(c *credential.Credential, v *verdict.Verdict) {
+	if t == nil {
+		return
+	}
+	own := trail{entry: t.entry}
+	own.entry.Outcome, own.entry.About = string(v.Result), nil
+	subject := v.Subject
+	if c != nil {
+		own.note("identifier", c.Identifier)
+		if subject.IsZero() && len(c.Handle) == statuslog.HandleSize {
+			subject = statuslog.HandleSubject(c.Handle)
+		}
+	}
+	own.noteSubjects(subject)
+	t.verdicts.Store(true)
+	t.audit.log.Add(own.entry)
+}
+
+// Identified implements sharing.Trail.
+func (t *trail) Identified(client sharing.Client) {
+	t.entry.Who, t.entry.Office = client.Name, client.Authority
+}
+
+// Asked implements sharing.Trail.
+func (t *trail) Asked(q *ask.Question, answer func() ask.Answer) ask.Answer {
+	if t == nil {
+		return answer()
+	}
+	if t.entry.NoteQuestion(q); auditlog.Changes(q) {
+		t.class = auditChange
+	}
+	a := ask.Answer{Outcome: ask.TryLater}
+	if t.begin() == nil {
+		a = answer()
+	}
+	t.entry.NoteAnswer(&a)
+	return a
+}
+
+// Concluded implements sharing.Trail.
+func (t *trail) Concluded(operation string, status int) {
+	t.note("sharing", fmt.Sprintf("%s %d", operation, status))
+	t.entry.Refused = status != 0
+}
