@@ -21,6 +21,7 @@ func provinceCommand() *cobra.Command {
 		group("subject-key", "The key that derives subjects from identifiers", provinceSubjectKeyAdd()),
 		group("storage-key", "The key that encrypts the nodes' data and backups", provinceStorageKeyAdd()),
 		group("encryption-key", "The key that decrypts questions and answers of other provinces", provinceEncryptionKeyAdd()),
+		group("audit-key", "The key that signs the audit logs", provinceAuditKeyAdd()),
 		group("status-key", "The keys with which authorities and the operator sign status changes",
 			provinceStatusKeyList(), provinceStatusKeyAdd(), provinceStatusKeyClose()),
 		group("anchor", "The listed authorities and their grants", provinceAnchorAdd(), provinceAnchorImport(), provinceAnchorChange(),

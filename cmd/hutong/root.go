@@ -38,7 +38,7 @@ func rootCommand() *cobra.Command {
 		nationalCommand(), provinceCommand(), issuerCommand(), holderCommand(), verifyCommand(), askCommand(), objectionCommand(), statusCommand(),
 		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), storageCommand(), nodeCommand(), guestCommand(), storeCommand(), demoCommand(), versionCommand())
 	root.AddCommand(keysCommand(), doctorCommand(), verifyReleaseCommand(), selfTestCommand())
-	root.AddCommand(loginCommand(), configCommand())
+	root.AddCommand(loginCommand(), auditCommand(), configCommand())
 	caFlag(root)
 	help.Install(root)
 	root.SilenceErrors, root.SilenceUsage = true, true

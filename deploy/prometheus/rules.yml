@@ -82,6 +82,17 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Less than a fifth of the disk is free.", summary_zh: "磁盘剩余不足五分之一。"}
 
+      - alert: HutongAuditLog
+        expr: hutong_auditlog_trouble == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "The audit log is failing or was tampered with.", summary_zh: "审计日志出现故障或遭到篡改。"}
+
+      - alert: HutongAuditOmits
+        expr: increase(hutong_auditlog_omitted_total[15m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "The audit log only counts some requests.", summary_zh: "审计日志对部分请求只计数。"}
+
       - alert: HutongDiskFailing
         expr: increase(hutong_state_background_errors_total[15m]) > 0 or increase(hutong_state_slow_disk_total[15m]) > 0
         labels: {severity: critical}

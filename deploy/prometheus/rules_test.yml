@@ -205,3 +205,20 @@ tests:
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
             exp_annotations: {summary: "A node's key holder does not work.", summary_zh: "节点的密钥保管进程不能工作。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_auditlog_trouble{job="hutong"}', values: 0x59 1x60}
+      - {series: 'hutong_auditlog_omitted_total{job="hutong"}', values: 5x59 5+9x60}
+    alert_rule_test:
+      - {alertname: HutongAuditLog, eval_time: 59m}
+      - alertname: HutongAuditLog
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "The audit log is failing or was tampered with.", summary_zh: "审计日志出现故障或遭到篡改。"}
+      - {alertname: HutongAuditOmits, eval_time: 59m}
+      - alertname: HutongAuditOmits
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: warning}
+            exp_annotations: {summary: "The audit log only counts some requests.", summary_zh: "审计日志对部分请求只计数。"}
