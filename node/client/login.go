@@ -33,7 +33,7 @@ func signerOf(ctx context.Context) *login.Signer {
 // open is like openOnce. It signs a request once more if the node has refused the challenge, which it does before any effect.
 func (c *Client) open(ctx context.Context, r request) (_ io.ReadCloser, err error) {
 	if r.token != ByCertificate || signerOf(ctx) == nil {
-		return c.openOnce(ctx, r)
+		return openOnce(ctx, c, r)
 	}
 	if r.body != nil {
 		if r.content, err = io.ReadAll(r.body); err != nil {
@@ -44,7 +44,7 @@ func (c *Client) open(ctx context.Context, r request) (_ io.ReadCloser, err erro
 		if r.body != nil {
 			r.body = bytes.NewReader(r.content)
 		}
-		body, err := c.openOnce(ctx, r)
+		body, err := openOnce(ctx, c, r)
 		p, refused := errors.AsType[*ProblemError](err)
 		// The transport itself replays a GET on a broken connection.
 		again := refused && (p.Code == string(login.StaleChallenge) || p.Code == string(login.Replayed) && r.body == nil && r.json == nil)
@@ -56,7 +56,7 @@ func (c *Client) open(ctx context.Context, r request) (_ io.ReadCloser, err erro
 }
 
 // authorize adds the headers for r.token to req, which must be complete otherwise.
-func (c *Client) authorize(req *http.Request, r request) error {
+func authorize(c *Client, req *http.Request, r request) error {
 	switch signer := signerOf(req.Context()); {
 	case r.token == "":
 	case r.token != ByCertificate:
@@ -89,7 +89,7 @@ func ConsoleCode(ctx context.Context, c *Client) (string, error) {
 		return "", err
 	}
 	c.challenge.Store(nil)
-	if err := c.authorize(req, request{token: ByCertificate}); err != nil {
+	if err := authorize(c, req, request{token: ByCertificate}); err != nil {
 		return "", err
 	}
 	lines := []string{req.Header.Get(login.DigestHeader), req.Header.Get(login.InputHeader), req.Header.Get(login.SignatureHeader)}

@@ -69,7 +69,7 @@ func download(ctx context.Context, c *Client, r request, w io.Writer) (int64, er
 }
 
 // openOnce sends r and returns the body of a 200 response, which the caller must close. Any other status is an error.
-func (c *Client) openOnce(ctx context.Context, r request) (io.ReadCloser, error) {
+func openOnce(ctx context.Context, c *Client, r request) (io.ReadCloser, error) {
 	resp, err := c.send(ctx, r)
 	if err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
 		// after an attempt that took effect. Leave retries to the caller, which then knows that the outcome is unknown.
 		req.GetBody = nil
 	}
-	if err := c.authorize(req, r); err != nil {
+	if err := authorize(c, req, r); err != nil {
 		return nil, err
 	}
 	client := http.Client{Transport: c.transport, Timeout: max(cmp.Or(r.timeout, defaultTimeout), 0)}

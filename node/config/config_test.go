@@ -129,7 +129,7 @@ func TestChangesKeepTheRest(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := *before
-	want.Source, after.Source = Source{}, Source{}
+	want.Source = after.Source
 	want.API.StatusLists, want.StatusLists.Allow = public, []string{"10.0.0.0/8"}
 	want.API.Allow = ranges
 	want.Cluster.Members, want.Cluster.Listen, want.Federation.Listen, want.API.Listen = members, l.Cluster, l.Federation, l.API
