@@ -1,13 +1,17 @@
 package main
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder/holder"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/localnet"
 )
 
 // TestScriptsWithAHolder repeats scripts with a key holder and without any passphrase.
@@ -17,7 +21,7 @@ func TestScriptsWithAHolder(t *testing.T) {
 	}
 	files := []string{"testdata/import-and-pack.txtar"}
 	for _, name := range []string{
-		"compaction", "documents", "encryption-key", "issue", "network-key", "partner", "recover", "rotate", "rotate-head", "sign-elsewhere",
+		"compaction", "documents", "encryption-key", "issue", "network-key", "partner", "recover", "rotate", "rotate-head",
 		"snapshot", "status-list", "stolen-status-key", "storage", "subject-key",
 	} {
 		files = append(files, "testdata/script/"+name+".txtar")
@@ -28,4 +32,21 @@ func TestScriptsWithAHolder(t *testing.T) {
 		env.Setenv(keyfile.HolderVariable, holdertest.Start(env.T().(testing.TB)).Socket)
 		return err
 	}})
+}
+
+func TestHolderProcess(t *testing.T) {
+	if !slow.Enabled() {
+		t.Skip("needs HUTONG_SLOW=1")
+	}
+	mustRun(t, append(strings.Fields(readUnit(t, "../../deploy/hutong-keys.service")["Service.ExecStart"][0])[1:], "--help"))
+	dir, passphrase := t.TempDir(), []byte(holdertest.Passphrase)
+	if err := holder.Create(dir, passphrase); err != nil {
+		t.Fatal(err)
+	}
+	h := localnet.NewHolder("hutong", dir, "all", passphrase)
+	for range 2 {
+		if err := errors.Join(h.Start(t.Context()), h.Guard.Holder.Ping(), h.Stop()); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
