@@ -145,9 +145,10 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 	return &handlers{
 		session: &sessionHandler{province: cfg.Province, sessions: cfg.Sessions, oidc: cfg.OIDC, signatures: cfg.Signatures, challenge: cfg.Challenge},
 		verify: &verifyHandler{
-			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies, signer: receiptSigner{cfg.Province, cfg.Node, cfg.HeadKeys},
-			base:  Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, health: cfg.Health, records: cfg.Records, usage: cfg.Usage},
-			files: newFairQueue(maxFiles), batches: newSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
+			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies,
+			signer: receiptSigner{cfg.Province, cfg.Node, cfg.HeadKeys, newFairQueue(maxSigning)},
+			base:   Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, health: cfg.Health, records: cfg.Records, usage: cfg.Usage},
+			files:  newFairQueue(maxFiles), batches: newSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		},
 		events: &eventHandler{
 			province: cfg.Province, source: src, keys: keys, statusLog: cfg.StatusLog, now: now,

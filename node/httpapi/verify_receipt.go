@@ -1,9 +1,13 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
+	"net/http"
 
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/receipt"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -23,7 +27,11 @@ type receiptSigner struct {
 	province trust.Province
 	node     string
 	keys     []*sm2sig.PrivateKey
+	turns    *fairQueue // not the files' queue, which a slow key holder would block
 }
+
+// maxSigning bounds the receipts being signed. Anybody can ask for one, and heads need the key holder too.
+const maxSigning = 2
 
 var errNoReceiptKey = unavailable("not-ready", "This node has no key that may sign receipts")
 
@@ -38,7 +46,7 @@ func (h *verifyHandler) receipt(c *call) error {
 		return err
 	}
 	s := h.signer
-	envelope, err := receipt.New(s.province, s.node, v).Sign(&current.List, s.keys) // without a slot: a key holder may be slow
+	envelope, err := s.sign(c.r, &current.List, v)
 	if errors.Is(err, receipt.ErrNoKey) {
 		return errNoReceiptKey
 	} else if err != nil {
@@ -54,4 +62,14 @@ func (h *verifyHandler) receipt(c *call) error {
 		return err
 	}
 	return c.writePrivateJSON(SignedVerdict{Verdict: v, Province: s.province, Node: s.node, Envelope: string(envelope), PNG: png})
+}
+
+func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdict) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), maxWaiting)
+	defer cancel()
+	if s.turns.acquire(ctx, clientPrefix(r.RemoteAddr)) != nil {
+		return nil, consensus.ErrBusy
+	}
+	defer s.turns.release()
+	return receipt.New(s.province, s.node, v).Sign(l, s.keys)
 }
