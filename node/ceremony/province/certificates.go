@@ -79,7 +79,7 @@ func (c *Cluster) openCA(guard keyfile.Guard) (*clustertls.Authority, error) {
 	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s", clusterCA, clusterKey)
 }
 
-// Renew issues a new certificate for each node's existing key and returns the replaced files. Running nodes use them from their next
+// Renew issues new TLS and TLCP certificates for each node's existing keys and returns the replaced files. Running nodes use them from their next
 // connection on.
 func (c *Cluster) Renew(guard keyfile.Guard, now time.Time) (written []string, err error) {
 	ca, err := c.openCA(guard)
@@ -99,7 +99,8 @@ func (c *Cluster) Renew(guard keyfile.Guard, now time.Time) (written []string, e
 		}
 		written = append(written, filepath.Join(c.dir, certificateFile(i)))
 	}
-	return written, nil
+	pairs, err := c.TLCP().renew(c.state, c.state.TLCPWires, guard, now)
+	return append(written, pairs...), err
 }
 
 // tls returns the TLS section of the i-th node's configuration, or nil if the node has no certificate.

@@ -66,6 +66,10 @@ func (c *Cluster) AddNode(a Addresses, guard keyfile.Guard, now time.Time) (file
 	if err != nil {
 		return "", err
 	}
+	pairs, err := c.TLCP().issuer(c.state.TLCPWires, guard, now)
+	if err != nil {
+		return "", err
+	}
 	i := len(c.state.Nodes)
 	if err := keydir.Create(filepath.Join(c.dir, nodeName(i))); err != nil {
 		return "", err
@@ -78,6 +82,10 @@ func (c *Cluster) AddNode(a Addresses, guard keyfile.Guard, now time.Time) (file
 	s := *c.state
 	s.Nodes = append(append([]Node{}, s.Nodes...), Node{ID: name, Peer: id.String(), Addresses: a})
 	if err := makeCertificate(c.dir, guard, &s, ca, i, now); err != nil {
+		return "", err
+	}
+	s.placeConsole(i)
+	if _, err := pairs.issue(&s, i); err != nil {
 		return "", err
 	}
 	if err := s.save(c.dir); err != nil {
@@ -136,7 +144,16 @@ func (c *Cluster) MoveNode(id, host, listen string, guard keyfile.Guard) (writte
 	if err := c.tryGuard(file, guard); err != nil {
 		return nil, request, err
 	}
+	named := slices.DeleteFunc(slices.Clone(c.state.TLCPWires), func(w Wire) bool { return w != APIWire }) // only this pair names the host
+	pairs, err := c.TLCP().issuer(named, guard, time.Now())
+	if err != nil {
+		return nil, request, err
+	}
 	r, err := c.savePeer(i, n, file, guard)
+	if err != nil {
+		return nil, request, err
+	}
+	renewed, err := pairs.issue(c.state, i)
 	if err != nil {
 		return nil, request, err
 	}
@@ -145,12 +162,12 @@ func (c *Cluster) MoveNode(id, host, listen string, guard keyfile.Guard) (writte
 		if relisten {
 			l.Cluster = n.listenOn(n.Raft)
 		}
-		if err := config.SetListening(path, l); err != nil {
+		if err := errors.Join(config.SetListening(path, l), moveConsole(path, n)); err != nil {
 			return nil, request, err
 		}
 	}
 	written, err = c.writeMembers()
-	return written, r.Request, err
+	return append(written, renewed...), r.Request, err
 }
 
 // editableNode returns the index of a node. It fails while a trust list, which names the peers, is being signed.

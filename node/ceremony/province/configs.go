@@ -44,6 +44,7 @@ func (c *Cluster) NodeConfig(i int) config.Config {
 	if !c.state.ClusterID.IsZero() {
 		cfg.Cluster.ID = c.state.ClusterID.String()
 	}
+	c.state.configureTLCP(&cfg, i)
 	cfg.Cluster.Members = c.members()
 	cfg.Keys.Audit, cfg.Audit.Readers = c.state.AuditFile, c.state.AuditReaders
 	cfg.Keys.Encryption = c.encryptionFiles()
@@ -99,6 +100,7 @@ func (c *Cluster) inheritSettings(cfg *config.Config) error {
 			cfg.API.Allow = append(cfg.API.Allow, own)
 		}
 	}
+	inheritTLCP(cfg, others)
 	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.API.StatusLists })
 	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Keys.StatusLists })
 	inherit(cfg, others, func(cfg *config.Config) *config.StatusLists { return &cfg.StatusLists })

@@ -19,6 +19,8 @@ type Addresses struct {
 	API    int    `json:"api"`  // port of the HTTP interface
 	Raft   int    `json:"raft"` // port of the cluster's traffic
 	P2P    int    `json:"p2p"`  // port of the federation
+	// Console is the port of the console if HTTP uses TLCP, and otherwise zero.
+	Console int `json:"console,omitzero"`
 }
 
 // A Node is one node of the cluster. Its number is its index in State.Nodes plus 1.
@@ -99,7 +101,12 @@ func (a Addresses) Multiaddr() string {
 }
 
 // URL returns the address of the node's HTTP interface.
-func (a Addresses) URL() string { return "http://" + a.hostPort(a.API) }
+func (a Addresses) URL() string {
+	if a.Console != 0 {
+		return "https://" + a.hostPort(a.API)
+	}
+	return "http://" + a.hostPort(a.API)
+}
 
 func (a Addresses) hostPort(port int) string { return net.JoinHostPort(a.Host, strconv.Itoa(port)) }
 

@@ -10,6 +10,7 @@
 //	keys/cluster-ca.pem    signs the nodes' TLS certificates; can be kept offline
 //	cluster-ca.pem         its certificate; the nodes have node-1/cluster.pem and cluster-key.pem …
 //	keys/config.pem        signs access.yaml and the configurations, if enabled; serials.json has their serials
+//	tlcp-ca.pem            with TLCP: a private CA, whose key is keys/tlcp-ca.pem; the nodes have node-1/tlcp-*.pem …
 //	access.yaml            digests of the access tokens
 //	province.json          the State: code, nodes, addresses
 //	request.json           the request to the coordinator, signed by all its keys
@@ -67,6 +68,9 @@ type State struct {
 	Founding     int      `json:"founding,omitzero"` // number of Nodes that bootstrap the cluster; 0: all
 	// StorageFiles are the files of the storage keys, newest first.
 	StorageFiles []string `json:"storageKeyFiles,omitzero"`
+	// TLCPWires are the connections that use TLCP. TLCPHosts are further names in the pairs for HTTP.
+	TLCPWires []Wire   `json:"tlcpWires,omitzero"`
+	TLCPHosts []string `json:"tlcpHosts,omitzero"`
 	// EncryptionFiles are the files of the encryption keys, oldest first.
 	EncryptionFiles []string `json:"encryptionKeyFiles,omitzero"`
 

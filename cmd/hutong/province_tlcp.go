@@ -1,0 +1,75 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/keyfile"
+)
+
+func provinceTLCP() *cobra.Command {
+	return group("tlcp", "TLCP (GB/T 38636) and its certificate pairs", provinceTLCPEnable(), provinceTLCPDisable(), provinceTLCPIssue())
+}
+
+func provinceTLCPEnable() *cobra.Command {
+	c := command("enable --dir DIR", cobra.NoArgs, "Issue the nodes' certificate pairs and make their ports speak only TLCP")
+	wires := c.Flags().StringSlice("wires", []string{"cluster", "federation", "api"}, "the connections to switch")
+	hosts := c.Flags().StringSlice("host", nil, "further name or IP address of the HTTP interface, such as a load balancer's")
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
+		written, err := p.Cluster.TLCP().Enable(wiresOf(*wires), *hosts, guard, time.Now())
+		if err != nil {
+			return err
+		}
+		return emitSwitched(c, written)
+	})
+}
+
+func provinceTLCPDisable() *cobra.Command {
+	c := command("disable --dir DIR --wires cluster,federation", cobra.NoArgs, "Return the cluster to TLS, or the federation to Noise alone")
+	wires := c.Flags().StringSlice("wires", nil, "the connections to switch")
+	require(c, "wires")
+	return provinceDir.with(c, func(p *province.Province, _ []string) error {
+		written, err := p.Cluster.TLCP().Disable(wiresOf(*wires))
+		if err != nil {
+			return err
+		}
+		return emitSwitched(c, written)
+	})
+}
+
+func wiresOf(names []string) (wires []province.Wire) {
+	for _, name := range names {
+		wires = append(wires, province.Wire(name))
+	}
+	return wires
+}
+
+func emitSwitched(c *cobra.Command, written []string) error {
+	return emit(c, renewOutput{written}, func(w io.Writer) {
+		for _, file := range written {
+			fmt.Fprintf(w, "wrote %s\n", file)
+		}
+		fmt.Fprintln(w, "Pack and restart the nodes as docs/tlcp-nodes.md describes. Both ends of a connection must switch.")
+	})
+}
+
+func provinceTLCPIssue() *cobra.Command {
+	c := command("issue --dir DIR --name NAME --out PAIR.pem", cobra.NoArgs, "Issue or renew the certificate pair of a client, or of a server such as the licence store")
+	name := c.Flags().String("name", "", "common name of the pair")
+	hosts := c.Flags().StringSlice("host", nil, "name or IP address of a server; without it the pair is for a client")
+	out := c.Flags().String("out", "", "file of the pair; its two keys are stored beside it")
+	require(c, "name", "out")
+	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
+		pair, err := p.Cluster.TLCP().Issue(*out, *name, *hosts, guard, time.Now())
+		if err != nil {
+			return err
+		}
+		return emit(c, renewOutput{[]string{pair.Certificate, pair.SignKey, pair.EncryptKey}}, func(w io.Writer) {
+			fmt.Fprintf(w, "the pair in %s has the keys %s and %s, and the CA %s\n", pair.Certificate, pair.SignKey, pair.EncryptKey, pair.CA)
+		})
+	})
+}

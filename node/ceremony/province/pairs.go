@@ -1,0 +1,159 @@
+package province
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
+	"github.com/hutong-project/hutong/node/tlcpcert"
+	"github.com/hutong-project/hutong/node/tlcpnodes"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+)
+
+const (
+	// TLCPCAFile is the certificate of the province's private CA for the cluster, for HTTP servers and for their clients.
+	TLCPCAFile = "tlcp-ca.pem"
+	tlcpCAKey  = "keys/tlcp-ca.pem" // can be kept offline
+)
+
+// Issue writes a pair under the private CA to file: for a server if hosts has its names, and otherwise for a client. It creates the keys
+// beside the file unless they exist, so a repetition renews the pair.
+func (t TLCP) Issue(file, name string, hosts []string, guard keyfile.Guard, now time.Time) (tlcpcert.Paths, error) {
+	paths := tlcpcert.Beside(file, filepath.Join(t.cluster.dir, TLCPCAFile))
+	if name == "" || file == "" || strings.HasPrefix(name, tlcpnodes.Prefix) {
+		return paths, errors.New("a pair needs a file and a name, and the name must not be that of a node")
+	}
+	if keydir.Exists(file) {
+		if _, err := tlcpcert.ReadPair(file); err != nil { // never replace a key or a CA
+			return paths, err
+		}
+	}
+	if err := cmp.Or(checkNames(hosts), t.checkGuard(guard)); err != nil {
+		return paths, err
+	}
+	ca, err := t.privateCA(guard, now)
+	if err != nil {
+		return paths, err
+	}
+	return paths, writePair(ca, file, tlcpcert.Subject{Name: name, Hosts: hosts, Client: len(hosts) == 0}, guard, now)
+}
+
+// renew issues the pairs of all current nodes of s.
+func (t TLCP) renew(s *State, wires []Wire, guard keyfile.Guard, now time.Time) (written []string, err error) {
+	issuer, err := t.issuer(wires, guard, now)
+	for i := 0; i < len(s.Nodes) && err == nil; i++ {
+		if !s.Nodes[i].Gone {
+			var files []string
+			files, err = issuer.issue(s, i)
+			written = append(written, files...)
+		}
+	}
+	return written, err
+}
+
+// A pairIssuer has the open CAs of some wires. Open it before other changes, because a CA's key may be offline.
+type pairIssuer struct {
+	dir   string
+	cas   map[Wire]*tlcpcert.Authority
+	guard keyfile.Guard
+	now   time.Time
+}
+
+func (t TLCP) issuer(wires []Wire, guard keyfile.Guard, now time.Time) (p *pairIssuer, err error) {
+	p = &pairIssuer{t.cluster.dir, map[Wire]*tlcpcert.Authority{}, guard, now}
+	for _, w := range wires {
+		// A partner has no CA under the national roots. The other provinces add its private CA to federation.tlcp.ca.
+		if ca := t.cluster.enrollment.ca; w == FederationWire && ca != nil {
+			p.cas[w] = &tlcpcert.Authority{Certificate: ca}
+			p.cas[w].Key, err = keyfile.LoadSM2(filepath.Join(p.dir, caKey), guard)
+		} else {
+			p.cas[w], err = t.privateCA(guard, now)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+// issue writes the pairs of the i-th node and returns their files. It leaves the pairs of outside CAs alone.
+func (p *pairIssuer) issue(s *State, i int) (written []string, err error) {
+	n := s.Nodes[i]
+	for _, w := range Wires() {
+		ca, file := p.cas[w], filepath.Join(p.dir, w.pairFile(i))
+		if old, err := tlcpcert.ReadPair(file); ca == nil || err == nil && old.Sign.Issuer() != ca.Certificate.Subject() {
+			continue
+		}
+		subject := tlcpnodes.Subject(s.Code, n.ID)
+		if w == APIWire {
+			subject = tlcpcert.Subject{Name: n.ID, Hosts: union([]string{n.Host, cmp.Or(n.Listen, n.Host), "localhost", "127.0.0.1", "::1"}, s.TLCPHosts)}
+			subject.Hosts = slices.DeleteFunc(subject.Hosts, func(host string) bool { return host == "0.0.0.0" || host == "::" })
+		}
+		if err := writePair(ca, file, subject, p.guard, p.now); err != nil {
+			return written, err
+		}
+		written = append(written, file)
+	}
+	return written, nil
+}
+
+// privateCA opens the CA of TLCPCAFile, and creates it if that file is missing.
+func (t TLCP) privateCA(guard keyfile.Guard, now time.Time) (*tlcpcert.Authority, error) {
+	file, keyFile := filepath.Join(t.cluster.dir, TLCPCAFile), filepath.Join(t.cluster.dir, tlcpCAKey)
+	if !keydir.Exists(file) {
+		key, err := loadOrCreateKey(keyFile, keyholder.RoleCA, guard)
+		if err != nil {
+			return nil, err
+		}
+		ca, err := tlcpcert.NewAuthority("hutong-tlcp-"+string(t.cluster.state.Code), key, now)
+		if err != nil {
+			return nil, err
+		}
+		return ca, keydir.Write(file, ca.PEM())
+	}
+	all, err := tlcpcert.Read(file)
+	if err != nil {
+		return nil, err
+	}
+	key, err := keyfile.LoadSM2(keyFile, guard)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range all {
+		if c.SigningKey() == key.Public().ID() {
+			return &tlcpcert.Authority{Key: key, Certificate: c}, nil
+		}
+	}
+	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s", TLCPCAFile, tlcpCAKey)
+}
+
+func writePair(ca *tlcpcert.Authority, file string, s tlcpcert.Subject, guard keyfile.Guard, now time.Time) error {
+	paths := tlcpcert.Beside(file, "")
+	sign, err := loadOrCreateKey(paths.SignKey, keyholder.RoleTLCPSign, guard)
+	if err != nil {
+		return err
+	}
+	encrypt, err := loadOrCreateKey(paths.EncryptKey, keyholder.RoleTLCPEncrypt, guard)
+	if err != nil {
+		return err
+	}
+	text, err := ca.Issue(s, sign.Public(), encrypt.Public(), now)
+	if err != nil {
+		return err
+	}
+	return keydir.Write(file, text)
+}
+
+func loadOrCreateKey(path string, role keyholder.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+	if keydir.Exists(path) {
+		return keyfile.LoadSM2(path, guard)
+	}
+	return keydir.NewKey(path, role, guard)
+}
