@@ -41,7 +41,7 @@ func root() *cobra.Command {
 		return nil
 	}
 	c.AddCommand(verify(), registry(), snapshots(), federation(), lists(), hostile(), services(), compare(), soakCommand(), node(), soakNode())
-	c.AddCommand(keyHolder(), keyHolderServer())
+	c.AddCommand(tlcpCommand(), keyHolder(), keyHolderServer())
 	return c
 }
 

@@ -103,6 +103,10 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 // withProvinces calls use with the first n provinces, once every node is connected to all others and has all lists. cacheMiB is per node;
 // 0 means the default.
 func withProvinces(ctx context.Context, n, authorities, cacheMiB int, use func(*nodetest.Federation) error) error {
+	return withConnected(ctx, planProvinces(n, authorities, cacheMiB), use)
+}
+
+func planProvinces(n, authorities, cacheMiB int) nodetest.Plan {
 	configure := func(cfg *config.Config) {
 		// The nodes split one node's audit budget. Otherwise 34 audits would use a whole core.
 		cfg.Federation.Exchange, cfg.Disk.CacheMiB, cfg.Disk.AuditShare = config.Duration(10*time.Second), cacheMiB, auditShare/float64(n)
@@ -111,13 +115,17 @@ func withProvinces(ctx context.Context, n, authorities, cacheMiB int, use func(*
 	for _, code := range provincesExcept("100000")[:n] {
 		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Authorities: grants("issuer-", authorities), Configure: configure})
 	}
+	return plan
+}
+
+func withConnected(ctx context.Context, plan nodetest.Plan, use func(*nodetest.Federation) error) error {
 	return withFederation(ctx, plan, func(f *nodetest.Federation) error {
 		ctx, cancel := context.WithTimeout(ctx, syncWithin)
 		defer cancel()
 		for _, node := range f.Nodes() {
 			connected := func() (bool, error) {
 				state, err := node.Client.Node(ctx)
-				return state.Connected == n-1, err
+				return state.Connected == len(plan.Clusters)-1, err
 			}
 			if err := cmp.Or(f.WaitLists(ctx, node), nodetest.Until(ctx, node.Name+" is connected to all peers", connected)); err != nil {
 				return err

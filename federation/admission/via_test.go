@@ -1,0 +1,37 @@
+package admission
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/multiformats/go-multiaddr"
+)
+
+func TestViaReplacesListedAddresses(t *testing.T) {
+	name := multiaddr.StringCast("/dns/node.example/tcp/7201")
+	listed := &Set{Peers: map[peer.ID]*Peer{"p": {Addrs: []multiaddr.Multiaddr{
+		name, multiaddr.StringCast("/ip6/2001:db8::1/tcp/7201"), multiaddr.StringCast("/ip4/10.0.0.1/tcp/7202"),
+	}}}}
+	port := netip.MustParseAddrPort
+	a := Via{"Node.example:7201": port("127.0.0.1:1"), "[2001:db8:0::1]:7201": port("[::1]:2"), "10.0.0.1:7201": port("127.0.0.1:3")}.Apply(listed)
+	if got, want := fmt.Sprint(a.Peers["p"].Addrs), "[/ip4/127.0.0.1/tcp/1 /ip6/::1/tcp/2 /ip4/10.0.0.1/tcp/7202]"; got != want {
+		t.Errorf("Apply() = %s, want %s", got, want)
+	}
+	if a.mayDial("p", name) || !listed.mayDial("p", name) {
+		t.Error("the listed address must be dialable only in the original set")
+	}
+}
+
+func TestGatewayIsBounded(t *testing.T) {
+	counts, now := rejections{}, time.Unix(1e9, 0)
+	l := newConnLimiter(counts.count)
+	for range 1000 {
+		l.enterGateway(now)
+	}
+	if l.gateway.pending != 32 || counts[ReasonAddressRate] != 1000-16*40 {
+		t.Errorf("%d pending and rejections %v, want 32 and a burst of 640", l.gateway.pending, counts)
+	}
+}
