@@ -28,8 +28,8 @@ func TestReload(t *testing.T) {
 		for name, text := range map[string][]byte{
 			"an empty file":   nil,
 			"one certificate": ca.PEM(),
-			"swapped keys":    trusttest.Must(ca.Issue(s, encrypt, sign, time.Now())),
-			"an expired pair": trusttest.Must(ca.Issue(s, sign, encrypt, time.Now().AddDate(-3, 0, 0))),
+			"swapped keys":    trusttest.Must(ca.Authority.Issue(s, encrypt, sign, time.Now())),
+			"an expired pair": trusttest.Must(ca.Authority.Issue(s, sign, encrypt, time.Now().AddDate(-3, 0, 0))),
 		} {
 			if replace(text); f.Identity() != first {
 				t.Errorf("%s replaced a good pair", name)
@@ -40,7 +40,7 @@ func TestReload(t *testing.T) {
 		if f.CheckValidity() == nil || !due() {
 			t.Error("an expired pair is not reported")
 		}
-		replace(trusttest.Must(ca.Issue(s, sign, encrypt, time.Now())))
+		replace(trusttest.Must(ca.Authority.Issue(s, sign, encrypt, time.Now())))
 		if err := f.CheckValidity(); err != nil || due() {
 			t.Errorf("after a renewal: CheckValidity() = %v, due %v, want neither", err, due())
 		}
