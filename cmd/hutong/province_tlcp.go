@@ -62,9 +62,18 @@ func provinceTLCPIssue() *cobra.Command {
 	name := c.Flags().String("name", "", "common name of the pair")
 	hosts := c.Flags().StringSlice("host", nil, "name or IP address of a server; without it the pair is for a client")
 	out := c.Flags().String("out", "", "file of the pair; its two keys are stored beside it")
+	owner := c.Flags().String("owner-passphrase-file", "", "file with the passphrase for the pair's keys (default: protect them like the province's keys)")
 	require(c, "name", "out")
 	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
-		pair, err := p.Cluster.TLCP().Issue(*out, *name, *hosts, guard, time.Now())
+		want := province.Pair{File: *out, Name: *name, Hosts: *hosts, Guard: guard}
+		if *owner != "" {
+			passphrase, err := keyfile.Passphrase(*owner)
+			if err != nil {
+				return err
+			}
+			want.Guard = keyfile.Under(string(passphrase))
+		}
+		pair, err := p.Cluster.TLCP().Issue(want, guard, time.Now())
 		if err != nil {
 			return err
 		}

@@ -23,26 +23,33 @@ const (
 	tlcpCAKey  = "keys/tlcp-ca.pem" // can be kept offline
 )
 
-// Issue writes a pair under the private CA to file: for a server if hosts has its names, and otherwise for a client. It creates the keys
-// beside the file unless they exist, so a repetition renews the pair.
-func (t TLCP) Issue(file, name string, hosts []string, guard keyfile.Guard, now time.Time) (tlcpcert.Paths, error) {
-	paths := tlcpcert.Beside(file, filepath.Join(t.cluster.dir, TLCPCAFile))
-	if name == "" || file == "" || strings.HasPrefix(name, tlcpnodes.Prefix) {
+// A Pair describes the certificates of a client, or of a server other than a node.
+type Pair struct {
+	File  string
+	Name  string        // common name
+	Hosts []string      // of a server; empty for a client
+	Guard keyfile.Guard // protects the pair's keys
+}
+
+// Issue writes a pair under the private CA. It creates the keys beside the file unless they exist, so a repetition renews the pair.
+func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths, error) {
+	paths := tlcpcert.Beside(p.File, filepath.Join(t.cluster.dir, TLCPCAFile))
+	if p.Name == "" || p.File == "" || strings.HasPrefix(p.Name, tlcpnodes.Prefix) {
 		return paths, errors.New("a pair needs a file and a name, and the name must not be that of a node")
 	}
-	if keydir.Exists(file) {
-		if _, err := tlcpcert.ReadPair(file); err != nil { // never replace a key or a CA
+	if keydir.Exists(p.File) {
+		if _, err := tlcpcert.ReadPair(p.File); err != nil { // never replace a key or a CA
 			return paths, err
 		}
 	}
-	if err := cmp.Or(checkNames(hosts), t.checkGuard(guard)); err != nil {
+	if err := cmp.Or(checkNames(p.Hosts), t.checkGuard(guard)); err != nil {
 		return paths, err
 	}
 	ca, err := t.privateCA(guard, now)
 	if err != nil {
 		return paths, err
 	}
-	return paths, writePair(ca, file, tlcpcert.Subject{Name: name, Hosts: hosts, Client: len(hosts) == 0}, guard, now)
+	return paths, writePair(ca, p.File, tlcpcert.Subject{Name: p.Name, Hosts: p.Hosts, Client: len(p.Hosts) == 0}, p.Guard, now)
 }
 
 // renew issues the pairs of all current nodes of s.
