@@ -42,7 +42,7 @@ func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Co
 		}
 		check := auditlog.Check{Dir: *dir, Keys: keys, Now: now()}
 		if *file != "" {
-			cfg, err := config.Load(*file)
+			cfg, err := config.LoadChecked(*file)
 			if err != nil {
 				return err
 			}

@@ -138,10 +138,7 @@ func callNode[T any](address string, fn func(*client.Client) (T, error)) (result
 func withStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []string) error) *cobra.Command {
 	file := requiredFlag(c, "config", "the stopped node's configuration (YAML)")
 	return does(c, func(args []string) error {
-		cfg, err := config.Load(*file)
-		if err == nil {
-			err = cfg.CheckSignature()
-		}
+		cfg, err := config.LoadChecked(*file)
 		if err != nil {
 			return err
 		}

@@ -45,7 +45,7 @@ stopped on a full disk. The node recreates the file once there is space.`
 		hangup := make(chan os.Signal, 1)
 		signal.Notify(hangup, syscall.SIGHUP) // first, so that a SIGHUP during startup does not kill the process
 		defer signal.Stop(hangup)
-		cfg, err := config.Load(file)
+		cfg, err := config.LoadChecked(file)
 		if err != nil {
 			return err
 		}
@@ -68,9 +68,6 @@ stopped on a full disk. The node recreates the file once there is space.`
 					fmt.Fprintf(w, "the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n", keyfile.PassphraseVariable)
 				}
 			})
-		}
-		if err := cfg.CheckSignature(); err != nil {
-			return err
 		}
 		if free {
 			return freeReserve(c, cfg)
@@ -99,10 +96,7 @@ func reload(ctx context.Context, file string, hangup <-chan os.Signal, level *sl
 				return
 			case <-hangup:
 			}
-			cfg, err := config.Load(file)
-			if err == nil {
-				err = cfg.CheckSignature()
-			}
+			cfg, err := config.LoadChecked(file)
 			if err == nil {
 				err = level.UnmarshalText([]byte(cfg.Log.Level))
 			}

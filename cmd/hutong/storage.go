@@ -97,7 +97,7 @@ func storageKeysOf(c *cobra.Command, file string) (*atrest.Keys, error) {
 	if file == "" {
 		return nil, nil
 	}
-	cfg, err := config.Load(file)
+	cfg, err := config.LoadChecked(file)
 	if err == nil {
 		err = unlockStorage(c, cfg)
 	}

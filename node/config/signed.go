@@ -45,3 +45,15 @@ func caFiles(v reflect.Value) (files []string) {
 	}
 	return files
 }
+
+// LoadChecked is Load followed by CheckSignature.
+func LoadChecked(path string) (*Config, error) {
+	cfg, err := Load(path)
+	if err == nil {
+		err = cfg.CheckSignature()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return cfg, nil
+}
