@@ -126,9 +126,14 @@ func TestFaultsOfTheDevice(t *testing.T) {
 	head, file := r.Key(keyholder.RoleHead)
 	encryption, _ := r.Key(keyholder.RoleEncryption)
 	ciphertext, wrapped := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2)), must(r.Client.Wrap(keyholder.RoleSecret, "", secret))
-	for i, fault := range []string{"pull", "crash", "garble", "other", "hang"} {
-		number := uint64(i + 1)
-		r.during(fault, func() { r.want(fault, holdertest.SignHead(head, "310000", 1, number, 0), unavailable) })
+	var number uint64
+	for fault, reason := range map[string]string{"pull": "SDF_", "crash": "EOF", "garble": "not match", "other": "not match", "hang": "timeout"} {
+		number++
+		r.during(fault, func() {
+			if err := holdertest.SignHead(head, "310000", 1, number, 0); !errors.Is(err, unavailable) || !strings.Contains(err.Error(), reason) {
+				t.Errorf("%s = %v, want unavailable with %q", fault, err, reason)
+			}
+		})
 		r.want("the same number after "+fault, holdertest.SignHead(head, "310000", 1, number, 1), nil)
 	}
 	for _, fault := range []string{"pull", "other"} {

@@ -86,19 +86,24 @@ func (d *Device) use(index uint32, f func(*session) error) (err error) {
 				return err
 			}
 		}
-		if err = f(s); err == nil || errors.Is(err, sm2sig.ErrDecryption) {
-			return err
-		}
-		if errors.Is(err, errPIN) {
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			d.denied[index] = true
+		if err = f(s); err == nil || errors.Is(err, sm2sig.ErrDecryption) || errors.Is(err, errPIN) {
+			d.answered(index, err)
 			return err
 		}
 		s.stop()
 		if s = nil; fresh || errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}
+	}
+}
+
+// answered ends the backoff, because the device is present.
+func (d *Device) answered(index uint32, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.retryAt = time.Time{}
+	if errors.Is(err, errPIN) {
+		d.denied[index] = true
 	}
 }
 
