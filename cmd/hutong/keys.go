@@ -174,9 +174,9 @@ func enterHolderPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 		return interruptible(c.Context(), func() ([]byte, error) { return passphraseLine(c.InOrStdin()) })
 	}
 	if fresh {
-		return promptPassphrase(c, terminal, "New passphrase of the key holder 密钥保管进程的新口令: ", true, errHolderPassphrase)
+		return promptPassphrase(c, terminal, "New passphrase of the key holder 密钥保管程序的新口令: ", true, errHolderPassphrase)
 	}
-	return promptPassphrase(c, terminal, "Passphrase or PIN of the key holder 密钥保管进程的口令或 PIN: ", false, errHolderPassphrase)
+	return promptPassphrase(c, terminal, "Passphrase or PIN of the key holder 密钥保管程序的口令或 PIN: ", false, errHolderPassphrase)
 }
 
 // passphraseLine reads byte by byte, so that the next line stays in r.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/holder"
 	"github.com/hutong-project/hutong/trust"
@@ -32,7 +33,7 @@ func keysReport() *cobra.Command {
 		if *dir != "" {
 			return useHolder(c, stoppedHolder(*dir), func(s *holder.Server) error { return show(s.Report()) })
 		}
-		path := cmp.Or(*socket, os.Getenv("HUTONG_KEY_HOLDER"))
+		path := cmp.Or(*socket, os.Getenv(keyfile.HolderVariable))
 		if path == "" {
 			return errors.New("name the key holder with --socket or --dir")
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/policy"
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/compaction"
@@ -49,9 +48,10 @@ type sample struct {
 
 // samples returns what the formats' own encoders pass to a key, with the roles that may sign it.
 func samples() (all []sample) {
-	w := trusttest.NewWorld(trusttest.Config{Provinces: []trust.Province{"310000"}})
-	p, now := w.Provinces["310000"], w.Now()
-	a := p.AddAuthority(trusttest.Grant{})
+	w := trusttest.NewWorld(trusttest.Config{})
+	p, now := w.Admit("310000"), w.Now()
+	w.NextNational(nil)
+	a := p.Authorities[0]
 	s := &spy{key: p.OperatorKey()}
 	key := sm2sig.Held(s.key.Public(), s)
 	add := func(roles, series string, _ any) { all = append(all, sample{roles, series, s.last}) }
@@ -75,7 +75,7 @@ func samples() (all []sample) {
 	add("login", "", must(key.Sign([]byte("\"@method\": GET\n\"@signature-params\": (\"@method\")"))))
 
 	c := a.Claims()
-	add("operator status", "", must(a.DraftBatch(1, trusttest.Event(c.Handle, statuslog.Revoked)).Sign(key)))
+	add("operator status", "", must(a.DraftBatch(1, trusttest.Event(c.Handle, statuslog.StatusRevoked)).Sign(key)))
 	statuses := tokenstatus.List{Address: "https://example.cn/1", Issued: now, Bits: 1, Packed: []byte{0}}
 	add("operator status-lists", "", must(statuses.JWT(tokenstatus.SM2Signer(key))))
 	add("operator status-lists", "", must(statuses.CWT(tokenstatus.SM2Signer(key))))
