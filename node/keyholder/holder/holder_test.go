@@ -82,12 +82,14 @@ func TestMarks(t *testing.T) {
 
 func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	h, local, secret := holdertest.Start(t), trusttest.NewKey(), []byte("a name and a number")
-	file := must(h.Client.Import(keyholder.RoleStorage, "storage.pem", local))
+	file := must(h.Client.Import(keyholder.RoleStorage, "a.pem", local))
 	key := must(h.Client.Open(file))
 	if must(key.DeriveKey("hutong/v1/a")) != must(local.DeriveKey("hutong/v1/a")) {
 		t.Error("an imported key derives another key than before")
 	}
+	want(t, "a storage key decrypts", errOf(key.Decrypt(must(key.Public().Encrypt(secret, sm2sig.C1C3C2)), sm2sig.C1C3C2)), refused)
 	for _, order := range []sm2sig.Order{sm2sig.C1C3C2, sm2sig.C1C2C3} {
+		key, _ := h.Key(keyholder.RoleEncryption)
 		ciphertext := must(key.Public().Encrypt(secret, order))
 		if got := must(key.Decrypt(ciphertext, order)); !bytes.Equal(got, secret) {
 			t.Errorf("Decrypt = %q, want %q", got, secret)
@@ -104,8 +106,8 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 		t.Error("a held key was exported")
 	}
 	r := must(h.Client.Report())
-	if k := r.Keys[0]; len(r.Keys) != 2 || k.Uses != 3 || k.Failures != 3 || k.LastUsed == 0 || !k.Origin.Imported || k.Origin.By[0] == '-' || r.Record.Problem != "" {
-		t.Errorf("Report = %+v, want an imported key with 3 uses and 3 failures", r)
+	if k := r.Keys[0]; len(r.Keys) != 4 || k.Uses != 1 || k.Failures != 2 || k.LastUsed == 0 || !k.Origin.Imported || k.Origin.By[0] == '-' || r.Record.Problem != "" {
+		t.Errorf("Report = %+v, want an imported key with 1 use and 2 failures", r)
 	}
 
 	h.Stop()

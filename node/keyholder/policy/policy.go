@@ -51,7 +51,7 @@ func Sign(role keyholder.Role, message []byte) (s Statement, err error) {
 
 // Decrypts reports whether role needs an encryption key. A device keeps those apart from its signing keys.
 func Decrypts(role keyholder.Role) bool {
-	return role == keyholder.RoleEncryption || role == keyholder.RoleAuditReader || role == keyholder.RoleTLCPEncrypt || role == keyholder.RoleStorage
+	return role == keyholder.RoleEncryption || role == keyholder.RoleAuditReader || role == keyholder.RoleTLCPEncrypt
 }
 
 // preMasterSize is the length in bytes of TLCP's pre-master secret (GB/T 38636).

@@ -51,7 +51,7 @@ func samples() (all []sample) {
 	w := trusttest.NewWorld(trusttest.Config{})
 	p, now := w.Admit("310000"), w.Now()
 	w.NextNational(nil)
-	a := p.Authorities[0]
+	a := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"11100000000013338W011"}})
 	s := &spy{key: p.OperatorKey()}
 	key := sm2sig.Held(s.key.Public(), s)
 	add := func(roles, series string, _ any) { all = append(all, sample{roles, series, s.last}) }
