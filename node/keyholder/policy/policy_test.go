@@ -80,7 +80,7 @@ func samples() (all []sample) {
 	add("operator status-lists", "", must(statuses.JWT(tokenstatus.SM2Signer(key))))
 	add("operator status-lists", "", must(statuses.CWT(tokenstatus.SM2Signer(key))))
 	l.EncryptionKey = key.Public()
-	add("operator", "", must(ask.NewSealer("440000", key).SealQuestion(&ask.Question{}, &l)))
+	add("operator", "", must(ask.NewSealer("440000", key).SealAnswer(&ask.Answer{Outcome: ask.NotFound}, &ask.Message{Raw: make([]byte, sm2sig.RawSize)}, &l)))
 
 	certificate := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "a", NotBefore: now, NotAfter: now + 1, CA: true}, key))
 	add("root ca login", "", certificate)
@@ -96,7 +96,7 @@ func samples() (all []sample) {
 	add("wallet", "", must(sdjwt.Bind(token, "counter", "nonce", now, key)))
 	seal := must(ofdbuild.Sign(ofdbuild.SealInfo{Version: 4, Created: now, From: now, Until: now}.DER(), key, certificate))
 	add("credential", "", seal)
-	add("credential", "", must(ofdbuild.Files{}.Seal(seal, key, certificate, now)))
+	add("credential", "", must(ofdbuild.Document().Seal(seal, key, certificate, now)))
 	return all
 }
 
