@@ -84,18 +84,13 @@ func (n *Node) now() trust.Time { return trust.TimeOf(n.clock()) }
 // deadlines returns the expiry times of the lists, heads and certificates that the node depends on.
 func (n *Node) deadlines() []expiry.Deadline {
 	all := expiry.Of(registryAdapter{n.registry}.View(), n.now())
-	for _, s := range n.cfg.HTTPOverTLCP() {
-		all = append(all, n.httpPairs[s.Name].Deadlines(n.cfg.Code())...)
-	}
 	if n.https != nil {
 		all = append(all, n.https.Deadline(n.cfg.Code()))
 	}
 	if n.certificate != nil {
 		all = append(all, n.certificate.Deadlines()...)
 	}
-	if n.federationTLCP != nil {
-		all = append(all, n.federationTLCP.Deadlines(n.cfg.Code())...)
-	}
+	all = append(all, n.pairDeadlines()...)
 	return append(all, n.lists.Deadlines()...)
 }
 

@@ -229,7 +229,7 @@ func (s *startup) openAPI() error {
 		Members:  membership{s.registry.Cluster()},
 		Prepared: s.ahead.Done,
 		Asker:    s.services.asker, Home: s.services.home, Sharing: s.sharing,
-		StatusLists: s.lists,
+		StatusLists: s.lists, Pairs: s.pairDeadlines,
 		Console:     console.New(),
 		HeadKeys:    s.keys.head,
 		Bundles:     s.registry,

@@ -77,3 +77,14 @@ func checkFederationTLCP(cfg *config.Config, guard keyfile.Guard) error {
 func nodePair(cfg *config.Config, t *config.TLCP, guard keyfile.Guard, log *slog.Logger) tlcpcert.Config {
 	return tlcpcert.Config{Paths: *t, Signed: cfg.Source.Signed, Logger: log, LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, guard) }}
 }
+
+// pairDeadlines returns the expiry of the TLCP certificates for HTTP and the federation.
+func (n *Node) pairDeadlines() (all []expiry.Deadline) {
+	for _, s := range n.cfg.HTTPOverTLCP() {
+		all = append(all, n.httpPairs[s.Name].Deadlines(n.cfg.Code())...)
+	}
+	if n.federationTLCP != nil {
+		all = append(all, n.federationTLCP.Deadlines(n.cfg.Code())...)
+	}
+	return all
+}

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -85,8 +86,9 @@ func remedyFor(why error, expired bool) string {
 	var invalid x509.CertificateInvalidError
 	var network *net.OpError
 	refused := errors.Is(why, errRefused) || errors.Is(why, transport.ErrRejected) || errors.As(why, &network) && network.Op == "remote error" // a TLS alert
+	const protocolVersion = tls.AlertError(70) // TLCP's response to TLS; crypto/tls returns it in an unexported type
 	switch {
-	case errors.Is(why, transport.ErrOtherProtocol):
+	case errors.Is(why, transport.ErrOtherProtocol), network != nil && network.Err.Error() == protocolVersion.Error():
 		return remedyMixed
 	case errors.As(why, &invalid) && invalid.Reason == x509.Expired, errors.Is(why, transport.ErrExpired), refused && expired:
 		return remedyExpired

@@ -32,6 +32,9 @@ type Certificate interface {
 	Deadlines() []expiry.Deadline
 }
 
+// Pairs returns the expiry of the TLCP certificates other than the cluster's.
+type Pairs func() []expiry.Deadline
+
 // StatusLists reports the status lists that are missing or expiring.
 type StatusLists interface{ Deadlines() []expiry.Deadline }
 
@@ -44,6 +47,7 @@ type nodeHandler struct {
 	peers       Peers
 	health      Health
 	certificate Certificate
+	pairs       Pairs // may be nil
 	statusLists StatusLists
 	tokens      *access.Tokens
 	prepared    func() bool
@@ -123,6 +127,9 @@ func (h *nodeHandler) deadlines(v *registry.View) []DeadlineState {
 	all := expiry.Of(v, now)
 	if h.certificate != nil {
 		all = append(all, h.certificate.Deadlines()...)
+	}
+	if h.pairs != nil {
+		all = append(all, h.pairs()...)
 	}
 	if l := h.statusLists; l != nil {
 		all = append(all, l.Deadlines()...)

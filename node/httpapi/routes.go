@@ -170,7 +170,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		snapshots:   &snapshotHandler{backups: cfg.Backups, operations: cfg.Operations},
 		cluster:     &clusterHandler{members: cfg.Members, operations: cfg.Operations, now: now},
 		node: &nodeHandler{
-			id: cfg.Node, province: cfg.Province, source: src, peers: cfg.Peers, health: cfg.Health, certificate: cfg.Certificate,
+			id: cfg.Node, province: cfg.Province, source: src, peers: cfg.Peers, health: cfg.Health, certificate: cfg.Certificate, pairs: cfg.Pairs,
 			statusLists: cfg.StatusLists, tokens: cfg.Tokens, prepared: cfg.Prepared, shrinkLimit: cfg.LogShrunk, now: now,
 			noHolder: cfg.HolderFailing,
 			audit:    cfg.Audit,

@@ -54,6 +54,7 @@ type Config struct {
 	Packs       Packs            // nil disables offline packs
 	PublicLists PublicLists      // nil disables the routes of Token Status Lists
 	Members     Members          // nil disables the cluster routes
+	Pairs       Pairs            // may be nil
 	Certificate Certificate      // may be nil
 	StatusLists StatusLists      // may be nil
 	Console     Console          // nil disables the web console
