@@ -42,6 +42,7 @@ federation:
   # via: {"10.33.0.1:7200": "10.31.0.9:9331"}   # listed address: the port of the local gateway that forwards to it
   # networkKey: keys/federation.key   # shared by all nodes of the federation: `hutong national federation-key` makes it
   # guests: {MO: "http://10.0.0.9:8200"}   # gateways of hosted jurisdictions (`hutong guest`)
+  # guestTLCP: {ca: guests-ca.pem}         # speak only TLCP to them: docs/tlcp-http.md
 
 records:                             # records of use (docs/records.md)
   # off: true                        # keep none; use the same value on all nodes
@@ -71,6 +72,7 @@ records:                             # records of use (docs/records.md)
 # statusLists:                       # of partners and central authorities (docs/formats/status-list.md), fetched by the leader from public addresses
 #   allow: [10.0.0.0/8]              # and from these ranges, such as the province's intranet
 #   ca: keys/intranet-ca.pem         # trusted server CAs; default: the system's
+#   tlcp: {ca: intranet-sm2-ca.pem}  # instead of ca: fetch all lists over TLCP only
 
 api:
   listen: 10.31.0.1:8100
@@ -82,12 +84,17 @@ api:
   rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; perSecond 0: no limit
   # drain: 5s                        # behind a load balancer: fail /readyz for this long before stopping (docs/upgrades.md)
   # sharing: {publicURL: "https://hutong.example"} # serve GB/T 36906 and CertShare: docs/sharing.md
+  # Only TLCP, instead of tls: docs/tlcp-http.md
+  # tlcp: {certificate: api.pem, signKey: api-sign-key.pem, encryptKey: api-encrypt-key.pem, ca: tlcp-ca.pem} # ca verifies clients
+  # requireClientCertificate: false
+  # console: {listen: "10.31.0.1:8200", tlcp: {certificate: api.pem, signKey: api-sign-key.pem, encryptKey: api-encrypt-key.pem}}
+  # monitor: 127.0.0.1:8102          # plain HTTP for probes and Prometheus; loopback only
   # HTTPS, proxies and single sign-on: docs/console/signin.md
   # tls: {certificate: api.crt, key: keys/api.key, selfSigned: [10.31.0.1]} # omit selfSigned if a CA issues the certificate
   # trustedProxies: [10.31.0.250/32] # front ends that set X-Forwarded-For and X-Forwarded-Proto
   # oidc: {issuer: "https://id.example", clientID: hutong, redirectURL: "https://hutong.example/v1/session/oidc/callback", roles: [{group: platform, role: operator}]}
 
-# The licence store of the province: docs/sharing.md
+# The licence store of the province: docs/sharing.md. With tlcp: {ca: tlcp-ca.pem}, the node speaks only TLCP to it.
 # store: {dialect: gbt36906, address: "https://store.example/license/national", tokenFile: keys/store-token}
 
 keys:
