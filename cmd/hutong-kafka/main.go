@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/help"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -77,6 +78,7 @@ func (o *options) run(c *cobra.Command, args []string) (err error) {
 	if err := errors.Join(err, os.MkdirAll(o.dir, 0o700)); err != nil {
 		return err
 	}
+	client.SetGuard(environmentGuard)
 	if b.node, err = client.New(o.node); err != nil {
 		return err
 	}
@@ -101,6 +103,15 @@ func (o *options) connect() (*kgo.Client, error) {
 		opts = append(opts, kgo.SASL(scram.Auth{User: o.user, Pass: password}.AsSha512Mechanism()))
 	}
 	return kgo.NewClient(opts...)
+}
+
+// environmentGuard opens the keys of a TLCP client certificate.
+func environmentGuard() (guard keyfile.Guard, err error) {
+	if socket := os.Getenv(keyfile.HolderVariable); socket != "" {
+		return keyfile.Guard{Holder: keyholder.New(keyholder.Config{Socket: socket})}, nil
+	}
+	guard.Passphrase, err = keyfile.Passphrase("")
+	return guard, err
 }
 
 func readSecret(path string) (string, error) {
