@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
@@ -23,8 +24,11 @@ func (f fatal) Fatal(args ...any) { f.ts.Fatalf("%v", args) }
 // sealDocument is the script command seal OUT PROVINCE SIGNER MAKER IDENTIFIER. It writes an OFD with that 证照标识, which SIGNER seals
 // with a seal from MAKER. Both are anchor ids and key directories. The key directory PROVINCE has their certificates.
 func sealDocument(ts *testscript.TestScript, _ bool, args []string) {
+	guard := keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
+	guard.Holder = keyholder.New(keyholder.Config{Socket: ts.Getenv(keyfile.HolderVariable)}) // only held files need it
+	defer guard.Close()
 	holder := func(id string) ofdtest.Holder {
-		a, err := authority.Load(ts.MkAbs(id), keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE")))
+		a, err := authority.Load(ts.MkAbs(id), guard)
 		ts.Check(err)
 		key, err := a.SigningKey()
 		ts.Check(err)

@@ -46,7 +46,7 @@ The subcommands need a stopped store. A running store accepts new files at POST 
 // listenPrivately listens with TLS, or else on loopback.
 func listenPrivately(address, certificate, key string) (net.Listener, error) {
 	if certificate != "" {
-		pair, err := tls.LoadX509KeyPair(certificate, key)
+		pair, err := loadTLSPair(certificate, key)
 		if err != nil {
 			return nil, err
 		}
@@ -60,6 +60,19 @@ func listenPrivately(address, certificate, key string) (net.Listener, error) {
 		return nil, errors.New("--listen: the answers are personal data; use a loopback address, or add --tls-certificate and --tls-key")
 	}
 	return net.Listen("tcp", resolved.String())
+}
+
+// loadTLSPair is tls.LoadX509KeyPair for a key that a holder may have wrapped.
+func loadTLSPair(certificate, key string) (tls.Certificate, error) {
+	chain, chainErr := keydir.Read(certificate)
+	private, err := keydir.Read(key)
+	if keyfile.ProtectionOf(private) == keyfile.ByHolder {
+		private, err = keyfile.LoadSecret(key, holderGuard())
+	}
+	if err := errors.Join(chainErr, err); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(chain, private)
 }
 
 // withStore adds --dir and runs action on the open store. issuers lists the key directories of its sealers.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -11,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/tlcp"
@@ -68,11 +71,11 @@ func connect(cfg *config.Config, address string) (*client.Client, error) {
 	if cfg.API.TLS == nil {
 		return client.New("http://" + address)
 	}
-	pair, err := tls.LoadX509KeyPair(cfg.API.TLS.Certificate, cfg.API.TLS.Key)
+	leaf, err := keydir.Parse(cfg.API.TLS.Certificate, firstCertificate)
 	if err != nil {
 		return nil, err
 	}
-	if leaf := pair.Leaf; len(leaf.DNSNames) > 0 {
+	if len(leaf.DNSNames) > 0 {
 		host = strings.Replace(leaf.DNSNames[0], "*", "node", 1)
 	} else if len(leaf.IPAddresses) > 0 {
 		host = leaf.IPAddresses[0].String()
@@ -143,4 +146,13 @@ func (r *Report) metrics(text string, now trust.Time) {
 		r.add(Warning, "backup", "this node has sent no backup for two days",
 			advice{operator, "Run `hutong snapshot save` daily, unless another node of the cluster supplies the backups."})
 	}
+}
+
+func firstCertificate(text []byte) (*x509.Certificate, error) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			return x509.ParseCertificate(block.Bytes)
+		}
+	}
+	return nil, errors.New("the file has no certificate")
 }

@@ -4,11 +4,14 @@ import (
 	"net/http"
 	"runtime"
 	"testing"
+
+	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 func TestReceiptsQueueWithFiles(t *testing.T) {
 	f, queue := open(t).front(t), newFairQueue(0)
 	f.handlers.verify.files = queue
+	f.handlers.verify.signer.keys = []*sm2sig.PrivateKey{open(t).HeadKey()}
 	status := make(chan int, 1)
 	go func() {
 		status <- f.send(request{method: http.MethodPost, path: "/v1/verify/receipt", kind: "text/plain", body: "HT1:"}).Code

@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -150,3 +151,6 @@ func (p *Province) SetStatus(ctx context.Context, a *trusttest.Authority, status
 	}
 	return receipt, err
 }
+
+// HeadKey returns the key that signs the heads.
+func (p *Province) HeadKey() *sm2sig.PrivateKey { return p.world.Provinces[Code].HeadKey() }
