@@ -31,7 +31,7 @@ test_first_hour() {
 }
 
 found_federation() {
-  local authority=11310000002420084Y type=11100000000013338W011 file
+  local authority=113300000024200847 type=11100000000013338W011 file
   zhejiang="--node http://$(address others):8101"
   sed s,/usr/bin/,/usr/local/bin/, "$here/../hutong.service" | put others /etc/systemd/system/hutong.service
   on others "install release/hutong-*-linux-amd64 /usr/local/bin/hutong
