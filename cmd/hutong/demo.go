@@ -12,7 +12,7 @@ import (
 )
 
 func demoCommand() *cobra.Command {
-	var serve, lines bool
+	var serve, lines, gm bool
 	var keep string
 	c := command("demo", cobra.NoArgs, "Run three provinces of three nodes each, and issue, verify and revoke credentials")
 	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: 上海 310000, 浙江 330000 and 广东 440000.
@@ -23,6 +23,7 @@ All files are in one temporary directory, which is removed at the end.`
 	c.Flags().BoolVar(&serve, "serve", false, "keep the provinces up until Ctrl-C to try the console (default on a terminal)")
 	c.Flags().StringVar(&keep, "documents", "", "directory in which to save valid, revoked and forged credentials to try")
 	c.Flags().BoolVar(&lines, "json", false, "print one JSON object per line instead of the table")
+	c.Flags().BoolVar(&gm, "gm", false, "use TLCP, key holders, certificates, and signed and encrypted files; then tamper with the files")
 	return does(c, func([]string) error {
 		binary, err := os.Executable()
 		if err != nil {
@@ -32,7 +33,7 @@ All files are in one temporary directory, which is removed at the end.`
 		if !c.Flags().Changed("serve") {
 			serve = !lines && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd()))
 		}
-		err = demo.Run(c.Context(), demo.Options{Binary: binary, JSON: lines, Serve: serve, Keep: keep, Out: c.OutOrStdout()})
+		err = demo.Run(c.Context(), demo.Options{Binary: binary, GM: gm, JSON: lines, Serve: serve, Keep: keep, Out: c.OutOrStdout()})
 		if errors.Is(err, demo.ErrDiffers) {
 			fmt.Fprintln(stderr(c), "hutong:", err)
 			return resultError(exitRefused)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/console"
 	"github.com/hutong-project/hutong/node/keyfile"
 )
@@ -27,7 +28,7 @@ func (w *world) writeTokens(m *member, dir string) error {
 		return err
 	}
 	return errors.Join(
-		keyfile.Write(filepath.Join(dir, "asker.token"), []byte(w.visit.hallToken+"\n")),
+		keyfile.Write(filepath.Join(dir, "asker.token"), []byte(w.visit.clerk.token+"\n")),
 		keyfile.Write(filepath.Join(dir, "holders.token"), []byte(w.visit.holdersToken+"\n")),
 		keyfile.Write(filepath.Join(dir, "operator.token"), []byte(operator+"\n")),
 		keyfile.Write(filepath.Join(dir, "officer.token"), []byte(m.authority.token+"\n")))
@@ -86,5 +87,26 @@ func (s *story) showConsole(m *member, tokens string) error {
 
 Ctrl-C 结束 stops the demo.
 `, url, s.keep, tokens)
+	return err
+}
+
+// showGM prints commands for a node of m, because curl and most browsers do not speak TLCP.
+func (s *story) showGM(m *member) error {
+	n := m.cluster.Nodes[0]
+	url := "https://" + n.Config.API.Console.Listen + console.Path
+	if s.json {
+		return json.NewEncoder(s.out).Encode(Console{Line: Line{Step: "console", At: string(m.Code)}, URL: url, Documents: s.keep})
+	}
+	_, err := fmt.Fprintf(s.out, `
+试试 try
+  export %[1]s
+  hutong verify --node %[2]s %[3]s/*
+  hutong cluster members --node %[2]s
+  hutong doctor --config %[4]s
+  hutong audit verify --config %[4]s --trust %[5]s
+  hutong keys report --socket %[6]s
+
+Ctrl-C 结束 stops the demo.
+`, strings.Join(m.operatorEnv(n), "\n  export "), n.Client.Base(), s.keep, n.ConfigFile, m.path(province.AuditKeysFile), n.Config.Keys.Holder)
 	return err
 }

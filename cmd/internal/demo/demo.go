@@ -3,11 +3,13 @@
 //
 // The demo uses the same ceremonies as the commands. Each node is a separate process with its own data directory, and all requests use
 // HTTP on loopback. All files are in one temporary directory. The demo picks free ports, so several demos can run at once.
+// Options.GM adds all that the cryptography assessment (密评) requires: see docs/demo-gm.md.
 package demo
 
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,6 +28,7 @@ var ErrDiffers = errors.New("a verdict differs from the expected one")
 type Options struct {
 	Binary string // path of this program, which also runs the nodes
 	JSON   bool   // print one JSON object per line instead of a table
+	GM     bool   // use TLCP, key holders, certificates and protected files, and end by tampering with the files
 	Serve  bool   // keep the nodes running until the context is done
 	Keep   string // if set, save the story's documents in this directory
 	Out    io.Writer
@@ -33,44 +36,68 @@ type Options struct {
 
 // Run plays the story. It returns ErrDiffers if a verdict is unexpected, and another error if a step fails. It stops all nodes and removes
 // the temporary directory before it returns.
-func Run(ctx context.Context, o Options) (err error) {
+func Run(ctx context.Context, o Options) error {
 	dir, err := os.MkdirTemp("", "hutong-demo-")
 	if err != nil {
 		return fmt.Errorf("creating a directory for the demo: %w", err)
 	}
-	s := &story{world: new(world), report: &report{out: o.Out, json: o.JSON}, valid: map[*member]issued{}, keep: o.Keep}
+	return errors.Join(newStory(o).play(ctx, dir, o), os.RemoveAll(dir))
+}
+
+func newStory(o Options) *story {
+	w := &world{passphrase: rand.Text()}
+	if o.GM {
+		w.gm = &gm{binary: o.Binary, passphrase: []byte(w.passphrase)}
+	}
+	return &story{world: w, report: &report{out: o.Out, json: o.JSON}, valid: map[*member]issued{}, keep: o.Keep}
+}
+
+// play leaves its files in dir.
+func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 	defer func() {
 		_ = s.Close() // after an interrupt, nodes that are still starting do not exit cleanly
 		_ = s.visit.store.Stop()
-		err = errors.Join(err, os.RemoveAll(dir))
+		if s.gm != nil {
+			_ = localnet.Parallel(s.gm.holders, (*localnet.Holder).Stop) // last, because a stopping node seals its audit log
+		}
 	}()
-	if err := s.create(dir, o.Binary, nodesEach); err != nil {
+	if err := s.create(ctx, dir, o.Binary, nodesEach); err != nil {
 		return err
 	}
 	host := s.members[0] // the story leaves its nodes and its authority intact
 	host.operated = true
 	if o.Serve {
 		s.keep = cmp.Or(o.Keep, filepath.Join(dir, "documents"))
+	}
+	if o.Serve && !o.GM {
 		if err := s.writeTokens(host, dir); err != nil {
 			return err
 		}
 	}
 	start := time.Now()
-	for _, chapter := range []func(context.Context) error{
+	chapters := []func(context.Context) error{
 		s.found, s.judgedEverywhere, s.documents, s.rejected, s.revoked, s.suspendedAndReinstated, s.used, s.visited,
 		s.leaderKilled, s.issuerWithdrawn,
-	} {
+	}
+	if o.GM {
+		chapters = append(chapters, s.inspected)
+	}
+	for _, chapter := range chapters {
 		if err := chapter(ctx); err != nil {
 			return err
 		}
 	}
 	if err = s.summary(time.Since(start)); err == nil && o.Serve {
 		s.printNodes()
-		err = errors.Join(s.showSharing(dir), s.showConsole(host, dir))
+		if o.GM {
+			err = s.showGM(host)
+		} else {
+			err = errors.Join(s.showSharing(dir), s.showConsole(host, dir))
+		}
 		for err == nil && localnet.Sleep(ctx, time.Second) == nil {
 			err = errors.Join(s.Exited(), s.visit.store.Exited())
 		}
-	} else {
+	} else if !o.GM {
 		s.heading("在浏览器里试用控制台 to try the console in a browser: hutong demo --serve")
 	}
 	return errors.Join(s.outcome(), err)
@@ -96,6 +123,11 @@ type Summary struct {
 type Address struct {
 	Line        // step is "serving"; at is the province
 	URL  string `json:"url"`
+
+	// Only with Options.GM:
+	Config string   `json:"config,omitempty"`
+	Dir    string   `json:"dir,omitempty"` // the province's key directory
+	Env    []string `json:"env,omitempty"` // NAME=value, for an operator's commands
 }
 
 func (s *story) summary(took time.Duration) error {
@@ -119,13 +151,17 @@ func (s *story) printNodes() {
 			switch {
 			case !n.Running():
 			case s.json:
-				_ = json.NewEncoder(s.out).Encode(Address{Line: Line{Step: "serving", At: string(m.Code)}, URL: n.Client.Base()})
+				a := Address{Line: Line{Step: "serving", At: string(m.Code)}, URL: n.Client.Base()}
+				if s.gm != nil {
+					a.Config, a.Dir, a.Env = n.ConfigFile, m.Dir(), m.operatorEnv(n)
+				}
+				_ = json.NewEncoder(s.out).Encode(a)
 			default:
 				fmt.Fprintf(s.out, "  %s  %s  %s\n", m.short, n.Name, n.Client.Base())
 			}
 		}
 	}
-	if s.json {
+	if s.json || s.gm != nil {
 		return
 	}
 	s.heading("试试 try")

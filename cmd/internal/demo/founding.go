@@ -76,34 +76,55 @@ func (w *world) signNational() error {
 	return w.coordinator.Published()
 }
 
-// launch gives each province the national list and its CA certificate, starts the nodes, and waits until each node knows its leader.
+// configure gives a province the national list and its CA certificate, and writes its nodes' configurations.
+func (w *world) configure(m *member) error {
+	ca, err := os.ReadFile(w.coordinator.CertificateFile(m.Code))
+	if err != nil {
+		return err
+	}
+	files, err := m.ImportNational(w.national, ca)
+	if err != nil {
+		return err
+	}
+	if _, err := m.AddEncryptionKey(m.own.guard, now()); err != nil {
+		return err
+	}
+	if m == w.visit.home || m == w.visit.away {
+		if _, err := m.AddSubjectKey(m.own.guard, now()); err != nil {
+			return err
+		}
+	}
+	if w.gm != nil {
+		if err := w.gm.addKeys(m); err != nil {
+			return err
+		}
+	}
+	for i, n := range m.cluster.Nodes {
+		n.Name, n.ConfigFile, n.Config = m.State.Nodes[i].ID, files[i], m.Cluster.NodeConfig(i)
+		n.Config.Cluster.Heartbeat, n.Config.Federation.Exchange = config.Duration(heartbeat), config.Duration(exchange)
+		n.Config.Keys.Passphrase = m.own.guard.Passphrase // for nodes that run in this process
+		w.visit.configure(m, &n.Config)
+		if err := n.Configure(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// launch starts the nodes and waits until each node knows its leader.
 func (w *world) launch(ctx context.Context) error {
 	for _, m := range w.members {
-		ca, err := os.ReadFile(w.coordinator.CertificateFile(m.Code))
-		if err != nil {
+		if err := w.configure(m); err != nil {
 			return err
 		}
-		files, err := m.ImportNational(w.national, ca)
-		if err != nil {
+	}
+	if w.gm != nil {
+		if err := w.gm.protect(ctx, w); err != nil {
 			return err
 		}
-		if _, err := m.AddEncryptionKey(w.guard, now()); err != nil {
-			return err
-		}
-		if m == w.visit.home || m == w.visit.away {
-			if _, err := m.AddSubjectKey(w.guard, now()); err != nil {
-				return err
-			}
-		}
-		for i, n := range m.cluster.Nodes {
-			n.Name, n.ConfigFile, n.Config = m.State.Nodes[i].ID, files[i], m.Cluster.NodeConfig(i)
-			n.Config.Cluster.Heartbeat, n.Config.Federation.Exchange = config.Duration(heartbeat), config.Duration(exchange)
-			n.Config.Keys.Passphrase = w.guard.Passphrase // for nodes that run in this process
-			w.visit.configure(m, &n.Config)
-			if err := errors.Join(n.Configure(), n.Start()); err != nil {
-				return err
-			}
-		}
+	}
+	if err := w.Start(); err != nil {
+		return err
 	}
 	return w.Await(ctx, "to know its leader", localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
 		state, err := n.Client.Node(ctx)
@@ -135,7 +156,7 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 			g.Signer = list.SignerOperator
 		}
 		g.Since = now().Add(-10 * time.Minute)
-		anchor, err := m.List.AddAnchor(request, g, w.guard, now())
+		anchor, err := m.List.AddAnchor(request, g, m.own.guard, now())
 		if err != nil {
 			return err
 		}
@@ -146,7 +167,7 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 
 // publishList signs and publishes the next trust list of m.
 func (w *world) publishList(ctx context.Context, m *member) error {
-	if _, err := m.List.Sign(m.ListKeyFile(0), w.guard, now(), listDays); err != nil {
+	if _, err := m.List.Sign(m.ListKeyFile(0), m.own.guard, now(), listDays); err != nil {
 		return err
 	}
 	signed, err := m.List.ToPublish()

@@ -28,10 +28,9 @@ func SelfTest(ctx context.Context, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	w := new(world)
-	s := &story{world: w, report: &report{out: out}, valid: map[*member]issued{}}
+	s := newStory(Options{Out: out})
 	defer func() { err = errors.Join(err, s.Close(), os.RemoveAll(dir)) }()
-	if err := s.create(dir, "", 1); err != nil {
+	if err := s.create(ctx, dir, "", 1); err != nil {
 		return err
 	}
 	for _, n := range s.Nodes() {

@@ -21,13 +21,14 @@ const holderNumber = "990000199001010017"
 
 // A visit is the setting of the story about a citizen from 广东 at a counter in 上海.
 type visit struct {
-	home, away              *member
-	police                  *issuer // seals identity cards at home
-	store                   localnet.Node
-	storeDir, storeAddress  string
-	hall                    identifier.USCC // the office with the counter
-	hallToken, holdersToken string
-	kept, revoked           string // identifiers of the citizen's two titles
+	home, away             *member
+	police                 *issuer // seals identity cards at home
+	store                  localnet.Node
+	storeDir, storeAddress string
+	hall                   identifier.USCC // the office with the counter
+	clerk                  account         // of the hall
+	holdersToken           string
+	kept, revoked          string // identifiers of the citizen's two titles
 }
 
 // createVisit creates the authorities, the tokens and the empty store.
@@ -40,10 +41,11 @@ func (w *world) createVisit() (err error) {
 	if v.hall, err = identifier.MakeUSCC("12", string(v.away.Code), "00000009"); err != nil {
 		return err
 	}
-	if v.hallToken, err = access.AddAskerToken(v.away.TokensFile(), "hall", string(v.hall)); err != nil {
+	if v.clerk, err = w.newAccount(v.away, access.Principal{Name: "hall", Role: access.RoleAsker, Office: string(v.hall)}); err != nil {
 		return err
 	}
-	if v.holdersToken, err = access.AddHoldersToken(v.home.TokensFile(), "holders"); err != nil {
+	platform := access.Principal{Name: "holders", Role: access.RoleHolders, Machine: w.gm != nil}
+	if v.holdersToken, err = access.Add(v.home.TokensFile(), platform); err != nil {
 		return err
 	}
 	ports, err := freeports.Take(1)
@@ -52,11 +54,11 @@ func (w *world) createVisit() (err error) {
 	}
 	v.storeDir, v.storeAddress = filepath.Join(v.home.Dir(), "store"), fmt.Sprint("127.0.0.1:", ports[0])
 	node := v.home.cluster.Nodes[0]
-	v.store = localnet.Node{Name: "store", ConfigFile: v.storeDir, Binary: node.Binary, Env: node.Env, Args: []string{
+	v.store = localnet.Node{Name: "store", ConfigFile: v.storeDir, Binary: node.Binary, Env: v.home.users.env, Args: []string{
 		"store", "--dir", v.storeDir, "--listen", v.storeAddress,
 		"--issuer", filepath.Join(v.home.Dir(), v.home.sealer.ID), "--issuer", filepath.Join(v.home.Dir(), v.police.ID),
 	}}
-	return licences.Create(v.storeDir, w.guard)
+	return licences.Create(v.storeDir, v.home.users.guard)
 }
 
 // configure turns on the sharing interface. The home province also gets its store, and gives the police of 上海 a right by law.
@@ -74,7 +76,7 @@ func (v *visit) configure(m *member, cfg *config.Config) {
 // fillStore adds the citizen's identity card and two titles to the stopped store, and waits until every node can judge them.
 func (s *story) fillStore(ctx context.Context) (err error) {
 	v := &s.visit
-	store, err := licences.Open(v.storeDir, s.guard)
+	store, err := licences.Open(v.storeDir, v.home.users.guard)
 	if err != nil {
 		return err
 	}

@@ -14,17 +14,21 @@ import (
 
 const purpose = "办理公积金贷款"
 
-// A visitStory stops at its first error: later steps do nothing.
-type visitStory struct {
+// A sequence of steps stops at its first error: later steps do nothing.
+type sequence struct {
 	*story
-	err   error
+	err error
+}
+
+type visitStory struct {
+	sequence
 	asked []string // numbers of the questions for a copy of the title that is later revoked
 }
 
 // visited follows a citizen from 广东 to a counter in 上海. 浙江 later judges the archived copies.
 func (s *story) visited(ctx context.Context) error {
 	s.heading("广东人在上海办事 · a citizen from 广东 at a counter in 上海")
-	v, t := &s.visit, visitStory{story: s}
+	v, t := &s.visit, visitStory{sequence: sequence{story: s}}
 	t.step("广东证照库 licence store runs", v.home, expect{}, func() (expect, error) {
 		if err := s.fillStore(ctx); err != nil {
 			return expect{}, err
@@ -56,7 +60,7 @@ func (s *story) visited(ctx context.Context) error {
 	t.step("广东吊销 revoke the title", v.home, expect{}, func() (expect, error) {
 		a := v.home.sealer
 		events := httpapi.Events{Authority: a.Request.Authority, Events: []httpapi.Event{{Identifier: v.revoked, Status: "revoked"}}}
-		_, err := v.home.counter(ctx).PushEvents(ctx, a.token, events)
+		_, err := v.home.counter(ctx).PushEvents(a.signing(ctx), a.token, events)
 		return expect{}, err
 	})
 	worthless := expect{"invalid", "credential-revoked"}
@@ -71,14 +75,14 @@ func (s *story) visited(ctx context.Context) error {
 	return t.err
 }
 
-func (t *visitStory) do(action func() error) {
+func (t *sequence) do(action func() error) {
 	if t.err == nil {
 		t.err = action()
 	}
 }
 
 // step reports the result of action as a line.
-func (t *visitStory) step(name string, at *member, want expect, action func() (expect, error)) {
+func (t *sequence) step(name string, at *member, want expect, action func() (expect, error)) {
 	t.do(func() error {
 		start := time.Now()
 		got, err := action()
@@ -104,7 +108,7 @@ func (t *visitStory) checkIdentity(ctx context.Context, step, name string, want 
 	v := &t.visit
 	t.step(step, v.away, expect{string(want), ""}, func() (expect, error) {
 		check := httpapi.IdentityCheck{Province: v.home.Code, Name: name, Number: holderNumber, Purpose: purpose}
-		a, err := v.away.counter(ctx).CheckIdentity(ctx, v.hallToken, check)
+		a, err := v.away.counter(ctx).CheckIdentity(v.clerk.signing(ctx), v.clerk.token, check)
 		return resultOf(a), err
 	})
 }
@@ -112,7 +116,7 @@ func (t *visitStory) checkIdentity(ctx context.Context, step, name string, want 
 func (t *visitStory) ask(ctx context.Context, step string, q httpapi.Question, want expect) (a httpapi.Answer) {
 	v := &t.visit
 	t.step(step, v.away, want, func() (_ expect, err error) {
-		a, err = v.away.counter(ctx).Ask(ctx, v.hallToken, q)
+		a, err = v.away.counter(ctx).Ask(v.clerk.signing(ctx), v.clerk.token, q)
 		return resultOf(a), err
 	})
 	if q.Operation == ask.Copy {
@@ -135,7 +139,7 @@ func (t *visitStory) consent(ctx context.Context) (code string) {
 	})
 	t.step("手机确认 confirmed on the phone", v.away, expect{ask.ConsentGranted, ""}, func() (got expect, err error) {
 		err = t.retry(ctx, "the holder's code", spreadWithin, func(ctx context.Context) error {
-			a, err := v.away.counter(ctx).Ask(ctx, v.hallToken, q)
+			a, err := v.away.counter(ctx).Ask(v.clerk.signing(ctx), v.clerk.token, q)
 			if got = resultOf(a); err != nil || a.Consent == nil || len(a.Consent.Grants) == 0 {
 				return cmp.Or(err, fmt.Errorf("the answer is %v", got))
 			}
@@ -169,7 +173,7 @@ func (t *visitStory) checkUses(ctx context.Context) error {
 func (s *story) keepCopy(ctx context.Context, format string) error {
 	v := &s.visit
 	q := httpapi.Question{Operation: ask.Copy, Identifier: v.kept, Purpose: "办理居住登记", Format: format}
-	a, err := v.away.counter(ctx).Ask(ctx, v.away.authority.token, q)
+	a, err := v.away.counter(ctx).Ask(v.away.authority.signing(ctx), v.away.authority.token, q)
 	if err != nil || a.Outcome != ask.Answered {
 		return cmp.Or(err, fmt.Errorf("asking for a copy by law: %s", a.EN))
 	}

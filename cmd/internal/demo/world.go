@@ -2,7 +2,6 @@ package demo
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -52,7 +51,9 @@ const (
 // A world is a federation in one directory. It is created by the same ceremonies that the commands use.
 type world struct {
 	localnet.Federation
-	guard       keyfile.Guard // of all keys
+	passphrase  string        // of all key files or key holders
+	gm          *gm           // nil in the plain demo
+	guard       keyfile.Guard // of the coordinator's keys
 	coordinator *coordinator.Coordinator
 	national    []byte // envelope of the national list
 	members     []*member
@@ -63,6 +64,7 @@ type world struct {
 type member struct {
 	*province.Province
 	cluster           *localnet.Cluster
+	own, users        vault // of the province's keys; of those of its authorities, staff and store
 	short             string
 	kind, typeCode    string // of its credentials
 	authority         *issuer
@@ -73,13 +75,17 @@ type member struct {
 // An issuer is an authority that its province has granted.
 type issuer struct {
 	*authority.Authority
-	token       string
+	account
 	certificate []byte
 }
 
 // create creates the coordinator and the provinces with their keys and authorities. The nodes will be processes of binary, if it is set.
-func (w *world) create(dir, binary string, nodes int) (err error) {
-	w.guard = keyfile.Under(rand.Text())
+func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err error) {
+	national, err := w.newVault(ctx, dir, "national")
+	if err != nil {
+		return err
+	}
+	w.guard = national.guard
 	options := coordinator.Options{Operator: "Hutong demo", Keys: 3, Threshold: 2}
 	if w.coordinator, err = coordinator.Create(filepath.Join(dir, "national"), w.guard, options, now()); err != nil {
 		return err
@@ -88,6 +94,12 @@ func (w *world) create(dir, binary string, nodes int) (err error) {
 		cluster := &localnet.Cluster{Province: c.code, Dir: filepath.Join(dir, string(c.code))}
 		m := &member{cluster: cluster, short: c.short, kind: c.kind, typeCode: c.typeCode}
 		w.members, w.Clusters = append(w.members, m), append(w.Clusters, cluster)
+		if m.own, err = w.newVault(ctx, dir, string(c.code)); err != nil {
+			return err
+		}
+		if m.users, err = w.newVault(ctx, dir, string(c.code)+"-users"); err != nil {
+			return err
+		}
 		ports, err := freeports.Take(3 * nodes)
 		if err != nil {
 			return err
@@ -95,9 +107,9 @@ func (w *world) create(dir, binary string, nodes int) (err error) {
 		options := province.Options{Code: c.code}
 		for p := range slices.Chunk(ports, 3) {
 			options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2]})
-			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: []string{keyfile.PassphraseVariable + "=" + string(w.guard.Passphrase)}})
+			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: m.own.env})
 		}
-		if m.Province, err = province.Create(cluster.Dir, w.guard, options); err != nil {
+		if m.Province, err = province.Create(cluster.Dir, m.own.guard, options); err != nil {
 			return err
 		}
 		if m.authority, err = w.createIssuer(m, 0, "issuer-1", c.name); err != nil {
@@ -115,17 +127,17 @@ func (w *world) create(dir, binary string, nodes int) (err error) {
 	return w.createVisit()
 }
 
-// createIssuer creates an authority's directory and access token. number must be unique within the province.
+// createIssuer creates an authority's directory and account. number must be unique within the province.
 func (w *world) createIssuer(m *member, number int, id, name string) (*issuer, error) {
 	code, err := identifier.MakeUSCC("11", string(m.Code), fmt.Sprintf("%08d", number))
 	if err != nil {
 		return nil, err
 	}
 	a := new(issuer)
-	if a.Authority, err = authority.Create(filepath.Join(m.Dir(), id), w.guard, m.Code, string(code), name, id); err != nil {
+	if a.Authority, err = authority.Create(filepath.Join(m.Dir(), id), m.users.guard, m.Code, string(code), name, id); err != nil {
 		return nil, err
 	}
-	a.token, err = access.AddToken(m.TokensFile(), id, string(code))
+	a.account, err = w.newAccount(m, access.Principal{Name: id, Authority: string(code)})
 	return a, err
 }
 
@@ -148,11 +160,11 @@ func (m *member) send(ctx context.Context, e statuslog.Event) error {
 	counter, a := m.counter(ctx), m.authority
 	if m.operated {
 		events := []httpapi.Event{{Subject: &e.Subject, Status: e.Status.String(), Effective: &e.Effective}}
-		_, err := counter.PushEvents(ctx, a.token, httpapi.Events{Authority: a.Request.Authority, Events: events})
+		_, err := counter.PushEvents(a.signing(ctx), a.token, httpapi.Events{Authority: a.Request.Authority, Events: events})
 		return err
 	}
 	_, err := a.Push([]statuslog.Event{e}, now(), func(signed []byte) error {
-		_, err := counter.PushBatch(ctx, a.token, signed)
+		_, err := counter.PushBatch(a.signing(ctx), a.token, signed)
 		return authority.Outcome(err)
 	})
 	return err

@@ -1,0 +1,71 @@
+package demo
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/keyfile"
+	keyserver "github.com/hutong-project/hutong/node/keyholder/holder"
+	"github.com/hutong-project/hutong/node/login"
+)
+
+// A vault protects the keys of one party, by a passphrase or in a key holder.
+type vault struct {
+	guard keyfile.Guard
+	env   []string // gives a child process the same access
+	dir   string   // of the key holder
+}
+
+func (w *world) newVault(ctx context.Context, root, name string) (vault, error) {
+	if w.gm == nil {
+		return vault{guard: keyfile.Under(w.passphrase), env: []string{keyfile.PassphraseVariable + "=" + w.passphrase, keyfile.HolderVariable + "="}}, nil
+	}
+	dir := filepath.Join(root, "holders", name)
+	if err := keyserver.Create(dir, w.gm.passphrase); err != nil {
+		return vault{}, err
+	}
+	h, err := w.gm.startHolder(ctx, dir, "all")
+	return vault{guard: h.Guard, env: []string{keyfile.HolderVariable + "=" + h.Socket}, dir: dir}, err
+}
+
+// An account signs in to the nodes of one province.
+type account struct {
+	token  string        // or client.ByCertificate
+	signer *login.Signer // nil with a token
+}
+
+// signing returns the context for calls that pass a.token.
+func (a account) signing(ctx context.Context) context.Context {
+	return client.WithSigner(ctx, a.signer)
+}
+
+// newAccount gives a person a token, or else a staff number and a certificate for signed requests.
+func (w *world) newAccount(m *member, who access.Principal) (a account, err error) {
+	if w.gm == nil {
+		a.token, err = access.Add(m.TokensFile(), who)
+		return a, err
+	}
+	who.Name = w.gm.nextStaffNumber()
+	file := m.path(who.Name + ".pem")
+	certificate, err := login.Create(file, who.Name, nationalDays, m.users.guard)
+	if err != nil {
+		return a, err
+	}
+	if a.signer, err = login.Load(file, m.Code, m.users.guard); err != nil {
+		return a, err
+	}
+	a.token = client.ByCertificate
+	return a, access.Enrol(m.TokensFile(), who, certificate)
+}
+
+// nextStaffNumber replaces a name, because access.yaml and certificates are not encrypted.
+func (g *gm) nextStaffNumber() string {
+	g.staff++
+	return fmt.Sprintf("staff-%04d", g.staff)
+}
+
+// path returns the path of a file in the province's key directory.
+func (m *member) path(name string) string { return filepath.Join(m.Dir(), name) }
