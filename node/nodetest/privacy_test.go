@@ -23,9 +23,11 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/nodetest/search"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -91,25 +93,25 @@ func TestWhoLearnsWhat(t *testing.T) {
 	})
 
 	serial := strings.Split(id, ".")[7]
-	secrets := searchFor(name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]))
+	secrets := search.For(name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]))
 	for _, n := range nodes {
-		if found := secrets.in(v.http(n, "GET", "/metrics", "", "")); found != nil {
+		if found := secrets.In(v.http(n, "GET", "/metrics", "", "")); found != nil {
 			t.Errorf("the metrics of %s contain %q", n.Name, found)
 		}
 	}
 	if *program != "" {
-		if !slices.Contains(searchFor(name).inMemory(v.counter.Process()), name) {
+		if !slices.Contains(search.For(name).InMemory(v.counter.Process()), name) {
 			t.Error("the search misses the name in the asking node's memory")
 		}
-		if found := secrets.inMemory(v.relay.Process()); found != nil {
+		if found := secrets.InMemory(v.relay.Process()); found != nil {
 			t.Errorf("the memory of the relay and host contains %q", found)
 		}
 	}
 	v.must(f.Close())
-	for path, found := range secrets.inDir(t, dir) {
+	for path, found := range secrets.InDir(t, dir) {
 		t.Errorf("%s contains %q", path, found)
 	}
-	if len(searchFor(v.asker.Code).inDir(t, filepath.Join(v.home.DataDir(), "records"))) == 0 {
+	if len(search.For(v.asker.Code).InDir(t, filepath.Join(v.home.DataDir(), "records"))) == 0 {
 		t.Error("the search misses the asker in the records of use")
 	}
 	if must(forwarded.Stat()).Size() == 0 {
@@ -192,7 +194,7 @@ func (v visit) otherServices(id string) {
 	request := fmt.Sprintf(`{"data":{"certificateIdentifier":%q,"certificateCopyCause":%q,"authCode":%q}}`, id, purpose, code())
 	var link struct{ Data struct{ Content string } }
 	v.must(json.Unmarshal(v.http(v.counter, "POST", "/license/national/getdownloadurl", v.asker.Token, request), &link))
-	if file := v.http(v.counter, "GET", must(url.Parse(link.Data.Content)).RequestURI(), "", ""); searchFor(name).in(file) == nil {
+	if file := v.http(v.counter, "GET", must(url.Parse(link.Data.Content)).RequestURI(), "", ""); search.For(name).In(file) == nil {
 		v.Fatalf("the download is %.200q, want the copy", file)
 	}
 	v.http(v.counter, "POST", "/CertShare/queryCertInfo", v.asker.Token, request[:len(request)-3])
@@ -249,3 +251,5 @@ func (t tap) Accept() (net.Conn, error) {
 
 func (c tapped) Read(p []byte) (int, error)  { return io.TeeReader(c.Conn, c.to).Read(p) }
 func (c tapped) Write(p []byte) (int, error) { return io.MultiWriter(c.to, c.Conn).Write(p) }
+
+func must[T any](v T, err error) T { return trusttest.Must(v, err) }

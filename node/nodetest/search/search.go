@@ -1,4 +1,5 @@
-package nodetest_test
+// Package search lets tests look for secrets in bytes, files and memory, in their usual encodings. It decrypts nothing.
+package search
 
 import (
 	"bytes"
@@ -6,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"io/fs"
@@ -22,33 +24,58 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/text/encoding/simplifiedchinese"
 
-	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A search looks for secrets in their usual encodings, and for their unkeyed digests, which allow guessing.
-type search map[string]string // pattern → secret
+// shortest is the size in bytes below which a pattern would match ciphertext by chance.
+const shortest = 6
 
-func searchFor(secrets ...string) search {
-	s := search{}
-	for _, secret := range secrets {
-		digest, gb := sm3.Sum([]byte(secret)), must(simplifiedchinese.GB18030.NewEncoder().String(secret))
-		for _, form := range []string{secret, gb, url.QueryEscape(secret), strings.Trim(strconv.QuoteToASCII(secret), `"`), string(digest[:])} {
-			s[form], s[hex.EncodeToString([]byte(form))] = secret, secret
-			for skip := range 3 { // one of the three alignments matches
-				whole := []byte(form[skip:][:(len(form)-skip)/3*3])
-				s[base64.StdEncoding.EncodeToString(whole)], s[base64.URLEncoding.EncodeToString(whole)] = secret, secret
-			}
+// A Search is a set of secrets. The zero value is empty.
+type Search struct {
+	patterns [1 << 16][]pattern // by their first two bytes
+}
+
+type pattern struct {
+	bytes []byte
+	name  string
+}
+
+// For returns a search for texts in UTF-8, GB 18030, URLs and JSON, and for their unkeyed digests, which allow guessing. Each text is its
+// own name.
+func For(texts ...string) *Search {
+	s := new(Search)
+	for _, text := range texts {
+		digest, gb := sm3.Sum([]byte(text)), must(simplifiedchinese.GB18030.NewEncoder().String(text))
+		for _, form := range []string{text, gb, url.QueryEscape(text), strings.Trim(strconv.QuoteToASCII(text), `"`), string(digest[:])} {
+			s.Add(text, []byte(form))
 		}
 	}
 	return s
 }
 
-// in returns the secrets in data, in its zstd frames and in its ZIP entries.
-func (s search) in(data []byte) (found []string) {
-	data = bytes.TrimRight(data, "\x00")
+// Add adds a secret as it is, in hexadecimal and in base64. It panics if the secret has fewer than six bytes.
+func (s *Search) Add(name string, secret []byte) {
+	if len(secret) < shortest {
+		panic("search: too short: " + name)
+	}
+	forms := []string{string(secret), hex.EncodeToString(secret), strings.ToUpper(hex.EncodeToString(secret))}
+	for skip := range 3 { // one of the three alignments matches
+		whole := secret[skip:][:(len(secret)-skip)/3*3]
+		forms = append(forms, base64.StdEncoding.EncodeToString(whole), base64.URLEncoding.EncodeToString(whole))
+	}
+	for _, form := range forms {
+		if p := (pattern{[]byte(form), name}); len(form) >= shortest {
+			start := binary.BigEndian.Uint16(p.bytes)
+			s.patterns[start] = append(s.patterns[start], p)
+		}
+	}
+}
+
+// In returns the names of the secrets in data and in its zstd frames, ZIP entries and PEM blocks.
+func (s *Search) In(data []byte) (found []string) {
+	data = data[:min(len(data), len(bytes.TrimRight(data, "\x00"))+32)] // skip reserved space, but a key may end in zeros
 	all := [][]byte{data}
 	for rest := range from(data, "\x28\xb5\x2f\xfd") {
 		r := must(zstd.NewReader(bytes.NewReader(rest), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(32<<20)))
@@ -63,9 +90,16 @@ func (s search) in(data []byte) (found []string) {
 			all = append(all, plain)
 		}
 	}
-	for pattern, secret := range s {
-		if !slices.Contains(found, secret) && slices.ContainsFunc(all, func(b []byte) bool { return bytes.Contains(b, []byte(pattern)) }) {
-			found = append(found, secret)
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		all = append(all, block.Bytes)
+	}
+	for _, b := range all {
+		for ; len(b) >= shortest; b = b[1:] {
+			for _, p := range s.patterns[binary.BigEndian.Uint16(b)] {
+				if bytes.HasPrefix(b, p.bytes) && !slices.Contains(found, p.name) {
+					found = append(found, p.name)
+				}
+			}
 		}
 	}
 	return found
@@ -80,8 +114,8 @@ func from(data []byte, magic string) func(func([]byte) bool) {
 	}
 }
 
-// inDir returns the secrets by file. It decodes Pebble's tables, including deleted entries. Pebble's log and the Raft log are uncompressed.
-func (s search) inDir(t *testing.T, dir string) map[string][]string {
+// InDir returns the secrets by file. It decodes Pebble's tables, including deleted entries. Pebble's log and the Raft log are uncompressed.
+func (s *Search) InDir(t *testing.T, dir string) map[string][]string {
 	found := map[string][]string{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {
@@ -91,7 +125,7 @@ func (s search) inDir(t *testing.T, dir string) map[string][]string {
 		if _, err := atrest.KeyOf(data); err != nil && filepath.Ext(path) == ".sst" {
 			data = append(tableEntries(t, data), data...)
 		}
-		if secrets := s.in(append([]byte(path), data...)); secrets != nil {
+		if secrets := s.In(append([]byte(path+"\n"), data...)); secrets != nil {
 			found[path] = secrets
 		}
 		return nil
@@ -130,8 +164,8 @@ func tableEntries(t *testing.T, file []byte) (entries []byte) {
 	return nil
 }
 
-// inMemory searches the writable memory of a child process on Linux.
-func (s search) inMemory(p *os.Process) (found []string) {
+// InMemory searches the writable memory of a child process on Linux.
+func (s *Search) InMemory(p *os.Process) (found []string) {
 	memory := must(os.Open(fmt.Sprintf("/proc/%d/mem", p.Pid)))
 	defer memory.Close()
 	for line := range strings.Lines(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.Pid))))) {
@@ -139,42 +173,10 @@ func (s search) inMemory(p *os.Process) (found []string) {
 		if _, err := fmt.Sscanf(line, "%x-%x rw", &start, &end); err == nil {
 			data := make([]byte, end-start)
 			n, _ := memory.ReadAt(data, start) // the process may have unmapped it
-			found = append(found, s.in(data[:n])...)
+			found = append(found, s.In(data[:n])...)
 		}
 	}
 	return found
-}
-
-func TestSearchFindsEncodedSecrets(t *testing.T) {
-	// Compression replaces the secret's halves with references to their earlier occurrences.
-	text := []byte(strings.Repeat(purpose[:12]+"-"+purpose[12:]+"+", 50) + purpose)
-	dir := t.TempDir()
-	db := must(pebble.Open(dir, &pebble.Options{DisableWAL: true}))
-	for _, err := range []error{db.Set([]byte("k"), text, pebble.NoSync), db.Flush(), db.Close()} {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	files := map[string][]byte{
-		"zstd":   must(zstd.NewWriter(nil)).EncodeAll(text, nil),
-		"zip":    must(ofdbuild.Document("a", string(text)).Zip()),
-		"base64": base64.StdEncoding.AppendEncode(nil, text),
-		"hex":    hex.AppendEncode(nil, text),
-	}
-	for name, data := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), slices.Concat([]byte("before"), data, []byte("after")), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	found := searchFor(purpose).inDir(t, dir)
-	if len(found) != len(files)+1 {
-		t.Errorf("found %v, want each file and Pebble's table", found)
-	}
-	for path := range found {
-		if bytes.Contains(must(os.ReadFile(path)), []byte(purpose)) {
-			t.Errorf("%s needs no decoding", path)
-		}
-	}
 }
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }
