@@ -31,6 +31,8 @@ func (w *world) newVault(ctx context.Context, root, name string) (vault, error) 
 	return vault{guard: h.Guard, env: []string{keyfile.HolderVariable + "=" + h.Socket}, dir: dir}, err
 }
 
+const loginDays = 365
+
 // An account signs in to the nodes of one province.
 type account struct {
 	token  string        // or client.ByCertificate
@@ -50,7 +52,7 @@ func (w *world) newAccount(m *member, who access.Principal) (a account, err erro
 	}
 	who.Name = w.gm.nextStaffNumber()
 	file := m.path(who.Name + ".pem")
-	certificate, err := login.Create(file, who.Name, nationalDays, m.users.guard)
+	certificate, err := login.Create(file, who.Name, loginDays, m.users.guard)
 	if err != nil {
 		return a, err
 	}

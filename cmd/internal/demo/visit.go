@@ -12,7 +12,10 @@ import (
 	"github.com/hutong-project/hutong/trust/ask"
 )
 
-const purpose = "办理公积金贷款"
+const (
+	purpose  = "办理公积金贷款"
+	impostor = "李某某"
+)
 
 // A sequence of steps stops at its first error: later steps do nothing.
 type sequence struct {
@@ -36,7 +39,7 @@ func (s *story) visited(ctx context.Context) error {
 		return expect{}, v.startStore(ctx)
 	})
 	t.checkIdentity(ctx, "身份核验 identity check", holder, ask.Same)
-	t.checkIdentity(ctx, "冒用号码 with another name", "李某某", ask.Different)
+	t.checkIdentity(ctx, "冒用号码 with another name", impostor, ask.Different)
 
 	q := httpapi.Question{Operation: ask.Copy, Identifier: v.revoked, Purpose: purpose}
 	t.ask(ctx, "未经授权 copy without consent", q, expect{"not-allowed", "code-needed"})

@@ -1,0 +1,250 @@
+package demo
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/pbkdf2"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"flag"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/keyholder"
+	"github.com/hutong-project/hutong/node/licences"
+	"github.com/hutong-project/hutong/node/nodetest/search"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/sm4"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+var (
+	program      = flag.String("capture.binary", "", "capture the demo of this program; needs Linux, tshark, unshare and ip")
+	keepCaptures = flag.String("capture.keep", "", "directory in which to leave gm.pcapng and plain.pcapng")
+)
+
+// TestNothingInClear checks docs/demo-gm.md.
+func TestNothingInClear(t *testing.T) {
+	if *program == "" {
+		t.Skip("needs -capture.binary")
+	}
+	if !isolated(t) {
+		return
+	}
+	t.Run("gm", func(t *testing.T) {
+		r := record(t, true)
+		r.checkWires(t)
+		held, others := r.addKeys(t)
+		if held == 0 || others != nil {
+			t.Errorf("%d key files are held, and these are not: %v", held, others)
+		}
+		for place, found := range r.secrets.InDir(t, r.dir) {
+			t.Errorf("%s contains %.60q", place, found)
+		}
+		if found := r.inStreams(); found != nil {
+			t.Errorf("the traffic contains %.60q", found)
+		}
+		t.Logf("searched for the contents of %d held key files", held)
+	})
+	t.Run("plain", func(t *testing.T) { // the control
+		r := record(t, false)
+		for number, s := range r.streams {
+			if s.checkTLCP() == nil {
+				t.Errorf("stream %s passes for TLCP", number)
+			}
+		}
+		if _, others := r.addKeys(t); others == nil {
+			t.Error("the search misses the keys outside a holder")
+		}
+		onDisk := slices.Concat(slices.Collect(maps.Values(r.secrets.InDir(t, r.dir)))...)
+		wantFound(t, "files", onDisk, "subject", licences.NodeTokenFile)
+		wantFound(t, "traffic", r.inStreams(), holder, holderNumber, purpose, r.visit.revoked, "credential", "handle", "machine token", licences.NodeTokenFile)
+	})
+}
+
+func wantFound(t *testing.T, place string, found []string, want ...string) {
+	t.Logf("found in the %s: %q", place, slices.Compact(slices.Sorted(slices.Values(found))))
+	for _, name := range want {
+		if !slices.Contains(found, name) {
+			t.Errorf("the search misses %s in the %s", name, place)
+		}
+	}
+}
+
+// A recording is a finished story with its files and traffic.
+type recording struct {
+	*story
+	dir     string
+	streams map[string]*stream
+	secrets *search.Search
+}
+
+func record(t *testing.T, gm bool) *recording {
+	var out bytes.Buffer
+	o := Options{Binary: *program, GM: gm, Out: &out}
+	r := &recording{story: newStory(o), dir: must(os.MkdirTemp("", "gm"))} // t.TempDir may be too long for a socket
+	t.Cleanup(func() { os.RemoveAll(r.dir) })
+	file := filepath.Join(cmp.Or(*keepCaptures, t.TempDir()), filepath.Base(t.Name())+".pcapng")
+	t.Setenv("TMPDIR", r.dir) // so that the search includes forgotten temporary files
+	capture(t, file, func() {
+		if err := r.play(t.Context(), r.dir, o); err != nil {
+			t.Fatalf("%v\n%s", err, &out)
+		}
+	})
+	r.streams = readStreams(t, file)
+	r.secrets = search.For(holder, impostor, holderNumber, purpose, r.visit.kept, r.visit.revoked, r.passphrase)
+	r.secrets.Add("machine token", []byte(r.visit.holdersToken))
+	// A subject in a status log is public. This credential's status never changes, so its subject would reveal a use.
+	subject := statuslog.HandleSubject(r.valid[r.members[0]].handle)
+	r.secrets.Add("subject", subject[:])
+	for _, p := range r.valid {
+		r.secrets.Add("handle", p.handle)
+		r.secrets.Add("credential", []byte(p.text))
+	}
+	return r
+}
+
+func (r *recording) inStreams() (found []string) {
+	for _, s := range r.streams {
+		for _, data := range s.sent {
+			found = append(found, r.secrets.In(data)...)
+		}
+	}
+	return found
+}
+
+// checkWires requires TLCP of each stream, and a suite on each kind of wire.
+func (r *recording) checkWires(t *testing.T) {
+	wires := map[string]string{r.visit.storeAddress: "store"}
+	for _, n := range r.Nodes() {
+		c := &n.Config
+		maps.Copy(wires, map[string]string{
+			c.Self().Address: "cluster", c.Federation.Listen: "federation", c.API.Listen: "api", c.API.Console.Listen: "console",
+		})
+	}
+	counts := map[string]int{}
+	for number, s := range r.streams {
+		if err := s.checkTLCP(); err != nil {
+			t.Errorf("stream %s: %v", number, err)
+		}
+		var wire string
+		for port := range s.sent {
+			wire = cmp.Or(wire, wires[net.JoinHostPort("127.0.0.1", port)])
+		}
+		counts[wire+" "+cmp.Or(suites[s.suite], "unanswered")]++
+	}
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		t.Logf("%4d streams: %s", counts[kind], kind)
+	}
+	const gcm, cbc = " ECC_SM4_GCM_SM3", " ECC_SM4_CBC_SM3"
+	for _, kind := range []string{"cluster" + gcm, "federation" + gcm, "api" + gcm, "store" + gcm, "console" + cbc} {
+		if counts[kind] == 0 {
+			t.Errorf("no stream is %s", kind)
+		}
+	}
+}
+
+// addKeys adds the content of each held file and each token file to the search. It lists the key files that are not held.
+func (r *recording) addKeys(t *testing.T) (held int, others []string) {
+	masters := r.addMasterKeys(t)
+	err := filepath.WalkDir(r.dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || !d.Type().IsRegular() {
+			return err
+		}
+		switch data := must(os.ReadFile(path)); {
+		case keyholder.IsFile(data):
+			held++
+			r.secrets.Add(path, r.unwrap(t, must(keyholder.ParseFile(data)), masters))
+		case filepath.Ext(path) == ".token":
+			r.secrets.Add(d.Name(), bytes.TrimSpace(data))
+		case keyfile.ProtectionOf(data) == keyfile.ByPassphrase, bytes.Contains(data, []byte("PRIVATE KEY-----")):
+			others = append(others, path)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return held, others
+}
+
+// addMasterKeys opens each holder.json with the passphrase, because no holder exports a key. It returns the ciphers of the key files.
+func (r *recording) addMasterKeys(t *testing.T) (ciphers []*sm4.Cipher) {
+	for _, path := range must(filepath.Glob(filepath.Join(r.dir, "holders", "*", "holder.json"))) {
+		var f struct {
+			Salt, Node, Offline []byte
+			Rounds              int
+		}
+		if err := json.Unmarshal(must(os.ReadFile(path)), &f); err != nil {
+			t.Fatal(err)
+		}
+		if f.Offline == nil { // a clone
+			continue
+		}
+		outer := must(pbkdf2.Key(sm3.New, r.passphrase, f.Salt, f.Rounds, sm4.KeySize))
+		for _, wrapped := range [][]byte{f.Node, f.Offline} {
+			master := must(sm4.New([sm4.KeySize]byte(outer)).Open(wrapped, nil))
+			inner := sm3.HMAC(master, []byte("files"))
+			for _, key := range [][]byte{outer, master, inner[:sm4.KeySize]} {
+				r.secrets.Add(path, key)
+			}
+			ciphers = append(ciphers, sm4.New([sm4.KeySize]byte(inner[:])))
+		}
+	}
+	return ciphers
+}
+
+// unwrap returns the secret in a held file. It also adds the secret that a storage key derives.
+func (r *recording) unwrap(t *testing.T, f *keyholder.File, masters []*sm4.Cipher) []byte {
+	for _, master := range masters {
+		var content struct{ Secret []byte }
+		if text, err := master.Open(f.Sealed, f.Context()); err != nil || json.Unmarshal(text, &content) != nil {
+			continue
+		}
+		if f.Public == nil {
+			return bare(t, content.Secret[keyholder.SaltSize:])
+		}
+		key := must(sm2sig.FromScalar(content.Secret))
+		if f.Role == keyholder.RoleStorage {
+			derived := must(key.DeriveKey("hutong/v1/storage"))
+			r.secrets.Add("storage secret", derived[:])
+		}
+		if key.Public().Equal(f.Public) {
+			return content.Secret
+		}
+	}
+	t.Fatalf("no master key opens the %s key %s", f.Role, f.ID)
+	return nil
+}
+
+// bare removes the encoding from a wrapped secret.
+func bare(t *testing.T, secret []byte) []byte {
+	switch key, _ := x509.ParsePKCS8PrivateKey(secret); key := key.(type) {
+	case ed25519.PrivateKey:
+		return key.Seed()
+	case *ecdsa.PrivateKey:
+		return must(key.Bytes())
+	}
+	switch text := strings.TrimSpace(string(secret)); {
+	case len(secret) == 32: // a subject key
+		return secret
+	case strings.HasPrefix(text, access.TokenPrefix):
+		return []byte(text)
+	case strings.HasPrefix(text, "/key/swarm/"):
+		return must(hex.DecodeString(text[len(text)-2*keyfile.FederationKeySize:]))
+	}
+	t.Fatalf("a secret of %d bytes has an unknown form", len(secret))
+	return nil
+}
