@@ -27,9 +27,8 @@ type Conn struct {
 
 	once         sync.Once
 	handshakeErr error
-	established  atomic.Bool // set after state and binding
+	established  atomic.Bool // set after state
 	state        State
-	binding      [32]byte
 
 	in  reader
 	out direction
@@ -85,15 +84,6 @@ func (c *Conn) State() State {
 		return State{}
 	}
 	return c.state
-}
-
-// ChannelBinding returns a value that only the two ends of this connection share, or the error of the handshake. It covers all
-// handshake messages: a peer in the middle can give two connections the same master secret, but not the same certificates (RFC 7627).
-func (c *Conn) ChannelBinding() ([32]byte, error) {
-	if err := c.Handshake(); err != nil {
-		return [32]byte{}, err
-	}
-	return c.binding, nil
 }
 
 // Read returns authenticated data. After the handshake, a timeout leaves the connection usable. All other errors are permanent.

@@ -42,7 +42,6 @@ func (h *handshake) run() error {
 			return err
 		}
 	}
-	copy(h.binding[:], prf(len(h.binding), h.master, []byte("EXPORTER-Channel-Binding"), h.digest()))
 	return nil
 }
 

@@ -19,7 +19,6 @@ import (
 )
 
 func TestClientCertificates(t *testing.T) {
-	bindings := map[[32]byte]bool{}
 	for _, suite := range bothSuites {
 		for _, policy := range []ClientAuth{NoClientCert, OptionalClientCert, RequireClientCert} {
 			for _, id := range []*Identity{nil, clientID} {
@@ -37,11 +36,6 @@ func TestClientCertificates(t *testing.T) {
 				if got := server.State(); got.Suite != suite || (got.Peer != nil) != (id != nil && policy != NoClientCert) {
 					t.Errorf("%v, policy %d, certificate %t: State() = %v", suite, policy, id != nil, got)
 				}
-				binding := must(client.ChannelBinding())
-				if binding != must(server.ChannelBinding()) || bindings[binding] {
-					t.Error("the channel binding differs between the ends, or repeats")
-				}
-				bindings[binding] = true
 				echo(t, client, server)
 			}
 		}
