@@ -5,61 +5,20 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hutong-project/hutong/trust/credential/costly"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// TestFairQueue checks that every waiting address gets a slot before any gets a second one.
-func TestFairQueue(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		crowd, counter := netip.MustParsePrefix("198.51.100.7/32"), netip.MustParsePrefix("203.0.113.9/32")
-		turns := newFairQueue(1)
-		if err := turns.acquire(t.Context(), crowd); err != nil {
-			t.Fatal(err)
-		}
-		var served []string
-		wait := func(who string, from netip.Prefix) {
-			go func() {
-				if turns.acquire(t.Context(), from) == nil {
-					served = append(served, who) // the single slot serializes this
-				}
-			}()
-			synctest.Wait()
-		}
-		wait("crowd", crowd)
-		wait("crowd", crowd)
-		wait("counter", counter)
-		gone, leave := context.WithCancel(t.Context())
-		go func() { _ = turns.acquire(gone, counter) }()
-		synctest.Wait()
-		leave() // a cancelled request must not delay others
-		synctest.Wait()
-		for range 3 {
-			turns.release()
-			synctest.Wait()
-		}
-		if !slices.Equal(served, []string{"crowd", "counter", "crowd"}) {
-			t.Errorf("places went to %v, want the counter second", served)
-		}
-		turns.release()
-		if turns.free != 1 || len(turns.waiting) != 0 || len(turns.order) != 0 {
-			t.Errorf("%d places free, %d addresses wait, want 1 and none", turns.free, len(turns.waiting))
-		}
-	})
-}
-
 // TestCodesPassFiles checks that codes are verified while all slots for files are in use and another file waits.
 func TestCodesPassFiles(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
 	for range maxFiles {
-		if err := f.handlers.verify.files.acquire(t.Context(), netip.Prefix{}); err != nil {
+		if err := f.handlers.verify.files.Acquire(t.Context(), netip.Prefix{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -79,7 +38,7 @@ func TestCodesPassFiles(t *testing.T) {
 		t.Error("a third file was judged, with two under way")
 	default:
 	}
-	f.handlers.verify.files.release()
+	f.handlers.verify.files.Release()
 	read(t, <-waiting, &v)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/node/feed"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -31,15 +32,15 @@ type feedHandler struct {
 	source    source
 	now       func() trust.Time
 	stopping  context.Context
-	core      *fairQueue // all readers share one core, so that they cannot starve verdicts
-	downloads *fairQueue
+	core      *fairqueue.Queue // all readers share one core, so that they cannot starve verdicts
+	downloads *fairqueue.Queue
 	addresses *slots // see packHandler
 }
 
 func newFeedHandler(stopping context.Context, cfg Config, src source, now func() trust.Time) *feedHandler {
 	return &feedHandler{
 		province: cfg.Province, keys: cfg.HeadKeys, source: src, now: now, stopping: stopping,
-		core: newFairQueue(1), downloads: newFairQueue(maxFeedFiles), addresses: newSlots(math.MaxInt, maxFeedFiles/2),
+		core: fairqueue.New(1), downloads: fairqueue.New(maxFeedFiles), addresses: newSlots(math.MaxInt, maxFeedFiles/2),
 	}
 }
 
@@ -99,10 +100,10 @@ func (h *feedHandler) readAt(c *call, consistency string, limit int) (*feed.Page
 	if err := h.source.await(ctx, consistency, 0); err != nil {
 		return nil, err
 	}
-	if h.core.acquire(ctx, clientPrefix(c.r.RemoteAddr)) != nil {
+	if h.core.Acquire(ctx, clientPrefix(c.r.RemoteAddr)) != nil {
 		return nil, fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
 	}
-	defer h.core.release()
+	defer h.core.Release()
 	reading := h.source.Reading()
 	defer reading.Close()
 	log, err := feed.Of(reading, code, h.now())
@@ -120,10 +121,10 @@ func (h *feedHandler) file(c *call) error {
 	defer h.addresses.release(slot)
 	ctx, cancel := context.WithTimeout(c.r.Context(), maxWaiting)
 	defer cancel()
-	if h.downloads.acquire(ctx, clientPrefix(c.r.RemoteAddr)) != nil {
+	if h.downloads.Acquire(ctx, clientPrefix(c.r.RemoteAddr)) != nil {
 		return fmt.Errorf("%w: other feed files are being sent", consensus.ErrBusy)
 	}
-	defer h.downloads.release()
+	defer h.downloads.Release()
 	page, err := h.readAt(c, linearizable, feed.MaxFileChanges)
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/pack"
 )
@@ -39,12 +40,12 @@ const (
 type packHandler struct {
 	source    source
 	packs     Packs
-	downloads *fairQueue
+	downloads *fairqueue.Queue
 	addresses *slots // limits only each address, because a slow reader keeps its place in downloads for minutes
 }
 
 func newPackHandler(src source, packs Packs) *packHandler {
-	return &packHandler{source: src, packs: packs, downloads: newFairQueue(maxPacks), addresses: newSlots(math.MaxInt, maxPacks/4)}
+	return &packHandler{source: src, packs: packs, downloads: fairqueue.New(maxPacks), addresses: newSlots(math.MaxInt, maxPacks/4)}
 }
 
 func (h *packHandler) download(c *call) error {
@@ -69,10 +70,10 @@ func (h *packHandler) download(c *call) error {
 	if err := h.source.await(ctx, "", 0); err != nil {
 		return err
 	}
-	if h.downloads.acquire(ctx, clientPrefix(c.r.RemoteAddr)) != nil {
+	if h.downloads.Acquire(ctx, clientPrefix(c.r.RemoteAddr)) != nil {
 		return fmt.Errorf("%w: other offline packs are being sent", consensus.ErrBusy)
 	}
-	defer h.downloads.release()
+	defer h.downloads.Release()
 	raw, err := h.packs.Make(ctx, chosen, in.NationalList)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"runtime"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 )
@@ -146,9 +147,9 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		session: &sessionHandler{province: cfg.Province, sessions: cfg.Sessions, oidc: cfg.OIDC, signatures: cfg.Signatures, challenge: cfg.Challenge},
 		verify: &verifyHandler{
 			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies,
-			signer: receiptSigner{cfg.Province, cfg.Node, cfg.HeadKeys, newFairQueue(maxSigning)},
+			signer: receiptSigner{cfg.Province, cfg.Node, cfg.HeadKeys, fairqueue.New(maxSigning)},
 			base:   Verifier{SubjectKeys: cfg.SubjectKeys, Now: now, health: cfg.Health, records: cfg.Records, usage: cfg.Usage},
-			files:  newFairQueue(maxFiles), batches: newSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
+			files:  fairqueue.New(maxFiles), batches: newSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		},
 		events: &eventHandler{
 			province: cfg.Province, source: src, keys: keys, statusLog: cfg.StatusLog, now: now,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -69,7 +70,7 @@ type verifyHandler struct {
 	gate     *access.Gate
 	stopping context.Context
 	bodies   *bodyQuota
-	files    *fairQueue // limits the files being judged; text credentials never wait
+	files    *fairqueue.Queue // limits the files being judged; text credentials never wait
 	batches  *slots
 	cores    chan struct{} // limits the chunks of batches being judged, so that single requests soon find a free core
 }
@@ -112,7 +113,7 @@ func (h *verifyHandler) judgeFor(r *http.Request, t *trail, requester string, in
 		if err := h.awaitFileSlot(r); err != nil {
 			return nil, err
 		}
-		defer h.files.release()
+		defer h.files.Release()
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), maxJudging)
 	defer cancel()
@@ -144,7 +145,7 @@ func requester(c *call) string {
 func (h *verifyHandler) awaitFileSlot(r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), maxWaiting)
 	defer cancel()
-	err := h.files.acquire(ctx, clientPrefix(r.RemoteAddr))
+	err := h.files.Acquire(ctx, clientPrefix(r.RemoteAddr))
 	if err != nil && r.Context().Err() == nil {
 		return fmt.Errorf("%w: other files are being judged", consensus.ErrBusy)
 	}

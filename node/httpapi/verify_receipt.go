@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/receipt"
@@ -27,7 +28,7 @@ type receiptSigner struct {
 	province trust.Province
 	node     string
 	keys     []*sm2sig.PrivateKey
-	turns    *fairQueue // not the files' queue, which a slow key holder would block
+	turns    *fairqueue.Queue // not the files' queue, which a slow key holder would block
 }
 
 // maxSigning bounds the receipts being signed. Anybody can ask for one, and heads need the key holder too.
@@ -57,7 +58,7 @@ func (h *verifyHandler) receipt(c *call) error {
 		return err
 	}
 	png, err := receipt.PNG(envelope)
-	h.files.release()
+	h.files.Release()
 	if err != nil {
 		return err
 	}
@@ -67,9 +68,9 @@ func (h *verifyHandler) receipt(c *call) error {
 func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdict) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), maxWaiting)
 	defer cancel()
-	if s.turns.acquire(ctx, clientPrefix(r.RemoteAddr)) != nil {
+	if s.turns.Acquire(ctx, clientPrefix(r.RemoteAddr)) != nil {
 		return nil, consensus.ErrBusy
 	}
-	defer s.turns.release()
+	defer s.turns.Release()
 	return receipt.New(s.province, s.node, v).Sign(l, s.keys)
 }

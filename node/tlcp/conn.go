@@ -61,7 +61,7 @@ func (c *Conn) HandshakeContext(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.config.HandshakeTimeout, defaultHandshakeTimeout))
 		defer cancel()
 		stop := context.AfterFunc(ctx, func() { _ = c.conn.Close() })
-		err := (&handshake{Conn: c}).run()
+		err := (&handshake{Conn: c, ctx: ctx}).run()
 		if !stop() {
 			err = ctx.Err()
 		}

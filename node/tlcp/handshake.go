@@ -1,6 +1,7 @@
 package tlcp
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/subtle"
 	"encoding/binary"
@@ -14,6 +15,7 @@ import (
 // message that it expects, so a peer cannot skip or reorder any.
 type handshake struct {
 	*Conn
+	ctx         context.Context
 	identity    *Identity
 	authorities *Authorities
 
@@ -155,8 +157,20 @@ func (h *handshake) signedParameters(encrypt *certs.Certificate) []byte {
 	return slices.Concat(h.clientRandom, h.serverRandom, vector24(encrypt.Raw))
 }
 
+// withKey calls use, which needs a private key, in the peer's turn.
+func (h *handshake) withKey(use func() ([]byte, error)) ([]byte, error) {
+	if !h.client && h.config.Turn != nil {
+		done, err := h.config.Turn(h.ctx, h.RemoteAddr())
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+	}
+	return use()
+}
+
 func (h *handshake) queueSignature(kind byte, message []byte) error {
-	signature, err := h.identity.SignKey.Sign(message)
+	signature, err := h.withKey(func() ([]byte, error) { return h.identity.SignKey.Sign(message) })
 	if err != nil {
 		return failure{internalError, err}
 	}

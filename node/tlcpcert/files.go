@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/expiry"
+	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
@@ -67,6 +68,7 @@ type Config struct {
 // Files provides the latest usable content of the files. It is safe for concurrent use.
 type Files struct {
 	cfg     Config
+	turns   *fairqueue.Queue
 	content atomic.Pointer[content]
 	checked atomic.Pointer[time.Time] // nil while a caller checks the files
 	seen    []stamp                   // owned by that caller
@@ -88,7 +90,7 @@ type stamp struct {
 // Open loads the files. It only logs an expired pair, so that the node starts and can load the replacement.
 func Open(cfg Config) (*Files, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).With("setting", cfg.Setting)
-	f := &Files{cfg: cfg}
+	f := &Files{cfg: cfg, turns: fairqueue.New(maxKeyUses)}
 	f.seen = f.stamps()
 	if err := f.load(); err != nil {
 		return nil, err

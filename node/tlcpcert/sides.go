@@ -1,23 +1,27 @@
 package tlcpcert
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"time"
 
 	"golang.org/x/time/rate"
 
+	"github.com/hutong-project/hutong/federation/subscriber"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-// ClientConfig returns the settings of a client that trusts the CAs and shows the pair, if there is one. A nil f gives nil.
+// ClientConfig returns the settings of a client that trusts the CAs and shows the pair, if there is one. They are also the basis of a
+// server's settings. A nil f gives nil.
 func (f *Files) ClientConfig() *tlcp.Config {
 	if f == nil {
 		return nil
 	}
-	return &tlcp.Config{Identity: f.Identity, Authorities: f.Authorities}
+	return &tlcp.Config{Identity: f.Identity, Authorities: f.Authorities, Turn: f.turn}
 }
 
 // ServerConfig returns the settings of a server that logs failed handshakes. With CAs, it asks clients for certificates. A nil f gives
@@ -47,3 +51,22 @@ func (f *Files) ServerConfig(requireCertificate bool) *tlcp.Config {
 
 // logEvery is the shortest interval between two lines about failed handshakes.
 const logEvery = 10 * time.Second
+
+// Bounds of one port. A stranger's hello costs a signature, so a flood must wait here and not at the key holder, where it would time
+// out the calls of other ports.
+const (
+	maxKeyUses = 4    // at a time
+	maxWaiting = 1024 // handshakes of one address
+)
+
+var errFlood = errors.New("too many TLCP handshakes from one address")
+
+// turn implements tlcp.Config.Turn.
+func (f *Files) turn(ctx context.Context, remote net.Addr) (done func(), err error) {
+	address, _ := netip.ParseAddrPort(remote.String()) // all other kinds count as one address
+	from := subscriber.Of(address.Addr())
+	if f.turns.Waiting(from) >= maxWaiting {
+		return nil, errFlood
+	}
+	return f.turns.Release, f.turns.Acquire(ctx, from)
+}

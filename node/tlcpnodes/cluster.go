@@ -37,13 +37,15 @@ func (c *Cluster) Expires() time.Time { return c.Deadlines("")[0].Until.Std() }
 
 // Secure implements transport.Channel.
 func (c *Cluster) Secure(raw net.Conn, server bool, check func(trust.Province, string) error) transport.SecureConn {
-	return clusterConn{secure(raw, server, &tlcp.Config{Identity: c.Identity, Authorities: c.Authorities, VerifyPeer: func(p *tlcp.Peer) error {
+	cfg := c.ClientConfig()
+	cfg.VerifyPeer = func(p *tlcp.Peer) error {
 		province, id, err := nodeOf(p)
 		if err != nil {
 			return err
 		}
 		return check(province, id)
-	}})}
+	}
+	return clusterConn{secure(raw, server, cfg)}
 }
 
 func secure(raw net.Conn, server bool, cfg *tlcp.Config) *tlcp.Conn {

@@ -43,13 +43,16 @@ func OpenFederation(cfg tlcpcert.Config, own trust.Province, node string, adopte
 
 // Secure implements transport.Channel.
 func (f *Federation) Secure(raw net.Conn, server bool, verified func(trust.Province)) transport.SecureConn {
-	return secure(raw, server, &tlcp.Config{Identity: f.Identity, VerifyPeer: func(p *tlcp.Peer) error {
+	cfg := f.ClientConfig()
+	cfg.Authorities = nil // they depend on the province
+	cfg.VerifyPeer = func(p *tlcp.Peer) error {
 		province, err := f.verify(p, !server, time.Now())
 		if err == nil {
 			verified(province)
 		}
 		return err
-	}})
+	}
+	return secure(raw, server, cfg)
 }
 
 var errNoList = errors.New("this node has no national list yet, so it trusts no other province")

@@ -1,4 +1,5 @@
-package httpapi
+// Package fairqueue shares a scarce resource among client addresses.
+package fairqueue
 
 import (
 	"context"
@@ -7,20 +8,22 @@ import (
 	"sync"
 )
 
-// A fairQueue grants a few slots to waiting addresses in round-robin order, so that a client with many requests delays only itself.
-type fairQueue struct {
+// A Queue grants a few slots to waiting addresses in round-robin order, so that a client with many requests delays only itself.
+// It is safe for concurrent use.
+type Queue struct {
 	mu      sync.Mutex
 	free    int
 	waiting map[netip.Prefix][]chan struct{} // a channel is closed to grant a slot
 	order   []netip.Prefix                   // waiting addresses, next first
 }
 
-func newFairQueue(slots int) *fairQueue {
-	return &fairQueue{free: slots, waiting: map[netip.Prefix][]chan struct{}{}}
+// New returns a Queue with that many free slots.
+func New(slots int) *Queue {
+	return &Queue{free: slots, waiting: map[netip.Prefix][]chan struct{}{}}
 }
 
-// acquire waits for a slot or returns the error of ctx. After success the caller must call release.
-func (t *fairQueue) acquire(ctx context.Context, from netip.Prefix) error {
+// Acquire waits for a slot or returns the error of ctx. After success the caller must call Release.
+func (t *Queue) Acquire(ctx context.Context, from netip.Prefix) error {
 	t.mu.Lock()
 	if t.free > 0 {
 		t.free--
@@ -46,21 +49,28 @@ func (t *fairQueue) acquire(ctx context.Context, from netip.Prefix) error {
 	}
 	t.mu.Unlock()
 	if at < 0 { // the slot was granted concurrently
-		t.release()
+		t.Release()
 	}
 	return ctx.Err()
 }
 
+// Waiting returns the number of calls that wait for an address.
+func (t *Queue) Waiting(from netip.Prefix) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.waiting[from])
+}
+
 // forget removes an address that has no waiting requests. The caller holds mu.
-func (t *fairQueue) forget(from netip.Prefix) {
+func (t *Queue) forget(from netip.Prefix) {
 	if len(t.waiting[from]) == 0 {
 		delete(t.waiting, from)
 		t.order = slices.DeleteFunc(t.order, func(a netip.Prefix) bool { return a == from })
 	}
 }
 
-// release passes the slot to the next waiting address.
-func (t *fairQueue) release() {
+// Release passes the slot to the next waiting address.
+func (t *Queue) Release() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.order) == 0 {
