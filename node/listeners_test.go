@@ -109,12 +109,13 @@ func TestTLCPWithoutTheKeyHolder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	pair.OneClientCertificate, pair.SignMessages = true, true // the holder must recognize this form too
 	held := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: pair, LoadKey: func(path string) (*sm2sig.PrivateKey, error) {
 		return holder.Client.Open(trusttest.Must(os.ReadFile(path)))
 	}}))
 	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	server := &http.Server{ConnContext: tlcp.NewContext, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if state, _ := tlcp.FromContext(r.Context()); state.Peer != nil {
+		if state, _ := tlcp.FromContext(r.Context()); state.Peer != nil && state.Peer.Encrypt == nil {
 			io.WriteString(w, state.Peer.Sign.SubjectText)
 		}
 	})}

@@ -44,8 +44,16 @@ func (id *Identity) Check() error {
 
 // A Peer is the certificates that the other side sent.
 type Peer struct {
-	Sign, Encrypt *certs.Certificate
+	Sign, Encrypt *certs.Certificate   // with Config.OneClientCertificate, a client's Encrypt may be nil
 	Chain         []*certs.Certificate // as sent; they need not be part of the verified path
+}
+
+// Leaves returns Sign and, if there is one, Encrypt.
+func (p *Peer) Leaves() []*certs.Certificate {
+	if p.Encrypt == nil {
+		return []*certs.Certificate{p.Sign}
+	}
+	return []*certs.Certificate{p.Sign, p.Encrypt}
 }
 
 // VerifyHostname returns an error unless an alternative name of the signing certificate matches host, a DNS name or an IP address.
@@ -102,7 +110,7 @@ func (a *Authorities) Verify(p *Peer, server bool, at time.Time) error {
 	}
 	foreign := func(c *certs.Certificate) bool { return c.SM2Key() == nil }
 	pool := a.cache.Pool(a.roots, slices.DeleteFunc(slices.Clone(p.Chain), foreign))
-	for _, leaf := range []*certs.Certificate{p.Sign, p.Encrypt} {
+	for _, leaf := range p.Leaves() {
 		path, err := pool.Path(leaf, certs.PathOptions{At: trust.TimeOf(at)}, nil)
 		if err != nil {
 			return fmt.Errorf("verifying a TLCP certificate: %w", err)
@@ -119,9 +127,10 @@ func (a *Authorities) Verify(p *Peer, server bool, at time.Time) error {
 	return nil
 }
 
-// verifyPeer parses and checks the certificates of a Certificate message.
-func (h *handshake) verifyPeer(list [][]byte) (*Peer, error) {
-	if len(list) < 2 {
+// parsePeer parses the certificates of a Certificate message and checks that they form a pair. single also allows a signing
+// certificate with nothing but CAs after it.
+func parsePeer(list [][]byte, single bool) (*Peer, error) {
+	if len(list) == 0 {
 		return nil, errOneCertificate
 	}
 	all := make([]*certs.Certificate, len(list))
@@ -131,12 +140,22 @@ func (h *handshake) verifyPeer(list [][]byte) (*Peer, error) {
 			return nil, err
 		}
 	}
+	if !slices.ContainsFunc(all[1:], func(c *certs.Certificate) bool { return !c.CA }) {
+		if sign := all[0]; !single || sign.CA || sign.SM2Key() == nil || sign.KeyUsage&certs.DigitalSignature == 0 {
+			return nil, errOneCertificate
+		}
+		return &Peer{Sign: all[0], Chain: all[1:]}, nil
+	}
 	// Implementations of the older GM/T 0024 send the encryption certificate after the CAs.
 	if last := len(all) - 1; all[1].CA {
 		all[1], all[last] = all[last], all[1]
 	}
-	peer := &Peer{Sign: all[0], Encrypt: all[1], Chain: all[2:]}
-	err = checkPair(peer.Sign, peer.Encrypt)
+	return &Peer{Sign: all[0], Encrypt: all[1], Chain: all[2:]}, checkPair(all[0], all[1])
+}
+
+// verifyPeer parses and checks the certificates of a Certificate message.
+func (h *handshake) verifyPeer(list [][]byte) (*Peer, error) {
+	peer, err := parsePeer(list, !h.client && h.config.OneClientCertificate)
 	if err == nil && (h.config.Authorities != nil || h.config.VerifyPeer == nil) {
 		err = h.authorities.Verify(peer, h.client, h.config.now())
 	}

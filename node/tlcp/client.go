@@ -61,7 +61,7 @@ func (h *handshake) readServerHelloDone() error {
 // sendClientKeyExchange also queues Certificate and CertificateVerify, if the server asked for them.
 func (h *handshake) sendClientKeyExchange() error {
 	if h.requested {
-		h.queue(typeCertificate, marshalCertificates(h.identity))
+		h.queue(typeCertificate, marshalCertificates(h.clientIdentity()))
 	}
 	premaster := newPremaster()
 	ciphertext, err := h.state.Peer.Encrypt.SM2Key().Encrypt(premaster, sm2sig.C1C3C2)
@@ -70,8 +70,19 @@ func (h *handshake) sendClientKeyExchange() error {
 	}
 	h.queue(typeClientKeyExchange, vector16(marshalCiphertext(ciphertext)))
 	h.deriveKeys(premaster)
-	if h.requested && h.identity != nil {
-		return h.queueSignature(typeCertificateVerify, h.digest())
+	switch {
+	case !h.requested || h.identity == nil:
+		return nil
+	case h.config.SignMessages:
+		return h.queueSignature(typeCertificateVerify, h.transcript)
 	}
-	return nil
+	return h.queueSignature(typeCertificateVerify, h.digest())
+}
+
+// clientIdentity returns the certificates to send, or nil.
+func (h *handshake) clientIdentity() *Identity {
+	if h.identity != nil && h.config.OneClientCertificate {
+		return &Identity{Sign: h.identity.Sign, Chain: h.identity.Chain}
+	}
+	return h.identity
 }

@@ -55,6 +55,10 @@ type Config struct {
 	// VerifyPeer decides alone. Without both, all certificates are refused.
 	VerifyPeer func(*Peer) error
 	ClientAuth ClientAuth
+	// OneClientCertificate makes a client omit its encryption certificate, which these suites do not use, and a server accept that.
+	OneClientCertificate bool
+	// SignMessages makes a client sign the handshake messages instead of their digest. A server always accepts both.
+	SignMessages bool
 	// Suites are in order of preference, and the server's order decides. Empty means GCM, then CBC.
 	Suites []Suite
 	// HandshakeTimeout applies in addition to the connection's deadlines. Zero means 10 seconds.

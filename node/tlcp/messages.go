@@ -115,7 +115,10 @@ func marshalCertificates(id *Identity) []byte {
 	if id == nil {
 		return vector24(nil)
 	}
-	list := slices.Concat(vector24(id.Sign.Raw), vector24(id.Encrypt.Raw))
+	list := vector24(id.Sign.Raw)
+	if id.Encrypt != nil {
+		list = append(list, vector24(id.Encrypt.Raw)...)
+	}
 	for _, c := range id.Chain {
 		list = append(list, vector24(c.Raw)...)
 	}

@@ -35,6 +35,10 @@ type Paths struct {
 	SignKey     string `yaml:"signKey,omitempty"`
 	EncryptKey  string `yaml:"encryptKey,omitempty"`
 	CA          string `yaml:"ca,omitempty"` // PEM: the CAs of the other side
+
+	// For peers that read the standard differently: see tlcp.Config.
+	OneClientCertificate bool `yaml:"oneClientCertificate,omitempty"`
+	SignMessages         bool `yaml:"signMessages,omitempty"`
 }
 
 // Beside returns the paths for the pair in x.pem, whose keys are x-sign-key.pem and x-encrypt-key.pem. Either argument may be empty.

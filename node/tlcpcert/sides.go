@@ -21,7 +21,10 @@ func (f *Files) ClientConfig() *tlcp.Config {
 	if f == nil {
 		return nil
 	}
-	return &tlcp.Config{Identity: f.Identity, Authorities: f.Authorities, Turn: f.turn}
+	return &tlcp.Config{
+		Identity: f.Identity, Authorities: f.Authorities, Turn: f.turn,
+		OneClientCertificate: f.cfg.OneClientCertificate, SignMessages: f.cfg.SignMessages,
+	}
 }
 
 // ServerConfig returns the settings of a server that logs failed handshakes. With CAs, it asks clients for certificates. A nil f gives

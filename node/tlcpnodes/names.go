@@ -32,7 +32,7 @@ var (
 // nodeOf returns the node that a pair names. An authority chooses its own name and has the same CA, so only the purposes separate the
 // two: no certificate passes both here and in a verdict.
 func nodeOf(p *tlcp.Peer) (trust.Province, string, error) {
-	for _, c := range []*certs.Certificate{p.Sign, p.Encrypt} {
+	for _, c := range p.Leaves() {
 		if !slices.Contains(c.ExtendedKeyUsage, tlcpcert.ServerAuth) || !slices.Contains(c.ExtendedKeyUsage, tlcpcert.ClientAuth) ||
 			c.CanSign(certs.SignDocuments) == nil || c.CanSign(certs.StampTime) == nil {
 			return "", "", errPurpose

@@ -165,11 +165,19 @@ func inheritTLCP(cfg *config.Config, others []*config.Config) {
 	if inherit(cfg, others, func(c *config.Config) *map[string]string { return &c.Federation.Via }); len(cfg.Federation.Via) > 0 {
 		inherit(cfg, others, func(c *config.Config) *[]string { return &c.Federation.Allow })
 	}
-	for _, w := range Wires() {
-		if *w.setting(others[0]) != nil {
-			inherit(cfg, others, func(c *config.Config) *string { return &cmp.Or(*w.setting(c), new(config.TLCP)).CA })
+	inheritPair := func(setting func(*config.Config) *config.TLCP) {
+		if setting(others[0]) == nil {
+			return
 		}
+		pair := func(c *config.Config) *config.TLCP { return cmp.Or(setting(c), new(config.TLCP)) }
+		inherit(cfg, others, func(c *config.Config) *string { return &pair(c).CA })
+		inherit(cfg, others, func(c *config.Config) *bool { return &pair(c).OneClientCertificate })
+		inherit(cfg, others, func(c *config.Config) *bool { return &pair(c).SignMessages })
 	}
+	for _, w := range Wires() {
+		inheritPair(func(c *config.Config) *config.TLCP { return *w.setting(c) })
+	}
+	inheritPair(func(c *config.Config) *config.TLCP { return cmp.Or(c.API.Console, new(config.Console)).TLCP })
 	if cfg.API.TLCP != nil {
 		inherit(cfg, others, func(c *config.Config) *bool { return &c.API.RequireClientCertificate })
 		inherit(cfg, others, func(c *config.Config) *bool {

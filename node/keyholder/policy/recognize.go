@@ -161,10 +161,10 @@ func structure(message cryptobyte.String) string {
 	return ""
 }
 
-// handshake recognizes TLCP (GB/T 38636). A client signs the digest of the handshake. A server signs both random values and its
+// handshake recognizes TLCP (GB/T 38636). A client signs the handshake or its digest. A server signs both random values and its
 // encryption certificate.
 func handshake(message cryptobyte.String) string {
-	if len(message) == len(trust.Digest{}) {
+	if len(message) == len(trust.Digest{}) || transcript(message) {
 		return "tlcp-client"
 	}
 	var certificate, content, tbs cryptobyte.String
@@ -174,4 +174,16 @@ func handshake(message cryptobyte.String) string {
 		return "tlcp-server"
 	}
 	return ""
+}
+
+// transcript reports whether s is the TLCP messages from ClientHello to ClientKeyExchange, with certificates on both sides.
+func transcript(s cryptobyte.String) bool {
+	for _, want := range []uint8{1, 2, 11, 12, 13, 14, 11, 16} {
+		var kind uint8
+		var body cryptobyte.String
+		if !s.ReadUint8(&kind) || kind != want || !s.ReadUint24LengthPrefixed(&body) {
+			return false
+		}
+	}
+	return s.Empty()
 }
