@@ -75,6 +75,7 @@ type Files struct {
 	turns   *fairqueue.Queue
 	content atomic.Pointer[content]
 	checked atomic.Pointer[time.Time] // nil while a caller checks the files
+	waiting bool                      // for the signature of the CA file; owned by that caller
 	seen    []stamp                   // owned by that caller
 }
 
@@ -150,17 +151,32 @@ func certificatesOf(id *tlcp.Identity) []*certs.Certificate {
 // current lets one caller per interval check the files. The others do not wait for the disk.
 func (f *Files) current() *content {
 	if last := f.checked.Load(); last != nil && time.Since(*last) >= checkEvery && f.checked.CompareAndSwap(last, nil) {
-		if seen := f.stamps(); !slices.Equal(seen, f.seen) {
-			f.seen = seen
-			if err := f.load(); err != nil {
-				f.cfg.Logger.Error("the new TLCP certificates cannot be used; the old ones stay in use", "error", err)
-			} else {
-				f.cfg.Logger.Info("loaded new TLCP certificates")
-			}
-		}
+		f.reload()
 		f.checked.Store(new(time.Now()))
 	}
 	return f.content.Load()
+}
+
+// reload loads the files if they have changed, or if the signature that the CA file lacked has arrived.
+func (f *Files) reload() {
+	seen := f.stamps()
+	if slices.Equal(seen, f.seen) && (!f.waiting || f.unsigned()) {
+		return
+	}
+	f.seen, f.waiting = seen, f.unsigned()
+	if err := f.load(); err != nil {
+		f.cfg.Logger.Error("the new TLCP certificates cannot be used; the old ones stay in use", "error", err)
+	} else {
+		f.cfg.Logger.Info("loaded new TLCP certificates")
+	}
+}
+
+func (f *Files) unsigned() bool {
+	if f.cfg.CA == "" {
+		return false
+	}
+	_, err := read(f.cfg.CA, f.cfg.Signed)
+	return err != nil
 }
 
 func (f *Files) stamps() []stamp {
