@@ -34,7 +34,7 @@ services:
       shanghai: {ipv4_address: "${HUTONG_NET}.31.11"}
       between: {ipv4_address: "${HUTONG_NET}.0.11"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -49,7 +49,7 @@ services:
       shanghai: {ipv4_address: "${HUTONG_NET}.31.12"}
       between: {ipv4_address: "${HUTONG_NET}.0.12"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -64,7 +64,7 @@ services:
       shanghai: {ipv4_address: "${HUTONG_NET}.31.13"}
       between: {ipv4_address: "${HUTONG_NET}.0.13"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -79,7 +79,7 @@ services:
       zhejiang: {ipv4_address: "${HUTONG_NET}.33.11"}
       between: {ipv4_address: "${HUTONG_NET}.0.21"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -94,7 +94,7 @@ services:
       zhejiang: {ipv4_address: "${HUTONG_NET}.33.12"}
       between: {ipv4_address: "${HUTONG_NET}.0.22"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -109,7 +109,7 @@ services:
       zhejiang: {ipv4_address: "${HUTONG_NET}.33.13"}
       between: {ipv4_address: "${HUTONG_NET}.0.23"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -124,7 +124,7 @@ services:
       guangdong: {ipv4_address: "${HUTONG_NET}.44.11"}
       between: {ipv4_address: "${HUTONG_NET}.0.31"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -139,7 +139,7 @@ services:
       guangdong: {ipv4_address: "${HUTONG_NET}.44.12"}
       between: {ipv4_address: "${HUTONG_NET}.0.32"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
       interval: 10s
       timeout: 8s
       retries: 3
@@ -154,7 +154,7 @@ services:
       guangdong: {ipv4_address: "${HUTONG_NET}.44.13"}
       between: {ipv4_address: "${HUTONG_NET}.0.33"}
     healthcheck:
-      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8100"]
+      test: [CMD, /hutong, status, --ready, --node, "http://127.0.0.1:8102"]
       interval: 10s
       timeout: 8s
       retries: 3

@@ -47,19 +47,19 @@ spec:
           # The probes run inside the pod, so api.allow need not admit the machines.
           startupProbe:
             exec:
-              command: [/hutong, status, --node, "http://127.0.0.1:8100"]
+              command: [/hutong, status, --node, "http://127.0.0.1:8102"]
             periodSeconds: 5
             timeoutSeconds: 8
             failureThreshold: 360
           livenessProbe:
             exec:
-              command: [/hutong, status, --node, "http://127.0.0.1:8100"]
+              command: [/hutong, status, --node, "http://127.0.0.1:8102"]
             periodSeconds: 20
             timeoutSeconds: 15
             failureThreshold: 6
           readinessProbe:
             exec:
-              command: [/hutong, status, --ready, --node, "http://127.0.0.1:8100"]
+              command: [/hutong, status, --ready, --node, "http://127.0.0.1:8102"]
             periodSeconds: 5
             timeoutSeconds: 8
             failureThreshold: 3

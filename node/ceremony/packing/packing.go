@@ -28,7 +28,7 @@ const (
 
 	containerAPI     = "0.0.0.0:8100" // the same for all nodes, because the pods of a StatefulSet share their probes
 	containerConsole = "0.0.0.0:8101"
-	containerMonitor = "127.0.0.1:8102" // for the probes, if the API speaks TLCP
+	containerMonitor = "127.0.0.1:8102" // for the probes, whichever protocol the API speaks
 	containerDrain   = config.Duration(5 * time.Second)
 )
 
@@ -115,9 +115,7 @@ func (o Options) place(c *config.Config) error {
 		return nil
 	}
 	c.API.Listen, c.API.Drain = containerAPI, cmp.Or(c.API.Drain, containerDrain)
-	if c.API.TLCP != nil {
-		c.API.Monitor = containerMonitor
-	}
+	c.API.Monitor = containerMonitor
 	if c.API.Console != nil {
 		c.API.Console.Listen = containerConsole
 	}

@@ -28,8 +28,11 @@ const (
 // Wires returns all wires.
 func Wires() []Wire { return []Wire{ClusterWire, FederationWire, APIWire} }
 
-// consoleOffset is the default distance from a node's HTTP port to its console's port.
-const consoleOffset = 100
+// Default distances from a node's HTTP port. The next province on one machine starts at 200.
+const (
+	consoleOffset = 100
+	monitorOffset = 150
+)
 
 // TLCP manages the province's certificate pairs and the settings that name them.
 type TLCP struct{ cluster *Cluster }
@@ -133,7 +136,7 @@ func (w Wire) changes(have, want *config.Config) map[string]any {
 	case pair == nil:
 		return map[string]any{"tlcp": nil}
 	case w == APIWire:
-		return map[string]any{"tlcp": pair, "tls": nil, "console": want.API.Console}
+		return map[string]any{"tlcp": pair, "tls": nil, "console": want.API.Console, "monitor": cmp.Or(have.API.Monitor, want.API.Monitor)}
 	default:
 		return map[string]any{"tlcp": pair, "tls": nil}
 	}
@@ -156,6 +159,7 @@ func (s *State) configureTLCP(cfg *config.Config, i int) {
 			cfg.Federation.TLCP, pair.CA = &pair, ""
 		case APIWire:
 			cfg.API.TLCP, cfg.API.Console = &pair, &config.Console{Listen: s.Nodes[i].listenOn(s.Nodes[i].Console), TLCP: new(pair)}
+			cfg.API.Monitor = fmt.Sprint("127.0.0.1:", s.Nodes[i].API+monitorOffset)
 		}
 	}
 }
