@@ -30,6 +30,7 @@ const (
 		"and restart the nodes"
 	remedyExpired = "a certificate of the cluster has expired, or a clock is wrong: issue new ones with `hutong province renew --dir DIR` and copy each node's " +
 		"cluster.pem to it; no restart is needed"
+	remedyKeys    = "run `hutong doctor` on each node and start the key holder that fails; do not restart the nodes"
 	remedyMixed   = "restart the remaining nodes with cluster.tlcp"
 	remedyRefused = "they are running and reject this node: check whether `hutong cluster members --node URL` of one of them lists it. A node that was left out of a restore " +
 		"cannot return: add a new one with `hutong province add-node`"
@@ -86,8 +87,10 @@ func remedyFor(why error, expired bool) string {
 	var invalid x509.CertificateInvalidError
 	var network *net.OpError
 	refused := errors.Is(why, errRefused) || errors.Is(why, transport.ErrRejected) || errors.As(why, &network) && network.Op == "remote error" // a TLS alert
-	const protocolVersion = tls.AlertError(70) // TLCP's response to TLS; crypto/tls returns it in an unexported type
+	const protocolVersion = tls.AlertError(70)                                                                                                 // TLCP's response to TLS; crypto/tls returns it in an unexported type
 	switch {
+	case errors.Is(why, transport.ErrNoKeys):
+		return remedyKeys
 	case errors.Is(why, transport.ErrOtherProtocol), network != nil && network.Err.Error() == protocolVersion.Error():
 		return remedyMixed
 	case errors.As(why, &invalid) && invalid.Reason == x509.Expired, errors.Is(why, transport.ErrExpired), refused && expired:

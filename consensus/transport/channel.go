@@ -29,6 +29,8 @@ var (
 	ErrOtherProtocol = errors.New("either all nodes have cluster.tlcp or none")
 	// ErrExpired is returned when the peer's certificate is not in force.
 	ErrExpired = errors.New("the peer's certificate is not in force")
+	// ErrNoKeys is returned when either side cannot use its keys.
+	ErrNoKeys = errors.New("one of the two nodes cannot use its keys")
 	// ErrRejected is returned when the peer aborts the handshake.
 	ErrRejected = errors.New("the peer rejects the handshake")
 )

@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -65,7 +64,7 @@ func NewTrusting(base, caFile string) (*Client, error) {
 		return nil, err
 	}
 	if config != nil {
-		tlcp.ConfigureTransport(c.transport, config)
+		useTLCP(c.transport, config)
 		return c, nil
 	}
 	if caFile != "" && u.Scheme == "https" {

@@ -3,11 +3,14 @@ package client
 import (
 	"errors"
 	"net"
+	"net/http"
 	"net/url"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/node/tlcp"
@@ -45,9 +48,14 @@ func loadKey(path string) (_ *sm2sig.PrivateKey, err error) {
 func NewTLCP(base string, config *tlcp.Config) (*Client, error) {
 	c, _, err := newPlain(base)
 	if err == nil {
-		tlcp.ConfigureTransport(c.transport, config)
+		useTLCP(c.transport, config)
 	}
 	return c, err
+}
+
+func useTLCP(t *http.Transport, config *tlcp.Config) {
+	tlcp.ConfigureTransport(t, config)
+	t.IdleConnTimeout = httpapi.TLCPIdleTimeout - time.Minute // no request races with the node's close
 }
 
 // tlcpFor returns the TLCP settings for an address if all certificates in caFile have SM2 keys, and otherwise nil. An http address on

@@ -25,6 +25,7 @@ var (
 // forCheck has the advice for the checks of /readyz.
 var forCheck = map[string]advice{
 	"leader":        {operator, "Start the other nodes and check the network between them. A majority must run. Delete no data directory."},
+	"tlcp":          startHolder,
 	"caught-up":     wait,
 	"trust-lists":   wait,
 	"recovery":      {operator, "The cluster fetches its data from other provinces. Check with `hutong federation status` that it reaches two of them (docs/backup.md)."},

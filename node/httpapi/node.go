@@ -8,6 +8,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/expiry"
+	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -51,6 +52,7 @@ type nodeHandler struct {
 	statusLists StatusLists
 	tokens      *access.Tokens
 	prepared    func() bool
+	tlcp        *tlcp.Config // of the API; may be nil
 	noHolder    func() bool
 	shrinkLimit float64 // see Config.LogShrunk
 	now         func() trust.Time

@@ -28,6 +28,9 @@ const plainText = "text/plain; charset=utf-8"
 func (h *nodeHandler) readyz(c *call) error {
 	v := h.source.view()
 	checks := h.checks(v)
+	if scopeOf(c.r) == monitorOnly && h.tlcp != nil { // a gateway that asks over an open connection can go on using it
+		checks = append(checks, h.handshakeCheck())
+	}
 	c.w.Header().Set("Content-Type", plainText)
 	for i := range checks {
 		translate(c.w, c.r, &checks[i].failure)
@@ -111,6 +114,15 @@ func (h *nodeHandler) checks(v *registry.View) []check {
 		all = append(all, check{name: "shutdown", failure: "this node is about to stop"})
 	}
 	return all
+}
+
+// handshakeCheck fails while the API's TLCP keys are in a key holder that does not work.
+func (h *nodeHandler) handshakeCheck() check {
+	c, id := check{name: "tlcp"}, h.tlcp.Identity()
+	if h.noHolder != nil && h.noHolder() && (id.SignKey.Holder() != nil || id.EncryptKey.Holder() != nil) {
+		c.failure = "no client can connect while the TLCP keys are unavailable"
+	}
+	return c
 }
 
 // clockDoubt returns why this node's clock is in doubt, or "".

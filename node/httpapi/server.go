@@ -152,6 +152,9 @@ func New(cfg Config) *Server {
 		ConnContext:       tlcp.NewContext,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
+	if cfg.TLCP != nil {
+		s.http.IdleTimeout = TLCPIdleTimeout
+	}
 	s.http.RegisterOnShutdown(stop)
 	return s
 }

@@ -37,6 +37,9 @@ func (a Alert) Error() string {
 	return fmt.Sprintf("the peer sent the TLCP alert %s", name)
 }
 
+// Internal reports whether the peer failed by itself, as it does without its keys, and did not reject this side.
+func (a Alert) Internal() bool { return a == internalError }
+
 // A failure is a local error together with the alert that tells the peer.
 type failure struct {
 	alert Alert

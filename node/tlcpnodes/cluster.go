@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/tlcpcert"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // A Cluster is the channel of cluster.tlcp. It is safe for concurrent use.
@@ -61,12 +62,15 @@ type clusterConn struct{ *tlcp.Conn }
 // HandshakeContext adds the errors of package transport.
 func (c clusterConn) HandshakeContext(ctx context.Context) error {
 	err := c.Conn.HandshakeContext(ctx)
+	alert, alerted := errors.AsType[tlcp.Alert](err)
 	switch {
+	case alert.Internal(), errors.Is(err, sm2sig.ErrUnavailable):
+		return fmt.Errorf("%w: %w", transport.ErrNoKeys, err)
 	case errors.Is(err, tlcp.ErrNotTLCP):
 		return fmt.Errorf("%w; %w", err, transport.ErrOtherProtocol)
 	case errors.Is(err, certs.ErrNotInForce):
 		return fmt.Errorf("%w: %w", transport.ErrExpired, err)
-	case errors.As(err, new(tlcp.Alert)):
+	case alerted:
 		return fmt.Errorf("%w: %w", transport.ErrRejected, err)
 	}
 	return err

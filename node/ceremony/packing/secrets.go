@@ -52,6 +52,8 @@ func (n *Node) protect(source *config.Config, o Options) error {
 		switch p, held := keyfile.ProtectionOf(content), to.Holder != nil; {
 		case p == keyfile.ByHolder && !held:
 			err = fmt.Errorf("opening key file %s: %w", *path, keyfile.ErrNoHolder)
+		case p == keyfile.ByPassphrase && held && o.PassphraseFile != "" && isAPIKey(source, *path):
+			keys.PassphraseFile = o.PassphraseFile // the operator wants clients to connect while the holder is down
 		case p == keyfile.ByPassphrase && held:
 			err = fmt.Errorf("%s is not in the key holder; run `hutong keys import`", *path)
 		case p == keyfile.ByPassphrase, packed && held && slices.Contains(source.ForeignSecrets(), *path):
@@ -62,4 +64,8 @@ func (n *Node) protect(source *config.Config, o Options) error {
 		}
 	}
 	return nil
+}
+
+func isAPIKey(c *config.Config, path string) bool {
+	return c.API.TLCP != nil && (path == c.API.TLCP.SignKey || path == c.API.TLCP.EncryptKey)
 }
