@@ -259,6 +259,7 @@ func (s *startup) openAPI() error {
 	if s.https != nil {
 		c.TLS = s.https.ServerConfig()
 	}
+	c.PairWarnings = s.federationTLCP.Warnings
 	c.HolderFailing = s.holder.failing.Load
 	if s.audit != nil {
 		c.Audit = s.audit

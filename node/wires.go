@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -62,7 +63,7 @@ func (s *startup) openFederationTLCP() (err error) {
 	return err
 }
 
-// checkFederationTLCP checks the keys, name and dates of the pair. Its chain depends on the national list in the data directory.
+// checkFederationTLCP checks the keys, name, dates and issuer of the pair. Only a running node has the national list for the rest.
 func checkFederationTLCP(cfg *config.Config, guard keyfile.Guard) error {
 	if cfg.Federation.TLCP == nil {
 		return nil
@@ -71,7 +72,7 @@ func checkFederationTLCP(cfg *config.Config, guard keyfile.Guard) error {
 	if err != nil {
 		return err
 	}
-	return channel.CheckValidity()
+	return cmp.Or(channel.CheckValidity(), channel.CheckIssuer())
 }
 
 func nodePair(cfg *config.Config, t *config.TLCP, guard keyfile.Guard, log *slog.Logger) tlcpcert.Config {

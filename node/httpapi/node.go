@@ -53,6 +53,7 @@ type nodeHandler struct {
 	tokens      *access.Tokens
 	prepared    func() bool
 	tlcp        *tlcp.Config // of the API; may be nil
+	badPair     func() []string
 	noHolder    func() bool
 	shrinkLimit float64 // see Config.LogShrunk
 	now         func() trust.Time

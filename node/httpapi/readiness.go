@@ -144,6 +144,9 @@ func (h *nodeHandler) warnings(v *registry.View) (all []string) {
 	if h.noHolder != nil && h.noHolder() {
 		all = append(all, HolderWarning)
 	}
+	if h.badPair != nil {
+		all = append(all, h.badPair()...)
+	}
 	if h.audit != nil {
 		all = append(all, h.audit.Warnings()...)
 	}

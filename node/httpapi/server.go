@@ -80,8 +80,9 @@ type Config struct {
 	Sharing    *sharing.Handler    // nil disables GB/T 36906 and CertShare
 	Objections *objections.Service // nil disables objections
 
-	HolderFailing func() bool // reports that the key holder does not work; may be nil
-	Audit         Audit       // nil disables the audit log
+	PairWarnings  func() []string // about the pair of federation.tlcp; may be nil
+	HolderFailing func() bool     // reports that the key holder does not work; may be nil
+	Audit         Audit           // nil disables the audit log
 }
 
 // Limits of a request's size.

@@ -22,15 +22,18 @@ type Cluster struct{ *tlcpcert.Files }
 func OpenCluster(cfg tlcpcert.Config, own trust.Province, node string) (*Cluster, error) {
 	cfg.Setting = "cluster.tlcp"
 	cfg.Check = func(id *tlcp.Identity, ca *tlcp.Authorities) error {
-		// Files reports the dates, so verify at the nearest time at which the pair is in force.
-		at := min(max(trust.TimeOf(time.Now()), id.Sign.NotBefore, id.Encrypt.NotBefore), id.Sign.NotAfter, id.Encrypt.NotAfter)
-		return errors.Join(checkOwn(pairOf(id), own, node), ca.Verify(pairOf(id), true, at.Std()))
+		return errors.Join(checkOwn(pairOf(id), own, node), ca.Verify(pairOf(id), true, whileInForce(id)))
 	}
 	files, err := tlcpcert.Open(cfg)
 	if err != nil {
 		return nil, err
 	}
 	return &Cluster{files}, nil
+}
+
+// whileInForce returns the nearest time at which the pair is in force. Files reports the dates by itself.
+func whileInForce(id *tlcp.Identity) time.Time {
+	return min(max(trust.TimeOf(time.Now()), id.Sign.NotBefore, id.Encrypt.NotBefore), id.Sign.NotAfter, id.Encrypt.NotAfter).Std()
 }
 
 // Expires implements transport.Channel.

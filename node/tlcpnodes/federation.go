@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -29,8 +30,8 @@ type listedRoots struct {
 	*tlcp.Authorities
 }
 
-// OpenFederation loads the files. The pair must name the given node. The optional CAs may certify the nodes of every admitted province.
-// Each handshake calls adopted, which returns the national list or nil.
+// OpenFederation loads the files. The pair must name the given node. The optional CAs, except private ones, may certify the nodes of
+// every admitted province. Each handshake calls adopted, which returns the national list or nil.
 func OpenFederation(cfg tlcpcert.Config, own trust.Province, node string, adopted func() *national.Document) (*Federation, error) {
 	cfg.Setting = "federation.tlcp"
 	cfg.Check = func(id *tlcp.Identity, _ *tlcp.Authorities) error { return checkOwn(pairOf(id), own, node) }
@@ -55,6 +56,27 @@ func (f *Federation) Secure(raw net.Conn, server bool, verified func(trust.Provi
 	return secure(raw, server, cfg)
 }
 
+// CheckIssuer returns an error unless a CA in the pair's file or in Paths.CA issued the own pair. It needs no national list.
+func (f *Federation) CheckIssuer() error {
+	id := f.Identity()
+	err := tlcp.NewAuthorities(id.Chain).Verify(pairOf(id), true, whileInForce(id))
+	if err == nil || f.Authorities().Verify(pairOf(id), true, whileInForce(id)) == nil {
+		return nil
+	}
+	return fmt.Errorf("the issuer of the pair of federation.tlcp is neither in its file nor in federation.tlcp.ca: %w", err)
+}
+
+// Warnings reports it if the own pair fails the checks of other provinces under the adopted national list. f may be nil.
+func (f *Federation) Warnings() []string {
+	if f == nil || f.national() == nil {
+		return nil
+	}
+	if _, err := f.verify(pairOf(f.Identity()), true, time.Now()); err != nil {
+		return []string{fmt.Sprintf("other provinces reject the pair of federation.tlcp: %v", err)}
+	}
+	return nil
+}
+
 var errNoList = errors.New("this node has no national list yet, so it trusts no other province")
 
 // verify returns the admitted province to which a pair belongs.
@@ -70,6 +92,10 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 	entry, ok := list.Province(code)
 	if !ok || entry.Status != national.Admitted {
 		return "", fmt.Errorf("the TLCP certificates are for %s, which national list %d does not admit", code, list.Sequence)
+	}
+	// A private CA has no CAs below it, so a partner's cannot certify the nodes of a province.
+	if owner, private := strings.CutPrefix(attribute(p.Sign.RawIssuer, commonName), PrivateCAPrefix); private && owner != string(code) {
+		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", owner, code)
 	}
 	// The CAs of all provinces lead to the same roots. The coordinator writes the province's name into each.
 	own := *p

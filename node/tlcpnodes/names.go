@@ -19,6 +19,9 @@ import (
 // Prefix starts the common name of every node's certificates.
 const Prefix = "hutong-node://"
 
+// PrivateCAPrefix and the owner's code form the common name of a private CA.
+const PrivateCAPrefix = "hutong-tlcp-"
+
 // Subject returns the subject of a node's pair. The name is the common name, because outside CAs rarely issue URIs as alternative names.
 func Subject(p trust.Province, id string) tlcpcert.Subject {
 	return tlcpcert.Subject{Name: Prefix + string(p) + "/" + id}

@@ -2,6 +2,8 @@ package tlcpnodes
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -96,4 +98,21 @@ func FuzzNodeName(f *testing.F) {
 			t.Errorf("nodeOf(%x) = %s, %q, which has another name", name, p, id)
 		}
 	})
+}
+
+func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
+	w := trusttest.NewWorld(trusttest.Config{})
+	w.Admit("310000")
+	w.Admit("330000")
+	list, file := w.NextNational(nil), filepath.Join(t.TempDir(), "ca.pem")
+	private := trusttest.Must(tlcpcert.NewAuthority(PrivateCAPrefix+"330000", trusttest.NewKey(), time.Now()))
+	if err := os.WriteFile(file, private.PEM(), 0o600); err != nil || private.Certificate.PathLen != 0 {
+		t.Fatalf("writing the CA: %v; path length %d, want 0", err, private.Certificate.PathLen)
+	}
+	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: file}}, "", "", func() *national.Document { return list }))
+	for code, want := range map[trust.Province]bool{"330000": true, "310000": false} {
+		if _, err := f.verify(issue(private, Subject(code, "n1")), true, time.Now()); (err == nil) != want {
+			t.Errorf("verify(a node of %s) = %v, want success %t", code, err, want)
+		}
+	}
 }

@@ -44,7 +44,7 @@ func (c *Cluster) NodeConfig(i int) config.Config {
 	if !c.state.ClusterID.IsZero() {
 		cfg.Cluster.ID = c.state.ClusterID.String()
 	}
-	c.state.configureTLCP(&cfg, i)
+	c.TLCP().configure(&cfg, i)
 	cfg.Cluster.Members = c.members()
 	cfg.Keys.Audit, cfg.Audit.Readers = c.state.AuditFile, c.state.AuditReaders
 	cfg.Keys.Encryption = c.encryptionFiles()

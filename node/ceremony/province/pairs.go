@@ -119,7 +119,7 @@ func (t TLCP) privateCA(guard keyfile.Guard, now time.Time) (*tlcpcert.Authority
 		if err != nil {
 			return nil, err
 		}
-		ca, err := tlcpcert.NewAuthority("hutong-tlcp-"+string(t.cluster.state.Code), key, now)
+		ca, err := tlcpcert.NewAuthority(tlcpnodes.PrivateCAPrefix+string(t.cluster.state.Code), key, now)
 		if err != nil {
 			return nil, err
 		}

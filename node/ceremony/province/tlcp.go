@@ -148,15 +148,19 @@ func (w Wire) setting(cfg *config.Config) **config.TLCP {
 
 func (w Wire) pairFile(i int) string { return nodeName(i) + "/tlcp-" + string(w) + ".pem" }
 
-// configureTLCP adds the enabled wires to the configuration of the i-th node.
-func (s *State) configureTLCP(cfg *config.Config, i int) {
+// configure adds the enabled wires to the configuration of the i-th node.
+func (t TLCP) configure(cfg *config.Config, i int) {
+	s := t.cluster.state
 	for _, w := range s.TLCPWires {
 		pair := tlcpcert.Beside(w.pairFile(i), TLCPCAFile)
 		switch w {
 		case ClusterWire:
 			cfg.Cluster.TLCP, cfg.Cluster.TLS = &pair, nil
 		case FederationWire:
-			cfg.Federation.TLCP, pair.CA = &pair, ""
+			cfg.Federation.TLCP = &pair
+			if t.cluster.enrollment.ca != nil { // only a partner uses its private CA here
+				pair.CA = ""
+			}
 		case APIWire:
 			cfg.API.TLCP, cfg.API.Console = &pair, &config.Console{Listen: s.Nodes[i].listenOn(s.Nodes[i].Console), TLCP: new(pair)}
 			cfg.API.Monitor = fmt.Sprint("127.0.0.1:", s.Nodes[i].API+monitorOffset)
