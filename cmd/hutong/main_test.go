@@ -284,7 +284,7 @@ func freeBase(fatal func(string, ...any), n int) int {
 }
 
 func portsOf(base, n int) (ports []int) {
-	for _, offset := range []int{0, 100, 1000} {
+	for _, offset := range []int{0, 100, 1000, 1100, 1150} {
 		for i := 1; i <= n; i++ {
 			ports = append(ports, base+offset+i)
 		}

@@ -30,7 +30,8 @@ The list keys and CA keys stay behind. No passphrase is written: the nodes need 
 	c.Flags().StringSliceVar(&o.Allow, "allow", nil, "address ranges to add to api.allow")
 	c.Flags().BoolVar(&o.Container, "container", false, "listen on all addresses, with HTTP on port 8100")
 	c.Flags().StringSliceVar(&o.ClusterHosts, "cluster-host", nil, "the host of each node in the cluster's private network")
-	c.Flags().StringVar(&o.PassphraseFile, "node-passphrase-file", packing.DefaultPassphraseFile, "where a node reads its passphrase")
+	c.Flags().StringVar(&o.PassphraseFile, "node-passphrase-file", "", "where a node reads its passphrase")
+	c.Flag("node-passphrase-file").DefValue = packing.DefaultPassphraseFile // for the help; with a key holder there is no default
 	c.Flags().StringVar(&o.Holder, "node-key-holder", packing.DefaultHolder, "where a node finds its key holder, with --key-holder")
 	manifest := c.Flags().String("kubernetes", "", "check this manifest, and write secrets.json for it instead of directories")
 	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")

@@ -2,10 +2,12 @@ package tlcpcert_test
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/node/tlcpcert"
 	"github.com/hutong-project/hutong/node/tlcpcert/tlcpcerttest"
 	"github.com/hutong-project/hutong/trust"
@@ -43,6 +45,32 @@ func TestReload(t *testing.T) {
 		replace(trusttest.Must(ca.Authority.Issue(s, sign, encrypt, time.Now())))
 		if err := f.CheckValidity(); err != nil || due() {
 			t.Errorf("after a renewal: CheckValidity() = %v, due %v, want neither", err, due())
+		}
+	})
+}
+
+func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, key, main := tlcpcerttest.New(t), trusttest.NewKey(), filepath.Join(t.TempDir(), "node.yaml")
+		write := func(path string, text []byte) []byte {
+			time.Sleep(time.Second) // fake time
+			if err := os.WriteFile(path, text, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			return text
+		}
+		sign := func(serial uint64) []byte {
+			s := signedfile.Statement{Subject: "node", Serial: serial, Files: trusttest.Must(signedfile.Describe("", []string{ca.File}))}
+			return write(main, trusttest.Must(signedfile.Sign([]byte("a: b\n"), s, key)))
+		}
+		v := trusttest.Must(signedfile.Open(signedfile.Config{Path: main, Subject: "node", Text: sign(1), Serials: main + ".serials"}))
+		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca.File}, Signed: v}))
+		old := f.Authorities()
+		if write(ca.File, append(ca.PEM(), tlcpcerttest.New(t).PEM()...)); f.Authorities() != old {
+			t.Error("an unsigned CA file is in use")
+		}
+		if sign(2); f.Authorities() == old {
+			t.Error("the signed CA file is not in use")
 		}
 	})
 }

@@ -2,18 +2,21 @@ package tlcpnodes
 
 import (
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/node/tlcpcert"
 	"github.com/hutong-project/hutong/node/tlcpcert/tlcpcerttest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -113,6 +116,24 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	for code, want := range map[trust.Province]bool{"330000": true, "310000": false} {
 		if _, err := f.verify(issue(private, Subject(code, "n1")), true, time.Now()); (err == nil) != want {
 			t.Errorf("verify(a node of %s) = %v, want success %t", code, err, want)
+		}
+	}
+}
+
+type absentHolder struct{ sm2sig.Holder }
+
+func (absentHolder) Sign([]byte) ([]byte, error) { return nil, sm2sig.ErrUnavailable }
+
+// The remedy for a rejected node is to replace it.
+func TestAbsentKeysAreNoRejection(t *testing.T) {
+	c := &Cluster{tlcpcerttest.New(t).Open(t, Subject("310000", "n1"))}
+	c.Identity().SignKey = sm2sig.Held(c.Identity().SignKey.Public(), absentHolder{})
+	a, b := net.Pipe()
+	server := make(chan error)
+	go func() { server <- c.Secure(b, true, nil).HandshakeContext(t.Context()) }()
+	for _, err := range []error{c.Secure(a, false, nil).HandshakeContext(t.Context()), <-server} {
+		if !errors.Is(err, transport.ErrNoKeys) || errors.Is(err, transport.ErrRejected) {
+			t.Errorf("HandshakeContext() = %v, want only ErrNoKeys", err)
 		}
 	}
 }
