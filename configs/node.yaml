@@ -86,6 +86,7 @@ api:
   # sharing: {publicURL: "https://hutong.example"} # serve GB/T 36906 and CertShare: docs/sharing.md
   # Only TLCP, instead of tls: docs/tlcp-http.md
   # tlcp: {certificate: api.pem, signKey: api-sign-key.pem, encryptKey: api-encrypt-key.pem, ca: tlcp-ca.pem} # ca verifies clients
+  #   for peers like GmSSL, any tlcp section also takes oneClientCertificate and signMessages
   # requireClientCertificate: false
   # console: {listen: "10.31.0.1:8200", tlcp: {certificate: api.pem, signKey: api-sign-key.pem, encryptKey: api-encrypt-key.pem}}
   # monitor: 127.0.0.1:8102          # plain HTTP for probes and Prometheus; loopback only
