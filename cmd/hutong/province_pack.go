@@ -33,6 +33,7 @@ The list keys and CA keys stay behind. No passphrase is written: the nodes need 
 	c.Flags().StringVar(&o.PassphraseFile, "node-passphrase-file", "", "where a node reads its passphrase")
 	c.Flag("node-passphrase-file").DefValue = packing.DefaultPassphraseFile // for the help; with a key holder there is no default
 	c.Flags().StringVar(&o.Holder, "node-key-holder", packing.DefaultHolder, "where a node finds its key holder, with --key-holder")
+	c.Flags().StringVar(&o.DataDir, "node-data-dir", packing.DefaultDataDir, "where a node stores its data")
 	manifest := c.Flags().String("kubernetes", "", "check this manifest, and write secrets.json for it instead of directories")
 	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")
 	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) (err error) {

@@ -32,6 +32,9 @@ const (
 	containerDrain   = config.Duration(5 * time.Second)
 )
 
+// DefaultDataDir is the data directory of a packed node.
+const DefaultDataDir = volume + "data"
+
 // Options adapt the configurations to their destination.
 type Options struct {
 	Guard        keyfile.Guard
@@ -39,6 +42,7 @@ type Options struct {
 	Container    bool     // listen on all addresses, with HTTP on port 8100, and drain before stopping
 	ClusterHosts []string // replace the hosts of cluster.members, in that order; may be empty
 
+	DataDir        string             // on the node; default DefaultDataDir
 	PassphraseFile string             // on the node; default DefaultPassphraseFile
 	Holder         string             // socket on the node; default DefaultHolder
 	ConfigKey      *sm2sig.PrivateKey // signs the packed configuration; required if the source is signed
@@ -104,7 +108,7 @@ func (n *Node) collect(source *config.Config) error {
 
 // place sets the data directory and the addresses.
 func (o Options) place(c *config.Config) error {
-	c.DataDir = volume + "data"
+	c.DataDir = cmp.Or(o.DataDir, DefaultDataDir)
 	if n := len(o.ClusterHosts); n > 0 && n != len(c.Cluster.Members) {
 		return fmt.Errorf("%d cluster hosts for %d nodes, want one for each", n, len(c.Cluster.Members))
 	}

@@ -1,0 +1,33 @@
+package main
+
+import (
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/httpapi"
+)
+
+func provinceJoin() *cobra.Command {
+	c := command("join --dir DIR --node URL", cobra.NoArgs, "Send a new cluster the national list that admits the province")
+	dir, node := requiredFlag(c, "dir", provinceDir.usage), nodeFlag(c)
+	return does(c, func([]string) error {
+		signed, err := keydir.Read(filepath.Join(*dir, province.NationalFile))
+		if err != nil {
+			return err
+		}
+		n, err := client.New(*node)
+		if err != nil {
+			return err
+		}
+		defer n.Close()
+		adopted, err := client.WhileBusy(c.Context(), func() (httpapi.Adopted, error) { return n.PublishNational(c.Context(), signed) })
+		if err != nil {
+			return err
+		}
+		return emitf(c, adopted, "the cluster has adopted the national list\n")
+	})
+}
