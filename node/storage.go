@@ -64,6 +64,12 @@ func databasesOf(cfg *config.Config, keys *atrest.Keys) (state, uses database) {
 	return database{c.Files(), c.Dir}, database{records.Config{FS: store.Disk, Keys: keys}.Files(), filepath.Join(cfg.DataDir, recordsDir)}
 }
 
+// Databases returns the format of the files of the state and of the records of use, by directory.
+func Databases(cfg *config.Config, keys *atrest.Keys) map[string]cryptfs.Database {
+	state, uses := databasesOf(cfg, keys)
+	return map[string]cryptfs.Database{state.dir: state.Database, uses.dir: uses.Database}
+}
+
 // checkStorage returns an error if keys do not fit the existing data.
 func checkStorage(cfg *config.Config, keys *atrest.Keys) error {
 	state, uses := databasesOf(cfg, keys)

@@ -37,7 +37,7 @@ func rootCommand() *cobra.Command {
 	root := group("hutong", "Verify electronic credentials of every province, and run a province's node",
 		nationalCommand(), provinceCommand(), issuerCommand(), holderCommand(), verifyCommand(), askCommand(), objectionCommand(), statusCommand(),
 		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), storageCommand(), nodeCommand(), guestCommand(), storeCommand(), demoCommand(), versionCommand())
-	root.AddCommand(keysCommand(), doctorCommand(), verifyReleaseCommand(), selfTestCommand())
+	root.AddCommand(keysCommand(), doctorCommand(), assessCommand(), verifyReleaseCommand(), selfTestCommand())
 	root.AddCommand(loginCommand(), auditCommand(), configCommand())
 	caFlag(root)
 	help.Install(root)

@@ -23,7 +23,7 @@ import (
 
 // running checks the running node and reports whether it responds. cfg may be nil.
 func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (responds bool) {
-	n, err := connect(cfg, o.Node)
+	n, err := Connect(cfg, o.Node)
 	if err != nil {
 		return r.unreachable(err)
 	}
@@ -55,8 +55,8 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 	return true
 }
 
-// connect returns a client for address, or else for api.listen. There it trusts the certificate that the configuration names.
-func connect(cfg *config.Config, address string) (*client.Client, error) {
+// Connect returns a client for address, or else for api.listen. There it trusts the certificate that the configuration names.
+func Connect(cfg *config.Config, address string) (*client.Client, error) {
 	if address != "" {
 		return client.New(address)
 	}

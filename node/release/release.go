@@ -80,6 +80,21 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 	return names, nil
 }
 
+// Identify returns the name under which key signed content in the checksums in dir. Its errors are like those of Verify.
+func Identify(dir fs.FS, key *sm2sig.PublicKey, content []byte) (string, error) {
+	sums, err := signedSums(dir, key)
+	if err != nil {
+		return "", err
+	}
+	sum := sm3.Sum(content)
+	for name, listed := range sums {
+		if listed == hex.EncodeToString(sum[:]) {
+			return name, nil
+		}
+	}
+	return "", trust.Refuse(trust.DigestMismatch, "the program is not part of the release")
+}
+
 func signedSums(dir fs.FS, key *sm2sig.PublicKey) (map[string]string, error) {
 	sums, err := readSmall(dir, sumsFile)
 	if err != nil {
