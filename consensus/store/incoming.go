@@ -128,7 +128,7 @@ func (s *Store) Adopt(in *Incoming) error {
 // Restore replaces the whole state with an archive. An invalid archive leaves the state unchanged.
 func (s *Store) Restore(r io.Reader) error {
 	in := s.Receive()
-	if _, err := io.Copy(in, r); err != nil {
+	if _, err := io.CopyBuffer(in, r, make([]byte, 1<<20)); err != nil { // each write wakes a goroutine
 		in.Drop()
 		return fmt.Errorf("restoring the state: %w", err)
 	}
