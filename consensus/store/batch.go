@@ -109,6 +109,7 @@ func (b *Batch) ScanBack(lower, upper []byte, f func(key, value []byte) error) e
 
 // SetApplied records the last Raft entry that the batch applies.
 func (b *Batch) SetApplied(index, term uint64) {
+	b.notePredecessor()
 	var v [16]byte
 	binary.BigEndian.PutUint64(v[:8], index)
 	binary.BigEndian.PutUint64(v[8:], term)

@@ -287,8 +287,10 @@ func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
 	}
 	limitGarbage(o.CacheSize)
 	o.ErrorIfNotExists = true // see create
-	db, err = pebble.Open(path, o)
-	if err != nil && sealed && !isSystemError(err) {
+	if err = checkGaps(s, path); err == nil {
+		db, err = pebble.Open(path, o)
+	}
+	if err != nil && sealed && !isSystemError(err) && !disk.IsDamaged(err) {
 		err = disk.Damaged(path, err)
 	}
 	return db, err
