@@ -74,8 +74,12 @@ func (f *flusher) maintain(seconds int) {
 // flush writes and seals the queue. While the disk fails, entries stay in the queue, which is bounded.
 func (f *flusher) flush() {
 	g := &group{done: make(chan struct{})}
-	err := f.w.prepare()
+	displaced, err := f.w.prepare()
+	if displaced {
+		f.cfg.Logger.Error("the audit log was tampered with", "segment", f.w.header.Segment-1)
+	}
 	f.mu.Lock()
+	f.state.Tampered = f.state.Tampered || displaced
 	if err == nil {
 		g, f.next = f.next, g
 	}

@@ -279,3 +279,25 @@ func TestLargeAndOddEntries(t *testing.T) {
 		t.Errorf("Export with the node's key = %d unreadable, %v, want 3", unreadable, err)
 	}
 }
+
+func TestALogLeavesADisplacedSegment(t *testing.T) {
+	for name, tamper := range map[string]func(string) error{
+		"deleted":   os.Remove,
+		"truncated": func(path string) error { return os.Truncate(path, 0) },
+		"replaced": func(path string) error {
+			text := bytes.Replace(must(os.ReadFile(path)), []byte(" entry "), []byte(" other "), 1)
+			return errors.Join(os.Remove(path), os.WriteFile(path, text, 0o600))
+		},
+	} {
+		s := newSite(t)
+		l := s.open()
+		check(l.Commit(change))
+		check(tamper(filepath.Join(s.cfg.Dir, segmentName(1))))
+		check(l.Commit(Entry{Action: "later", Who: "示例乙"}))
+		l.Close()
+		r, all := s.export()
+		if !l.State().Tampered || r.Err() == nil || len(all) != 1 || all[0].Entry.Action != "later" || !all[0].Signed {
+			t.Errorf("%s: state %+v, %v, %d entries; want an alarm, a finding and the later entry", name, l.State(), r.Err(), len(all))
+		}
+	}
+}

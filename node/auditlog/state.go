@@ -8,7 +8,7 @@ type State struct {
 	Unwritable  bool   // the last write failed
 	Unsigned    bool   // the last signature failed
 	Unwitnessed bool   // the checkpoint file is out of date, because writing it failed
-	Tampered    bool   // Open found tampering in the last segments
+	Tampered    bool   // Open found tampering in the last segments, or the open segment was deleted, replaced or resized
 	LowSpace    bool   // the disk has less than twice Config.MinFree
 
 	OmittedAnonymous, OmittedNamed uint64 // entries that were only counted

@@ -135,11 +135,25 @@ func (w *writer) closeFile() {
 }
 
 // prepare writes what is pending, and begins the next segment if it is due.
-func (w *writer) prepare() error {
-	if err := w.write(); err != nil || w.durable < segmentBytes && w.cfg.Now() < w.header.Time.Add(segmentAge) {
-		return err
+// It also leaves a displaced segment, in which further lines would be lost.
+func (w *writer) prepare() (displaced bool, err error) {
+	if err := w.write(); err != nil {
+		return false, err
 	}
-	return w.begin(header{Segment: w.header.Segment + 1})
+	if displaced = w.displaced(); displaced || w.durable >= segmentBytes || w.cfg.Now() >= w.header.Time.Add(segmentAge) {
+		err = w.begin(header{Segment: w.header.Segment + 1})
+	}
+	return displaced, err
+}
+
+// displaced reports whether another program has deleted, replaced or resized the open segment. Nothing may be pending.
+func (w *writer) displaced() bool {
+	named, err := os.Stat(w.path(w.header.Segment))
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	open, err := w.file.Stat()
+	return err == nil && (!os.SameFile(named, open) || open.Size() != w.durable)
 }
 
 func (w *writer) add(kind string, body []byte) {
