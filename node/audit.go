@@ -107,6 +107,9 @@ func (n *Node) auditAccess(change access.Change) {
 	note := func(kind string, principals []access.Principal) {
 		for _, p := range principals {
 			e.Note(kind, strings.Join([]string{p.Name, p.Role, p.Asker()}, ","))
+			if p.Enrolled() != nil {
+				e.Note("certificate", p.Digest)
+			}
 		}
 	}
 	note("withdrawn", change.Withdrawn)

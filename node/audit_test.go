@@ -3,6 +3,8 @@ package node_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,11 +14,13 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/auditlog"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -56,6 +60,30 @@ func TestAuditLogWithAHolder(t *testing.T) {
 		check(trusttest.Must(http.DefaultClient.Do(r)).Body.Close())
 	}
 
+	loginFile := filepath.Join(t.TempDir(), "li.pem")
+	certificate := trusttest.Must(login.Create(loginFile, "li", 1, nodetest.Guard))
+	signer, digest := trusttest.Must(login.Load(loginFile, home, nodetest.Guard)), certificate.Digest().String()
+	var nonces httpapi.Challenge
+	check(json.Unmarshal(trusttest.Must(n.Client.Raw(ctx, "/v1/session/challenge")), &nonces))
+	signed := func(path, signed, sent string) string {
+		r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.API()+path, strings.NewReader(sent)))
+		check(signer.Sign(r, []byte(signed), nonces.Challenge, time.Now()))
+		resp := trusttest.Must(http.DefaultClient.Do(r))
+		defer resp.Body.Close()
+		return string(trusttest.Must(io.ReadAll(resp.Body)))
+	}
+	signed("/v1/session", "", "")
+	asker := trusttest.Must(trusttest.Must(access.OpenTokens(n.Config.API.Tokens)).Principal(token))
+	asker.Name = "li"
+	check(access.Enrol(n.Config.API.Tokens, asker, certificate))
+	signed("/v1/session", "", "")
+	query := `{"data":{"certificateHolderCode":"` + number + `","certificateTypeCode":"` + strings.Split(id, ".")[5] + `"}}`
+	for covered, want := range map[string]string{query: "has not allowed this authority", "{}": "the body does not match"} {
+		if got := signed("/license/national/query", covered, query); !strings.Contains(got, want) {
+			t.Errorf("GB/T 36906 with a signature of %s = %s, want %s", covered, got, want)
+		}
+	}
+
 	trusttest.Must(abroad.Client.Ask(ctx, f.Askers[elsewhere].Token, httpapi.Question{Operation: ask.Status, Identifier: id}))
 	holder.Stop()
 	trusttest.Must(n.Client.Ask(ctx, token, httpapi.Question{Operation: ask.Consent, Identifier: id, Purpose: "示例事项"}))
@@ -85,6 +113,8 @@ func TestAuditLogWithAHolder(t *testing.T) {
 		"POST /v1/trust-lists;;200;document:", "question;330000;answered;.*" + id, "POST /v1/questions;[^;]+;begun;.*" + id,
 		"POST /v1/questions;[^;]+;answered;.*" + id, "POST /v1/identity-checks;[^;]+;answered;.*holder:" + number,
 		"sharing;[^;]+;.*holder:" + number, "POST /v1/session;[^;]+;200", "POST /v1/session;;401",
+		"POST /v1/session;;401;claimed:" + digest, "access;.*granted:li,.*certificate:" + digest, "POST /v1/session;li;200;certificate:" + digest,
+		"sharing;li;not-allowed;certificate:" + digest,
 	} {
 		if !r.Proven() || strings.Contains(text, token) || !regexp.MustCompile("(?m)^"+want).MatchString(text) {
 			t.Fatalf("report %+v, want a proven log with %s and without tokens:\n%s", r, want, text)

@@ -59,7 +59,13 @@ func (h *auditHandler) serve(c *call, rt *route) {
 	if token := bearerToken(c.r); token != "" { // open routes do not check it
 		if p, err := c.tokens.Principal(token); err == nil {
 			t.identify(p)
+			if p.Enrolled() != nil {
+				t.note("certificate", p.Digest)
+			}
 		}
+	}
+	if loginError(c.r) != nil {
+		t.note("claimed", claimedCertificate(c.r))
 	}
 	for _, name := range []string{"id", "province", "number", "position"} {
 		t.note(name, c.r.PathValue(name))

@@ -72,6 +72,14 @@ func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, 
 	return peer.Sign.Digest(), nil
 }
 
+// claimedCertificate returns the digest of the certificate that r names or presents, or "". It authenticates nobody.
+func claimedCertificate(r *http.Request) string {
+	if peer := clientCertificate(r); peer != nil && !login.Signed(r) {
+		return peer.Sign.Digest().String()
+	}
+	return login.Claimed(r)
+}
+
 // clientCertificate returns nil for a forwarded request, because the certificate is then the proxy's.
 func clientCertificate(r *http.Request) *tlcp.Peer {
 	if r.Header.Get("X-Forwarded-For") != "" {

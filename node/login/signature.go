@@ -59,6 +59,15 @@ func (s *Signer) Sign(r *http.Request, body []byte, challenge string, now time.T
 // Signed reports whether r claims a signature of this profile. Signatures of others, such as a gateway, have other labels.
 func Signed(r *http.Request) bool { return strings.HasPrefix(r.Header.Get(InputHeader), label) }
 
+// Claimed returns the digest of the certificate that r names, or "" if its headers are malformed. It verifies nothing.
+func Claimed(r *http.Request) string {
+	s, err := parse(r)
+	if err != nil {
+		return ""
+	}
+	return s.Certificate.String()
+}
+
 func byteSequence(b []byte) string { return ":" + base64.StdEncoding.EncodeToString(b) + ":" }
 
 func contentDigest(d trust.Digest) string { return "sm3=" + byteSequence(d[:]) }

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -51,6 +52,8 @@ func (x *exchange) open(hasFile bool) error {
 	body, err := x.resources.ReadBody(limit)
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
 		return refuse(ask.Malformed, fmt.Sprintf("请求过大 more than %d bytes", limit))
+	} else if errors.Is(err, login.ErrBody) {
+		return &refusal{codes: dialect.BadToken, detail: "请求体与签名不符 the body does not match Content-Digest"}
 	} else if err != nil {
 		return err
 	}
