@@ -16,10 +16,16 @@ func (s *startup) openUpstream() (err error) {
 	if s.cfg.Store == nil {
 		return nil
 	}
+	roots, err := readRoots(s.cfg, "store.ca", s.cfg.Store.CA)
+	if err != nil {
+		return err
+	}
 	if s.upstream, err = upstream.Open(*s.cfg.Store, s.guard); err == nil {
 		s.upstream.Log = s.log.With("part", "store")
 		if files := s.httpPairs[config.StoreTLCP]; files != nil {
 			s.upstream.UseTLCP(files.ClientConfig())
+		} else if roots != nil {
+			s.upstream.UseRoots(roots)
 		}
 		s.services.store = s.upstream
 	}

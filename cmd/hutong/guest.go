@@ -29,7 +29,7 @@ func guestCommand() *cobra.Command {
 		if u, err := url.Parse(*platform); err != nil || !net.ParseIP(u.Hostname()).IsLoopback() {
 			return errors.New("--platform receives personal data: want a loopback address, such as http://127.0.0.1:8300/questions")
 		}
-		p, err := province.Load(*dir)
+		p, err := province.LoadSigned(*dir, verifierOf(c))
 		if err != nil {
 			return err
 		}

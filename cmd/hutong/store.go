@@ -38,6 +38,7 @@ The subcommands need a stopped store. A running store accepts new files at POST 
 		if err != nil {
 			return err
 		}
+		s.UseVerifier(verifierOf(c))
 		return s.Serve(c.Context(), l, serviceLog(c, slog.LevelInfo))
 	})
 	return signedService(c, []string{"issuer", "tls-certificate", "tls-key"}, licences.NodeTokenFile, licences.AdminTokenFile)

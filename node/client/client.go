@@ -69,6 +69,9 @@ func NewTrusting(base, caFile string) (*Client, error) {
 	}
 	if caFile != "" && u.Scheme == "https" {
 		text, err := os.ReadFile(caFile)
+		if err == nil {
+			err = verifier.Load().CheckCovered(caFile, text)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("reading the trusted certificates: %w", err)
 		}

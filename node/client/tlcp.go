@@ -31,7 +31,7 @@ func SetGuard(source func() (keyfile.Guard, error)) { guardSource.Store(new(sync
 
 var verifier atomic.Pointer[signedfile.Verifier]
 
-// SetVerifier makes later clients of the process check their TLCP CA file with v at each reading.
+// SetVerifier makes later clients of the process check their CA file with v at each reading.
 func SetVerifier(v *signedfile.Verifier) { verifier.Store(v) }
 
 func loadKey(path string) (_ *sm2sig.PrivateKey, err error) {

@@ -24,13 +24,20 @@ func NewSecret(path string, guard Guard) *Secret { return &Secret{path: path, gu
 // Load returns the content, which is read-only. It asks the holder only if the file has changed.
 func (s *Secret) Load() ([]byte, error) {
 	file, err := Read(s.path)
-	if err != nil || !keyholder.IsFile(file) {
-		return file, err
+	if err != nil {
+		return nil, err
+	}
+	return s.Open(file)
+}
+
+// Open is Load for a file that the caller has read.
+func (s *Secret) Open(file []byte) (content []byte, err error) {
+	if !keyholder.IsFile(file) {
+		return file, nil
 	}
 	if last := s.last.Load(); last != nil && bytes.Equal(last.file, file) {
 		return last.content, nil
 	}
-	var content []byte
 	if err = s.guard.opens(file); err == nil {
 		content, err = s.guard.Holder.Unwrap(file)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/sharing"
+	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -31,6 +32,9 @@ func NodeConfig(dir, url, dialect string) *config.Store {
 	}
 	return &config.Store{Dialect: dialect, Address: url + prefix, TokenFile: filepath.Join(dir, NodeTokenFile)}
 }
+
+// UseVerifier makes a later Handler or Serve check the token files with v, which may be nil.
+func (s *Store) UseVerifier(v *signedfile.Verifier) { s.signed = v }
 
 // Handler serves both dialects of the sharing interface, and POST /licences. It reads the token files once.
 func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
@@ -71,7 +75,14 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 }
 
 func (s *Store) tokenCheck(file string) (func(string) bool, error) {
-	want, err := keyfile.LoadSecret(filepath.Join(s.dir, file), s.guard)
+	path := filepath.Join(s.dir, file)
+	want, err := keyfile.Read(path)
+	if err == nil {
+		err = s.signed.CheckCovered(path, want)
+	}
+	if err == nil {
+		want, err = keyfile.NewSecret(path, s.guard).Open(want)
+	}
 	return func(token string) bool {
 		return token != "" && subtle.ConstantTimeCompare([]byte(token), bytes.TrimSpace(want)) == 1
 	}, err

@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/sharing/dialect"
+	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/sm4"
@@ -49,6 +50,7 @@ type Store struct {
 	indexKey [32]byte
 	cipher   *sm4.Cipher
 	guard    keyfile.Guard
+	signed   *signedfile.Verifier
 	sealers  []*sm2sig.PrivateKey
 	writing  sync.Mutex // keeps the three tables consistent
 }

@@ -16,7 +16,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -74,13 +73,14 @@ func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 		s.UseTLCP(new(tlcp.Config)) // trusts no server until the caller supplies the files
 	}
 	if cfg.CA != "" {
-		roots := x509.NewCertPool()
-		if text, err := os.ReadFile(cfg.CA); err != nil || !roots.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("reading store.ca: %w", cmp.Or(err, errors.New("the file has no certificate")))
-		}
-		s.transport.TLSClientConfig = &tls.Config{RootCAs: roots}
+		s.UseRoots(x509.NewCertPool()) // likewise
 	}
 	return s, nil
+}
+
+// UseRoots supplies the certificates of store.ca. Call it before the first question.
+func (s *Store) UseRoots(roots *x509.CertPool) {
+	s.transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 }
 
 // UseTLCP supplies the opened files of store.tlcp. Call it before the first question.

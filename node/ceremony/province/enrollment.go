@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/identifier"
@@ -51,12 +52,12 @@ func (e *Enrollment) loadRequest(code trust.Province) error {
 }
 
 // loadNational reads the national list and the CA certificate, if they have been imported.
-func (e *Enrollment) loadNational() (err error) {
+func (e *Enrollment) loadNational(v *signedfile.Verifier) (err error) {
 	path := filepath.Join(e.dir, NationalFile)
 	if !keydir.Exists(path) {
 		return nil
 	}
-	if e.National, err = keydir.Parse(path, e.readNational); err != nil {
+	if e.National, err = parseCovered(v, path, e.readNational); err != nil {
 		return err
 	}
 	if e.Request.CAKey != nil { // a partner has no CA

@@ -31,8 +31,10 @@ import (
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
 // Files in the key directory.
@@ -100,9 +102,13 @@ func (p *Province) ListKeyFile(i int) string { return filepath.Join(p.dir, listK
 func (p *Province) TokensFile() string { return filepath.Join(p.dir, TokensFile) }
 
 // Load reads the key directory dir. It decrypts no key.
-func Load(dir string) (*Province, error) {
+func Load(dir string) (*Province, error) { return LoadSigned(dir, nil) }
+
+// LoadSigned is like Load, and checks province.json and the national list with v, which may be nil.
+func LoadSigned(dir string, v *signedfile.Verifier) (*Province, error) {
 	p := &Province{Enrollment: &Enrollment{dir: dir}}
-	if err := keydir.ReadJSON(filepath.Join(dir, stateFile), &p.State); err != nil {
+	decode := func(text []byte) (any, error) { return nil, strictjson.Unmarshal(text, &p.State) }
+	if _, err := parseCovered(v, filepath.Join(dir, stateFile), decode); err != nil {
 		return nil, fmt.Errorf("loading a province's key directory: %w", keydir.Remedy(err, "hutong province init"))
 	}
 	p.Compaction = &Compaction{dir: dir, enrollment: p.Enrollment}
@@ -113,7 +119,7 @@ func Load(dir string) (*Province, error) {
 	if err != nil {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))
 	}
-	if err := p.loadNational(); err != nil {
+	if err := p.loadNational(v); err != nil {
 		return nil, fmt.Errorf("loading %s: %v; delete %s and import both again: `hutong province nodes --national LIST --ca CERT`", dir, err, NationalFile)
 	}
 	p.Cluster = &Cluster{dir: dir, state: &p.State, enrollment: p.Enrollment, lists: p.List.Lifecycle}

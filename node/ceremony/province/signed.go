@@ -202,3 +202,13 @@ func (s Signatures) Keep(key func() (*sm2sig.PrivateKey, error), edit func() err
 	}
 	return signed, editErr
 }
+
+// parseCovered is like keydir.Parse, and first checks the same bytes with v.
+func parseCovered[T any](v *signedfile.Verifier, path string, parse func([]byte) (T, error)) (T, error) {
+	return keydir.Parse(path, func(text []byte) (none T, _ error) {
+		if err := v.CheckCovered(path, text); err != nil {
+			return none, err
+		}
+		return parse(text)
+	})
+}
