@@ -42,6 +42,8 @@ spec:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            # KEY:SERIAL for signed files (docs/signed-files.md). It is no Secret, so that their writers cannot change it.
+            - {name: HUTONG_CONFIG_PIN, value: ""}
           ports:
             - {name: http, containerPort: 8100}
           # The probes run inside the pod, so api.allow need not admit the machines.
