@@ -142,6 +142,9 @@ func (s *Sealer) open(m *Message, answers trust.Digest, sender *list.List, conte
 	}
 	plain, err := cipher.Open(m.signed()[headerSize:], m.Raw[:headerSize])
 	if err != nil {
+		s.mu.Lock()
+		delete(s.unwrapped, m.header.Key) // a device may have decrypted it wrongly
+		s.mu.Unlock()
 		return trust.Refuse(trust.Malformed, "%v", err)
 	}
 	if bytes.Count(plain, []byte(",")) > maxCommas {

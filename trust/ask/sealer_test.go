@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -162,5 +163,26 @@ func TestAnswerWithTooManyValues(t *testing.T) {
 	reply := trusttest.Must(home.SealAnswer(&Answer{Outcome: Answered, Found: make([]Found, maxCommas/2)}, m, asker.list))
 	if a, err := asker.OpenAnswer(reply, m, home.list); err == nil {
 		t.Errorf("OpenAnswer accepted %d results", len(a.Found))
+	}
+}
+
+// A garbler decrypts wrongly once.
+type garbler struct {
+	sm2sig.Holder
+	flip byte
+}
+
+func (g *garbler) Decrypt(ciphertext []byte) ([]byte, error) {
+	plain := trusttest.Must(home.decrypters[0].Decrypt(ciphertext, sm2sig.C1C3C2))
+	plain[0], g.flip = plain[0]^g.flip, 0
+	return plain, nil
+}
+
+func TestWronglyDecryptedKeyIsForgotten(t *testing.T) {
+	s := NewSealer("MO", home.signer, sm2sig.Held(home.list.EncryptionKey, &garbler{flip: 1}))
+	for i, want := range []bool{false, true} {
+		if _, err := s.OpenQuestion(sealed(sample()), asker.list); (err == nil) != want {
+			t.Errorf("question %d: OpenQuestion = %v, want success %v", i, err, want)
+		}
 	}
 }
