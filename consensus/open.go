@@ -88,7 +88,7 @@ func assemble(cfg Config) (*Registry, error) {
 	r.leader = lead.Config{
 		Settings: cfg, Life: core.Life(), Node: core.Node(), Source: r.Source, Agreement: core.Agreement(), Proposer: proposer,
 		Clocks: clock, Recoverer: recoverer, Barrier: core.Node().Barrier, Autopilot: manager.RunAutopilot, Announce: core.Announce,
-		Delay: r.backlog.Delay,
+		Delay: r.backlog.Delay, Electable: r.peers.Electable,
 	}
 
 	stopServing := repair.ServeState(core, cfg.Logger)

@@ -24,6 +24,10 @@ func (l *leader) handOver(ctx context.Context, unavailable time.Duration) {
 	self := slices.Index(voters, l.Settings.NodeID)
 	for i := 1; i < len(voters); i++ {
 		next := voters[(self+i)%len(voters)]
+		if !l.Electable(ctx, next) {
+			l.log.Warn("leadership is not handed to a node that cannot connect to a majority", "to", next)
+			continue
+		}
 		err := l.Node.Transfer(ctx, next)
 		l.log.Warn("handing over leadership because the key holder is unavailable", "to", next, "error", err)
 		if err == nil || !l.Node.Leads() {

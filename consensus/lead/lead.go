@@ -37,6 +37,8 @@ type Config struct {
 	Autopilot func(context.Context)       // runs until the context is done
 	Announce  func()                      // signals a change of leadership to readers
 	Delay     func() time.Duration        // see heads.Config
+	// Electable reports whether a voter could win an election now.
+	Electable func(ctx context.Context, id string) bool
 }
 
 type leader struct {

@@ -64,6 +64,9 @@ func Open(core *replica.Replica, c Config) *Node {
 	}
 	n.objections.Store(&objections{})
 	n.addresses.load(c.Data, c.Logger)
+	calls.Handle(n.endpoint.Table(), callElectable, func(ctx context.Context, _ string, try bool) (bool, error) {
+		return try && n.reachesMajority(ctx), nil
+	})
 	return n
 }
 

@@ -31,6 +31,7 @@ func (n *Node) Run(ctx context.Context) error {
 			"remedy", "`hutong cluster members --node URL --write FILE` writes the current members into it")
 	}
 	n.life.Go(func() error { return n.logUnreachable(ctx) })
+	n.life.Go(func() error { return n.stayConnected(ctx) })
 	for logged, backoff := "", minBackoff; ; {
 		unmet, err := n.rollCall(ctx)
 		if err != nil {
