@@ -146,6 +146,8 @@ func TestFaultsOfTheDevice(t *testing.T) {
 	}
 
 	r.Restart()
+	clone := t.TempDir()
+	r.want("Clone", holder.Clone(r.Dir, clone), nil)
 	r.during("new-pin", func() {
 		for range 5 {
 			r.want("a wrong PIN", r.Client.Check(file), unavailable)
@@ -153,6 +155,7 @@ func TestFaultsOfTheDevice(t *testing.T) {
 		if attempts := len(must(os.ReadFile(filepath.Join(r.device, "new-pin")))); attempts != 1 {
 			t.Errorf("the holder tried a wrong PIN %d times, want 1", attempts)
 		}
+		r.want("a wrong PIN at the start", errOf(holder.Open(holder.Config{Dir: clone, Passphrase: pin})), sdf.ErrPIN)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/keyholder/keylog"
+	"github.com/hutong-project/hutong/node/keyholder/sdf"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm4/atrest"
@@ -69,7 +70,7 @@ func exitCode(err error) int {
 		return exitRefused
 	case errors.Is(err, backup.ErrInvalid), errors.Is(err, repair.ErrRestore), errors.Is(err, repair.ErrRecover), errors.Is(err, repair.ErrResync),
 		errors.Is(err, atrest.ErrAltered), errors.Is(err, atrest.ErrPlain),
-		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete), errors.Is(err, keylog.ErrDamaged):
+		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete), errors.Is(err, keylog.ErrDamaged), errors.Is(err, sdf.ErrPIN):
 		return exitRefused
 	}
 	if _, ok := trust.AsRefusal(err); ok {

@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -11,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder/holder"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/keyholder/sdf"
 	"github.com/hutong-project/hutong/node/localnet"
 )
 
@@ -48,5 +51,12 @@ func TestHolderProcess(t *testing.T) {
 		if err := errors.Join(h.Start(t.Context()), h.Guard.Holder.Ping(), h.Stop()); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestWrongPINIsNotRepeated(t *testing.T) {
+	final := readUnit(t, "../../deploy/hutong-keys.service")["Service.RestartPreventExitStatus"]
+	if code := exitCode(sdf.ErrPIN); !slices.Contains(final, strconv.Itoa(code)) {
+		t.Errorf("exit code %d, want one of %v, after which systemd does not restart", code, final)
 	}
 }

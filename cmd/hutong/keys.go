@@ -28,7 +28,7 @@ const holderDirUsage = "the key holder's directory"
 
 func keysCommand() *cobra.Command {
 	return group("keys", "Keep keys outside the node, in a key holder or a GM/T 0018 device",
-		keysInit(), keysServe(), keysImport(), keysReport(), keysResetMark(), keysDestroy(), keysPassphrase())
+		keysInit(), keysServe(), keysImport(), keysReport(), keysResetMark(), keysNewRecord(), keysDestroy(), keysPassphrase())
 }
 
 type keysDirOutput struct {

@@ -79,8 +79,15 @@ func printKeyReport(w io.Writer, r *keyholder.Report) {
 	fmt.Fprintf(w, "The record began at %s. Its %d lines are intact and end with:\n%s\n", r.Record.Since, r.Record.Lines, r.Record.Last)
 }
 
-// changeRegister adds --dir, --reason and --yes to a command with one argument.
+// changeRegister opens a stopped holder for a command with one argument.
 func changeRegister(c *cobra.Command, question string, change func(s *holder.Server, argument, reason string) error) *cobra.Command {
+	return withReason(c, question, func(cfg holder.Config, args []string, reason string) error {
+		return useHolder(c, cfg, func(s *holder.Server) error { return change(s, args[0], reason) })
+	})
+}
+
+// withReason adds --dir, --reason and --yes to a command.
+func withReason(c *cobra.Command, question string, run func(cfg holder.Config, args []string, reason string) error) *cobra.Command {
 	dir := requiredFlag(c, "dir", "the directory of a stopped key holder")
 	reason := requiredFlag(c, "reason", "why; it enters the record of key use")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
@@ -91,7 +98,7 @@ func changeRegister(c *cobra.Command, question string, change func(s *holder.Ser
 		if err := confirm(c, *yes, question); err != nil {
 			return err
 		}
-		return useHolder(c, stoppedHolder(*dir), func(s *holder.Server) error { return change(s, args[0], *reason) })
+		return run(stoppedHolder(*dir), args, *reason)
 	})
 }
 
@@ -113,6 +120,17 @@ If in doubt, ask the coordinator for a new session.`
 			return err
 		}
 		return emitf(c, m, "Forgot the mark %s at session %d, number %d.\n", m.Series, m.Session, m.Number)
+	})
+}
+
+func keysNewRecord() *cobra.Command {
+	c := command("new-record --dir DIR --reason TEXT", cobra.NoArgs, "Replace a key holder's lost record of key use by an empty one")
+	return withReason(c, "Forget all marks, destroyed keys and used indexes?", func(cfg holder.Config, _ []string, reason string) error {
+		cfg.NewRecord = reason
+		if err := useHolder(c, cfg, func(*holder.Server) error { return nil }); err != nil {
+			return err
+		}
+		return emitf(c, keysDirOutput{cfg.Dir}, "Began a new record. Repeat each `hutong keys destroy`. With a device, remove all used key pairs from --indexes.\n")
 	})
 }
 

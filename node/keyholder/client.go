@@ -2,7 +2,7 @@
 // (docs/key-holder.md). Package holder is the server.
 //
 // Every call returns within its timeout. An absent, slow or wrong holder gives sm2sig.ErrUnavailable. The client verifies signatures and
-// unwrapped secrets. It can check only the length of decrypted messages and derived keys.
+// unwrapped secrets. Decrypted messages and derived keys carry only a checksum.
 package keyholder
 
 import (
@@ -23,6 +23,9 @@ import (
 
 // ErrRefused is returned when the holder works but its rules forbid the request. Repeating the request does not help.
 var ErrRefused = errors.New("the key holder refuses")
+
+// ErrMarked is the ErrRefused that a Mark causes.
+var ErrMarked = fmt.Errorf("%w", ErrRefused)
 
 const (
 	// DefaultTimeout bounds a call if Config has no timeout.
@@ -93,6 +96,8 @@ func (c *Client) call(role Role, request frame.Frame, good func(answer []byte) b
 		return response.Data, nil
 	case response.Code == frame.Refused:
 		return nil, fmt.Errorf("%w: %s", ErrRefused, printable(response.Data))
+	case response.Code == frame.Marked:
+		return nil, fmt.Errorf("%w: %s", ErrMarked, printable(response.Data))
 	case response.Code == frame.Failed:
 		return nil, fmt.Errorf("%w: %s", sm2sig.ErrUnavailable, printable(response.Data))
 	case response.Code == frame.BadCiphertext && request.Code == frame.Decrypt:

@@ -67,6 +67,8 @@ func TestBadHolders(t *testing.T) {
 		"hangs up":      func(conn net.Conn, _ frame.Frame) { conn.Close() },
 		"fails":         answers(frame.Failed, nil),
 		"empty":         answers(frame.OK, nil),
+		"32 bytes":      answers(frame.OK, make([]byte, 32)),
+		"other request": answers(frame.OK, append(frame.Frame{}.Checksum(message), message...)),
 		"unknown code":  answers(0, trusttest.Must(private.SignRaw(message))),
 		"other message": answers(frame.OK, trusttest.Must(private.SignRaw([]byte("other")))),
 		"other key":     answers(frame.OK, trusttest.Must(trusttest.NewKey().SignRaw(message))),

@@ -1,6 +1,7 @@
 package keyholder
 
 import (
+	"bytes"
 	"errors"
 	"sync/atomic"
 
@@ -136,12 +137,25 @@ func (k *heldKey) Sign(message []byte) ([]byte, error) {
 
 // Decrypt implements sm2sig.Holder.
 func (k *heldKey) Decrypt(ciphertext []byte) ([]byte, error) {
-	return k.call(frame.Decrypt, ciphertext, sized(len(ciphertext)-sm2sig.CiphertextOverhead))
+	return k.checked(frame.Decrypt, ciphertext, len(ciphertext)-sm2sig.CiphertextOverhead)
 }
 
 // DeriveKey implements sm2sig.Holder.
 func (k *heldKey) DeriveKey(purpose string) (key [32]byte, _ error) {
-	answer, err := k.call(frame.Derive, []byte(purpose), sized(len(key)))
+	answer, err := k.checked(frame.Derive, []byte(purpose), len(key))
 	copy(key[:], answer)
 	return key, err
+}
+
+// checked returns a result of size bytes that follows its checksum. Data that a damaged key encrypts would be lost at the next start.
+func (k *heldKey) checked(code frame.Code, data []byte, size int) ([]byte, error) {
+	const at = len(trust.Digest{})
+	request := frame.Frame{Code: code, Key: k.raw, Data: data}
+	answer, err := k.client.call(k.file.Role, request, func(answer []byte) bool {
+		return size > 0 && len(answer) == at+size && bytes.Equal(answer[:at], request.Checksum(answer[at:]))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return answer[at:], nil
 }

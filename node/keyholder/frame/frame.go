@@ -7,6 +7,8 @@ import (
 	"errors"
 	"io"
 	"net"
+
+	"github.com/hutong-project/hutong/trust/sm3"
 )
 
 // Limits in bytes. The longest message is an offline pack of 32 MiB.
@@ -27,8 +29,8 @@ const (
 	Wrap          // the same, secret → key file
 	Check         // key file
 	Sign          // key file, message → r ‖ s
-	Decrypt       // key file, C1 ‖ C3 ‖ C2 → message
-	Derive        // key file, purpose → 32 bytes
+	Decrypt       // key file, C1 ‖ C3 ‖ C2 → Checksum ‖ message
+	Derive        // key file, purpose → Checksum ‖ 32 bytes
 	Unwrap        // key file → salt ‖ secret
 	Mark          // -, series → JSON
 )
@@ -39,6 +41,7 @@ const (
 	Refused
 	BadCiphertext
 	Failed
+	Marked // refused because of a mark
 )
 
 var names = map[Code]string{
@@ -56,6 +59,12 @@ var ErrTooLarge = errors.New("the key holder's message is too large")
 type Frame struct {
 	Code      Code
 	Key, Data []byte
+}
+
+// Checksum binds a result to the request f. It reveals a damaged or misdirected answer, but not a holder that lies.
+func (f Frame) Checksum(result []byte) []byte {
+	sum := sm3.Sum(f.Key, f.Data, result)
+	return sum[:]
 }
 
 // Write writes f.

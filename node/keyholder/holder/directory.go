@@ -34,6 +34,7 @@ type masterFile struct {
 	Rounds  int           `json:"rounds,omitzero"`
 	Node    []byte        `json:"node"`             // for keyholder.NodeRoles
 	Offline []byte        `json:"offline,omitzero"` // for the other roles; absent in a clone
+	Unused  bool          `json:"unused,omitzero"`  // a clone that has never served, and so may lack a record
 }
 
 // masters are the master keys in clear, 32 bytes each. offline may be nil.
@@ -154,11 +155,19 @@ func Create(dir string, passphrase []byte) error { return CreateWith(dir, passph
 
 // CreateWith is like Create. Unless device is nil, the device wraps the master keys and passphrase is its PIN.
 func CreateWith(dir string, passphrase []byte, device *sdf.Settings) error {
-	f, err := masters{random(32), random(32)}.wrap(passphrase, device)
+	m := masters{random(32), random(32)}
+	f, err := m.wrap(passphrase, device)
 	if err != nil {
 		return err
 	}
-	return f.create(dir)
+	if err := f.create(dir); err != nil {
+		return err
+	}
+	record, err := m.openRecord(dir, DefaultRecordMiB)
+	if err != nil {
+		return err
+	}
+	return record.Close()
 }
 
 // Clone makes a node's holder in newDir, with the passphrase or device of dir and a record of its own. It gets only the master key for
@@ -168,6 +177,6 @@ func Clone(dir, newDir string) error {
 	if err != nil {
 		return err
 	}
-	f.Offline = nil
+	f.Offline, f.Unused = nil, true
 	return f.create(newDir)
 }

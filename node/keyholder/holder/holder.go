@@ -21,7 +21,6 @@ import (
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/keylog"
 	"github.com/hutong-project/hutong/node/keyholder/sdf"
-	"github.com/hutong-project/hutong/trust/sm3"
 )
 
 const (
@@ -39,6 +38,7 @@ type Config struct {
 	Indexes   []uint32
 	RecordMiB int          // bounds the record; at least 16, or 0 for DefaultRecordMiB
 	Logger    *slog.Logger // may be nil
+	NewRecord string       // unless empty, the reason why Open shall replace a missing record
 }
 
 // A Server is an open holder. It is safe for concurrent use.
@@ -48,6 +48,9 @@ type Server struct {
 	masters masters
 	device  *sdf.Device // nil for software
 	record  *keylog.Log
+
+	rewriting sync.Mutex
+	file      *masterFile // as on the disk
 
 	creating sync.Mutex // so that two new keys cannot take one index
 	keys     sync.Map   // the Context and Sealed of an authentic file → *key
@@ -91,15 +94,8 @@ func (s *Server) open(passphrase []byte) error {
 	if s.masters, err = f.unwrap(w); err != nil {
 		return err
 	}
-	master := s.masters.node
-	if s.masters.offline != nil { // a node's holder must be unable to forge this record
-		master = s.masters.offline
-	}
-	s.record, err = keylog.Open(keylog.Config{
-		Dir: filepath.Join(s.cfg.Dir, recordName), Key: sm3.HMAC(master, []byte("record")),
-		FileBytes: fileMiB << 20, Files: uint64(s.cfg.RecordMiB / fileMiB),
-	})
-	return err
+	s.file = f
+	return s.openRecord()
 }
 
 // Close releases the record, the device and the directory. Serve must have returned. Later calls do nothing.
@@ -169,9 +165,13 @@ func (s *Server) ChangePassphrase(passphrase []byte) error {
 	if err != nil {
 		return err
 	}
+	s.rewriting.Lock()
+	defer s.rewriting.Unlock()
+	f.Unused = s.file.Unused
 	if err := f.write(s.cfg.Dir); err != nil {
 		return err
 	}
+	s.file = f
 	return s.record.Append(keylog.Entry{Op: "change-passphrase", By: operator()})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/holder"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
+	"github.com/hutong-project/hutong/node/keyholder/keylog"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -45,7 +46,7 @@ func TestMarks(t *testing.T) {
 	want(t, "same payload, next key", signHead(rotated, "310000", 2, 5, 0), nil)
 	want(t, "other payload", signHead(key, "310000", 2, 5, 1), refused)
 	want(t, "other payload, next key", signHead(rotated, "310000", 2, 5, 1), refused)
-	want(t, "lower number", signHead(key, "310000", 2, 4, 0), refused)
+	want(t, "lower number", signHead(key, "310000", 2, 4, 0), keyholder.ErrMarked)
 	want(t, "lower session", signHead(key, "310000", 1, 9, 0), refused)
 	want(t, "a guest", signHead(key, "440000", 1, 1, 0), nil)
 
@@ -193,4 +194,15 @@ func TestDirectoryAndSocket(t *testing.T) {
 	dead.SetUnlinkOnClose(false)
 	dead.Close()
 	must(holder.Listen(h.Socket)).Close()
+}
+
+func TestCloneNeedsItsRecordOnceItHasServed(t *testing.T) {
+	cfg := holder.Config{Dir: t.TempDir(), Passphrase: []byte(holdertest.Passphrase)}
+	record := filepath.Join(cfg.Dir, "record")
+	want(t, "Clone", holder.Clone(holdertest.Start(t).Dir, cfg.Dir), nil)
+	s := must(holder.Open(cfg))
+	want(t, "moving only holder.json to the node", errors.Join(s.ChangePassphrase(cfg.Passphrase), s.Close(), os.RemoveAll(record)), nil)
+	holdertest.Serve(t, cfg).Stop()
+	want(t, "deleting", os.RemoveAll(record), nil)
+	want(t, "Open", errOf(holder.Open(cfg)), keylog.ErrDamaged)
 }

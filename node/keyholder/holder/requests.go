@@ -17,11 +17,17 @@ func (s *Server) respond(request frame.Frame, by string) frame.Frame {
 	result, err := s.execute(request, by)
 	switch {
 	case err == nil:
+		if request.Code == frame.Decrypt || request.Code == frame.Derive {
+			result = append(request.Checksum(result), result...)
+		}
 		return frame.Frame{Code: frame.OK, Data: result}
 	case errors.Is(err, sm2sig.ErrDecryption):
 		return frame.Frame{Code: frame.BadCiphertext}
 	case errors.As(err, new(keylog.Refusal)):
 		s.cfg.Logger.Warn("the key holder refused a request", "operation", request.Code.String(), "by", by, "error", err)
+		if errors.As(err, new(policy.Conflict)) {
+			return frame.Frame{Code: frame.Marked, Data: []byte(err.Error())}
+		}
 		return frame.Frame{Code: frame.Refused, Data: []byte(err.Error())}
 	}
 	s.cfg.Logger.Error("a request to the key holder failed", "operation", request.Code.String(), "by", by, "error", err)

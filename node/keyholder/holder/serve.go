@@ -50,6 +50,9 @@ func Listen(socket string) (net.Listener, error) {
 
 // Serve answers requests until ctx ends, and then returns nil. It closes l. It returns keylog.ErrBroken if the disk fails.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	if err := s.requireRecord(); err != nil {
+		return errors.Join(err, l.Close())
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(maxConnections)
 	group.Go(func() error {

@@ -57,6 +57,9 @@ type Refusal struct{ Err error }
 // Error implements error.
 func (r Refusal) Error() string { return r.Err.Error() }
 
+// Unwrap returns Err.
+func (r Refusal) Unwrap() error { return r.Err }
+
 var errFull = errors.New("its register is full")
 
 // state is the result of all entries.

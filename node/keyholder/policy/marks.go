@@ -58,14 +58,18 @@ func markOf(kind string, payload []byte) (*keyholder.Mark, error) {
 	return nil, nil
 }
 
-// Follows returns an error unless next is higher than last or is the same statement.
-func Follows(last, next keyholder.Mark) error {
+// A Conflict is an error that a mark causes.
+type Conflict struct{ error }
+
+// Follows returns a Conflict unless next is higher than last or is the same statement.
+func Follows(last, next keyholder.Mark) (err error) {
 	switch order := cmp.Or(cmp.Compare(next.Session, last.Session), cmp.Compare(next.Number, last.Number)); {
 	case order < 0:
-		return fmt.Errorf("%s: (%d, %d) is below (%d, %d), which it has signed; see `hutong keys reset-mark --help`",
-			next.Series, next.Session, next.Number, last.Session, last.Number)
+		err = fmt.Errorf("%s: (%d, %d) is below (%d, %d), which it has signed", next.Series, next.Session, next.Number, last.Session, last.Number)
 	case order == 0 && next.Payload != last.Payload:
-		return fmt.Errorf("%s: it has signed another payload as (%d, %d); see `hutong keys reset-mark --help`", next.Series, next.Session, next.Number)
+		err = fmt.Errorf("%s: it has signed another payload as (%d, %d)", next.Series, next.Session, next.Number)
+	default:
+		return nil
 	}
-	return nil
+	return Conflict{fmt.Errorf("%w; if nobody has that statement, stop the holder and run `hutong keys reset-mark %s --dir DIR --reason TEXT`", err, next.Series)}
 }

@@ -20,7 +20,8 @@ const (
 )
 
 var (
-	errPIN         = errors.New("the device refused the PIN; restart the key holder to try again")
+	// ErrPIN is returned when the device refuses the PIN. More attempts could lock the device.
+	ErrPIN         = errors.New("the device refused the PIN; restart the key holder to try again")
 	errUndecrypted = errors.New("the device could not decrypt")
 )
 
@@ -77,7 +78,7 @@ func (d *Device) use(index uint32, f func(*session) error) (err error) {
 	denied := d.denied[index]
 	d.mu.Unlock()
 	if denied {
-		return errPIN
+		return ErrPIN
 	}
 	for {
 		fresh := s == nil
@@ -86,7 +87,7 @@ func (d *Device) use(index uint32, f func(*session) error) (err error) {
 				return err
 			}
 		}
-		if err = f(s); err == nil || errors.Is(err, sm2sig.ErrDecryption) || errors.Is(err, errPIN) {
+		if err = f(s); err == nil || errors.Is(err, sm2sig.ErrDecryption) || errors.Is(err, ErrPIN) {
 			d.answered(index, err)
 			return err
 		}
@@ -102,7 +103,7 @@ func (d *Device) answered(index uint32, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.retryAt = time.Time{}
-	if errors.Is(err, errPIN) {
+	if errors.Is(err, ErrPIN) {
 		d.denied[index] = true
 	}
 }
@@ -166,7 +167,7 @@ func (s *session) call(request frame.Frame) ([]byte, error) {
 	case response.Code == frame.OK:
 		return response.Data, nil
 	case response.Code == frame.Refused:
-		return nil, errPIN
+		return nil, ErrPIN
 	case response.Code == frame.BadCiphertext:
 		return nil, fmt.Errorf("%w: %.200q", errUndecrypted, response.Data)
 	}
