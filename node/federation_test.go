@@ -51,11 +51,16 @@ type pair struct {
 // startPair starts both provinces and waits until each holds the other's list.
 func startPair(t *testing.T, ctx context.Context, homeNodes int) *pair {
 	t.Helper()
+	return startPairOver(t, ctx, homeNodes, false)
+}
+
+func startPairOver(t *testing.T, ctx context.Context, homeNodes int, tlcp bool) *pair {
+	t.Helper()
 	f := start(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: home, Nodes: homeNodes, Types: []string{licence, health}, Authorities: []trusttest.Grant{
+		{Province: home, Nodes: homeNodes, TLCP: tlcp, Types: []string{licence, health}, Authorities: []trusttest.Grant{
 			{ID: "hospital", Types: []string{health}, Operated: true}, {ID: "police", Types: []string{licence}},
 		}},
-		{Province: elsewhere, Types: []string{licence, passport}, Authorities: []trusttest.Grant{{ID: "bureau", Types: []string{licence}}}},
+		{Province: elsewhere, TLCP: tlcp, Types: []string{licence, passport}, Authorities: []trusttest.Grant{{ID: "bureau", Types: []string{licence}}}},
 	}})
 	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)

@@ -1,13 +1,17 @@
 package node_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
+	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,7 +19,11 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest/slow"
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/doctor"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyholder"
@@ -63,7 +71,7 @@ func (h *faultyHolder) relay(node net.Conn) {
 }
 
 // startHeld starts a pair, moves the keys at home into holders, and restarts those nodes without a passphrase.
-func startHeld(t *testing.T, ctx context.Context, nodes int) (*pair, map[*nodetest.Node]*faultyHolder) {
+func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, map[*nodetest.Node]*faultyHolder) {
 	if !slow.Enabled() {
 		t.Skip("needs HUTONG_SLOW=1")
 	}
@@ -74,7 +82,7 @@ func startHeld(t *testing.T, ctx context.Context, nodes int) (*pair, map[*nodete
 			t.Fatal(err)
 		}
 	}
-	p, desk, guard := startPair(t, ctx, nodes), holdertest.Start(t), nodetest.Guard
+	p, desk, guard := startPairOver(t, ctx, nodes, tlcp), holdertest.Start(t), nodetest.Guard
 	guard.Holder = desk.Client
 	must(p.Close())
 	must(keydir.Import(trusttest.Must(keydir.PlanImport(p.Clusters[0].Dir, "")), guard))
@@ -116,7 +124,7 @@ func TestNodeOutlivesItsKeyHolder(t *testing.T) {
 	for _, fault := range []string{"wrong", "slow", "absent"} {
 		t.Run(fault, func(t *testing.T) {
 			ctx := t.Context()
-			p, holders := startHeld(t, ctx, 1)
+			p, holders := startHeld(t, ctx, 1, false)
 			ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 			defer cancel()
 			h, claims, operated := holders[p.here], p.police.Claims(), p.hospital.Claims()
@@ -151,12 +159,80 @@ func TestNodeOutlivesItsKeyHolder(t *testing.T) {
 }
 
 func TestLeaderWithoutKeyHolderHandsOver(t *testing.T) {
-	p, holders := startHeld(t, t.Context(), 3)
+	for _, tlcp := range []bool{false, true} {
+		t.Run(fmt.Sprint("tlcp=", tlcp), func(t *testing.T) { testHandOver(t, tlcp) })
+	}
+}
+
+// awaitHeads waits for two more heads of the own province.
+func awaitHeads(t *testing.T, ctx context.Context, n *nodetest.Node) {
+	t.Helper()
+	seen := map[uint64]bool{}
+	if err := nodetest.Until(ctx, "more heads", func() (bool, error) {
+		s, _, err := n.ProvinceState(ctx, home)
+		if err == nil {
+			seen[s.Sequence] = true
+		}
+		return len(seen) > 2, err
+	}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func testHandOver(t *testing.T, tlcp bool) {
+	p, holders := startHeld(t, t.Context(), 3, tlcp)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
+	awaitHeads(t, ctx, p.here)
 	leader, claims := trusttest.Must(p.Clusters[0].WaitLeader(ctx)), p.police.Claims()
 	holders[leader].Stop()
 	trusttest.Must(leader.Client.PushBatch(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
 	becomes(t, ctx, p.there, issue(t, p.police, claims), verdict.Invalid, verdict.CredentialRevoked)
 	awaitHolderWarning(t, ctx, leader, true)
+}
+
+func TestTLCPClusterKeepsItsLeaderWithoutAnyHolder(t *testing.T) {
+	p, holders := startHeld(t, t.Context(), 3, true)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	awaitHeads(t, ctx, p.here)
+	leader, claims := trusttest.Must(p.Clusters[0].WaitLeader(ctx)), p.police.Claims()
+	for _, h := range holders {
+		h.Stop()
+	}
+	if err := nodetest.Until(ctx, "the leader rules out both followers", func() (bool, error) {
+		log, err := os.ReadFile(leader.ConfigFile + ".log")
+		return bytes.Count(log, []byte("leadership is not handed")) >= 2, err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	trusttest.Must(leader.Client.PushBatch(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
+	becomes(t, ctx, leader, issue(t, p.police, claims), verdict.Invalid, verdict.CredentialRevoked)
+}
+
+func TestRestoreBelowAMark(t *testing.T) {
+	p, holders := startHeld(t, t.Context(), 1, false)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var backup bytes.Buffer
+	token := trusttest.Must(access.AddOperatorToken(filepath.Join(p.Clusters[0].Dir, "access.yaml"), "backup"))
+	must(nodetest.Until(ctx, "a backup", func() (bool, error) {
+		_, err := p.here.Client.Snapshot(ctx, token, &backup)
+		return err == nil, nil
+	}), p.there.Stop())
+	awaitHeads(t, ctx, p.here) // that nobody receives
+	must(p.here.Stop(), os.RemoveAll(p.here.DataDir()))
+	trusttest.Must(node.Restore(trusttest.Must(config.Load(p.here.ConfigFile)), &backup, repair.RestoreOptions{}, p.here.Logger))
+	must(p.there.Start(), p.here.Start(), nodetest.Until(ctx, "the doctor names the way out", func() (bool, error) {
+		report := doctor.Examine(ctx, doctor.Options{Node: "http://" + p.here.API(), Now: trust.TimeOf(time.Now())})
+		return strings.Contains(fmt.Sprint(report.Findings), "keys reset-mark"), nil
+	}))
+	trusttest.Must(holders[p.here].Server.ResetMark("head/"+string(home), "restored"))
+	awaitHeads(t, ctx, p.there)
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
@@ -22,6 +24,7 @@ type holderWatch struct {
 	calls    *prometheus.HistogramVec
 	failures atomic.Uint64
 	failing  atomic.Bool
+	marked   atomic.Bool // a mark caused the last failure
 }
 
 func newHolderWatch(log *slog.Logger, metrics prometheus.Registerer) *holderWatch {
@@ -29,7 +32,7 @@ func newHolderWatch(log *slog.Logger, metrics prometheus.Registerer) *holderWatc
 		Name: "hutong_key_holder_seconds", Help: "Duration of calls to the key holder.", Buckets: prometheus.ExponentialBuckets(0.0005, 4, 7),
 	}, []string{"operation", "outcome"})}
 	metrics.MustRegister(w.calls, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "hutong_key_holder_failing", Help: "1 while the key holder is absent, too slow or answers wrongly.",
+		Name: "hutong_key_holder_failing", Help: "1 while the key holder is absent, too slow, answers wrongly or refuses a number.",
 	}, func() float64 {
 		if w.failing.Load() {
 			return 1
@@ -39,7 +42,7 @@ func newHolderWatch(log *slog.Logger, metrics prometheus.Registerer) *holderWatc
 	return w
 }
 
-// observe counts a call. A refusal is not a failure, because a stranger can cause one with a bad ciphertext.
+// observe counts a call. Only a mark's refusal is a failure, because a stranger can cause others with a bad ciphertext.
 func (w *holderWatch) observe(operation string, took time.Duration, err error) {
 	outcome := "ok"
 	if errors.Is(err, sm2sig.ErrUnavailable) {
@@ -48,10 +51,25 @@ func (w *holderWatch) observe(operation string, took time.Duration, err error) {
 	} else if err != nil {
 		outcome = "refused"
 	}
+	if errors.Is(err, keyholder.ErrMarked) {
+		w.fail(err)
+	}
 	w.calls.WithLabelValues(operation, outcome).Observe(took.Seconds())
 }
 
+// warning returns the line for the node's status, or "".
+func (w *holderWatch) warning() string {
+	switch {
+	case !w.failing.Load():
+		return ""
+	case w.marked.Load():
+		return httpapi.MarkWarning
+	}
+	return httpapi.HolderWarning
+}
+
 func (w *holderWatch) fail(err error) {
+	w.marked.Store(errors.Is(err, keyholder.ErrMarked))
 	w.failures.Add(1)
 	if !w.failing.Swap(true) {
 		w.log.Error("the key holder does not work", "error", err)

@@ -260,7 +260,7 @@ func (s *startup) openAPI() error {
 		c.TLS = s.https.ServerConfig()
 	}
 	c.PairWarnings = s.federationTLCP.Warnings
-	c.HolderFailing = s.holder.failing.Load
+	c.HolderWarning = s.holder.warning
 	if s.audit != nil {
 		c.Audit = s.audit
 	}

@@ -18,6 +18,8 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
+var resetMark = advice{administrator, "After a restore, follow `hutong keys reset-mark --help` on every node. Otherwise treat the node's keys as stolen."}
+
 var startHolder = advice{administrator, "Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running."}
 
 // configuration checks the configuration and the files that it names. It returns nil if the configuration is invalid.

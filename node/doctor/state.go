@@ -72,6 +72,10 @@ func (r *Report) state(s *httpapi.NodeState, now trust.Time) {
 		r.add(Problem, "member", m.String(), advice{operator, "Run `hutong doctor` on that node. Restart no other node until it is back."})
 	}
 	for _, warning := range s.Warnings { // removed tokens still work, or revocations do not spread
+		if warning == httpapi.MarkWarning {
+			r.add(Problem, "key-holder", warning, resetMark)
+			continue
+		}
 		if warning == httpapi.HolderWarning {
 			r.add(Problem, "key-holder", warning, startHolder)
 			continue

@@ -54,7 +54,7 @@ type nodeHandler struct {
 	prepared    func() bool
 	tlcp        *tlcp.Config // of the API; may be nil
 	badPair     func() []string
-	noHolder    func() bool
+	keyHolder   func() string
 	shrinkLimit float64 // see Config.LogShrunk
 	now         func() trust.Time
 	draining    atomic.Bool

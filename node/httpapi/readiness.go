@@ -119,7 +119,7 @@ func (h *nodeHandler) checks(v *registry.View) []check {
 // handshakeCheck fails while the API's TLCP keys are in a key holder that does not work.
 func (h *nodeHandler) handshakeCheck() check {
 	c, id := check{name: "tlcp"}, h.tlcp.Identity()
-	if h.noHolder != nil && h.noHolder() && (id.SignKey.Holder() != nil || id.EncryptKey.Holder() != nil) {
+	if h.keyHolder != nil && h.keyHolder() == HolderWarning && (id.SignKey.Holder() != nil || id.EncryptKey.Holder() != nil) {
 		c.failure = "no client can connect while the TLCP keys are unavailable"
 	}
 	return c
@@ -139,10 +139,15 @@ func (h *nodeHandler) clockDoubt(v *registry.View) string {
 // HolderWarning is among a node's warnings while its key holder fails.
 const HolderWarning = "the key holder does not work: this node cannot sign or decrypt, and must not be restarted"
 
+// MarkWarning is among a node's warnings while a mark of its key holder forbids the next head or audit seal.
+const MarkWarning = "the key holder refuses a number that it has passed, so revocations may not reach other provinces"
+
 // warnings returns the problems that need an operator although this node's verdicts are reliable.
 func (h *nodeHandler) warnings(v *registry.View) (all []string) {
-	if h.noHolder != nil && h.noHolder() {
-		all = append(all, HolderWarning)
+	if h.keyHolder != nil {
+		if warning := h.keyHolder(); warning != "" {
+			all = append(all, warning)
+		}
 	}
 	if h.badPair != nil {
 		all = append(all, h.badPair()...)

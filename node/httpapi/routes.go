@@ -173,7 +173,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		node: &nodeHandler{
 			id: cfg.Node, province: cfg.Province, source: src, peers: cfg.Peers, health: cfg.Health, certificate: cfg.Certificate, pairs: cfg.Pairs,
 			statusLists: cfg.StatusLists, tokens: cfg.Tokens, prepared: cfg.Prepared, shrinkLimit: cfg.LogShrunk, now: now,
-			noHolder: cfg.HolderFailing, tlcp: cfg.TLCP, badPair: cfg.PairWarnings,
+			keyHolder: cfg.HolderWarning, tlcp: cfg.TLCP, badPair: cfg.PairWarnings,
 			audit: cfg.Audit,
 		},
 		metrics: cfg.Metrics,

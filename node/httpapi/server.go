@@ -81,7 +81,7 @@ type Config struct {
 	Objections *objections.Service // nil disables objections
 
 	PairWarnings  func() []string // about the pair of federation.tlcp; may be nil
-	HolderFailing func() bool     // reports that the key holder does not work; may be nil
+	HolderWarning func() string   // returns HolderWarning, MarkWarning or ""; may be nil
 	Audit         Audit           // nil disables the audit log
 }
 
