@@ -136,4 +136,4 @@ groups:
         expr: hutong_key_holder_failing > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "A node's key holder does not work.", summary_zh: "节点的密钥保管进程不能工作。"}
+        annotations: {summary: "A node's key holder does not work.", summary_zh: "节点的密钥保管程序不能工作。"}

@@ -204,7 +204,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "A node's key holder does not work.", summary_zh: "节点的密钥保管进程不能工作。"}
+            exp_annotations: {summary: "A node's key holder does not work.", summary_zh: "节点的密钥保管程序不能工作。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_auditlog_trouble{job="hutong"}', values: 0x59 1x60}
