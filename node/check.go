@@ -18,8 +18,10 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if err := CheckSigned(cfg); err != nil {
 		return false, err
 	}
-	guard, noGuard := guardOf(cfg)
-	defer guard.Close()
+	guard, noGuard := Guard(cfg)
+	if noGuard == nil {
+		defer guard.Close()
+	}
 	if err := checkHeld(guard, SecretFiles(cfg)); err != nil {
 		return false, err
 	}

@@ -49,7 +49,7 @@ func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logg
 	if err != nil {
 		return repair.Resynced{}, err
 	}
-	guard, err := guardOf(cfg)
+	guard, err := Guard(cfg)
 	if err != nil {
 		return repair.Resynced{}, err
 	}

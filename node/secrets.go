@@ -13,11 +13,8 @@ import (
 	"github.com/hutong-project/hutong/node/keyholder"
 )
 
-// guardOf returns what opens the keys of a node. The caller closes it.
-func guardOf(cfg *config.Config) (keyfile.Guard, error) { return observedGuard(cfg, nil) }
-
-// Guard returns what opens the keys of a node, for tools that act as the node. The caller closes it.
-func Guard(cfg *config.Config) (keyfile.Guard, error) { return guardOf(cfg) }
+// Guard returns what opens the keys of a node. The caller closes it.
+func Guard(cfg *config.Config) (keyfile.Guard, error) { return observedGuard(cfg, nil) }
 
 func observedGuard(cfg *config.Config, observe func(string, time.Duration, error)) (guard keyfile.Guard, err error) {
 	if guard.Passphrase = cfg.Keys.Passphrase; guard.Passphrase == nil {

@@ -27,7 +27,7 @@ func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 	if len(cfg.Keys.Storage) == 0 {
 		return nil, nil
 	}
-	guard, err := guardOf(cfg)
+	guard, err := Guard(cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ import (
 type (
 	pair      [2][64]byte // x and y, or r and s
 	publicKey struct {
-		bits  uint32
+		_     uint32 // bits
 		point pair
 	}
 	cipher struct {

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/emmansun/gmsm/sm2"
 	"github.com/emmansun/gmsm/smx509"
 	"github.com/tjfoc/gmsm/gmtls"
 	theirsm2 "github.com/tjfoc/gmsm/sm2"
@@ -29,7 +28,7 @@ func gmtlsConfig(name string) *gmtls.Config {
 	config := &gmtls.Config{GMSupport: &gmtls.GMSupport{}, RootCAs: pool, ClientCAs: pool, ServerName: "server", CipherSuites: []uint16{uint16(CBC)}}
 	for _, usage := range []smx509.KeyUsage{smx509.KeyUsageDigitalSignature, smx509.KeyUsageKeyEncipherment} {
 		key := must(theirsm2.GenerateKey(rand.Reader))
-		cert := root.certify(name, usage, &ecdsa.PublicKey{Curve: sm2.P256(), X: key.X, Y: key.Y})
+		cert := root.certify(name, usage, must(smx509.ParsePKIXPublicKey(must(theirx509.MarshalSm2PublicKey(&key.PublicKey)))).(*ecdsa.PublicKey))
 		config.Certificates = append(config.Certificates, gmtls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key})
 	}
 	return config

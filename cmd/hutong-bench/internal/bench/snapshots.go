@@ -92,11 +92,14 @@ func (r *SnapshotRates) measure(ctx context.Context, cfg store.Config) error {
 	}
 	defer c.Remove()
 	rate := func(open func(string) (*os.File, error), work func(*os.File) error) float64 {
-		f, openErr := open(cfg.Dir + ".archive")
-		defer f.Close()
-		if err = cmp.Or(err, openErr, ctx.Err()); err != nil {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return 0
 		}
+		var f *os.File
+		if f, err = open(cfg.Dir + ".archive"); err != nil {
+			return 0
+		}
+		defer f.Close()
 		before := cpuTime()
 		err = work(f)
 		return float64(c.Header().Size) / 1e6 / max(cpuTime()-before, time.Microsecond).Seconds()
