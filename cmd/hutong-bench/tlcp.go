@@ -19,7 +19,7 @@ benchmark in two federations, with TLCP and without, in turns.`,
 	}
 	o := bench.TLCPOptions{Progress: progress}
 	c.Flags().DurationVar(&o.Duration, "duration", 3*time.Second, "how long to measure each kind of handshake")
-	c.Flags().IntVar(&o.Events, "events", 200_000, "number of events in each catch-up")
-	c.Flags().IntVar(&o.Rounds, "rounds", 8, "number of catch-ups in each federation")
+	c.Flags().IntVar(&o.Events, "events", 50_000, "number of events in each catch-up")
+	c.Flags().IntVar(&o.Rounds, "rounds", 100, "number of catch-ups in each federation")
 	return measuring(c, func(ctx context.Context) (report, error) { return bench.TLCP(ctx, o) })
 }
