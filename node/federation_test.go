@@ -51,16 +51,17 @@ type pair struct {
 // startPair starts both provinces and waits until each holds the other's list.
 func startPair(t *testing.T, ctx context.Context, homeNodes int) *pair {
 	t.Helper()
-	return startPairOver(t, ctx, homeNodes, false)
+	return startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: homeNodes})
 }
 
-func startPairOver(t *testing.T, ctx context.Context, homeNodes int, tlcp bool) *pair {
+// startPairWith takes Nodes and Configure of the home cluster, and TLCP of both, from plan.
+func startPairWith(t *testing.T, ctx context.Context, plan nodetest.ClusterPlan) *pair {
 	t.Helper()
 	f := start(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: home, Nodes: homeNodes, TLCP: tlcp, Types: []string{licence, health}, Authorities: []trusttest.Grant{
+		{Province: home, Nodes: plan.Nodes, TLCP: plan.TLCP, Configure: plan.Configure, Types: []string{licence, health}, Authorities: []trusttest.Grant{
 			{ID: "hospital", Types: []string{health}, Operated: true}, {ID: "police", Types: []string{licence}},
 		}},
-		{Province: elsewhere, TLCP: tlcp, Types: []string{licence, passport}, Authorities: []trusttest.Grant{{ID: "bureau", Types: []string{licence}}}},
+		{Province: elsewhere, TLCP: plan.TLCP, Types: []string{licence, passport}, Authorities: []trusttest.Grant{{ID: "bureau", Types: []string{licence}}}},
 	}})
 	if err := f.PublishAll(ctx); err != nil {
 		t.Fatal(err)

@@ -82,7 +82,7 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 			t.Fatal(err)
 		}
 	}
-	p, desk, guard := startPairOver(t, ctx, nodes, tlcp), holdertest.Start(t), nodetest.Guard
+	p, desk, guard := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: nodes, TLCP: tlcp}), holdertest.Start(t), nodetest.Guard
 	guard.Holder = desk.Client
 	must(p.Close())
 	must(keydir.Import(trusttest.Must(keydir.PlanImport(p.Clusters[0].Dir, "")), guard))

@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -19,7 +21,11 @@ import (
 func TestAlertsUseRealMetrics(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	p := startPair(t, ctx, 1)
+	p := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: 1, Configure: func(c *config.Config) {
+		reader := trusttest.Must(sm2sig.Generate(nil)).Public()
+		c.Keys.Audit = c.Keys.Operator
+		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.MarshalText()))}}
+	}})
 	n := p.Clusters[0].Nodes[0]
 	if _, err := n.Client.PushPublished(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))); err != nil {
 		t.Fatal(err)

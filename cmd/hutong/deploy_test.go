@@ -179,7 +179,7 @@ func TestCompose(t *testing.T) {
 			t.Errorf("%s: command %q, want the node with /etc/hutong/node.yaml", name, s.Command)
 		}
 		check := s.Healthcheck.Test
-		if len(check) < 3 || check[0] != "CMD" || check[1] != "/hutong" || check[len(check)-1] != "http://127.0.0.1:8100" {
+		if len(check) < 3 || check[0] != "CMD" || check[1] != "/hutong" || check[len(check)-1] != "http://127.0.0.1:8102" {
 			t.Fatalf("%s: health check %q, want the image's own program without a shell", name, check)
 		}
 		mustRun(t, append(check[2:], "--help"))

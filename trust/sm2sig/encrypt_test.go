@@ -40,8 +40,9 @@ func TestDecryptOpenSSL(t *testing.T) {
 	ciphertext, _ := hex.DecodeString("047ab016f9e495c5f451817fefc41821ce954fc5c656ba44cc1fa24b4abee84727" +
 		"84da906e0e67857c1fd1309ddc4737311b7c69b74bb1ce937f7852780c677adb" +
 		"5ac72476ee1e5d030eef3a73e1feb391eb697ee2dde1e0f4d8f5fcf722ecb02c5948e605457a25deb96760c4781533db")
-	key, _ := sm2.NewPrivateKey(scalar)
-	if got, err := (&PrivateKey{key: key}).Decrypt(ciphertext, C1C3C2); string(got) != "sixteen byte key" {
+	raw, _ := sm2.NewPrivateKey(scalar)
+	key, _ := newPrivateKey(raw)
+	if got, err := key.Decrypt(ciphertext, C1C3C2); string(got) != "sixteen byte key" {
 		t.Errorf("Decrypt = %q, %v, want sixteen byte key", got, err)
 	}
 }
