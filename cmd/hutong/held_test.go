@@ -46,7 +46,7 @@ func TestHolderProcess(t *testing.T) {
 	if err := holder.Create(dir, passphrase); err != nil {
 		t.Fatal(err)
 	}
-	h := localnet.NewHolder("hutong", dir, "all", passphrase)
+	h := localnet.NewHolder("hutong", dir, dir+"/socket", "all", passphrase)
 	for range 2 {
 		if err := errors.Join(h.Start(t.Context()), h.Guard.Holder.Ping(), h.Stop()); err != nil {
 			t.Fatal(err)

@@ -3,7 +3,6 @@ package localnet
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"time"
 
 	"github.com/hutong-project/hutong/node/keyfile"
@@ -19,9 +18,8 @@ type Holder struct {
 }
 
 // NewHolder returns a stopped holder for a directory from holder.Create or holder.Clone. roles is "node" or "all". The passphrase goes
-// through a pipe. The log is dir + ".log". The socket is in dir, whose path must be absolute and shorter than 95 bytes.
-func NewHolder(binary, dir, roles string, passphrase []byte) *Holder {
-	socket := filepath.Join(dir, "socket")
+// through a pipe. The log is dir + ".log". Both paths must be absolute, and socket at most 103 bytes long.
+func NewHolder(binary, dir, socket, roles string, passphrase []byte) *Holder {
 	return &Holder{
 		Socket: socket, Guard: keyfile.Guard{Holder: keyholder.New(keyholder.Config{Socket: socket, Timeout: time.Minute})},
 		process: Node{

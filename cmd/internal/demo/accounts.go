@@ -28,7 +28,10 @@ func (w *world) newVault(ctx context.Context, root, name string) (vault, error) 
 		return vault{}, err
 	}
 	h, err := w.gm.startHolder(ctx, dir, "all")
-	return vault{guard: h.Guard, env: []string{keyfile.HolderVariable + "=" + h.Socket}, dir: dir}, err
+	if err != nil {
+		return vault{}, err
+	}
+	return vault{guard: h.Guard, env: []string{keyfile.HolderVariable + "=" + h.Socket}, dir: dir}, nil
 }
 
 const loginDays = 365

@@ -94,8 +94,7 @@ type recording struct {
 func record(t *testing.T, gm bool) *recording {
 	var out bytes.Buffer
 	o := Options{Binary: *program, GM: gm, Out: &out}
-	r := &recording{story: newStory(o), dir: must(os.MkdirTemp("", "gm"))} // t.TempDir may be too long for a socket
-	t.Cleanup(func() { os.RemoveAll(r.dir) })
+	r := &recording{story: newStory(o), dir: must(os.MkdirTemp(t.TempDir(), strings.Repeat("x", 100)))} // too long for a socket
 	file := filepath.Join(cmp.Or(*keepCaptures, t.TempDir()), filepath.Base(t.Name())+".pcapng")
 	t.Setenv("TMPDIR", r.dir) // so that the search includes forgotten temporary files
 	capture(t, file, func() {

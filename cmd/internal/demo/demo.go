@@ -59,6 +59,7 @@ func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 		_ = s.visit.store.Stop()
 		if s.gm != nil {
 			_ = localnet.Parallel(s.gm.holders, (*localnet.Holder).Stop) // last, because a stopping node seals its audit log
+			err = errors.Join(err, os.RemoveAll(s.gm.sockets))
 		}
 	}()
 	if err := s.create(ctx, dir, o.Binary, nodesEach); err != nil {

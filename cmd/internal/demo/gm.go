@@ -41,13 +41,30 @@ type gm struct {
 	binary     string
 	passphrase []byte // of the holders
 	holders    []*localnet.Holder
-	staff      int // last staff number
+	sockets    string // directory for sockets whose usual path is too long
+	staff      int    // last staff number
 }
 
 func (g *gm) startHolder(ctx context.Context, dir, roles string) (*localnet.Holder, error) {
-	h := localnet.NewHolder(g.binary, dir, roles, g.passphrase)
+	socket, err := g.socketFor(dir)
+	if err != nil {
+		return nil, err
+	}
+	h := localnet.NewHolder(g.binary, dir, socket, roles, g.passphrase)
 	g.holders = append(g.holders, h)
 	return h, h.Start(ctx)
+}
+
+// socketFor returns the path of the next holder's socket. It is in dir, unless a long TMPDIR rules that out.
+func (g *gm) socketFor(dir string) (socket string, err error) {
+	const maxBytes = 103 // on macOS; Linux allows 107
+	if socket = filepath.Join(dir, "socket"); len(socket) <= maxBytes {
+		return socket, nil
+	}
+	if g.sockets == "" {
+		g.sockets, err = os.MkdirTemp("/tmp", "hutong-sockets-")
+	}
+	return filepath.Join(g.sockets, fmt.Sprint(len(g.holders))), err
 }
 
 // run runs this program without the user's settings and returns its English output. An error includes the output.
