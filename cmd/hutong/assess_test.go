@@ -38,6 +38,7 @@ func TestAssessmentRecipe(t *testing.T) {
 		"--host 10.31.0.1,10.31.0.2,10.31.0.3", fmt.Sprint("--base-port ", base), "10.31.0.1:8101", fmt.Sprint("127.0.0.1:", base+1001),
 		"--out packed", "--out packed --node-data-dir data --node-key-holder s", "/etc/hutong-release", "release", "/usr/bin/hutong", "program",
 		"exec hutong assess", "code 1 hutong assess --config packed/node-1/node.yaml",
+		"exec hutong keys passphrase", "stdin credentials/holder-passphrase\nexec hutong keys passphrase",
 		"PORTS", fmt.Sprintf("port %d or port %d", base+1, base+1001), "SIGN.SH", trusttest.Must(filepath.Abs("../../deploy/release/sign.sh")),
 	}
 	if exec.Command("sh", "-c", "command -v tshark && tcpdump -i lo -d tcp").Run() != nil {
