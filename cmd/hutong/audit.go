@@ -52,10 +52,12 @@ func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Co
 		}
 		for _, path := range *checkpoints {
 			w, err := auditlog.ReadCheckpoint(path)
+			if err == nil {
+				err = check.Add(w)
+			}
 			if err != nil {
 				return fmt.Errorf("reading %s: %w", path, err)
 			}
-			check.Witnesses = append(check.Witnesses, w)
 		}
 		return action(check)
 	})

@@ -44,7 +44,7 @@ func (c *collector) program(o Options) {
 		p.skipped(say(err))
 		return
 	}
-	p.verified(fmt.Sprintf("文件 %s，摘要 %s，发布密钥 %s", o.Program, sm3.Sum(program), o.ReleaseKey.ID()), program, len(program)/2, func(b []byte) error {
+	p.verified(fmt.Sprintf("文件 %s（未核对运行中的进程），摘要 %s，发布密钥 %s", o.Program, sm3.Sum(program), o.ReleaseKey.ID()), program, len(program)/2, func(b []byte) error {
 		_, err := release.Identify(os.DirFS(o.Release), o.ReleaseKey, b)
 		return err
 	})
@@ -87,11 +87,13 @@ func (c *collector) auditLog(o Options) {
 		return
 	}
 	log, err := node.AuditCheck(c.cfg, o.AuditKeys)
+	if err == nil {
+		err = log.Add(o.Checkpoints...)
+	}
 	if err != nil {
 		p.skipped(say(err))
 		return
 	}
-	log.Witnesses = append(log.Witnesses, o.Checkpoints...)
 	r, err := auditlog.Verify(log)
 	if err == nil {
 		err = r.Err()

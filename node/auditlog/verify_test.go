@@ -188,3 +188,14 @@ func FuzzSegment(f *testing.F) {
 		}
 	})
 }
+
+func TestAddRefusesCheckpointOfAnotherLog(t *testing.T) {
+	s := newSite(t)
+	s.run()
+	for name, want := range map[string]bool{s.cfg.Name: true, "": true, "another": false} {
+		c := Check{Log: name}
+		if err := c.Add(must(ReadCheckpoint(s.cfg.Checkpoint))); (err == nil) != want || (len(c.Witnesses) == 1) != want {
+			t.Errorf("Add for log %q = %v with %d witnesses, want added: %t", name, err, len(c.Witnesses), want)
+		}
+	}
+}

@@ -35,6 +35,7 @@ type Witness struct {
 
 	// checkpoint is nil for a mark. A mark precedes the line of its seal, so a crash may lose that line. A checkpoint follows it.
 	checkpoint *dsse.Envelope
+	log        string // that the checkpoint names
 }
 
 // ParseCheckpoint parses the result of Log.Checkpoint. Verify checks its signature.
@@ -47,7 +48,7 @@ func ParseCheckpoint(text []byte) (Witness, error) {
 	if strictjson.Unmarshal(envelope.Payload, &s) != nil || s.Number == 0 || s.Number >= 1<<51 {
 		return Witness{}, trust.Refuse(trust.Malformed, "the payload is not an audit seal")
 	}
-	return Witness{s.Number, envelope.Digest(), envelope}, nil
+	return Witness{s.Number, envelope.Digest(), envelope, s.Log}, nil
 }
 
 // ReadCheckpoint is ParseCheckpoint for a file.
@@ -57,6 +58,17 @@ func ReadCheckpoint(path string) (Witness, error) {
 		return Witness{}, err
 	}
 	return ParseCheckpoint(text)
+}
+
+// Add adds checkpoints that the auditor has kept. It fails if one is not for c.Log, because that mix-up would look like tampering.
+func (c *Check) Add(kept ...Witness) error {
+	for _, w := range kept {
+		if c.Log != "" && w.log != c.Log {
+			return fmt.Errorf("the checkpoint belongs to the audit log %q, not to %q", w.log, c.Log)
+		}
+		c.Witnesses = append(c.Witnesses, w)
+	}
+	return nil
 }
 
 // last returns the number of the last line that must exist.

@@ -42,7 +42,10 @@ const (
 	alertBytes     = 7  // a record with one plain alert
 )
 
-var errOutput = errors.New("the output of tshark is malformed or has too many connections")
+var (
+	errOutput    = errors.New("the output of tshark is malformed or has too many connections")
+	errShortened = errors.New("packets are shortened; capture again with tcpdump -s 0")
+)
 
 // A Kind is what the connections of a Group have in common.
 type Kind struct {
@@ -73,10 +76,11 @@ type Summary struct {
 var fields = []string{
 	"frame.time_epoch", "tcp.stream", "tcp.srcport", "tcp.dstport", "tcp.flags", "tcp.len", "tcp.payload",
 	"tls.handshake.type", "tls.handshake.version", "tls.handshake.ciphersuite", "tls.handshake.certificate", "x509af.algorithm.id",
+	"frame.len", "frame.cap_len",
 }
 
 // Read summarizes a pcap or pcapng file of up to 200,000 connections. own lists the digests of the certificates that Group.Own counts.
-// It fails if tshark is missing or cannot read the whole file.
+// It fails if tshark is missing or cannot read the whole file, or if a packet is shortened.
 func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -102,7 +106,9 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 	if err != nil {
 		cancel()
 	}
-	if err = cmp.Or(err, cmd.Wait()); err != nil {
+	if err = cmp.Or(err, cmd.Wait()); errors.As(err, new(*exec.ExitError)) && ctx.Err() == nil {
+		return nil, fmt.Errorf("tshark cannot read %s; it must be a complete pcap or pcapng file, so stop the capture first: %w", path, err)
+	} else if err != nil {
 		return nil, fmt.Errorf("reading %s with tshark: %w", path, err)
 	}
 	s.Digest = trust.Digest(hash.Sum(nil))
@@ -133,6 +139,9 @@ func summarize(lines io.Reader, own []trust.Digest) (*Summary, error) {
 		}
 		for i, f := range fields {
 			p[f] = string(values[i])
+		}
+		if p.number("frame.cap_len") < p.number("frame.len") { // half a ServerHello would count as another protocol
+			return nil, errShortened
 		}
 		s.Packets++
 		s.From = cmp.Or(s.From, trust.Time(p.number("frame.time_epoch")))

@@ -1,6 +1,7 @@
 package capture
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -21,7 +22,7 @@ const (
 )
 
 func read(text string) (*Summary, error) {
-	return summarize(strings.NewReader(strings.ReplaceAll(text, "|", "\t")), []trust.Digest{sm3.Sum([]byte("a"))})
+	return summarize(strings.NewReader(strings.NewReplacer("|", "\t", "\n", "\t966\t966\n").Replace(text)), []trust.Digest{sm3.Sum([]byte("a"))})
 }
 
 func TestSummarize(t *testing.T) {
@@ -37,6 +38,12 @@ func TestSummarize(t *testing.T) {
 		if s, err := read(text); err != nil || fmt.Sprint(s.Groups) != want {
 			t.Errorf("summarize(%q) = %v, %v, want %s", text, s, err, want)
 		}
+	}
+}
+
+func TestShortenedPacketIsRefused(t *testing.T) {
+	if s, err := read(syn + strings.TrimSpace(data) + "|136|96"); !errors.Is(err, errShortened) {
+		t.Errorf("summarize = %v, %v, want %v", s, err, errShortened)
 	}
 }
 
