@@ -65,6 +65,8 @@ func TestDecryptPEMRejects(t *testing.T) {
 		}
 		return pemOf(encryptedType, der)
 	}
+	badPadding := bytes.Clone(block.Bytes)
+	badPadding[len(badPadding)-17] ^= 0xff // in CBC, this inverts the last byte of the plaintext
 	fast := pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1)
 	for _, c := range []struct {
 		name       string
@@ -76,7 +78,7 @@ func TestDecryptPEMRejects(t *testing.T) {
 		{"no passphrase", good, nil, ErrPassphrase, ""},
 		{"cut", pemOf(encryptedType, block.Bytes[:len(block.Bytes)-1]), passphrase, ErrPassphrase, ""},
 		{"byte after the end", pemOf(encryptedType, append(bytes.Clone(block.Bytes), 0)), passphrase, ErrPassphrase, ""},
-		{"last byte changed", pemOf(encryptedType, append(bytes.Clone(block.Bytes[:len(block.Bytes)-1]), ^block.Bytes[len(block.Bytes)-1])), passphrase, ErrPassphrase, ""},
+		{"bad padding", pemOf(encryptedType, badPadding), passphrase, ErrPassphrase, ""},
 		{"in the clear", pemOf("PRIVATE KEY", clear), passphrase, ErrNotEncrypted, ""},
 		{"in the clear, without passphrase", pemOf("PRIVATE KEY", clear), nil, ErrNotEncrypted, ""},
 		{"SEC 1", pemOf("EC PRIVATE KEY", clear), passphrase, ErrNotEncrypted, ""},
