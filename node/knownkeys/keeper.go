@@ -37,16 +37,15 @@ type Keeper struct {
 	log      *slog.Logger
 	open     func(budget int64) (*sm2sig.Tables, error)
 	lists    map[trust.Province]*list.Held // the lists whose keys are registered; owned by Run
+	tested   bool                          // the self-test has run; owned by Run
 	changed  chan struct{}                 // notifies Run of a new budget
 
 	mu     sync.Mutex
 	budget int64
-	tables *sm2sig.Tables // nil if never enabled or if the self-test failed
-	failed bool
+	tables *sm2sig.Tables // nil until the self-test has passed
 }
 
-// New returns a Keeper whose tables use at most budget bytes; 0 disables them. It runs a self-test of about 50 ms. If the test fails,
-// New logs an error and disables the tables.
+// New returns a Keeper whose tables use at most budget bytes; 0 disables them.
 func New(r Registry, budget int64, log *slog.Logger) *Keeper {
 	return newKeeper(r, budget, log, sm2sig.NewTables)
 }
@@ -66,17 +65,8 @@ func (k *Keeper) SetBudget(budget int64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.budget = budget
-	switch {
-	case k.tables != nil:
+	if k.tables != nil {
 		k.tables.SetBudget(budget)
-	case budget > 0 && !k.failed:
-		tables, err := k.open(budget)
-		if err != nil {
-			k.failed = true
-			k.log.Error("known keys are verified without tables, several times slower: the self-test failed, so test the machine's memory and processor", "error", err)
-			return
-		}
-		k.tables = tables
 	}
 	select {
 	case k.changed <- struct{}{}:
@@ -90,10 +80,32 @@ func (k *Keeper) currentTables() *sm2sig.Tables {
 	return k.tables
 }
 
-// Run follows the registry until ctx ends, and returns nil.
+// openTables runs the self-test when the tables are first enabled. It returns nil if they never were, or if the test failed.
+func (k *Keeper) openTables() *sm2sig.Tables {
+	k.mu.Lock()
+	tables, budget := k.tables, k.budget
+	k.mu.Unlock()
+	if k.tested || budget == 0 {
+		return tables
+	}
+	k.tested = true
+	tables, err := k.open(budget)
+	if err != nil {
+		k.log.Error("known keys are verified without tables, several times slower: the self-test failed, so test the machine's memory and processor", "error", err)
+		return nil
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	tables.SetBudget(k.budget) // it may have changed during the test
+	k.tables = tables
+	return tables
+}
+
+// Run follows the registry until ctx ends, and returns nil. It runs a self-test of about 50 ms before it builds the first table, so the
+// test does not delay the node's start. If the test fails, Run logs an error and builds no tables.
 func (k *Keeper) Run(ctx context.Context) error {
 	for {
-		changed, tables := k.registry.Changed(), k.currentTables()
+		changed, tables := k.registry.Changed(), k.openTables()
 		var wake <-chan struct{} // nil without tables
 		if tables != nil {
 			k.follow(k.registry.View())

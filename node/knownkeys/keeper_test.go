@@ -159,8 +159,9 @@ func TestOwnKeysFirst(t *testing.T) {
 	all := keys(4)
 	home, other := evaluated(here, all[:2]...), evaluated(they, all[2:]...)
 	k := New(newFake(), 2*sm2sig.TableSize, slog.New(slog.DiscardHandler))
+	tables := k.openTables()
 	k.follow(view(map[trust.Province]*list.Held{here: home, they: other}))
-	for k.tables.BuildNext() {
+	for tables.BuildNext() {
 	}
 	for i, key := range all {
 		anchors := append(home.Evaluated().Anchors, other.Evaluated().Anchors...)
@@ -240,8 +241,9 @@ func TestMetrics(t *testing.T) {
 	if err := k.Register(r); err != nil {
 		t.Fatal(err)
 	}
+	tables := k.openTables()
 	k.follow(view(map[trust.Province]*list.Held{here: evaluated(here, keys(3)...)}))
-	for k.tables.BuildNext() {
+	for tables.BuildNext() {
 	}
 	families, err := r.Gather()
 	if err != nil {
