@@ -54,7 +54,8 @@ func (k *Keeper) shrink(ctx context.Context) error {
 			return err
 		}
 		if total <= uint64(k.cfg.MaxBytes) {
-			k.intake.reset()
+			k.verdicts.reset()
+			k.questions.reset()
 			return nil
 		}
 		first, err := k.store.firstDay(largest)

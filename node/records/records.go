@@ -84,7 +84,9 @@ type Keeper struct {
 	running sync.WaitGroup // users of the store; grows only while !closed
 
 	oldest sync.Map // owner → trust.Time of its oldest waiting record
-	intake intake
+
+	// Anyone can cause records of verdicts. They have their own quota, so that they cannot stop the answers to questions.
+	verdicts, questions intake
 }
 
 // Open opens the store in cfg.Dir. If that fails, it logs the error and returns a Keeper that stores nothing, so the node can run.
@@ -212,6 +214,13 @@ func signer(view *registry.View, home trust.Province) trust.Province {
 
 // Receive implements federation.Records.
 func (k *Keeper) Receive(_ context.Context, uses []wire.Use) (int, error) {
+	return k.keep(uses, &k.verdicts)
+}
+
+// Asked durably stores the records of a question, and returns how many it stored.
+func (k *Keeper) Asked(uses []wire.Use) (int, error) { return k.keep(uses, &k.questions) }
+
+func (k *Keeper) keep(uses []wire.Use, quota *intake) (int, error) {
 	if !k.begin() {
 		return 0, errClosed
 	}
@@ -223,7 +232,7 @@ func (k *Keeper) Receive(_ context.Context, uses []wire.Use) (int, error) {
 			good = append(good, u)
 		}
 	}
-	if !k.intake.admit(good, k.cfg.MaxBytes/intakeShare) {
+	if !quota.admit(good, k.cfg.MaxBytes/intakeShare) {
 		return 0, fmt.Errorf("%w: the province has exceeded its quota of records of use", wire.ErrBusy)
 	}
 	if err := k.store.add(good, func(trust.Province) bool { return true }); err != nil {

@@ -243,6 +243,34 @@ func TestFlood(t *testing.T) {
 	})
 }
 
+// A province's bulk verifications do not stop its questions, which have a quota of their own.
+func TestQuestionsHaveTheirOwnQuota(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
+		now := trust.TimeOf(time.Now())
+		use := told(zj, one, 1, now)
+		flood := slices.Repeat([]wire.Use{use}, int(d.cfg.MaxBytes/intakeShare/size(&use))+1)
+		if _, err := d.Receive(t.Context(), flood); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := d.Receive(t.Context(), flood); !errors.Is(err, wire.ErrBusy) {
+			t.Fatalf("Receive beyond the quota = %v, want %v", err, wire.ErrBusy)
+		}
+		if kept, err := d.Asked(flood); kept != len(flood) || err != nil {
+			t.Errorf("Asked after a flood of verdicts = %d, %v, want %d", kept, err, len(flood))
+		}
+		if _, err := d.Asked(flood); !errors.Is(err, wire.ErrBusy) {
+			t.Errorf("Asked beyond the quota = %v, want %v", err, wire.ErrBusy)
+		}
+		if err := d.cleanup(t.Context(), now); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := d.Asked(flood); err != nil {
+			t.Errorf("Asked after a cleanup = %v", err)
+		}
+	})
+}
+
 // A province that exceeds its quota waits for the next cleanup and delays no other.
 func TestFloodBetweenCleanups(t *testing.T) {
 	bubble(t, func(t *testing.T) {

@@ -153,7 +153,7 @@ func (f *fixture) Events(_ trust.Province, authority string, kind statuslog.Kind
 	return []statuslog.Entry{{Authority: f.police.Code, Recorded: f.now, Event: statuslog.Event{Kind: kind, Subject: s, Status: f.logged, Effective: f.now}}}, nil
 }
 
-func (f *fixture) Receive(_ context.Context, uses []wire.Use) (int, error) {
+func (f *fixture) Asked(uses []wire.Use) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.uses = append(f.uses, uses...)

@@ -64,7 +64,7 @@ func (h *Home) dispatch(ctx context.Context, q ask.Question) (ask.Answer, error)
 	in := inquiry{home: h, cfg: &h.cfg, q: q}
 	a, err := in.answer(ctx)
 	a = h.cfg.conclude(&q, a, err)
-	return a, in.record(ctx, &a)
+	return a, in.record(&a)
 }
 
 // An inquiry is the work on one question.

@@ -2,7 +2,6 @@ package services
 
 import (
 	"cmp"
-	"context"
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -30,7 +29,7 @@ func AskedIn(u *wire.Use) (Asked, bool) {
 }
 
 // record durably stores a record of use for each credential that the question concerned, also after a refusal.
-func (in *inquiry) record(ctx context.Context, a *ask.Answer) error {
+func (in *inquiry) record(a *ask.Answer) error {
 	if len(in.concerns) == 0 || a.Outcome == ask.Limited { // a flood must not bury the holder's other records
 		return nil
 	}
@@ -46,7 +45,7 @@ func (in *inquiry) record(ctx context.Context, a *ask.Answer) error {
 	if err := wire.CheckUses(uses); err != nil {
 		return err
 	}
-	stored, err := in.cfg.Records.Receive(ctx, uses)
+	stored, err := in.cfg.Records.Asked(uses)
 	if err == nil && stored != len(uses) {
 		return errUnavailable
 	}

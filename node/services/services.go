@@ -46,7 +46,7 @@ type Ledger interface {
 
 // Records stores records of use durably, and returns how many it stored.
 type Records interface {
-	Receive(context.Context, []wire.Use) (int, error)
+	Asked([]wire.Use) (int, error)
 }
 
 // Config configures an Asker and a Home.
