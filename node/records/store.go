@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -45,7 +46,8 @@ type store struct {
 	dir    string
 	db     *pebble.DB
 	log    *slog.Logger
-	broken atomic.Pointer[error] // Pebble's fatal error; once it is set, db must not be used
+	broken atomic.Pointer[error]     // Pebble's fatal error; once it is set, db must not be used
+	roomy  atomic.Pointer[time.Time] // when the disk last had twice minFree
 }
 
 // openStore opens the database in dir. It moves a damaged one aside, replacing any earlier damaged copy. On other errors it returns a
@@ -115,10 +117,18 @@ func (s *store) failure() error {
 	return nil
 }
 
-// checkSpace returns errNoSpace if less than minFree is available. Opening the store also needs space.
+// checkSpace returns errNoSpace if less than minFree is available. Opening the store also needs space. Every question waits for this
+// check, so a roomy disk is examined only once a second.
 func (s *store) checkSpace() error {
-	if usage, err := s.fs.GetDiskUsage(s.dir); err == nil && usage.AvailBytes < minFree {
+	if last := s.roomy.Load(); last != nil && time.Since(*last) < time.Second {
+		return nil
+	}
+	switch usage, err := s.fs.GetDiskUsage(s.dir); {
+	case err != nil:
+	case usage.AvailBytes < minFree:
 		return errNoSpace
+	case usage.AvailBytes >= 2*minFree:
+		s.roomy.Store(new(time.Now()))
 	}
 	return nil
 }

@@ -105,6 +105,22 @@ func TestFullDisk(t *testing.T) {
 	})
 }
 
+func TestRoomyDiskIsExaminedOnceASecond(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		free := uint64(2 * minFree)
+		d := open(t, sh, func(cfg *Config) { cfg.FS = smallDisk{vfs.NewMem(), &free} })
+		uses := []wire.Use{told(zj, one, 1, trust.TimeOf(time.Now()))}
+		free = 0
+		if _, err := d.Asked(uses); err != nil {
+			t.Errorf("Asked within the second = %v, want no new examination", err)
+		}
+		later(time.Second)
+		if _, err := d.Asked(uses); !errors.Is(err, errNoSpace) {
+			t.Errorf("Asked a second later = %v, want %v", err, errNoSpace)
+		}
+	})
+}
+
 // The write queue is bounded.
 func TestMoreThanTheDiskTakes(t *testing.T) {
 	bubble(t, func(t *testing.T) {
