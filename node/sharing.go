@@ -44,8 +44,7 @@ func (s *startup) openSharing() error {
 	sessions, ledger := s.cluster.sessions, registryAdapter{s.registry}
 	s.sharing = sharing.New(sharing.Config{
 		Asker: s.services.asker, Settings: *s.cfg.API.Sharing, Now: s.now, Explain: services.Explain,
-		LinkKey: [16]byte(key[:]), Spend: ledger.spendLink,
-		HomeOf: func(id string) (trust.Province, error) { return services.HomeOf(ledger.View(), id) },
+		LinkKey: [16]byte(key[:]), Spend: ledger.spendLink, HomeOf: s.services.asker.Destination,
 		Authenticate: func(token string) (sharing.Client, bool) {
 			p, err := sessions.Direct(token)
 			return sharing.Client{Name: p.Name, Authority: p.Asker()}, err == nil && p.Asker() != ""

@@ -30,8 +30,8 @@ func NewAsker(cfg Config, home, courier Answerer) *Asker {
 	return &Asker{cfg, home, courier, newCopyChecker(&cfg)}
 }
 
-// Ask sets ID, Time and From, and sends q to one province: q.Home, or else the one that lists the identifier's issuer, or, without an
-// identifier, the own. The caller must have authenticated q.Authority.
+// Ask sets ID, Time and From, and sends q to one province: q.Home, or else the identifier's Destination, or, without an identifier, the
+// own. The caller must have authenticated q.Authority.
 func (s *Asker) Ask(ctx context.Context, q ask.Question) ask.Answer {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -45,7 +45,7 @@ func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err err
 		return a, err
 	}
 	if q.Home == "" && q.Identifier != "" {
-		if q.Home, err = HomeOf(s.cfg.Registry.View(), q.Identifier); err != nil {
+		if q.Home, err = s.Destination(q.Identifier); err != nil {
 			return a, err
 		}
 	}
@@ -64,6 +64,21 @@ func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err err
 	}
 	a.File = nil
 	return a, nil
+}
+
+// Destination is like HomeOf, but also places two kinds of unlisted issuer, because existing clients cannot name a province. A region
+// code in place of the issuer leads to that region's province. An office of the own province leads to the own store.
+func (s *Asker) Destination(id string) (trust.Province, error) {
+	v := s.cfg.Registry.View()
+	home, err := HomeOf(v, id)
+	if !errors.Is(err, errNoHome) {
+		return home, err
+	}
+	licence, _, _ := identifier.ParseLicence(id)
+	if region, _ := identifier.Home(licence.Issuer); v.Provinces[region].Counts() && (!licence.Strict() || region == s.cfg.Own) {
+		return region, nil
+	}
+	return "", err
 }
 
 // Temporary reports whether an error of HomeOf means "try later".

@@ -271,6 +271,30 @@ func TestAskerFindsOneHome(t *testing.T) {
 	}
 }
 
+// Existing clients send an identifier and no province.
+func TestUnlistedIssuerHasADestination(t *testing.T) {
+	f := newFixture(t)
+	office := trusttest.AuthorityCode(guangdong, 99)
+	for _, c := range []struct {
+		own          trust.Province
+		issuer, want string
+	}{
+		{shanghai, "440100", "answered active"},
+		{guangdong, "440100", "answered active"},
+		{guangdong, office, "answered active"},
+		{shanghai, office, "home-unknown"},
+		{guangdong, "330100", "home-unknown"}, // not a member
+		{guangdong, "GD01", "home-unknown"},
+	} {
+		cfg := f.cfg
+		cfg.Own, f.id = c.own, trusttest.Must(identifier.NewLicence(cardType, c.issuer, "1", 1)).Text()
+		q := ask.Question{Operation: ask.Status, Authority: hall, Identifier: f.id}
+		if got := summary(NewAsker(cfg, f.home, f.home).Ask(t.Context(), q)); got != c.want {
+			t.Errorf("Ask(issuer %s) at %s = %s, want %s", c.issuer, c.own, got, c.want)
+		}
+	}
+}
+
 func FuzzCodeAndConsent(z *testing.F) {
 	f := newFixture(z)
 	z.Add(strings.Repeat("A", 32), []byte(`{"id":"`+strings.Repeat("f", 40)+`"}`))
