@@ -115,17 +115,17 @@ func services() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "services",
 		Short: "Questions to another province's store: latency, rate, and the cost of a hanging home",
-		Long: `Starts three single-node provinces and a store in this process, with TCP on loopback. Clients post info
-questions under a right by law. Each is sealed, answered over GB/T 36906, and recorded durably at home. The store
-answers from memory, either at once or after --store-delay. The clients and the store share the nodes' cores.`,
+		Long: `Starts four single-node provinces in this process, with TCP on loopback. One has the store of "hutong store".
+Each kind of question to it is compared with the same call of that store alone. A question is sealed, answered
+over GB/T 36906, and recorded durably at home. A second store answers from memory, which takes the store's time
+out of the rate. A third store hangs. The clients and the stores share the nodes' cores.`,
 	}
-	duration := c.Flags().Duration("duration", 3*time.Second, "how long to measure each of nine workloads")
-	delay := c.Flags().Duration("store-delay", 2*time.Millisecond, "time that the delayed store needs for an answer")
+	duration := c.Flags().Duration("duration", 2*time.Second, "how long to measure each workload")
 	return measuring(c, func(ctx context.Context) (report, error) {
-		if *duration < 100*time.Millisecond || *duration > time.Minute || *delay < 0 || *delay > time.Second {
-			return nil, fmt.Errorf("--duration %s and --store-delay %s, want 100ms to 1m and 0 to 1s", *duration, *delay)
+		if *duration < 100*time.Millisecond || *duration > time.Minute {
+			return nil, fmt.Errorf("--duration %s, want 100ms to 1m", *duration)
 		}
-		return bench.Services(ctx, *duration, *delay)
+		return bench.Services(ctx, *duration)
 	})
 }
 

@@ -91,13 +91,13 @@ func (s *Store) start(clusterDir, dialect string, cfg *config.Config, log *slog.
 	return nil
 }
 
-// Issue seals a licence for a person and adds it to the store. Call it after the trust list is published.
-func (s *Store) Issue(name, number string) (id string, file []byte, err error) {
+// Issue seals a licence for a person, with more files in its package, and adds it to the store. Call it after the trust list is published.
+func (s *Store) Issue(name, number string, more ...ofdbuild.File) (id string, file []byte, err error) {
 	a, now := s.Authority, trust.TimeOf(time.Now())
 	id = trusttest.Must(identifier.NewLicence(LicenceType, a.Code, fmt.Sprintf("TEST%012d", s.serial.Add(1)), 1)).Text()
 	info := ofdbuild.SealInfo{Version: 4, Name: "测试专用章", Signers: [][]byte{a.Certificate.Raw}, Created: now, From: now, Until: now + trusttest.Day}
 	seal := trusttest.Must(ofdbuild.Sign(info.DER(), s.maker.Key, s.maker.Certificate.Raw))
-	document := ofdbuild.Document("证照标识", id, "证照名称", "居民身份证", "持证主体", name, "持证主体代码", number)
+	document := append(ofdbuild.Document("证照标识", id, "证照名称", "居民身份证", "持证主体", name, "持证主体代码", number), more...)
 	file = trusttest.Must(trusttest.Must(document.Seal(seal, a.Key, a.Certificate.Raw, now)).Zip())
 	_, err = s.licences.Add(file)
 	return id, file, err

@@ -2,8 +2,10 @@ package bench
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -18,52 +20,62 @@ import (
 	"github.com/hutong-project/hutong/node/upstream"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/copies"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/identifier"
 )
 
 const (
-	askingProvince, homeProvince, hangingProvince trust.Province = "310000", "440000", "330000"
+	askingProvince, homeProvince, instantProvince, hangingProvince trust.Province = "310000", "440000", "320000", "330000"
 
-	askedType, holderField, holderName = "11990000000000001G001", "certificateHolderName", "示例甲"
+	holderField, holderName, holderNumber = "certificateHolderName", "示例甲", "990000199001010017"
+	askedPurpose                          = "示例事项"
+	pictureSize                           = 256 << 10
 )
 
-// A serviceFixture is three provinces and a store that answers GB/T 36906 over HTTP from memory.
-type serviceFixture struct {
-	node  *client.Client // of the asking province
-	token string
+// A storedLicence is an identifier and a direct client of the store that has it.
+type storedLicence struct {
+	id    string
 	store *upstream.Store
-
-	instant, delayed, hanging string // identifiers, named by the store's behavior
-	delay                     time.Duration
-	hung                      atomic.Bool
 }
 
-func withServices(ctx context.Context, delay time.Duration, use func(*serviceFixture) error) error {
-	s := &serviceFixture{delay: delay}
+// A serviceFixture is an asking province and three homes. One home has a real store. The fixture itself is the store of the other two.
+type serviceFixture struct {
+	node, home   *client.Client
+	asker        nodetest.Asker
+	holdersToken string
+	probe        *os.File // on the nodes' disk
+
+	small, large, instant, hanging storedLicence
+	hung                           atomic.Bool
+}
+
+func withServices(ctx context.Context, use func(*serviceFixture) error) error {
+	s := new(serviceFixture)
 	server := httptest.NewServer(sharing.New(sharing.Config{
 		Asker: s, Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{Name: "node"}, true },
 	}))
 	defer server.Close()
-	return withTempDir(func(dir string) error {
-		store := config.Store{Dialect: "gbt36906", Address: server.URL + "/license/national", TokenFile: filepath.Join(dir, "token")}
-		subjectFile := filepath.Join(dir, "subject.pem")
-		subjectKey, err := keyfile.NewSubjectKey(subjectFile, nodetest.Guard)
-		if err := errors.Join(err, keyfile.Write(store.TokenFile, []byte("bench"))); err != nil {
+	return withTempDir(func(dir string) (err error) {
+		if s.probe, err = os.Create(filepath.Join(dir, "probe")); err != nil {
 			return err
 		}
-		if s.store, err = upstream.Open(store, keyfile.Guard{}); err != nil {
+		defer s.probe.Close()
+		memory := config.Store{Dialect: "gbt36906", Address: server.URL + "/license/national", TokenFile: filepath.Join(dir, "token")}
+		if err := keyfile.Write(memory.TokenFile, []byte("bench")); err != nil {
 			return err
 		}
-		configure := func(c *config.Config) {
-			c.Store, c.Keys.Subject = &store, []string{subjectFile}
-			c.Services.Rights = []config.Right{{Province: string(askingProvince), Authority: "*", Operations: []string{"info"}, Law: "benchmark"}}
-		}
-		plan := nodetest.Plan{Questions: true}
-		for _, code := range []trust.Province{askingProvince, homeProvince, hangingProvince} {
-			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Authorities: grants("office", 1), Configure: configure})
+		plan := nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: askingProvince}}}
+		for _, code := range []trust.Province{homeProvince, instantProvince, hangingProvince} {
+			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Store: "gbt36906", Configure: func(c *config.Config) {
+				c.Services.Rights = []config.Right{{Province: string(askingProvince), Authority: "*", Operations: []string{"info"}, Law: "benchmark"}}
+				if code != homeProvince {
+					c.Store = &memory
+				}
+			}})
 		}
 		return withFederation(ctx, plan, func(f *nodetest.Federation) error {
-			if err := s.prepare(ctx, f, subjectKey.Digest()); err != nil {
+			if err := s.prepare(ctx, f); err != nil {
 				return err
 			}
 			return use(s)
@@ -71,59 +83,85 @@ func withServices(ctx context.Context, delay time.Duration, use func(*serviceFix
 	})
 }
 
-// prepare lists the subject key, which records of use need, and waits for the first answer.
-func (s *serviceFixture) prepare(ctx context.Context, f *nodetest.Federation, subjectKey trust.Digest) error {
-	licence := func(code trust.Province, serial string) string {
-		return must(identifier.NewLicence(askedType, f.Provinces[code].Authorities[0].Code, serial, 1)).Text()
+// prepare issues the licences and waits for the first answers.
+func (s *serviceFixture) prepare(ctx context.Context, f *nodetest.Federation) error {
+	nodes, store := f.Nodes(), f.Stores[homeProvince]
+	s.node, s.home, s.asker, s.holdersToken = nodes[0].Client, nodes[1].Client, f.Askers[askingProvince], store.HoldersToken
+	inMemory := func(code trust.Province) string {
+		return must(identifier.NewLicence(nodetest.LicenceType, f.Stores[code].Authority.Code, "1", 1)).Text()
 	}
-	s.instant, s.delayed, s.hanging = licence(homeProvince, "1"), licence(homeProvince, "2"), licence(hangingProvince, "3")
-	s.node, s.token = f.Nodes()[0].Client, f.Provinces[askingProvince].Authorities[0].Token
-	for _, p := range f.Provinces {
-		l := p.DraftList()
-		l.SubjectKeyDigest = subjectKey
-		if err := f.Publish(ctx, l); err != nil {
-			return err
-		}
-	}
-	if err := localnet.Parallel(f.Nodes(), func(n *localnet.Node) error { return f.WaitLists(ctx, n) }); err != nil {
+	s.instant.id, s.hanging.id = inMemory(instantProvince), inMemory(hangingProvince)
+	picture := ofdbuild.File{Name: "Doc_0/Res/picture.jpg", Data: make([]byte, pictureSize)}
+	_, _ = rand.Read(picture.Data) // as incompressible as a JPEG; never fails
+	var errs [5]error
+	s.small.id, _, errs[0] = store.Issue(holderName, holderNumber)
+	s.large.id, _, errs[1] = store.Issue(holderName, holderNumber, picture)
+	s.small.store, errs[2] = upstream.Open(*nodes[1].Config.Store, keyfile.Guard{})
+	s.instant.store, errs[3] = upstream.Open(*nodes[2].Config.Store, keyfile.Guard{})
+	s.large.store = s.small.store
+	errs[4] = localnet.Parallel(nodes, func(n *localnet.Node) error { return f.WaitLists(ctx, n) })
+	if err := errors.Join(errs[:]...); err != nil {
 		return err
 	}
-	return localnet.Retry(ctx, "the first answer", localnet.Timeout, func(ctx context.Context) error { return s.askNode(ctx, s.instant) })
+	return localnet.Retry(ctx, "the first answers", localnet.Timeout, func(ctx context.Context) error {
+		code, err := s.holderCode(ctx, s.small)
+		return errors.Join(err, s.askNode(ctx, s.small, ask.Copy, code), s.askNode(ctx, s.instant, ask.Info, ""))
+	})
 }
 
-// Ask is the store.
+// Ask is the store in memory.
 func (s *serviceFixture) Ask(ctx context.Context, q ask.Question) ask.Answer {
-	switch q.Identifier {
-	case s.delayed:
-		time.Sleep(s.delay)
-	case s.hanging:
+	if q.Identifier == s.hanging.id {
 		s.hung.Store(true)
 		<-ctx.Done()
 		return ask.Answer{Outcome: ask.TryLater}
 	}
-	return ask.Answer{Outcome: ask.Answered, Status: "active", Fields: map[string]string{
+	return ask.Answer{Outcome: ask.Answered, Status: "active", Match: ask.Same, Fields: map[string]string{
 		"certificateIdentifier": q.Identifier, "certificateName": "示例许可证", "certificateExpiringDate": "长期", holderField: holderName,
 	}}
 }
 
-func (s *serviceFixture) question(ctx context.Context, id string) (httpapi.Answer, error) {
-	return s.node.Ask(ctx, s.token, httpapi.Question{Operation: ask.Info, Identifier: id, Purpose: "示例事项"})
+func (s *serviceFixture) holderCode(ctx context.Context, l storedLicence) (string, error) {
+	request := httpapi.HolderCodeRequest{Identifier: l.id, Province: askingProvince, Authority: s.asker.Code, Purpose: askedPurpose}
+	issued, err := s.home.HolderCode(ctx, s.holdersToken, request)
+	return issued.HolderCode, err
 }
 
-func (s *serviceFixture) askNode(ctx context.Context, id string) error {
-	a, err := s.question(ctx, id)
+func (s *serviceFixture) question(ctx context.Context, l storedLicence, op ask.Operation, code string) (httpapi.Answer, error) {
+	return s.node.Ask(ctx, s.asker.Token, httpapi.Question{Operation: op, Identifier: l.id, Purpose: askedPurpose, HolderCode: code})
+}
+
+func (s *serviceFixture) askNode(ctx context.Context, l storedLicence, op ask.Operation, code string) error {
+	a, err := s.question(ctx, l, op, code)
 	if err != nil {
 		return err
 	}
-	return require(a.Fields[holderField] == holderName, "the node's answer lacks the holder: "+a.Reason)
+	return require(isComplete(op, a.Fields, a.File), "the node's answer is incomplete: "+a.Reason)
 }
 
-func (s *serviceFixture) askStore(ctx context.Context, id string) error {
-	a := s.store.Ask(ctx, ask.Question{Operation: ask.Info, Identifier: id})
-	return require(a.Fields[holderField] == holderName, "the store's answer lacks the holder: "+a.Reason)
+// askStore makes the calls that the home node makes for the same question.
+func (s *serviceFixture) askStore(ctx context.Context, l storedLicence, op ask.Operation) error {
+	a := l.store.Ask(ctx, ask.Question{
+		ID: ask.NewID(), From: askingProvince, Authority: identifier.USCC(s.asker.Code), Purpose: askedPurpose,
+		Operation: op, Identifier: l.id, Format: copies.OFD, Until: trust.TimeOf(time.Now()).Add(copies.DefaultLife),
+	})
+	return require(isComplete(op, a.Fields, a.File), "the store's answer is incomplete: "+a.Reason)
 }
 
-func (s *serviceFixture) get(ctx context.Context, path string) error {
-	_, err := s.node.Raw(ctx, path)
+func isComplete(op ask.Operation, fields map[string]string, file []byte) bool {
+	if op == ask.Copy {
+		return len(file) > 0
+	}
+	return fields[holderField] == holderName
+}
+
+func (s *serviceFixture) ping(ctx context.Context) error {
+	_, err := s.node.Raw(ctx, "/livez")
 	return err
+}
+
+// sync appends about as much as a record of use.
+func (s *serviceFixture) sync() error {
+	_, err := s.probe.Write(make([]byte, 256))
+	return errors.Join(err, s.probe.Sync())
 }
