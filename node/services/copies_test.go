@@ -1,7 +1,10 @@
 package services
 
 import (
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -48,4 +51,32 @@ func TestBothNodesCheckCopies(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestFilesInMemoryAreBounded(t *testing.T) {
+	f := newFixture(t)
+	f.cfg.Settings.Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
+	synctest.Test(t, func(t *testing.T) {
+		f.restart()
+		var fetched atomic.Int32
+		f.store = func(ask.Question) ask.Answer {
+			fetched.Add(1)
+			return ask.Answer{Outcome: ask.Answered, File: []byte("a file")}
+		}
+		slots := f.home.copies.slots
+		for range cap(slots) { // the checks are busy
+			slots <- struct{}{}
+		}
+		var askers sync.WaitGroup
+		for range 2 * maxFiles {
+			askers.Go(func() { f.home.Ask(t.Context(), f.question(ask.Copy)) })
+		}
+		if synctest.Wait(); fetched.Load() != maxFiles {
+			t.Errorf("%d files wait for their check, want %d", fetched.Load(), maxFiles)
+		}
+		<-slots
+		if askers.Wait(); fetched.Load() != 2*maxFiles {
+			t.Errorf("%d files were fetched in the end, want %d", fetched.Load(), 2*maxFiles)
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
@@ -13,11 +14,15 @@ import (
 	"github.com/hutong-project/hutong/trust/sm4"
 )
 
+// maxFiles bounds the copies that a Home fetches or checks at once. Each may have 7 MiB, and a store may be faster than the check.
+const maxFiles = 32
+
 // A Home answers questions about the credentials of one province. It is safe for concurrent use.
 type Home struct {
 	cfg      Config
 	guesses  guesses
 	copies   copyChecker
+	files    *semaphore.Weighted // of maxFiles
 	sealing  *sm4.Cipher
 	answered *prometheus.CounterVec
 }
@@ -27,6 +32,7 @@ func NewHome(cfg Config) *Home {
 	key := cfg.digest("sealing")
 	return &Home{
 		cfg: cfg, guesses: guesses{cfg: &cfg, open: map[state.NoteKey]int{}}, copies: newCopyChecker(&cfg), sealing: sm4.New([16]byte(key[:])),
+		files: semaphore.NewWeighted(maxFiles),
 		answered: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hutong_services_answers_total", Help: "Answers about this province's credentials, by asking province, operation and outcome.",
 		}, []string{"province", "operation", "outcome"}),

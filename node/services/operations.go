@@ -118,6 +118,10 @@ func (in *inquiry) copy(ctx context.Context) (a ask.Answer, err error) {
 	case c.barred():
 		return a, errNotInForce
 	}
+	if in.home.files.Acquire(ctx, 1) != nil {
+		return a, errUnavailable
+	}
+	defer in.home.files.Release(1)
 	if a, err = in.askStore(ctx, ask.Question{Operation: ask.Copy, Identifier: q.Identifier, Format: q.Format, Until: q.Until}); err != nil {
 		return a, err
 	}
