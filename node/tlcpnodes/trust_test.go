@@ -118,6 +118,27 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 			t.Errorf("verify(a node of %s) = %v, want success %t", code, err, want)
 		}
 	}
+	// The CA chooses how a certificate spells its issuer, and a path accepts each of these spellings.
+	for _, name := range []string{"HUTONG-TLCP-330000", " hutong-tlcp-330000"} {
+		disguised := issue(trusttest.Must(tlcpcert.NewAuthority(name, private.Key, time.Now())), Subject("310000", "n1"))
+		if _, err := f.verify(disguised, true, time.Now()); err == nil || !strings.Contains(err.Error(), "cannot certify") {
+			t.Errorf("verify(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA", name, err)
+		}
+	}
+}
+
+func TestPrivateCAOfAPartner(t *testing.T) {
+	w := trusttest.NewWorld(trusttest.Config{})
+	w.Admit("SG").Entry.Types = []string{"11100000000013338W011"}
+	list, ca := w.NextNational(nil), filepath.Join(t.TempDir(), "ca.pem")
+	private := trusttest.Must(tlcpcert.NewAuthority(PrivateCAPrefix+"SG", trusttest.NewKey(), time.Now()))
+	if err := os.WriteFile(ca, private.PEM(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca}}, "", "", func() *national.Document { return list }))
+	if _, err := f.verify(issue(private, Subject("SG", "n1")), true, time.Now()); err != nil {
+		t.Errorf("verify(a node of a partner whose code has capitals) = %v", err)
+	}
 }
 
 type absentHolder struct{ sm2sig.Holder }
