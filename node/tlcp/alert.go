@@ -9,23 +9,25 @@ import (
 type Alert uint8
 
 const (
-	closeNotify       Alert = 0
-	unexpectedMessage Alert = 10
-	badRecordMAC      Alert = 20
-	recordOverflow    Alert = 22
-	handshakeFailure  Alert = 40
-	badCertificate    Alert = 42
-	illegalParameter  Alert = 47
-	decodeError       Alert = 50
-	decryptError      Alert = 51
-	protocolVersion   Alert = 70
-	internalError     Alert = 80
+	closeNotify        Alert = 0
+	unexpectedMessage  Alert = 10
+	badRecordMAC       Alert = 20
+	recordOverflow     Alert = 22
+	handshakeFailure   Alert = 40
+	badCertificate     Alert = 42
+	certificateRevoked Alert = 44
+	illegalParameter   Alert = 47
+	decodeError        Alert = 50
+	decryptError       Alert = 51
+	protocolVersion    Alert = 70
+	internalError      Alert = 80
 )
 
 var alertNames = map[Alert]string{
 	unexpectedMessage: "unexpected_message", badRecordMAC: "bad_record_mac", recordOverflow: "record_overflow",
 	handshakeFailure: "handshake_failure", badCertificate: "bad_certificate", illegalParameter: "illegal_parameter",
 	decodeError: "decode_error", decryptError: "decrypt_error", protocolVersion: "protocol_version", internalError: "internal_error",
+	certificateRevoked: "certificate_revoked",
 }
 
 // Error names the alert.
@@ -53,6 +55,9 @@ var ErrHandshake = errors.New("TLCP handshake")
 
 // ErrNotTLCP is returned when the peer speaks another protocol, such as TLS or plain HTTP.
 var ErrNotTLCP error = failure{protocolVersion, errors.New("the peer does not speak TLCP 1.1")}
+
+// ErrRevoked is returned when the Authorities list a key of the peer as revoked.
+var ErrRevoked error = failure{certificateRevoked, errors.New("a key of the TLCP certificates is revoked")}
 
 var (
 	errUnexpected = failure{unexpectedMessage, errors.New("unexpected TLCP message")}

@@ -85,24 +85,37 @@ func checkPair(sign, encrypt *certs.Certificate) error {
 	return nil
 }
 
-// Authorities is a set of trusted CAs. It caches the valid signatures of certificates and is safe for concurrent use.
+// Authorities is a set of trusted CAs and of revoked keys. It caches the valid signatures of certificates and is safe for concurrent use.
 type Authorities struct {
-	roots []*certs.Certificate
-	cache certs.SignatureCache
+	roots   []*certs.Certificate
+	revoked map[trust.KeyID]bool
+	cache   certs.SignatureCache
 }
 
-// NewAuthorities returns the set of roots.
-func NewAuthorities(roots []*certs.Certificate) *Authorities {
-	return &Authorities{roots: slices.Clone(roots)}
+// NewAuthorities returns the set of roots. It refuses a pair that has a revoked key, whoever certified that key and however often.
+func NewAuthorities(roots []*certs.Certificate, revoked ...trust.KeyID) *Authorities {
+	a := &Authorities{roots: slices.Clone(roots), revoked: make(map[trust.KeyID]bool, len(revoked))}
+	for _, key := range revoked {
+		a.revoked[key] = true
+	}
+	return a
+}
+
+// Revokes reports whether a key of p is revoked. a may be nil.
+func (a *Authorities) Revokes(p *Peer) bool {
+	return a != nil && (a.revoked[p.Sign.SigningKey()] || p.Encrypt != nil && a.revoked[p.Encrypt.SigningKey()])
 }
 
 var errNoAuthority = errors.New("no CA is configured for TLCP peers")
 
 // Verify checks that both certificates of p lead to a root by SM2 keys alone. Each path must be in force at the given time, and its
-// extended key usages must allow a server or a client. Verify does not check revocation.
+// extended key usages must allow a server or a client. It returns ErrRevoked for a revoked key, and reads no CRL.
 func (a *Authorities) Verify(p *Peer, server bool, at time.Time) error {
 	if a == nil {
 		return errNoAuthority
+	}
+	if a.Revokes(p) {
+		return ErrRevoked
 	}
 	purpose := clientAuth
 	if server {

@@ -48,6 +48,7 @@ type Config struct {
 	// Identity returns this side's certificates and keys, once for each handshake. For an anonymous client, it or its result is nil.
 	Identity func() *Identity
 	// Authorities returns the CAs that the peer's certificates must lead to, once for each handshake. A nil result refuses all.
+	// An open connection calls it for each Write and each received record, and ends with ErrRevoked once a key of the peer is revoked.
 	Authorities func() *Authorities
 	// ServerName is the DNS name or IP address that a client requires in the server's certificate. Empty skips this check.
 	ServerName string

@@ -101,7 +101,10 @@ func (c *Conn) Read(b []byte) (int, error) {
 	}
 	if len(c.in.data) == 0 {
 		var err error
-		if c.in.data, err = c.in.record(recordData); err != nil {
+		if c.in.data, err = c.in.record(recordData); err == nil && c.revoked() { // after the wait, which may have been long
+			c.in.data, err = nil, ErrRevoked
+		}
+		if err != nil {
 			if e, ok := errors.AsType[net.Error](err); !ok || !e.Timeout() {
 				c.in.err = err
 			}
@@ -117,12 +120,20 @@ func (c *Conn) Read(b []byte) (int, error) {
 	return n, nil
 }
 
+func (c *Conn) revoked() bool {
+	return c.state.Peer != nil && c.config.Authorities != nil && c.config.Authorities().Revokes(c.state.Peer)
+}
+
 var writeBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Write sends b. Every error is permanent, even a timeout, because a part of a record may have left.
 func (c *Conn) Write(b []byte) (int, error) {
 	if err := c.Handshake(); err != nil {
 		return 0, err
+	}
+	if c.revoked() {
+		c.abort(ErrRevoked)
+		return 0, ErrRevoked
 	}
 	c.out.Lock()
 	defer c.out.Unlock()

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/subtle"
 	"encoding/binary"
+	"errors"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust/certs"
@@ -146,10 +147,10 @@ func (h *handshake) readCertificates() error {
 		}
 		return errAnonymous
 	}
-	if h.state.Peer, err = h.verifyPeer(list); err != nil {
+	if h.state.Peer, err = h.verifyPeer(list); err != nil && !errors.Is(err, ErrRevoked) {
 		return failure{badCertificate, err}
 	}
-	return nil
+	return err
 }
 
 // signedParameters returns the message that the server signs in ServerKeyExchange.

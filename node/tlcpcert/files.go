@@ -1,12 +1,12 @@
 // Package tlcpcert issues, loads and reloads the certificate pairs of TLCP: one SM2 certificate for signing and one for encryption.
 //
-// Changed files are used without a restart. Inconsistent files never replace consistent ones. The package does not check revocation.
+// Changed files are used without a restart. Inconsistent files never replace consistent ones. The CA file also lists
+// revoked keys: see Trusted.
 package tlcpcert
 
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"slices"
@@ -23,18 +23,15 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
-const (
-	maxBytes = 256 << 10
-	// checkEvery is the shortest interval between two checks of the files.
-	checkEvery = time.Second
-)
+// checkEvery is the shortest interval between two checks of the files.
+const checkEvery = time.Second
 
 // Paths names the files of one side. Either the pair with its keys or the CA may be empty.
 type Paths struct {
 	Certificate string `yaml:"certificate,omitempty"` // PEM: the signing certificate, the encryption certificate, any intermediates
 	SignKey     string `yaml:"signKey,omitempty"`
 	EncryptKey  string `yaml:"encryptKey,omitempty"`
-	CA          string `yaml:"ca,omitempty"` // PEM: the CAs of the other side
+	CA          string `yaml:"ca,omitempty"` // PEM: the CAs of the other side, and revoked keys
 
 	// For peers that read the standard differently: see tlcp.Config.
 	OneClientCertificate bool `yaml:"oneClientCertificate,omitempty"`
@@ -80,8 +77,8 @@ type Files struct {
 }
 
 type content struct {
+	Trusted
 	identity    *tlcp.Identity
-	roots       []*certs.Certificate
 	authorities *tlcp.Authorities
 }
 
@@ -135,8 +132,8 @@ func (f *Files) Deadlines(own trust.Province) (all []expiry.Deadline) {
 	if c.identity != nil {
 		add(slices.MinFunc(certificatesOf(c.identity), byEnd), "certificate pair of "+f.cfg.Setting, "`hutong province renew` issues new ones, which nodes load without a restart")
 	}
-	if len(c.roots) > 0 { // the other CAs are being replaced
-		add(slices.MaxFunc(c.roots, byEnd), "trusted CA of "+f.cfg.Setting, "docs/tlcp-nodes.md describes how to replace it")
+	if len(c.Roots) > 0 { // the other CAs are being replaced
+		add(slices.MaxFunc(c.Roots, byEnd), "trusted CA of "+f.cfg.Setting, "docs/tlcp-nodes.md describes how to replace it")
 	}
 	return all
 }
@@ -191,25 +188,27 @@ func (f *Files) stamps() []stamp {
 }
 
 func (f *Files) load() (err error) {
-	c := new(content)
+	old, c := f.content.Load(), new(content)
 	if f.cfg.CA != "" {
-		if c.roots, err = read(f.cfg.CA, f.cfg.Signed); err != nil {
+		if c.Trusted, err = read(f.cfg.CA, f.cfg.Signed); err != nil {
 			return err
 		}
-		c.authorities = tlcp.NewAuthorities(c.roots)
+		c.authorities = tlcp.NewAuthorities(c.Roots, c.Revoked...)
 	}
 	if f.cfg.Certificate != "" {
-		if c.identity, err = f.loadIdentity(c.authorities); err != nil {
-			return err
-		}
+		c.identity, err = f.loadIdentity(c.authorities)
 	}
-	if old := f.content.Load(); old != nil && f.checkValidity(old.identity) == nil {
-		if err := f.checkValidity(c.identity); err != nil {
-			return err
-		}
+	if err == nil && old != nil && f.checkValidity(old.identity) == nil {
+		err = f.checkValidity(c.identity)
 	}
-	f.content.Store(c)
-	return nil
+	switch {
+	case err == nil:
+		f.content.Store(c)
+	case old != nil && len(c.Revoked) > 0: // a fault in the own pair must not keep a thief connected
+		kept := Trusted{old.Roots, slices.Concat(old.Revoked, c.Revoked)}
+		f.content.Store(&content{kept, old.identity, tlcp.NewAuthorities(kept.Roots, kept.Revoked...)})
+	}
+	return err
 }
 
 func (f *Files) loadIdentity(authorities *tlcp.Authorities) (*tlcp.Identity, error) {
@@ -224,7 +223,10 @@ func (f *Files) loadIdentity(authorities *tlcp.Authorities) (*tlcp.Identity, err
 	if id.EncryptKey, err = f.cfg.LoadKey(f.cfg.EncryptKey); err != nil {
 		return nil, err
 	}
-	if err = id.Check(); err == nil && f.cfg.Check != nil {
+	if err = id.Check(); err == nil && authorities.Revokes(pair) {
+		err = tlcp.ErrRevoked
+	}
+	if err == nil && f.cfg.Check != nil {
 		err = f.cfg.Check(id, authorities)
 	}
 	if err != nil {
@@ -246,27 +248,7 @@ func ReadPair(path string) (*tlcp.Peer, error) {
 }
 
 // Read parses one or more certificates from a PEM file of at most 256 KiB.
-func Read(path string) ([]*certs.Certificate, error) { return read(path, nil) }
-
-func read(path string, signed *signedfile.Verifier) ([]*certs.Certificate, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	data, err := io.ReadAll(io.LimitReader(file, maxBytes+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(data) > maxBytes {
-		return nil, fmt.Errorf("reading %s: over %d bytes", path, maxBytes)
-	}
-	if err := signed.CheckCovered(path, data); err != nil {
-		return nil, err
-	}
-	all, err := certs.ParsePEM(data)
-	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", path, err)
-	}
-	return all, nil
+func Read(path string) ([]*certs.Certificate, error) {
+	t, err := ReadTrusted(path)
+	return t.Roots, err
 }
