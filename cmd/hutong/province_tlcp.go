@@ -9,10 +9,13 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/node/tlcpcert"
 )
 
 func provinceTLCP() *cobra.Command {
-	return group("tlcp", "TLCP (GB/T 38636) and its certificate pairs", provinceTLCPEnable(), provinceTLCPDisable(), provinceTLCPIssue())
+	return group("tlcp", "TLCP (GB/T 38636) and its certificate pairs", provinceTLCPEnable(), provinceTLCPDisable(), provinceTLCPIssue(),
+		provinceTLCPRevoke())
 }
 
 func provinceTLCPEnable() *cobra.Command {
@@ -81,4 +84,38 @@ func provinceTLCPIssue() *cobra.Command {
 			fmt.Fprintf(w, "the pair in %s has the keys %s and %s, and the CA %s\n", pair.Certificate, pair.SignKey, pair.EncryptKey, pair.CA)
 		})
 	})
+}
+
+func provinceTLCPRevoke() *cobra.Command {
+	c := command("revoke --dir DIR --name NAME", cobra.NoArgs, "Revoke the keys of a stolen client, server or removed node")
+	name := c.Flags().String("name", "", "revoke all pairs that were issued under this name or node id")
+	file := c.Flags().String("pair", "", "revoke the pair in this file")
+	exactlyOne(c, "name", "pair")
+	return provinceDir.with(signsFiles(c), func(p *province.Province, _ []string) error {
+		pairs, err := pairsToRevoke(p.Cluster.TLCP(), *name, *file)
+		if err != nil {
+			return err
+		}
+		r, err := p.Cluster.TLCP().Revoke(pairs)
+		if err != nil {
+			return err
+		}
+		return emit(c, r, func(w io.Writer) {
+			for _, key := range r.Keys {
+				fmt.Fprintf(w, "revoked the key %s\n", key)
+			}
+			for _, name := range r.Removed {
+				fmt.Fprintf(w, "removed the log-in of %q from access.yaml\n", name)
+			}
+			fmt.Fprintln(w, "Copy tlcp-ca.pem to every node, server and client. The nodes also need access.yaml, and their configuration if it is signed.")
+		})
+	})
+}
+
+func pairsToRevoke(t province.TLCP, name, file string) ([]*tlcp.Peer, error) {
+	if file == "" {
+		return t.Issued(name)
+	}
+	pair, err := tlcpcert.ReadPair(file)
+	return []*tlcp.Peer{pair}, err
 }

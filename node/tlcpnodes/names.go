@@ -41,13 +41,16 @@ func nodeOf(p *tlcp.Peer) (trust.Province, string, error) {
 			return "", "", errPurpose
 		}
 	}
-	rest, ok := strings.CutPrefix(attribute(p.Sign.RawSubject, commonName), Prefix)
+	rest, ok := strings.CutPrefix(NameOf(p.Sign), Prefix)
 	code, id, _ := strings.Cut(rest, "/")
 	if !ok || id == "" || !trust.Province(code).Valid() {
 		return "", "", errName
 	}
 	return trust.Province(code), id, nil
 }
+
+// NameOf returns the common name of a certificate, or "" unless it has exactly one.
+func NameOf(c *certs.Certificate) string { return attribute(c.RawSubject, commonName) }
 
 // checkOwn returns an error unless the pair names the given node.
 func checkOwn(pair *tlcp.Peer, p trust.Province, id string) error {

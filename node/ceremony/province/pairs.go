@@ -21,6 +21,7 @@ const (
 	// TLCPCAFile is the certificate of the province's private CA for the cluster, for HTTP servers and for their clients.
 	TLCPCAFile = "tlcp-ca.pem"
 	tlcpCAKey  = "keys/tlcp-ca.pem" // can be kept offline
+	issuedDir  = "tlcp-issued"      // a copy of each pair, named by the digest of its signing certificate
 )
 
 // A Pair describes the certificates of a client, or of a server other than a node.
@@ -49,7 +50,7 @@ func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths,
 	if err != nil {
 		return paths, err
 	}
-	return paths, writePair(ca, p.File, tlcpcert.Subject{Name: p.Name, Hosts: p.Hosts, Client: len(p.Hosts) == 0}, p.Guard, now)
+	return paths, writePair(t.cluster.dir, ca, p.File, tlcpcert.Subject{Name: p.Name, Hosts: p.Hosts, Client: len(p.Hosts) == 0}, p.Guard, now)
 }
 
 // renew issues the pairs of all current nodes of s.
@@ -103,7 +104,7 @@ func (p *pairIssuer) issue(s *State, i int) (written []string, err error) {
 			subject = tlcpcert.Subject{Name: n.ID, Hosts: union([]string{n.Host, cmp.Or(n.Listen, n.Host), "localhost", "127.0.0.1", "::1"}, s.TLCPHosts)}
 			subject.Hosts = slices.DeleteFunc(subject.Hosts, func(host string) bool { return host == "0.0.0.0" || host == "::" })
 		}
-		if err := writePair(ca, file, subject, p.guard, p.now); err != nil {
+		if err := writePair(p.dir, ca, file, subject, p.guard, p.now); err != nil {
 			return written, err
 		}
 		written = append(written, file)
@@ -141,7 +142,7 @@ func (t TLCP) privateCA(guard keyfile.Guard, now time.Time) (*tlcpcert.Authority
 	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s", TLCPCAFile, tlcpCAKey)
 }
 
-func writePair(ca *tlcpcert.Authority, file string, s tlcpcert.Subject, guard keyfile.Guard, now time.Time) error {
+func writePair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subject, guard keyfile.Guard, now time.Time) error {
 	paths := tlcpcert.Beside(file, "")
 	sign, err := loadOrCreateKey(paths.SignKey, keyholder.RoleTLCPSign, guard)
 	if err != nil {
@@ -151,8 +152,14 @@ func writePair(ca *tlcpcert.Authority, file string, s tlcpcert.Subject, guard ke
 	if err != nil {
 		return err
 	}
+	if err := checkNotRevoked(dir, file, sign.Public(), encrypt.Public()); err != nil {
+		return err
+	}
 	text, err := ca.Issue(s, sign.Public(), encrypt.Public(), now)
 	if err != nil {
+		return err
+	}
+	if err := register(dir, text); err != nil {
 		return err
 	}
 	return keydir.Write(file, text)

@@ -21,6 +21,7 @@
 //	compaction.json        the newest compaction statement
 //	published/             the published lists and statements
 //	certificates/          the authorities' certificates
+//	tlcp-issued/           a copy of each TLCP pair that the province has issued
 //
 // Keys are never overwritten, and every list keeps the history of the last published one. Changes to the draft fail with
 // signing.ErrPending while a list is being signed. The package prints nothing and does not use the network.

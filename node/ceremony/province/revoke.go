@@ -1,0 +1,129 @@
+package province
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/node/tlcp"
+	"github.com/hutong-project/hutong/node/tlcpcert"
+	"github.com/hutong-project/hutong/node/tlcpnodes"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+)
+
+// register keeps a copy of a pair, so that it can be revoked when its owner's files are gone.
+func register(dir string, pair []byte) error {
+	all, err := certs.ParsePEM(pair)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Join(dir, issuedDir), 0o700); err != nil {
+		return err
+	}
+	return keydir.Write(filepath.Join(dir, issuedDir, all[0].Digest().String()+".pem"), pair)
+}
+
+// registered returns all pairs that register has kept.
+func (t TLCP) registered() (pairs []*tlcp.Peer, _ error) {
+	dir := filepath.Join(t.cluster.dir, issuedDir)
+	files, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, file := range files {
+		if !strings.HasSuffix(file.Name(), ".pem") {
+			continue
+		}
+		pair, err := tlcpcert.ReadPair(filepath.Join(dir, file.Name()))
+		if err != nil {
+			return nil, err
+		}
+		pairs = append(pairs, pair)
+	}
+	return pairs, nil
+}
+
+// Issued returns all pairs that were issued under a common name or for a node id, including replaced ones. It fails if there is none.
+func (t TLCP) Issued(name string) ([]*tlcp.Peer, error) {
+	pairs, err := t.registered()
+	names := []string{name, tlcpnodes.Subject(t.cluster.state.Code, name).Name}
+	pairs = slices.DeleteFunc(pairs, func(p *tlcp.Peer) bool { return !slices.Contains(names, tlcpnodes.NameOf(p.Sign)) })
+	if err == nil && len(pairs) == 0 {
+		err = fmt.Errorf("%s has no pair with the name %.100q", filepath.Join(t.cluster.dir, issuedDir), name)
+	}
+	return pairs, err
+}
+
+// A Revocation is the result of TLCP.Revoke.
+type Revocation struct {
+	Keys    []trust.KeyID `json:"keys"`
+	Removed []string      `json:"removed,omitzero"` // names of the deleted entries of TokensFile
+}
+
+// Revoke lists the keys of pairs in TLCPCAFile. It also deletes their entries from TokensFile, because a signed request needs no handshake.
+// It refuses a key that a current node uses, needs no private key, and can be repeated.
+func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
+	for _, p := range pairs {
+		for _, c := range p.Leaves() {
+			if c.CA {
+				return r, errors.New("a CA cannot be revoked; docs/tlcp-nodes.md describes how to replace it")
+			}
+			if !slices.Contains(r.Keys, c.SigningKey()) {
+				r.Keys = append(r.Keys, c.SigningKey())
+			}
+		}
+	}
+	if err := t.checkUnused(tlcp.NewAuthorities(nil, r.Keys...)); err != nil {
+		return r, err
+	}
+	caFile, tokens := filepath.Join(t.cluster.dir, TLCPCAFile), filepath.Join(t.cluster.dir, TokensFile)
+	text, err := keydir.Parse(caFile, func(text []byte) ([]byte, error) { return tlcpcert.Revoke(text, r.Keys) })
+	if err != nil {
+		return r, err
+	}
+	entries, err := access.List(tokens)
+	if err != nil {
+		return r, err
+	}
+	for _, e := range entries {
+		if c := e.Enrolled(); c != nil && slices.Contains(r.Keys, c.SigningKey()) {
+			if _, err := access.Remove(tokens, e.Digest); err != nil {
+				return r, err
+			}
+			r.Removed = append(r.Removed, e.Name)
+		}
+	}
+	return r, keydir.Write(caFile, text)
+}
+
+// checkUnused returns an error if a would lock out a current node.
+func (t TLCP) checkUnused(a *tlcp.Authorities) error {
+	for i, n := range t.cluster.state.Nodes {
+		for _, w := range t.cluster.state.TLCPWires {
+			if pair, err := tlcpcert.ReadPair(filepath.Join(t.cluster.dir, w.pairFile(i))); !n.Gone && err == nil && a.Revokes(pair) {
+				return fmt.Errorf("the node %s still uses these keys; first remove the node or replace its keys", n.ID)
+			}
+		}
+	}
+	return nil
+}
+
+// checkNotRevoked returns an error if the TLCPCAFile in dir lists one of the keys for the pair in file.
+func checkNotRevoked(dir, file string, keys ...*sm2sig.PublicKey) error {
+	trusted, err := tlcpcert.ReadTrusted(filepath.Join(dir, TLCPCAFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the federation's pairs need no private CA
+		return err
+	}
+	if slices.ContainsFunc(keys, func(k *sm2sig.PublicKey) bool { return slices.Contains(trusted.Revoked, k.ID()) }) {
+		return fmt.Errorf("a key for %s is revoked; its owner must delete both key files, so that new keys are made", file)
+	}
+	return nil
+}
