@@ -25,7 +25,7 @@ var kinds = map[keyholder.Role][]string{
 	keyholder.RoleCredential:  {"code", "sd-jwt", "seal", "sealed-file", "issuer-request"},
 	keyholder.RoleStatus:      {"status-batch", "issuer-request"},
 	keyholder.RoleWallet:      {"key-binding"},
-	keyholder.RoleTLCPSign:    {"tlcp-server", "tlcp-client"},
+	keyholder.RoleTLCPSign:    {"tlcp-server", "tlcp-client", "certificate-request"},
 	keyholder.RoleLogin:       {"http-request", "certificate"}, // its own certificate is self-signed
 	keyholder.RoleAudit:       {"audit-seal"},
 	keyholder.RoleConfig:      {"signed-file"},

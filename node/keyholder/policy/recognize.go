@@ -135,7 +135,8 @@ func httpRequest(message []byte) string {
 	return "http-request"
 }
 
-// structures lists the first tags of each DER sequence: TBSCertificate and TBSCertList (RFC 5280), SES_SealInfo and TBS_Sign (GB/T 38540).
+// structures lists the first tags of each DER sequence: TBSCertificate and TBSCertList (RFC 5280), CertificationRequestInfo
+// (RFC 2986), SES_SealInfo and TBS_Sign (GB/T 38540).
 var structures = []struct {
 	kind string
 	tags []asn1.Tag
@@ -143,6 +144,7 @@ var structures = []struct {
 	{"certificate", []asn1.Tag{0xa0, asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE}},
 	{"crl", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, asn1.UTCTime}},
 	{"crl", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, asn1.GeneralizedTime}},
+	{"certificate-request", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, 0xa0}},
 	{"seal", []asn1.Tag{asn1.SEQUENCE, asn1.IA5String, asn1.SEQUENCE, asn1.SEQUENCE}},
 	{"sealed-file", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.GeneralizedTime, asn1.BIT_STRING, asn1.IA5String}},
 }
