@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/tlcp"
@@ -15,7 +16,7 @@ import (
 
 func provinceTLCP() *cobra.Command {
 	return group("tlcp", "TLCP (GB/T 38636) and its certificate pairs", provinceTLCPEnable(), provinceTLCPDisable(), provinceTLCPIssue(),
-		provinceTLCPRevoke())
+		provinceTLCPRequest(), provinceTLCPRevoke())
 }
 
 func provinceTLCPEnable() *cobra.Command {
@@ -66,9 +67,14 @@ func provinceTLCPIssue() *cobra.Command {
 	hosts := c.Flags().StringSlice("host", nil, "name or IP address of a server; without it the pair is for a client")
 	out := c.Flags().String("out", "", "file of the pair; its two keys are stored beside it")
 	owner := c.Flags().String("owner-passphrase-file", "", "file with the passphrase for the pair's keys (default: protect them like the province's keys)")
+	request := c.Flags().String("request", "", "certify the keys in this request, and create none")
 	require(c, "name", "out")
+	c.MarkFlagsMutuallyExclusive("request", "owner-passphrase-file")
 	return provinceDir.withKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
 		want := province.Pair{File: *out, Name: *name, Hosts: *hosts, Guard: guard}
+		if *request != "" {
+			return issueOnRequest(c, p.Cluster.TLCP(), want, *request, guard)
+		}
 		if *owner != "" {
 			passphrase, err := keyfile.Passphrase(*owner)
 			if err != nil {
@@ -83,6 +89,40 @@ func provinceTLCPIssue() *cobra.Command {
 		return emit(c, renewOutput{[]string{pair.Certificate, pair.SignKey, pair.EncryptKey}}, func(w io.Writer) {
 			fmt.Fprintf(w, "the pair in %s has the keys %s and %s, and the CA %s\n", pair.Certificate, pair.SignKey, pair.EncryptKey, pair.CA)
 		})
+	})
+}
+
+func issueOnRequest(c *cobra.Command, t province.TLCP, want province.Pair, file string, guard keyfile.Guard) error {
+	request, err := keydir.Parse(file, tlcpcert.ParseRequest)
+	if err != nil {
+		return err
+	}
+	want.Request = &request
+	pair, err := t.Issue(want, guard, time.Now())
+	if err != nil {
+		return err
+	}
+	digest := request.Digest().String()
+	return emitf(c, map[string]string{"certificate": pair.Certificate, "ca": pair.CA, "digest": digest},
+		"Send %s and %s to the owner only if the request has this digest:\n  %s\n", pair.Certificate, pair.CA, digest)
+}
+
+func provinceTLCPRequest() *cobra.Command {
+	c := command("request --name NAME --pair PAIR.pem", cobra.NoArgs, "Create the keys of a pair on their owner's machine, and a request for its certificates")
+	name := requiredFlag(c, "name", "common name of the pair")
+	file := requiredFlag(c, "pair", "where the pair will be; its keys and the request are written beside it")
+	return does(c, func([]string) error {
+		guard, err := newGuard(c)
+		if err != nil {
+			return err
+		}
+		path, request, err := province.RequestPair(*file, *name, guard)
+		if err != nil {
+			return err
+		}
+		digest := request.Digest().String()
+		return emitf(c, map[string]string{"request": path, "digest": digest},
+			"Send %s to the province's operator, and confirm its digest by another channel:\n  %s\n", path, digest)
 	})
 }
 

@@ -30,9 +30,12 @@ type Pair struct {
 	Name  string        // common name
 	Hosts []string      // of a server; empty for a client
 	Guard keyfile.Guard // protects the pair's keys
+	// Request, if set, has the keys of an owner who keeps the private ones. Guard is then unused.
+	Request *tlcpcert.Request
 }
 
-// Issue writes a pair under the private CA. It creates the keys beside the file unless they exist, so a repetition renews the pair.
+// Issue writes a pair under the private CA. Without a request, it creates the keys beside the file unless they exist, so a
+// repetition renews the pair.
 func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths, error) {
 	paths := tlcpcert.Beside(p.File, filepath.Join(t.cluster.dir, TLCPCAFile))
 	if p.Name == "" || p.File == "" || strings.HasPrefix(p.Name, tlcpnodes.Prefix) {
@@ -50,7 +53,46 @@ func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths,
 	if err != nil {
 		return paths, err
 	}
-	return paths, writePair(t.cluster.dir, ca, p.File, tlcpcert.Subject{Name: p.Name, Hosts: p.Hosts, Client: len(p.Hosts) == 0}, p.Guard, now)
+	subject := tlcpcert.Subject{Name: p.Name, Hosts: p.Hosts, Client: len(p.Hosts) == 0}
+	if p.Request == nil {
+		return paths, writePair(t.cluster.dir, ca, p.File, subject, p.Guard, now)
+	}
+	if err := t.checkOwner(p.Name, *p.Request); err != nil {
+		return paths, err
+	}
+	return paths, certifyPair(t.cluster.dir, ca, p.File, subject, *p.Request, now)
+}
+
+// checkOwner refuses a key of a pair with another name. Anybody can copy a public key into a request, and a revocation would then hit
+// its real owner.
+func (t TLCP) checkOwner(name string, r tlcpcert.Request) error {
+	pairs, err := t.registered()
+	for _, p := range pairs {
+		for _, c := range p.Leaves() {
+			if owner := tlcpnodes.NameOf(c); owner != name && (r.Sign.Equal(c.SM2Key()) || r.Encrypt.Equal(c.SM2Key())) {
+				return fmt.Errorf("a key of the request belongs to the pair of %q", owner)
+			}
+		}
+	}
+	return err
+}
+
+// RequestPair writes the request for the pair in x.pem to x-request.pem, and returns that path. It creates the keys beside the pair
+// unless they exist. It needs no key directory.
+func RequestPair(file, name string, guard keyfile.Guard) (path string, r tlcpcert.Request, err error) {
+	if name == "" || file == "" {
+		return "", r, errors.New("a request needs a file and a name")
+	}
+	sign, encrypt, err := pairKeys(file, guard)
+	if err != nil {
+		return "", r, err
+	}
+	text, err := tlcpcert.MakeRequest(name, sign, encrypt.Public())
+	if err != nil {
+		return "", r, err
+	}
+	path = strings.TrimSuffix(file, ".pem") + "-request.pem"
+	return path, tlcpcert.Request{Sign: sign.Public(), Encrypt: encrypt.Public()}, keydir.Write(path, text)
 }
 
 // renew issues the pairs of all current nodes of s.
@@ -143,19 +185,27 @@ func (t TLCP) privateCA(guard keyfile.Guard, now time.Time) (*tlcpcert.Authority
 }
 
 func writePair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subject, guard keyfile.Guard, now time.Time) error {
+	sign, encrypt, err := pairKeys(file, guard)
+	if err != nil {
+		return err
+	}
+	return certifyPair(dir, ca, file, s, tlcpcert.Request{Sign: sign.Public(), Encrypt: encrypt.Public()}, now)
+}
+
+// pairKeys opens the keys beside the file of a pair, and creates the missing ones.
+func pairKeys(file string, guard keyfile.Guard) (sign, encrypt *sm2sig.PrivateKey, err error) {
 	paths := tlcpcert.Beside(file, "")
-	sign, err := loadOrCreateKey(paths.SignKey, keyholder.RoleTLCPSign, guard)
-	if err != nil {
+	if sign, err = loadOrCreateKey(paths.SignKey, keyholder.RoleTLCPSign, guard); err == nil {
+		encrypt, err = loadOrCreateKey(paths.EncryptKey, keyholder.RoleTLCPEncrypt, guard)
+	}
+	return sign, encrypt, err
+}
+
+func certifyPair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subject, keys tlcpcert.Request, now time.Time) error {
+	if err := checkNotRevoked(dir, file, keys.Sign, keys.Encrypt); err != nil {
 		return err
 	}
-	encrypt, err := loadOrCreateKey(paths.EncryptKey, keyholder.RoleTLCPEncrypt, guard)
-	if err != nil {
-		return err
-	}
-	if err := checkNotRevoked(dir, file, sign.Public(), encrypt.Public()); err != nil {
-		return err
-	}
-	text, err := ca.Issue(s, sign.Public(), encrypt.Public(), now)
+	text, err := ca.Issue(s, keys.Sign, keys.Encrypt, now)
 	if err != nil {
 		return err
 	}
