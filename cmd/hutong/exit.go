@@ -92,11 +92,14 @@ func message(err error) string {
 	var network *net.OpError
 	var problem *client.ProblemError
 	var refusal *trust.Refusal
+	var alert tlcp.Alert
 	switch {
 	case errors.Is(err, context.Canceled):
 		return "interrupted"
 	case errors.As(err, new(x509.UnknownAuthorityError)) && errors.As(err, new(*url.Error)):
 		return text + "; name the node's certificate or its CA in --cacert or HUTONG_CACERT"
+	case errors.As(err, &alert) && alert.Internal():
+		return text + "; the server cannot use its keys: try another node, and check its key holder"
 	case errors.Is(err, tlcp.ErrHandshake):
 		return text + "; check --cacert, --tlcp-cert and the node's api.allow"
 	case strings.Contains(text, "tls: protocol version not supported"), strings.Contains(text, `malformed HTTP response "\x15\x01\x01`):

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -44,6 +45,8 @@ func TestExitCodes(t *testing.T) {
 		{fmt.Errorf("x: %w", signing.ErrComplete), 1, "equivocation"},
 		{&net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}, 3, "is a node running there?"},
 		{fmt.Errorf("opening: %w", &lifecycle.StopError{Code: lifecycle.ExitDiskFull, Err: errors.New("full"), Remedy: "make room"}), 75, "full; make room"},
+		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(42)), 3, "bad_certificate; check --cacert"},
+		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(80)), 3, "check its key holder"},
 		{context.Canceled, 3, "interrupted"},
 		{fs.ErrNotExist, 3, "not exist"},
 		{errors.New("unknown flag: --x"), 3, "--help lists them"},
