@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -61,7 +62,7 @@ The list keys and CA keys stay behind. No passphrase is written: the nodes need 
 				fmt.Fprintf(w, "wrote %s\n", path)
 			}
 			if guard.Holder == nil {
-				fmt.Fprintf(w, "Each node needs the output of `hutong province node-passphrase` in %s.\n", o.PassphraseFile)
+				fmt.Fprintf(w, "Each node needs the output of `hutong province node-passphrase` in %s.\n", cmp.Or(o.PassphraseFile, packing.DefaultPassphraseFile))
 			}
 		})
 	})

@@ -22,6 +22,8 @@ var resetMark = advice{administrator, "After a restore, follow `hutong keys rese
 
 var startHolder = advice{administrator, "Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running."}
 
+var restorePassphrase = advice{operator, "As root, run `systemctl start hutong-passphrase`. If the file is still missing, pipe the output of `hutong province node-passphrase` into `hutong-passphrase seal node` and try again."}
+
 // configuration checks the configuration and the files that it names. It returns nil if the configuration is invalid.
 func (r *Report) configuration(o Options) *config.Config {
 	r.Examined = append(r.Examined, o.Config)
@@ -39,6 +41,10 @@ func (r *Report) configuration(o Options) *config.Config {
 		r.add(Problem, "key-holder", err.Error(), startHolder)
 	} else if err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
+			if file := cfg.Keys.PassphraseFile; file != "" && !keydir.Exists(file) && strings.Contains(line, file+":") {
+				r.add(Problem, "passphrase", line, restorePassphrase)
+				continue
+			}
 			r.add(Problem, "files", line, advice{operator, "Check the passphrase, or copy the file again from the province's key directory. Keys need the node's user as owner and mode 0600. Do not restart a running node before that."})
 		}
 	} else if !decrypted {
