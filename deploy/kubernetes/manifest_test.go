@@ -88,6 +88,13 @@ func TestKubernetes(t *testing.T) {
 	must(t, json.Unmarshal(text, &raw))
 	passphrase := secret{Data: map[string][]byte{"passphrase": []byte(hutong(t, "province node-passphrase --dir shanghai"))}}
 	passphrase.Metadata.Name = "hutong-passphrase"
+	for _, s := range secrets.Items {
+		for name, content := range s.Data {
+			if strings.Contains(string(content), string(passphrase.Data["passphrase"])) || strings.Contains(string(content), os.Getenv("HUTONG_PASSPHRASE")) {
+				t.Errorf("%s in the Secret %s has a passphrase", name, s.Metadata.Name)
+			}
+		}
+	}
 	secrets.Items = append(secrets.Items, passphrase)
 	documents := strings.Split(manifest, "\n---\n")
 	var set statefulSet

@@ -91,6 +91,9 @@ func testPods(t *testing.T, set statefulSet, secrets []secret, dockerfile string
 		passes(container.StartupProbe, pod) // the first pod is alone and not ready, and must not be killed for that
 		passes(container.LivenessProbe, pod)
 	}
+	if out := run(t, "docker", "exec", id+pods[0], "/hutong", "node", "--config", "/etc/hutong/hutong-0/node.yaml", "--check", "-o", "json"); strings.Contains(out, "warnings") {
+		t.Errorf("the check of a pod's files = %s, want no passphrase beside the keys", out)
+	}
 	publish("national publish --dir national", pods[0])
 	passes(container.ReadinessProbe, pods...)
 

@@ -34,12 +34,31 @@ type object struct {
 		Selector    map[string]any
 		Ports       []servicePort
 		Template    struct {
-			Spec struct{ Volumes []podVolume }
+			Spec struct {
+				Volumes    []podVolume
+				Containers []container
+			}
 		}
 	}
 }
 
 type servicePort struct{ Port int }
+
+type container struct {
+	Mounts []struct {
+		Path string `yaml:"mountPath"`
+	} `yaml:"volumeMounts"`
+}
+
+// mounts reports whether one of the container's volumes contains the file.
+func (c container) mounts(file string) bool {
+	for _, m := range c.Mounts {
+		if strings.HasPrefix(file+"/", strings.TrimSuffix(m.Path, "/")+"/") {
+			return true
+		}
+	}
+	return false
+}
 
 type podVolume struct {
 	Secret struct {
@@ -85,7 +104,7 @@ func (m *Manifest) pod(node string) string {
 }
 
 // Secrets packs the nodes with the given configuration files, and returns a JSON list with a Secret for each pod. It returns a refusal
-// unless the manifest has a pod, a volume and a Service for each node.
+// unless the manifest has a pod, a volume and a Service for each node, and a volume for the passphrase or the key holder's socket.
 func (m *Manifest) Secrets(files []string, o Options) ([]byte, error) {
 	o.Container, o.ClusterHosts = true, nil
 	var names []string
@@ -116,6 +135,11 @@ func (m *Manifest) check(n *Node) error {
 	pod := m.pod(n.Name)
 	if !slices.ContainsFunc(m.set.Spec.Template.Spec.Volumes, func(v podVolume) bool { return v.Secret.Name == pod }) {
 		return trust.Refuse(trust.Malformed, "the StatefulSet has no volume for the Secret %s", pod)
+	}
+	for _, file := range []string{n.Config.Keys.Holder, n.Config.Keys.PassphraseFile} {
+		if file != "" && !slices.ContainsFunc(m.set.Spec.Template.Spec.Containers, func(c container) bool { return c.mounts(file) }) {
+			return trust.Refuse(trust.Malformed, "the pods mount no volume for %s, which the nodes need to open their keys", file)
+		}
 	}
 	port, _ := strconv.Atoi(portOf(n.Config.Federation.Listen))
 	for _, s := range m.services {

@@ -36,6 +36,7 @@ func TestPack(t *testing.T) {
 		{"replicas: 3", "replicas: 5", "has 5 replicas"},
 		{"node-1 node-2", "node-1 node-1", "the province has the nodes"},
 		{"secretName: hutong-0", "secretName: other", "no volume"},
+		{"mountPath: /run/hutong,", "mountPath: /run/hut,", "no volume for /run/hutong/passphrase"},
 		{"kind: StatefulSet", "kind: Deployment", "0 StatefulSets"},
 	} {
 		m, err := ReadManifest([]byte(strings.Replace(manifest, c.from, c.to, 1)))
@@ -75,6 +76,19 @@ func TestPack(t *testing.T) {
 	cfg.Keys.Passphrase = []byte(passphrase)
 	if opened, err := node.Check(cfg); !opened || err != nil {
 		t.Errorf("Check() without the key directory = %v, %v, want opened keys", opened, err)
+	}
+}
+
+// The manifest has no key holder, so its pods could never start.
+func TestManifestWithoutKeyHolder(t *testing.T) {
+	n := &Node{Name: "node-1"}
+	n.Config.Keys.Holder, n.Config.Federation.Listen = DefaultHolder, "0.0.0.0:7201"
+	if err := trusttest.Must(ReadManifest([]byte(manifest))).check(n); err == nil || !strings.Contains(err.Error(), DefaultHolder) {
+		t.Errorf("check() = %v, want a refusal that names the socket", err)
+	}
+	mounted := strings.Replace(manifest, "mountPath: /run/hutong,", "mountPath: /run/hutong-keys/,", 1)
+	if err := trusttest.Must(ReadManifest([]byte(mounted))).check(n); err != nil {
+		t.Errorf("check() with a volume for the socket = %v", err)
 	}
 }
 
