@@ -7,7 +7,7 @@
 #
 #   HUTONG_IMAGE   the image, built from deploy/Dockerfile
 #   HUTONG_FOLDER  directory with a subdirectory for each node: node.yaml and the keys that it holds
-#   HUTONG_SECRETS another directory, with the nodes' passphrase of each province
+#   HUTONG_SECRETS a directory in memory, with the nodes' passphrase of each province
 #   HUTONG_NET     first two bytes of the networks' addresses; the configurations name the same
 #   HUTONG_USER    numeric user and group that own the files in HUTONG_FOLDER
 

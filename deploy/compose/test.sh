@@ -144,7 +144,10 @@ bounded "$here/up.sh" "$dir" >"$work/up.log" 2>&1 || { cat "$work/up.log"; die "
 grep '^issued in' "$work/up.log"
 say "up after ${SECONDS}s"
 
-HUTONG_PASSPHRASE=$(cat "$dir/secrets/passphrase")
+secrets=$(sed -n 's/^HUTONG_SECRETS=//p' "$dir/compose.env")
+[ "$(stat -f -c %T "$secrets")" = tmpfs ] || die "the passphrases are on a disk, in $secrets"
+if grep -rlF -f <(cat "$secrets"/*) "$dir"; then die "a passphrase lies in clear beside the keys"; fi
+HUTONG_PASSPHRASE=$(cat "$secrets/offline")
 HUTONG_TOKEN=$(cat "$dir/token")
 export HUTONG_PASSPHRASE HUTONG_TOKEN
 issue() { hutong issuer issue --dir "$dir/police" --type 11100000000013338W011; }

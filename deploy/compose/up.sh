@@ -6,8 +6,8 @@
 #   deploy/compose/up.sh down [DIR]   removes containers, volumes, networks and image of that federation, and DIR
 #
 # Needs a Docker engine on this machine with Compose (docker compose or docker-compose), and Go, or a static Linux binary
-# named by HUTONG_BINARY. Everything that it creates is in DIR or has a unique project name. It
-# listens on loopback ports alone.
+# named by HUTONG_BINARY. Everything that it creates is in DIR or has a unique name. It listens on loopback ports alone.
+# The passphrases stay in memory (/dev/shm), so the federation does not outlast a reboot.
 set -euo pipefail
 umask 077
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -42,7 +42,7 @@ down() {
   if docker image inspect "$HUTONG_IMAGE" >/dev/null 2>&1; then
     docker image rm "$HUTONG_IMAGE" >/dev/null
   fi
-  rm -rf "$dir"
+  rm -rf "$dir" "$HUTONG_SECRETS"
 }
 
 load() {
@@ -66,7 +66,7 @@ choose_names() {
   {
     printf 'HUTONG_PROJECT=%q\nHUTONG_IMAGE=%q\n' "$project" "$project:local"
     printf 'HUTONG_FOLDER=%q\nHUTONG_NET=%q\nHUTONG_USER=%q\n' "$dir/nodes" "$net" "$user"
-    printf 'HUTONG_SECRETS=%q\n' "$dir/secrets/nodes"
+    printf 'HUTONG_SECRETS=%q\n' "$(mktemp -d /dev/shm/hutong-secrets-XXXXXX)"
   } >"$dir/compose.env"
   load
 }
@@ -103,8 +103,7 @@ image() {
 found() {
   HUTONG_PASSPHRASE=$(od -An -N16 -tx4 /dev/urandom | tr -d ' ')
   export HUTONG_PASSPHRASE
-  mkdir -p "$HUTONG_SECRETS" # for a trial only: in production no passphrase shares a disk with the keys
-  printf '%s\n' "$HUTONG_PASSPHRASE" >"$dir/secrets/passphrase"
+  printf '%s\n' "$HUTONG_PASSPHRASE" >"$HUTONG_SECRETS/offline"
   hutong national init --dir "$dir/national" --operator 国家政务服务平台
   local name code net tens
   for province in "${provinces[@]}"; do
@@ -132,7 +131,7 @@ found() {
     for i in 1 2 3; do mv "$dir/nodes/node-$i" "$dir/nodes/$name-$i"; done
   done
   if [ "$(id -u)" -eq 0 ]; then
-    chown -R "$HUTONG_USER" "$dir/nodes" "$HUTONG_SECRETS"
+    chown -R "$HUTONG_USER" "$dir/nodes" "$HUTONG_SECRETS"/{shanghai,zhejiang,guangdong}
   fi
 }
 
@@ -216,4 +215,5 @@ say
 cat "$dir/addresses"
 say
 say "  $dir/image/hutong verify $dir/licence.txt --node $(address guangdong-1)"
+say "  $dir/image/hutong issuer issue --dir $dir/police --type $licence --passphrase-file $HUTONG_SECRETS/offline"
 say "  $here/up.sh down $dir"
