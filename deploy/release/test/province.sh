@@ -34,6 +34,7 @@ found_federation() {
   local authority=113300000024200847 type=11100000000013338W011 file
   zhejiang="--node http://$(address others):8101"
   sed s,/usr/bin/,/usr/local/bin/, "$here/../hutong.service" | put others /etc/systemd/system/hutong.service
+  put others /etc/systemd/system/hutong-passphrase.service <"$here/../hutong-passphrase.service"
   on others "install release/hutong-*-linux-amd64 /usr/local/bin/hutong
     hutong national init --dir national --operator test
     hutong province init --dir keys --code 330000 --nodes 1 --host $(address others)
