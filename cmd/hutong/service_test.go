@@ -68,7 +68,7 @@ func TestServicePage(t *testing.T) {
 	if len(blocks) != 2 {
 		t.Fatalf("%d blocks of commands in the section on systemd, want one for each machine", len(blocks))
 	}
-	here := strings.NewReplacer("/etc/credstore", "$WORK/etc/credstore", "/run/hutong", "$WORK/run",
+	here := strings.NewReplacer("/run/hutong", "$WORK/run",
 		"/etc/hutong", "$WORK/etc/hutong", "/var/lib/hutong", "$WORK/var/hutong", `'s|`, `"s|`, `|'`, `|"`)
 	var script strings.Builder
 	fmt.Fprintf(&script, "%s-- pack.sh --\n%s-- install.sh --\n%s", servicePage, here.Replace(blocks[0][2]), here.Replace(blocks[1][2]))
@@ -84,7 +84,7 @@ func TestServicePage(t *testing.T) {
 			return err
 		}
 		for name, does := range map[string]string{
-			"systemd-creds": `umask 077; cat >"$WORK/run/passphrase"`, "useradd": "", "chown": "", "systemctl": "", "runuser": `shift 3; exec "$@"`,
+			"hutong-passphrase": `umask 077; cat >"$WORK/run/passphrase"`, "useradd": "", "chown": "", "systemctl": "", "runuser": `shift 3; exec "$@"`,
 		} {
 			if err := os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+does+"\n"), 0o700); err != nil {
 				return err

@@ -29,8 +29,7 @@ export HUTONG_CACERT=$PWD/keys/api.crt HUTONG_NODE=https://${apis[0]}
 # 4. 启动节点 Start the nodes
 hutong province pack --dir keys --out packed --allow "$desk/32"
 for i in 1 2 3; do
-  hutong province node-passphrase --dir keys | # systemd < 250: secrets.md
-    on $i 'install -d -m 700 /etc/credstore.encrypted && systemd-creds encrypt - /etc/credstore.encrypted/hutong'
+  hutong province node-passphrase --dir keys | on $i 'hutong-passphrase seal node'
   (cd packed/node-$i && tar -c --owner hutong --group hutong -- *) | on $i 'tar -xC /etc/hutong && systemctl enable --now hutong'
 done
 rm -r packed

@@ -11,12 +11,12 @@ import (
 )
 
 func (b build) packages() error {
-	// The scripts need useradd, and the unit needs kill.
-	if err := b.pack(deb.Default, "/lib/systemd/system", "systemd", "passwd", "procps"); err != nil {
+	// The scripts need useradd, the unit needs kill, and hutong-passphrase needs openssl.
+	if err := b.pack(deb.Default, "/lib/systemd/system", "systemd", "passwd", "procps", "openssl"); err != nil {
 		return err
 	}
 	// The RPM distributions disagree on the name of useradd's package.
-	return b.pack(rpm.DefaultRPM, "/usr/lib/systemd/system", "systemd", "/usr/sbin/useradd", "util-linux")
+	return b.pack(rpm.DefaultRPM, "/usr/lib/systemd/system", "systemd", "/usr/sbin/useradd", "util-linux", "openssl")
 }
 
 func (b build) pack(format nfpm.Packager, units string, depends ...string) error {
@@ -34,6 +34,7 @@ func (b build) pack(format nfpm.Packager, units string, depends ...string) error
 	}
 	info.Contents = files.Contents{
 		{Source: b.binary, Destination: "/usr/bin/hutong"},
+		{Source: "deploy/hutong-passphrase", Destination: "/usr/sbin/hutong-passphrase"},
 		{Source: "deploy/hutong.service", Destination: units + "/hutong.service"},
 		{Source: "deploy/hutong-keys.service", Destination: units + "/hutong-keys.service"},
 		{Source: "deploy/hutong-passphrase.service", Destination: units + "/hutong-passphrase.service"},

@@ -2,7 +2,7 @@
 # Builds a release of HEAD and tests it (docs/release.md). Needs root on Debian for amd64, and installs debootstrap.
 # Without a Docker engine it says so and tests only the files.
 #
-# RELEASE_ROOT names a directory in which to keep the result of debootstrap between runs.
+# RELEASE_ROOT names a directory in which to keep the results of debootstrap between runs.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 work=$(mktemp -d)
@@ -10,6 +10,7 @@ export HUTONG_LANG=en
 . "$here/test/machines.sh"
 . "$here/test/files.sh"
 . "$here/test/packages.sh"
+. "$here/test/passphrases.sh"
 . "$here/test/province.sh"
 
 # The output of commands goes to a log, whose end is shown after a failure.
@@ -65,6 +66,7 @@ test_image
 test_first_hour
 on node3 systemctl stop hutong # the alert needs a minute, which the next tests use
 test_packages
+test_passphrases
 test_processors
 test_alert
 say passed

@@ -1,19 +1,27 @@
 # Machines are containers that boot systemd in a Debian root, on a network without a way out.
 project=hutong-release-$(od -An -N4 -tx4 /dev/urandom | tr -d ' ')
 machines=()
+masked=(getty.target timers.target systemd-binfmt proc-sys-fs-binfmt_misc.automount systemd-sysctl) # they would touch the host
 
 make_root() {
   local root=${RELEASE_ROOT:-$work/root}
   if [ ! -e "$root/root/.ssh/config" ]; then
     unshare --mount debootstrap --variant=minbase --include=systemd,procps,openssh-server,openssl,curl,prometheus,rpm bookworm "$root"
     rm -rf "$root"/var/cache/apt "$root"/var/lib/apt/lists "$root"/usr/share/{locale,man} "$root"/usr/bin/promtool
+    chroot "$root" systemctl mask "${masked[@]}"
     chroot "$root" sh -ec 'systemctl disable prometheus
-      systemctl mask getty.target timers.target systemd-binfmt proc-sys-fs-binfmt_misc.automount systemd-sysctl
       mkdir -p /root/.ssh; cd /root/.ssh
       ssh-keygen -q -t ed25519 -N "" -f id_ed25519; cp id_ed25519.pub authorized_keys
       printf "StrictHostKeyChecking accept-new\nKexAlgorithms curve25519-sha256\n" >config'
   fi
   tar -cC "$root" . | docker import - "$project"
+  root=${root%/}-old # systemd 247 and OpenSSL 1.1.1
+  if [ ! -e "$root/root/done" ]; then
+    unshare --mount debootstrap --variant=minbase --include=systemd,procps,openssl bullseye "$root"
+    chroot "$root" systemctl mask "${masked[@]}"
+    touch "$root/root/done"
+  fi
+  tar -cC "$root" --exclude ./var/cache/apt . | docker import - "$project:old"
   docker network create --internal "$project"
 }
 
@@ -24,10 +32,10 @@ boot() {
     machines+=("$name")
     docker run -d --name "$project-$name" --hostname "$name" --network "$project" --cgroupns private --cap-add SYS_ADMIN --cap-add SYS_PTRACE \
       --security-opt seccomp=unconfined --security-opt apparmor=unconfined --tmpfs /run --tmpfs /tmp -e container=docker \
-      -v "$work/release:/root/release:ro" -v "$work/next:/root/next:ro" "$project" \
+      -v "$work/release:/root/release:ro" -v "$work/next:/root/next:ro" "${image:-$project}" \
       sh -c 'umount -R /sys/fs/cgroup && mount -t cgroup2 none /sys/fs/cgroup && exec /lib/systemd/systemd'
   done
-  for name; do eventually on "$name" systemctl is-active ssh; done
+  for name; do eventually on "$name" systemctl is-active multi-user.target; done
 }
 
 on() { timeout 900 docker exec -w /root -e HUTONG_LANG -e HUTONG_PASSPHRASE=rehearsal-only "$project-$1" bash -eo pipefail -c "${*:2}"; }
@@ -38,12 +46,12 @@ put() { docker exec -i -w /root "$project-$1" sh -c "cat >incoming && mv incomin
 
 journals() {
   local name
-  for name in "${machines[@]}"; do on "$name" journalctl -q -n 8 -u hutong -u prometheus; done
+  for name in "${machines[@]}"; do on "$name" journalctl -q -n 8 -u hutong -u hutong-keys -u prometheus; done
 }
 
 remove_machines() {
   docker rm -f "${machines[@]/#/$project-}"
   wait # for make_root
   docker network rm "$project"
-  docker image rm "$project" "hutong:$next"
+  docker image rm "$project" "$project:old" "hutong:$next"
 }

@@ -1,0 +1,62 @@
+# Starts a node without an operator, first with a passphrase and then with a key holder. The machine "old" has no systemd-creds, like
+# Kylin V10, openEuler 22.03 and UOS 20.
+
+test_passphrases() {
+  boot new
+  image=$project:old boot old
+  on old '! command -v systemd-creds'
+  unattended old
+  # A missing or different key of the machine fails before the holder can try a wrong PIN.
+  on old 'openssl rand -hex 32 >/var/lib/hutong-passphrase/key'
+  expect 1 "cannot decrypt" on old hutong-passphrase open holder
+  unattended new
+}
+
+unattended() {
+  local secret
+  on "$1" 'dpkg -i release/*_amd64.deb
+    hutong national init --dir national --operator test
+    hutong province init --dir keys --code 330000 --nodes 1
+    hutong national admit --dir national keys/request.json
+    for i in 1 2; do hutong national sign --dir national --key national/keys/national-$i.pem --yes; done
+    hutong province nodes --dir keys --national national/national.json --ca national/certificates/330000-ca.pem
+    hutong province pack --dir keys --out packed
+    install -m 600 -o hutong -g hutong packed/node-1/* /etc/hutong/
+    hutong province node-passphrase --dir keys | hutong-passphrase seal node
+    systemctl enable hutong'
+  expect 1 "nothing was changed" on "$1" 'hutong-passphrase seal node </dev/null'
+  secret=$(on "$1" hutong province node-passphrase --dir keys)
+  starts_alone "$1"
+  expect 0 /run/hutong/passphrase on "$1" "grep -rlF -D skip $secret /run"
+  nowhere "$1" "$secret" /etc /root /tmp /var
+
+  on "$1" 'hutong keys init --dir holder <<<offline-only
+    hutong keys serve --dir holder --socket holder.sock --roles all <<<offline-only &
+    export HUTONG_KEY_HOLDER=holder.sock
+    timeout 60 sh -c "until hutong keys report; do sleep 0.2; done"
+    hutong keys import keys --yes
+    hutong province pack --dir keys --out held
+    kill $!; wait
+    hutong keys init --dir node-holder --from holder
+    printf "%s\n" offline-only "a \\ \$holder %s" | hutong keys passphrase --dir node-holder
+    install -m 600 -o hutong -g hutong held/node-1/* /etc/hutong/
+    cp node-holder/holder.json .'
+  secret='a \ $holder %s'
+  # The page's commands for a node.
+  sed -n '/^install -d/,/^```/p' "$here/../../docs/secrets.md" | sed '$d' | put "$1" holder.sh
+  on "$1" "unset HUTONG_PASSPHRASE; bash -e holder.sh <<<'$secret'"
+  starts_alone "$1"
+  on "$1" 'systemctl kill -s KILL hutong-keys'
+  eventually on "$1" 'systemctl show hutong-keys | grep -cxE "NRestarts=1|SubState=running" | grep -x 2'
+  expect 0 "Its " on "$1" 'runuser -u hutong -- hutong keys report --socket /run/hutong-keys/socket'
+  nowhere "$1" "$secret" /etc /root /tmp /var /run
+  say "$(on "$1" systemctl --version | sed -n 1p): node and key holder start after a boot, and the disk has no passphrase"
+}
+
+starts_alone() {
+  docker restart -t 0 "$project-$1"
+  eventually on "$1" hutong status --node http://127.0.0.1:8101
+}
+
+# nowhere MACHINE SECRET DIR... requires that no file contains the secret.
+nowhere() { expect 1 "" on "$1" "grep -rlF -D skip --exclude-dir=release --exclude-dir=next '$2' ${*:3}"; }
