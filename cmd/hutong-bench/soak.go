@@ -24,6 +24,7 @@ temporary directory (TMPDIR). See docs/soak.md.`,
 	c.Flags().IntVar(&o.Days, "days", 365, "number of days, 40 to 700")
 	c.Flags().DurationVar(&o.Day, "day", time.Second, "least real time for a day")
 	c.Flags().IntVar(&o.Rate, "rate", 100, "verifications per real second")
+	c.Flags().IntVar(&o.Events, "events", 100, "revocations in each province on a working day")
 	keep := c.Flags().Bool("keep", false, "also keep the files of a successful run")
 	return measuring(c, func(ctx context.Context) (_ report, err error) {
 		if o.Binary, err = os.Executable(); err != nil {

@@ -17,9 +17,6 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// unseenEvents is the number of further revocations in a province each day. Their credentials expire soon and are never shown.
-const unseenEvents = 100
-
 var formats = []string{authority.FormatCode, authority.FormatSDJWT}
 
 // A held is a credential and the truth about it.
@@ -154,7 +151,7 @@ func (w *world) work(ctx context.Context, m *member) error {
 			*kind.batch = append(*kind.batch, event(c))
 		}
 	}
-	for range unseenEvents {
+	for range w.Events {
 		handle := authority.NewHandle()
 		passing = append(passing, event(&held{subject: statuslog.HandleSubject(handle[:]), next: statuslog.StatusRevoked, expires: w.now().Add(short * day)}))
 	}

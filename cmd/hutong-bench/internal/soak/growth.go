@@ -14,22 +14,29 @@ import (
 
 const sampleEvery = 4 // days
 
-// gauges lists the resources of a node, with how much each may grow from the second quarter of a run to the last.
-var gauges = []struct {
+// A gauge is a resource of a node. Resources that grow by design have gauges of their own, so that they hide no leak in the others.
+type gauge struct {
 	name    string
-	source  string // a metric, a subdirectory of the data directory, "heap", "other" or "log"
+	source  string // a metric, a line of serveUsage, a subdirectory of the data directory, "other" or "log"
 	unit    float64
-	allowed int
-}{
-	{"goroutines", "go_goroutines", 1, 25},
-	{"open files", "process_open_fds", 1, 15},
-	{"live heap, KiB", "heap", 1024, 4 << 10},
-	{"resident memory, KiB", "process_resident_memory_bytes", 1024, 128 << 10}, // four memtables of 16 MiB, and as much garbage
-	{"disk: state, KiB", "state", 1024, 32 << 10},
-	{"disk: Raft, KiB", "raft", 1024, 64 << 10},
-	{"disk: records, KiB", "records", 1024, 32 << 10},
-	{"disk: other, KiB", "other", 1024, 16},
-	{"log, KiB", "log", 1024, 1 << 10},
+	allowed int // growth from the second quarter of a run to the last
+	limit   int // replaces allowed for a resource that starts empty and fills up
+}
+
+var gauges = []gauge{
+	{"goroutines", "go_goroutines", 1, 25, 0},
+	{"open files: Pebble's", openTables, 1, 0, 64},           // the records merge at 16 files, and the state at 4 for each of three key ranges
+	{"open files: other", openOthers, 1, 15, 0},              // calls inside the cluster leave connections open for a minute
+	{"heap: Pebble's, KiB", heapPebble, 1024, 0, 80 << 10},   // two databases, each with two memtables of 16 MiB and a cache of 8 MiB
+	{"heap: key tables, KiB", heapTables, 1024, 11 * 256, 0}, // five new authorities with two keys each, and a margin for sampling
+	{"heap: Raft's, KiB", heapRaft, 1024, 0, 4 << 10},        // three connections to and from each of two members, with 256 KiB each
+	{"heap: other, KiB", heapOthers, 1024, 1 << 10, 0},
+	{"resident memory, KiB", "process_resident_memory_bytes", 1024, 128 << 10, 0}, // four memtables of 16 MiB, and as much garbage
+	{"disk: state, KiB", "state", 1024, 32 << 10, 0},
+	{"disk: Raft, KiB", "raft", 1024, 64 << 10, 0},
+	{"disk: records, KiB", "records", 1024, 32 << 10, 0},
+	{"disk: other, KiB", "other", 1024, 16, 0},
+	{"log, KiB", "log", 1024, 1 << 10, 0},
 }
 
 // sample measures the nodes that never restart, and records their mean.
@@ -46,7 +53,7 @@ func (w *world) sample(ctx context.Context) error {
 	}
 	var values []int
 	for _, g := range gauges {
-		if sum[g.source] == 0 {
+		if sum[g.source] == 0 && g.source != openTables {
 			return fmt.Errorf("measuring %s: no value", g.name)
 		}
 		values = append(values, int(sum[g.source]/g.unit)/len(nodes))
@@ -63,7 +70,7 @@ func (s *server) measureProcess(ctx context.Context, sum map[string]float64, qua
 		return err
 	}
 	defer profiler.Close()
-	heap, err := profiler.Raw(ctx, "/heap")
+	usage, err := profiler.Raw(ctx, "/usage")
 	if err != nil {
 		return err
 	}
@@ -77,7 +84,7 @@ func (s *server) measureProcess(ctx context.Context, sum map[string]float64, qua
 		}
 	}
 	metrics, err := s.Client.Raw(ctx, "/metrics")
-	for line := range strings.SplitSeq(string(heap)+string(metrics), "\n") {
+	for line := range strings.SplitSeq(string(usage)+string(metrics), "\n") {
 		name, text, _ := strings.Cut(line, " ")
 		if value, err := strconv.ParseFloat(text, 64); err == nil {
 			sum[name] += value

@@ -4,14 +4,12 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"net/http"
 	"net/http/pprof"
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"syscall"
 	"time"
 
@@ -62,40 +60,16 @@ func Serve(ctx context.Context, file, profiles string, old bool) error {
 		return err
 	}
 	defer listener.Close()
-	runtime.MemProfileRate = 32 << 10
+	runtime.MemProfileRate = 16 << 10
 	mux := http.NewServeMux()
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
-	mux.HandleFunc("/heap", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "heap", liveHeap()) })
+	mux.HandleFunc("/usage", serveUsage)
 	go http.Serve(listener, mux)
 	n, err := node.OpenAt(cfg, slog.New(loglimit.New(slog.NewJSONHandler(os.Stderr, nil))), c.now)
 	if err != nil {
 		return err
 	}
 	return n.Run(ctx)
-}
-
-// liveHeap estimates the reachable bytes from the heap profile. It omits Pebble's memtables and block cache, which are bounded but
-// would hide a leak while they fill.
-func liveHeap() (size float64) {
-	runtime.GC()
-	var records []runtime.MemProfileRecord
-	n, complete := 0, false
-	for !complete {
-		records = make([]runtime.MemProfileRecord, n+100)
-		n, complete = runtime.MemProfile(records, false)
-	}
-	for _, r := range records[:n] {
-		pebble := false
-		for frames, more := runtime.CallersFrames(r.Stack()), true; more && !pebble; {
-			var f runtime.Frame
-			f, more = frames.Next()
-			pebble = strings.Contains(f.Function, "pebble/v2/internal/manual.") || strings.Contains(f.Function, "pebble/v2/internal/cache.")
-		}
-		if used := float64(r.InUseBytes()); !pebble && used > 0 {
-			size += used / -math.Expm1(-used/float64(r.InUseObjects())/float64(runtime.MemProfileRate)) // the chance of being sampled
-		}
-	}
-	return size
 }
 
 // A server is a node as the soak sees it.

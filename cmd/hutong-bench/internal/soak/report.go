@@ -27,8 +27,9 @@ type Report struct {
 // A Growth is the use of one resource by a node that never restarted.
 type Growth struct {
 	Name     string `json:"name"`
-	Quarters []int  `json:"quarters"` // the median of each quarter of the run
-	Allowed  int    `json:"allowed"`  // from the second quarter to the fourth
+	Quarters []int  `json:"quarters"`         // the median of each quarter of the run
+	Allowed  int    `json:"allowed,omitzero"` // from the second quarter to the fourth
+	Limit    int    `json:"limit,omitzero"`   // for each quarter; it replaces Allowed
 }
 
 func newReport(o Options) *Report {
@@ -51,7 +52,7 @@ func (r *Report) margin(what string, left time.Duration) {
 func (r *Report) finish(took time.Duration) {
 	r.Seconds = int(took.Seconds())
 	for i, g := range gauges {
-		growth := Growth{Name: g.name, Allowed: g.allowed}
+		growth := Growth{Name: g.name, Allowed: g.allowed, Limit: g.limit}
 		for _, quarter := range r.samples {
 			slices.SortFunc(quarter, func(a, b []int) int { return a[i] - b[i] })
 			growth.Quarters = append(growth.Quarters, quarter[(len(quarter)-1)/2][i])
@@ -63,7 +64,10 @@ func (r *Report) finish(took time.Duration) {
 // Err returns an error for each resource that grew more than allowed.
 func (r *Report) Err() (err error) {
 	for _, g := range r.Growth {
-		if grown := g.Quarters[3] - g.Quarters[1]; grown > g.Allowed {
+		switch grown, most := g.Quarters[3]-g.Quarters[1], slices.Max(g.Quarters); {
+		case g.Limit > 0 && most > g.Limit:
+			err = errors.Join(err, fmt.Errorf("%s reached %d, want at most %d", g.Name, most, g.Limit))
+		case g.Limit == 0 && grown > g.Allowed:
 			err = errors.Join(err, fmt.Errorf("%s grew by %d, want at most %d", g.Name, grown, g.Allowed))
 		}
 	}
@@ -85,6 +89,10 @@ func (r *Report) Print(w io.Writer) {
 	const row = "%-24s %8v %8v %8v %8v %15v\n"
 	fmt.Fprintf(w, "\n"+row, "per node, in quarter", 1, 2, 3, 4, "allowed 2 to 4")
 	for _, g := range r.Growth {
-		fmt.Fprintf(w, row, "  "+g.Name, g.Quarters[0], g.Quarters[1], g.Quarters[2], g.Quarters[3], fmt.Sprint("+", g.Allowed))
+		bound := fmt.Sprint("+", g.Allowed)
+		if g.Limit > 0 {
+			bound = fmt.Sprint("up to ", g.Limit)
+		}
+		fmt.Fprintf(w, row, "  "+g.Name, g.Quarters[0], g.Quarters[1], g.Quarters[2], g.Quarters[3], bound)
 	}
 }

@@ -21,12 +21,16 @@ type Options struct {
 	Days      int           // 40 to 700
 	Day       time.Duration // least real time for a day
 	Rate      int           // verifications per real second
+	Events    int           // further revocations in a province each day; their credentials expire soon and are never shown
 	Progress  func(string)
 }
 
 func (o Options) check() error {
 	if o.Provinces < 3 || o.Provinces > len(codes) || o.Days < 40 || o.Days > 700 || o.Rate < 1 || o.Rate > 10_000 {
 		return fmt.Errorf("--provinces %d, --days %d and --rate %d, want 3 to 5, 40 to 700 and 1 to 10000", o.Provinces, o.Days, o.Rate)
+	}
+	if o.Events < 0 || o.Events > 4000 {
+		return fmt.Errorf("--events %d, want 0 to 4000", o.Events)
 	}
 	return nil
 }

@@ -2,6 +2,9 @@ package soak
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -58,4 +61,53 @@ func TestGrowth(t *testing.T) {
 			t.Errorf("Err(%s) = %v, want an error: %t", name, r.Err(), c.fails)
 		}
 	}
+}
+
+// Growth by design passes, and a smaller leak beside it fails.
+func TestGrowthByPart(t *testing.T) {
+	for name, c := range map[string]struct {
+		last  map[string]int // the fourth quarter; the others are zero
+		fails bool
+	}{
+		"new authorities": {map[string]int{heapTables: 2560}, false},
+		"full memtables":  {map[string]int{heapPebble: 64 << 10, openTables: 20}, false},
+		"leaked objects":  {map[string]int{heapOthers: 1200}, true},
+		"leaked tables":   {map[string]int{heapTables: 3072}, true},
+		"leaked sockets":  {map[string]int{openOthers: 16}, true},
+		"pinned memtable": {map[string]int{heapPebble: 96 << 10}, true},
+	} {
+		r := new(Report)
+		for i := range r.samples {
+			r.samples[i] = [][]int{make([]int, len(gauges))}
+		}
+		for i, g := range gauges {
+			r.samples[3][0][i] = c.last[g.source]
+		}
+		if r.finish(0); (r.Err() != nil) != c.fails {
+			t.Errorf("Err(%s) = %v, want an error: %t", name, r.Err(), c.fails)
+		}
+	}
+}
+
+func TestUsageSeesALeak(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs /proc")
+	}
+	table, err := os.Create(filepath.Join(t.TempDir(), "000001.sst"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer table.Close()
+	files, heap := openFiles(), liveHeap()
+	leak := make([]byte, 16<<20) // large enough to be sampled
+	if err := os.Remove(table.Name()); err != nil {
+		t.Fatal(err)
+	}
+	if got := openFiles(); files[openTables] != 1 || got[openTables] != 0 || got[openOthers] != files[openOthers]+1 {
+		t.Errorf("openFiles() = %v, and %v after deleting the table; want it to count among the others", files, got)
+	}
+	if got := liveHeap(); got[heapOthers]-heap[heapOthers] < 8<<20 {
+		t.Errorf("liveHeap() = %v, and %v after a leak of 16 MiB", heap, got)
+	}
+	runtime.KeepAlive(leak)
 }
