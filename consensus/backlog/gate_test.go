@@ -173,6 +173,7 @@ func TestGreedyAuthority(t *testing.T) {
 	}{
 		{"large revocations", bulk, batch("a", 1, 9, revoked), 1},
 		{"small revocations", batch("bulk", 0, 1, revoked), batch("a", 1, 9, revoked), 1},
+		{"a revocation among other changes", bulk, Unsigned("a", append(make([]statuslog.Event, 99), statuslog.Event{Status: revoked})), 1},
 		{"another change", bulk, batch("a", 1, 9, valid), 5},
 	} {
 		run(t, func(t *testing.T, f *fixture) {

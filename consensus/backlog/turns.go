@@ -9,7 +9,7 @@ import (
 const (
 	// maxAuthorities bounds the remembered turns.
 	maxAuthorities = 4096
-	// maxStarving is how long revocations may exclude all other large writes. These can contain revocations, or be numbered before one.
+	// maxStarving is how long revocations may exclude all other large writes. These can be numbered before a revocation.
 	maxStarving = 10 * time.Second
 )
 

@@ -17,7 +17,7 @@ type Write struct {
 	number    uint64 // of the signed batch; 0 if the operator numbers it later
 	bytes     int
 	small     bool
-	revokes   bool // at least half of the events end or suspend a validity
+	revokes   bool // an event ends or suspends a validity
 }
 
 // Signed describes a batch that its authority has numbered and signed.
@@ -30,15 +30,11 @@ func Signed(s *statuslog.SignedBatch) Write {
 // Unsigned describes events that the operator will sign.
 func Unsigned(authority string, events []statuslog.Event) Write {
 	w := Write{authority: authority, bytes: signatureBytes, small: len(events) <= smallEvents}
-	revoking := 0
 	for i := range events {
 		e := &events[i]
 		w.bytes += eventBytes + len(e.Reason) + len(e.SourceCode)
-		if e.Status.Final() || e.Status == statuslog.StatusSuspended {
-			revoking++
-		}
+		w.revokes = w.revokes || e.Status.Final() || e.Status == statuslog.StatusSuspended
 	}
-	w.revokes = 2*revoking >= len(events)
 	return w
 }
 
