@@ -1,14 +1,20 @@
 package consensus
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
+	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/forward"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -48,5 +54,71 @@ func TestBacklogLimitsWriters(t *testing.T) {
 				t.Errorf("the head pins %d leaves, want %d", got, want)
 			}
 		}
+	})
+}
+
+// A narrowLink has as many connections for forwarded requests as a calls.Port.
+type narrowLink struct {
+	calls.Link
+	conns *semaphore.Weighted
+}
+
+func (l narrowLink) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
+	if kind == forward.Call {
+		if err := l.conns.Acquire(ctx, 1); err != nil {
+			return nil, err
+		}
+		defer l.conns.Release(1)
+	}
+	return l.Link.Call(ctx, to, kind, request)
+}
+
+// More writers than a follower has connections wait for admission. Other requests to that follower pass before any of them gives up.
+func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var confirmed atomic.Uint64
+		c := startCluster(t, 3, func(cfg *Config) {
+			cfg.PeerProgress = func(_, _ uint64) (uint64, int) { return confirmed.Load(), 500 }
+			cfg.Link = narrowLink{cfg.Link, semaphore.NewWeighted(calls.MaxConnsPerKind)}
+		})
+		c.begin()
+		var events []statuslog.Event
+		for i := range 50 {
+			events = append(events, consensustest.Revoked(fmt.Sprint(i)))
+		}
+		m := c.follower()
+		consensustest.Must(m.AppendEvents(t.Context(), consensustest.Labour, events)) // fills the window
+		var flood sync.WaitGroup
+		var ended atomic.Int32
+		for range 2 * calls.MaxConnsPerKind {
+			flood.Go(func() {
+				if _, err := m.AppendEvents(t.Context(), consensustest.Labour, events); err != nil && !errors.Is(err, ErrBusy) {
+					t.Errorf("a write of the flood = %v, want nil or ErrBusy", err)
+				}
+				ended.Add(1)
+			})
+		}
+		synctest.Wait()
+		passes := func(what string, err error) {
+			t.Helper()
+			if err != nil || ended.Load() > 0 {
+				t.Errorf("%s = %v after %d writes of the flood, want nil after none", what, err, ended.Load())
+			}
+		}
+		passes("a trust list", m.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw))
+		_, err := m.AppendEvents(t.Context(), consensustest.Labour, events[:1])
+		passes("a small revocation", err)
+
+		receipt := make(chan Receipt)
+		go func() {
+			r, _ := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, events...))
+			receipt <- r
+		}()
+		synctest.Wait()
+		confirmed.Store(2)
+		if r := <-receipt; r.Count != 50 || r.Leaf > 3 {
+			t.Errorf("another authority's batch got %+v, want it in the first turn", r)
+		}
+		flood.Wait()
 	})
 }

@@ -74,6 +74,9 @@ func (in *Input) malformed() error {
 	return trust.Refuse(trust.Malformed, "input of kind %d is unknown or incomplete", in.Kind)
 }
 
+// Batch returns the status batch of an input that a Client of this node made, or nil.
+func (in *Input) Batch() *statuslog.SignedBatch { return in.batch }
+
 // Authority returns the authority whose access token the input requires. It is empty if the input's signatures suffice.
 func (in *Input) Authority() (string, error) {
 	if in.isProposal() {

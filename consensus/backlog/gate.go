@@ -1,6 +1,6 @@
 // Package backlog bounds the status events that a province has accepted and the other provinces have not yet confirmed. Nothing overtakes
 // inside the log, so this bound is the delay of a revocation. Excess writes wait before the log, revocations first, and then fail with
-// state.ErrBusy. The package runs on the leader and stores nothing. docs/overload.md gives the rules.
+// state.ErrBusy. The Gate runs on the leader, and a Relay on each follower. Neither stores anything. docs/overload.md gives the rules.
 package backlog
 
 import (
@@ -23,6 +23,8 @@ const (
 	// pollInterval is how often the gate reads the confirmations while it has a backlog.
 	pollInterval = 50 * time.Millisecond
 )
+
+var errBacklog = fmt.Errorf("%w: earlier status changes have not yet reached the other nodes and provinces", state.ErrBusy)
 
 // A Gate admits writes to the own status log. It is safe for concurrent use.
 type Gate struct {
@@ -76,7 +78,7 @@ func (g *Gate) Do(ctx context.Context, w Write, commit func(context.Context) (st
 		defer cancel()
 		return commit(ctx)
 	default:
-		return reply, fmt.Errorf("%w: earlier status changes have not yet reached the other nodes and provinces", state.ErrBusy)
+		return reply, errBacklog
 	}
 }
 

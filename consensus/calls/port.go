@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	// maxConnsPerKind bounds the connections to one member for one kind of call; further calls wait. The bound is per kind so that writes
-	// that wait for Raft do not delay clock checks.
-	maxConnsPerKind = 64
+	// MaxConnsPerKind bounds the connections to one member for one kind of call; further calls wait. The bound is per kind so that writes
+	// that wait for Raft do not delay clock checks. A backlog.Relay must not be able to fill it.
+	MaxConnsPerKind = 128
 	// maxCallerConns bounds the connections from one member.
-	maxCallerConns = 256
+	maxCallerConns = 4 * MaxConnsPerKind
 	// maxCallerBytes bounds the requests of one member that are in progress.
 	maxCallerBytes = 32 << 20
 	// idleTimeout is how long the caller keeps an idle connection. The listener keeps it longer, so that no call races with its close.
@@ -63,7 +63,7 @@ func Open(t *Table, connect func(id string, timeout time.Duration) (net.Conn, er
 	for kind := range t.handlers {
 		p.clients[kind] = &http.Transport{
 			DialContext: p.dial, DisableCompression: true,
-			MaxConnsPerHost: maxConnsPerKind, MaxIdleConnsPerHost: maxConnsPerKind, IdleConnTimeout: idleTimeout,
+			MaxConnsPerHost: MaxConnsPerKind, MaxIdleConnsPerHost: MaxConnsPerKind, IdleConnTimeout: idleTimeout,
 		}
 	}
 	p.server = http.Server{

@@ -145,7 +145,7 @@ func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 			return q, nil
 		})
 		var waiting sync.WaitGroup
-		for range 3 * maxConnsPerKind {
+		for range 3 * MaxConnsPerKind {
 			waiting.Go(func() {
 				if _, err := c.say(t.Context(), "wait"); err != nil {
 					t.Errorf("say(wait) = %v", err)
@@ -158,8 +158,8 @@ func TestCallsOfOneKindHoldUpNoOther(t *testing.T) {
 		}
 		close(release)
 		waiting.Wait()
-		if most.Load() != maxConnsPerKind {
-			t.Errorf("%d calls at a time, want %d", most.Load(), maxConnsPerKind)
+		if most.Load() != MaxConnsPerKind {
+			t.Errorf("%d calls at a time, want %d", most.Load(), MaxConnsPerKind)
 		}
 		time.Sleep(idleTimeout + time.Second)
 		c.port.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/adopt"
+	"github.com/hutong-project/hutong/consensus/backlog"
 	"github.com/hutong-project/hutong/consensus/calls"
 	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/consensus/replica"
@@ -35,6 +36,17 @@ type Request struct {
 	Key       string // optional idempotency key of Events
 	Directory *Directory
 	Access    string // the access token that the client presented to the forwarding node
+}
+
+// statusWrite describes a request that may have to wait for admission on the leader.
+func (q Request) statusWrite() (w backlog.Write, ok bool) {
+	switch {
+	case q.Input != nil && q.Input.Batch() != nil:
+		return backlog.Signed(q.Input.Batch()), true
+	case len(q.Events) > 0:
+		return backlog.Unsigned(q.Authority, q.Events), true
+	}
+	return w, false
 }
 
 // A Directory identifies the data directory with which a node wants to participate.
@@ -72,11 +84,12 @@ type Router struct {
 	cfg     settings.Config
 	core    *replica.Replica
 	execute func(context.Context, Request) (state.Reply, error)
+	relay   *backlog.Relay
 }
 
 // NewRouter returns a Router that calls execute while this node is the leader.
 func NewRouter(cfg settings.Config, core *replica.Replica, execute func(context.Context, Request) (state.Reply, error)) *Router {
-	return &Router{cfg, core, execute}
+	return &Router{cfg, core, execute, backlog.NewRelay()}
 }
 
 // Submit has the leader execute q and waits until this node has applied it too, so that the caller reads its own write. It retries for
@@ -131,6 +144,13 @@ func (r *Router) submitOnce(ctx context.Context, q Request) (state.Reply, error)
 		return r.execute(ctx, q)
 	case id == "" || id == r.cfg.NodeID:
 		return state.Reply{}, state.ErrNoLeader
+	}
+	if w, ok := q.statusWrite(); ok {
+		leave, err := r.relay.Enter(ctx, w)
+		if err != nil {
+			return state.Reply{}, err
+		}
+		defer leave()
 	}
 	return Send(ctx, r.core.Calls(), id, q)
 }

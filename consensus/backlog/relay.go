@@ -1,0 +1,88 @@
+package backlog
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// The slots of a Relay. Their sum leaves 40 of calls.MaxConnsPerKind to heads, trust lists and reads.
+const (
+	sharedSlots = 64 // for any write
+	firstSlots  = 16 // for an authority's only write of its rank
+	urgentSlots = 8  // for small revocations
+)
+
+// A Relay bounds the writes that a follower has forwarded. Each keeps a connection while it waits at the Gate. Without the bound they
+// would take all connections, and every other request would queue behind them. It is safe for concurrent use.
+type Relay struct {
+	shared, first, urgent chan struct{}
+
+	mu     sync.Mutex
+	writes map[source]int // waiting or forwarded
+}
+
+type source struct {
+	authority string
+	rank      int
+}
+
+// NewRelay returns a Relay.
+func NewRelay() *Relay {
+	return &Relay{
+		shared: make(chan struct{}, sharedSlots), first: make(chan struct{}, firstSlots), urgent: make(chan struct{}, urgentSlots),
+		writes: map[source]int{},
+	}
+}
+
+// Enter waits until w may be forwarded. The caller must call leave after the response. If no slot is free in time, Enter returns
+// state.ErrBusy.
+func (r *Relay) Enter(ctx context.Context, w Write) (leave func(), err error) {
+	from := source{w.authority, w.rank()}
+	slots := r.acquire(ctx, r.count(from, 1) == 1, from.rank == smallRevocation)
+	if slots == nil {
+		r.count(from, -1)
+		return nil, errBacklog
+	}
+	return func() {
+		<-slots
+		r.count(from, -1)
+	}, nil
+}
+
+// acquire returns the slots of which it has taken one, or nil. It prefers the shared ones.
+func (r *Relay) acquire(ctx context.Context, isFirst, isUrgent bool) chan struct{} {
+	select {
+	case r.shared <- struct{}{}:
+		return r.shared
+	default:
+	}
+	var first, urgent chan struct{}
+	if isFirst {
+		first = r.first
+	}
+	if isUrgent {
+		urgent = r.urgent
+	}
+	select {
+	case r.shared <- struct{}{}:
+		return r.shared
+	case first <- struct{}{}:
+		return first
+	case urgent <- struct{}{}:
+		return urgent
+	case <-time.After(maxWait):
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+// count adds n to the writes of a source and returns the sum.
+func (r *Relay) count(from source, n int) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.writes[from] += n; r.writes[from] == 0 {
+		delete(r.writes, from)
+	}
+	return r.writes[from]
+}
