@@ -47,8 +47,18 @@ func (n *Node) Confirmations(code trust.Province, session, generation, size uint
 	return confirmed
 }
 
-// patience is how long a province may leave all heads unconfirmed before Progress ignores it. It is then hung or catching up.
+// patience is how long a province may leave all heads unconfirmed before Progress ignores it.
 const patience = time.Minute
+
+// stillWorking records that the target spent a whole push on fetching and adopting. It keeps taking part: if Progress ignored the
+// provinces that are far behind, writers would have no limit and could keep them behind.
+func (p *pusher) stillWorking(t *target) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !t.owing.IsZero() {
+		t.owing = time.Now()
+	}
+}
 
 // confirmedSize returns the number of leaves of a log that the target has confirmed. The caller holds pusher.mu.
 func (t *target) confirmedSize(code trust.Province, session, generation uint64) uint64 {
@@ -61,8 +71,8 @@ func (t *target) confirmedSize(code trust.Province, session, generation uint64) 
 }
 
 // Progress returns how many leaves of the own log the other provinces have confirmed, and how many provinces take part. A province takes
-// part while it is connected and confirms heads. The slowest third of them, and at least one of two, is ignored: a minority can neither
-// hold the result back nor raise it. On a follower no province takes part.
+// part while it is connected and confirms or fetches heads. The slowest third of them, and at least one of two, is ignored: a minority
+// can neither hold the result back nor raise it. On a follower no province takes part.
 func (n *Node) Progress(session, generation uint64) (size uint64, provinces int) {
 	if !n.cfg.Registry.Leading() {
 		return 0, 0

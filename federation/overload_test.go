@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 func TestProgress(t *testing.T) {
@@ -104,4 +105,25 @@ func TestHostedHeadsTakeTurns(t *testing.T) {
 			t.Errorf("push %d is not the head of %s", i, want)
 		}
 	}
+}
+
+// The only other province needs minutes for a head, as after an outage of the link. It must limit the writers, or it never catches up.
+func TestSlowFetchTakesPart(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t, sh, zj)
+		w.startAll()
+		later(time.Second)
+		home, slow := w.at[sh], w.at[zj].reg
+		slow.mu.Lock()
+		slow.hold = func(ctx context.Context, _ registry.Update) error { return pause(ctx, 3*patience) }
+		slow.mu.Unlock()
+		for i := range uint64(4) {
+			home.reg.cut(leaf(i, 100))
+			later(patience / 2)
+			h := home.reg.View().Provinces[sh].Head
+			if size, n := home.node.Progress(h.Session, h.Log.Generation); size != 0 || n != 1 {
+				t.Errorf("after %d heads: Progress = %d, %d, want 0, 1", i+1, size, n)
+			}
+		}
+	})
 }

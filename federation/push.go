@@ -40,7 +40,7 @@ type target struct {
 	offered map[trust.Province]trust.Digest   // the last head that was queued
 	has     map[trust.Province]estimate
 	marks   map[trust.Province][]mark // in ascending order of size
-	owing   time.Time                 // when the first head after its last confirmation was queued; zero: none
+	owing   time.Time                 // since when it has neither confirmed nor worked on a queued head; zero: it owes none
 	last    trust.Province            // of the head that was dequeued last
 	running bool
 }
@@ -160,7 +160,7 @@ func (p *pusher) push(t *target, doc *head.Document) (retry bool) {
 	for tried, pending := 0, 0; tried < len(ids) || pending > 0; {
 		var tryNext <-chan time.Time
 		if tried < len(ids) {
-			a := attempt{id: ids[tried]}
+			a := attempt{id: ids[tried], start: time.Now()}
 			group.Go(func() {
 				a.err = p.net.Request(ctx, a.id, wire.HeadProtocol, p.message(t, doc), &a.reply)
 				ended <- a
@@ -183,6 +183,7 @@ func (p *pusher) push(t *target, doc *head.Document) (retry bool) {
 // An attempt is the result of one push to one peer.
 type attempt struct {
 	id    peer.ID
+	start time.Time
 	reply wire.PushResponse
 	err   error
 }
@@ -202,6 +203,10 @@ func (p *pusher) record(t *target, doc *head.Document, a attempt) (final bool) {
 	switch a.reply.Outcome {
 	case wire.Accepted, wire.Have:
 		p.confirm(t, doc)
+	case wire.Retry:
+		if time.Since(a.start) > acceptTimeout*9/10 { // the clocks run at slightly different rates
+			p.stillWorking(t)
+		}
 	case wire.Refused:
 		p.log.Warn("a province refused a head", "province", t.code, "peer", a.id, "head_of", doc.Province,
 			"sequence", doc.Sequence, "code", a.reply.Code, "detail", a.reply.Detail)
