@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -24,6 +25,7 @@ const (
 	floodWriters = 4                      // authorities in each province, each with one request in flight
 	calmWithin   = 10 * time.Second       // the aim for a revocation under overload, and for the recovery
 	quietSamples = 5                      // revocations before and after the load
+	probeBatch   = 32                     // least events of a timed batch, so that it cannot use the room for small writes
 	probeGap     = time.Second            // between the starts of two revocations under load
 	probePause   = 400 * time.Millisecond // between two polls, which compete with the load
 )
@@ -57,8 +59,11 @@ type Overload struct {
 	Before    float64 `json:"everywhere_p50_ms_before"`
 	P50       float64 `json:"everywhere_p50_ms_overloaded"`
 	Max       float64 `json:"everywhere_max_ms_overloaded"`
-	Drained   float64 `json:"drained_s"`               // from the end of the load until every node has every log
-	After     float64 `json:"everywhere_p50_ms_after"` // starting 10 s after the end of the load
+	BatchP50  float64 `json:"batch_everywhere_p50_ms_overloaded"` // of one revocation at the end of a batch of other changes
+	BatchMax  float64 `json:"batch_everywhere_max_ms_overloaded"`
+	Receipt   float64 `json:"receipt_everywhere_max_ms_overloaded"` // of both kinds, from the receipt
+	Drained   float64 `json:"drained_s"`                            // from the end of the load until every node has every log
+	After     float64 `json:"everywhere_p50_ms_after"`              // starting 10 s after the end of the load
 }
 
 // Overloaded measures the capacity of a federation in this process, offers twice as much, and times revocations and the recovery.
@@ -99,12 +104,9 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	l.longest = 0
 
 	o.Progress(fmt.Sprintf("offering %.0f events per second", r.Offered))
-	var took latencies
+	p := &prober{flood: l}
 	var probes errgroup.Group
-	probes.Go(func() (err error) {
-		took, err = probe(ctx, f, o.Duration)
-		return err
-	})
+	probes.Go(func() error { return p.run(ctx, o.Duration) })
 	cpu, end := cpuTime(), time.Now().Add(o.Duration)
 	err = l.run(ctx, loadingIssuer+floodWriters, o.Duration, r.Offered) // the first writers do not know whether their last batch counted
 	r.Cores = round((cpuTime()-cpu).Seconds()/o.Duration.Seconds(), 2)
@@ -115,8 +117,10 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	if err := cmp.Or(err, probes.Wait(), localnet.Sleep(ctx, calmWithin-time.Since(end))); err != nil {
 		return err
 	}
-	r.Samples, r.Max = len(took), float64(slices.Max(took).Milliseconds())
-	r.P50, _ = took.percentiles(time.Millisecond, 0)
+	r.Samples, r.Max = len(p.singles), float64(slices.Max(p.singles).Milliseconds())
+	r.P50, _ = p.singles.percentiles(time.Millisecond, 0)
+	r.BatchMax, r.Receipt = float64(slices.Max(p.batches).Milliseconds()), float64(p.fromReceipt.Milliseconds())
+	r.BatchP50, _ = p.batches.percentiles(time.Millisecond, 0)
 	r.After, err = quietDelay(ctx, f)
 	return err
 }
@@ -131,39 +135,56 @@ func quietDelay(ctx context.Context, f *nodetest.Federation) (float64, error) {
 	return p50, nil
 }
 
-// probe starts a revocation every probeGap, in each province in turn. It skips a province whose last one is still on its way.
-func probe(ctx context.Context, f *nodetest.Federation, d time.Duration) (took latencies, err error) {
-	var mu sync.Mutex
+// A prober times revocations during a flood.
+type prober struct {
+	*flood
+
+	timing           sync.Mutex
+	singles, batches latencies     // from the request
+	fromReceipt      time.Duration // the longest
+}
+
+// run starts a revocation every probeGap, in each province in turn. Every second one is part of a batch, and there is at least one of
+// each kind. It skips a province whose last one is still on its way.
+func (p *prober) run(ctx context.Context, d time.Duration) (err error) {
 	var group errgroup.Group
-	running := make([]sync.Mutex, len(f.Clusters))
-	for i, end := 0, time.Now().Add(d); time.Now().Before(end) && err == nil; i = (i + 1) % len(running) {
+	running := make([]sync.Mutex, len(p.f.Clusters))
+	for i, started, end := 0, 0, time.Now().Add(d); (started < 2 || time.Now().Before(end)) && err == nil; i = (i + 1) % len(running) {
 		if running[i].TryLock() {
+			events := []int{1, max(p.batch, probeBatch)}[started%2]
+			started++
 			group.Go(func() error {
 				defer running[i].Unlock()
-				delay, err := follow(ctx, f, f.Clusters[i])
-				mu.Lock()
-				defer mu.Unlock()
-				took = append(took, delay)
-				return err
+				return p.follow(ctx, p.f.Clusters[i], events)
 			})
 		}
 		err = localnet.Sleep(ctx, probeGap)
 	}
-	err = cmp.Or(group.Wait(), err)
-	return took, err
+	return cmp.Or(group.Wait(), err)
 }
 
-// follow revokes a new credential and returns the time from the request until every node has responded with invalid. Unlike revoke it
-// polls all nodes at once, because each request waits for the busy cores.
-func follow(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster) (time.Duration, error) {
+// follow revokes a new credential in the last event of a batch, and records the time until every node has responded with invalid. It
+// obeys Retry-After. Unlike revoke it polls all nodes at once, because each request waits for the busy cores.
+func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) error {
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
+	f := p.f
 	a := f.Provinces[home.Province].Authorities[sampledIssuer]
 	text, handle := a.Issue()
-	start := time.Now()
-	if _, err := pushBatch(ctx, home.Nodes[0].Client, a, a.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))); err != nil {
-		return 0, err
+	events := revocations(p.writer.reserve(size-1), size-1)
+	for i := range events {
+		events[i].Status = statuslog.StatusValid
 	}
+	signed, start := a.NextBatch(append(events, trusttest.Event(handle, statuslog.StatusRevoked))...), time.Now()
+	send := func() (httpapi.Receipt, error) { return home.Nodes[0].Client.PushBatch(ctx, a.Token, signed) }
+	_, err := client.WhileBusy(ctx, send)
+	for retryable(err) && ctx.Err() == nil {
+		_, err = client.WhileBusy(ctx, send)
+	}
+	if err != nil {
+		return err
+	}
+	receipt := time.Now()
 	revoked := func(r verdict.Reason) bool { return r.Code == verdict.CredentialRevoked }
 	var group errgroup.Group
 	for _, n := range f.Nodes() {
@@ -175,8 +196,15 @@ func follow(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster)
 			})
 		})
 	}
-	err := group.Wait()
-	return time.Since(start), err
+	err = group.Wait()
+	p.timing.Lock()
+	defer p.timing.Unlock()
+	if p.fromReceipt = max(p.fromReceipt, time.Since(receipt)); size == 1 {
+		p.singles = append(p.singles, time.Since(start))
+	} else {
+		p.batches = append(p.batches, time.Since(start))
+	}
+	return err
 }
 
 // waitDrained waits until all nodes report the same size of each log.
@@ -279,6 +307,9 @@ func (r *OverloadReport) Print(w io.Writer) {
 	line("single revocations timed under overload", func(o *Overload) any { return o.Samples })
 	line("  from the request until invalid everywhere, p50, ms", func(o *Overload) any { return o.P50 })
 	line("  the slowest (aim: 10000)", func(o *Overload) any { return o.Max })
+	line("a revocation in a batch, from the request, p50, ms", func(o *Overload) any { return o.BatchP50 })
+	line("  the slowest", func(o *Overload) any { return o.BatchMax })
+	line("the slowest of both from its receipt, ms (aim: 10000)", func(o *Overload) any { return o.Receipt })
 	line("from the end of the load until all are in sync, s (aim: 10)", func(o *Overload) any { return o.Drained })
 	line("from the receipt until invalid everywhere, before, p50, ms", func(o *Overload) any { return o.Before })
 	line("  10 s after the load", func(o *Overload) any { return o.After })

@@ -118,6 +118,18 @@ func TestFederationOfTwo(t *testing.T) {
 	}
 }
 
+func TestOverloadOfTwo(t *testing.T) {
+	slow.Test(t)
+	report, err := Overloaded(t.Context(), OverloadOptions{Provinces: []int{2}, Duration: time.Second, Batch: 32, Progress: func(string) {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := report.Figures
+	if min(f.Accepted, f.Max, f.BatchMax, f.Receipt) <= 0 || f.Receipt > max(f.Max, f.BatchMax) {
+		t.Errorf("figures = %+v, want them measured, and no receipt before its request", f)
+	}
+}
+
 // With fewer than 100 samples, the 99th percentile is the maximum.
 func TestPercentilesOfFew(t *testing.T) {
 	for _, test := range []struct{ n, p50, p99 int }{{1, 1, 1}, {2, 1, 2}, {12, 6, 12}, {100, 50, 99}, {1000, 500, 990}} {
