@@ -232,3 +232,16 @@ func TestWriteCountsOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestLimitReturnsAfterLateConfirmation(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		before := f.Status()
+		f.write(bulk)
+		time.Sleep(2 * horizon)
+		f.locked(func() { f.p.Size = 1 })
+		time.Sleep(2 * horizon)
+		if s := f.Status(); s != before {
+			t.Errorf("status = %+v, want %+v as before", s, before)
+		}
+	})
+}

@@ -51,7 +51,7 @@ type window struct {
 	logged     map[place]bool // of the flights
 	deliveries []delivery     // within the horizon
 	delivered  int            // their bytes
-	late       bool           // the last delivery took longer than the horizon
+	late       bool           // the last delivery took longer than the horizon, and the window has not been idle since
 
 	bytes      int            // admitted and unconfirmed
 	committing int            // of these, not yet logged
@@ -124,6 +124,9 @@ func (n *window) advance(p Progress, now time.Time) {
 	}
 	for len(n.deliveries) > 0 && now.Sub(n.deliveries[0].at) >= horizon {
 		n.deliveries, n.delivered = n.deliveries[1:], n.delivered-n.deliveries[0].bytes
+	}
+	if n.bytes == 0 && len(n.deliveries) == 0 {
+		n.late = false
 	}
 }
 
