@@ -20,7 +20,7 @@ import (
 
 const assessmentPage = "../../docs/assessment.md"
 
-// TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's commands, and "before-start N" by an ExecStartPre.
+// TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's commands, and "before-start" by the ExecStartPre.
 func TestAssessmentRecipe(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil || !slow.Enabled() {
 		t.Skip("needs openssl and HUTONG_SLOW=1")
@@ -30,14 +30,12 @@ func TestAssessmentRecipe(t *testing.T) {
 		commands := regexp.MustCompile(`(?m)^(hutong|sed) `).ReplaceAllString(block[2], "exec $0")
 		script = strings.ReplaceAll(script, fmt.Sprintf("\nstep %d\n", i+1), "\n"+commands)
 	}
-	for i, line := range readUnit(t, "../../deploy/hutong-verify.conf")["Service.ExecStartPre"] {
-		script = strings.ReplaceAll(script, fmt.Sprint("before-start ", i+1), "exec "+line)
-	}
+	script = strings.ReplaceAll(script, "before-start", "exec "+readUnit(t, "../../deploy/hutong-verify.conf")["Service.ExecStartPre"][0])
 	changes := []string{
 		"export ", "env ", "--roles all", "--roles all &\neventually 0 hutong keys report --socket holder.sock",
 		"--host 10.31.0.1,10.31.0.2,10.31.0.3", fmt.Sprint("--base-port ", base), "10.31.0.1:8101", fmt.Sprint("127.0.0.1:", base+1001),
 		"--out packed", "--out packed --node-data-dir data --node-key-holder s", "/etc/hutong-release", "release", "/usr/bin/hutong", "program",
-		"exec hutong assess", "code 1 hutong assess --config packed/node-1/node.yaml",
+		"/usr/local/libexec/hutong-verifier", "hutong", "exec hutong assess", "code 1 hutong assess --config packed/node-1/node.yaml",
 		"exec hutong keys passphrase", "stdin credentials/holder-passphrase\nexec hutong keys passphrase",
 		"PORTS", fmt.Sprintf("port %d or port %d", base+1, base+1001), "SIGN.SH", trusttest.Must(filepath.Abs("../../deploy/release/sign.sh")),
 	}

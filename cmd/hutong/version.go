@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"runtime"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/release"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 type versionOutput struct {
@@ -42,6 +44,7 @@ type releaseOutput struct {
 func verifyReleaseCommand() *cobra.Command {
 	c := command("verify-release DIR --key PUBLIC.pem", cobra.ExactArgs(1), "Check the signature and the files of a release before installing it")
 	keyFile := requiredFlag(c, "key", "the publisher's public key, obtained separately from the release")
+	program := c.Flags().String("program", "", "check this installed program instead of the files in DIR")
 	return does(c, func(args []string) error {
 		key, err := keydir.Parse(*keyFile, release.ParseKey)
 		if err != nil {
@@ -52,7 +55,7 @@ func verifyReleaseCommand() *cobra.Command {
 			return err
 		}
 		defer dir.Close()
-		files, err := release.Verify(dir.FS(), key)
+		files, err := verifyFiles(dir.FS(), key, *program)
 		if err != nil {
 			return err
 		}
@@ -63,6 +66,19 @@ func verifyReleaseCommand() *cobra.Command {
 			}
 		})
 	})
+}
+
+// verifyFiles returns the release's names of the files in dir, or that of the program if there is one.
+func verifyFiles(dir fs.FS, key *sm2sig.PublicKey, program string) ([]string, error) {
+	if program == "" {
+		return release.Verify(dir, key)
+	}
+	content, err := os.ReadFile(program)
+	if err != nil {
+		return nil, err
+	}
+	name, err := release.Identify(dir, key, content)
+	return []string{name}, err
 }
 
 func selfTestCommand() *cobra.Command {

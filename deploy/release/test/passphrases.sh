@@ -51,6 +51,21 @@ unattended() {
   expect 0 "Its " on "$1" 'runuser -u hutong -- hutong keys report --socket /run/hutong-keys/socket'
   nowhere "$1" "$secret" /etc /root /tmp /var /run
   say "$(on "$1" systemctl --version | sed -n 1p): node and key holder start after a boot, and the disk has no passphrase"
+  verified_start "$1"
+}
+
+# verified_start installs the check before each start with the page's commands, and then changes the program.
+verified_start() {
+  put "$1" release.pem <release.pem
+  grep '^install -D .*\(hutong-release\|hutong-verif\)' "$here/../../docs/assessment.md" | put "$1" verify.sh
+  on "$1" 'bash -e verify.sh'
+  starts_alone "$1"
+  expect 0 WARNING on "$1" 'dpkg -i next/*_amd64.deb'
+  for unit in hutong hutong-keys; do
+    expect 1 "" on "$1" "systemctl restart $unit"
+    eventually on "$1" "journalctl -u $unit | grep -E 'not part of the release|不属于该发布版本'"
+  done
+  say "a program outside the signed release does not start"
 }
 
 starts_alone() {
