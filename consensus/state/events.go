@@ -54,12 +54,15 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 }
 
 func eventsOfAll(v *store.View, p *registry.Province, kind statuslog.Kind, subject trust.Subject) (entries []statuslog.Entry, err error) {
-	said := map[string]int{}
+	said, omitted := map[string]int{}, p.Log.End // the position of the last leaf whose authority has too many
+	skip := func(position uint64) bool { return position == omitted || uncounted(p, position) }
 	err = v.ScanPrefix(store.EventPrefix(p.Code, uint8(kind), subject), func(key, _ []byte) error {
-		entry, counts, err := countedEvent(v, p, key)
+		entry, counts, err := readEvent(v, p.Code, key, skip)
 		if counts && entry.Subject == subject {
 			if said[entry.Authority]++; said[entry.Authority] <= maxOfEach {
 				entries = append(entries, entry)
+			} else {
+				omitted = entry.Ref.Position
 			}
 		}
 		return err
@@ -83,9 +86,12 @@ func compareRefs(a, b statuslog.EventRef) int {
 
 // countedEvent reads one event of p's log, and whether it counts.
 func countedEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog.Entry, counts bool, err error) {
-	return readEvent(r, p.Code, key, func(position uint64) bool {
-		return position >= p.Log.End || p.NotCounting.Has(position) || dropped(p.Compaction, position)
-	})
+	return readEvent(r, p.Code, key, func(position uint64) bool { return uncounted(p, position) })
+}
+
+// uncounted reports whether the leaf at a position is staged, dropped or does not count.
+func uncounted(p *registry.Province, position uint64) bool {
+	return position >= p.Log.End || p.NotCounting.Has(position) || dropped(p.Compaction, position)
 }
 
 // dropped reports whether d, which may be nil, drops a position. Dropped leaves remain stored until they are swept.

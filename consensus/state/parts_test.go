@@ -33,6 +33,7 @@ func (r *replicas) revoke(subjects ...trust.Subject) *statuslog.SignedBatch {
 	for i, s := range subjects {
 		events[i] = consensustest.Revoked("")
 		events[i].Subject, events[i].Reason = s, strings.Repeat("r", i%(statuslog.MaxReasonBytes+1))
+		events[i].Effective -= trust.Time(i) // a batch may repeat a subject only with another time
 	}
 	signed := r.world.Provinces[consensustest.Own].Batch(r.all[0].View().Provinces[consensustest.Own].Log.End+1, events...)
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
@@ -117,6 +118,26 @@ func TestSubjectsWithOneKey(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// A look-up for all authorities does not read the rest of a leaf whose authority it omits. The missing part would be an error.
+func TestOmittedAuthorityCostsOneReadForEachLeaf(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, maxOfEach)...)
+	v, p := r.read()
+	if got, err := Events(v, p, "", statuslog.KindCredential, numbered(1)); err != nil || len(got) != maxOfEach {
+		t.Fatalf("Events() = %d events, %v, want %d", len(got), err, maxOfEach)
+	}
+	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, 2*partEvents)...)
+	b := r.all[0].store.NewBatch()
+	b.Delete(store.PartKey(consensustest.Own, p.Log.End, 1))
+	if err := b.Commit(); err != nil {
+		t.Fatal(err)
+	}
+	v, p = r.read()
+	if got, err := Events(v, p, "", statuslog.KindCredential, numbered(1)); err != nil || len(got) != 0 {
+		t.Errorf("Events() = %d events, %v, want none and no error", len(got), err)
 	}
 }
 
