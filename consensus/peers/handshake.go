@@ -232,7 +232,9 @@ func (n *Node) accept(conn net.Conn) (hello, error) {
 		return theirs, fmt.Errorf("%w: it does not echo the nonce", transport.ErrWrongPeer)
 	}
 	res := n.decide(theirs)
-	if !res.Status.accepts() && res.Status != statusLater {
+	if res.Status.accepts() {
+		n.raft.Met(theirs.ID)
+	} else if res.Status != statusLater {
 		n.cfg.Logger.Warn("a node was rejected", "member", theirs.ID, "why", res.Text)
 	}
 	if err := sendFrame(conn, res); err != nil || res.Status != statusAccepted || theirs.Purpose != forRaft && theirs.Purpose != forCall {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 const MaxInFlight = 256
 
 // A Node wraps Raft with operations that honor a context and return the errors of package state. It is safe for concurrent use.
-// Only Raft, Servers, Voters and StepDown may be called before Replica.Start.
+// Only Raft, Servers, Voters, Met and StepDown may be called before Replica.Start.
 type Node struct {
 	cfg       settings.Config
 	life      *lifecycle.Supervisor
@@ -27,6 +28,7 @@ type Node struct {
 	slots     chan struct{} // one element for each write in flight
 	queued    atomic.Int64  // writes that wait for a slot
 	readyTerm atomic.Uint64 // the last term in which this node, as leader, applied an entry of that term
+	absent    sync.Map      // has the ids of the members whose last heartbeat failed
 }
 
 // Raft returns the library's node, or nil before Replica.Start. Use Await to wait for its futures.

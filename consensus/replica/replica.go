@@ -3,8 +3,10 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/hashicorp/raft"
 
@@ -87,14 +89,26 @@ func Claim(cfg settings.Config) (*datadir.Dir, error) {
 // Open opens the state and the Raft log in dir. The caller must call Close even after an error.
 func (r *Replica) Open(dir *datadir.Dir) (err error) {
 	r.dir = dir
-	if err = r.OpenState(); err == nil {
-		r.log, err = OpenLog(r.cfg)
+	if err := r.openStore(); err != nil { // it locks the directory
+		return err
 	}
-	return err
+	var logErr error
+	var opening sync.WaitGroup
+	opening.Go(func() { r.log, logErr = OpenLog(r.cfg) })
+	err = r.fsm.load()
+	opening.Wait()
+	return cmp.Or(err, logErr)
 }
 
 // OpenState opens only the state, for callers that pass entries to the FSM themselves.
-func (r *Replica) OpenState() (err error) {
+func (r *Replica) OpenState() error {
+	if err := r.openStore(); err != nil {
+		return err
+	}
+	return r.fsm.load()
+}
+
+func (r *Replica) openStore() (err error) {
 	c := r.cfg.Store()
 	c.Fatal = r.life.DiskFailed
 	c.Damaged = func(err error) { go r.life.DiskFailed(err) }
@@ -110,7 +124,7 @@ func (r *Replica) OpenState() (err error) {
 	}
 	r.snapshots = &Snapshots{store: r.store, life: r.life, log: r.cfg.Logger, clock: r.cfg.Clock}
 	r.fsm = &FSM{cfg: r.cfg, dir: r.dir, life: r.life, store: r.store, readings: r.readings, snapshots: r.snapshots, agreement: r.agreement, maker: r.maker}
-	return r.fsm.load()
+	return nil
 }
 
 // CheckLog verifies that the Raft log continues the state, and removes entries that are obsolete. It must precede Start.
@@ -142,7 +156,7 @@ func (r *Replica) Start(traffic raft.Transport) error {
 		return err
 	}
 	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
-	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, boundedTransport{full})
+	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, patientTransport{boundedTransport{full}, r.node})
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}

@@ -1,0 +1,29 @@
+package consensus
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// However long a member was absent, the leader sends it entries with the next heartbeats. Raft alone would sleep for up to 10 s.
+func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, nil)
+		c.begin()
+		absent := c.follower()
+		for number := uint64(1); number <= 4; number++ {
+			c.cut(absent)
+			c.push(number, fmt.Sprint(number))
+			away := time.Duration(30+3*number) * time.Second // ends at different points of that sleep
+			time.Sleep(away)
+			c.join(absent)
+			time.Sleep(2 * absent.cfg.HeartbeatTimeout)
+			if got := absent.View().Provinces[own].Log.Size; got != number {
+				t.Errorf("two heartbeat timeouts after an absence of %s, the log has %d leaves, want %d", away, got, number)
+			}
+			c.settle()
+		}
+	})
+}

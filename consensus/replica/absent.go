@@ -1,0 +1,49 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// absentPoll is the interval at which a delayed error checks whether its member is back.
+const absentPoll = 10 * time.Millisecond
+
+// A patientTransport delays the error of a replication request while the member's heartbeats fail too.
+//
+// Raft sleeps longer after each such error, up to 10 s, and nothing ends that sleep. A member that returns would get no entries meanwhile,
+// and could not replace another that fails. A single late error keeps the sleep at 10 ms.
+type patientTransport struct {
+	fullTransport
+	node *Node
+}
+
+// AppendEntries implements raft.Transport.
+func (t patientTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+	heartbeat := q.PrevLogEntry == 0 && len(q.Entries) == 0
+	err := t.fullTransport.AppendEntries(id, to, q, r)
+	switch {
+	case heartbeat && err == nil:
+		t.node.Met(string(id))
+	case heartbeat:
+		t.node.absent.Store(string(id), true)
+	case err != nil:
+		for t.awaits(string(id), q.Term) && t.node.life.Sleep(context.Background(), absentPoll) {
+		}
+	}
+	return err
+}
+
+// awaits reports whether this node leads in a term and has an absent member with that id.
+func (t patientTransport) awaits(id string, term uint64) bool {
+	running := t.node.Raft()
+	if _, absent := t.node.absent.Load(id); !absent || running == nil {
+		return false
+	}
+	_, err := t.node.Server(id)
+	return err == nil && t.node.Leads() && running.CurrentTerm() == term
+}
+
+// Met records a sign of life of a member, so that a leader resumes replication to it at once.
+func (n *Node) Met(id string) { n.absent.Delete(id) }
