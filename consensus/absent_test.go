@@ -27,3 +27,21 @@ func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, nil)
+		c.begin()
+		leader, absent := c.leader(), c.follower()
+		c.cut(absent)
+		c.push(1, "before")
+		time.Sleep(time.Minute)
+		for range 4 {
+			if err := leader.core.Node().Transfer(t.Context(), absent.id); err == nil {
+				t.Fatal("Transfer() to an absent member succeeded")
+			}
+		}
+		c.eventually("the leader to accept writes", func() bool { return leader.core.Node().Barrier(t.Context()) == nil })
+		c.push(2, "after")
+	})
+}

@@ -14,6 +14,9 @@ const absentPoll = 10 * time.Millisecond
 //
 // Raft sleeps longer after each such error, up to 10 s, and nothing ends that sleep. A member that returns would get no entries meanwhile,
 // and could not replace another that fails. A single late error keeps the sleep at 10 ms.
+//
+// It delays nothing for the rest of a term in which a leadership transfer began. Raft refuses all writes until the waiting goroutine has
+// accepted the transfer's request.
 type patientTransport struct {
 	fullTransport
 	node *Node
@@ -38,7 +41,7 @@ func (t patientTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 // awaits reports whether this node leads in a term and has an absent member with that id.
 func (t patientTransport) awaits(id string, term uint64) bool {
 	running := t.node.Raft()
-	if _, absent := t.node.absent.Load(id); !absent || running == nil {
+	if _, absent := t.node.absent.Load(id); !absent || running == nil || t.node.transferTerm.Load() == term {
 		return false
 	}
 	_, err := t.node.Server(id)

@@ -28,7 +28,10 @@ type Node struct {
 	slots     chan struct{} // one element for each write in flight
 	queued    atomic.Int64  // writes that wait for a slot
 	readyTerm atomic.Uint64 // the last term in which this node, as leader, applied an entry of that term
-	absent    sync.Map      // has the ids of the members whose last heartbeat failed
+
+	// For patientTransport.
+	absent       sync.Map      // has the ids of the members whose last heartbeat failed
+	transferTerm atomic.Uint64 // the last term in which a leadership transfer began
 }
 
 // Raft returns the library's node, or nil before Replica.Start. Use Await to wait for its futures.
@@ -200,7 +203,7 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 	case n.cfg.NodeID:
 		return nil
 	case "":
-		return n.Await(ctx, (*raft.Raft).LeadershipTransfer)
+		return n.Await(ctx, func(*raft.Raft) raft.Future { return n.beginTransfer().LeadershipTransfer() })
 	}
 	s, err := n.Server(id)
 	if err != nil {
@@ -209,7 +212,13 @@ func (n *Node) Transfer(ctx context.Context, id string) error {
 	if s.Suffrage != raft.Voter {
 		return trust.Refuse(trust.NoQuorum, "%s has no vote and cannot lead", id)
 	}
-	return n.Await(ctx, func(r *raft.Raft) raft.Future { return r.LeadershipTransferToServer(s.ID, s.Address) })
+	return n.Await(ctx, func(*raft.Raft) raft.Future { return n.beginTransfer().LeadershipTransferToServer(s.ID, s.Address) })
+}
+
+// beginTransfer must precede each leadership transfer.
+func (n *Node) beginTransfer() *raft.Raft {
+	n.transferTerm.Store(n.Raft().CurrentTerm())
+	return n.Raft()
 }
 
 // StepDown transfers leadership if this node has it, which spares the cluster an election timeout. It also works on a node that is
@@ -218,7 +227,7 @@ func (n *Node) StepDown() {
 	if len(n.Servers()) < 2 || !n.Leads() {
 		return
 	}
-	if err := n.Raft().LeadershipTransfer().Error(); err != nil {
+	if err := n.beginTransfer().LeadershipTransfer().Error(); err != nil {
 		n.cfg.Logger.Info("leadership was not transferred", "error", err)
 	}
 }
