@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 )
@@ -20,6 +21,7 @@ type Relay struct {
 
 	mu     sync.Mutex
 	writes map[source]int // waiting or forwarded
+	signed []*Write       // the signed batches that wait
 }
 
 type source struct {
@@ -39,7 +41,9 @@ func NewRelay() *Relay {
 // state.ErrBusy.
 func (r *Relay) Enter(ctx context.Context, w Write) (leave func(), err error) {
 	from := source{w.authority, w.rank()}
-	slots := r.acquire(ctx, r.count(from, 1) == 1, from.rank == smallRevocation)
+	isFirst, isNext := r.count(from, 1) == 1, r.queue(&w)
+	slots := r.acquire(ctx, isFirst && isNext, from.rank == smallRevocation && isNext)
+	r.dequeue(&w)
 	if slots == nil {
 		r.count(from, -1)
 		return nil, errBacklog
@@ -75,6 +79,24 @@ func (r *Relay) acquire(ctx context.Context, isFirst, isUrgent bool) chan struct
 	case <-ctx.Done():
 	}
 	return nil
+}
+
+// queue records a write that is about to wait. It reports false if a batch of its authority with a lower number waits. The write must
+// not overtake that batch, or the leader would refuse its number.
+func (r *Relay) queue(w *Write) (isNext bool) {
+	if w.number == 0 {
+		return true
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.signed = append(r.signed, w)
+	return !slices.ContainsFunc(r.signed, func(o *Write) bool { return o.authority == w.authority && o.number < w.number })
+}
+
+func (r *Relay) dequeue(w *Write) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.signed = slices.DeleteFunc(r.signed, func(o *Write) bool { return o == w })
 }
 
 // count adds n to the writes of a source and returns the sum.

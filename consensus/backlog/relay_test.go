@@ -1,0 +1,40 @@
+package backlog
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+)
+
+// A small revocation passes the writes of others, but not an earlier batch of its authority.
+func TestRelayKeepsAnAuthoritysOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := NewRelay()
+		var leaves []func()
+		for range sharedSlots {
+			leave, _ := r.Enter(t.Context(), Write{authority: "police"})
+			leaves = append(leaves, leave)
+		}
+		entered := make(chan uint64, 3)
+		for _, w := range []Write{
+			{authority: "police", number: 1},
+			{authority: "police", number: 2, small: true, revokes: true},
+			{authority: "court", number: 9, small: true, revokes: true},
+		} {
+			go func() {
+				if _, err := r.Enter(t.Context(), w); err != nil {
+					t.Errorf("Enter(%+v) = %v", w, err)
+				}
+				entered <- w.number
+			}()
+			synctest.Wait()
+		}
+		for _, leave := range leaves[:2] {
+			leave()
+			synctest.Wait()
+		}
+		if got, want := []uint64{<-entered, <-entered, <-entered}, []uint64{9, 1, 2}; !slices.Equal(got, want) {
+			t.Errorf("the batches entered in the order %v, want %v", got, want)
+		}
+	})
+}
