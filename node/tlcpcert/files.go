@@ -195,18 +195,18 @@ func (f *Files) load() (err error) {
 		}
 		c.authorities = tlcp.NewAuthorities(c.Roots, c.Revoked...)
 	}
+	if old != nil && len(c.Revoked) > 0 { // a fault in the own pair or a slow key holder must not keep a thief connected
+		kept := Trusted{old.Roots, slices.Concat(old.Revoked, c.Revoked)}
+		f.content.Store(&content{kept, old.identity, tlcp.NewAuthorities(kept.Roots, kept.Revoked...)})
+	}
 	if f.cfg.Certificate != "" {
 		c.identity, err = f.loadIdentity(c.authorities)
 	}
 	if err == nil && old != nil && f.checkValidity(old.identity) == nil {
 		err = f.checkValidity(c.identity)
 	}
-	switch {
-	case err == nil:
+	if err == nil {
 		f.content.Store(c)
-	case old != nil && len(c.Revoked) > 0: // a fault in the own pair must not keep a thief connected
-		kept := Trusted{old.Roots, slices.Concat(old.Revoked, c.Revoked)}
-		f.content.Store(&content{kept, old.identity, tlcp.NewAuthorities(kept.Roots, kept.Revoked...)})
 	}
 	return err
 }

@@ -63,15 +63,13 @@ func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths,
 	return paths, certifyPair(t.cluster.dir, ca, p.File, subject, *p.Request, now)
 }
 
-// checkOwner refuses a key of a pair with another name. Anybody can copy a public key into a request, and a revocation would then hit
+// checkOwner refuses a key of a pair or log-in with another name. Anybody can copy a public key into a request, and a revocation would then hit
 // its real owner.
 func (t TLCP) checkOwner(name string, r tlcpcert.Request) error {
-	pairs, err := t.registered()
-	for _, p := range pairs {
-		for _, c := range p.Leaves() {
-			if owner := tlcpnodes.NameOf(c); owner != name && (r.Sign.Equal(c.SM2Key()) || r.Encrypt.Equal(c.SM2Key())) {
-				return fmt.Errorf("a key of the request belongs to the pair of %q", owner)
-			}
+	known, err := t.knownCertificates()
+	for _, c := range known {
+		if owner := tlcpnodes.NameOf(c); owner != name && (r.Sign.Equal(c.SM2Key()) || r.Encrypt.Equal(c.SM2Key())) {
+			return fmt.Errorf("a key of the request belongs to the pair of %q", owner)
 		}
 	}
 	return err

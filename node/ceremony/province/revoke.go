@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
 	"slices"
@@ -49,6 +50,40 @@ func (t TLCP) registered() (pairs []*tlcp.Peer, _ error) {
 		pairs = append(pairs, pair)
 	}
 	return pairs, nil
+}
+
+// knownCertificates returns the certificates of all issued pairs, of the nodes' pairs from any CA, and of the log-ins.
+func (t TLCP) knownCertificates() (all []*certs.Certificate, _ error) {
+	pairs, err := t.registered()
+	if err != nil {
+		return nil, err
+	}
+	for _, pair := range t.nodePairs() {
+		pairs = append(pairs, pair)
+	}
+	for _, pair := range pairs {
+		all = append(all, pair.Leaves()...)
+	}
+	entries, err := access.List(filepath.Join(t.cluster.dir, TokensFile))
+	for _, e := range entries {
+		if c := e.Enrolled(); c != nil {
+			all = append(all, c)
+		}
+	}
+	return all, err
+}
+
+// nodePairs yields the id of each current node with each of its readable pairs.
+func (t TLCP) nodePairs() iter.Seq2[string, *tlcp.Peer] {
+	return func(yield func(string, *tlcp.Peer) bool) {
+		for i, n := range t.cluster.state.Nodes {
+			for _, w := range t.cluster.state.TLCPWires {
+				if pair, err := tlcpcert.ReadPair(filepath.Join(t.cluster.dir, w.pairFile(i))); !n.Gone && err == nil && !yield(n.ID, pair) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Issued returns all pairs that were issued under a common name or for a node id, including replaced ones. It fails if there is none.
@@ -106,11 +141,9 @@ func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 
 // checkUnused returns an error if a would lock out a current node.
 func (t TLCP) checkUnused(a *tlcp.Authorities) error {
-	for i, n := range t.cluster.state.Nodes {
-		for _, w := range t.cluster.state.TLCPWires {
-			if pair, err := tlcpcert.ReadPair(filepath.Join(t.cluster.dir, w.pairFile(i))); !n.Gone && err == nil && a.Revokes(pair) {
-				return fmt.Errorf("the node %s still uses these keys; first remove the node or replace its keys", n.ID)
-			}
+	for id, pair := range t.nodePairs() {
+		if a.Revokes(pair) {
+			return fmt.Errorf("the node %s still uses these keys; first remove the node or replace its keys", id)
 		}
 	}
 	return nil
