@@ -17,6 +17,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/consensustest/slow"
+	"github.com/hutong-project/hutong/consensus/replica"
 )
 
 // An incoming snapshot reports its progress and changes nothing until it is adopted. A truncated or corrupt one changes nothing at all.
@@ -112,6 +113,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 				}
 				time.Sleep(200 * time.Millisecond)
 			}
+			crash.snapshots = m.core.Snapshots()
 			crash.node.Store(m)
 			c.join(m)
 			c.eventually("the end of the installation", func() bool { return m.core.Store().Restored() > 0 })
@@ -139,6 +141,8 @@ type crashing struct {
 	node atomic.Pointer[node] // nil: none
 	at   int
 
+	snapshots *replica.Snapshots // of node; the other nodes read it while that one stops
+
 	mu   sync.Mutex
 	seen int
 	fs   *vfs.MemFS
@@ -150,7 +154,7 @@ func (c *crashing) inject(op errorfs.Op) error {
 	if m == nil || op.Kind.ReadOrWrite() != errorfs.OpIsWrite || strings.HasSuffix(op.Path, "canary") {
 		return nil
 	}
-	if m.core.Snapshots().Installing() == nil { // the other nodes write too, but receive no snapshot
+	if c.snapshots.Installing() == nil { // the other nodes write too, but receive no snapshot
 		return nil
 	}
 	c.mu.Lock()
