@@ -4,7 +4,7 @@ import "testing"
 
 // Duplicate processes are distinguished from restarts.
 func TestProcesses(t *testing.T) {
-	a, b, c := process{1}, process{2}, process{3}
+	a, b, c, d := process{1}, process{2}, process{3}, process{4}
 	for _, test := range []struct {
 		name string
 		seen []process
@@ -15,6 +15,7 @@ func TestProcesses(t *testing.T) {
 		{"a late word of the run before", []process{a, b, a, b, b}, 3},
 		{"one return is not enough", []process{a, b, a, a, a}, -1},
 		{"a return, then a restart", []process{a, b, a, c, c}, -1},
+		{"two runs return, one after the other", []process{a, b, a, c, d, c, c}, -1},
 		{"in turn", []process{a, b, a, b}, 3},
 		{"one of two restarts again and again", []process{a, b, a, c, a, c}, 5},
 	} {
@@ -36,7 +37,7 @@ func TestProcesses(t *testing.T) {
 	for i := range 1000 {
 		p.observe("n1", process{byte(i), byte(i >> 8)})
 	}
-	if got := len(p.runs["n1"].before); got > maxProcesses {
+	if got := len(p.runs["n1"]); got > maxProcesses {
 		t.Errorf("remembers %d runs, want at most %d", got, maxProcesses)
 	}
 }
