@@ -10,23 +10,39 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Fill builds synthetic states for benchmarks; nodes do not use it. f must put new keys in ascending order. Fill ingests them as one
-// table into the last level, which gives a fully compacted layout at a tenth of the cost. Concurrent calls need disjoint key ranges.
-func (s *Store) Fill(name string, f func(put func(key, value []byte))) error {
-	path := s.cfg.FS.PathJoin(s.cfg.Dir, name)
-	file, err := s.cfg.FS.Create(path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return fmt.Errorf("filling the state: %w", err)
-	}
+// Fill builds synthetic states for benchmarks; nodes do not use it. f must put new keys in ascending order. Fill ingests them as tables
+// of the usual size into the last level, which gives a fully compacted layout at a tenth of the cost. Concurrent calls need disjoint key
+// ranges and different names.
+func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err error) {
 	db := dbOf(s.db)
 	o := optionsOf(s)
 	o.EnsureDefaults()
-	w := sstable.NewWriter(objstorageprovider.NewFileWritable(file), o.MakeWriterOptions(len(o.Levels)-1, db.TableFormat()))
-	f(func(key, value []byte) { err = cmp.Or(err, w.Set(key, value)) })
-	if err := cmp.Or(err, w.Close()); err != nil {
-		return fmt.Errorf("filling the state: %w", err)
+	var paths []string
+	var w *sstable.Writer
+	finish := func() {
+		if w != nil {
+			err, w = cmp.Or(err, w.Close()), nil
+		}
 	}
-	if err := db.Ingest(context.Background(), []string{path}); err != nil {
+	f(func(key, value []byte) {
+		if w == nil && err == nil {
+			paths = append(paths, s.cfg.FS.PathJoin(s.cfg.Dir, fmt.Sprint(name, "-", len(paths))))
+			var file vfs.File
+			if file, err = s.cfg.FS.Create(paths[len(paths)-1], vfs.WriteCategoryUnspecified); err == nil {
+				w = sstable.NewWriter(objstorageprovider.NewFileWritable(file), o.MakeWriterOptions(len(o.Levels)-1, db.TableFormat()))
+			}
+		}
+		if err == nil {
+			err = w.Set(key, value)
+		}
+		if err == nil && w.Raw().EstimatedSize() >= tableSize {
+			finish()
+		}
+	})
+	if finish(); err == nil {
+		err = db.Ingest(context.Background(), paths)
+	}
+	if err != nil {
 		return fmt.Errorf("filling the state: %w", err)
 	}
 	return nil

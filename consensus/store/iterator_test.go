@@ -51,14 +51,26 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 		})
 	}
 	group.Wait()
-	if n := len(v.idle); n < 1 || n > maxIdle {
-		t.Errorf("%d iterators are kept, want 1 to %d", n, maxIdle)
+	// Nested scans take all slots, and then iterators that are not kept.
+	var nest func(depth int) error
+	nest = func(depth int) error {
+		if scan(2); depth == 0 {
+			return stop
+		}
+		return v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error { return nest(depth - 1) })
+	}
+	if err := nest(maxIdle + 2); !errors.Is(err, stop) {
+		t.Errorf("nested scans = %v, want what the innermost returned", err)
+	}
+	scan(0)
+	if err := v.Peek(PartKey("310000", 0, 0), func([]byte) error { return stop }); err != nil {
+		t.Errorf("Peek(an absent part) = %v, want nil", err)
 	}
 	if err := v.Close(); err != nil {
 		t.Errorf("Close() = %v, want nil", err)
 	}
-	if len(v.idle) != 0 {
-		t.Errorf("%d iterators are left after Close", len(v.idle))
+	if err := v.Peek(PartKey("310000", 0, 0), nil); !errors.Is(err, ErrClosed) {
+		t.Errorf("Peek after Close = %v, want ErrClosed", err)
 	}
 	// Pebble refuses to close while an iterator is open.
 	if err := s.Close(); err != nil {

@@ -1,35 +1,27 @@
 package store
 
 import (
-	"cmp"
-	"os"
-	"runtime/debug"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 )
 
-// The default size of Pebble's block cache. It must fit the filters, which every lookup needs and which are a thirtieth of a state. A
-// cache miss costs ten times the rest of a lookup.
-const (
-	minCache     = 192 << 20
-	spareCache   = 96 << 20 // for memtables, indexes and data
-	stateByCache = 28       // ratio of the state's size at startup to the rest of the cache
-)
-
-func defaultCache(stateBytes int64) int64 { return max(minCache, spareCache+stateBytes/stateByCache) }
-
-// limitGarbage makes the process collect garbage sooner if the cache is large, unless GOGC is set. Without cgo the cache is on the Go
-// heap, so it would take twice its size. Blocks contain no pointers and add little to the cost of a collection.
-func limitGarbage(cache int64) {
-	if cache > minCache && os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(int(max(30, 100*minCache/cache)))
-	}
-}
-
 // filterBits is the bloom filter size per key. According to Pebble's documentation, 10 bits give about 1% false positives. Each costs a
 // read, which would show in the 99th percentile of lookups.
 const filterBits = 16
+
+// tableSize is the size at which Pebble starts a new table file. A table has one filter, which is cached or read as a whole. This size
+// keeps it near 300 KiB. By default, tables would double with each level.
+const tableSize = 4 << 20
+
+// openTables returns how many table files may stay open: a quarter of the process's limit, but at least Pebble's default. A look-up
+// takes several times as long if it has to open a table.
+func openTables() int {
+	var files syscall.Rlimit
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // zero after an error
+	return int(max(1000, min(files.Cur/4, 1<<16)))
+}
 
 // formatMajorVersion is Pebble's on-disk version. Raising it is irreversible, so the previous release must already read the new
 // version.
@@ -41,15 +33,17 @@ func optionsOf(s *Store) *pebble.Options {
 		FS:                 fs,
 		Cleaner:            deleter(),
 		Comparer:           comparer,
-		CacheSize:          cmp.Or(s.cfg.Cache, minCache),
 		FormatMajorVersion: formatMajorVersion,
 		Logger:             logger{s.cfg.Logger, s.cfg.Fatal},
+		MaxOpenFiles:       openTables(),
 		MemTableSize:       16 << 20,
 	}
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 		o.Levels[i].FilterType = pebble.TableFilter
+		o.TargetFileSizes[i] = tableSize
 	}
+	o.TargetFileSizes[0] = tableSize / 2 // Pebble's default for flushes
 	o.Experimental.SpanPolicyFunc = spanPolicy
 	o.EventListener = listenerOf(s)
 	return o
@@ -67,10 +61,11 @@ func deleter() pebble.Cleaner {
 	}{}
 }
 
-// spanPolicy gives leaves files of their own. Leaves arrive in key order and are most of the bytes, so they need not be rewritten with
-// the keys of events, which arrive in random order.
+// spanPolicy gives leaves and trust lists files of their own. Leaves arrive in key order and are most of the bytes, so they need not be
+// rewritten with the keys of events, which arrive in random order. A list may be too large for the cache, so other keys must not share
+// its block.
 func spanPolicy(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
-	for _, table := range []byte{tableLeaf, tableLeaf + 1} {
+	for _, table := range []byte{tableLeaf, tableLeaf + 1, tableList, tableList + 1} {
 		if len(start) == 0 || start[0] < table {
 			return pebble.SpanPolicy{}, []byte{table}, nil
 		}

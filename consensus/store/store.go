@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -282,10 +283,11 @@ func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
 		}
 	}
 	o := optionsOf(s)
-	if s.cfg.Cache == 0 {
-		o.CacheSize = defaultCache(s.size(path))
-	}
-	limitGarbage(o.CacheSize)
+	size := s.size(path)
+	cache := cmp.Or(s.cfg.Cache, defaultCache(size))
+	o.Cache = newCache(cache, cacheShards(cache, size))
+	defer o.Cache.Unref() // the database has its own reference
+	limitGarbage(cache)
 	o.ErrorIfNotExists = true // see create
 	if err = checkGaps(s, path); err == nil {
 		db, err = pebble.Open(path, o)

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -49,12 +48,8 @@ type View struct {
 	closed atomic.Bool
 	kinds  sync.Map // results of HasEvents
 
-	mu   sync.Mutex
-	idle []opaque // of *pebble.Iterator; reused by ScanPrefix and Peek, because creating one costs as much as a scan
+	leaves, others iteratorPool // for ScanPrefix and Peek
 }
-
-// maxIdle bounds the iterators that a view keeps. A look-up needs two.
-const maxIdle = 32
 
 // View returns the database as it is now.
 func (s *Store) View() (*View, error) {
@@ -72,14 +67,7 @@ func (v *View) Close() error {
 	if v.closed.Swap(true) {
 		return nil
 	}
-	v.mu.Lock()
-	idle := v.idle
-	v.idle = nil
-	v.mu.Unlock()
-	var err error
-	for _, it := range idle {
-		err = cmp.Or(err, it.(*pebble.Iterator).Close())
-	}
+	err := cmp.Or(v.leaves.close(), v.others.close())
 	return cmp.Or(err, snapshotOf(v).Close(), v.handle.release())
 }
 
@@ -99,16 +87,7 @@ func (v *View) Applied() (index, term uint64, err error) {
 // ScanPrefix calls f for each event under prefix, which must start with an EventPrefix. An absent subject costs only bloom filter
 // checks. Unlike a plain read, it also uses the filters of the last level, which contains nearly all data.
 func (v *View) ScanPrefix(prefix []byte, f func(key, value []byte) error) error {
-	it, err := iteratorOf(v)
-	if err != nil {
-		return err
-	}
-	for ok := it.SeekPrefixGE(prefix); ok && bytes.HasPrefix(it.Key(), prefix); ok = it.Next() {
-		if err = f(it.Key(), it.Value()); err != nil {
-			break
-		}
-	}
-	return release(v, it, err)
+	return v.seek(prefix, false, f)
 }
 
 // HasEvents reports whether a province has any event of a kind. Only the first call reads the database.
@@ -131,49 +110,12 @@ var errFound = errors.New("found")
 
 // Peek implements Reader. It is cheaper than Load, but keeps an iterator until the view is closed.
 func (v *View) Peek(key []byte, f func(value []byte) error) error {
-	it, err := iteratorOf(v)
-	if err != nil {
-		return err
-	}
-	if it.SeekPrefixGE(key) && bytes.Equal(it.Key(), key) {
-		err = f(it.Value())
-	}
-	return release(v, it, err)
-}
-
-// release keeps or closes an iterator after a read that ended with err.
-func release(v *View, it *pebble.Iterator, err error) error {
-	err = cmp.Or(err, it.Error())
-	if err == nil && v.keep(it) {
-		return nil
-	}
-	err = cmp.Or(err, it.Close())
-	return damage(err)
-}
-
-// iteratorOf returns an idle or new iterator for exclusive use.
-func iteratorOf(v *View) (*pebble.Iterator, error) {
-	v.mu.Lock()
-	n := len(v.idle)
-	if n == 0 {
-		v.mu.Unlock()
-		return snapshotOf(v).NewIter(&pebble.IterOptions{UseL6Filters: true})
-	}
-	it := v.idle[n-1].(*pebble.Iterator)
-	v.idle = v.idle[:n-1]
-	v.mu.Unlock()
-	return it, nil
-}
-
-// keep saves an iterator for reuse. It reports false if the view is closed or has enough.
-func (v *View) keep(it opaque) bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.closed.Load() || len(v.idle) >= maxIdle {
-		return false
-	}
-	v.idle = append(v.idle, it)
-	return true
+	return v.seek(key, true, func(found, value []byte) error {
+		if len(found) != len(key) {
+			return nil
+		}
+		return f(value)
+	})
 }
 
 // Digest returns an SM3 over all keys and values: equal on two nodes exactly when their states are equal.

@@ -21,7 +21,7 @@ import (
 
 const (
 	leafEvents  = 1000
-	tableLeaves = 2000        // a table file has the parts or the keys of this many leaves
+	tableLeaves = 2000        // one ingestion has the parts or the keys of this many leaves
 	selfSigners = issuers - 1 // the last issuer is operated
 	scatter     = 1_000_003   // a prime above any number of leaves
 )
