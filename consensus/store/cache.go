@@ -24,7 +24,7 @@ func defaultCache(stateBytes int64) int64 { return max(minCache, spareCache+stat
 const (
 	manyShards = 64
 	fewShards  = 16
-	minShard   = 3 << 20 // bytes; ten filters of the largest tables
+	minShard   = 3 << 20 // bytes; enough for eight filters, a national list or a status list
 )
 
 // cacheShards returns the number of shards for a cache and a state of the given sizes in bytes.
@@ -33,7 +33,7 @@ func cacheShards(cache, stateBytes int64) int {
 	if stateBytes/stateByFilter > cache/4 {
 		shards = fewShards
 	}
-	return int(max(1, min(shards, cache/minShard)))
+	return int(max(1, min(shards, (cache-2*memTableSize)/minShard))) // Pebble takes the memtables out of the cache
 }
 
 // newCache is pebble.NewCache with a number of shards, which Pebble derives from the number of cores and does not let callers set.

@@ -20,19 +20,34 @@ func TestCacheHasItsShards(t *testing.T) {
 		cache, state int64
 		want         int
 	}{
-		{minCache, 0, manyShards},
-		{minCache, gib, manyShards},
+		{minCache, gib, 53},
 		{minCache, 2 * gib, fewShards},
 		{defaultCache(20 * gib), 20 * gib, fewShards},
 		{4 * gib, 20 * gib, manyShards},
-		{8 * mib, 0, 2},
-		{mib, gib, 1},
+		{48 * mib, 0, 5},
+		{8 * mib, gib, 1},
 	} {
 		cache := newCache(c.cache, cacheShards(c.cache, c.state))
 		if got := reflect.ValueOf(cache).Elem().FieldByName("shards").Len(); got != c.want || cache.MaxSize() != c.cache {
 			t.Errorf("for a state of %d bytes: %d bytes in %d shards, want %d in %d", c.state, cache.MaxSize(), got, c.cache, c.want)
 		}
 		cache.Unref()
+	}
+}
+
+// Tables grow only in a state of several levels, which is too large for a test. So this reads the options of an open database.
+func TestDatabaseHasItsOptions(t *testing.T) {
+	o := reflect.ValueOf(dbOf(openAt(t, vfs.NewMem()).db)).Elem().FieldByName("opts").Elem()
+	if got, want := o.FieldByName("Cache").Elem().FieldByName("shards").Len(), cacheShards(minCache, 0); got != want {
+		t.Errorf("the cache has %d shards, want %d", got, want)
+	}
+	for level, size := range o.FieldByName("TargetFileSizes").Seq2() {
+		if size.Int() > tableSize {
+			t.Errorf("tables of level %v have %d bytes, want at most %d", level, size.Int(), tableSize)
+		}
+	}
+	if got := o.FieldByName("MaxOpenFiles").Int(); got != int64(openTables()) {
+		t.Errorf("%d files may be open, want %d", got, openTables())
 	}
 }
 
@@ -114,27 +129,32 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 	}
 }
 
-// A list that is larger than a shard is never cached. Its neighbours must not be read with it.
-func TestLargeListDoesNotSlowOtherKeys(t *testing.T) {
+// A value that is larger than a shard is never cached. The keys before it must not be read with it.
+func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 	s := openAt(t, vfs.NewMem())
-	list := make([]byte, 2*minShard)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(list)
+	large := make([]byte, 2*minShard)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
+	tables := []byte{tableList, tableFacts, tableCompact}
 	b := s.NewBatch()
-	b.Set(UsedKey(trust.Digest{1}), []byte{1})
-	b.Set(ListKey("310000", trust.Digest{}), list)
+	for _, table := range tables {
+		b.Set([]byte{table - 1, 1}, []byte{1})
+		b.Set([]byte{table, 1}, large)
+	}
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
 	v := settled(t, s)
-	ask := func() {
-		for i := range byte(100) {
-			if got, err := v.Load(UsedKey(trust.Digest{i % 3})); err != nil || (got != nil) != (i%3 == 1) {
-				t.Fatalf("Load(key %d) = %v, %v", i%3, got, err)
+	for _, table := range tables {
+		ask := func() {
+			for i := range byte(99) {
+				if got, err := v.Load([]byte{table - 1, i % 3}); err != nil || (got != nil) != (i%3 == 1) {
+					t.Fatalf("Load(key %d before table %c) = %v, %v", i%3, table, got, err)
+				}
 			}
 		}
-	}
-	ask()
-	if _, missed := blocksRead(s, ask); missed > 10 {
-		t.Errorf("repeating 100 reads missed the cache %d times, want hardly ever", missed)
+		ask()
+		if _, missed := blocksRead(s, ask); missed > 10 {
+			t.Errorf("repeating 99 reads before table %c missed the cache %d times, want hardly ever", table, missed)
+		}
 	}
 }

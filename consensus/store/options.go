@@ -11,8 +11,10 @@ import (
 // read, which would show in the 99th percentile of lookups.
 const filterBits = 16
 
+const memTableSize = 16 << 20
+
 // tableSize is the size at which Pebble starts a new table file. A table has one filter, which is cached or read as a whole. This size
-// keeps it near 300 KiB. By default, tables would double with each level.
+// keeps it near 350 KiB. By default, tables would double with each level.
 const tableSize = 4 << 20
 
 // openTables returns how many table files may stay open: a quarter of the process's limit, but at least Pebble's default. A look-up
@@ -36,7 +38,7 @@ func optionsOf(s *Store) *pebble.Options {
 		FormatMajorVersion: formatMajorVersion,
 		Logger:             logger{s.cfg.Logger, s.cfg.Fatal},
 		MaxOpenFiles:       openTables(),
-		MemTableSize:       16 << 20,
+		MemTableSize:       memTableSize,
 	}
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
@@ -61,11 +63,14 @@ func deleter() pebble.Cleaner {
 	}{}
 }
 
-// spanPolicy gives leaves and trust lists files of their own. Leaves arrive in key order and are most of the bytes, so they need not be
-// rewritten with the keys of events, which arrive in random order. A list may be too large for the cache, so other keys must not share
-// its block.
+// ownFiles are the bounds of the tables that share no file with others, in ascending order. Leaves arrive in key order and are most of the
+// bytes, so they need not be rewritten with the keys of events, which arrive in random order. A trust list, its facts or a statement may
+// be too large for the cache, so other keys must not share its block.
+var ownFiles = []byte{tableLeaf, tableLeaf + 1, tableList, tableList + 1, tableFacts, tableFacts + 1, tableCompact}
+
+// spanPolicy ends files at ownFiles.
 func spanPolicy(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
-	for _, table := range []byte{tableLeaf, tableLeaf + 1, tableList, tableList + 1} {
+	for _, table := range ownFiles {
 		if len(start) == 0 || start[0] < table {
 			return pebble.SpanPolicy{}, []byte{table}, nil
 		}

@@ -62,7 +62,7 @@ func (s *Store) View() (*View, error) {
 	return &View{handle: s.db, snap: dbOf(s.db).NewSnapshot()}, nil
 }
 
-// Close releases the view. It is idempotent.
+// Close releases the view. It waits for calls of ScanPrefix and Peek, so their callbacks must not call it. It is idempotent.
 func (v *View) Close() error {
 	if v.closed.Swap(true) {
 		return nil
