@@ -18,7 +18,7 @@ const memTableSize = 16 << 20
 const tableSize = 4 << 20
 
 // openTables returns how many table files may stay open: a quarter of the process's limit, but at least Pebble's default. A look-up
-// takes several times as long if it has to open a table.
+// in any other table must first open it and read its footer and properties.
 func openTables() int {
 	var files syscall.Rlimit
 	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // zero after an error
