@@ -36,9 +36,8 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 func rootCommand() *cobra.Command {
 	root := group("hutong", "Verify electronic credentials of every province, and run a province's node",
 		nationalCommand(), provinceCommand(), issuerCommand(), holderCommand(), verifyCommand(), askCommand(), objectionCommand(), statusCommand(),
-		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), storageCommand(), nodeCommand(), guestCommand(), storeCommand(), demoCommand(), versionCommand())
-	root.AddCommand(keysCommand(), doctorCommand(), assessCommand(), verifyReleaseCommand(), selfTestCommand())
-	root.AddCommand(loginCommand(), auditCommand(), configCommand())
+		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), storageCommand(), nodeCommand(), guestCommand(), storeCommand(), demoCommand(), versionCommand(),
+		keysCommand(), doctorCommand(), assessCommand(), verifyReleaseCommand(), selfTestCommand(), loginCommand(), auditCommand(), configCommand())
 	caFlag(root)
 	help.Install(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
