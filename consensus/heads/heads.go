@@ -165,8 +165,10 @@ func (s *Signer) due(d *reading.Reading, p *registry.Province, c *pace) (*sm2sig
 		return nil, idle
 	}
 	soonest := max(c.spacing, min(s.cfg.Delay()/2, overloadSpacing)) - time.Since(c.last)
-	pending, err := s.pending(d, p.Code)
-	if err != nil || pending != nil || behind(d.View, p) {
+	if behind(d.View, p) { // before the read, which visits every earlier payload in the memtable
+		return key, soonest
+	}
+	if pending, err := s.pending(d, p.Code); err != nil || pending != nil {
 		return key, soonest
 	}
 	interval := time.Duration(p.Entry.ClocksOf(d.View.National.Policy).HeadInterval) * time.Second
