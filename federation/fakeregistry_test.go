@@ -45,6 +45,8 @@ type fakeRegistry struct {
 	statusLists map[string][]byte      // by address
 	// hold, when set, is called without the lock at the start of each AdoptUpdate.
 	hold func(ctx context.Context, u registry.Update) error
+	// confirmed, when set, is called without the lock by PeerConfirmed.
+	confirmed func()
 	// holdStaging, when set, is called without the lock at the start of each StageLeaves.
 	holdStaging func(ctx context.Context) error
 }
@@ -113,6 +115,15 @@ func (r *fakeRegistry) Leading() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.leading
+}
+
+func (r *fakeRegistry) PeerConfirmed() {
+	r.mu.Lock()
+	confirmed := r.confirmed
+	r.mu.Unlock()
+	if confirmed != nil {
+		confirmed()
+	}
 }
 
 func (r *fakeRegistry) setLeading(leading bool) {

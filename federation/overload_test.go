@@ -57,6 +57,29 @@ func TestProgress(t *testing.T) {
 	})
 }
 
+// The registry hears of a confirmation when Progress already includes it.
+func TestRegistryHearsOfConfirmation(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t, sh, zj)
+		w.startAll()
+		later(time.Second)
+		home := w.at[sh]
+		var heard atomic.Uint64
+		home.reg.mu.Lock()
+		home.reg.confirmed = func() {
+			h := home.reg.View().Provinces[sh].Head
+			size, _ := home.node.Progress(h.Session, h.Log.Generation)
+			heard.Store(size)
+		}
+		home.reg.mu.Unlock()
+		home.reg.cut(leaf(0, 100))
+		later(time.Second)
+		if got := heard.Load(); got != 1 {
+			t.Errorf("Progress during PeerConfirmed = %d, want 1", got)
+		}
+	})
+}
+
 // The only source sends half of a large piece, and then closes the stream or hangs.
 func TestPieceStopsHalfway(t *testing.T) {
 	for _, hangs := range []bool{false, true} {

@@ -260,6 +260,7 @@ func (p *pusher) prepare(doc *head.Document, has estimate) *wire.Push {
 
 // observe updates the estimate for one of our heads from a target's summary.
 func (p *pusher) observe(code trust.Province, ours *head.Document, theirs wire.ProvinceSummary) {
+	defer p.registry.PeerConfirmed() // without the lock
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.target(code)
@@ -273,6 +274,7 @@ func (p *pusher) observe(code trust.Province, ours *head.Document, theirs wire.P
 
 // confirm records that the target holds doc or a later head.
 func (p *pusher) confirm(t *target, doc *head.Document) {
+	defer p.registry.PeerConfirmed() // without the lock
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t.has[doc.Province] = estimate{doc.Log.Generation, doc.Log.Size, doc.TrustList.Digest}

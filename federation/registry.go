@@ -66,6 +66,8 @@ type Registry interface {
 	Viewer
 	Store
 	Adopter
+	// PeerConfirmed is called after another province has confirmed an own or hosted head. It may call Node.Progress.
+	PeerConfirmed()
 }
 
 // Records stores this node's records of use. It must be safe for concurrent use.

@@ -20,8 +20,10 @@ const (
 	// maxWaiting and maxWaitingBytes bound the waiting writes of each rank. An authority's first one may wait up to twice these bounds.
 	maxWaiting      = 256
 	maxWaitingBytes = 4 << 20
-	// pollInterval is how often the gate reads the confirmations while it has a backlog.
+	// pollInterval is how soon the gate reads a new confirmation, and how often it reads the progress while writes wait.
 	pollInterval = 50 * time.Millisecond
+	// quietInterval is how often it reads the progress otherwise. Disconnections and expiry also shrink the backlog.
+	quietInterval = time.Second
 )
 
 var errBacklog = fmt.Errorf("%w: earlier status changes have not yet reached the other nodes and provinces", state.ErrBusy)
@@ -34,9 +36,12 @@ type Gate struct {
 	window  window
 	turns   turns
 	queue   []*ticket // writes that had to wait, in order of arrival; an admitted one remains until it is logged
-	polled  time.Time
-	polling bool // a timer is set
 	refused uint64
+
+	polled time.Time
+	stale  bool        // a confirmation came after the last poll
+	timer  *time.Timer // of the next poll; nil before the first
+	due    time.Time   // of the timer; zero if it is not set
 }
 
 // A ticket is a write on its way through the gate.
@@ -103,6 +108,7 @@ func (g *Gate) enter(t *ticket) (queued bool) {
 		return false
 	}
 	g.queue = append(g.queue, t)
+	g.keepPolling()
 	return true
 }
 
@@ -158,28 +164,47 @@ func (g *Gate) release() {
 	}
 }
 
+// Confirmed tells the gate that another province has confirmed a head. The caller must hold no lock that the progress function takes.
+func (g *Gate) Confirmed() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.stale = true
+	g.keepPolling()
+}
+
 // poll reads the confirmations unless it has just done so. The caller holds mu.
 func (g *Gate) poll() {
 	if now := time.Now(); now.Sub(g.polled) >= pollInterval/2 {
-		g.polled = now
+		g.polled, g.stale = now, false
 		g.window.advance(g.progress(), now)
 		g.release()
 	}
 }
 
-// keepPolling polls until no write awaits its confirmation. The caller holds mu.
+// keepPolling sets the timer for the next poll, as long as a write awaits its confirmation. The caller holds mu.
 func (g *Gate) keepPolling() {
-	if g.polling || len(g.window.flights) == 0 {
+	wait := quietInterval
+	if g.stale || len(g.queue) > 0 {
+		wait = pollInterval
+	}
+	due := time.Now().Add(wait)
+	if len(g.window.flights) == 0 || !g.due.IsZero() && g.due.Before(due) {
 		return
 	}
-	g.polling = true
-	time.AfterFunc(pollInterval, func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.polling = false
-		g.poll()
-		g.keepPolling()
-	})
+	g.due = due
+	if g.timer == nil {
+		g.timer = time.AfterFunc(wait, g.tick)
+	} else {
+		g.timer.Reset(wait)
+	}
+}
+
+func (g *Gate) tick() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.due = time.Time{}
+	g.poll()
+	g.keepPolling()
 }
 
 // Delay returns the longest time from admission to confirmation among the recently confirmed writes.

@@ -17,16 +17,17 @@ import (
 // A fixture is a gate before a log that 32 provinces confirm on demand.
 type fixture struct {
 	*Gate
-	mu  sync.Mutex
-	p   Progress
-	log []Write
+	mu    sync.Mutex
+	p     Progress
+	polls int
+	log   []Write
 }
 
 func run(t *testing.T, test func(*testing.T, *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{p: Progress{Provinces: 32}}
 		f.Gate = New(func() (p Progress) {
-			f.locked(func() { p = f.p })
+			f.locked(func() { p, f.polls = f.p, f.polls+1 })
 			return p
 		})
 		test(t, f)
@@ -114,6 +115,51 @@ func TestOnlyNewLeavesCount(t *testing.T) {
 	})
 }
 
+// The gate is quiet while it has nothing to learn, and still times a confirmation.
+func TestQuietUntilConfirmed(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		const quiet = 2*quietInterval + pollInterval/5 // ends right after a poll
+		f.write(bulk)
+		time.Sleep(quiet)
+		f.locked(func() {
+			if f.p.Size = 1; f.polls != 3 {
+				t.Errorf("%d polls in %v, want one for the write and two more", f.polls, quiet)
+			}
+		})
+		f.Confirmed()
+		time.Sleep(quietInterval / 2)
+		if got := f.Delay(); got != quiet+pollInterval {
+			t.Errorf("Delay() = %v, want %v", got, quiet+pollInterval)
+		}
+	})
+}
+
+func TestConfirmationBeforeTheReceipt(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		f.Do(t.Context(), bulk, func(context.Context) (state.Reply, error) {
+			f.locked(func() { f.p.Size = 1 })
+			f.Confirmed()
+			return state.Reply{Receipts: []state.Receipt{{}}}, nil
+		})
+		time.Sleep(2 * quietInterval)
+		if got := f.Delay(); got != pollInterval {
+			t.Errorf("Delay() = %v, want %v", got, pollInterval)
+		}
+	})
+}
+
+// No confirmation announces that the other provinces are gone.
+func TestWaitingWriteNoticesDisconnection(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		f.write(bulk)
+		start := time.Now()
+		time.AfterFunc(pollInterval/2, func() { f.locked(func() { f.p.Provinces = 0 }) })
+		if err := f.write(bulk); err != nil || time.Since(start) != pollInterval {
+			t.Errorf("write = %v after %v of fake time, want nil after %v", err, time.Since(start), pollInterval)
+		}
+	})
+}
+
 func TestSlowRaft(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.p.Provinces = 0
@@ -138,6 +184,7 @@ func TestTwiceTheCapacity(t *testing.T) {
 			go func() {
 				for done, size := 0, 0; t.Context().Err() == nil; done = size {
 					f.locked(func() { f.p.Size, size = uint64(done), len(f.log) })
+					f.Confirmed()
 					select {
 					case <-time.After(max(time.Second, time.Duration(size-done)*perWrite)):
 					case <-t.Context().Done():
