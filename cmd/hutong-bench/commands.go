@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -144,6 +145,15 @@ figure. PROGRAM is another hutong-bench, a hutong that has "hutong bench", or et
 		"a benchmark with its flags; may be repeated")
 	_ = c.MarkFlagRequired("with") // the flag exists
 	return measuring(c, func(ctx context.Context) (_ report, err error) {
+		for _, line := range o.Benches { // before the first one runs for minutes
+			command, flags, err := root().Find(strings.Fields(line))
+			if err == nil {
+				err = command.ParseFlags(flags)
+			}
+			if err != nil {
+				return nil, fmt.Errorf("--bench %q: %w", line, err)
+			}
+		}
 		if o.This, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
