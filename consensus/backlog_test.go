@@ -57,6 +57,26 @@ func TestBacklogLimitsWriters(t *testing.T) {
 	})
 }
 
+func TestConfirmationReachesTheGate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var confirmed atomic.Uint64
+		c := startCluster(t, 1, func(cfg *Config) {
+			cfg.PeerProgress = func(_, _ uint64) (uint64, int) { return confirmed.Load(), 1 }
+		})
+		c.begin()
+		m := c.leader()
+		if _, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("one"))); err != nil {
+			t.Fatal(err)
+		}
+		confirmed.Store(1)
+		m.PeerConfirmed()
+		time.Sleep(200 * time.Millisecond)
+		if m.backlog.Delay() == 0 {
+			t.Error("Delay() = 0, want the delay of the confirmed write")
+		}
+	})
+}
+
 // A narrowLink has as many connections for forwarded requests as a calls.Port.
 type narrowLink struct {
 	calls.Link

@@ -75,7 +75,13 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 		home.reg.cut(leaf(0, 100))
 		later(time.Second)
 		if got := heard.Load(); got != 1 {
-			t.Errorf("Progress during PeerConfirmed = %d, want 1", got)
+			t.Errorf("Progress after a push = %d, want 1", got)
+		}
+		w.at[zj].node.net.Serve(wire.HeadProtocol, func(context.Context, transport.Caller, network.Stream) error { return wire.ErrBusy })
+		home.reg.cut(leaf(1, 100))
+		later(4 * DefaultExchange)
+		if got := heard.Load(); got != 2 {
+			t.Errorf("Progress after exchanges without a push = %d, want 2", got)
 		}
 	})
 }

@@ -66,7 +66,7 @@ type Registry interface {
 	Viewer
 	Store
 	Adopter
-	// PeerConfirmed is called after another province has confirmed an own or hosted head. It may call Node.Progress.
+	// PeerConfirmed is called whenever another province may have confirmed an own or hosted head. It may call Node.Progress.
 	PeerConfirmed()
 }
 

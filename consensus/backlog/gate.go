@@ -22,7 +22,8 @@ const (
 	maxWaitingBytes = 4 << 20
 	// pollInterval is how soon the gate reads a new confirmation, and how often it reads the progress while writes wait.
 	pollInterval = 50 * time.Millisecond
-	// quietInterval is how often it reads the progress otherwise. Disconnections and expiry also shrink the backlog.
+	// quietInterval is how often it reads the progress otherwise. Disconnections and expiry also shrink the backlog. A delay that a
+	// disconnection ends is therefore measured up to this much too long.
 	quietInterval = time.Second
 )
 

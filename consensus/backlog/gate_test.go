@@ -134,6 +134,32 @@ func TestQuietUntilConfirmed(t *testing.T) {
 	})
 }
 
+// Confirmations neither postpone the poll nor keep it going.
+func TestPollRate(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		expect := func(when string, least, most int) {
+			f.locked(func() {
+				if f.polls < least || f.polls > most {
+					t.Errorf("%d polls %s, want %d to %d", f.polls, when, least, most)
+				}
+				f.polls = 0
+			})
+		}
+		f.write(bulk)
+		for range 1000 {
+			f.Confirmed()
+			time.Sleep(time.Millisecond)
+		}
+		expect("in a second of confirmations", 19, 22)
+		time.Sleep(3 * quietInterval)
+		expect("in three seconds without", 2, 5)
+		time.Sleep(expiry)
+		expect("until the expiry", 1, 30)
+		time.Sleep(time.Minute)
+		expect("without a backlog", 0, 0)
+	})
+}
+
 func TestConfirmationBeforeTheReceipt(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.Do(t.Context(), bulk, func(context.Context) (state.Reply, error) {
