@@ -26,7 +26,7 @@ func openTables() int {
 }
 
 // formatMajorVersion is Pebble's on-disk version. Raising it is irreversible, so the previous release must already read the new
-// version.
+// version. The upgrade must not wait for a compaction; see pebbledb.Open.
 const formatMajorVersion = pebble.FormatTableFormatV6
 
 func optionsOf(s *Store) *pebble.Options {

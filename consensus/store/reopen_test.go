@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -64,4 +66,41 @@ func TestCrashWhileOpeningAgain(t *testing.T) {
 		}
 		s.Close()
 	}
+}
+
+// heldCompactions holds back the tables of compactions until proceed is closed.
+type heldCompactions struct {
+	vfs.FS
+	proceed chan struct{}
+}
+
+func (fs heldCompactions) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == "pebble-compaction" {
+		<-fs.proceed
+	}
+	return fs.FS.Create(name, category)
+}
+
+// Each start flushes one more table, so some start finds a compaction due.
+func TestOpenDoesNotWaitForACompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem, running := vfs.NewMem(), int64(0)
+		for index := uint64(1); index <= 6; index++ {
+			fs := heldCompactions{mem, make(chan struct{})}
+			release := time.AfterFunc(time.Second, func() { close(fs.proceed) }) // when all goroutines are blocked
+			s := openAt(t, fs)
+			if !release.Stop() {
+				t.Fatalf("start %d waited for a compaction", index)
+			}
+			running += dbOf(s.db).Metrics().Compact.NumInProgress
+			close(fs.proceed)
+			write(t, s, index, NationalKey(1))
+			if err := s.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if running == 0 {
+			t.Error("no compaction ran after a start: the test shows nothing")
+		}
+	})
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/cryptfs"
 	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/consensus/pebbledb"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm4/atrest"
 )
@@ -290,7 +291,7 @@ func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
 	limitGarbage(cache)
 	o.ErrorIfNotExists = true // see create
 	if err = checkGaps(s, path); err == nil {
-		db, err = pebble.Open(path, o)
+		db, err = pebbledb.Open(path, o)
 	}
 	if err != nil && sealed && !isSystemError(err) && !disk.IsDamaged(err) {
 		err = disk.Damaged(path, err)

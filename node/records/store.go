@@ -17,6 +17,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/hutong-project/hutong/consensus/cryptfs"
+	"github.com/hutong-project/hutong/consensus/pebbledb"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -87,7 +88,7 @@ func (s *store) open() (err error) {
 				err = fmt.Errorf("opening it: %v", p)
 			}
 		}()
-		s.db, err = pebble.Open(s.dir, &pebble.Options{
+		s.db, err = pebbledb.Open(s.dir, &pebble.Options{
 			FS: s.tables, CacheSize: cacheSize, FormatMajorVersion: pebble.FormatTableFormatV6, Logger: logger{s},
 			MemTableSize: memTableSize, L0CompactionThreshold: mergeFrom, L0StopWritesThreshold: stopWritesFrom, LBaseMaxBytes: baseSize,
 			Cleaner: cleaner{},

@@ -1,0 +1,122 @@
+package pebbledb
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// slowFS holds back the tables of compactions until proceed is closed.
+type slowFS struct {
+	vfs.FS
+	proceed chan struct{}
+}
+
+func (fs slowFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == "pebble-compaction" {
+		<-fs.proceed
+	}
+	return fs.FS.Create(name, category)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// overwrite writes the same key and flushes it, n times. Each table overlaps the others.
+func overwrite(t *testing.T, db *pebble.DB, n int) {
+	t.Helper()
+	for i := range n {
+		must(t, db.Set([]byte("key"), fmt.Append(nil, i), pebble.NoSync))
+		must(t, db.Flush())
+	}
+}
+
+// overdue returns a closed database that needs a compaction, with the key's last value in the write-ahead log.
+func overdue(t *testing.T) slowFS {
+	t.Helper()
+	fs := slowFS{vfs.NewMem(), make(chan struct{})}
+	db, err := pebble.Open("db", &pebble.Options{FS: fs, DisableAutomaticCompactions: true})
+	must(t, err)
+	overwrite(t, db, 6)
+	must(t, db.Set([]byte("key"), []byte("last"), pebble.Sync))
+	must(t, db.Close())
+	return fs
+}
+
+// The first case shows that the test's database makes Pebble wait. If it fails after an upgrade of Pebble, this package is obsolete.
+func TestWhoWaitsForACompaction(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		open  func(string, *pebble.Options) (*pebble.DB, error)
+		waits bool
+	}{{"pebble.Open", pebble.Open, true}, {"Open", Open, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			fs := overdue(t)
+			opened := make(chan error, 1)
+			var db *pebble.DB
+			go func() {
+				var err error
+				db, err = c.open("db", &pebble.Options{FS: fs})
+				opened <- err
+			}()
+			synctest.Wait()
+			if waits := len(opened) == 0; waits != c.waits {
+				t.Errorf("%s waits for the compaction: %v, want %v", c.name, waits, c.waits)
+			}
+			close(fs.proceed)
+			must(t, <-opened)
+			must(t, db.Close())
+		})
+	}
+}
+
+// The compaction that was held back needs no write to start, and later ones follow it.
+func TestCompactionsRunAfterOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := overdue(t)
+		db, err := Open("db", &pebble.Options{FS: fs})
+		must(t, err)
+		defer db.Close()
+		synctest.Wait()
+		if n := db.Metrics().Compact.NumInProgress; n != 1 {
+			t.Errorf("after Open, %d compactions run, want 1", n)
+		}
+		if value, closer, err := db.Get([]byte("key")); err != nil || string(value) != "last" {
+			t.Errorf("during the compaction, Get() = %q, %v, want last", value, err)
+		} else {
+			closer.Close()
+		}
+		close(fs.proceed)
+		for _, writes := range []int{0, 6} {
+			overwrite(t, db, writes)
+			synctest.Wait()
+			if n := db.Metrics().Levels[0].TablesCount; n >= 4 {
+				t.Errorf("after %d more flushes, level 0 has %d tables, want fewer than 4", writes, n)
+			}
+		}
+	})
+}
+
+// A scheduler serves one database, so it must not stay in the caller's options.
+func TestOptionsAreUnchanged(t *testing.T) {
+	o := &pebble.Options{FS: vfs.NewMem()}
+	db, err := Open("db", o)
+	must(t, err)
+	must(t, db.Close())
+	if o.Experimental.CompactionScheduler != nil {
+		t.Error("Open() left its scheduler in the options")
+	}
+}
+
+func TestErrorOfPebbleIsReturned(t *testing.T) {
+	if db, err := Open("db", &pebble.Options{FS: vfs.NewMem(), ErrorIfNotExists: true}); db != nil || err == nil {
+		t.Errorf("Open(missing database) = %v, %v, want an error", db, err)
+	}
+}
