@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // However long a member was absent, the leader sends it entries with the next heartbeats. Raft alone would sleep for up to 10 s.
@@ -24,6 +26,32 @@ func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
 				t.Errorf("two heartbeat timeouts after an absence of %s, the log has %d leaves, want %d", away, got, number)
 			}
 			c.settle()
+		}
+	})
+}
+
+// Only the first sign of life after an absence causes heartbeats.
+func TestMemberThatIsMetAgainHearsFromTheLeaderAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, nil)
+		c.begin()
+		leader, absent := c.leader().core.Node(), c.follower()
+		failed := make(chan raft.Observation, 1)
+		leader.Raft().RegisterObserver(raft.NewObserver(failed, false, func(o *raft.Observation) bool {
+			_, ok := o.Data.(raft.FailedHeartbeatObservation)
+			return ok
+		}))
+		c.cut(absent)
+		<-failed
+		time.Sleep(10 * time.Millisecond) // Raft's pause after the first failure
+		c.join(absent)
+		for _, want := range []bool{true, false} {
+			time.Sleep(time.Microsecond)
+			leader.Met(absent.id)
+			synctest.Wait()
+			if got := absent.core.Node().Raft().LastContact().Equal(time.Now()); got != want {
+				t.Errorf("Met() made the leader contact the member: %v, want %v", got, want)
+			}
 		}
 	})
 }

@@ -119,8 +119,12 @@ func (s *startup) openCertificate() (err error) {
 	return err
 }
 
+// compactionDelay leaves the cores to the start of the node. See docs/decisions/0057.
+const compactionDelay = time.Second
+
 func (s *startup) openRegistry() (err error) {
 	c := registryConfig(s.cfg, s.keys, s.witnesses, s.log)
+	c.CompactionDelay = compactionDelay
 	c.Clock, c.Permit, c.Calls = s.clock, permit(s.cluster.sessions), s.cluster.table()
 	if s.certificate != nil {
 		s.certificate.protect(&c)

@@ -173,3 +173,20 @@ func (f *faultyFile) SyncTo(length int64) (full bool, err error) {
 	})
 	return full, err
 }
+
+// HeldCompactions is a file system on which Pebble's compactions cannot create tables until Proceed is closed.
+type HeldCompactions struct {
+	vfs.FS
+	Proceed chan struct{}
+}
+
+// HoldCompactions wraps fs.
+func HoldCompactions(fs vfs.FS) HeldCompactions { return HeldCompactions{fs, make(chan struct{})} }
+
+// Create implements vfs.FS.
+func (fs HeldCompactions) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == "pebble-compaction" {
+		<-fs.Proceed
+	}
+	return fs.FS.Create(name, category)
+}

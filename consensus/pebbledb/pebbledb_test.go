@@ -4,23 +4,13 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
 )
-
-// slowFS holds back the tables of compactions until proceed is closed.
-type slowFS struct {
-	vfs.FS
-	proceed chan struct{}
-}
-
-func (fs slowFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if category == "pebble-compaction" {
-		<-fs.proceed
-	}
-	return fs.FS.Create(name, category)
-}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -39,9 +29,9 @@ func overwrite(t *testing.T, db *pebble.DB, n int) {
 }
 
 // overdue returns a closed database that needs a compaction, with the key's last value in the write-ahead log.
-func overdue(t *testing.T) slowFS {
+func overdue(t *testing.T) consensustest.HeldCompactions {
 	t.Helper()
-	fs := slowFS{vfs.NewMem(), make(chan struct{})}
+	fs := consensustest.HoldCompactions(vfs.NewMem())
 	db, err := pebble.Open("db", &pebble.Options{FS: fs, DisableAutomaticCompactions: true})
 	must(t, err)
 	overwrite(t, db, 6)
@@ -56,7 +46,10 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 		name  string
 		open  func(string, *pebble.Options) (*pebble.DB, error)
 		waits bool
-	}{{"pebble.Open", pebble.Open, true}, {"Open", Open, false}} {
+	}{
+		{"pebble.Open", pebble.Open, true},
+		{"Open", func(dir string, o *pebble.Options) (*pebble.DB, error) { return Open(dir, o, 0) }, false},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			fs := overdue(t)
 			opened := make(chan error, 1)
@@ -70,7 +63,7 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 			if waits := len(opened) == 0; waits != c.waits {
 				t.Errorf("%s waits for the compaction: %v, want %v", c.name, waits, c.waits)
 			}
-			close(fs.proceed)
+			close(fs.Proceed)
 			must(t, <-opened)
 			must(t, db.Close())
 		})
@@ -81,7 +74,7 @@ func TestWhoWaitsForACompaction(t *testing.T) {
 func TestCompactionsRunAfterOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := overdue(t)
-		db, err := Open("db", &pebble.Options{FS: fs})
+		db, err := Open("db", &pebble.Options{FS: fs}, 0)
 		must(t, err)
 		defer db.Close()
 		synctest.Wait()
@@ -93,7 +86,7 @@ func TestCompactionsRunAfterOpen(t *testing.T) {
 		} else {
 			closer.Close()
 		}
-		close(fs.proceed)
+		close(fs.Proceed)
 		for _, writes := range []int{0, 6} {
 			overwrite(t, db, writes)
 			synctest.Wait()
@@ -104,10 +97,36 @@ func TestCompactionsRunAfterOpen(t *testing.T) {
 	})
 }
 
+func TestCompactionsStartAfterTheDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := overdue(t)
+		db, err := Open("db", &pebble.Options{FS: fs}, 3*time.Second)
+		must(t, err)
+		defer db.Close()
+		defer close(fs.Proceed)
+		for want := range int64(2) {
+			time.Sleep(2 * time.Second)
+			if n := db.Metrics().Compact.NumInProgress; n != want {
+				t.Errorf("%d s after Open with a delay of 3 s, %d compactions run, want %d", 2+2*want, n, want)
+			}
+		}
+	})
+}
+
+// Close does not wait for the delay, and the end of the delay does not touch the closed database.
+func TestCloseDuringTheDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db, err := Open("db", &pebble.Options{FS: overdue(t)}, time.Second)
+		must(t, err)
+		must(t, db.Close())
+		time.Sleep(2 * time.Second)
+	})
+}
+
 // A scheduler serves one database, so it must not stay in the caller's options.
 func TestOptionsAreUnchanged(t *testing.T) {
 	o := &pebble.Options{FS: vfs.NewMem()}
-	db, err := Open("db", o)
+	db, err := Open("db", o, 0)
 	must(t, err)
 	must(t, db.Close())
 	if o.Experimental.CompactionScheduler != nil {
@@ -116,7 +135,7 @@ func TestOptionsAreUnchanged(t *testing.T) {
 }
 
 func TestErrorOfPebbleIsReturned(t *testing.T) {
-	if db, err := Open("db", &pebble.Options{FS: vfs.NewMem(), ErrorIfNotExists: true}); db != nil || err == nil {
+	if db, err := Open("db", &pebble.Options{FS: vfs.NewMem(), ErrorIfNotExists: true}, 0); db != nil || err == nil {
 		t.Errorf("Open(missing database) = %v, %v, want an error", db, err)
 	}
 }

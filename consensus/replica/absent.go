@@ -28,7 +28,7 @@ func (t patientTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	err := t.fullTransport.AppendEntries(id, to, q, r)
 	switch {
 	case heartbeat && err == nil:
-		t.node.Met(string(id))
+		t.node.absent.Delete(string(id))
 	case heartbeat:
 		t.node.absent.Store(string(id), true)
 	case err != nil:
@@ -48,5 +48,13 @@ func (t patientTransport) awaits(id string, term uint64) bool {
 	return err == nil && t.node.Leads() && running.CurrentTerm() == term
 }
 
-// Met records a sign of life of a member, so that a leader resumes replication to it at once.
-func (n *Node) Met(id string) { n.absent.Delete(id) }
+// Met records a sign of life of a member. If the member was absent, a leader resumes replication to it and sends its heartbeats early:
+// a node that has started is not ready until it hears from the leader. Met does not block.
+func (n *Node) Met(id string) {
+	if _, wasAbsent := n.absent.LoadAndDelete(id); wasAbsent && n.Raft() != nil && n.Leads() {
+		n.life.Go(func() error {
+			_ = n.VerifyLeader(n.life.Context()) // Raft's only way to ask for heartbeats; the result does not matter
+			return nil
+		})
+	}
+}

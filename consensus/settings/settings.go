@@ -106,6 +106,8 @@ type Config struct {
 	Reserve     int64         // bytes of disk space reserved for an emergency; 0: none
 	Cache       int64         // bytes of the state's block cache; 0: the default of store.Config
 
+	CompactionDelay time.Duration // from opening the state until its compactions start; 0: at once
+
 	AuditRate  int           // 500; stored signatures verified per second in the background; negative: none
 	AuditEvery time.Duration // 6 h; pause between two complete audits
 	AuditShare float64       // 0.03; share of one core for the audit, at which 10 million events take a few hours
@@ -225,7 +227,10 @@ func (c Config) Timeout() time.Duration { return 4 * c.ElectionTimeout }
 
 // Store returns the configuration of the state's database.
 func (c Config) Store() store.Config {
-	return store.Config{FS: c.Disk(), Dir: c.Disk().PathJoin(c.Dir, "state"), Cluster: c.ClusterID(), Logger: c.Logger, Cache: c.Cache, Keys: c.Storage}
+	return store.Config{
+		FS: c.Disk(), Dir: c.Disk().PathJoin(c.Dir, "state"), Cluster: c.ClusterID(), Logger: c.Logger, Cache: c.Cache, Keys: c.Storage,
+		CompactionDelay: c.CompactionDelay,
+	}
 }
 
 // Raft returns the configuration of the Raft library.

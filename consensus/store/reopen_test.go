@@ -68,32 +68,19 @@ func TestCrashWhileOpeningAgain(t *testing.T) {
 	}
 }
 
-// heldCompactions holds back the tables of compactions until proceed is closed.
-type heldCompactions struct {
-	vfs.FS
-	proceed chan struct{}
-}
-
-func (fs heldCompactions) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if category == "pebble-compaction" {
-		<-fs.proceed
-	}
-	return fs.FS.Create(name, category)
-}
-
 // Each start flushes one more table, so some start finds a compaction due.
 func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem, running := vfs.NewMem(), int64(0)
 		for index := uint64(1); index <= 6; index++ {
-			fs := heldCompactions{mem, make(chan struct{})}
-			release := time.AfterFunc(time.Second, func() { close(fs.proceed) }) // when all goroutines are blocked
+			fs := consensustest.HoldCompactions(mem)
+			release := time.AfterFunc(time.Second, func() { close(fs.Proceed) }) // when all goroutines are blocked
 			s := openAt(t, fs)
 			if !release.Stop() {
 				t.Fatalf("start %d waited for a compaction", index)
 			}
 			running += dbOf(s.db).Metrics().Compact.NumInProgress
-			close(fs.proceed)
+			close(fs.Proceed)
 			write(t, s, index, NationalKey(1))
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
@@ -101,6 +88,28 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 		}
 		if running == 0 {
 			t.Error("no compaction ran after a start: the test shows nothing")
+		}
+	})
+}
+
+func TestCompactionDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := Open(Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler), CompactionDelay: time.Minute})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		for index := uint64(1); index <= 4; index++ {
+			write(t, s, index, NationalKey(1))
+			if err := dbOf(s.db).Flush(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, want := range []bool{false, true} {
+			time.Sleep(40 * time.Second)
+			if got := dbOf(s.db).Metrics().Compact.Count > 0; got != want {
+				t.Errorf("compacted: %v, want %v", got, want)
+			}
 		}
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -37,6 +38,8 @@ type Config struct {
 	Logger  *slog.Logger
 	Cache   int64        // block cache size in bytes; 0: 192 MiB, and more for a state above 2.6 GiB
 	Keys    *atrest.Keys // encrypt the databases and checkpoints; nil: plain. Archives are always plain.
+
+	CompactionDelay time.Duration // from opening a database until its compactions start
 
 	// Fatal is called when a failed commit or sync leaves the disk in an unknown state. It must not return. If it does, the calling
 	// goroutine exits. The default panics.
@@ -291,7 +294,7 @@ func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
 	limitGarbage(cache)
 	o.ErrorIfNotExists = true // see create
 	if err = checkGaps(s, path); err == nil {
-		db, err = pebbledb.Open(path, o)
+		db, err = pebbledb.Open(path, o, s.cfg.CompactionDelay)
 	}
 	if err != nil && sealed && !isSystemError(err) && !disk.IsDamaged(err) {
 		err = disk.Damaged(path, err)

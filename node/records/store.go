@@ -95,7 +95,7 @@ func (s *store) open() (err error) {
 			EventListener: &pebble.EventListener{DataCorruption: func(info pebble.DataCorruptionInfo) {
 				s.log.Error("a file of the records of use is damaged", "error", info.Details)
 			}},
-		})
+		}, 0)
 	}()
 	<-ended
 	return errors.Join(err, s.failure())
