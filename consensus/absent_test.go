@@ -30,8 +30,8 @@ func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
 	})
 }
 
-// Only the first sign of life after an absence causes heartbeats.
-func TestMemberThatIsMetAgainHearsFromTheLeaderAtOnce(t *testing.T) {
+// A member that is not absent causes no heartbeats.
+func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
@@ -52,6 +52,26 @@ func TestMemberThatIsMetAgainHearsFromTheLeaderAtOnce(t *testing.T) {
 			if got := absent.core.Node().Raft().LastContact().Equal(time.Now()); got != want {
 				t.Errorf("Met() made the leader contact the member: %v, want %v", got, want)
 			}
+		}
+	})
+}
+
+// The heartbeats that Met asks for find no majority here. That must neither block the handshake nor stop the node.
+func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, nil)
+		c.begin()
+		leader, member := c.leader(), c.follower()
+		c.cut(leader)
+		time.Sleep(leader.cfg.HeartbeatTimeout / 4) // heartbeats have failed, but the lease still holds
+		start := time.Now()
+		leader.core.Node().Met(member.id)
+		if !leader.core.Node().Leads() || !time.Now().Equal(start) {
+			t.Error("Met() returned only after the node had lost leadership")
+		}
+		time.Sleep(2 * leader.cfg.HeartbeatTimeout)
+		if err := leader.core.Life().Failure(); err != nil {
+			t.Errorf("the node stopped: %v", err)
 		}
 	})
 }

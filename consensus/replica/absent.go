@@ -49,7 +49,8 @@ func (t patientTransport) awaits(id string, term uint64) bool {
 }
 
 // Met records a sign of life of a member. If the member was absent, a leader resumes replication to it and sends its heartbeats early:
-// a node that has started is not ready until it hears from the leader. Met does not block.
+// a node that has started is not ready until it hears from the leader. The heartbeats help only after a short absence, because they
+// do not end Raft's growing pause after a failed one. Met does not block.
 func (n *Node) Met(id string) {
 	if _, wasAbsent := n.absent.LoadAndDelete(id); wasAbsent && n.Raft() != nil && n.Leads() {
 		n.life.Go(func() error {

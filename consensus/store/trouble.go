@@ -13,7 +13,7 @@ import (
 
 // Trouble summarizes the problems that Pebble has reported since the Store was opened.
 type Trouble struct {
-	BackgroundErrors uint64 // flushes and compactions that failed; a compaction's tables then rest for 30 s or more
+	BackgroundErrors uint64 // flushes and compactions that failed; they are tried again
 	SlowDisk         uint64 // file operations of more than five seconds
 	Stalls           uint64 // times that writes had to wait for flushes or compactions
 
