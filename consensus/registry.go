@@ -7,7 +7,6 @@ import (
 	"io"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -75,17 +74,16 @@ type Registry struct {
 	*reading.Source // reads the applied state
 	*adopt.Client   // submits signed documents
 
-	cfg      Config
-	core     *replica.Replica
-	peers    *peers.Node
-	adopter  *adopt.Adopter
-	backlog  *backlog.Gate
-	router   *forward.Router
-	cluster  *members.Cluster
-	leader   lead.Config
-	watcher  *health.Watcher
-	close    func() error
-	caughtUp atomic.Bool
+	cfg     Config
+	core    *replica.Replica
+	peers   *peers.Node
+	adopter *adopt.Adopter
+	backlog *backlog.Gate
+	router  *forward.Router
+	cluster *members.Cluster
+	leader  lead.Config
+	watcher *health.Watcher
+	close   func() error
 }
 
 // Run performs the leader's duties whenever this node is elected. It returns nil when ctx is done or the registry is closed, and the
@@ -95,8 +93,7 @@ func (r *Registry) Run(ctx context.Context) error {
 	defer wg.Wait()
 	wg.Go(func() {
 		if r.router.CatchUp(ctx) {
-			r.caughtUp.Store(true)
-			r.core.Announce()
+			r.core.CaughtUp()
 		}
 	})
 	return lead.Run(ctx, r.leader)
@@ -105,10 +102,6 @@ func (r *Registry) Run(ctx context.Context) error {
 // Close transfers leadership, disconnects and closes the data directory, within a few election timeouts. Open readings stay valid until
 // they are closed. Further calls wait for the first and return its result.
 func (r *Registry) Close() error { return r.close() }
-
-// CaughtUp reports whether this node has reached the cluster's commit index at some time since Open. Until then it may show an older
-// state than before its restart, because Raft replays the last entries only once a leader confirms them. It requires Run.
-func (r *Registry) CaughtUp() bool { return r.caughtUp.Load() }
 
 // Leader returns the id and Raft address of the leader, and whether it is this node. Both strings are empty if no leader is known.
 func (r *Registry) Leader() (id, address string, self bool) { return r.core.Node().Leader() }
@@ -123,7 +116,10 @@ func (r *Registry) Linearize(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.WaitApplied(ctx, reply.Index)
+	if err = r.WaitApplied(ctx, reply.Index); err == nil {
+		r.core.CaughtUp()
+	}
+	return err
 }
 
 // AppendEvents has the leader sign events with the operator key and append them as the authority's next batch. The authority's trust

@@ -72,9 +72,13 @@ func (s *sender) push(events []statuslog.Event, send func([]byte) error) (author
 // post returns a send function that posts a signed batch and stores the receipt.
 func (s *sender) post(ctx context.Context, receipt *httpapi.Receipt) func([]byte) error {
 	return func(signed []byte) (err error) {
-		*receipt, err = whileBusy(ctx, s.notices, func() (httpapi.Receipt, error) { return s.node.PushBatch(ctx, s.token, signed) })
+		*receipt, err = s.postBatch(ctx, signed)
 		return authority.Outcome(err)
 	}
+}
+
+func (s *sender) postBatch(ctx context.Context, signed []byte) (httpapi.Receipt, error) {
+	return whileBusy(ctx, s.notices, func() (httpapi.Receipt, error) { return s.node.PushBatch(ctx, s.token, signed) })
 }
 
 // postEvents posts events for the cluster to sign.

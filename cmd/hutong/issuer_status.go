@@ -8,10 +8,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/bulk"
+	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
@@ -26,6 +29,7 @@ type bulkOutput struct {
 	Position  uint64 `json:"position"`                // of the last batch in the status log
 	Receipt   string `json:"receipt"`                 // file with all receipts
 	Overruled []int  `json:"overruledLines,omitzero"` // lines without effect, because the status was already final
+	Omitted   []int  `json:"omittedLines,omitzero"`   // lines that were not sent, because the credential has too many events
 }
 
 func issuerStatus() *cobra.Command {
@@ -85,6 +89,10 @@ func sendFile(c *cobra.Command, file *bulk.File, receipt *bulk.Receipt, receiptF
 		err = fmt.Errorf("%d lines had no effect because the credential's status is final, starting with lines %v; the whole file was sent. "+
 			"To reverse a final status: hutong issuer reinstate --corrects", len(out.Overruled), out.Overruled[:min(len(out.Overruled), 20)])
 	}
+	if out.Omitted = file.Omitted(receipt); len(out.Omitted) > 0 {
+		err = errors.Join(err, fmt.Errorf("%d lines were rejected because the credential has %d events, starting with lines %v; the rest was sent. "+
+			"Only a final status is accepted for such a credential", len(out.Omitted), statuslog.MaxHistory, out.Omitted[:min(len(out.Omitted), 20)]))
+	}
 	return errors.Join(err, emit(c, out, func(w io.Writer) {
 		if out.Repeated > 0 {
 			fmt.Fprintf(w, "%d duplicate lines were skipped\n", out.Repeated)
@@ -129,10 +137,33 @@ func (p pusher) Send(ctx context.Context, s bulk.Sending, rows []bulk.Row) (got 
 		for i := range rows {
 			in.Events = append(in.Events, rows[i].In)
 		}
-		return p.postEvents(ctx, p.key(s), in)
+		got, err = p.postEvents(ctx, p.key(s), in)
+		return got, cmp.Or(tooManyEvents(err), err)
 	}
-	_, err = p.push(eventsOf(rows), p.post(ctx, &got))
-	return got, err
+	var full error
+	events := eventsOf(rows)
+	_, err = p.push(events, func(signed []byte) error {
+		var err error
+		got, err = p.postBatch(ctx, signed)
+		if full = tooManyEvents(err); full != nil && !hasEvents(signed, events) { // an earlier batch from the outbox
+			full = nil
+		}
+		return authority.Outcome(err)
+	})
+	return got, cmp.Or(full, err)
+}
+
+// tooManyEvents returns the bulk.TooManyEvents for a node's error, or nil.
+func tooManyEvents(err error) error {
+	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Code == httpapi.TooManyEvents {
+		return bulk.TooManyEvents(problem.Events)
+	}
+	return nil
+}
+
+func hasEvents(signed []byte, events []statuslog.Event) bool {
+	b, err := statuslog.ReadBatch(signed)
+	return err == nil && reflect.DeepEqual(b.Events, events)
 }
 
 // key returns a batch's idempotency key. It is the same in every run with this file and receipt.

@@ -4,6 +4,7 @@
 package reading
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/evidence"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -87,6 +89,14 @@ func (d *Reading) Close() error {
 	}
 	return d.snapshot.release()
 }
+
+// Log opens a province's status log; see registry.View.Log. Reading it fails once ctx is done.
+func (d *Reading) Log(ctx context.Context, p trust.Province, now trust.Time) (registry.Log, error) {
+	return d.View.Log(d, p, now, budget.New(maxWork, ctx.Done()))
+}
+
+// maxWork lets a request read a full history for each event of a batch, several times.
+const maxWork = 10 * budget.Second
 
 // Events implements registry.StatusReader. The caller must not modify the entries.
 func (d *Reading) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {

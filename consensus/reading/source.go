@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
@@ -22,6 +23,8 @@ type Source struct {
 	newest  *snapshot     // nil before the first Publish and after Close
 	changed chan struct{} // closed and replaced with each change
 	why     error         // the argument of Writer.End
+
+	caughtUp atomic.Bool // written under mu
 
 	ended chan struct{} // closed by Writer.End
 	lists statusLists
@@ -51,6 +54,20 @@ func (s *Source) View() *registry.View {
 	d := s.Reading()
 	defer d.Close()
 	return d.View
+}
+
+// CaughtUp reports whether this node has reached the cluster's commit index at some time since it started. Until then it may show an
+// older state than before its restart, because Raft replays the last entries only once a leader confirms them.
+func (s *Source) CaughtUp() bool { return s.caughtUp.Load() }
+
+// derive sets the views of the newest snapshot. The caller holds mu.
+func (s *Source) derive() {
+	v := s.newest.applied
+	if !s.CaughtUp() {
+		v = new(*v)
+		v.CatchingUp = true
+	}
+	s.newest.view, s.newest.published = s.show(v)
 }
 
 // Changed returns a channel that is closed at the next change of state or leadership. Call it before Reading, so that no change is

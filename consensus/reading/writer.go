@@ -22,7 +22,7 @@ func (w *Writer) Publish(applied *registry.View, v *store.View) error {
 	w.s.mu.Lock()
 	old := w.s.newest
 	w.s.newest = next
-	next.view, next.published = w.s.show(applied)
+	w.s.derive()
 	w.s.mu.Unlock()
 	w.Announce()
 	if old == nil {
@@ -36,8 +36,21 @@ func (w *Writer) Show() {
 	w.s.mu.Lock()
 	defer w.s.mu.Unlock()
 	if w.s.newest != nil {
-		w.s.newest.view, w.s.newest.published = w.s.show(w.s.newest.applied)
+		w.s.derive()
 	}
+}
+
+// CaughtUp records that the newest snapshot includes everything that the cluster had committed when this node started.
+func (w *Writer) CaughtUp() {
+	if w.s.CaughtUp() {
+		return
+	}
+	w.s.mu.Lock()
+	if w.s.caughtUp.Store(true); w.s.newest != nil {
+		w.s.derive()
+	}
+	w.s.mu.Unlock()
+	w.Announce()
 }
 
 // End makes all current and future waits fail with why. Only the first call has an effect.

@@ -231,3 +231,6 @@ func (r *Replica) Snapshots() *Snapshots { return r.snapshots }
 
 // FSM returns Raft's state machine.
 func (r *Replica) FSM() *FSM { return r.fsm }
+
+// CaughtUp records that this node has reached the cluster's commit index; see reading.Writer.CaughtUp.
+func (r *Replica) CaughtUp() { r.readings.CaughtUp() }

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"cmp"
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -13,75 +13,97 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// maxEvents bounds the events read for one subject, so that an authority cannot exhaust a verifier's memory. It allows years of hourly
-// CRLs.
-const maxEvents = 1 << 16
+// maxExamined bounds the keys examined for one authority and subject. It includes those of leaves that do not count.
+const maxExamined = 16 * statuslog.MaxHistory
 
-// ErrTooManyEvents is returned when an authority has more than 65,536 events about a subject.
-var ErrTooManyEvents = fmt.Errorf("there are more than %d", maxEvents)
-
-// maxOfEach bounds the events per authority in a query for all authorities. An authority with more is omitted and cannot crowd out the
-// others.
-const maxOfEach = 1 << 10
-
-// Events returns an authority's counting events about a subject, in log order. It ignores staged leaves. More than 65,536 events are an
-// error. An empty authority selects all authorities that have at most 1,024 events. v must be the database view that p belongs to.
+// Events returns an authority's counting events about a subject, in log order. It ignores staged leaves. An empty authority selects all
+// authorities. The work for each authority is bounded: a longer history is replaced by a statuslog.Overflow. v must be the database
+// view that p belongs to.
 func Events(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
 	if kind == statuslog.KindDispute { // every verdict asks, and many logs have none
 		if has, err := v.HasEvents(p.Code, uint8(kind)); !has {
 			return nil, fault(err)
 		}
 	}
+	prefix := store.AuthorityPrefix(p.Code, uint8(kind), subject, authority)
 	if authority == "" {
-		return eventsOfAll(v, p, kind, subject)
+		prefix = store.EventPrefix(p.Code, uint8(kind), subject)
 	}
-	var entries []statuslog.Entry
-	err := v.ScanPrefix(store.AuthorityPrefix(p.Code, uint8(kind), subject, authority), func(key, _ []byte) error {
-		entry, counts, err := countedEvent(v, p, key)
-		if counts && entry.Subject == subject && entry.Authority == authority {
-			if len(entries) == maxEvents {
-				return ErrTooManyEvents
-			}
-			entries = append(entries, entry)
+	h := histories{v: v, p: p, authority: authority, kind: kind, subject: subject}
+	err := v.ScanPrefix(prefix, h.add)
+	for err == errEnough {
+		if err = h.overflow(); err == nil && authority == "" {
+			err = v.Scan(store.After(h.prefix), store.After(prefix), h.add)
 		}
-		return err
-	})
+	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the events of a subject of %s: %w", p.Code, err)
 	}
-	inLogOrder(entries)
-	return entries, nil
+	statuslog.SortEntries(h.entries) // the database orders them by authority
+	return h.entries, nil
 }
 
-func eventsOfAll(v *store.View, p *registry.Province, kind statuslog.Kind, subject trust.Subject) (entries []statuslog.Entry, err error) {
-	said, omitted := map[string]int{}, p.Log.End // the position of the last leaf whose authority has too many
-	skip := func(position uint64) bool { return position == omitted || uncounted(p, position) }
-	err = v.ScanPrefix(store.EventPrefix(p.Code, uint8(kind), subject), func(key, _ []byte) error {
-		entry, counts, err := readEvent(v, p.Code, key, skip)
-		if counts && entry.Subject == subject {
-			if said[entry.Authority]++; said[entry.Authority] <= maxOfEach {
-				entries = append(entries, entry)
-			} else {
-				omitted = entry.Ref.Position
-			}
+// histories collects the events about one subject, one authority after the other.
+type histories struct {
+	v         *store.View
+	p         *registry.Province
+	authority string // empty: all
+	kind      statuslog.Kind
+	subject   trust.Subject
+	entries   []statuslog.Entry
+
+	// The history that is being read.
+	prefix      []byte
+	start, keys int // its first index in entries; the keys examined
+}
+
+// add reads the event of a key. It returns errEnough if the history is too long.
+func (h *histories) add(key, _ []byte) error {
+	if prefix := store.HistoryPrefix(key); !bytes.Equal(prefix, h.prefix) {
+		h.prefix, h.start, h.keys = bytes.Clone(prefix), len(h.entries), 0
+	}
+	e, found, err := h.read(key)
+	if found {
+		h.entries = append(h.entries, e)
+	}
+	if h.keys++; err == nil && h.kind != statuslog.KindCRL && (h.keys > maxExamined || len(h.entries)-h.start > statuslog.MaxHistory) {
+		return errEnough
+	}
+	return err
+}
+
+func (h *histories) read(key []byte) (e statuslog.Entry, found bool, err error) {
+	e, counts, err := countedEvent(h.v, h.p, key)
+	return e, counts && e.Subject == h.subject && (h.authority == "" || e.Authority == h.authority), err
+}
+
+// overflow replaces the history that is being read.
+func (h *histories) overflow() error {
+	var last *statuslog.Entry
+	h.keys = 0
+	err := h.v.ScanBack(h.prefix, store.After(h.prefix), func(key, _ []byte) error {
+		e, found, err := h.read(key)
+		if found {
+			last = &e
+		}
+		if h.keys++; err == nil && (found || h.keys > maxExamined) {
+			return errEnough
 		}
 		return err
 	})
-	if err != nil {
-		return nil, fmt.Errorf("reading the events of a subject of %s: %w", p.Code, err)
+	if err != nil && err != errEnough {
+		return err
 	}
-	entries = slices.DeleteFunc(entries, func(e statuslog.Entry) bool { return said[e.Authority] > maxOfEach })
-	inLogOrder(entries)
-	return entries, nil
-}
-
-// inLogOrder sorts entries, which the database orders by authority.
-func inLogOrder(entries []statuslog.Entry) {
-	slices.SortFunc(entries, func(a, b statuslog.Entry) int { return compareRefs(a.Ref, b.Ref) })
-}
-
-func compareRefs(a, b statuslog.EventRef) int {
-	return cmp.Or(cmp.Compare(a.Position, b.Position), cmp.Compare(a.Index, b.Index))
+	first := statuslog.Entry{Authority: h.authority}
+	if len(h.entries) > h.start {
+		first = h.entries[h.start]
+	} else if last != nil {
+		first = *last
+	}
+	if h.entries = h.entries[:h.start]; first.Authority != "" {
+		h.entries = append(h.entries, statuslog.Overflow(first.Authority, h.kind, h.subject, first.Ref, last)...)
+	}
+	return nil
 }
 
 // countedEvent reads one event of p's log, and whether it counts.

@@ -121,23 +121,26 @@ func TestSubjectsWithOneKey(t *testing.T) {
 	}
 }
 
-// A look-up for all authorities does not read the rest of a leaf whose authority it omits. The missing part would be an error.
-func TestOmittedAuthorityCostsOneReadForEachLeaf(t *testing.T) {
+// A look-up reads only the start and the end of a long history. The missing part in its middle would be an error.
+func TestLongHistoryIsNotRead(t *testing.T) {
 	r := newReplicas(t, 1, 0)
-	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, maxOfEach)...)
+	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, statuslog.MaxHistory)...)
 	v, p := r.read()
-	if got, err := Events(v, p, "", statuslog.KindCredential, numbered(1)); err != nil || len(got) != maxOfEach {
-		t.Fatalf("Events() = %d events, %v, want %d", len(got), err, maxOfEach)
+	if got, err := Events(v, p, "", statuslog.KindCredential, numbered(1)); err != nil || len(got) != statuslog.MaxHistory {
+		t.Fatalf("Events() = %d events, %v, want %d", len(got), err, statuslog.MaxHistory)
 	}
-	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, 2*partEvents)...)
+	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, 3*partEvents)...)
 	b := r.all[0].store.NewBatch()
 	b.Delete(store.PartKey(consensustest.Own, p.Log.End, 1))
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
 	v, p = r.read()
-	if got, err := Events(v, p, "", statuslog.KindCredential, numbered(1)); err != nil || len(got) != 0 {
-		t.Errorf("Events() = %d events, %v, want none and no error", len(got), err)
+	for _, authority := range []string{"", consensustest.Police} {
+		got, err := Events(v, p, authority, statuslog.KindCredential, numbered(1))
+		if err != nil || len(got) != 2 || statuslog.HistoryLength(got) <= statuslog.MaxHistory || !statuslog.Fold(got, later).Final {
+			t.Errorf("Events(%q) = %d events, %v, want an overflow that ends with the revocation", authority, len(got), err)
+		}
 	}
 }
 

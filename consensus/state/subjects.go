@@ -57,7 +57,7 @@ func readGroup(v store.Reader, p *registry.Province, keys [][]byte, f func(entri
 		}
 	}
 	slices.SortFunc(entries, func(a, b statuslog.Entry) int {
-		return cmp.Or(bytes.Compare(a.Subject[:], b.Subject[:]), compareRefs(a.Ref, b.Ref))
+		return cmp.Or(bytes.Compare(a.Subject[:], b.Subject[:]), a.Ref.Compare(b.Ref))
 	})
 	first := 0
 	for i := range entries {

@@ -54,5 +54,6 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	}
 	q.Next = p.log.next.view()
 	q.Diverged, q.Shrunk, q.HeadEntry = p.log.diverged, p.shrunk, p.headEntry
+	q.BelowFloor = p.floor != nil && p.floor.Session == p.session && (p.head == nil || p.head.Session != p.session || p.head.Sequence < p.floor.Sequence)
 	return &q
 }

@@ -81,6 +81,14 @@ func AuthorityEvents(p trust.Province, kind uint8, s trust.Subject, authority st
 	return AuthorityPrefix(p, kind, s, authority), append(AuthorityPrefix(p, kind, s, authority), 0xff)
 }
 
+// HistoryPrefix returns the AuthorityPrefix of an event's key.
+func HistoryPrefix(key []byte) []byte { return key[:min(len(key), eventPrefix+authoritySize)] }
+
+// After returns a key above all keys of events that start with an EventPrefix or AuthorityPrefix, and below all later ones.
+func After(prefix []byte) []byte {
+	return append(prefix[:len(prefix):len(prefix)], 0xff, 0xff, 0xff, 0xff)
+}
+
 // EventKeys returns the key range of a province's events of one kind below 255, from the EventGroup of a subject on.
 func EventKeys(p trust.Province, kind uint8, from trust.Subject) (lower, upper []byte) {
 	return EventPrefix(p, kind, from)[:kindPrefix+orderedBytes], append(provinceKey(tableEvent, p), kind+1)

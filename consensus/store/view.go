@@ -79,6 +79,11 @@ func (v *View) Scan(lower, upper []byte, f func(key, value []byte) error) error 
 	return scan(snapshotOf(v), lower, upper, f)
 }
 
+// ScanBack is Scan from the last key to the first.
+func (v *View) ScanBack(lower, upper []byte, f func(key, value []byte) error) error {
+	return walk(snapshotOf(v), lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
+}
+
 // Applied returns the last entry applied in the view.
 func (v *View) Applied() (index, term uint64, err error) {
 	return loadApplied(snapshotOf(v))

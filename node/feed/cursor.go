@@ -14,15 +14,17 @@ type Reset string
 
 // The causes of a reset.
 const (
-	ResetStart     Reset = "start"       // the request had no cursor
-	ResetSession   Reset = "new-session" // a session may start from a shorter log
-	ResetCompacted Reset = "compacted"   // a compaction may have dropped unread changes
-	ResetRewritten Reset = "rewritten"   // the last batch read is gone, or other batches count now
+	ResetStart      Reset = "start"           // the request had no cursor
+	ResetSession    Reset = "new-session"     // a session may start from a shorter log
+	ResetCompacted  Reset = "compacted"       // a compaction may have dropped unread changes
+	ResetSubjectKey Reset = "new-subject-key" // further events may have subjects that the reader cannot derive yet
+	ResetRewritten  Reset = "rewritten"       // the last batch read is gone, or other batches count now
 )
 
 // A cursor names the last leaf that a reader has seen, and the history that led to it.
 type cursor struct {
 	session, generation uint64 // session is 0 only in the empty cursor
+	subjectKeys         int
 	position            uint64
 	events              int    // of the leaf that the reader has, or wholeLeaf
 	check               uint64 // see cursorAt; 0 if the log was empty
@@ -30,18 +32,18 @@ type cursor struct {
 
 const (
 	wholeLeaf    = statuslog.MaxEvents
-	cursorFormat = "%d.%d.%d.%d.%016x"
+	cursorFormat = "%d.%d.%d.%d.%d.%016x"
 )
 
 func (c cursor) String() string {
-	return fmt.Sprintf(cursorFormat, c.session, c.generation, c.position, c.events, c.check)
+	return fmt.Sprintf(cursorFormat, c.session, c.generation, c.subjectKeys, c.position, c.events, c.check)
 }
 
 func parseCursor(text string) (c cursor, err error) {
 	if text == "" {
 		return c, nil
 	}
-	_, err = fmt.Sscanf(text, cursorFormat, &c.session, &c.generation, &c.position, &c.events, &c.check)
+	_, err = fmt.Sscanf(text, cursorFormat, &c.session, &c.generation, &c.subjectKeys, &c.position, &c.events, &c.check)
 	if err != nil || c.String() != text || c.session == 0 || c.events < 0 || c.events > wholeLeaf || c.check == 0 && c.events != 0 {
 		return c, trust.Refuse(trust.Malformed, "after: want the value of next from an earlier page")
 	}
@@ -51,7 +53,7 @@ func parseCursor(text string) (c cursor, err error) {
 // cursorAt returns the cursor in a leaf, which is nil for an empty log. The check covers the leaf and the uncounted positions up to it.
 // A compaction preserves both.
 func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
-	c := cursor{session: l.province.Entry.Session, generation: l.province.Log.Generation}
+	c := cursor{session: l.province.Entry.Session, generation: l.province.Log.Generation, subjectKeys: l.subjectKeys}
 	if leaf == nil {
 		return c
 	}
@@ -73,6 +75,8 @@ func (l *Log) resume(c cursor) (index uint64, _ Reset, _ error) {
 		return 0, ResetStart, nil
 	case c.session != l.province.Entry.Session:
 		return 0, ResetSession, nil
+	case c.subjectKeys != l.subjectKeys:
+		return 0, ResetSubjectKey, nil
 	case c.check == 0:
 		return 0, "", nil
 	}

@@ -7,12 +7,10 @@ package feed
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
 
-	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -139,20 +137,17 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 }
 
 // stateAfter folds the subject's events up to e. It ignores the clock, because no further change would announce an event that takes
-// effect a few seconds from now. A subject with too many events has the zero state, so that one authority cannot block the feed.
+// effect a few seconds from now. An event that a statuslog.Overflow omits has the zero state.
 func (w *walk) stateAfter(e *statuslog.Entry) (_ statuslog.State, err error) {
 	key := row{e.Authority, e.Kind, e.Subject}
 	history, known := w.histories[key]
 	if !known {
-		history, err = w.log.leaves.events(key)
-		if errors.Is(err, state.ErrTooManyEvents) {
-			w.work += maxWork / 4
-		} else if err != nil {
+		if history, err = w.log.leaves.events(key); err != nil {
 			return statuslog.State{}, err
 		}
 		w.histories[key] = history
 	}
-	w.work += len(history)
+	w.work += statuslog.HistoryLength(history)
 	end := slices.IndexFunc(history, func(h statuslog.Entry) bool { return h.Ref == e.Ref }) + 1
 	if e.Kind == statuslog.KindDispute && end > 0 {
 		return statuslog.State{Status: e.Status, Since: cmp.Or(statuslog.DisputedSince(history[:end], math.MaxInt64), e.Effective)}, nil

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/national"
@@ -21,7 +20,6 @@ var key = trusttest.Must(sm2sig.Generate(nil))
 type memory struct {
 	registry.Province
 	all []statuslog.Leaf
-	err error // of events
 }
 
 func (m *memory) leaf(index uint64) (*statuslog.Leaf, error) { return &m.all[index], nil }
@@ -36,12 +34,12 @@ func (m *memory) find(position uint64) (uint64, *statuslog.Leaf, error) {
 func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
 	for _, l := range m.all {
 		for _, e := range trusttest.Must(statuslog.ReadBatch(l.Signed)).Entries(l.Position, l.Recorded) {
-			if of == (row{e.Authority, e.Kind, e.Subject}) && !m.NotCounting.Has(l.Position) && m.err == nil {
+			if of == (row{e.Authority, e.Kind, e.Subject}) && !m.NotCounting.Has(l.Position) {
 				entries = append(entries, e)
 			}
 		}
 	}
-	return entries, m.err
+	return entries, nil
 }
 
 func (m *memory) add(status statuslog.Status, subjects ...byte) {
@@ -99,9 +97,15 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 			t.Errorf("limit %d: %v and then %+v, want %v and then nothing", limit, got, end, want)
 		}
 	}
-	m.err = state.ErrTooManyEvents
-	if c := m.page("", 1).Changes[0]; c.Status != 0 {
-		t.Errorf("a subject with too many events is %v, want no status", c.Status)
+}
+
+// A reader must fetch the new key before it can match further subjects, so the feed starts again.
+func TestNewSubjectKeyResetsTheFeed(t *testing.T) {
+	m := newMemory(2)
+	next := m.page("", 10).Next
+	p := trusttest.Must((&Log{province: &m.Province, subjectKeys: 1, leaves: m}).Page(next, 10))
+	if p.Reset != ResetSubjectKey || len(p.Changes) != 2 {
+		t.Errorf("Page() = reset %q with %d changes, want %q with 2", p.Reset, len(p.Changes), ResetSubjectKey)
 	}
 }
 

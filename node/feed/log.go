@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/hutong-project/hutong/consensus/reading"
@@ -12,9 +13,10 @@ import (
 
 // A Log is one province's status log in one snapshot.
 type Log struct {
-	province *registry.Province
-	standing registry.Standing
-	leaves   leaves
+	province    *registry.Province
+	standing    registry.Standing
+	subjectKeys int // how many the trust list names; it never removes one
+	leaves      leaves
 }
 
 type leaves interface {
@@ -23,24 +25,20 @@ type leaves interface {
 	events(row) ([]statuslog.Entry, error)
 }
 
-// Of returns a province's log, which is usable until r is closed. Refusals: UnknownProvince, NotReady.
-func Of(r *reading.Reading, code trust.Province, now trust.Time) (*Log, error) {
-	v := r.View
-	_, p, err := v.Member(code)
+// Of returns a province's log, which is usable until r is closed or ctx is done. It refuses an incomplete log, which would make readers
+// discard their revocations. Refusals: UnknownProvince, NotReady.
+func Of(ctx context.Context, r *reading.Reading, code trust.Province, now trust.Time) (*Log, error) {
+	log, err := r.Log(ctx, code, now)
 	if err != nil {
 		return nil, err
 	}
-	// An incomplete log would make readers discard their revocations.
-	if p == nil || v.Age(code, now).Freshness == registry.Unavailable || p.Diverged || p.Local && v.Recovering != nil ||
-		v.Split != "" || v.UnreadFormat() != 0 {
-		return nil, trust.Refuse(trust.NotReady, "this node has no usable status log of %s", code)
-	}
-	return &Log{province: p, standing: v.Standing(code, now), leaves: stored{r, p}}, nil
+	return &Log{province: log.Province, standing: log.Standing, subjectKeys: len(log.Province.List.SubjectKeys()), leaves: stored{r, log.Province, &log}}, nil
 }
 
 type stored struct {
-	r *reading.Reading
-	p *registry.Province
+	r   *reading.Reading
+	p   *registry.Province
+	log *registry.Log
 }
 
 func (s stored) leaf(index uint64) (*statuslog.Leaf, error) {
@@ -60,5 +58,5 @@ func (s stored) find(position uint64) (uint64, *statuslog.Leaf, error) {
 }
 
 func (s stored) events(of row) ([]statuslog.Entry, error) {
-	return s.r.Events(s.p.Code, of.authority, of.kind, of.subject)
+	return s.log.Events(of.authority, of.kind, of.subject)
 }

@@ -92,17 +92,17 @@ func (h *eventHandler) overruled(ctx context.Context, receipt consensus.Receipt,
 	if !slices.ContainsFunc(events, reversible) {
 		return nil, nil
 	}
-	reading, err := h.source.readingAt(ctx, "", receipt.Index)
+	log, err := h.source.ownLogAt(ctx, "", receipt.Index, h.now())
 	if err != nil {
 		return nil, err
 	}
-	defer reading.Close()
+	defer log.close()
 	for i, e := range events {
 		if !reversible(e) {
 			continue
 		}
-		entries, err := reading.Events(h.province, receipt.Authority, e.Kind, e.Subject)
-		if err := cmp.Or(err, ctx.Err()); err != nil {
+		entries, err := log.Events(receipt.Authority, e.Kind, e.Subject)
+		if err != nil {
 			return nil, err
 		}
 		end := sort.Search(len(entries), func(n int) bool { return entries[n].Ref.Position > receipt.Position })
@@ -161,6 +161,9 @@ func (h *eventHandler) appendBatch(c *call) (none consensus.Receipt, _ []statusl
 			return none, nil, errOtherAuthority
 		}
 		c.trail.noteEvents(batch.Events)
+		if err := h.checkRoom(ctx, batch.Authority, batch.Events, batch.Digest, ""); err != nil {
+			return none, nil, err
+		}
 		receipt, err := h.statusLog.AppendSigned(ctx, batch)
 		return receipt, batch.Events, err
 	case jsonType:
@@ -170,6 +173,9 @@ func (h *eventHandler) appendBatch(c *call) (none consensus.Receipt, _ []statusl
 		}
 		if slices.ContainsFunc(events, h.needsApproval) {
 			return none, nil, errApprovalRequired
+		}
+		if err := h.checkRoom(ctx, c.principal.Authority, events, trust.Digest{}, key); err != nil {
+			return none, nil, err
 		}
 		receipt, err := h.statusLog.AppendOnce(ctx, c.principal.Authority, key, events)
 		return receipt, events, err

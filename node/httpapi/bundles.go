@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -44,18 +45,23 @@ type bundleHandler struct {
 
 // export streams all signed data of the node, in the order in which another site can import it.
 func (h *bundleHandler) export(c *call) error {
+	reading, err := h.source.readingAt(c.r.Context(), "", 0)
+	if err != nil {
+		return err
+	}
+	v := reading.Published()
+	if err := cmp.Or(reading.Close(), v.CheckState()); err != nil {
+		return err
+	}
 	c.w.Header().Set("Content-Type", BundleType)
 	out := &downloadWriter{w: c.w}
-	if err := h.writeExport(out); err != nil { // the client notices that the last line is missing
+	if err := h.writeExport(out, v); err != nil { // the client notices that the last line is missing
 		c.log.Warn("an export was interrupted", "bytes", out.n, "error", err)
 	}
 	return nil
 }
 
-func (h *bundleHandler) writeExport(w io.Writer) error {
-	reading := h.source.Reading()
-	v := reading.Published()
-	reading.Close()
+func (h *bundleHandler) writeExport(w io.Writer, v *registry.View) error {
 	lines := 0
 	put := func(l *bundle.Line) error {
 		lines++
@@ -81,6 +87,9 @@ func (h *bundleHandler) writeExport(w io.Writer) error {
 		}
 	}
 	for _, code := range v.Codes() {
+		if v.CheckLog(code, h.now()) != nil {
+			continue
+		}
 		if err := h.exportProvince(v.Provinces[code], put); err != nil {
 			return fmt.Errorf("exporting %s: %w", code, err)
 		}

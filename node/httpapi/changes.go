@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
@@ -62,9 +61,12 @@ func (h *eventHandler) readEvents(c *call, body []byte, key string) ([]statuslog
 	if in.Authority != c.principal.Authority {
 		return nil, "", errOtherAuthority
 	}
-	reading := h.source.Reading()
-	defer reading.Close()
-	events, err := in.read(h.keys.resolver(reading, h.province, in.Authority))
+	log, err := h.source.ownLogAt(c.r.Context(), "", 0, h.now())
+	if err != nil {
+		return nil, "", err
+	}
+	defer log.close()
+	events, err := in.read(h.keys.resolver(log, in.Authority))
 	c.trail.noteEvents(events)
 	if err != nil || in.Revision == (trust.Digest{}) {
 		return events, key, err
@@ -78,17 +80,17 @@ func (h *eventHandler) readEvents(c *call, body []byte, key string) ([]statuslog
 // checkRevision rejects an event that was decided on an outdated history. Two concurrent requests may both pass. They share the
 // revision as their idempotency key, so the log takes only one.
 func (h *eventHandler) checkRevision(ctx context.Context, authority string, e statuslog.Event, revision trust.Digest) error {
-	reading, err := h.source.readingAt(ctx, linearizable, 0)
+	log, err := h.source.ownLogAt(ctx, linearizable, 0, h.now())
 	if err != nil {
 		return err
 	}
-	defer reading.Close()
-	entries, err := reading.Events(h.province, authority, e.Kind, e.Subject)
+	defer log.close()
+	entries, err := log.Events(authority, e.Kind, e.Subject)
 	if err != nil || revisionOf(e.Subject, entries) == revision {
 		return err
 	}
-	if own := reading.View.Provinces[h.province]; own != nil && !h.needsApproval(e) {
-		prior, err := state.PriorResultOf(reading.Store(), h.province, own.Log.Generation, authority, revision.String())
+	if !h.needsApproval(e) {
+		prior, err := state.PriorResultOf(log.reading.Store(), h.province, log.Province.Log.Generation, authority, revision.String())
 		if err != nil || prior != nil { // possibly a repeated request; the key decides
 			return err
 		}
@@ -119,14 +121,14 @@ func (h *eventHandler) preview(c *call) error {
 	if len(in.Events) > statuslog.MaxEvents {
 		return trust.Refuse(trust.Malformed, "events: %d, want at most %d", len(in.Events), statuslog.MaxEvents)
 	}
-	reading, err := h.source.readingAt(c.r.Context(), linearizable, 0)
+	log, err := h.source.ownLogAt(c.r.Context(), linearizable, 0, h.now())
 	if err != nil {
 		return err
 	}
-	defer reading.Close()
+	defer log.close()
 	resp := make([]EventPreview, len(in.Events))
 	for i := range resp {
-		resp[i], err = h.previewOne(reading, &Events{Authority: in.Authority, Events: in.Events[i : i+1]})
+		resp[i], err = h.previewOne(log, &Events{Authority: in.Authority, Events: in.Events[i : i+1]})
 		if r, refused := trust.AsRefusal(err); refused && r.Code != trust.NotReady {
 			resp[i].Fault = r.Detail
 		} else if err := cmp.Or(err, c.r.Context().Err()); err != nil {
@@ -136,16 +138,19 @@ func (h *eventHandler) preview(c *call) error {
 	return c.writePrivateJSON(resp)
 }
 
-func (h *eventHandler) previewOne(reading *consensus.Reading, in *Events) (none EventPreview, _ error) {
-	events, err := in.read(h.keys.resolver(reading, h.province, in.Authority))
+func (h *eventHandler) previewOne(log *ownLog, in *Events) (none EventPreview, _ error) {
+	events, err := in.read(h.keys.resolver(log, in.Authority))
 	if err != nil {
 		return none, err
 	}
-	e, now := events[0], max(h.now(), reading.View.Newest)
-	if err := h.checkEvents(reading.View, in.Authority, e); err != nil {
+	e, now := events[0], log.Now
+	if err := h.checkEvents(log.View, in.Authority, e); err != nil {
 		return none, err
 	}
-	entries, err := reading.Events(h.province, in.Authority, e.Kind, e.Subject)
+	entries, err := log.Events(in.Authority, e.Kind, e.Subject)
+	if limited(e) && statuslog.HistoryLength(entries) >= statuslog.MaxHistory {
+		return none, trust.Refuse(state.Conflict, "its subject has %d events, so only a final status is accepted", statuslog.MaxHistory)
+	}
 	e.Effective = cmp.Or(e.Effective, now)
 	after := statuslog.Fold(append(slices.Clip(entries), statuslog.Entry{Authority: in.Authority, Event: e}), max(now, e.Effective))
 	return EventPreview{Subject: e.Subject, Status: after.Status, Approval: h.needsApproval(e)}, err

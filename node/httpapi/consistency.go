@@ -83,6 +83,30 @@ func (s source) readingAt(ctx context.Context, level string, index uint64) (*con
 	return s.Reading(), nil
 }
 
+// An ownLog is the status log of this node's province with the Reading that it belongs to.
+type ownLog struct {
+	registry.Log
+	View *registry.View
+
+	reading *consensus.Reading
+}
+
+func (l *ownLog) close() { _ = l.reading.Close() }
+
+// ownLogAt calls await and opens the own log for one request. The caller must close it.
+func (s source) ownLogAt(ctx context.Context, level string, index uint64, now trust.Time) (*ownLog, error) {
+	reading, err := s.readingAt(ctx, level, index)
+	if err != nil {
+		return nil, err
+	}
+	log, err := reading.Log(ctx, reading.View.Own, now)
+	if err != nil {
+		_ = reading.Close()
+		return nil, err
+	}
+	return &ownLog{Log: log, View: reading.View, reading: reading}, nil
+}
+
 // view returns the current View. A View is immutable and outlives its Reading.
 func (s source) view() *registry.View {
 	reading := s.Reading()

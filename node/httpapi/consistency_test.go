@@ -13,9 +13,12 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/packs"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust/credential/photo"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // consistencySpy records the consistency that a request demanded and returns err.
@@ -154,7 +157,7 @@ func TestConsistency(t *testing.T) {
 	}
 	// The real registry grants both.
 	f := w.front(t)
-	if got := f.send(request{path: status + "&consistency=linearizable&index=1"}); got.Code != http.StatusOK || !strings.Contains(got.Body.String(), "freshness") {
+	if got := f.send(request{path: status + "&consistency=linearizable&index=1"}); got.Code != http.StatusOK || !strings.Contains(got.Body.String(), "standing") {
 		t.Errorf("a linearizable status = %d %s, want 200", got.Code, got.Body)
 	}
 }
@@ -184,6 +187,39 @@ func TestRequestsBeforeCatchingUp(t *testing.T) {
 		})
 		if got := f.send(ask); strings.Contains(got.Body.String(), `"result":"valid"`) || !strings.Contains(got.Body.String(), "no-leader") {
 			t.Errorf("%s without a leader: %d %s, want no-leader", ask.path, got.Code, got.Body)
+		}
+	}
+}
+
+// recovering is a Reader whose cluster may have lost revocations.
+type recovering struct{ *consensus.Registry }
+
+func (r recovering) Reading() *consensus.Reading {
+	reading := r.Registry.Reading()
+	v := *reading.View
+	v.Recovering = &registry.Recovering{Since: v.Newest}
+	reading.View = &v
+	return reading
+}
+
+func TestRecoveringClusterVouchesForNothing(t *testing.T) {
+	w := open(t)
+	f := w.frontWith(t, func(c *Config) {
+		c.Reader, c.HeadKeys = recovering{w.Registry}, []*sm2sig.PrivateKey{w.HeadKey()}
+		c.Packs = packs.New(packs.Config{Own: sample.Code, HeadKeys: c.HeadKeys, Clock: time.Now, Source: recovering{w.Registry}})
+	})
+	text, handle := w.own.Issue()
+	if v := judged(f, text); v.Result != verdict.Indeterminate {
+		t.Errorf("the verdict = %s, want indeterminate", v.Result)
+	}
+	for _, r := range []request{
+		{method: http.MethodPost, path: "/v1/verify/receipt", kind: "text/plain", body: text},
+		{path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:])},
+		{path: "/v1/feed/" + string(sample.Code), token: w.ownToken},
+		{method: http.MethodPost, path: "/v1/offline-pack", kind: jsonType, body: `{"provinces":[{"province":"` + string(sample.Code) + `"}]}`},
+	} {
+		if got := f.send(r); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), "recovering") {
+			t.Errorf("%s = %d %.200s, want 503 with the reason", r.path, got.Code, got.Body)
 		}
 	}
 }

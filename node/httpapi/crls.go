@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/revocation"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -65,11 +66,11 @@ func (h *eventHandler) importCRL(c *call) error {
 	if err != nil {
 		return err
 	}
-	reading, err := h.source.readingAt(c.r.Context(), linearizable, 0)
+	reading, err := h.source.ownLogAt(c.r.Context(), linearizable, 0, h.now())
 	if err != nil {
 		return err
 	}
-	defer reading.Close()
+	defer reading.close()
 	events, resp, err := h.planCRL(reading, crl, c.principal.Authority, maxCRLEvents)
 	if err != nil {
 		return err
@@ -93,12 +94,12 @@ func (h *eventHandler) importCRL(c *call) error {
 }
 
 // planCRL compares the CRL with the authority's events in reading, and returns at most limit missing events.
-func (h *eventHandler) planCRL(reading *consensus.Reading, crl *certs.CRL, authority string, limit int) ([]statuslog.Event, *CRLImport, error) {
-	own := reading.View.Provinces[h.province]
-	if reading.View.National == nil || own == nil || own.List == nil {
-		return nil, nil, trust.Refuse(trust.NotReady, "%s has no trust list yet", h.province)
+func (h *eventHandler) planCRL(reading *ownLog, crl *certs.CRL, authority string, limit int) ([]statuslog.Event, *CRLImport, error) {
+	whole, err := reading.View.Log(reading.reading, h.province, h.now(), nil) // the size of the CRL bounds the work
+	if err != nil {
+		return nil, nil, err
 	}
-	log := authorityLog{reading, h.province, authority}
+	own, log := whole.Province, authorityLog{reading.reading, &whole, authority}
 	skew := time.Duration(reading.View.National.Policy.Skew) * time.Second
 	in, err := revocation.Check(crl, own.List.Evaluated().Anchors, authority, log, h.now(), skew)
 	if err != nil {
@@ -150,16 +151,16 @@ func keyOf(events []statuslog.Event) string {
 // An authorityLog presents one authority's events to package revocation.
 type authorityLog struct {
 	reading   *consensus.Reading
-	province  trust.Province
+	log       *registry.Log
 	authority string
 }
 
 func (l authorityLog) Events(kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
-	return l.reading.Events(l.province, l.authority, kind, subject)
+	return l.log.Events(l.authority, kind, subject)
 }
 
 func (l authorityLog) Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error {
-	return l.reading.Subjects(l.province, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, all []statuslog.Entry) error {
+	return l.reading.Subjects(l.log.Province.Code, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, all []statuslog.Entry) error {
 		if own := l.own(all); len(own) > 0 {
 			return f(s, own)
 		}

@@ -106,7 +106,7 @@ func (h *feedHandler) readAt(c *call, consistency string, limit int) (*feed.Page
 	defer h.core.Release()
 	reading := h.source.Reading()
 	defer reading.Close()
-	log, err := feed.Of(reading, code, h.now())
+	log, err := feed.Of(c.r.Context(), reading, code, h.now())
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,11 @@ func (h *feedHandler) file(c *call) error {
 	if err != nil {
 		return err
 	}
-	current := h.source.view().National
+	view := h.source.view()
+	if err := view.CheckState(); err != nil {
+		return err
+	}
+	current := view.National
 	if current == nil {
 		return consensus.ErrClosed
 	}

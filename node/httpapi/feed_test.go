@@ -64,7 +64,7 @@ func TestFeedRejections(t *testing.T) {
 		"310000?limit=0": http.StatusBadRequest, "310000?limit=1001": http.StatusBadRequest, "310000?wait=31": http.StatusBadRequest,
 		"310000?after=7": http.StatusBadRequest, "x": http.StatusBadRequest, "650000": http.StatusForbidden,
 		// A node that may be behind must not reset a reader or sign a file.
-		"310000?after=1.0.99999999.1.0000000000000001": http.StatusServiceUnavailable, "310000/file": http.StatusServiceUnavailable,
+		"310000?after=1.0.0.99999999.1.0000000000000001": http.StatusServiceUnavailable, "310000/file": http.StatusServiceUnavailable,
 	} {
 		if got := f.send(request{path: "/v1/feed/" + path, token: w.ownToken}); got.Code != want {
 			t.Errorf("%s: status %d %s, want %d", path, got.Code, got.Body, want)

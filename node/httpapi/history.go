@@ -3,7 +3,6 @@ package httpapi
 import (
 	"fmt"
 
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/formats"
@@ -45,39 +44,39 @@ func (h *statusHandler) history(c *call) error {
 	if err := c.readJSON(h.bodies, maxCredential, &in); err != nil {
 		return err
 	}
-	reading, err := h.source.readingAt(c.r.Context(), linearizable, 0)
+	log, err := h.source.ownLogAt(c.r.Context(), linearizable, 0, h.now())
 	if err != nil {
 		return err
 	}
-	defer reading.Close()
+	defer log.close()
 	resp, authority := History{Events: []LoggedEvent{}}, c.principal.Authority
-	if err := h.identify(c, reading, in, &resp); err != nil {
+	if err := h.identify(c, log, in, &resp); err != nil {
 		return err
 	}
 	if resp.Subject.IsZero() {
 		return c.writePrivateJSON(resp)
 	}
-	entries, err := reading.Events(h.province, authority, statuslog.KindCredential, resp.Subject)
+	entries, err := log.Events(authority, statuslog.KindCredential, resp.Subject)
 	if err != nil {
 		return err
 	}
 	if len(entries) == 0 && resp.Verdict == nil {
-		others, err := reading.Events(h.province, "", statuslog.KindCredential, resp.Subject)
+		others, err := log.Events("", statuslog.KindCredential, resp.Subject)
 		if err != nil {
 			return err
 		}
 		resp.Foreign = len(others) > 0
 	}
 	resp.Revision = revisionOf(resp.Subject, entries)
-	now, subjects := max(h.now(), reading.View.Newest), []trust.Subject{resp.Subject}
+	now, subjects := log.Now, []trust.Subject{resp.Subject}
 	if in.Identifier != "" { // the dispute may be under another subject key than the events
-		if subjects, err = h.keys.subjects(reading.View, h.province, in.Identifier); err != nil {
+		if subjects, err = h.keys.subjects(log.View, h.province, in.Identifier); err != nil {
 			return err
 		}
 	}
 	if resp.Verdict != nil {
 		resp.DisputedSince = resp.Verdict.DisputedSince
-	} else if resp.DisputedSince, err = verdict.DisputedSince(reading, h.province, subjects, now); err != nil {
+	} else if resp.DisputedSince, err = log.DisputedSince(subjects, now); err != nil {
 		return err
 	}
 	current := statuslog.Fold(entries, now)
@@ -89,11 +88,11 @@ func (h *statusHandler) history(c *call) error {
 }
 
 // identify sets the subject of resp. If the request has the credential itself, it also sets the verdict and Foreign.
-func (h *statusHandler) identify(c *call, reading *consensus.Reading, in HistoryRequest, resp *History) (err error) {
+func (h *statusHandler) identify(c *call, log *ownLog, in HistoryRequest, resp *History) (err error) {
 	named := Event{Handle: in.Handle, Identifier: in.Identifier, Subject: in.Subject}
 	if in.Credential == "" {
 		named.Status = statuslog.StatusValid.String()
-		events, err := (&Events{Events: []Event{named}}).read(h.keys.resolver(reading, h.province, c.principal.Authority))
+		events, err := (&Events{Events: []Event{named}}).read(h.keys.resolver(log, c.principal.Authority))
 		if err == nil {
 			resp.Subject = events[0].Subject
 		}
@@ -104,7 +103,7 @@ func (h *statusHandler) identify(c *call, reading *consensus.Reading, in History
 	}
 	work := budget.New(verdict.MaxWork, c.r.Context().Done())
 	parsed, parseErr := formats.Read(in.Credential, work)
-	verifier := Verifier{View: reading.View, Status: reading, SubjectKeys: h.keys.held, Now: h.now, trail: c.trail}
+	verifier := Verifier{View: log.View, Status: log.reading, SubjectKeys: h.keys.held, Now: h.now, trail: c.trail}
 	resp.Verdict = verifier.conclude(verdict.Input{Budget: work}, parsed, parseErr)
 	if issuer := resp.Verdict.Issuer; issuer != nil {
 		if resp.Foreign = issuer.Province != h.province || issuer.Authority != c.principal.Authority; !resp.Foreign {
@@ -112,7 +111,7 @@ func (h *statusHandler) identify(c *call, reading *consensus.Reading, in History
 		}
 	}
 	if !resp.Subject.IsZero() && len(parsed.Handle) != statuslog.HandleSize { // its events may be under an earlier subject key
-		resp.Subject, err = h.keys.resolver(reading, h.province, c.principal.Authority)(parsed.Identifier)
+		resp.Subject, err = h.keys.resolver(log, c.principal.Authority)(parsed.Identifier)
 	}
 	return err
 }

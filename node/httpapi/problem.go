@@ -29,6 +29,7 @@ type Problem struct {
 	Code     string   `json:"code"`
 	Expected uint64   `json:"expected,omitzero"` // with wrong-number: the number to send
 	Receipt  *Receipt `json:"receipt,omitzero"`  // with not-published: the receipt of the batch
+	Events   []int    `json:"events,omitzero"`   // with too-many-events: the indexes of the events to leave out
 }
 
 // A problemError is an error that carries its own response.

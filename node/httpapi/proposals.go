@@ -60,6 +60,9 @@ func (h *eventHandler) propose(c *call) error {
 	}
 	ctx, cancel := c.proposing()
 	defer cancel()
+	if err := h.checkRoom(ctx, q.Authority, q.Events, trust.Digest{}, ""); err != nil {
+		return err
+	}
 	if err := h.proposals.OpenProposal(ctx, q); err != nil {
 		return err
 	}

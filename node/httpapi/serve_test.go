@@ -131,7 +131,7 @@ func TestEvents(t *testing.T) {
 		read(t, f.send(request{path: "/v1/credentials/status?province=310000&handle=" + hexHandle}), &s)
 		return s
 	}
-	if s := status(); s.Province != sample.Code || len(s.Statuses) != 0 || s.Freshness != "fresh" {
+	if s := status(); s.Province != sample.Code || len(s.Statuses) != 0 || s.Standing != "fresh" {
 		t.Errorf("status before = %+v, want none", s)
 	}
 	first := push(Event{Handle: hexHandle, Status: "暂扣", Reason: "查验", SourceCode: "02"})

@@ -6,16 +6,15 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // A CredentialStatus has one entry for each authority with events about a credential. An empty list implies validity only if the log
 // covers the issuer; a verdict checks that.
 type CredentialStatus struct {
-	Province  trust.Province    `json:"province"`
-	Freshness string            `json:"freshness"`
-	Log       LogState          `json:"log"`
-	Statuses  []AuthorityStatus `json:"statuses"`
+	Province trust.Province    `json:"province"`
+	Standing registry.Standing `json:"standing"` // unless it is fresh, a revocation may be missing
+	Log      LogState          `json:"log"`
+	Statuses []AuthorityStatus `json:"statuses"`
 	// DisputedSince is present while the province examines an objection. It does not affect the statuses.
 	DisputedSince trust.Time `json:"disputedSince,omitzero"`
 	// Subject is the subject to use in events about the credential. Only an authority of this province gets it, in a lookup by identifier.
@@ -103,6 +102,10 @@ func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error)
 	if p == nil || p.Entry == nil {
 		return unknownProvince
 	}
+	log, err := reading.Log(c.r.Context(), in.Province, h.now())
+	if err != nil {
+		return err
+	}
 	if in.Identifier != "" {
 		if subjects, err = h.keys.subjects(reading.View, in.Province, in.Identifier); err != nil {
 			return err
@@ -111,26 +114,26 @@ func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error)
 	if in.Identifier != "" {
 		c.trail.noteSubjects(subjects...)
 	}
-	entries, err := verdict.CredentialEvents(reading, in.Province, "", subjects)
+	entries, err := log.Events("", statuslog.KindCredential, subjects...)
 	if err != nil {
 		return err
 	}
-	out := statusOf(reading.View, p, entries, h.now())
-	if out.DisputedSince, err = verdict.DisputedSince(reading, in.Province, subjects, max(h.now(), reading.View.Newest)); err != nil {
+	out := statusOf(&log, entries)
+	if out.DisputedSince, err = log.DisputedSince(subjects, log.Now); err != nil {
 		return err
 	}
 	if in.Identifier != "" && in.Province == h.province && c.principal.Authority != "" {
-		if out.Subject, err = subjectInUse(reading, in.Province, c.principal.Authority, subjects); err != nil {
+		if out.Subject, err = subjectInUse(&log, c.principal.Authority, subjects); err != nil {
 			return err
 		}
 	}
 	return c.writeJSON(out)
 }
 
-func statusOf(v *registry.View, p *registry.Province, entries []statuslog.Entry, now trust.Time) CredentialStatus {
+func statusOf(log *registry.Log, entries []statuslog.Entry) CredentialStatus {
 	resp := CredentialStatus{
-		Province: p.Code, Freshness: v.Age(p.Code, now).Freshness.String(),
-		Log:      logState(p),
+		Province: log.Province.Code, Standing: log.Standing,
+		Log:      logState(log.Province),
 		Statuses: []AuthorityStatus{},
 	}
 	byAuthority := map[string][]statuslog.Entry{}
@@ -142,7 +145,7 @@ func statusOf(v *registry.View, p *registry.Province, entries []statuslog.Entry,
 		byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
 	}
 	for _, authority := range order {
-		state := statuslog.Fold(byAuthority[authority], max(now, v.Newest)) // committed events count even if this clock lags
+		state := statuslog.Fold(byAuthority[authority], log.Now)
 		if state.Entry == nil {
 			continue
 		}

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"encoding/hex"
 
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -74,12 +73,12 @@ func (k keyring) subjects(v *registry.View, code trust.Province, identifier stri
 
 // subjectInUse returns the subject that the authority has already used for a credential, so that the subject survives a key rotation.
 // Otherwise it returns the subject under the current key.
-func subjectInUse(reading *consensus.Reading, code trust.Province, authority string, subjects []trust.Subject) (trust.Subject, error) {
+func subjectInUse(log *registry.Log, authority string, subjects []trust.Subject) (trust.Subject, error) {
 	for _, subject := range subjects {
 		if len(subjects) == 1 {
 			break
 		}
-		entries, err := reading.Events(code, authority, statuslog.KindCredential, subject)
+		entries, err := log.Events(authority, statuslog.KindCredential, subject)
 		if err != nil {
 			return trust.Subject{}, err
 		}
@@ -91,12 +90,12 @@ func subjectInUse(reading *consensus.Reading, code trust.Province, authority str
 }
 
 // resolver returns a function that converts an identifier to the subject that the authority uses for it.
-func (k keyring) resolver(reading *consensus.Reading, code trust.Province, authority string) func(string) (trust.Subject, error) {
+func (k keyring) resolver(own *ownLog, authority string) func(string) (trust.Subject, error) {
 	return func(identifier string) (trust.Subject, error) {
-		subjects, err := k.subjects(reading.View, code, identifier)
+		subjects, err := k.subjects(own.View, own.Province.Code, identifier)
 		if err != nil {
 			return trust.Subject{}, err
 		}
-		return subjectInUse(reading, code, authority, subjects)
+		return subjectInUse(&own.Log, authority, subjects)
 	}
 }

@@ -64,6 +64,9 @@ func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byt
 	}
 	h.guard(func() { verdict.VerifyTogether(verifier.View, credentials, signatures) })
 	for i := range parsed {
+		if errors.Is(context.Cause(ctx), context.Canceled) { // the client is gone; after a shutdown it still gets these lines
+			break
+		}
 		l := &parsed[i]
 		l.in.Signature = signatures[i]
 		var v *verdict.Verdict
@@ -96,7 +99,7 @@ type parsedLine struct {
 }
 
 func (l *parsedLine) parse(line *ndjson.Line, defaults verdict.Request) (c *credential.Credential, err error) {
-	l.in.Budget = budget.New(verdict.MaxWork, nil) // text is cheap, so a line is never cancelled
+	l.in.Budget = budget.New(verdict.MaxWork, nil) // text is cheap, so Handle stops only between lines
 	if line.TooLong {
 		l.in.Request, l.parseErr = defaults, trust.Refuse(trust.TooLarge, "the line has more than %d bytes", ndjson.MaxLine)
 	} else if l.in.Request, l.id, err = readLine(line.Text, defaults); err == nil {

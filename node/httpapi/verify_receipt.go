@@ -38,12 +38,16 @@ var errNoReceiptKey = unavailable("not-ready", "This node has no key that may si
 
 // receipt verifies one credential and signs the verdict.
 func (h *verifyHandler) receipt(c *call) error {
-	current := h.source.view().National
+	v, err := h.answer(c)
+	if err != nil {
+		return err
+	}
+	view := h.source.view()
+	current := view.National
 	if current == nil {
 		return errNoReceiptKey
 	}
-	v, err := h.answer(c)
-	if err != nil {
+	if err := view.CheckState(); err != nil {
 		return err
 	}
 	s := h.signer

@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // endOfTime includes the events of a leader whose clock was ahead.
@@ -54,14 +53,16 @@ func (s *Service) mark(ctx context.Context, records []*record) error {
 // missingMarks settles a dispute under the subject that has it, which may belong to an earlier subject key.
 func (s *Service) missingMarks(id string, disputed bool) (events []statuslog.Event, _ error) {
 	subjects, err := s.subjects(id)
-	s.cfg.Registry.Read(func(_ *registry.View, log registry.StatusReader) {
+	err = cmp.Or(err, s.read(func(log *registry.Log) error {
 		for _, subject := range subjects {
-			since, failure := verdict.DisputedSince(log, s.cfg.Own, []trust.Subject{subject}, endOfTime)
-			if err = cmp.Or(err, failure); !since.IsZero() {
+			if since, err := log.DisputedSince([]trust.Subject{subject}, endOfTime); err != nil {
+				return err
+			} else if !since.IsZero() {
 				events = append(events, statuslog.DisputeEvent(subject, false))
 			}
 		}
-	})
+		return nil
+	}))
 	switch {
 	case err != nil || disputed && len(events) > 0:
 		return nil, err
@@ -102,11 +103,23 @@ func (s *Service) history(issuer, id string) (subjects []trust.Subject, entries 
 	if subjects, err = s.subjects(id); err != nil {
 		return nil, nil, err
 	}
-	s.cfg.Registry.Read(func(_ *registry.View, log registry.StatusReader) {
-		entries, err = verdict.CredentialEvents(log, s.cfg.Own, issuer, subjects)
+	err = s.read(func(log *registry.Log) (err error) {
+		entries, err = log.Events(issuer, statuslog.KindCredential, subjects...)
+		return err
 	})
 	if len(entries) > 0 {
 		subjects = slices.Insert(subjects, 0, entries[len(entries)-1].Subject)
 	}
 	return subjects, entries, err
+}
+
+// read calls f with the own status log, if it is complete.
+func (s *Service) read(f func(*registry.Log) error) (err error) {
+	s.cfg.Registry.Read(func(v *registry.View, store registry.StatusReader) {
+		var log registry.Log
+		if log, err = v.Log(store, s.cfg.Own, s.cfg.Now(), nil); err == nil {
+			err = f(&log)
+		}
+	})
+	return err
 }

@@ -24,7 +24,7 @@ const followBytes = 1 << 20
 
 // follow applies new leaves of d to all pages. If leaves may have been removed, or have started or stopped counting, it drops the pages
 // instead. They are rebuilt on demand.
-func (l *Lists) follow(d *consensus.Reading, own *registry.Province) error {
+func (l *Lists) follow(d source, own *registry.Province) error {
 	next := logCursor{generation: own.Log.Generation, uncounted: own.NotCounting, size: own.Log.Size}
 	same := slices.Equal(next.uncounted, l.log.uncounted) && next.generation == l.log.generation && next.size >= l.log.size && len(l.pages) > 0
 	if same {
@@ -85,7 +85,7 @@ func (l *Lists) forget() {
 }
 
 // applyLeaf refreshes the credentials in a leaf, whether or not the leaf counts.
-func (l *Lists) applyLeaf(d *consensus.Reading, raw []byte) error {
+func (l *Lists) applyLeaf(d source, raw []byte) error {
 	leaf, err := statuslog.ReadLeaf(raw)
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func (l *Lists) applyLeaf(d *consensus.Reading, raw []byte) error {
 }
 
 // refreshPending refreshes the statuses that had events with a future effective time.
-func (l *Lists) refreshPending(d *consensus.Reading) error {
+func (l *Lists) refreshPending(d source) error {
 	for at, of := range l.later {
 		if err := l.refresh(d, at, of); err != nil {
 			return err
@@ -121,7 +121,7 @@ func (l *Lists) refreshPending(d *consensus.Reading) error {
 }
 
 // refresh updates one slot if its list is cached.
-func (l *Lists) refresh(d *consensus.Reading, at slot, of consensus.Placed) error {
+func (l *Lists) refresh(d source, at slot, of consensus.Placed) error {
 	p := l.pages[at.list]
 	if p == nil {
 		return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
@@ -24,6 +25,7 @@ const (
 
 // A Source reads the registry.
 type Source interface {
+	View() *registry.View
 	Reading() *consensus.Reading
 	Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error)
 }
@@ -86,12 +88,13 @@ func (l *Lists) List(ctx context.Context, number uint64) (*Issued, error) {
 	if i := l.fresh(number); i != nil { // built during the wait
 		return i, nil
 	}
-	d := l.cfg.Source.Reading()
+	d := source{Reading: l.cfg.Source.Reading()}
 	defer d.Close()
-	own, err := l.usable(d.View)
-	if err != nil {
+	var err error
+	if d.log, err = l.open(d.View, d.Reading); err != nil {
 		return nil, err
 	}
+	own := d.log.Province
 	held, err := d.PublicList(number)
 	if err != nil || held == nil {
 		return nil, err
@@ -106,8 +109,17 @@ func (l *Lists) List(ctx context.Context, number uint64) (*Issued, error) {
 	return l.issue(d.View, own, p), nil
 }
 
-// fresh returns the cached list, or nil if it is missing or due for a check.
+// A source is one reading and the own log in it.
+type source struct {
+	*consensus.Reading
+	log registry.Log
+}
+
+// fresh returns the cached list, or nil if it is missing, due for a check, or no longer vouched for.
 func (l *Lists) fresh(number uint64) *Issued {
+	if _, err := l.open(l.cfg.Source.View(), nil); err != nil {
+		return nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p := l.pages[number]; p != nil && p.issued != nil && l.cfg.Clock().Before(p.issued.until) {
@@ -116,22 +128,20 @@ func (l *Lists) fresh(number uint64) *Issued {
 	return nil
 }
 
-// usable returns the own province. It fails if there is no signer or the log may lack revocations.
-func (l *Lists) usable(v *registry.View) (*registry.Province, error) {
-	own := v.Provinces[l.cfg.Own]
-	switch {
-	case l.cfg.Signer == nil:
-		return nil, trust.Refuse(trust.NotReady, "this node has no key that signs status lists: name keys.statusLists or keys.operator")
-	case v.National == nil || own == nil || own.Entry == nil || own.List == nil:
-		return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", l.cfg.Own)
-	case v.Recovering != nil:
-		return nil, trust.Refuse(trust.NotReady, "the cluster is recovering: %s", v.Recovering.Why)
-	case v.Split != "":
-		return nil, trust.Refuse(trust.NotReady, "the nodes of the cluster disagree: %s", v.Split)
-	case own.Diverged:
-		return nil, trust.Refuse(trust.NotReady, "the status log differs from the one that the national list names")
+// open returns the own log. It fails if there is no signer, or if the log cannot vouch for a credential without events. A stale log
+// still serves, because a list is dated by it.
+func (l *Lists) open(v *registry.View, store registry.StatusReader) (log registry.Log, err error) {
+	if l.cfg.Signer == nil {
+		return log, trust.Refuse(trust.NotReady, "this node has no key that signs status lists: name keys.statusLists or keys.operator")
 	}
-	return own, nil
+	// No budget: the pages serve all requests, and the places of a list bound their work.
+	if log, err = v.Log(store, l.cfg.Own, l.now(), nil); err != nil {
+		return log, err
+	}
+	if status := log.Province.Entry.Status; status != national.Admitted {
+		return log, trust.Refuse(trust.NotReady, "%s is %s, so its log cannot vouch for a credential", l.cfg.Own, status)
+	}
+	return log, nil
 }
 
 // issue returns a list for a page, reusing the last one if it is unchanged and recent. The issue time is the newest committed time, so

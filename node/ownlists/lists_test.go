@@ -35,6 +35,8 @@ func (w *world) Reading() *consensus.Reading {
 }
 
 // Leaves implements Source.
+func (w *world) View() *registry.View { return w.Registry.View() }
+
 func (w *world) Leaves(p trust.Province, generation, from, to uint64, maxBytes int) ([][]byte, error) {
 	return w.Registry.Leaves(p, generation, from, to, maxBytes)
 }
@@ -205,13 +207,15 @@ func TestRequestsAreCached(t *testing.T) {
 
 // TestNotReady: a node does not vouch for a log that may lack revocations.
 func TestNotReady(t *testing.T) {
-	own := func() *registry.Province { return &registry.Province{Entry: &national.Province{}, List: &list.Held{}} }
+	own := func() *registry.Province {
+		return &registry.Province{Entry: &national.Province{Status: national.Admitted}, List: &list.Held{}, Local: true}
+	}
 	view := func() *registry.View {
 		return &registry.View{National: &national.Document{}, Provinces: map[trust.Province]*registry.Province{sample.Code: own()}}
 	}
-	l := New(Config{Own: sample.Code, Signer: &tokenstatus.Signer{}})
-	if _, err := l.usable(view()); err != nil {
-		t.Fatalf("usable(sound) = %v, want no error", err)
+	l := New(Config{Own: sample.Code, Signer: &tokenstatus.Signer{}, Clock: time.Now})
+	if _, err := l.open(view(), nil); err != nil {
+		t.Fatalf("open(sound) = %v, want no error", err)
 	}
 	for name, change := range map[string]func(v *registry.View, l *Lists){
 		"no national list":   func(v *registry.View, _ *Lists) { v.National = nil },
@@ -219,13 +223,15 @@ func TestNotReady(t *testing.T) {
 		"unsettled":          func(v *registry.View, _ *Lists) { v.Recovering = &registry.Recovering{} },
 		"nodes disagree":     func(v *registry.View, _ *Lists) { v.Split = "n1 and n2" },
 		"another log wanted": func(v *registry.View, _ *Lists) { v.Provinces[sample.Code].Diverged = true },
+		"restarted":          func(v *registry.View, _ *Lists) { v.CatchingUp = true },
+		"suspended":          func(v *registry.View, _ *Lists) { v.Provinces[sample.Code].Entry.Status = national.Suspended },
 		"no key":             func(_ *registry.View, l *Lists) { l.cfg.Signer = nil },
 	} {
-		v, l := view(), New(Config{Own: sample.Code, Signer: &tokenstatus.Signer{}})
+		v, l := view(), New(Config{Own: sample.Code, Signer: &tokenstatus.Signer{}, Clock: time.Now})
 		change(v, l)
-		_, err := l.usable(v)
+		_, err := l.open(v, nil)
 		if refusal, _ := trust.AsRefusal(err); refusal == nil || refusal.Code != trust.NotReady {
-			t.Errorf("usable(%s) = %v, want %s", name, err, trust.NotReady)
+			t.Errorf("open(%s) = %v, want %s", name, err, trust.NotReady)
 		}
 	}
 }

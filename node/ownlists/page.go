@@ -43,7 +43,7 @@ func (p *page) set(index uint32, s tokenstatus.Status) {
 }
 
 // page returns a list's page with all assigned slots set. The caller must have called follow with d.
-func (l *Lists) page(d *consensus.Reading, number uint64, held *consensus.PublicList) (*page, error) {
+func (l *Lists) page(d source, number uint64, held *consensus.PublicList) (*page, error) {
 	p := l.pages[number]
 	if p != nil && p.cut == held.Cut && p.given == held.Given {
 		return p, nil
@@ -68,12 +68,12 @@ func (l *Lists) page(d *consensus.Reading, number uint64, held *consensus.Public
 }
 
 // setStatus writes a credential's current status to p and records whether it has future events.
-func (l *Lists) setStatus(d *consensus.Reading, p *page, at slot, of consensus.Placed) error {
-	entries, err := d.Events(l.cfg.Own, of.Authority, statuslog.KindCredential, of.Subject)
+func (l *Lists) setStatus(d source, p *page, at slot, of consensus.Placed) error {
+	entries, err := d.log.Events(of.Authority, statuslog.KindCredential, of.Subject)
 	if err != nil {
 		return err
 	}
-	now := max(d.View.Newest, l.now()) // committed events count even if this clock lags
+	now := d.log.Now
 	delete(l.later, at)
 	for i := range entries {
 		if entries[i].Effective > now {

@@ -106,8 +106,11 @@ func (m *Maker) signingKey(v *registry.View) (*sm2sig.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.Split != "" || v.UnreadFormat() > 0 || v.NationalAge(m.now(v)).Part == registry.PartNationalHead {
-		return nil, trust.Refuse(trust.NotReady, "this node cannot vouch for its registry")
+	if err := v.CheckState(); err != nil {
+		return nil, err
+	}
+	if part := v.NationalAge(m.now(v)).Part; part == registry.PartNationalHead {
+		return nil, trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
 	}
 	for _, key := range m.cfg.HeadKeys {
 		if slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == key.Public().ID() }) {

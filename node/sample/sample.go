@@ -5,6 +5,7 @@
 package sample
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,7 +64,7 @@ func Open(ctx context.Context, cfg Config) (*Province, error) {
 	p := &Province{Registry: r, CA: w.Provinces[Code].CA, Issuers: w.Provinces[Code].Authorities, world: w}
 	p.Known = knownkeys.New(r, knownkeys.DefaultBudget, slog.New(slog.DiscardHandler))
 	p.close = Background(p.Known.Run, stop)
-	if err := p.publish(ctx, p.TrustList(1, trust.Digest{}, nil)); err != nil {
+	if err := cmp.Or(p.publish(ctx, p.TrustList(1, trust.Digest{}, nil)), r.Linearize(ctx)); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
 	return p, nil

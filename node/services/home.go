@@ -85,7 +85,7 @@ type inquiry struct {
 
 func (in *inquiry) answer(ctx context.Context) (ask.Answer, error) {
 	if in.q.Identifier != "" {
-		if err := in.concern(in.q.Identifier); err != nil {
+		if err := in.concern(ctx, in.q.Identifier); err != nil {
 			return ask.Answer{}, err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -51,6 +52,7 @@ func TestHolderCode(t *testing.T) {
 			code := trusttest.Must(f.home.openCode(q))
 			f.want(*q, "answered active")
 			f.now += 700
+			f.view.Provinces[guangdong].Head.Issued = f.now // stale data would answer nothing and spend no code
 			f.home.Ask(f.Context(), f.withCode(ask.Info))
 			if trusttest.Must(f.cfg.note(code.key)) != nil {
 				f.Error("the expired note remains")
@@ -325,5 +327,24 @@ func TestBothNodesCheckACopy(t *testing.T) {
 	f.cfg.Own = shanghai
 	if a := NewAsker(f.cfg, nil, f.store).Ask(t.Context(), q); a.Reason != "bad-copy" || a.File != nil {
 		t.Errorf("Ask() = %+v, want bad-copy", a)
+	}
+}
+
+// A node that may have missed a revocation gives no status and no field. Old clients take fields for a licence in force.
+func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
+	for name, c := range map[string]struct {
+		change       func(*fixture)
+		status, info ask.Outcome
+	}{
+		"restarted":  {func(f *fixture) { f.view.CatchingUp = true }, ask.TryLater, ask.TryLater},
+		"recovering": {func(f *fixture) { f.view.Recovering = &registry.Recovering{Since: f.now} }, ask.TryLater, ask.TryLater},
+		"stale":      {func(f *fixture) { f.now += 400 }, ask.Answered, errUnclear.outcome},
+	} {
+		f := newFixture(t)
+		c.change(f)
+		status, info := f.home.Ask(t.Context(), f.question(ask.Status)), f.home.Ask(t.Context(), f.withCode(ask.Info))
+		if status.Outcome != c.status || status.Status == active || info.Outcome != c.info || len(info.Fields) > 0 {
+			t.Errorf("%s: status = %s, info = %s with %d fields, want %s and %s without a status or fields", name, summary(status), summary(info), len(info.Fields), c.status, c.info)
+		}
 	}
 }

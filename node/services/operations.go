@@ -76,7 +76,7 @@ func (in *inquiry) find(ctx context.Context, credentialType string, holder ask.H
 		if l, _, err := identifier.ParseLicence(f.Identifier); err != nil || l.Type != credentialType || i == maxFound {
 			return nil, errStoreAnswer
 		}
-		if err := in.concern(f.Identifier); err != nil {
+		if err := in.concern(ctx, f.Identifier); err != nil {
 			return nil, err
 		}
 	}
@@ -93,7 +93,7 @@ func (in *inquiry) fields(ctx context.Context, c logged) (ask.Answer, error) {
 		err = nil
 	}
 	status := c.over(a.Status)
-	if err == nil && status == unknown && (c.status == unknown || isBarred(a.Status)) {
+	if err == nil && status == unknown && (c.status == unknown || isBarred(a.Status) || !c.fresh) {
 		err = errUnclear // existing clients see no status, and take fields for a credential in force
 	}
 	if err == nil && len(a.Fields) == 0 && !isBarred(status) {

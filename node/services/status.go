@@ -1,14 +1,15 @@
 package services
 
 import (
+	"context"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // The values of ask.Answer.Status.
@@ -53,21 +54,22 @@ func (c logged) over(stored string) string {
 }
 
 // concern looks up a credential in the status log and adds it to the concerns.
-func (in *inquiry) concern(id string) (err error) {
+func (in *inquiry) concern(ctx context.Context, id string) (err error) {
 	var c logged
-	in.cfg.Registry.Read(func(v *registry.View, log registry.StatusReader) { c, err = in.cfg.lookUp(v, log, id) })
+	in.cfg.Registry.Read(func(v *registry.View, log registry.StatusReader) { c, err = in.cfg.lookUp(ctx, v, log, id) })
 	if err == nil {
 		in.concerns = append(in.concerns, c)
 	}
 	return err
 }
 
-func (c *Config) lookUp(v *registry.View, log registry.StatusReader, id string) (found logged, err error) {
+func (c *Config) lookUp(ctx context.Context, v *registry.View, store registry.StatusReader, id string) (found logged, err error) {
 	if found.Licence, _, err = identifier.ParseLicence(id); err != nil {
 		return found, errIdentifier
 	}
-	p := v.Provinces[c.Own]
-	if !p.Counts() || v.Split != "" {
+	log, err := v.Log(store, c.Own, c.Now(), budget.New(budget.Second, ctx.Done()))
+	p := log.Province
+	if err != nil || !p.Counts() {
 		return found, errUnavailable
 	}
 	authority := found.Issuer
@@ -81,10 +83,8 @@ func (c *Config) lookUp(v *registry.View, log registry.StatusReader, id string) 
 	if err != nil {
 		return found, err
 	}
-	entries, err := verdict.CredentialEvents(log, c.Own, authority, subjects)
-	now := max(c.Now(), v.Newest)
-	found.subject, found.status = subjects[0], statusOf(statuslog.Fold(entries, now), now)
-	found.fresh = v.Recovering == nil && v.Age(c.Own, now).Freshness == registry.Fresh
+	entries, err := log.Events(authority, statuslog.KindCredential, subjects...)
+	found.subject, found.status, found.fresh = subjects[0], statusOf(statuslog.Fold(entries, log.Now), log.Now), log.Current()
 	if authority == "" && len(entries) > 0 && !fromOneIssuer(p, found.Type, entries) {
 		found.status = unknown
 	}

@@ -16,7 +16,7 @@ const (
 	Fresh       Freshness = iota // within the province's clocks
 	Stale                        // older but within grace; a verifier may accept it
 	Expired                      // past grace
-	Unavailable                  // no list that counts, or no head
+	Unavailable                  // no list that counts, no head, or an incomplete log
 )
 
 // String returns the degree's name.
@@ -46,6 +46,10 @@ const (
 	PartHead                     // the head, by its age
 	PartEquivocation             // the province contradicted itself
 	PartFormat                   // the rules in force, which this node does not know
+	PartSplit                    // the cluster's state, on which its nodes disagree
+	PartCatchingUp               // the cluster's state, which this node has not reached since its start
+	PartRecovering               // data that the cluster may have lost
+	PartDiverged                 // the log, which is not the one that the national list names
 )
 
 // String returns the part's name.
@@ -67,6 +71,14 @@ func (p Part) String() string {
 		return "equivocation"
 	case PartFormat:
 		return "format version that this node does not read"
+	case PartSplit:
+		return "the nodes of the cluster disagree"
+	case PartCatchingUp:
+		return "the node has not caught up with its cluster"
+	case PartRecovering:
+		return "the cluster is recovering"
+	case PartDiverged:
+		return "the log differs from the one that the national list names"
 	}
 	return "none"
 }
@@ -109,12 +121,16 @@ func (v *View) NationalAge(now trust.Time) Age {
 //   - The final data of a withdrawn province does not age, because no head after its lastHead is adopted.
 //   - An equivocating province is at best stale and ages by its last undisputed head.
 //   - A trust list whose keys were revoked is unavailable, and so is a head whose log is missing.
+//   - Data that this node may have incompletely is unavailable: see CheckLog.
 func (v *View) Age(code trust.Province, now trust.Time) Age {
 	age := v.NationalAge(now)
 	p := v.Provinces[code]
 	if p == nil || p.Entry == nil || v.National == nil {
 		age.worsen(Age{Freshness: Unavailable, Part: PartTrustList})
 		return age
+	}
+	if part := v.gap(p); part != PartNone {
+		return Age{Freshness: Unavailable, Part: part}
 	}
 	age.worsen(p.ownAge(v.National.List.Policy, now))
 	if p.Head != nil && p.namesNewerList(p.Head, v.National) {

@@ -31,6 +31,10 @@ type View struct {
 	// Recovering is set while the cluster may lack data that it published. It then accepts no events and signs nothing.
 	Recovering *Recovering
 
+	// CatchingUp is set from a node's start until it has reached the cluster's commit index. The View may be older than one that the
+	// node has shown before.
+	CatchingUp bool
+
 	// Split describes the disagreement if no majority of this cluster's nodes has the same state. The View must then not be used for
 	// verdicts.
 	Split string
@@ -63,6 +67,8 @@ type Province struct {
 	// Diverged is true if the local log lacks the state that the national list names for this session. The cluster accepts no batches and
 	// signs no heads until a new session names a state that it has.
 	Diverged bool
+	// BelowFloor is true after a recovery until Head has reached the highest head that the peers presented.
+	BelowFloor bool
 	// Compaction is the statement that started the stored generation, or nil if the log was never compacted.
 	Compaction *compaction.Document
 	// Next is the generation that is being built, was last rejected or has just come into force. It may be nil.
@@ -215,10 +221,11 @@ type SubjectKeys interface {
 	SubjectKey(digest trust.Digest) *statuslog.SubjectKey
 }
 
-// A StatusReader reads the status logs of one View. Both must come from the same state.
+// A StatusReader stores the status logs of one View. Both must come from the same state. It does not know whether a log is complete,
+// so only a Log calls its methods.
 type StatusReader interface {
 	// Events returns the counting events about a subject in log order, up to the size that the View's head pins. An empty authority selects
-	// all authorities except those with more than a thousand events about the subject. After an error the status is unknown. It is safe for
+	// all authorities. A history that is too long is replaced by a statuslog.Overflow. After an error the status is unknown. It is safe for
 	// concurrent use.
 	Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error)
 	// StatusList returns the newest stored status list at an address that p's trust list names, or nil. The list is signed by an allowed

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
@@ -16,11 +15,11 @@ import (
 
 // A certificateLog looks up revocations and CRLs of certificates in one province's status log.
 type certificateLog struct {
-	status       registry.StatusReader // may be nil
+	log          registry.Log
+	incomplete   error // why log is not open
 	province     *registry.Province
 	policy       *national.Policy
 	now, validAt trust.Time
-	budget       *budget.Budget
 }
 
 // Errors returned when it is unknown whether a certificate was revoked.
@@ -33,16 +32,13 @@ var (
 // revoked returns the earliest time at which one of the authorities gave c a final status, directly or through a CRL, or 0 if none did.
 // It returns an error if the status is unknown, for example because the CA's last CRL has lapsed.
 func (l certificateLog) revoked(c *certs.Certificate, authorities []string) (since trust.Time, err error) {
-	if l.status == nil {
-		return 0, errors.New("no status logs are configured")
+	if l.incomplete != nil {
+		return 0, l.incomplete
 	}
 	subject := statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
 	authorities = slices.Compact(slices.Sorted(slices.Values(authorities)))
 	for _, authority := range authorities {
-		if err := l.budget.Take(2, budget.Lookup); err != nil {
-			return 0, err
-		}
-		entries, e := l.status.Events(l.province.Code, authority, statuslog.KindCertificate, subject)
+		entries, e := l.log.Events(authority, statuslog.KindCertificate, subject)
 		if e != nil {
 			return 0, errUnreadable
 		}
@@ -78,7 +74,7 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities []string) (sin
 func (l certificateLog) newestCRL(ca certs.Name, authorities []string) (newest *statuslog.Entry, err error) {
 	for _, crl := range l.province.CRLs(ca) {
 		for _, authority := range authorities {
-			entries, err := l.status.Events(l.province.Code, authority, statuslog.KindCRL, crl)
+			entries, err := l.log.Events(authority, statuslog.KindCRL, crl)
 			if err != nil {
 				return nil, err
 			}

@@ -58,7 +58,7 @@ func responsibleFor(p *registry.Province, a *list.Anchored, path []*certs.Certif
 
 func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *pathCertificate) {
 	for _, authority := range b.authorities {
-		entries, err := j.status.Events(s.anchor.Province, authority, statuslog.KindCertificate, b.subject)
+		entries, err := f.log.Events(authority, statuslog.KindCertificate, b.subject)
 		if err != nil {
 			v.report(statusErrorCode(err), "")
 			return
@@ -95,7 +95,9 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 }
 
 func (j *judgement) certificateLog(s *signer) certificateLog {
-	return certificateLog{status: j.status, province: s.province, policy: &j.view.National.Policy, now: j.in.Now, validAt: j.validAt, budget: j.in.Budget}
+	l := certificateLog{province: s.province, policy: &j.view.National.Policy, now: j.in.Now, validAt: j.validAt}
+	l.log, l.incomplete = j.log(s.anchor.Province)
+	return l
 }
 
 // judgeCertificateState judges the status of a certificate. A revocation spares earlier signatures, but the signer states the signing

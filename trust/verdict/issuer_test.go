@@ -83,7 +83,7 @@ var signatureRows = []row{
 		w.c = w.issue(c, keys().policeKey)
 	}, verdict.Invalid, codes{verdict.IssuerUnknown}},
 
-	{"the nodes of the cluster disagree", func(w *world) { w.split = "n1 | n2" }, verdict.Indeterminate, codes{verdict.ClusterDisagrees}},
+	{"the nodes of the cluster disagree", func(w *world) { w.split = "n1 | n2" }, verdict.Indeterminate, codes{verdict.ClusterDisagrees, verdict.EvidenceUnavailable}},
 	{"no national list", func(w *world) { w.noNational = true }, verdict.Indeterminate, codes{verdict.NotConfigured}},
 	{"province not in the national list", func(w *world) { w.c.Province = "440000" }, verdict.Indeterminate, codes{verdict.ProvinceUnknown}},
 	{"list never had", func(w *world) { delete(w.lists, shanghai) }, verdict.Indeterminate, codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable}},

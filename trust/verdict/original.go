@@ -26,7 +26,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 		own.judgeChain(found, s)
 		own.judgeStanding(found, s, status)
 		own.judgeGrant(found, s)
-		if j.status != nil {
+		if status.incomplete == nil {
 			own.judgeCertificates(found, s, status)
 		}
 	}

@@ -1,7 +1,7 @@
 package verdict
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -13,6 +13,8 @@ import (
 
 // statusFacts holds the issuing authority's events about the credential.
 type statusFacts struct {
+	log         registry.Log
+	incomplete  error           // why log is not open
 	subjects    []trust.Subject // one for a handle, or one per available subject key for an identifier
 	missingKeys int             // number of the province's subject keys that are unavailable
 	keyless     bool            // the credential has an identifier only, and the province names no subject key
@@ -30,8 +32,8 @@ func (j *judgement) readStatus(s *signer) *statusFacts {
 	case j.cred.Identifier != "":
 		j.readIdentifier(s, f)
 	}
-	if j.status != nil {
-		f.entries, f.err = CredentialEvents(j.status, s.anchor.Province, s.anchor.Authority, f.subjects)
+	if f.log, f.incomplete = j.log(s.anchor.Province); f.incomplete == nil {
+		f.entries, f.err = f.log.Events(s.anchor.Authority, statuslog.KindCredential, f.subjects...)
 	}
 	return f
 }
@@ -53,38 +55,15 @@ func (j *judgement) readIdentifier(s *signer, f *statusFacts) {
 	}
 }
 
-// CredentialEvents returns the events about all subjects of one credential, in log order. An empty authority selects all authorities.
-// After an error it returns the events read so far. The result may be shared with r and must not be modified.
-func CredentialEvents(r registry.StatusReader, p trust.Province, authority string, subjects []trust.Subject) ([]statuslog.Entry, error) {
-	return mergedEvents(r, p, authority, statuslog.KindCredential, subjects)
+// log opens the status log of a province for this request.
+func (j *judgement) log(code trust.Province) (registry.Log, error) {
+	if j.status == nil {
+		return registry.Log{}, errNoStatusLogs
+	}
+	return j.view.Log(j.status, code, j.in.Now, j.in.Budget)
 }
 
-// DisputedSince returns the start of the dispute about a credential of p that is open at time at. It returns zero if there is none.
-func DisputedSince(r registry.StatusReader, p trust.Province, subjects []trust.Subject, at trust.Time) (trust.Time, error) {
-	entries, err := mergedEvents(r, p, statuslog.DisputeAuthority, statuslog.KindDispute, subjects)
-	if err != nil {
-		return 0, err
-	}
-	return statuslog.DisputedSince(entries, at), nil
-}
-
-func mergedEvents(r registry.StatusReader, p trust.Province, authority string, kind statuslog.Kind, subjects []trust.Subject) (all []statuslog.Entry, _ error) {
-	for _, subject := range subjects {
-		entries, err := r.Events(p, authority, kind, subject)
-		switch {
-		case err != nil:
-			return all, err
-		case len(all) == 0:
-			all = entries
-		case len(entries) > 0:
-			all = slices.Concat(all, entries)
-			slices.SortStableFunc(all, func(a, b statuslog.Entry) int {
-				return cmp.Or(cmp.Compare(a.Ref.Position, b.Ref.Position), cmp.Compare(a.Ref.Index, b.Ref.Index))
-			})
-		}
-	}
-	return all, nil
-}
+var errNoStatusLogs = errors.New("no status logs are configured")
 
 // judgeStatus is step 8: the status of the credential and of each certificate in its path at the requested time.
 func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
@@ -93,13 +72,17 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 		v.report(StatusNotConfigured, "")
 		return
 	}
+	if f.incomplete != nil {
+		v.report(StatusUnavailable, f.incomplete.Error())
+		return
+	}
 	j.judgeCertificates(v, s, f)
 	if f.err != nil {
 		v.report(statusErrorCode(f.err), "")
 		return
 	}
 	// A dispute must not change the result, even if its events are unreadable.
-	v.DisputedSince, _ = DisputedSince(j.status, s.anchor.Province, f.subjects, j.validAt)
+	v.DisputedSince, _ = f.log.DisputedSince(f.subjects, j.validAt)
 	state := statuslog.Fold(f.entries, j.validAt)
 	if state.Entry != nil && v.Evidence.Log != nil {
 		position := state.Entry.Ref.Position
@@ -113,13 +96,13 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 	}
 	if f.missingKeys > 0 && j.in.Offline {
 		v.report(NotKnownOffline, "the credential has only an identifier, and subject keys stay on the nodes")
-	} else if f.missingKeys > 0 && s.anchor.StatusCoverage.Kind != list.CoverageNone {
+	} else if f.missingKeys > 0 { // whatever the coverage, the log may have a revocation under that key
 		v.report(SubjectKeyMissing, fmt.Sprintf("%d of the %d subject keys of %s are not available here", f.missingKeys, f.missingKeys+len(f.subjects), s.anchor.Province))
 	}
 	logged := s.anchor.StatusCoverage.Kind == list.CoverageLog
 	named := j.cred.StatusNamed && !logged || j.hasListedStatusList(s)
 	if named {
-		j.judgeStatusList(v, s)
+		j.judgeStatusList(v, s, &f.log)
 	}
 	switch {
 	case state.Status != 0:
@@ -190,7 +173,11 @@ func (j *judgement) transferConfirmed(s *signer, f *statusFacts, to *statuslog.L
 	if to == nil {
 		return false
 	}
-	all, err := j.status.Events(to.Province, "", statuslog.KindCredential, to.Subject)
+	log, err := j.log(to.Province)
+	if err != nil {
+		return false
+	}
+	all, err := log.Events("", statuslog.KindCredential, to.Subject)
 	if err != nil {
 		return false
 	}

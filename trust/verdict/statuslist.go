@@ -3,6 +3,7 @@ package verdict
 import (
 	"fmt"
 
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
@@ -14,7 +15,7 @@ func (j *judgement) hasListedStatusList(s *signer) bool {
 
 // judgeStatusList looks up the credential in the status list that it names. The issuer's entry must list that address; otherwise a
 // thief of the key could run a separate list.
-func (j *judgement) judgeStatusList(v *Verdict, s *signer) {
+func (j *judgement) judgeStatusList(v *Verdict, s *signer, log *registry.Log) {
 	place := j.cred.StatusList
 	if place == nil {
 		v.report(StatusNotLookedUp, "")
@@ -24,7 +25,7 @@ func (j *judgement) judgeStatusList(v *Verdict, s *signer) {
 		v.report(StatusListUnlisted, "anchor "+s.anchor.ID)
 		return
 	}
-	held, err := j.status.StatusList(s.anchor.Province, place.Address)
+	held, err := log.StatusList(place.Address)
 	switch {
 	case err != nil:
 		v.report(statusErrorCode(err), "")

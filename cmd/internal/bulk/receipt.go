@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
@@ -19,7 +20,7 @@ const receiptVersion = 1
 const (
 	// maxReceiptBytes limits a receipt file. A batch usually takes 600 bytes.
 	maxReceiptBytes = 64 << 20
-	// roomForBatch exceeds the size of a batch's two lines, even if all its events are overruled.
+	// roomForBatch exceeds the size of a batch's two lines, even if all its events are overruled or omitted.
 	roomForBatch = 32 << 10
 )
 
@@ -39,13 +40,15 @@ type Sending struct {
 	From  int    `json:"from"` // number of events before the batch
 	Count int    `json:"count"`
 	After uint64 `json:"after"` // number of the last batch that the cluster had accepted
+	// Omitted lists the events, by index, that the cluster rejected because their credential has too many. The batch is sent without them.
+	Omitted []int `json:"omitted,omitzero"`
 }
 
 // A Sent records an accepted batch.
 type Sent struct {
 	From    int             `json:"from"`
 	Count   int             `json:"count"`
-	Receipt httpapi.Receipt `json:"receipt"`
+	Receipt httpapi.Receipt `json:"receipt,omitzero"` // absent if all events were omitted
 }
 
 // line is one line of a receipt. Exactly one field is set.
@@ -64,6 +67,7 @@ type Receipt struct {
 	Last    *Sent    // the last accepted batch, or nil
 
 	overruled []int // events that a final status overruled, as indexes into File.order
+	omitted   []int // likewise, those that were not sent
 	file      *os.File
 }
 
@@ -150,10 +154,13 @@ func (r *Receipt) read(data []byte) error {
 			r.Header, ok = *l.Header, l.Header.Version == receiptVersion
 		case l.Sending != nil:
 			s := l.Sending
-			r.Open, ok = s, s.From == r.Done && s.Count > 0 && s.Count <= r.Header.Events-s.From
+			r.Open, ok = s, s.From == r.Done && s.Count > 0 && s.Count <= r.Header.Events-s.From &&
+				!slices.ContainsFunc(s.Omitted, func(i int) bool { return i < 0 || i >= s.Count })
 		case l.Sent != nil:
 			ok = r.Open != nil && l.Sent.From == r.Open.From && l.Sent.Count == r.Open.Count
-			r.markSent(l.Sent)
+			if ok {
+				r.markSent(l.Sent)
+			}
 		}
 		if !ok {
 			return fmt.Errorf("line %d does not follow those before it", n)
@@ -163,13 +170,28 @@ func (r *Receipt) read(data []byte) error {
 }
 
 func (r *Receipt) markSent(s *Sent) {
-	r.Open, r.Last = nil, s
-	r.Done, r.Batches = s.From+s.Count, r.Batches+1
+	sent := r.Open.sent()
 	for _, i := range s.Receipt.Overruled {
-		if i >= 0 && i < s.Count {
-			r.overruled = append(r.overruled, s.From+i)
+		if i >= 0 && i < len(sent) {
+			r.overruled = append(r.overruled, s.From+sent[i])
 		}
 	}
+	for _, i := range r.Open.Omitted {
+		r.omitted = append(r.omitted, s.From+i)
+	}
+	if r.Open, r.Done = nil, s.From+s.Count; len(sent) > 0 {
+		r.Last, r.Batches = s, r.Batches+1
+	}
+}
+
+// sent returns the indexes of the events that are not omitted.
+func (s *Sending) sent() (indexes []int) {
+	for i := range s.Count {
+		if !slices.Contains(s.Omitted, i) {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
 }
 
 // add appends a line and syncs the file.

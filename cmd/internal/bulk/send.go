@@ -2,6 +2,7 @@ package bulk
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -34,7 +35,9 @@ func Send(ctx context.Context, file *File, receipt *Receipt, to Sender, progress
 		if err := sendOne(ctx, receipt, to, rows); err != nil {
 			return fmt.Errorf("sending %d events, the first of line %d: %w", len(rows), rows[0].Line, err)
 		}
-		progress(receipt)
+		if receipt.Last != nil {
+			progress(receipt)
+		}
 		return nil
 	}
 	for _, p := range file.order[receipt.Done:] {
@@ -65,7 +68,7 @@ func sendOne(ctx context.Context, receipt *Receipt, to Sender, rows []Row) error
 		return fmt.Errorf("the receipt records a batch of %d events, but this batch has %d", s.Count, len(rows))
 	}
 	if s != nil {
-		got, err := to.Find(ctx, *s, rows)
+		got, err := to.Find(ctx, *s, pick(rows, s.sent()))
 		if err != nil {
 			return err
 		}
@@ -82,16 +85,47 @@ func sendOne(ctx context.Context, receipt *Receipt, to Sender, rows []Row) error
 			return err
 		}
 	}
-	got, err := to.Send(ctx, *s, rows)
-	if err != nil {
-		return err
+	for sent := s.sent(); len(sent) > 0; sent = s.sent() {
+		got, err := to.Send(ctx, *s, pick(rows, sent))
+		if err == nil {
+			return receipt.Sent(Sent{From: s.From, Count: s.Count, Receipt: got})
+		}
+		full, _ := errors.AsType[TooManyEvents](err)
+		if len(full) == 0 || slices.Min(full) < 0 || slices.Max(full) >= len(sent) {
+			return err
+		}
+		s.Omitted = append(s.Omitted, pick(sent, full)...)
+		if err := receipt.Sending(*s); err != nil {
+			return err
+		}
 	}
-	return receipt.Sent(Sent{From: s.From, Count: s.Count, Receipt: got})
+	return receipt.Sent(Sent{From: s.From, Count: s.Count})
 }
 
+func pick[T any](all []T, indexes []int) []T {
+	picked := make([]T, len(indexes))
+	for i, at := range indexes {
+		picked[i] = all[at]
+	}
+	return picked
+}
+
+// TooManyEvents is the error of Sender.Send for a rejected batch. It lists the rows, by index, whose credential has too many events.
+type TooManyEvents []int
+
+// Error counts the rows.
+func (e TooManyEvents) Error() string {
+	return fmt.Sprintf("%d credentials have too many events", len(e))
+}
+
+// Omitted returns the sorted numbers of the lines that were left out, in any run, because their credential has too many events.
+func (f *File) Omitted(receipt *Receipt) []int { return f.lineNumbers(receipt.omitted) }
+
 // Overruled returns the sorted numbers of the lines that were sent, in any run, for a credential whose status was already final.
-func (f *File) Overruled(receipt *Receipt) (lines []int) {
-	for _, i := range receipt.overruled {
+func (f *File) Overruled(receipt *Receipt) []int { return f.lineNumbers(receipt.overruled) }
+
+func (f *File) lineNumbers(indexes []int) (lines []int) {
+	for _, i := range indexes {
 		lines = append(lines, int(f.order[i].line))
 	}
 	slices.Sort(lines)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,7 +24,8 @@ type cluster struct {
 	calls       int
 	failAt      int // 0: never
 	takesBefore bool
-	mute        bool // Subject fails
+	mute        bool          // Subject fails
+	full        trust.Subject // has too many events
 }
 
 func events(rows []Row) []statuslog.Event {
@@ -58,6 +60,9 @@ func (c *cluster) Find(_ context.Context, s Sending, rows []Row) (*httpapi.Recei
 }
 
 func (c *cluster) Send(_ context.Context, _ Sending, rows []Row) (httpapi.Receipt, error) {
+	if i := slices.IndexFunc(rows, func(r Row) bool { return r.Subject == c.full }); i >= 0 {
+		return httpapi.Receipt{}, TooManyEvents{i}
+	}
 	c.calls++
 	if c.calls == c.failAt && !c.takesBefore {
 		return httpapi.Receipt{}, errCut
@@ -216,4 +221,18 @@ func FuzzReceipt(f *testing.F) {
 			t.Errorf("%d of %d events done", r.Done, r.Header.Events)
 		}
 	})
+}
+
+// The lines of a credential with too many events are left out. The rest is sent once, also across an interruption.
+func TestSendOmitsLinesOfAFullHistory(t *testing.T) {
+	text := file(21) // the last batch has only the full credential
+	for failAt := range 3 {
+		c := &cluster{failAt: failAt, takesBefore: true, full: trust.Subject{31: 1}}
+		receiptFile := filepath.Join(t.TempDir(), "receipt")
+		_, _ = sendAll(t, text, receiptFile, c)
+		r, err := sendAll(t, text, receiptFile, c)
+		if err != nil || r.Done != 21 || r.Batches != 2 || len(slices.Concat(c.taken...)) != 18 || !slices.Equal(r.omitted, []int{0, 10, 20}) {
+			t.Errorf("cut at %d: %v, %d done, %d taken, omitted %v, want 21 done, 18 taken, omitted [0 10 20]", failAt, err, r.Done, len(slices.Concat(c.taken...)), r.omitted)
+		}
+	}
 }

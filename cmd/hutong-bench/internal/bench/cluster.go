@@ -94,6 +94,7 @@ func withCluster(ctx context.Context, binary string, signers int, use func(*clus
 	plan.Configure = func(cfg *config.Config) {
 		cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
 		cfg.Disk, cfg.Log.Level = config.Disk{}, "warn"
+		cfg.API.StatusLists = hostileLists + "/v1/status-lists"
 	}
 	return withFederation(ctx, nodetest.Plan{Binary: binary, Clusters: []nodetest.ClusterPlan{plan}}, func(f *nodetest.Federation) error {
 		all := f.Provinces[sample.Code].Authorities

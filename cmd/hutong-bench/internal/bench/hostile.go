@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -52,6 +53,8 @@ type hostileRun struct {
 	operator string  // access token
 	idle     float64 // cores that the idle cluster uses
 	attacker *attacker
+	flooded  map[trust.Subject]bool
+	ctx      context.Context // for building attacks
 }
 
 // Hostile sends a cluster of three processes the most expensive inputs that an untrusted client, an authority, an operator or another
@@ -93,7 +96,7 @@ func Hostile(ctx context.Context, binary string, progress func(stage string)) (*
 
 // newHostileRun admits an attacking province with the given number of anchors.
 func newHostileRun(ctx context.Context, c *cluster, anchors int) (*hostileRun, error) {
-	h := &hostileRun{cluster: c, attacker: newAttacker(c.World, anchors)}
+	h := &hostileRun{cluster: c, attacker: newAttacker(c.World, anchors), flooded: map[trust.Subject]bool{}, ctx: ctx}
 	leader, err := c.own.WaitLeader(ctx)
 	if err != nil {
 		return nil, err

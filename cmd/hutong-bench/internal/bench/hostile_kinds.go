@@ -69,6 +69,10 @@ var hostileKinds = []hostileKind{
 	{name: "another province's trust list", build: foreign((*attacker).publish), replicated: true},
 	{name: "its head, with batches", build: foreign(func(a *attacker) { a.appendBatches(hostileBatches) }), replicated: true},
 	{name: "its compaction", build: foreign((*attacker).compact), replicated: true},
+	{name: "batch about one subject", build: oneSubject, replicated: true},
+	{name: "2,000 ordinary verdicts", build: verdicts(false)},
+	{name: "2,000 verdicts after floods", build: verdicts(true)},
+	{name: "status list after a flood", build: floodedList},
 }
 
 // presenting builds attacks that present a credential for verification.

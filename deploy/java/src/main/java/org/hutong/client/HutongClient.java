@@ -56,7 +56,7 @@ public final class HutongClient {
         return new Verdict(post(open("/v1/verify" + query(parameters)), "application/octet-stream", credential, "result"));
     }
 
-    /** Returns freshness and statuses, which has one entry per authority. An empty list does not prove validity. 查询状态 */
+    /** Returns standing and statuses, which has one entry per authority. An empty list does not prove validity. 查询状态 */
     public Json status(String province, String handle) throws IOException {
         return postJson(open("/v1/credentials/status"), Json.map("province", province, "handle", handle), "statuses");
     }

@@ -1,0 +1,44 @@
+package hutong_test
+
+import (
+	"go/types"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+// rawReaders maps the functions that read events without knowing whether the log is complete to the files that may call them.
+var rawReaders = map[string][]string{
+	"(trust/registry.StatusReader).Events":     {"registry/log.go"},
+	"(trust/registry.StatusReader).StatusList": {"registry/log.go"},
+	"(*consensus/reading.Reading).Events":      nil,
+	"(*node/offline.Copy).Events":              nil,
+	"consensus/state.Events":                   {"reading/reading.go"},
+	// These scan a whole log. Their callers have checked it first.
+	"(*consensus/reading.Reading).Subjects": {"packs/scan.go", "httpapi/crls.go"},
+	"consensus/state.Subjects":              {"reading/reading.go"},
+	"consensus/state.NewSurvey":             {"packs/scan.go"},
+}
+
+// Only a registry.Log reads a status, so no interface can decide for itself whether the log is complete.
+func TestOneSourceOfStatus(t *testing.T) {
+	r := loadReach(t, "./cmd/hutong")
+	used := map[string]bool{}
+	for name, o := range r.info.Uses {
+		f, ok := o.(*types.Func)
+		if !ok || f.Pkg() == nil {
+			continue
+		}
+		at := r.files.Position(name.Pos())
+		file := filepath.Base(filepath.Dir(at.Filename)) + "/" + filepath.Base(at.Filename)
+		if allowed, raw := rawReaders[short(f)]; raw && !slices.Contains(allowed, file) {
+			t.Errorf("%s calls %s; open a registry.Log instead", at, short(f))
+		}
+		used[short(f)] = true
+	}
+	for name, allowed := range rawReaders {
+		if allowed != nil && !used[name] {
+			t.Errorf("nothing calls %s: the test looks in the wrong place", name)
+		}
+	}
+}

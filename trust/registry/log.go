@@ -1,0 +1,123 @@
+package registry
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/tokenstatus"
+)
+
+// A Log is a province's complete status log, open for one request. It is the only way to read a status: see View.Log.
+// It is safe for concurrent use, and usable as long as its StatusReader.
+type Log struct {
+	Province *Province
+	Standing Standing
+	// Now is the time at which to fold the events. It includes every committed event, even if this node's clock lags.
+	Now trust.Time
+
+	store  StatusReader
+	budget *budget.Budget
+}
+
+// Log opens a province's status log in store, which must belong to v. Each read is charged to b, which may be nil.
+// Refusals are those of CheckLog.
+func (v *View) Log(store StatusReader, code trust.Province, now trust.Time, b *budget.Budget) (Log, error) {
+	if err := v.CheckLog(code, now); err != nil {
+		return Log{}, err
+	}
+	return Log{Province: v.Provinces[code], Standing: v.Standing(code, now), Now: max(now, v.Newest), store: store, budget: b}, nil
+}
+
+// CheckLog returns nil if this node has a province's log completely, up to the head that it shows. A complete log may still be old: see
+// Log.Current. Refusals: UnknownProvince, and NotReady with the reason.
+func (v *View) CheckLog(code trust.Province, now trust.Time) error {
+	_, p, err := v.Member(code)
+	if err != nil {
+		return err
+	}
+	part := v.gap(p)
+	if part == PartNone && (!p.Local || p.List == nil) { // a cluster needs no head to know its own log
+		if age := p.ownAge(v.National.Policy, now); age.Freshness == Unavailable {
+			part = age.Part
+		}
+	}
+	if part != PartNone {
+		return trust.Refuse(trust.NotReady, "this node has no complete status log of %s: %s", code, part)
+	}
+	return nil
+}
+
+// CheckState returns nil if the node may sign or export what v shows. Refusal: NotReady, with the reason.
+func (v *View) CheckState() error {
+	if part := v.gap(nil); part != PartNone {
+		return trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
+	}
+	return nil
+}
+
+// gap returns why this node may lack data of p that it once had or knows to exist, or PartNone. A nil p stands for all provinces.
+func (v *View) gap(p *Province) Part {
+	switch {
+	case v.UnreadFormat() > 0:
+		return PartFormat
+	case v.Split != "":
+		return PartSplit
+	case v.CatchingUp:
+		return PartCatchingUp
+	case v.Recovering != nil && !v.fetchedAgain(p):
+		return PartRecovering
+	case p == nil:
+		return PartNone
+	case p.BelowFloor:
+		return PartRecovering
+	case p.Diverged:
+		return PartDiverged
+	}
+	return PartNone
+}
+
+// fetchedAgain reports whether another province signed its head after the recovery began. That head pins all that was lost here.
+func (v *View) fetchedAgain(p *Province) bool {
+	return p != nil && !p.Local && p.Head != nil && p.Head.Issued > v.Recovering.Since+trust.Time(v.National.Policy.Skew)
+}
+
+// Current reports whether the absence of an event excludes a revocation: the province is admitted and its data is fresh.
+func (l *Log) Current() bool { return l.Standing == StandingFresh }
+
+// Events returns the events about the subjects of one credential or certificate, in log order. An empty authority selects all
+// authorities. After an error the status is unknown; it may wrap budget.ErrSpent. The caller must not modify the result.
+func (l *Log) Events(authority string, kind statuslog.Kind, subjects ...trust.Subject) (all []statuslog.Entry, _ error) {
+	for _, subject := range subjects {
+		if err := l.budget.Take(1, budget.Lookup); err != nil {
+			return nil, err
+		}
+		entries, err := l.store.Events(l.Province.Code, authority, kind, subject)
+		if err == nil {
+			err = l.budget.Take(len(entries), budget.Lookup)
+		}
+		switch {
+		case err != nil:
+			return nil, err
+		case len(all) == 0:
+			all = entries
+		case len(entries) > 0:
+			all = slices.Concat(all, entries)
+			statuslog.SortEntries(all)
+		}
+	}
+	return all, nil
+}
+
+// DisputedSince returns the start of the dispute about a credential that is open at time at. It returns zero if there is none.
+func (l *Log) DisputedSince(subjects []trust.Subject, at trust.Time) (trust.Time, error) {
+	entries, err := l.Events(statuslog.DisputeAuthority, statuslog.KindDispute, subjects...)
+	return statuslog.DisputedSince(entries, at), err
+}
+
+// StatusList returns the newest stored status list at an address that the province's trust list names, or nil. The caller must not
+// modify it.
+func (l *Log) StatusList(address string) (*tokenstatus.List, error) {
+	return l.store.StatusList(l.Province.Code, address)
+}

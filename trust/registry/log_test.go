@@ -1,0 +1,77 @@
+package registry_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+func TestOnlyACompleteLogOpens(t *testing.T) {
+	type (
+		V = registry.View
+		P = registry.Province
+	)
+	recovering := func(since trust.Time, local bool) func(*V, *P) {
+		return func(v *V, p *P) { v.Recovering, p.Local = &registry.Recovering{Since: since}, local }
+	}
+	for name, c := range map[string]struct {
+		change  func(*V, *P)
+		refusal string // empty: it opens
+		current bool
+	}{
+		"fresh":                          {func(*V, *P) {}, "", true},
+		"stale":                          {func(_ *V, p *P) { p.Head = headOf(here, now-3600) }, "", false},
+		"suspended":                      {func(_ *V, p *P) { p.Entry.Status = national.Suspended }, "", false},
+		"own, before its first head":     {func(_ *V, p *P) { p.Local, p.Head = true, nil }, "", false},
+		"foreign, without a head":        {func(_ *V, p *P) { p.Head = nil }, "head", false},
+		"without a list":                 {func(_ *V, p *P) { p.Local, p.List = true, nil }, "trust list", false},
+		"restarted":                      {func(v *V, _ *P) { v.CatchingUp = true }, "caught up", false},
+		"split":                          {func(v *V, _ *P) { v.Split = "two states" }, "disagree", false},
+		"diverged":                       {func(_ *V, p *P) { p.Local, p.Diverged = true, true }, "differs", false},
+		"own, recovering":                {recovering(now-3600, true), "recovering", false},
+		"foreign, from the backup":       {recovering(now, false), "recovering", false},
+		"foreign, fetched since":         {recovering(now-3600, false), "", true},
+		"below the head that a peer has": {func(_ *V, p *P) { p.BelowFloor = true }, "recovering", false},
+	} {
+		v := view(c.change)
+		log, err := v.Log(nil, here, now, nil)
+		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) || log.Current() != c.current {
+			t.Errorf("%s: Log() = current %t, %v, want current %t, refusal %q", name, log.Current(), err, c.current, c.refusal)
+		}
+		if age := v.Age(here, now); err != nil && age.Freshness != registry.Unavailable {
+			t.Errorf("%s: Age() = %s for an incomplete log, want unavailable", name, age.Freshness)
+		}
+	}
+}
+
+// histories is a store in which every subject has the same number of events.
+type histories struct {
+	registry.StatusReader
+	length int
+}
+
+func (h histories) Events(trust.Province, string, statuslog.Kind, trust.Subject) ([]statuslog.Entry, error) {
+	return make([]statuslog.Entry, h.length), nil
+}
+
+func TestReadsAreChargedAndEndWithTheRequest(t *testing.T) {
+	v, ended := view(func(*registry.View, *registry.Province) {}), make(chan struct{})
+	read := func(length int, b *budget.Budget) error {
+		log := must(v.Log(histories{length: length}, here, now, b))
+		_, err := log.Events("a", statuslog.KindCredential, trust.Subject{1})
+		return err
+	}
+	if short, long := read(9, budget.New(10*budget.Lookup, ended)), read(10, budget.New(10*budget.Lookup, ended)); short != nil || !errors.Is(long, budget.ErrSpent) {
+		t.Errorf("Events() = %v within the budget and %v beyond it, want nil and %v", short, long, budget.ErrSpent)
+	}
+	close(ended)
+	if err := read(0, budget.New(budget.Second, ended)); !errors.Is(err, budget.ErrEnded) {
+		t.Errorf("Events() after the request = %v, want %v", err, budget.ErrEnded)
+	}
+}
