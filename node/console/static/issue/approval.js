@@ -5,21 +5,22 @@ import { pause, sheet, table } from "../lib/parts.js";
 import { t, when } from "../lib/text.js";
 import { ask, persist, profile } from "./requests.js";
 import { crumb, go, state } from "./screen.js";
-import { attempt, confirmation, speaker, statement, summary, unknownOutcome } from "./statement.js";
-import { count, numberOf, sentence, verbOf } from "./words.js";
+import { attempt, confirmation, effectOf, eventTable, speaker, statement, summary, unknownOutcome } from "./statement.js";
+import { count, numberOf, sentence } from "./words.js";
 
 const stages = {
   pending: t("等待复核，还没有声明", "Awaiting approval; nothing was said yet"),
   approved: t("已复核，还不知道是否已记录", "Approved; not known to be recorded"),
   recorded: t("已声明", "Said nationwide"),
   rejected: t("已退回，没有声明", "Rejected; nothing was said"),
+  outdated: t("等待期间证照有了新的声明，本事项没有声明", "A credential changed while this waited; nothing was said"),
   expired: t("已过期，请查看证照的状态记录", "Expired; see the credential's history"),
 };
 
 /** Reports whether a proposal still needs an officer. */
 export const isOpen = (p) => p.stage === "pending" || p.stage === "approved";
 
-const titleOf = (p) => (p.count === 1 ? `${verbOf(p.events[0])} ${numberOf(p.events[0].subject)}` : t(`批量 ${count(p.count)} 行`, `${count(p.count)} lines`));
+const titleOf = (p) => (p.count === 1 ? `${effectOf(p.events[0])} ${numberOf(p.events[0].subject)}` : t(`批量 ${count(p.count)} 行`, `${count(p.count)} lines`));
 
 /** Creates the list of all open proposals and the latest closed ones. */
 export function proposalList(proposals) {
@@ -37,10 +38,10 @@ export async function approvalScreen({ page, show, signal }, id, credential, lat
   const p = await ask(`status-proposals/${id}`);
   if (signal.aborted) return;
   const [first] = p.events;
-  const event = p.count === 1 && first.kind === "credential" && !first.expires ? first : undefined;
+  const event = p.count === 1 && first.kind === "credential" && !first.expires && !first.predecessor && !first.sourceCode ? first : undefined;
   const people = t(`${p.proposer} 于${when(p.proposed)} 提请。`, `Proposed by ${p.proposer}, ${when(p.proposed)}. `) +
     (p.decider ? t(`${p.decider} 于${when(p.decided)} 决定。`, `Decided by ${p.decider}, ${when(p.decided)}.`) : "");
-  const warning = late && notice("open", t("这件事已先有了结果，您的决定没有记录。", "This was settled first. Your decision was not recorded."));
+  const warning = late && p.stage !== "outdated" && notice("open", t("这件事已先有了结果，您的决定没有记录。", "This was settled first. Your decision was not recorded."));
   if (p.stage === "recorded") return go("progress", p.position, { credential, event, remarks: [warning, h("p.lead", people)] });
 
   history.replaceState(null, "", `#approval=${id}`);
@@ -51,7 +52,8 @@ export async function approvalScreen({ page, show, signal }, id, credential, lat
     state(isOpen(p) ? "open" : "no", stages[p.stage], people,
       event && button(t("状态记录", "History"), () => go("credential", credential?.query ?? { subject: event.subject }))),
     warning,
-    !event && isOpen(p) && sheet(t("将声明", "To be said"), button(t("下载全部", "Download all"), save), summary(p.events, 20)),
+    !event && isOpen(p) && sheet(t("将声明", "To be said"), button(t("下载全部", "Download all"), save), summary(p.events, 20),
+      p.count > 20 && h("details.pad", h("summary", t("按原顺序查看每一行", "Every line, in order")), eventTable(p.events))),
     h("section.says", isOpen(p) && speaker(), statement(lines), isOpen(p) && decision(p, event, credential)));
   if (p.own && p.stage === "pending") await awaitDecision(p, credential, signal);
 }

@@ -4,7 +4,7 @@ import { fill, h, notice } from "../lib/dom.js";
 import { field, table } from "../lib/parts.js";
 import { t } from "../lib/text.js";
 import { profile } from "./requests.js";
-import { count, explain, moment, numberOf, statuses, verbOf } from "./words.js";
+import { count, explain, moment, numberOf, verbOf } from "./words.js";
 
 /** Creates the first line of the box. */
 export const speaker = () => h("p.who", t(`确认后，将以${profile.name}的名义向全国声明：`, `Once confirmed, ${profile.name} says nationwide:`));
@@ -59,17 +59,59 @@ export const ownSignature = (file) => [
   h("p.lead", h("code", `hutong issuer status --dir DIR --node ${location.origin} --file ${file}`)),
 ];
 
-/** Creates the totals by status, and a table of the first events. An event may have an origin to show. */
-export function summary(events, limit) {
-  const totals = Object.entries(statuses).map(([name, { verb }]) => [verb, events.filter((e) => e.status === name).length]);
+const aboutCredential = (e) => !e.kind || e.kind === "credential";
+
+/** Returns what an event does, and to what if that is no credential. */
+export const effectOf = (e) => verbOf(e) + (aboutCredential(e) ? "" : t("：签发证书及其下全部证照", ": a certificate, with all its credentials"));
+
+const linkOf = (link) => `${link.province} ${numberOf(link.subject)}`;
+
+/** Creates a table with every member of the events. An event may have an origin to show. */
+export function eventTable(events) {
   const row = (e) => [
-    [e.kind && e.kind !== "credential" && `${e.kind} `, h("span.mono", numberOf(e.subject)), e.origin && h("span.muted", " ", e.origin)], verbOf(e), e.reason ?? "–",
+    [h("span.mono", numberOf(e.subject)), e.origin && h("span.muted", " ", e.origin)],
+    [
+      effectOf(e), e.corrects && t("，收回声明 ", ", takes back statement ") + `${e.corrects.position}/${e.corrects.index}`,
+      e.successor && t("，新证照 ", ", successor ") + linkOf(e.successor), e.predecessor && t("，原证照 ", ", predecessor ") + linkOf(e.predecessor),
+    ],
+    [e.reason ?? "–", e.sourceCode && ` (${e.sourceCode})`],
     [e.effective ? moment(e.effective) : t("声明时", "when said"), e.expires && t("，有效期至 ", ", expires ") + moment(e.expires)],
   ];
-  const rest = events.length - limit;
+  return table([t("编号", "Number"), t("改为", "Change"), t("原因", "Reason"), t("生效时间", "Effective")], events.map(row));
+}
+
+// Returns the values by key(value), in order of first appearance.
+function groupBy(values, key) {
+  const groups = new Map();
+  for (const value of values) {
+    const k = key(value);
+    if (!groups.has(k)) groups.set(k, []);
+    groups.get(k).push(value);
+  }
+  return [...groups];
+}
+
+// Describes the earliest and the latest value of a time, if any event has it.
+function span(label, times) {
+  const sorted = times.filter(Boolean).map((time) => [Date.parse(time), time]).sort(([a], [b]) => a - b);
+  return sorted.length > 0 && h("p.pad", `${label} (${count(sorted.length)}): ${moment(sorted[0][1])} – ${moment(sorted[sorted.length - 1][1])}`);
+}
+
+/**
+ * Creates the totals by effect, the spans of the dates, and a table. The table has every correction and certificate, and then limit more
+ * events. The rarest sort of event comes first, so a line cannot hide behind routine ones.
+ */
+export function summary(events, limit) {
+  const grave = events.filter((e) => e.corrects || !aboutCredential(e));
+  const sortOf = (e) => JSON.stringify([e.status, e.reason, e.sourceCode, !e.effective, !e.expires, !e.successor, !e.predecessor]);
+  const sorts = groupBy(events.filter((e) => !e.corrects && aboutCredential(e)), sortOf).map(([, all]) => all).sort((a, b) => a.length - b.length);
+  const others = [...sorts.map((all) => all[0]), ...sorts.flatMap((all) => all.slice(1))];
+  const rest = others.length - limit;
   return [
-    h("div.pad.sum", totals.map(([verb, n]) => n > 0 && h("div", verb, " ", h("b", count(n))))),
-    table([t("编号", "Number"), t("改为", "Change"), t("原因", "Reason"), t("生效时间", "Effective")], events.slice(0, limit).map(row)),
+    grave.length > 0 && notice("open", t(`有 ${count(grave.length)} 行是更正或涉及签发证书，列在最前。`, `Corrections and certificates come first: ${count(grave.length)}.`)),
+    h("div.pad.sum", groupBy(events, effectOf).map(([effect, all]) => h("div", effect, " ", h("b", count(all.length))))),
+    span(t("指定生效时间", "Effective"), events.map((e) => e.effective)), span(t("有效期至", "Expires"), events.map((e) => e.expires)),
+    eventTable([...grave, ...others.slice(0, limit)]),
     rest > 0 && h("p.pad.muted", t(`还有 ${count(rest)} 行`, `${count(rest)} more lines`)),
   ];
 }
