@@ -80,7 +80,6 @@ api:
   allow: [127.0.0.0/8, 10.31.0.0/16] # allowed clients; default: loopback only
   tokens: access.yaml                # of the authorities that push status changes: `hutong province token add`
   # machineTokensOnly: true          # people must sign in with SM2 certificates, the same on all nodes: docs/login.md
-  # secondOfficer: true              # final status changes need a second officer, the same on all nodes: docs/console/issue.md
   # statusLists: https://status.example/v1/status-lists # public address of this route, the same on all nodes: docs/formats/status-list.md
   rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; perSecond 0: no limit
   # drain: 5s                        # behind a load balancer: fail /readyz for this long before stopping (docs/upgrades.md)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/members"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/httpapi"
@@ -98,6 +99,14 @@ func permit(tokens access.Authenticator) func(token, authority string) error {
 			return errors.New("it belongs to another authority")
 		}
 		return nil
+	}
+}
+
+// officerOf implements consensus.Config.OfficerOf.
+func officerOf(tokens access.Authenticator) func(token string) state.Officer {
+	return func(token string) state.Officer {
+		who, _ := tokens.Principal(token) // permit reports an unknown token
+		return httpapi.OfficerOf(who)
 	}
 }
 

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -14,7 +15,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/nodetest"
@@ -98,7 +98,7 @@ type officers struct {
 
 func TestOfficers(t *testing.T) {
 	f := start(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: home, Nodes: 3, Configure: func(c *config.Config) { c.API.SecondOfficer = true }, Authorities: []trusttest.Grant{
+		{Province: home, Nodes: 3, Authorities: []trusttest.Grant{
 			{ID: "police", Types: []string{licence}, Operated: true}, {ID: "hospital", Types: []string{health}, Operated: true},
 		}},
 		{Province: elsewhere},
@@ -108,7 +108,9 @@ func TestOfficers(t *testing.T) {
 		return officer{t, n, trusttest.Must(access.AddToken(n.Config.API.Tokens, name, authorities[0].Code))}
 	}
 	o := officers{t, authorities[0], add("li", nodes[0]), add("wang", nodes[1]), add("zhao", nodes[2]), officer{t, nodes[0], authorities[1].Token}}
-	if err := f.PublishAll(t.Context()); err != nil {
+	rule := f.Provinces[home].DraftList()
+	rule.ApprovalAbove = 100
+	if err := cmp.Or(f.Publish(t.Context(), rule), f.PublishAll(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	for _, n := range nodes {
@@ -123,6 +125,8 @@ func TestOfficers(t *testing.T) {
 	machine := officer{t, nodes[0], trusttest.Must(access.Add(tokens, access.Principal{Name: "robot", Authority: o.authority.Code, Machine: true}))}
 	machine.want("machine", "session", struct{}{}, nil)
 	machine.want("machine", "status-proposals/"+trust.Digest{}.String()+"/approve", struct{}{}, nil)
+	alias := officer{t, nodes[2], trusttest.Must(access.Add(tokens, access.Principal{Name: "night shift", Person: "LI", Authority: o.authority.Code}))}
+	alias.want("same-officer", o.propose(o.change(o.credential(), "revoked"))+"/approve", "", nil)
 	position := o.approval()
 	for range 5 {
 		o.decisionsAtOnce()
@@ -181,7 +185,7 @@ func (o officers) propose(in httpapi.Events) (path string) {
 func (o officers) approval() uint64 {
 	h := o.credential()
 	for _, e := range []httpapi.Event{
-		{Status: "吊销"}, {Status: "04"}, {Status: "rescinded"}, {Status: "lapsed"}, {Status: "superseded"}, {Kind: "certificate", Status: "revoked"},
+		{Status: "吊销"}, {Status: "04"}, {Status: "rescinded"}, {Status: "lapsed"}, {Status: "superseded"}, {Kind: "certificate", Status: "suspended"},
 		{Status: "valid", Corrects: &httpapi.Position{}}, {Status: "valid", Expires: trust.TimeOf(time.Now().Add(time.Hour))},
 	} {
 		e.Subject = &h.Subject

@@ -126,6 +126,7 @@ func (s *startup) openRegistry() (err error) {
 	c := registryConfig(s.cfg, s.keys, s.witnesses, s.log)
 	c.CompactionDelay = compactionDelay
 	c.Clock, c.Permit, c.Calls = s.clock, permit(s.cluster.sessions), s.cluster.table()
+	c.OfficerOf = officerOf(s.cluster.sessions)
 	if s.certificate != nil {
 		s.certificate.protect(&c)
 	}
@@ -244,7 +245,7 @@ func (s *startup) openAPI() error {
 		Publication: &s.cluster, Backups: s.cluster.operations.journal, Health: s.registry,
 		Tokens: s.tokens, Sessions: s.cluster.sessions, OIDC: s.oidc, Proxies: s.cfg.API.Proxies(), Gate: s.gate, SubjectKeys: s.subjects,
 		Signatures: s.signedRequests(), Challenge: s.cluster.nonces.Challenge(),
-		Proposals: s.registry, SecondOfficer: s.cfg.API.SecondOfficer, Confirmations: &s.cluster,
+		Proposals: s.registry, Confirmations: &s.cluster,
 		Metrics: promhttp.HandlerFor(s.metrics, promhttp.HandlerOpts{}),
 		Usage:   httpapi.NewUsage(s.metrics), Operations: &s.cluster.operations,
 		Logger: s.log, Clock: s.clock,

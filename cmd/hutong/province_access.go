@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 
@@ -21,6 +22,7 @@ func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 	c.Flags().StringVar(&who.Authority, "authority", "", "统一社会信用代码 of the authority")
 	c.Flags().BoolVar(&operator, "operator", false, "for a cluster operator, who may take snapshots but not push status changes")
 	c.Flags().StringVar(&who.Name, "name", "", "name of the person or program, for logs and approvals")
+	c.Flags().StringVar(&who.Person, "person", "", "the name of the same person's other token, certificate or account; that person cannot approve this entry's proposals")
 	c.Flags().BoolVar(&holders, "holders", false, "for the holders' platform, which looks up the uses of credentials and issues holders' codes")
 	c.Flags().BoolVar(&asker, "asker", false, "with --authority: for an office that only asks questions and issues nothing")
 	c.Flags().BoolVar(&who.Machine, "machine", false, "for a program, which cannot use the console or approve; api.machineTokensOnly accepts only such tokens")
@@ -112,5 +114,26 @@ func provinceAccessRemove() *cobra.Command {
 			return err
 		}
 		return emitf(c, map[string]int{"removed": n}, "entries removed: %d; copy %s to every node\n", n, p.TokensFile())
+	})
+}
+
+func provinceSecondOfficer() *cobra.Command {
+	c := command("second-officer --dir DIR [--above N | --off]", cobra.NoArgs, "Require a second officer for the status changes that the cluster signs, in the draft")
+	above := c.Flags().Uint32("above", 100, "number of reversible changes a day that an authority may make without a second officer")
+	off := c.Flags().Bool("off", false, "require no second officer")
+	c.MarkFlagsMutuallyExclusive("above", "off")
+	return provinceDir.with(c, func(p *province.Province, _ []string) error {
+		if *off {
+			*above = 0
+		} else if *above == 0 {
+			return errors.New("--above: want at least 1")
+		}
+		if err := p.List.SetApprovalAbove(*above, now()); err != nil {
+			return err
+		}
+		return emit(c, map[string]uint32{"approvalAbove": *above}, func(w io.Writer) {
+			fmt.Fprintln(w, province.ApprovalRule(*above))
+			fmt.Fprintln(w, "The rule applies once the trust list is signed and published.")
+		})
 	})
 }

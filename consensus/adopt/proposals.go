@@ -14,7 +14,7 @@ func (c *Client) OpenProposal(ctx context.Context, q *state.OpenProposal) error 
 	return c.submitProposal(ctx, KindOpenProposal, q)
 }
 
-// DecideProposal changes the stage of a proposal. The leader sets q.Now. The call is idempotent.
+// DecideProposal approves or rejects a proposal. The leader sets q.Now. The call is idempotent.
 // Refusals: NotReady, state.Conflict, state.SameOfficer.
 func (c *Client) DecideProposal(ctx context.Context, q *state.DecideProposal) error {
 	return c.submitProposal(ctx, KindDecideProposal, q)
@@ -49,6 +49,20 @@ func (in *Input) readProposal(now trust.Time) (command any, authority string, er
 		return nil, "", in.malformed()
 	}
 	return command, authority, nil
+}
+
+// Officer returns the officer in whose name the input opens or decides a proposal, or nil.
+func (in *Input) Officer() *state.Officer {
+	if !in.isProposal() {
+		return nil
+	}
+	switch command, _, _ := in.readProposal(0); c := command.(type) {
+	case *state.OpenProposal:
+		return &c.Officer
+	case *state.DecideProposal:
+		return &c.Officer
+	}
+	return nil
 }
 
 func (a *Adopter) takeProposal(ctx context.Context, in *Input) (state.Reply, error) {

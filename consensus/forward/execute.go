@@ -1,8 +1,10 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"reflect"
 
 	"github.com/hutong-project/hutong/consensus/adopt"
 	"github.com/hutong-project/hutong/consensus/calls"
@@ -61,7 +63,7 @@ func (e *Executor) authorize(q Request) error {
 		if err != nil || authority == "" { // the adopter verifies its signatures
 			return err
 		}
-		return e.permit(q.Access, authority)
+		return cmp.Or(e.permit(q.Access, authority), e.checkOfficer(q.Access, q.Input.Officer()))
 	case q.Directory != nil:
 		return e.to.Peers.Confirm(q.Directory.ID, q.Directory.Incarnation)
 	case q.Position, q.Change != nil && q.Change.Op == members.OpJoin: // a join carries its own token
@@ -82,6 +84,14 @@ func (e *Executor) permit(token, authority string) error {
 		return trust.Refuse(trust.BadToken, "the leader %s does not accept the access token: %v; each node needs the same file of tokens", e.cfg.NodeID, err)
 	}
 	return nil
+}
+
+// checkOfficer keeps a node with its own file of tokens from passing one person off as two.
+func (e *Executor) checkOfficer(token string, claimed *state.Officer) error {
+	if claimed == nil || e.cfg.OfficerOf != nil && reflect.DeepEqual(e.cfg.OfficerOf(token), *claimed) {
+		return nil
+	}
+	return trust.Refuse(trust.BadToken, "the leader %s knows another owner of the access token; each node needs the same file of tokens", e.cfg.NodeID)
 }
 
 // Execute executes a request that has been authorized.

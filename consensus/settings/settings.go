@@ -84,6 +84,9 @@ type Config struct {
 	// Permit authorizes forwarded requests on the leader. It returns nil if the access token may act for the authority or, if authority
 	// is empty, change the membership. A nil Permit rejects all such requests.
 	Permit func(token, authority string) error
+	// OfficerOf returns the owner of an access token, or the zero value. The leader compares it with the officer that a forwarded proposal
+	// or decision names. A nil OfficerOf rejects all such requests.
+	OfficerOf func(token string) state.Officer
 
 	Calls  calls.Table // handlers for additional kinds of calls between the nodes
 	Logger *slog.Logger

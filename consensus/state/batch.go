@@ -96,9 +96,10 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 		}
 		before, known := last[next.Subject]
 		if !known {
-			var err error
-			if before, err = p.lastCRL(b, next.Subject, s.Authority); err != nil {
+			if e, err := p.lastEntry(b, statuslog.KindCRL, next.Subject, s.Authority); err != nil {
 				return err
+			} else if e != nil {
+				before = &e.Event
 			}
 		}
 		if before != nil {
@@ -111,9 +112,9 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 	return nil
 }
 
-// lastCRL returns an authority's last counting event about a series of CRLs, or nil.
-func (p *province) lastCRL(b *store.Batch, subject trust.Subject, authority string) (last *statuslog.Event, err error) {
-	lower, upper := store.AuthorityEvents(p.code, uint8(statuslog.KindCRL), subject, authority)
+// lastEntry returns an authority's last counting event about a subject, or nil.
+func (p *province) lastEntry(b *store.Batch, kind statuslog.Kind, subject trust.Subject, authority string) (last *statuslog.Entry, err error) {
+	lower, upper := store.AuthorityEvents(p.code, uint8(kind), subject, authority)
 	hidden := func(position uint64) bool {
 		return p.log.tally.notCounting.Has(position) || dropped(p.log.compaction, position)
 	}
@@ -122,7 +123,7 @@ func (p *province) lastCRL(b *store.Batch, subject trust.Subject, authority stri
 		if !ok || e.Subject != subject || e.Authority != authority {
 			return err
 		}
-		last = &e.Event
+		last = &e
 		return errEnough
 	})
 	if err == errEnough {

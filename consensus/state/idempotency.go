@@ -100,10 +100,15 @@ func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) error {
 	if err := checkParts(b, p.log.db(), s, c.Parts); err != nil {
 		return err
 	}
+	appended, err := m.checkOfficers(b, p, s, c.Parts)
+	if err != nil {
+		return err
+	}
 	r, err := p.appendBatch(b, s, c.Now, m.national.skew())
 	if err != nil {
 		return err
 	}
+	appended(r)
 	for _, part := range c.Parts {
 		r.Count = part.Count
 		m.receipts = append(m.receipts, r)

@@ -22,32 +22,47 @@ const (
 // Refusals of proposals.
 const (
 	Conflict    trust.RefusalCode = "conflict"     // another officer acted first
-	SameOfficer trust.RefusalCode = "same-officer" // the proposer tried to approve
+	SameOfficer trust.RefusalCode = "same-officer" // the proposer or a program tried to approve
 )
 
 // A Stage is the state of a proposal.
 type Stage string
 
-// The stages. Pending leads to rejected, or through approved to recorded. Expired is never stored.
+// The stages. Pending leads to rejected, or through approved to recorded or outdated. Expired is never stored.
 const (
 	StagePending  Stage = "pending"
 	StageApproved Stage = "approved"
 	StageRecorded Stage = "recorded"
 	StageRejected Stage = "rejected"
+	StageOutdated Stage = "outdated" // one of its subjects changed while it waited
 	StageExpired  Stage = "expired"
 )
+
+// An Officer is the owner of a token, a certificate or an account.
+type Officer struct {
+	_       struct{} `cbor:",toarray"`
+	Name    string
+	Person  []trust.Digest // two officers who share one of these are one person
+	Machine bool
+}
+
+// Is reports whether o and other are one person.
+func (o Officer) Is(other Officer) bool {
+	return o.Name == other.Name || slices.ContainsFunc(o.Person, func(d trust.Digest) bool { return slices.Contains(other.Person, d) })
+}
 
 // A Proposal is a set of status events that needs a second officer's approval. Other provinces never see it.
 type Proposal struct {
 	_        struct{}     `cbor:",toarray"`
 	ID       trust.Digest // covers the events, so a decision cannot apply to others
 	Stage    Stage
-	Proposer string
+	Proposer Officer
 	Proposed trust.Time
 	Decider  string // empty while pending
 	Decided  trust.Time
 	Count    uint32          // events
-	First    statuslog.Event // the others are stored apart, until the proposal is recorded or rejected
+	First    statuslog.Event // the others are stored apart, while the proposal is open
+	History  trust.Digest    // of its subjects when it was opened; see province.historyOf
 	Position uint64          // in the status log, once recorded
 }
 
@@ -64,12 +79,12 @@ func (p *Proposal) open(now trust.Time) bool {
 	return stage == StagePending || stage == StageApproved
 }
 
-// OpenProposal stores a pending proposal. Repeating it has no effect, unless the proposal was rejected or has expired.
+// OpenProposal stores a pending proposal. Repeating it has no effect, unless the proposal was rejected, is outdated or has expired.
 type OpenProposal struct {
 	_         struct{} `cbor:",toarray"`
 	Now       trust.Time
 	Authority string
-	Officer   string
+	Officer   Officer
 	Key       string // idempotency key
 	Events    []statuslog.Event
 }
@@ -83,26 +98,37 @@ func (c *OpenProposal) ID() trust.Digest {
 	return sm3.Sum(text)
 }
 
-// DecideProposal moves a proposal to another stage. The first decision wins, and repeating it has no effect.
+// DecideProposal approves or rejects a proposal. The first decision wins, and repeating it has no effect.
 type DecideProposal struct {
 	_         struct{} `cbor:",toarray"`
 	Now       trust.Time
 	Authority string
-	Officer   string
+	Officer   Officer
 	ID        trust.Digest
 	Stage     Stage
-	Position  uint64 // with StageRecorded
 }
 
-func openProposal(_ *Machine, b *store.Batch, c *OpenProposal) error {
-	if n := len(c.Events); n < 1 || n > statuslog.MaxEvents || c.Officer == "" {
+func (m *Machine) openProposal(b *store.Batch, c *OpenProposal) error {
+	p, err := m.appendable()
+	if err != nil {
+		return err
+	}
+	history, err := p.historyOf(b, c.Authority, c.Events)
+	if err != nil {
+		return err
+	}
+	return openProposal(b, c, history)
+}
+
+func openProposal(b *store.Batch, c *OpenProposal, history trust.Digest) error {
+	if n := len(c.Events); n < 1 || n > statuslog.MaxEvents || c.Officer.Name == "" {
 		return trust.Refuse(trust.Malformed, "a proposal needs an officer and 1 to %d events", statuslog.MaxEvents)
 	}
 	all, err := Proposals(b, c.Authority)
 	if err != nil {
 		return err
 	}
-	next := Proposal{ID: c.ID(), Stage: StagePending, Proposer: c.Officer, Proposed: c.Now, Count: uint32(len(c.Events)), First: c.Events[0]}
+	next := Proposal{ID: c.ID(), Stage: StagePending, Proposer: c.Officer, Proposed: c.Now, Count: uint32(len(c.Events)), First: c.Events[0], History: history}
 	same := slices.IndexFunc(all, func(p Proposal) bool { return p.ID == next.ID })
 	if same >= 0 && (all[same].open(c.Now) || all[same].Stage == StageRecorded) {
 		return nil
@@ -136,20 +162,22 @@ func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
 	switch from, to := p.StageAt(c.Now), c.Stage; {
 	case from == to, from == StageRecorded && to == StageApproved:
 		return nil
-	case from == StagePending && to == StageApproved && (c.Officer == p.Proposer || c.Officer == ""):
-		return trust.Refuse(SameOfficer, "an officer other than the proposer must approve")
-	case from == StagePending && (to == StageApproved || to == StageRejected):
-		p.Decider, p.Decided = c.Officer, c.Now
-	case p.Stage == StageApproved && to == StageRecorded:
-		p.Position = c.Position
-	default:
+	case from != StagePending || to != StageApproved && to != StageRejected:
 		return trust.Refuse(Conflict, "the proposal is %s", from)
+	case to == StageApproved && (c.Officer.Is(p.Proposer) || c.Officer.Name == "" || c.Officer.Machine):
+		return trust.Refuse(SameOfficer, "an officer other than the proposer must approve")
 	}
-	if p.Stage = c.Stage; p.Stage != StageApproved {
+	p.Decider, p.Decided = c.Officer.Name, c.Now
+	p.moveTo(b, c.Authority, c.Stage)
+	return nil
+}
+
+// moveTo stores the proposal in a later stage.
+func (p *Proposal) moveTo(b *store.Batch, authority string, stage Stage) {
+	if p.Stage = stage; stage != StageApproved {
 		b.Delete(store.ProposedKey(p.ID))
 	}
-	b.Set(key, encode(p))
-	return nil
+	b.Set(store.ProposalKey(sm3.Sum([]byte(authority)), p.ID), encode(p))
 }
 
 // Proposals returns an authority's proposals, the oldest first.
@@ -160,7 +188,7 @@ func Proposals(r store.Reader, authority string) ([]Proposal, error) {
 	return all, err
 }
 
-// ProposalOf returns an authority's proposal, or nil. The events are nil once it is recorded or rejected.
+// ProposalOf returns an authority's proposal, or nil. The events are nil once it is recorded, rejected or outdated.
 func ProposalOf(r store.Reader, authority string, id trust.Digest) (p *Proposal, events []statuslog.Event, err error) {
 	p = new(Proposal)
 	if found, err := loadOptional(r, store.ProposalKey(sm3.Sum([]byte(authority)), id), p); err != nil || !found {

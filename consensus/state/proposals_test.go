@@ -21,10 +21,10 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 	defer s.Close()
 	b := s.NewBatch()
 	proposal := func(n int) *OpenProposal {
-		return &OpenProposal{Now: 1, Authority: "A", Officer: "li", Events: []statuslog.Event{{Subject: trust.Subject{byte(n), byte(n >> 8)}}}}
+		return &OpenProposal{Now: 1, Authority: "A", Officer: Officer{Name: "li"}, Events: []statuslog.Event{{Subject: trust.Subject{byte(n), byte(n >> 8)}}}}
 	}
 	decide := func(n int, stage Stage, now trust.Time) error {
-		return decideProposal(nil, b, &DecideProposal{Now: now, Authority: "A", Officer: "wang", ID: proposal(n).ID(), Stage: stage})
+		return decideProposal(nil, b, &DecideProposal{Now: now, Authority: "A", Officer: Officer{Name: "wang"}, ID: proposal(n).ID(), Stage: stage})
 	}
 	want := func(what string, err error, code trust.RefusalCode) {
 		t.Helper()
@@ -33,9 +33,9 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 		}
 	}
 	for n := range MaxProposals {
-		want("opening", openProposal(nil, b, proposal(n)), "")
+		want("opening", openProposal(b, proposal(n), trust.Digest{}), "")
 	}
-	want("opening one too many", openProposal(nil, b, proposal(MaxProposals)), trust.TooLarge)
+	want("opening one too many", openProposal(b, proposal(MaxProposals), trust.Digest{}), trust.TooLarge)
 	want("recording without approval", decide(0, StageRecorded, 1), Conflict)
 	want("approving too late", decide(0, StageApproved, 2+pendingLife), Conflict)
 	want("approving", decide(1, StageApproved, 1), "")
@@ -44,7 +44,7 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 	want("resuming when the key may be gone", decide(1, StageApproved, keysKept), Conflict)
 	want("rejecting", decide(2, StageRejected, 1), "")
 	want("approving after rejection", decide(2, StageApproved, 1), Conflict)
-	want("opening in its place", openProposal(nil, b, proposal(MaxProposals)), "")
+	want("opening in its place", openProposal(b, proposal(MaxProposals), trust.Digest{}), "")
 	if p, _, err := ProposalOf(b, "A", proposal(2).ID()); p != nil || err != nil {
 		t.Errorf("ProposalOf(the rejected one) = %v, %v, want it evicted", p, err)
 	}

@@ -52,6 +52,7 @@ type Principal struct {
 
 	Certificate string `yaml:"certificate,omitempty"` // DER in base64; empty for a token
 	Machine     bool   `yaml:"machine,omitempty"`     // a program: it cannot sign in to the console or decide proposals
+	Person      string `yaml:"person,omitempty"`      // another name of the owner, such as the account at the identity provider
 	enrolled    *certs.Certificate
 }
 

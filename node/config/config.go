@@ -153,9 +153,6 @@ type API struct {
 	// StatusLists is the public https address of the cluster's GET /v1/status-lists, without a list number. If it is empty, credentials get
 	// no slots in such lists. It must be the same on all nodes.
 	StatusLists string `yaml:"statusLists,omitempty"`
-	// SecondOfficer makes the cluster sign final status changes only after a second officer has approved them. It must be the same on
-	// all nodes.
-	SecondOfficer bool `yaml:"secondOfficer,omitempty"`
 	// MachineTokensOnly refuses tokens that are not marked as a machine's, so that people must use certificates. It must be the same on
 	// all nodes.
 	MachineTokensOnly bool `yaml:"machineTokensOnly,omitempty"`

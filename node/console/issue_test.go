@@ -10,7 +10,6 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/console/browsertest"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -48,13 +47,14 @@ type issueOffice struct {
 func TestIssue(t *testing.T) {
 	types := []string{"11100000000013127D001"}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: "310000", Nodes: 3, Configure: func(c *config.Config) { c.API.SecondOfficer = true }, Authorities: []trusttest.Grant{
+		{Province: "310000", Nodes: 3, Authorities: []trusttest.Grant{
 			{ID: "police", Types: types, Operated: true}, {ID: "signer", Types: types},
 		}},
 		{Province: "520000"},
 	}})
 	home, nodes := f.Provinces["310000"], f.Clusters[0].Nodes
 	renamed := home.DraftList()
+	renamed.ApprovalAbove = 10_000
 	for i := range renamed.Anchors {
 		renamed.Anchors[i].Name = "上海市公安局" + issueMarkup
 	}

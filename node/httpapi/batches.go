@@ -54,7 +54,6 @@ type eventHandler struct {
 	statusLog         StatusLog
 	publication       Publication // may be nil
 	proposals         Proposals   // may be nil
-	secondOfficer     bool
 	publishTimeout    time.Duration
 	now               func() trust.Time
 	stopping          context.Context
@@ -167,12 +166,9 @@ func (h *eventHandler) appendBatch(c *call) (none consensus.Receipt, _ []statusl
 		receipt, err := h.statusLog.AppendSigned(ctx, batch)
 		return receipt, batch.Events, err
 	case jsonType:
-		events, key, err := h.readEvents(c, body, key)
+		events, key, err := h.readEvents(c, body, key, true)
 		if err != nil {
 			return none, nil, err
-		}
-		if slices.ContainsFunc(events, h.needsApproval) {
-			return none, nil, errApprovalRequired
 		}
 		if err := h.checkRoom(ctx, c.principal.Authority, events, trust.Digest{}, key); err != nil {
 			return none, nil, err

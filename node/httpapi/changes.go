@@ -19,7 +19,7 @@ type AuthorityProfile struct {
 	Authority     string `json:"authority"`
 	Name          string `json:"name,omitzero"` // of its last anchor; absent if the trust list has none
 	Operated      bool   `json:"operated"`      // the cluster signs its events
-	SecondOfficer bool   `json:"secondOfficer"` // final changes need approval
+	SecondOfficer bool   `json:"secondOfficer"` // the trust list requires approval of final and of many changes
 }
 
 // An EventPreview tells what one event would do if it were appended now, alone.
@@ -27,7 +27,7 @@ type EventPreview struct {
 	Fault    string           `json:"fault,omitzero"` // why it would be rejected; the other fields are then absent
 	Subject  trust.Subject    `json:"subject,omitzero"`
 	Status   statuslog.Status `json:"status,omitzero"`   // in force afterwards; not the event's if another event prevails
-	Approval bool             `json:"approval,omitzero"` // it must be sent as a proposal
+	Approval bool             `json:"approval,omitzero"` // it must be sent as a proposal, by its kind or by the number of events
 }
 
 func (h *eventHandler) profile(c *call) error {
@@ -35,7 +35,7 @@ func (h *eventHandler) profile(c *call) error {
 }
 
 func (h *eventHandler) profileOf(v *registry.View, authority string) AuthorityProfile {
-	out := AuthorityProfile{Authority: authority, SecondOfficer: h.secondOfficer}
+	out := AuthorityProfile{Authority: authority, SecondOfficer: h.approvalAbove(v) > 0}
 	if own := v.Provinces[h.province]; own != nil && own.List != nil {
 		for _, a := range own.List.Evaluated().List.Anchors {
 			if a.Authority == authority {
@@ -46,14 +46,17 @@ func (h *eventHandler) profileOf(v *registry.View, authority string) AuthorityPr
 	return out
 }
 
-// needsApproval reports whether one officer may not append e. A correction undoes a final status, and an expiry date lets a compaction
-// drop one, so both count as final changes.
-func (h *eventHandler) needsApproval(e statuslog.Event) bool {
-	return h.secondOfficer && (e.Status.Final() || e.Corrects != nil || !e.Expires.IsZero())
+// approvalAbove returns list.List.ApprovalAbove of the own province.
+func (h *eventHandler) approvalAbove(v *registry.View) int {
+	if own := v.Provinces[h.province]; own != nil && own.List != nil {
+		return int(own.List.ApprovalAbove)
+	}
+	return 0
 }
 
 // readEvents parses a body of type Events. It returns the events and their idempotency key, which is key unless they have a revision.
-func (h *eventHandler) readEvents(c *call, body []byte, key string) ([]statuslog.Event, string, error) {
+// direct is false for a proposal.
+func (h *eventHandler) readEvents(c *call, body []byte, key string, direct bool) ([]statuslog.Event, string, error) {
 	var in Events
 	if err := strictjson.Unmarshal(body, &in); err != nil {
 		return nil, "", malformed("", err)
@@ -74,12 +77,12 @@ func (h *eventHandler) readEvents(c *call, body []byte, key string) ([]statuslog
 	if len(events) != 1 || key != "" && key != in.Revision.String() {
 		return nil, "", trust.Refuse(trust.Malformed, "revision: want one event, and no other %s", IdempotencyKey)
 	}
-	return events, in.Revision.String(), h.checkRevision(c.r.Context(), in.Authority, events[0], in.Revision)
+	return events, in.Revision.String(), h.checkRevision(c.r.Context(), in.Authority, events[0], in.Revision, direct)
 }
 
 // checkRevision rejects an event that was decided on an outdated history. Two concurrent requests may both pass. They share the
 // revision as their idempotency key, so the log takes only one.
-func (h *eventHandler) checkRevision(ctx context.Context, authority string, e statuslog.Event, revision trust.Digest) error {
+func (h *eventHandler) checkRevision(ctx context.Context, authority string, e statuslog.Event, revision trust.Digest, direct bool) error {
 	log, err := h.source.ownLogAt(ctx, linearizable, 0, h.now())
 	if err != nil {
 		return err
@@ -89,7 +92,7 @@ func (h *eventHandler) checkRevision(ctx context.Context, authority string, e st
 	if err != nil || revisionOf(e.Subject, entries) == revision {
 		return err
 	}
-	if !h.needsApproval(e) {
+	if direct {
 		prior, err := state.PriorResultOf(log.reading.Store(), h.province, log.Province.Log.Generation, authority, revision.String())
 		if err != nil || prior != nil { // possibly a repeated request; the key decides
 			return err
@@ -126,9 +129,14 @@ func (h *eventHandler) preview(c *call) error {
 		return err
 	}
 	defer log.close()
-	resp := make([]EventPreview, len(in.Events))
+	unapproved, err := state.Unapproved(log.reading.Store(), in.Authority, log.Now)
+	if err != nil {
+		return err
+	}
+	limit, resp := h.approvalAbove(log.View), make([]EventPreview, len(in.Events))
 	for i := range resp {
 		resp[i], err = h.previewOne(log, &Events{Authority: in.Authority, Events: in.Events[i : i+1]})
+		resp[i].Approval = err == nil && limit > 0 && (resp[i].Approval || unapproved+len(resp) > limit)
 		if r, refused := trust.AsRefusal(err); refused && r.Code != trust.NotReady {
 			resp[i].Fault = r.Detail
 		} else if err := cmp.Or(err, c.r.Context().Err()); err != nil {
@@ -153,5 +161,5 @@ func (h *eventHandler) previewOne(log *ownLog, in *Events) (none EventPreview, _
 	}
 	e.Effective = cmp.Or(e.Effective, now)
 	after := statuslog.Fold(append(slices.Clip(entries), statuslog.Entry{Authority: in.Authority, Event: e}), max(now, e.Effective))
-	return EventPreview{Subject: e.Subject, Status: after.Status, Approval: h.needsApproval(e)}, err
+	return EventPreview{Subject: e.Subject, Status: after.Status, Approval: state.NeedsApproval(e)}, err
 }

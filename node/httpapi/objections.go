@@ -14,9 +14,8 @@ var filersOnly = requireToken(func(p access.Principal) bool { return p.Asker() !
 
 // An objectionHandler serves the routes of objections.
 type objectionHandler struct {
-	service       *objections.Service
-	bodies        *bodyQuota
-	secondOfficer bool
+	service *objections.Service
+	bodies  *bodyQuota
 }
 
 func objectionCaller(c *call) objections.Caller {
@@ -73,9 +72,6 @@ func (h *objectionHandler) decide(c *call) error {
 	id, err := trust.ParseDigest(c.r.PathValue("id"))
 	if err := cmp.Or(malformed("id", err), c.readJSON(h.bodies, ask.MaxBody, &d)); err != nil {
 		return err
-	}
-	if d.Supersede && h.secondOfficer {
-		return errApprovalRequired
 	}
 	ctx, cancel := c.proposing()
 	defer cancel()

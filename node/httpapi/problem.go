@@ -88,6 +88,7 @@ var refusalStatus = map[trust.RefusalCode]int{
 	login.Limited:          http.StatusTooManyRequests,
 	state.Conflict:         http.StatusConflict,
 	state.SameOfficer:      http.StatusForbidden,
+	state.ApprovalRequired: http.StatusForbidden,
 	state.QuotaUsed:        http.StatusTooManyRequests,
 }
 

@@ -2,12 +2,10 @@ package httpapi
 
 import (
 	"context"
-	"fmt"
-	"net/http"
 	"slices"
 
-	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -22,30 +20,32 @@ type Proposals interface {
 // A Proposal is a change of status that one officer proposes and another approves.
 type Proposal struct {
 	ID       trust.Digest `json:"id"`
-	Stage    string       `json:"stage"` // pending, approved (approve again to finish), recorded, rejected or expired
+	Stage    string       `json:"stage"` // pending, approved (approve again to finish), recorded, rejected, outdated or expired
 	Proposer string       `json:"proposer"`
 	Proposed trust.Time   `json:"proposed"`
 	Own      bool         `json:"own"` // the caller is the proposer
 	Decider  string       `json:"decider,omitzero"`
 	Decided  trust.Time   `json:"decided,omitzero"`
 	Count    uint32       `json:"count"`             // number of events
-	Events   []Event      `json:"events"`            // only the first in a list of proposals, and once recorded or rejected
+	Events   []Event      `json:"events"`            // only the first in a list of proposals, and once recorded, rejected or outdated
 	Position *uint64      `json:"position,omitzero"` // in the status log, once recorded
 }
 
-var errApprovalRequired = problem(http.StatusForbidden, "approval-required", "This province requires a second officer for final changes",
-	"send the events to POST /v1/status-proposals, or use the console")
+// OfficerOf returns a principal as the cluster knows it in proposals.
+func OfficerOf(p access.Principal) state.Officer {
+	return state.Officer{Name: p.Name, Person: p.Identities(), Machine: p.Machine}
+}
 
 func (h *eventHandler) propose(c *call) error {
 	body, err := c.readBody(h.bodies, statuslog.MaxBatchBytes)
 	if err != nil {
 		return err
 	}
-	q := &state.OpenProposal{Authority: c.principal.Authority, Officer: c.principal.Name}
+	q := &state.OpenProposal{Authority: c.principal.Authority, Officer: OfficerOf(c.principal)}
 	if q.Key, err = idempotencyKey(c.r); err != nil {
 		return err
 	}
-	if q.Events, q.Key, err = h.readEvents(c, body, q.Key); err != nil {
+	if q.Events, q.Key, err = h.readEvents(c, body, q.Key, false); err != nil {
 		return err
 	}
 	if q.Key == "" {
@@ -109,7 +109,7 @@ func (h *eventHandler) decide(stage state.Stage) func(*call) error {
 		}
 		ctx, cancel := c.proposing()
 		defer cancel()
-		q := state.DecideProposal{Authority: c.principal.Authority, Officer: c.principal.Name, ID: id, Stage: stage}
+		q := state.DecideProposal{Authority: c.principal.Authority, Officer: OfficerOf(c.principal), ID: id, Stage: stage}
 		if err := h.proposals.DecideProposal(ctx, &q); err != nil {
 			return err
 		}
@@ -121,6 +121,7 @@ func (h *eventHandler) decide(stage state.Stage) func(*call) error {
 }
 
 // appendApproved appends the events of a proposal if it is approved. Its ID is the idempotency key, so any node may repeat this.
+// The state machine closes the proposal in the same step, as recorded or as outdated.
 func (h *eventHandler) appendApproved(ctx context.Context, c *call, q state.DecideProposal) error {
 	p, events, err := h.loadProposal(c, q.ID)
 	if err != nil || p.Stage != state.StageApproved {
@@ -130,11 +131,7 @@ func (h *eventHandler) appendApproved(ctx context.Context, c *call, q state.Deci
 	if err != nil {
 		return err
 	}
-	c.log.Info("appended an approved proposal", "proposer", p.Proposer, "approver", p.Decider, "position", receipt.Position)
-	q.Stage, q.Position = state.StageRecorded, receipt.Position
-	if err := h.proposals.DecideProposal(ctx, &q); err != nil {
-		return fmt.Errorf("%w: closing a proposal whose events are in the log: %v", consensus.ErrUnknownOutcome, err)
-	}
+	c.log.Info("appended an approved proposal", "proposer", p.Proposer.Name, "approver", p.Decider, "position", receipt.Position)
 	return nil
 }
 
@@ -161,7 +158,7 @@ func (h *eventHandler) writeProposal(c *call, id trust.Digest) error {
 
 func (h *eventHandler) proposalOf(c *call, p *state.Proposal, events []statuslog.Event) Proposal {
 	out := Proposal{
-		ID: p.ID, Stage: string(p.StageAt(h.now())), Proposer: p.Proposer, Proposed: p.Proposed, Own: p.Proposer == c.principal.Name,
+		ID: p.ID, Stage: string(p.StageAt(h.now())), Proposer: p.Proposer.Name, Proposed: p.Proposed, Own: p.Proposer.Is(OfficerOf(c.principal)),
 		Decider: p.Decider, Decided: p.Decided, Count: p.Count, Events: []Event{eventOf(&p.First)},
 	}
 	for i := 1; i < len(events); i++ {

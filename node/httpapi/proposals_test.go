@@ -10,7 +10,9 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -39,11 +41,15 @@ func (noConfirmations) Confirmed(context.Context, LogPrefix) (map[trust.Province
 }
 
 func TestInterruptedApprovalAppendsOnce(t *testing.T) {
-	w, file := open(t), filepath.Join(t.TempDir(), "access.yaml")
+	w, file := newKeyed(t), filepath.Join(t.TempDir(), "access.yaml")
 	li, wang := trusttest.Must(access.AddToken(file, "li", w.operated.Code)), trusttest.Must(access.AddToken(file, "wang", w.operated.Code))
+	last := w.Registry.View().Provinces[sample.Code].List
+	if err := w.Registry.PublishList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) { l.ApprovalAbove = 1 })); err != nil {
+		t.Fatal(err)
+	}
 	f := w.frontWith(t, func(c *Config) {
 		c.Tokens, c.StatusLog = trusttest.Must(access.OpenTokens(file)), &shakyLog{StatusLog: c.StatusLog}
-		c.Proposals, c.SecondOfficer, c.Confirmations = w.Registry, true, noConfirmations{}
+		c.Proposals, c.Confirmations = w.Registry, noConfirmations{}
 	})
 	get := func(path string, out any) { read(t, f.send(request{path: path, token: li}), out) }
 	post := func(token, path string, in any) *httptest.ResponseRecorder {
@@ -60,6 +66,13 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	var previews []EventPreview
 	if read(t, post(li, "/v1/status-previews", in), &previews); !previews[0].Approval {
 		t.Errorf("previews = %+v, want a need for approval", previews)
+	}
+	suspend := Events{Authority: in.Authority, Events: []Event{{Subject: &trust.Subject{1}, Status: "suspended"}, {Subject: &trust.Subject{2}, Status: "suspended"}}}
+	for n := 2; n > 0; n-- {
+		suspend.Events, previews = suspend.Events[:n], nil
+		if read(t, post(li, "/v1/status-previews", suspend), &previews); previews[0].Approval != (n > 1) {
+			t.Errorf("previews of %d suspensions = %+v, want approval above 1", n, previews)
+		}
 	}
 	var p Proposal
 	read(t, post(li, "/v1/status-proposals", in), &p)

@@ -74,7 +74,6 @@ type Config struct {
 	Challenge  string          // for signed requests
 
 	Proposals     Proposals     // nil disables the routes of proposals
-	SecondOfficer bool          // final changes that the cluster signs need an approved proposal
 	Confirmations Confirmations // nil disables the progress route
 
 	Sharing    *sharing.Handler    // nil disables GB/T 36906 and CertShare

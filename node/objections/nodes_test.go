@@ -76,17 +76,23 @@ func TestAcrossProvinces(t *testing.T) {
 	}
 	decide(objections.Decision{State: objections.Accepted}, "valid", true)
 
+	correction := objections.Decision{State: objections.Corrected, Successor: unissued, Supersede: true}
+	setRule := func(above uint32) {
+		draft := f.Provinces[home.Province].DraftList()
+		draft.ApprovalAbove = above
+		check(f.Publish(ctx, draft))
+	}
+	setRule(1)
+	if _, err := follower(store.Authority.Token).Decide(ctx, filed, correction); err == nil || !strings.Contains(err.Error(), "approval-required") {
+		t.Errorf("superseding without the second officer = %v", err)
+	}
+	setRule(0)
+
 	leader := trusttest.Must(home.WaitLeader(ctx))
 	check(leader.Stop())
-	correction := objections.Decision{State: objections.Corrected, Successor: unissued, Supersede: true}
 	decide(correction, "invalid", false)
 
-	leader.Config.API.SecondOfficer = true
-	check(leader.Configure())
 	check(leader.Start())
 	restarted := client.Objections{Client: leader.Client, Token: store.Authority.Token}
 	reach(objections.Corrected, func() (objections.Objection, error) { return restarted.Find(ctx, filed) })
-	if _, err := restarted.Decide(ctx, filed, correction); err == nil || !strings.Contains(err.Error(), "approval-required") {
-		t.Errorf("superseding without the second officer = %v", err)
-	}
 }

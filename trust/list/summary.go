@@ -20,6 +20,7 @@ type Summary struct {
 	SubjectKeyDigest   trust.Digest
 	EarlierSubjectKeys []trust.Digest
 	Peers              []national.Peer
+	ApprovalAbove      uint32
 }
 
 // Summary returns the summary of d. It shares slices with d.
@@ -27,6 +28,7 @@ func (d *Document) Summary() *Summary {
 	return &Summary{
 		Province: d.Province, Session: d.Session, Number: d.Number, Issued: d.Issued, NextUpdate: d.NextUpdate, Previous: d.Previous,
 		Digest: d.Digest, SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, Peers: d.Peers,
+		ApprovalAbove: d.ApprovalAbove,
 	}
 }
 

@@ -33,6 +33,9 @@ type List struct {
 	Peers              []national.Peer `json:"peers"`        // day-to-day peers
 	// EncryptionKey receives questions and answers (docs/formats/ask.md). Without it, the province neither asks nor answers.
 	EncryptionKey *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
+	// ApprovalAbove is the number of reversible changes a day that the cluster signs for one authority without a second officer. All other
+	// changes need one. Zero means that none does.
+	ApprovalAbove uint32 `json:"approvalAbove,omitzero"`
 }
 
 // Role is a purpose of an anchor's certificate.

@@ -37,6 +37,9 @@ func diff(old, new *list.List) []string {
 	lines = append(lines, subjectKeyChanges(old, new)...)
 	lines = append(lines, setChanges("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
 	lines = append(lines, setChanges("supply point", old.SupplyPoints, new.SupplyPoints)...)
+	if old.ApprovalAbove != new.ApprovalAbove {
+		add("%s", ApprovalRule(new.ApprovalAbove))
+	}
 	peers := func(l *list.List) (ids []string) {
 		for _, p := range l.Peers {
 			ids = append(ids, p.ID+" "+strings.Join(p.Addrs, " "))
@@ -44,6 +47,14 @@ func diff(old, new *list.List) []string {
 		return ids
 	}
 	return append(lines, setChanges("peer", peers(old), peers(new))...)
+}
+
+// ApprovalRule describes a value of list.List.ApprovalAbove.
+func ApprovalRule(above uint32) string {
+	if above == 0 {
+		return "no status change needs a second officer"
+	}
+	return fmt.Sprintf("final changes, certificates and more than %d changes a day need a second officer", above)
 }
 
 // grants describes the permissions of a new anchor.

@@ -51,6 +51,7 @@ type Draft struct {
 	EarlierSubjectKeys []trust.Digest    `json:"earlierSubjectKeys,omitzero"`
 	SupplyPoints       []string          `json:"supplyPoints"`
 	EncryptionKey      *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
+	ApprovalAbove      uint32            `json:"approvalAbove,omitzero"`
 }
 
 func (s *State) firstDraft() Draft {
@@ -93,6 +94,16 @@ func (d *Draft) ids() []string {
 	return ids
 }
 
+// SetApprovalAbove sets list.List.ApprovalAbove in the draft.
+func (l *TrustList) SetApprovalAbove(changes uint32, now trust.Time) error {
+	if err := l.CheckEditable(); err != nil {
+		return err
+	}
+	draft := l.Draft.clone()
+	draft.ApprovalAbove = changes
+	return l.saveDraft(draft, now)
+}
+
 // saveDraft stores d if it yields a well-formed list.
 func (l *TrustList) saveDraft(d Draft, now trust.Time) error {
 	if _, err := l.build(d, now, signing.DefaultDays); err != nil {
@@ -111,6 +122,7 @@ func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, er
 		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Session: 1, Number: 1, Issued: now,
 		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints, Peers: l.peers(),
 		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
+		ApprovalAbove: d.ApprovalAbove,
 	}
 	if entry := l.enrollment.Entry(); entry != nil {
 		next.Session = entry.Session

@@ -20,9 +20,10 @@ export function changeScreen({ page, show }, credential, chosen) {
   async function action(report) {
     const { event, fault } = await withSuccessor(draft());
     const retrying = () => report(notice("open", t("节点没有应答，还没有发出，正在重试。", "The node does not respond. Nothing was sent; retrying.")));
-    const objection = fault || objectionTo(event, (await persist(() => preview([event]), retrying))[0]);
+    const [previewed] = fault ? [] : await persist(() => preview([event]), retrying);
+    const objection = fault || objectionTo(event, previewed);
     if (objection) return report(notice("no", t("没有发出。", "Nothing was sent. "), objection));
-    const change = { events: [event], approval: needsApproval(event), revision: credential.revision };
+    const change = { events: [event], approval: Boolean(previewed.approval), revision: credential.revision };
     const result = await persist(() => declare(change), () => report(unknownOutcome()));
     if (change.approval) go("approval", result.id, credential);
     else go("progress", result.position, { credential, event, index: result.first, overruled: result.overruled?.length });

@@ -74,7 +74,7 @@ const problems = {
   conflict: overtaken,
   "key-reused": overtaken,
   "same-officer": t("不能复核自己提请的事项。", "You cannot approve your own proposal."),
-  "approval-required": t("本省要求第二位经办人复核。请刷新本页。", "This province requires a second officer. Reload this page."),
+  "approval-required": t("这项改变需要第二位经办人复核，例如今天的改变已经太多。请刷新本页后提请复核。", "This change needs a second officer, for example after many changes today. Reload this page and propose it."),
   "no-subject-key": t("本省不按证照标识记录状态。请扫码，或输入 32 位状态编号。", "This province keeps no statuses by identifier. Scan, or type the handle."),
   "unknown-key": t("本省平台不能代本机关签名。", "The province cannot sign for this authority."),
 };

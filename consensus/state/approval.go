@@ -1,0 +1,112 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// ApprovalRequired refuses events that only an approved proposal may append. See docs/decisions/0070.
+const ApprovalRequired trust.RefusalCode = "approval-required"
+
+// NeedsApproval reports whether e needs a second officer even as the day's only change, in a province that has this rule. A certificate
+// reaches all credentials under it. A correction undoes a final status, and an expiry date lets a compaction drop one.
+func NeedsApproval(e statuslog.Event) bool {
+	return e.Kind != statuslog.KindCredential || e.Status.Final() || e.Corrects != nil || !e.Expires.IsZero()
+}
+
+// A dayCount counts the events of one authority that had no second officer.
+type dayCount struct {
+	_      struct{}   `cbor:",toarray"`
+	Day    trust.Time // see dayOf
+	Events int
+}
+
+// dayOf returns the number of the day in Beijing.
+func dayOf(t trust.Time) trust.Time { return (t + 8*3600) / (24 * 3600) }
+
+func unapprovedKey(authority string) []byte { return store.MetaKey("unapproved/" + authority) }
+
+// Unapproved returns the number of an authority's events that had no second officer on the day of now, in Beijing.
+func Unapproved(r store.Reader, authority string, now trust.Time) (int, error) {
+	var count dayCount
+	if _, err := loadOptional(r, unapprovedKey(authority), &count); err != nil || count.Day != dayOf(now) {
+		return 0, err
+	}
+	return count.Events, nil
+}
+
+// checkOfficers applies the rule of the second officer to a batch that the operator has signed. The caller must call appended once the
+// batch is in the log. A request whose idempotency key is the ID of a proposal stands for that proposal.
+func (m *Machine) checkOfficers(b *store.Batch, p *province, s *statuslog.SignedBatch, parts []Part) (appended func(Receipt), _ error) {
+	for _, part := range parts {
+		id, err := trust.ParseDigest(part.Key)
+		if err != nil {
+			continue
+		}
+		switch proposal, events, err := ProposalOf(b, s.Authority, id); {
+		case err != nil:
+			return nil, err
+		case proposal != nil:
+			return func(r Receipt) {
+				proposal.Position = r.Position
+				proposal.moveTo(b, s.Authority, StageRecorded)
+			}, p.checkApproved(b, s, proposal, events)
+		}
+	}
+	limit := int(p.list.ApprovalAbove)
+	if limit == 0 || strings.HasPrefix(s.Authority, " ") { // no officer speaks for a reserved name, such as statuslog.DisputeAuthority
+		return func(Receipt) {}, nil
+	}
+	if slices.ContainsFunc(s.Events, NeedsApproval) {
+		return nil, trust.Refuse(ApprovalRequired, "a final status, a correction, an expiry date or a certificate needs a second officer; propose the change in the console")
+	}
+	before, err := Unapproved(b, s.Authority, m.newest)
+	count := dayCount{Day: dayOf(m.newest), Events: before + len(s.Events)}
+	if err == nil && count.Events > limit {
+		err = trust.Refuse(ApprovalRequired, "more than %d changes a day need a second officer, and %d were made; propose the change in the console", limit, before)
+	}
+	return func(Receipt) { b.Set(unapprovedKey(s.Authority), encode(count)) }, err
+}
+
+// checkApproved checks that s has exactly the events of an approved proposal. It closes the proposal as outdated if a subject has changed.
+func (p *province) checkApproved(b *store.Batch, s *statuslog.SignedBatch, proposal *Proposal, events []statuslog.Event) error {
+	if stage := proposal.StageAt(s.Time); stage != StageApproved {
+		return trust.Refuse(Conflict, "the proposal is %s", stage)
+	}
+	same := func(proposed, signed statuslog.Event) bool {
+		proposed.Effective = cmp.Or(proposed.Effective, s.Time)
+		return bytes.Equal(canon(nil).event(&proposed), canon(nil).event(&signed))
+	}
+	if !slices.EqualFunc(events, s.Events, same) { // if the leader has merged several requests, it now tries each alone
+		return trust.Refuse(trust.KeyReused, "the idempotency key belongs to a proposal with other events")
+	}
+	history, err := p.historyOf(b, s.Authority, events)
+	if err != nil || history == proposal.History {
+		return err
+	}
+	proposal.moveTo(b, s.Authority, StageOutdated)
+	return trust.Refuse(Conflict, "a credential has changed while the proposal waited; read its history and propose again")
+}
+
+// historyOf returns a digest that changes with each event of the authority about a subject of events. It also changes with the subject
+// key, because a new key can give a credential another subject.
+func (p *province) historyOf(b *store.Batch, authority string, events []statuslog.Event) (trust.Digest, error) {
+	text := canon(nil).digest(p.list.SubjectKeyDigest)
+	for i := range events {
+		last, err := p.lastEntry(b, events[i].Kind, events[i].Subject, authority)
+		if err != nil {
+			return trust.Digest{}, err
+		}
+		if text = text.flag(last != nil); last != nil {
+			text = text.number(last.Number).number(uint64(last.Ref.Index)).event(&last.Event)
+		}
+	}
+	return sm3.Sum(text), nil
+}

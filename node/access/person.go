@@ -1,0 +1,24 @@
+package access
+
+import (
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/sm3"
+)
+
+// Identities returns digests of everything that identifies the owner: both names, and the subject and the key of a certificate. Principals
+// that share one are one person. Letter case, width and white space of a name do not matter.
+func (p Principal) Identities() (all []trust.Digest) {
+	for _, name := range []string{p.Name, p.Person} {
+		if name = strings.Join(strings.Fields(strings.ToLower(norm.NFKC.String(name))), ""); name != "" {
+			all = append(all, sm3.Sum([]byte("name "+name)))
+		}
+	}
+	if c := p.enrolled; c != nil {
+		all = append(all, sm3.Sum(c.RawSubject), sm3.Sum(c.SM2Key().Bytes()))
+	}
+	return all
+}

@@ -1,0 +1,31 @@
+package access
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestOnePersonSharesAnIdentity(t *testing.T) {
+	w := trusttest.NewWorld(trusttest.Config{})
+	first, renewed, other := w.Root.Subordinate("li").Certificate, w.Root.Subordinate("li").Certificate, w.Root.Subordinate("wang").Certificate
+	renamed := *first
+	renamed.RawSubject = other.RawSubject
+	li := Principal{Name: "Li Wei", enrolled: first}
+	for what, c := range map[string]struct {
+		p    Principal
+		want bool
+	}{
+		"another spelling": {Principal{Name: "ｌｉwei"}, true},
+		"a declared name":  {Principal{Name: "a", Person: "li wei"}, true},
+		"the same subject": {Principal{Name: "a", enrolled: renewed}, true},
+		"the same key":     {Principal{Name: "a", enrolled: &renamed}, true},
+		"a colleague":      {Principal{Name: "wang", enrolled: other}, false},
+	} {
+		if got := slices.ContainsFunc(c.p.Identities(), func(d trust.Digest) bool { return slices.Contains(li.Identities(), d) }); got != c.want {
+			t.Errorf("%s: one person = %t, want %t", what, got, c.want)
+		}
+	}
+}
