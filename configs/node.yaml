@@ -52,12 +52,13 @@ records:                             # records of use (docs/records.md)
 
 # services:                          # answers about this province's credentials (docs/services.md); the same on all nodes
 #   identityType: 11990000000000001G001   # the credential type that identity checks use
+#   openTypes: [11100000000019713D001]    # any asker may ask their status and compare them by identifier; default: none
 #   missesPerPerson: 10              # failed comparisons per hour and asking province
 #   missesPerAsker: 300
 #   rights:                          # allowed without the holder's code
 #     - province: "310000"
 #       authority: 11310000002420164J     # or "*" for all askers of that province
-#       operations: [search, info, copy]
+#       operations: [search, info, copy]   # also status, compare, identity
 #       types: [11990000000000001G001]    # default: all
 #       law: 个人信息保护法第三十四条
 

@@ -11,6 +11,8 @@ import (
 // Services configures the answers to questions about the province's credentials; see docs/services.md. It must be the same on all nodes.
 type Services struct {
 	Rights []Right `yaml:"rights,omitempty"`
+	// OpenTypes are the credential types whose status and comparison by identifier need no right. All others are closed.
+	OpenTypes []string `yaml:"openTypes,omitempty"`
 	// IdentityType is the type code (GB/T 36902) of the credential that identity checks use. Without it they are not provided.
 	IdentityType    string `yaml:"identityType,omitempty"`
 	MissesPerPerson int    `yaml:"missesPerPerson,omitempty"` // failed comparisons per hour and asking province; default 10
@@ -19,9 +21,9 @@ type Services struct {
 
 // A Right allows an authority some operations without the holder's code.
 type Right struct {
-	Province   string   `yaml:"province"`        // that vouches for the authority
+	Province   string   `yaml:"province"`        // that vouches for the authority; "*" for all, if Authority is "*"
 	Authority  string   `yaml:"authority"`       // 统一社会信用代码, or "*" for all askers of the province
-	Operations []string `yaml:"operations"`      // search, info, copy
+	Operations []string `yaml:"operations"`      // status, compare, identity, search, info, copy
 	Types      []string `yaml:"types,omitempty"` // default: all
 	Law        string   `yaml:"law"`             // the legal ground, for auditors
 }
@@ -32,17 +34,24 @@ func (s *Services) check(p *problems) {
 	if n := len(s.IdentityType); n != 0 && n != 21 {
 		p.add("services.identityType", "%.40q, want a type code of 21 characters", s.IdentityType)
 	}
+	for i, t := range s.OpenTypes {
+		if len(t) != 21 {
+			p.add(fmt.Sprintf("services.openTypes[%d]", i), "%.40q, want a type code of 21 characters", t)
+		}
+	}
 	for i, r := range s.Rights {
 		key := fmt.Sprintf("services.rights[%d]", i)
-		if _, err := trust.ParseProvince(r.Province); err != nil {
+		if _, err := trust.ParseProvince(r.Province); err != nil && (r.Province != "*" || r.Authority != "*") {
 			p.add(key+".province", "%.20q, want a code in quotes, such as \"310000\"", r.Province)
 		}
 		if _, err := identifier.ParseUSCC(r.Authority); err != nil && r.Authority != "*" {
 			p.add(key+".authority", "%.40q, want a 统一社会信用代码 or \"*\"", r.Authority)
 		}
-		unknown := func(op string) bool { return op != "search" && op != "info" && op != "copy" }
+		unknown := func(op string) bool {
+			return !slices.Contains([]string{"status", "compare", "identity", "search", "info", "copy"}, op)
+		}
 		if len(r.Operations) == 0 || slices.ContainsFunc(r.Operations, unknown) {
-			p.add(key+".operations", "%.20q, want some of search, info and copy", r.Operations)
+			p.add(key+".operations", "%.20q, want some of status, compare, identity, search, info and copy", r.Operations)
 		}
 		if r.Law == "" {
 			p.add(key+".law", "missing: name the law that allows this without the holder's consent")

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -17,7 +18,7 @@ type CredentialStatus struct {
 	Statuses []AuthorityStatus `json:"statuses"`
 	// DisputedSince is present while the province examines an objection. It does not affect the statuses.
 	DisputedSince trust.Time `json:"disputedSince,omitzero"`
-	// Subject is the subject to use in events about the credential. Only an authority of this province gets it, in a lookup by identifier.
+	// Subject is the subject to use in events about the credential. Only an authority gets it, in a lookup by identifier, with only its own status.
 	Subject trust.Subject `json:"subject,omitzero"`
 }
 
@@ -43,6 +44,9 @@ type StatusRequest struct {
 	Consistency string         `json:"consistency,omitzero"` // local (default) or linearizable
 	Index       uint64         `json:"index,omitzero"`       // index of a receipt whose write the response must reflect
 }
+
+// errAskHome leaves other provinces' credentials to package services, which checks rights, limits guesses and keeps records of use.
+var errAskHome = forbidden("An authority looks up only its own credentials by identifier; send others to POST /v1/questions")
 
 // statusHandler looks up credentials in the status logs.
 type statusHandler struct {
@@ -102,6 +106,9 @@ func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error)
 	if p == nil || p.Entry == nil {
 		return unknownProvince
 	}
+	if in.Identifier != "" && c.principal.Authority != "" && in.Province != h.province {
+		return errAskHome
+	}
 	log, err := reading.Log(c.r.Context(), in.Province, h.now())
 	if err != nil {
 		return err
@@ -122,7 +129,8 @@ func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error)
 	if out.DisputedSince, err = log.DisputedSince(subjects, log.Now); err != nil {
 		return err
 	}
-	if in.Identifier != "" && in.Province == h.province && c.principal.Authority != "" {
+	if in.Identifier != "" && c.principal.Authority != "" {
+		out.Statuses = slices.DeleteFunc(out.Statuses, func(s AuthorityStatus) bool { return s.Authority != c.principal.Authority })
 		if out.Subject, err = subjectInUse(&log, c.principal.Authority, subjects); err != nil {
 			return err
 		}

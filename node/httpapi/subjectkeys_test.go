@@ -44,7 +44,7 @@ type keyed struct {
 
 func newKeyed(t *testing.T) *keyed {
 	t.Helper()
-	p := must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), Issuers: 2}))
+	p := must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), Issuers: 2, Neighbours: []trust.Province{"440000"}}))
 	t.Cleanup(func() {
 		if err := p.Close(); err != nil {
 			t.Error(err)
@@ -113,6 +113,9 @@ func TestEventsByIdentifier(t *testing.T) {
 	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusSuspended || status.Subject != k.one.Subject(licence) {
 		t.Errorf("status = %+v, want suspended under the subject of the key", status)
 	}
+	if read(t, f.send(k.asked(licence, k.ownToken)), &status); len(status.Statuses) != 0 {
+		t.Errorf("status for another authority = %+v, want none", status)
+	}
 	read(t, f.send(k.asked(otherLicence, k.operatedToken)), &status)
 	if len(status.Statuses) != 0 || status.Subject != k.one.Subject(otherLicence) {
 		t.Errorf("status of another credential = %+v, want none", status)
@@ -174,6 +177,7 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 		{"bad handle", body(`{"province":"310000","handle":"12"}`), http.StatusBadRequest, "malformed"},
 		{"unknown field", body(`{"province":"310000","identifier":"1","x":1}`), http.StatusBadRequest, "malformed"},
 		{"unknown province", body(`{"province":"990000","identifier":"1"}`), http.StatusForbidden, "unknown-province"},
+		{"another province", body(fmt.Sprintf(`{"province":"440000","identifier":%q}`, licence)), http.StatusForbidden, "forbidden"},
 		{"keys without a token", request{path: "/v1/subject-keys"}, http.StatusUnauthorized, "unauthorized"},
 		{"keys, one not held", request{path: "/v1/subject-keys", token: k.ownToken}, http.StatusServiceUnavailable, "subject-key-missing"},
 	} {

@@ -41,7 +41,7 @@ func testOldClients(t *testing.T, store string) {
 	f := must(nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Questions: true, Clusters: []nodetest.ClusterPlan{
 		{Province: asking, Nodes: 3, Configure: func(c *config.Config) { c.API.Sharing.QRCodes = map[string]trust.Province{"GD": home} }},
 		{Province: home, Store: store, Configure: func(c *config.Config) {
-			c.Services.Rights = []config.Right{{Province: string(asking), Authority: "*", Operations: []string{"search", "copy"}, Law: "test"}}
+			c.Services.Rights = append(c.Services.Rights, config.Right{Province: string(asking), Authority: "*", Operations: []string{"search", "copy"}, Law: "test"})
 		}},
 	}}))
 	defer f.Close()

@@ -88,6 +88,8 @@ func (s *Store) start(clusterDir, dialect string, cfg *config.Config, log *slog.
 	})
 	s.URL = "http://" + l.Addr().String()
 	cfg.Store, cfg.Services.IdentityType = licences.NodeConfig(dir, s.URL, dialect), LicenceType
+	cfg.Services.OpenTypes = []string{LicenceType}
+	cfg.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"identity"}, Law: "test"}}
 	return nil
 }
 

@@ -91,7 +91,7 @@ func (s *Service) Ask(ctx context.Context, q ask.Question) ask.Answer {
 }
 
 // admit checks that the credential exists. It asks for the status in the filer's name, so the limits on guesses apply and the holder
-// sees a record of use. Without a usable store, the issuing authority has to check.
+// sees a record of use. Without a usable store or the right to that status, the issuing authority has to check.
 func (s *Service) admit(ctx context.Context, r *record) ask.Answer {
 	if own := s.cfg.Registry.View().Provinces[s.cfg.Own]; !own.Counts() {
 		return ask.Answer{Outcome: ask.TryLater}
@@ -102,7 +102,7 @@ func (s *Service) admit(ctx context.Context, r *record) ask.Answer {
 		ID: ask.NewID(), Time: s.cfg.Now(), From: r.from, Home: s.cfg.Own, Operation: ask.Status,
 		Authority: identifier.USCC(r.filer), Identifier: r.Filing.Claim.Identifier,
 	})
-	if a.Outcome == ask.Answered || a.Outcome == ask.NotProvided {
+	if a.Outcome == ask.Answered || a.Outcome == ask.NotProvided || a.Outcome == ask.NotAllowed {
 		return ask.Answer{Outcome: ask.Answered}
 	}
 	return ask.Answer{Outcome: a.Outcome, Reason: a.Reason}

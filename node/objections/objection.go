@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
 )
@@ -103,7 +104,7 @@ type Objection struct {
 }
 
 // Holders is the filer of the objections that a holder platform sends.
-const Holders = "holders"
+const Holders = services.HolderPlatform
 
 // A Caller is an authenticated client of this province.
 type Caller struct {

@@ -41,7 +41,7 @@ func (s *Asker) Ask(ctx context.Context, q ask.Question) ask.Answer {
 }
 
 func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err error) {
-	if err := normalize(&q); err != nil {
+	if err := Normalize(&q); err != nil {
 		return a, err
 	}
 	if q.Home == "" && q.Identifier != "" {
@@ -120,8 +120,9 @@ func belongsElsewhere(v *registry.View, id string, province trust.Province) bool
 	return err == nil
 }
 
-// normalize fills in defaults and removes the members that the operation ignores.
-func normalize(q *ask.Question) error {
+// Normalize fills in defaults, moves the compared credential and holder out of the fields, and removes the members that the operation
+// ignores. It fails if a field has two values. Repeating it changes nothing.
+func Normalize(q *ask.Question) error {
 	q.Holder.Name, q.Holder.Number = strings.TrimSpace(q.Holder.Name), strings.TrimSpace(q.Holder.Number)
 	switch q.Operation {
 	case ask.Copy:

@@ -7,6 +7,7 @@ import (
 	"encoding/base32"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
@@ -77,8 +78,8 @@ type openedCode struct {
 	copyDays int
 }
 
-// openCode checks the code of q. It may miss a recent use on another node; spend decides.
-func (h *Home) openCode(q *ask.Question) (code openedCode, _ error) {
+// openCode checks that the code of q allows one of the operations. It may miss a recent use on another node; spend decides.
+func (h *Home) openCode(q *ask.Question, operations ...ask.Operation) (code openedCode, _ error) {
 	raw, err := base32.StdEncoding.DecodeString(folded(q.HolderCode))
 	if err != nil || len(raw) != codeHead+codeMAC {
 		return code, errWrongCode
@@ -87,7 +88,7 @@ func (h *Home) openCode(q *ask.Question) (code openedCode, _ error) {
 		p := Permission{Identifier: q.Identifier, Province: q.From, Authority: q.Authority, Purpose: q.Purpose, Operation: op}
 		return hmac.Equal(raw[codeHead:], h.codeMAC(raw[:codeHead], &p))
 	}
-	if !fits("") && !fits(q.Operation) {
+	if !fits("") && !slices.ContainsFunc(operations, fits) {
 		return code, errWrongCode
 	}
 	code = openedCode{h.cfg.noteKey(state.SpentCodes, trust.Time(binary.BigEndian.Uint32(raw)), "spent", string(raw)), int(raw[4])}

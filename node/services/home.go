@@ -3,7 +3,6 @@ package services
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
@@ -44,7 +43,7 @@ func (h *Home) Collector() prometheus.Collector { return h.answered }
 
 // Ask answers a question. The caller must have authenticated q.From.
 func (h *Home) Ask(ctx context.Context, q ask.Question) ask.Answer {
-	if err := cmp.Or(normalize(&q), checkQuestion(&q)); err != nil {
+	if err := cmp.Or(Normalize(&q), checkQuestion(&q)); err != nil {
 		return h.cfg.conclude(&q, ask.Answer{}, err)
 	}
 	a, err := h.dispatch(ctx, q)
@@ -89,19 +88,25 @@ func (in *inquiry) answer(ctx context.Context) (ask.Answer, error) {
 			return ask.Answer{}, err
 		}
 	}
+	run := in.status
 	switch in.q.Operation {
-	case ask.Search:
-		return in.home.guesses.limit(ctx, &in.q, in.search)
 	case ask.Info:
 		return in.authorized(ctx, in.info)
 	case ask.Copy:
 		return in.authorized(ctx, in.copy)
+	case ask.Search:
+		run = in.search
 	case ask.Compare:
-		return in.home.guesses.limit(ctx, &in.q, in.compare)
+		run = in.compare
 	case ask.Identity:
-		return in.home.guesses.limit(ctx, &in.q, in.identity)
+		if run = in.identity; in.cfg.Settings.IdentityType == "" {
+			return ask.Answer{}, errNotOffered
+		}
 	}
-	return in.home.guesses.limit(ctx, &in.q, in.status)
+	if err := in.checkRight(); err != nil {
+		return ask.Answer{}, err
+	}
+	return in.home.guesses.limit(ctx, &in.q, run)
 }
 
 // A step produces the answer to one operation.
@@ -110,13 +115,13 @@ type step func(context.Context) (ask.Answer, error)
 // authorized runs fetch if the holder's code or a right allows it. It spends the code last, so that a failing store does not waste it.
 func (in *inquiry) authorized(ctx context.Context, fetch step) (a ask.Answer, err error) {
 	if in.q.HolderCode == "" {
-		if !in.allowedByLaw(in.concerns[0].Type) {
+		if !in.allowedByLaw(in.concerns[0].Type, in.q.Operation) {
 			return a, errNeedsCode
 		}
 		in.limitExpiry(maxCopyDays)
 		return fetch(ctx)
 	}
-	code, err := in.home.openCode(&in.q)
+	code, err := in.home.openCode(&in.q, in.q.Operation)
 	if err != nil {
 		return a, err
 	}
@@ -126,18 +131,6 @@ func (in *inquiry) authorized(ctx context.Context, fetch step) (a ask.Answer, er
 		return a, err
 	}
 	return a, in.home.spend(ctx, code)
-}
-
-// allowedByLaw looks for a right, and notes it as the ground.
-func (in *inquiry) allowedByLaw(credentialType string) bool {
-	for _, r := range in.cfg.Settings.Rights {
-		if r.Province == string(in.q.From) && (r.Authority == "*" || r.Authority == string(in.q.Authority)) &&
-			slices.Contains(r.Operations, string(in.q.Operation)) && (len(r.Types) == 0 || slices.Contains(r.Types, credentialType)) {
-			in.ground = groundLaw
-			return true
-		}
-	}
-	return false
 }
 
 func (in *inquiry) limitExpiry(days int) {

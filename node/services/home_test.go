@@ -49,7 +49,7 @@ func TestHolderCode(t *testing.T) {
 			}
 		}, "code-used"},
 		"twice, with a slow clock after the sweep": {func(f *fixture, q *ask.Question) {
-			code := trusttest.Must(f.home.openCode(q))
+			code := trusttest.Must(f.home.openCode(q, ask.Info))
 			f.want(*q, "answered active")
 			f.now += 700
 			f.view.Provinces[guangdong].Head.Issued = f.now // stale data would answer nothing and spend no code
@@ -158,6 +158,7 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 
 func TestTenThousandGuesses(t *testing.T) {
 	f := newFixture(t)
+	f.allowSearch()
 	var answered atomic.Int64
 	var group sync.WaitGroup
 	for asker := range 50 {

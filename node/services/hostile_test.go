@@ -4,7 +4,6 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -12,7 +11,7 @@ import (
 )
 
 func (f *fixture) allowSearch() {
-	f.cfg.Settings.Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"search"}}}
+	f.cfg.Settings.Rights = append(f.cfg.Settings.Rights, rightTo("search"))
 	f.restart()
 }
 

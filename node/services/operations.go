@@ -48,9 +48,6 @@ func (in *inquiry) status(ctx context.Context) (ask.Answer, error) {
 }
 
 func (in *inquiry) search(ctx context.Context) (ask.Answer, error) {
-	if !in.allowedByLaw(in.q.Type) {
-		return ask.Answer{}, errNeedsRight
-	}
 	found, err := in.find(ctx, in.q.Type, in.q.Holder)
 	var current, ended []ask.Found // some clients read only the first
 	for i, f := range found {
@@ -151,9 +148,6 @@ func (in *inquiry) compare(ctx context.Context) (ask.Answer, error) {
 
 // identity compares the name here, because verifyinfo of GB/T 36906 has no result for "different".
 func (in *inquiry) identity(ctx context.Context) (ask.Answer, error) {
-	if in.cfg.Settings.IdentityType == "" {
-		return ask.Answer{}, errNotOffered
-	}
 	return in.bestMatch(ctx, in.cfg.Settings.IdentityType, func(c logged) (ask.Match, string, error) {
 		a, err := in.fields(ctx, c)
 		switch name := a.Fields[fieldName]; {

@@ -59,7 +59,7 @@ var (
 	errStoreAnswer = define(ask.NotProvided, "bad-store-answer", "发证省证照库的答复与请求不符", "The licence store's answer does not fit the question")
 	errUnclear     = define(ask.NotProvided, "status-unclear", "证照可能已失效或已迁出，请联系发证机关", "The credential may have ended or moved; contact its issuer")
 	errCopy        = define(ask.NotProvided, "bad-copy", "发证省提供的文件不是本次请求的有效加注件", "The file is not a valid copy for this question")
-	errNeedsRight  = define(ask.NotAllowed, "right-needed", "发证省未授予本机关检索权限", "The home province has not allowed this authority to search")
+	errNeedsRight  = define(ask.NotAllowed, "right-needed", "发证省未授予本机关对此类证照的这项查询权限", "The home province has not allowed this authority to ask this about the type")
 	errNeedsCode   = define(ask.NotAllowed, "code-needed", "需要持证人的授权码", "This needs the holder's code")
 	errWrongCode   = define(ask.NotAllowed, "code-wrong", "授权码与证照、机关、用途或操作不符", "The code does not fit the credential, asker, purpose or operation")
 	errCodeExpired = define(ask.NotAllowed, "code-expired", "授权码已过期，请持证人重新授权", "The code has expired; ask the holder for a new one")

@@ -36,7 +36,7 @@ type ticket struct {
 }
 
 func statusQuestion(q ask.Question) ask.Question {
-	return ask.Question{Operation: ask.Status, Home: q.Home, Identifier: q.Identifier, Purpose: q.Purpose, Clerk: q.Clerk}
+	return ask.Question{Operation: ask.Status, Home: q.Home, Identifier: q.Identifier, Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode}
 }
 
 // checkedLink is like link, but refuses a licence that does not exist or is not in force.

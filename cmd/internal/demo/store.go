@@ -70,6 +70,8 @@ func (v *visit) configure(m *member, cfg *config.Config) {
 	cfg.Store = licences.NodeConfig(v.storeDir, "http://"+v.storeAddress, "gbt36906")
 	cfg.Services = config.Services{IdentityType: typeIdentity, Rights: []config.Right{{
 		Province: string(v.away.Code), Authority: v.away.authority.Request.Authority, Operations: []string{"search", "info", "copy"}, Law: "演示 demo",
+	}, {
+		Province: string(v.away.Code), Authority: "*", Operations: []string{"identity", "compare"}, Law: "演示 demo",
 	}}}
 }
 
