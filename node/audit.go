@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/courier"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/release"
+	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -132,7 +133,9 @@ type auditedHome struct {
 
 func (h auditedHome) Ask(ctx context.Context, q ask.Question) ask.Answer {
 	e := auditlog.Entry{Action: "question", Request: q.ID, Who: string(q.From), Role: "province", Office: string(q.Authority)}
-	e.NoteQuestion(&q)
+	asked := q
+	_ = services.Normalize(&asked) // the home reports the fault
+	e.NoteQuestion(&asked)
 	later := ask.Answer{ID: q.ID, Outcome: ask.TryLater}
 	if auditlog.Changes(&q) && h.log.Begin(e) != nil {
 		return later

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -113,6 +114,10 @@ type auditFilter struct {
 
 // resolve adds each name of the credential to about.
 func (f *auditFilter) resolve(guard keyfile.Guard) error {
+	for i, item := range f.about {
+		kind, value, _ := strings.Cut(item, ":")
+		f.about[i] = auditlog.Item(kind, value)
+	}
 	add := func(s trust.Subject) { f.about = append(f.about, "subject:"+hex.EncodeToString(s[:])) }
 	if f.handle != "" {
 		handle, err := hex.DecodeString(f.handle)
@@ -124,7 +129,7 @@ func (f *auditFilter) resolve(guard keyfile.Guard) error {
 	if f.identifier == "" {
 		return nil
 	}
-	f.about = append(f.about, "identifier:"+f.identifier)
+	f.about = append(f.about, auditlog.Item("identifier", f.identifier))
 	for _, path := range f.subjectKeys {
 		key, err := keyfile.LoadSubjectKey(path, guard)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
 // Bounds of a stored entry.
@@ -39,18 +40,27 @@ type Entry struct {
 // Note adds an item to About, unless value is empty.
 func (e *Entry) Note(kind, value string) {
 	if value != "" {
-		e.About = append(e.About, kind+":"+clip(value))
+		e.About = append(e.About, Item(kind, value))
 	}
+}
+
+// Item returns an item of Entry.About. All spellings of an identifier, or of a holder's number or name, give the same item.
+func Item(kind, value string) string {
+	if kind == "identifier" || kind == "holder" || kind == "name" {
+		value = strings.ToUpper(strings.Join(strings.Fields(value), ""))
+	}
+	return kind + ":" + clip(value)
 }
 
 // Changes reports whether q may store a request for consent or an objection. Other questions are look-ups.
 func Changes(q *ask.Question) bool { return q.Operation == ask.Consent || q.Operation == ask.Objection }
 
-// NoteQuestion adds the credential or person that q concerns, and its purpose.
+// NoteQuestion adds the credential or person that q concerns, and its purpose. q must be normalized; see services.Normalize.
 func (e *Entry) NoteQuestion(q *ask.Question) {
 	e.Note("operation", string(q.Operation))
 	e.Note("identifier", q.Identifier)
-	e.Note("holder", strings.TrimSpace(q.Holder.Number))
+	e.Note("holder", q.Holder.Number)
+	e.Note("name", q.Holder.Name)
 	e.Note("purpose", q.Purpose)
 	e.Note("clerk", q.Clerk)
 }
@@ -61,6 +71,12 @@ func (e *Entry) NoteAnswer(a *ask.Answer) {
 	e.Note("question", a.ID)
 	for _, found := range a.Found {
 		e.Note("identifier", found.Identifier)
+	}
+	var consent ask.ConsentState
+	if len(a.Body) > 0 && strictjson.Unmarshal(a.Body, &consent) == nil {
+		for _, grant := range consent.Grants {
+			e.Note("identifier", grant.Identifier)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"strconv"
@@ -55,6 +56,11 @@ func (t *trail) noteCredential(identifier, handle string, subject trust.Subject)
 	}
 }
 
+// noteNamed notes the credential as the request names it, even if the request is then refused.
+func (t *trail) noteNamed(e Event) {
+	t.noteCredential(e.Identifier, e.Handle, *cmp.Or(e.Subject, new(trust.Subject)))
+}
+
 // noteBody picks what an auditor needs from the JSON body of a request or response.
 func (t *trail) noteBody(body any) {
 	if t == nil {
@@ -66,7 +72,23 @@ func (t *trail) noteBody(body any) {
 	case *UsesRequest:
 		t.noteCredential(b.Identifier, b.Handle, b.Subject)
 	case *HistoryRequest:
+		t.noteNamed(Event{Identifier: b.Identifier, Handle: b.Handle, Subject: b.Subject})
+	case *Events:
+		for _, e := range b.Events {
+			t.noteNamed(e)
+		}
+	case *PlacesRequest:
+		for _, c := range b.Credentials {
+			t.noteNamed(Event{Handle: c.Handle, Subject: c.Subject})
+		}
+	case Consents:
+		for _, c := range b.Consents {
+			t.note("identifier", c.Identifier)
+		}
+	case *objections.Complaint:
 		t.note("identifier", b.Identifier)
+	case *objections.Decision:
+		t.note("identifier", b.Successor)
 	case History:
 		t.noteSubjects(b.Subject)
 	case *HolderCodeRequest:
@@ -148,7 +170,9 @@ func (t *trail) Asked(q *ask.Question, answer func() ask.Answer) ask.Answer {
 	if t == nil {
 		return answer()
 	}
-	if t.entry.NoteQuestion(q); auditlog.Changes(q) {
+	asked := *q
+	_ = services.Normalize(&asked) // the answer reports the fault
+	if t.entry.NoteQuestion(&asked); auditlog.Changes(q) {
 		t.class = auditChange
 	}
 	a := ask.Answer{Outcome: ask.TryLater}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/auditlog"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -94,6 +96,31 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	w.frontWith(t, func(c *Config) { c.Audit, c.Gate = log, gate(t, []string{"10.0.0.0/8"}, 0, 0) }).send(revoke)
 	if !slices.Equal(log.calls, []string{"add//403"}) {
 		t.Errorf("a forbidden address left %q", log.calls)
+	}
+}
+
+type silentAsker struct{}
+
+func (silentAsker) Ask(context.Context, ask.Question) ask.Answer {
+	return ask.Answer{Outcome: ask.NotFound}
+}
+
+func TestAuditNamesWhatARequestNames(t *testing.T) {
+	w, log := open(t), new(fakeAudit)
+	f := w.frontWith(t, func(c *Config) { c.Audit, c.Asker, c.Proposals = log, silentAsker{}, w.Registry })
+	id, credential := strings.ToLower(licence), "identifier:"+licence
+	events := fmt.Sprintf(`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`, w.operated.Code, id)
+	fields := fmt.Sprintf(`{"operation":"compare","fields":{"ZZBS":%q,"CZZT":"示例 甲","certificateHolderCode":"99000019900101001x"}}`, id)
+	for _, c := range [][3]string{
+		{"questions", fields, credential}, {"questions", fields, "holder:99000019900101001X"}, {"questions", fields, "name:示例甲"},
+		{"credentials/status", fmt.Sprintf(`{"province":"310000","identifier":%q}`, id), credential},
+		{"credentials/history", fmt.Sprintf(`{"identifier":%q}`, id), credential},
+		{"status-previews", events, credential}, {"status-batches", events, credential}, {"status-proposals", events, credential},
+	} {
+		f.send(request{http.MethodPost, "/v1/" + c[0], jsonType, w.operatedToken, c[1], nil})
+		if !slices.Contains(log.about, c[2]) {
+			t.Errorf("the entry of %s is about %q, want %s", c[0], log.about, c[2])
+		}
 	}
 }
 

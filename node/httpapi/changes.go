@@ -61,6 +61,7 @@ func (h *eventHandler) readEvents(c *call, body []byte, key string, direct bool)
 	if err := strictjson.Unmarshal(body, &in); err != nil {
 		return nil, "", malformed("", err)
 	}
+	c.trail.noteBody(&in)
 	if in.Authority != c.principal.Authority {
 		return nil, "", errOtherAuthority
 	}
@@ -70,7 +71,11 @@ func (h *eventHandler) readEvents(c *call, body []byte, key string, direct bool)
 	}
 	defer log.close()
 	events, err := in.read(h.keys.resolver(log, in.Authority))
-	c.trail.noteEvents(events)
+	for i := range events {
+		if in.Events[i].Identifier != "" { // the others have their subject in the entry
+			c.trail.noteSubjects(events[i].Subject)
+		}
+	}
 	if err != nil || in.Revision == (trust.Digest{}) {
 		return events, key, err
 	}
