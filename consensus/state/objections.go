@@ -22,7 +22,16 @@ type Objection struct {
 	Revision uint64 // starts at 1
 	From     trust.Province
 	Filer    string
+	Refused  bool // it does not count towards the quota
 	Value    []byte
+}
+
+// weight returns what o counts towards the quota.
+func (o *Objection) weight() int {
+	if o.Refused || len(o.Value) == 0 {
+		return 0
+	}
+	return 1
 }
 
 // PutObjection stores the next revision of an objection. Repeating it has no effect. An empty value deletes the objection.
@@ -44,12 +53,8 @@ func putObjection(_ *Machine, b *store.Batch, c *PutObjection) error {
 		return nil
 	case o.Revision != held.Revision+1, held.Revision > 0 && (o.From != held.From || o.Filer != held.Filer):
 		return trust.Refuse(Conflict, "the objection has changed; read it again")
-	case held.Revision == 0:
-		err = countObjection(b, c, 1)
-	case len(o.Value) == 0:
-		err = countObjection(b, c, -1)
 	}
-	if err != nil {
+	if err := countObjection(b, c, o.weight()-held.weight()); err != nil {
 		return err
 	}
 	if len(o.Value) == 0 {

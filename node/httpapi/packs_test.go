@@ -2,6 +2,8 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -11,37 +13,48 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// stalledPacks reports each call as status 0, and then waits.
-type stalledPacks struct {
+type smallPacks struct{}
+
+func (smallPacks) Make(context.Context, map[trust.Province][]string, uint64) ([]byte, error) {
+	return []byte("pack"), nil
+}
+
+// A stalledClient reports the status of a response, and never reads a pack.
+type stalledClient struct {
+	*httptest.ResponseRecorder
 	statuses chan int
 	resume   chan struct{}
 }
 
-func (s stalledPacks) Make(context.Context, map[trust.Province][]string, uint64) ([]byte, error) {
-	s.statuses <- 0
-	<-s.resume
-	return nil, nil
+func (c stalledClient) Write([]byte) (int, error) {
+	c.statuses <- c.Code
+	<-c.resume
+	return 0, io.ErrClosedPipe
 }
 
-func TestOneAddressCannotTakeAllPacks(t *testing.T) {
-	packs := stalledPacks{make(chan int, 2*maxPacks), make(chan struct{})}
-	f := open(t).frontWith(t, func(c *Config) { c.Packs = packs })
+func TestSlowAddressesCannotTakeAllPacks(t *testing.T) {
+	f := open(t).frontWith(t, func(c *Config) { c.Packs = smallPacks{} })
+	statuses, resume := make(chan int), make(chan struct{})
 	var group sync.WaitGroup
 	defer group.Wait()
-	defer close(packs.resume)
-	for i, row := range []struct {
-		from string
-		want int
-	}{{"127.0.0.1:1", 0}, {"127.0.0.1:2", 0}, {"127.0.0.1:3", http.StatusServiceUnavailable}, {"127.0.0.2:1", 0}} {
+	defer close(resume)
+	download := func(address, want int) {
+		t.Helper()
 		group.Go(func() {
-			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/offline-pack", strings.NewReader(`{"provinces":[{"province":"310000"}]}`))
-			r.RemoteAddr = row.from
+			r := httptest.NewRequest(http.MethodPost, "/v1/offline-pack", strings.NewReader(`{"provinces":[{"province":"310000"}]}`))
+			r.RemoteAddr = fmt.Sprintf("127.0.0.%d:1", address)
 			r.Header.Set("Content-Type", jsonType)
-			f.ServeHTTP(w, r)
-			packs.statuses <- w.Code
+			f.ServeHTTP(stalledClient{httptest.NewRecorder(), statuses, resume}, r)
 		})
-		if got := <-packs.statuses; got != row.want {
-			t.Errorf("request %d: status %d, want %d", i+1, got, row.want)
+		if got := <-statuses; got != want {
+			t.Errorf("address %d: status %d, want %d", address, got, want)
 		}
+	}
+	for i := range maxPacks {
+		download(1+i/2, http.StatusOK)
+	}
+	download(1, http.StatusServiceUnavailable)
+	for address := range maxPacks { // at first four addresses have two slots each, and then eight have one
+		download(10+address, http.StatusOK)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/fairqueue"
+	"github.com/hutong-project/hutong/node/openid"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 )
@@ -57,8 +58,8 @@ func (h *handlers) routes() []route {
 		{"GET /v1/session/challenge", anyone, h.session.showChallenge, h.session.signatures != nil},
 		{"POST /v1/session/renew", ownPages, h.session.renew, sessions},
 		{"POST /v1/session/end", ownPages, h.session.signOut, sessions},
-		{"GET /v1/session/oidc", ownPages, h.session.beginOIDC, h.session.oidc != nil},
-		{"GET /v1/session/oidc/callback", ownPages, h.session.finishOIDC, h.session.oidc != nil},
+		{"GET /v1/session/oidc", ownPages, h.session.inTurn(h.session.beginOIDC), h.session.oidc != nil},
+		{"GET /v1/session/oidc/callback", ownPages, h.session.inTurn(h.session.finishOIDC), h.session.oidc != nil},
 
 		{"POST /v1/verify", anyone, h.verify.single, always},
 		{"POST /v1/verify/batch", anyone, h.verify.batch, always},
@@ -144,7 +145,10 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 	listBodies := newBodyQuota(maxListBodies, maxListBodies/4)
 	verifyBodies := newBodyQuota(maxVerifyBodies, maxVerifyBodies/4)
 	return &handlers{
-		session: &sessionHandler{province: cfg.Province, sessions: cfg.Sessions, oidc: cfg.OIDC, signatures: cfg.Signatures, challenge: cfg.Challenge},
+		session: &sessionHandler{
+			province: cfg.Province, sessions: cfg.Sessions, oidc: cfg.OIDC, provider: fairqueue.New(openid.MaxCalls),
+			signatures: cfg.Signatures, challenge: cfg.Challenge,
+		},
 		verify: &verifyHandler{
 			source: src, gate: cfg.Gate, stopping: stopping, bodies: verifyBodies,
 			signer: receiptSigner{cfg.Province, cfg.Node, cfg.HeadKeys, fairqueue.New(maxSigning)},

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/openid"
 	"github.com/hutong-project/hutong/node/session"
@@ -47,7 +48,8 @@ type SessionUser struct {
 type sessionHandler struct {
 	province trust.Province
 	sessions *session.Manager
-	oidc     *openid.Client // may be nil
+	oidc     *openid.Client   // may be nil
+	provider *fairqueue.Queue // for the calls of oidc
 
 	signatures *login.Verifier // nil disables log-in by certificate
 	challenge  string

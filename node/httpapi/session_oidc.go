@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -8,6 +9,19 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/openid"
 )
+
+// inTurn shares the connections to the identity provider among client addresses.
+func (h *sessionHandler) inTurn(handle func(*call) error) func(*call) error {
+	return func(c *call) error {
+		ctx, cancel := context.WithTimeout(c.r.Context(), maxWaiting)
+		defer cancel()
+		if err := h.provider.Acquire(ctx, clientPrefix(c.r.RemoteAddr)); err != nil {
+			return reportOIDC(c, fmt.Errorf("%w: %v", openid.ErrUnavailable, err))
+		}
+		defer h.provider.Release()
+		return handle(c)
+	}
+}
 
 func (h *sessionHandler) beginOIDC(c *call) error {
 	address, attempt, err := h.oidc.Begin(c.r.Context(), fmt.Sprintf("%.20s", c.r.URL.Query().Get("role")))

@@ -13,7 +13,7 @@ const (
 	paceWindow  = 5 * time.Second       // bounds both the time saved up and the time owed
 )
 
-// slots limits the number of concurrent batches, in total and per address. When all slots are in use, a new batch may evict another,
+// slots limits the number of concurrent batches or downloads, in total and per address. When all slots are in use, a new batch may evict another,
 // so that neither a few addresses with many batches nor many addresses with slow ones can lock others out.
 type slots struct {
 	limit, limitPerAddress int

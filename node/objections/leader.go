@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -106,6 +107,7 @@ func (s *Service) maintain(ctx context.Context) error {
 	oldest := s.cfg.Now().Add(-time.Duration(cmp.Or(s.cfg.Settings.KeepDays, 180)) * 24 * time.Hour)
 	counts, credentials := tally{}, map[string][]*record{}
 	var expired, outdated []*record
+	refused := map[[2]string][]*record{} // by province and filer
 	err := s.storage.scan(ctx, func(r *record) {
 		lacksKey := s.storage.lacksKey(r)
 		unreadable := (r.Active || lacksKey) && s.storage.open(r) != nil
@@ -123,6 +125,9 @@ func (s *Service) maintain(ctx context.Context) error {
 		case lacksKey:
 			counts.add(side, "old-key", true)
 			outdated = append(outdated, r)
+		}
+		if filer := [2]string{string(r.from), r.filer}; r.refused && !r.Active {
+			refused[filer] = append(refused[filer], r)
 		}
 		if r.Active {
 			counts.add(side, "open", r.state().open())
@@ -142,6 +147,10 @@ func (s *Service) maintain(ctx context.Context) error {
 	}
 	for _, r := range outdated {
 		err = cmp.Or(err, s.storage.save(ctx, r))
+	}
+	for _, records := range refused { // no quota bounds them, so the oldest make room
+		slices.SortFunc(records, func(a, b *record) int { return cmp.Compare(b.Changed, a.Changed) })
+		expired = append(expired, records[min(len(records), s.storage.quota/2):]...)
 	}
 	for _, r := range expired {
 		err = cmp.Or(err, s.storage.remove(ctx, r))

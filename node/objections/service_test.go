@@ -170,6 +170,28 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w.want(file("C", "1", "x"), "")
 }
 
+func TestRefusedObjectionsLeaveTheQuotaFree(t *testing.T) {
+	w := newWorld(t)
+	w.away.storage.quota, w.stored = 4, ask.NotFound
+	var last Objection
+	for range 5 {
+		w.now++
+		last = w.file()
+	}
+	w.want(w.away.maintain(t.Context()), "")
+	if kept := w.away.all(hall); len(kept) != 2 || kept[0].ID != last.ID || kept[0].State != Refused {
+		t.Errorf("kept %+v, want the last two refusals", kept)
+	}
+	w.stored = ask.NotAllowed // a filer without the right to a status learns nothing, and the authority checks
+	for range 2 {
+		if o := w.file(); o.State != Filed {
+			t.Errorf("the next objection is %s, want filed", o.State)
+		}
+	}
+	_, err := w.away.File(t.Context(), hall, "", w.claim)
+	w.want(err, state.QuotaUsed)
+}
+
 func TestPagesAndKeyRotation(t *testing.T) {
 	w := newWorld(t)
 	oldest := w.file()

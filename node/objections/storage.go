@@ -23,6 +23,7 @@ type record struct {
 	revision uint64 // 0 until it is stored
 	from     trust.Province
 	filer    string
+	refused  bool // as stored; known without decryption
 	envelope
 	content
 }
@@ -56,7 +57,7 @@ type storage struct {
 }
 
 func recordOf(o state.Objection) (*record, error) {
-	r := &record{id: o.ID, revision: o.Revision, from: o.From, filer: o.Filer}
+	r := &record{id: o.ID, revision: o.Revision, from: o.From, filer: o.Filer, refused: o.Refused}
 	return r, wire.Unmarshal(o.Value, &r.envelope)
 }
 
@@ -156,7 +157,7 @@ func (s *storage) create(ctx context.Context, r *record) (*record, error) {
 func (s *storage) remove(ctx context.Context, r *record) error { return s.put(ctx, r, nil) }
 
 func (s *storage) put(ctx context.Context, r *record, value []byte) error {
-	o := state.Objection{ID: r.id, Revision: r.revision + 1, From: r.from, Filer: r.filer, Value: value}
+	o := state.Objection{ID: r.id, Revision: r.revision + 1, From: r.from, Filer: r.filer, Refused: value != nil && r.state() == Refused, Value: value}
 	err := s.ledger.PutObjection(ctx, &state.PutObjection{Objection: o, Quota: s.quota})
 	if err == nil {
 		r.revision++

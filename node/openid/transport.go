@@ -14,8 +14,12 @@ const (
 	maxResponse    = 1 << 20
 )
 
+// MaxCalls is the number of calls of Begin and Finish that reach the provider at once. Anybody can cause such a call, so the caller must
+// share them fairly.
+const MaxCalls = 16
+
 func newHTTPClient(roots *x509.CertPool) *http.Client {
-	base := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true, MaxConnsPerHost: 16}
+	base := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true, MaxConnsPerHost: MaxCalls}
 	return &http.Client{
 		Transport: strictTransport{base}, Timeout: requestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
