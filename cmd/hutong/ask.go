@@ -33,9 +33,7 @@ func askAbout(op ask.Operation, summary string) *cobra.Command {
 	c := command(string(op)+" --node URL IDENTIFIER", cobra.ExactArgs(1), summary)
 	parsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "home province (default: the one that lists the issuer)")
 	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
-	if op == ask.Info || op == ask.Copy {
-		c.Flags().StringVar(&q.HolderCode, "holder-code", "", "the holder's code; not needed with a right by law")
-	}
+	c.Flags().StringVar(&q.HolderCode, "holder-code", "", "the holder's code; not needed with a right by law")
 	switch op {
 	case ask.Compare:
 		c.Flags().StringToStringVar(&q.Fields, "field", nil, "NAME=VALUE, with a long name of GB/T 36903; repeatable")

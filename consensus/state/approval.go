@@ -99,13 +99,21 @@ func (p *province) checkApproved(b *store.Batch, s *statuslog.SignedBatch, propo
 // key, because a new key can give a credential another subject.
 func (p *province) historyOf(b *store.Batch, authority string, events []statuslog.Event) (trust.Digest, error) {
 	text := canon(nil).digest(p.list.SubjectKeyDigest)
-	for i := range events {
-		last, err := p.lastEntry(b, events[i].Kind, events[i].Subject, authority)
-		if err != nil {
-			return trust.Digest{}, err
-		}
-		if text = text.flag(last != nil); last != nil {
+	hidden := func(position uint64) bool {
+		return p.log.tally.notCounting.Has(position) || dropped(p.log.compaction, position)
+	}
+	for _, e := range events {
+		lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
+		err := b.ScanBack(lower, upper, func(key, _ []byte) error {
+			last, ok, err := readEvent(b, p.code, key, hidden)
+			if !ok || last.Subject != e.Subject || last.Authority != authority {
+				return err
+			}
 			text = text.number(last.Number).number(uint64(last.Ref.Index)).event(&last.Event)
+			return errEnough
+		})
+		if err != nil && err != errEnough {
+			return trust.Digest{}, err
 		}
 	}
 	return sm3.Sum(text), nil

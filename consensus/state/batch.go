@@ -96,10 +96,9 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 		}
 		before, known := last[next.Subject]
 		if !known {
-			if e, err := p.lastEntry(b, statuslog.KindCRL, next.Subject, s.Authority); err != nil {
+			var err error
+			if before, err = p.lastCRL(b, next.Subject, s.Authority); err != nil {
 				return err
-			} else if e != nil {
-				before = &e.Event
 			}
 		}
 		if before != nil {
@@ -112,9 +111,9 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 	return nil
 }
 
-// lastEntry returns an authority's last counting event about a subject, or nil.
-func (p *province) lastEntry(b *store.Batch, kind statuslog.Kind, subject trust.Subject, authority string) (last *statuslog.Entry, err error) {
-	lower, upper := store.AuthorityEvents(p.code, uint8(kind), subject, authority)
+// lastCRL returns an authority's last counting event about a series of CRLs, or nil.
+func (p *province) lastCRL(b *store.Batch, subject trust.Subject, authority string) (last *statuslog.Event, err error) {
+	lower, upper := store.AuthorityEvents(p.code, uint8(statuslog.KindCRL), subject, authority)
 	hidden := func(position uint64) bool {
 		return p.log.tally.notCounting.Has(position) || dropped(p.log.compaction, position)
 	}
@@ -123,7 +122,7 @@ func (p *province) lastEntry(b *store.Batch, kind statuslog.Kind, subject trust.
 		if !ok || e.Subject != subject || e.Authority != authority {
 			return err
 		}
-		last = &e
+		last = &e.Event
 		return errEnough
 	})
 	if err == errEnough {

@@ -77,14 +77,14 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	var p Proposal
 	read(t, post(li, "/v1/status-proposals", in), &p)
 	path := "/v1/status-proposals/" + p.ID.String()
-	for range 2 {
+	for _, stage := range []string{"approved", "recorded"} {
 		wantProblem(t, post(wang, path+"/approve", "").Result(), http.StatusServiceUnavailable, "unknown-outcome")
 		wantProblem(t, post(li, path+"/reject", "").Result(), http.StatusConflict, "conflict")
+		if get(path, &p); p.Stage != stage {
+			t.Errorf("stage = %s, want %s", p.Stage, stage)
+		}
 	}
 	get("/v1/status-proposals", new([]Proposal))
-	if get(path, &p); p.Stage != "approved" {
-		t.Errorf("stage = %s, want approved", p.Stage)
-	}
 	read(t, post(li, path+"/approve", ""), &p) // the proposer may finish what another officer has approved
 	read(t, post(li, "/v1/credentials/history", HistoryRequest{Credential: code}), &after)
 	if len(after.Events) != 1 || p.Stage != "recorded" || p.Decider != "wang" {
