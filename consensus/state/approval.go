@@ -44,7 +44,7 @@ func Unapproved(r store.Reader, authority string, now trust.Time) (int, error) {
 
 // checkOfficers applies the rule of the second officer to a batch that the operator has signed. The caller must call appended once the
 // batch is in the log. A request whose idempotency key is the ID of a proposal stands for that proposal.
-func (m *Machine) checkOfficers(b *store.Batch, p *province, s *statuslog.SignedBatch, parts []Part) (appended func(Receipt), _ error) {
+func (p *province) checkOfficers(b *store.Batch, s *statuslog.SignedBatch, parts []Part, now trust.Time) (appended func(Receipt), _ error) {
 	for _, part := range parts {
 		id, err := trust.ParseDigest(part.Key)
 		if err != nil {
@@ -67,8 +67,8 @@ func (m *Machine) checkOfficers(b *store.Batch, p *province, s *statuslog.Signed
 	if slices.ContainsFunc(s.Events, NeedsApproval) {
 		return nil, trust.Refuse(ApprovalRequired, "a final status, a correction, an expiry date or a certificate needs a second officer; propose the change in the console")
 	}
-	before, err := Unapproved(b, s.Authority, m.newest)
-	count := dayCount{Day: dayOf(m.newest), Events: before + len(s.Events)}
+	before, err := Unapproved(b, s.Authority, now)
+	count := dayCount{Day: dayOf(now), Events: before + len(s.Events)}
 	if err == nil && count.Events > limit {
 		err = trust.Refuse(ApprovalRequired, "more than %d changes a day need a second officer, and %d were made; propose the change in the console", limit, before)
 	}

@@ -100,7 +100,7 @@ func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) error {
 	if err := checkParts(b, p.log.db(), s, c.Parts); err != nil {
 		return err
 	}
-	appended, err := m.checkOfficers(b, p, s, c.Parts)
+	appended, err := p.checkOfficers(b, s, c.Parts, m.newest)
 	if err != nil {
 		return err
 	}

@@ -108,7 +108,7 @@ type DecideProposal struct {
 	Stage     Stage
 }
 
-func (m *Machine) openProposal(b *store.Batch, c *OpenProposal) error {
+func openProposal(m *Machine, b *store.Batch, c *OpenProposal) error {
 	p, err := m.appendable()
 	if err != nil {
 		return err
@@ -117,10 +117,10 @@ func (m *Machine) openProposal(b *store.Batch, c *OpenProposal) error {
 	if err != nil {
 		return err
 	}
-	return openProposal(b, c, history)
+	return storeProposal(b, c, history)
 }
 
-func openProposal(b *store.Batch, c *OpenProposal, history trust.Digest) error {
+func storeProposal(b *store.Batch, c *OpenProposal, history trust.Digest) error {
 	if n := len(c.Events); n < 1 || n > statuslog.MaxEvents || c.Officer.Name == "" {
 		return trust.Refuse(trust.Malformed, "a proposal needs an officer and 1 to %d events", statuslog.MaxEvents)
 	}

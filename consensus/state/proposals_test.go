@@ -33,9 +33,9 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 		}
 	}
 	for n := range MaxProposals {
-		want("opening", openProposal(b, proposal(n), trust.Digest{}), "")
+		want("opening", storeProposal(b, proposal(n), trust.Digest{}), "")
 	}
-	want("opening one too many", openProposal(b, proposal(MaxProposals), trust.Digest{}), trust.TooLarge)
+	want("opening one too many", storeProposal(b, proposal(MaxProposals), trust.Digest{}), trust.TooLarge)
 	want("recording without approval", decide(0, StageRecorded, 1), Conflict)
 	want("approving too late", decide(0, StageApproved, 2+pendingLife), Conflict)
 	want("approving", decide(1, StageApproved, 1), "")
@@ -44,7 +44,7 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 	want("resuming when the key may be gone", decide(1, StageApproved, keysKept), Conflict)
 	want("rejecting", decide(2, StageRejected, 1), "")
 	want("approving after rejection", decide(2, StageApproved, 1), Conflict)
-	want("opening in its place", openProposal(b, proposal(MaxProposals), trust.Digest{}), "")
+	want("opening in its place", storeProposal(b, proposal(MaxProposals), trust.Digest{}), "")
 	if p, _, err := ProposalOf(b, "A", proposal(2).ID()); p != nil || err != nil {
 		t.Errorf("ProposalOf(the rejected one) = %v, %v, want it evicted", p, err)
 	}

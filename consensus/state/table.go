@@ -38,7 +38,7 @@ var commands = []definition{
 	define[ResetTime](29, nil, (*Machine).resetTime),
 	define[Relocate](30, checks{notRemoved}, onRoster(roster.relocate)),
 	define[RaiseVersion](31, nil, (*Machine).raiseVersion),
-	define[OpenProposal](40, checks{notRecovering}, (*Machine).openProposal),
+	define[OpenProposal](40, checks{notRecovering}, openProposal),
 	define[DecideProposal](41, checks{notRecovering}, decideProposal),
 	define[ClaimNote](50, checks{notRecovering}, claimNote),
 	define[CountNotes](51, checks{notRecovering}, countNotes),
