@@ -8,7 +8,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/statuslog"
-	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // A cluster neither writes nor adopts a dispute under format version 1. Under version 2 every node shows both, also after a restart.
@@ -46,7 +45,8 @@ func TestDisputesNeedFormat2(t *testing.T) {
 		d := m.Reading()
 		defer d.Close()
 		for _, code := range []trust.Province{own, foreign} {
-			if got, err := verdict.DisputedSince(d, code, []trust.Subject{e.Subject}, now()); got != e.Effective {
+			entries, err := d.Events(code, statuslog.DisputeAuthority, statuslog.KindDispute, e.Subject)
+			if got := statuslog.DisputedSince(entries, now()); got != e.Effective {
 				t.Errorf("DisputedSince(%s) = %s, %v, want %s", code, got, err, e.Effective)
 			}
 		}
