@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -32,7 +34,7 @@ type issueOutput struct {
 }
 
 func issuerIssue() *cobra.Command {
-	var dir, handle, holder, image, statusNode, tokenFile string
+	var dir, handle, id, holder, image, node, statusNode, tokenFile string
 	var days int
 	var presentation time.Duration
 	var face []string
@@ -43,14 +45,17 @@ func issuerIssue() *cobra.Command {
 	c.Flags().StringVar(&claims.Format, "format", "qr", "qr (or HT1) for the text of a QR code, or sd-jwt (or dc+sd-jwt) for selective disclosure")
 	c.Flags().StringVar(&holder, "holder", "", "SD-JWT only: the public key from hutong holder init, as text or as a file")
 	c.Flags().StringVar(&statusNode, "status-node", "", "SD-JWT only: a node of your province that assigns a Token Status List slot, for software that cannot read the status log")
+	c.Flags().StringVar(&id, "identifier", "", "the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)")
+	c.Flags().StringVar(&node, "node", "", "with an identifier: a node of your province, which derives the handle (default: --status-node)")
 	loginFlags(c)
-	c.Flags().StringVar(&tokenFile, "token-file", "", "with --status-node: file with the access token (default: $"+tokenVariable+")")
+	c.Flags().StringVar(&tokenFile, "token-file", "", "with --node or --status-node: file with the access token (default: $"+tokenVariable+")")
 	c.Flags().StringVar(&image, "png", "", "QR code only: also write the image to this new file")
 	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry (长期)")
 	c.Flags().DurationVar(&presentation, "presentation", 0, "issue a presentation code with this lifetime, such as 5m, instead of a credential")
 	c.Flags().StringVar(&handle, "handle", "", "32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)")
 	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
 	require(c, "dir", "type")
+	c.MarkFlagsMutuallyExclusive("handle", "identifier")
 	return does(c, func([]string) error {
 		guard, err := readGuard(c)
 		if err != nil {
@@ -75,6 +80,15 @@ func issuerIssue() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		stated, _ := credential.IdentifierIn(claims.Face)
+		if id = cmp.Or(id, stated); stated != "" && identifier.Canonical(id) != identifier.Canonical(stated) {
+			return errors.New("--identifier differs from the claim 证照标识")
+		}
+		if id != "" && handle == "" {
+			if claims.Handle, err = licenceHandle(c.Context(), f, id, cmp.Or(node, statusNode), tokenFile); err != nil {
+				return err
+			}
+		}
 		if statusNode != "" {
 			if err := reserveSlot(c.Context(), f, &claims, statusNode, tokenFile); err != nil {
 				return err
@@ -92,6 +106,26 @@ func issuerIssue() *cobra.Command {
 		out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, claims.Place}
 		return emit(c, out, func(w io.Writer) { fmt.Fprintln(verbatim(w), text) })
 	})
+}
+
+// licenceHandle asks a node for the handle of the licence with an identifier.
+func licenceHandle(ctx context.Context, f *authority.Authority, id, url, tokenFile string) (handle [qrcode.HandleSize]byte, err error) {
+	if url == "" {
+		return handle, errors.New("a node derives the handle of a licence with an identifier; add --node")
+	}
+	s := sender{address: url, tokenFile: tokenFile}
+	if err := s.connect(); err != nil {
+		return handle, err
+	}
+	defer s.node.Close()
+	status, err := s.node.LookupStatus(ctx, s.token, httpapi.StatusRequest{Province: f.Province, Identifier: id, Consistency: "linearizable"})
+	if err != nil {
+		return handle, err
+	}
+	if status.Handle == "" {
+		return handle, errors.New("the node returned no handle: it needs your province's authority token, a grant of the identifier's type as HT1 or SD-JWT, and no events from before that grant under a later subject key")
+	}
+	return parseHandle(status.Handle)
 }
 
 // reserveSlot asks a node for the credential's slot in a Token Status List.

@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -104,8 +105,8 @@ func (s *sender) reportRestored(done authority.Pushed) {
 }
 
 // Subject asks the node, which has the subject key, for the subject of an identifier. The key directory never stores identifiers.
-func (s *sender) Subject(ctx context.Context, identifier string) (trust.Subject, error) {
-	status, err := s.node.LookupStatus(ctx, s.token, httpapi.StatusRequest{Province: s.authority.Province, Identifier: identifier})
+func (s *sender) Subject(ctx context.Context, id string) (trust.Subject, error) {
+	status, err := s.node.LookupStatus(ctx, s.token, httpapi.StatusRequest{Province: s.authority.Province, Identifier: id})
 	if err != nil {
 		return trust.Subject{}, err
 	}
@@ -121,7 +122,7 @@ type credentialFlags struct{ handle, identifier, code string }
 func addCredentialFlags(c *cobra.Command) *credentialFlags {
 	f := new(credentialFlags)
 	c.Flags().StringVar(&f.handle, "handle", "", "the credential's status handle, 32 hexadecimal digits")
-	c.Flags().StringVar(&f.identifier, "identifier", "", "the 证照标识 of a credential without a handle; it is sent only to the node")
+	c.Flags().StringVar(&f.identifier, "identifier", "", "the credential's 证照标识; it is sent only to the node")
 	c.Flags().StringVar(&f.code, "code", "", "the credential itself, as text or as a file")
 	exactlyOne(c, "handle", "identifier", "code")
 	return f
@@ -144,10 +145,10 @@ func (f *credentialFlags) resolve(c *cobra.Command, owner *authority.Authority) 
 	case owner != nil && (read.Province != "" && read.Province != owner.Province || read.Authority != owner.Authority):
 		return "", trust.Refuse(trust.UnknownAuthority, "the credential belongs to authority %s in %s, but the key directory to %s in %s; only the issuer may change a status",
 			read.Authority, read.Province, owner.Authority, owner.Province)
+	case read.Identifier != "": // it reaches every form, even if the handle does not belong to it
+		f.identifier = identifier.Verbatim + read.Identifier
 	case len(read.Handle) == statuslog.HandleSize:
 		f.handle = hex.EncodeToString(read.Handle)
-	case read.Identifier != "":
-		f.identifier = read.Identifier
 	default:
 		return "", errors.New("the credential has neither a status handle nor an identifier")
 	}

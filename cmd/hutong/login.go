@@ -29,7 +29,7 @@ func loginFlags(c *cobra.Command) {
 	c.Flags().Func("login-province", "code of the province whose node receives the signed requests (default: $HUTONG_LOGIN_PROVINCE)",
 		func(code string) error { return os.Setenv(audienceVariable, code) })
 	c.PreRunE = func(*cobra.Command, []string) error {
-		offline := c.Flag("status-node") != nil && !c.Flags().Changed("status-node")
+		offline := c.Flag("status-node") != nil && !c.Flags().Changed("status-node") && !c.Flags().Changed("node")
 		if os.Getenv(loginVariable) == "" || os.Getenv(tokenVariable) != "" || c.Flags().Changed("token-file") || offline {
 			return nil
 		}

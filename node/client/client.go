@@ -224,7 +224,7 @@ func (c *Client) Import(ctx context.Context, token string, line []byte) (httpapi
 	return call[httpapi.Imported](ctx, c, request{path: "/v1/federation/import", token: token, body: bytes.NewReader(line)})
 }
 
-// Status looks up a credential by its random handle (32 hexadecimal digits).
+// Status looks up a credential by its status handle (32 hexadecimal digits).
 func (c *Client) Status(ctx context.Context, province trust.Province, handle string) (httpapi.CredentialStatus, error) {
 	return c.StatusAt(ctx, province, handle, Local())
 }

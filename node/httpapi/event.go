@@ -23,8 +23,8 @@ type Events struct {
 // An Event is one change of status. Exactly one of Handle, Identifier and Subject must be set.
 type Event struct {
 	Kind        string         `json:"kind,omitzero"`       // credential (default), certificate or crl
-	Handle      string         `json:"handle,omitzero"`     // 32 hexadecimal digits: the credential's random handle
-	Identifier  string         `json:"identifier,omitzero"` // 证照标识 of a credential without a handle; converted to a subject and never stored
+	Handle      string         `json:"handle,omitzero"`     // 32 hexadecimal digits: the credential's status handle
+	Identifier  string         `json:"identifier,omitzero"` // 证照标识; converted to a subject and never stored
 	Subject     *trust.Subject `json:"subject,omitzero"`    // 64 hexadecimal digits
 	Status      string         `json:"status"`              // English word, Chinese word or certState code
 	Reason      string         `json:"reason,omitzero"`
@@ -152,7 +152,7 @@ func (l *Link) link() *statuslog.Link {
 	return &statuslog.Link{Province: l.Province, Subject: l.Subject}
 }
 
-// handleSubject returns the subject for a credential's random handle in hexadecimal. The error does not repeat the handle.
+// handleSubject returns the subject for a credential's status handle in hexadecimal. The error does not repeat the handle.
 func handleSubject(text string) (trust.Subject, error) {
 	handle, err := hex.DecodeString(text)
 	if err != nil || len(handle) != statuslog.HandleSize {

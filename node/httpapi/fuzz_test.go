@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
@@ -69,7 +70,7 @@ func FuzzEvents(f *testing.F) {
 			return
 		}
 		events, err := in.read(func(s string) (trust.Subject, error) {
-			return trust.Subject(sm3.Sum([]byte(s))), statuslog.CheckIdentifier(s)
+			return trust.Subject(sm3.Sum([]byte(s))), identifier.Check(s)
 		})
 		if err != nil {
 			if p, log := problemOf(err); log || p.Status != 400 {

@@ -6,6 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -15,7 +16,7 @@ import (
 type HistoryRequest struct {
 	Credential string         `json:"credential,omitzero"` // the text of its code, or an SD-JWT
 	Handle     string         `json:"handle,omitzero"`     // 32 hexadecimal digits
-	Identifier string         `json:"identifier,omitzero"` // 证照标识, root and check character included
+	Identifier string         `json:"identifier,omitzero"` // 证照标识, with its check character
 	Subject    *trust.Subject `json:"subject,omitzero"`
 }
 
@@ -110,8 +111,8 @@ func (h *statusHandler) identify(c *call, log *ownLog, in HistoryRequest, resp *
 			resp.Subject = resp.Verdict.Subject
 		}
 	}
-	if !resp.Subject.IsZero() && len(parsed.Handle) != statuslog.HandleSize { // its events may be under an earlier subject key
-		resp.Subject, err = h.keys.resolver(log, c.principal.Authority)(parsed.Identifier)
+	if !resp.Subject.IsZero() && parsed.Identifier != "" { // its events may be under an earlier subject key
+		resp.Subject, err = h.keys.resolver(log, c.principal.Authority)(identifier.Verbatim + parsed.Identifier)
 	}
 	return err
 }

@@ -29,7 +29,7 @@ type PlacesRequest struct {
 
 // A NewlyIssued is a credential that is about to be signed. Exactly one of Handle and Subject is given.
 type NewlyIssued struct {
-	Handle  string         `json:"handle,omitzero"`  // 32 hexadecimal digits: the credential's random handle
+	Handle  string         `json:"handle,omitzero"`  // 32 hexadecimal digits: the credential's status handle
 	Subject *trust.Subject `json:"subject,omitzero"` // 64 hexadecimal digits
 }
 

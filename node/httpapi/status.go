@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"encoding/hex"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -19,6 +20,9 @@ type CredentialStatus struct {
 	DisputedSince trust.Time `json:"disputedSince,omitzero"`
 	// Subject is the subject to use in events about the credential. Only an authority of this province gets it, in a lookup by identifier.
 	Subject trust.Subject `json:"subject,omitzero"`
+	// Handle is the handle for all codes and SD-JWTs of the credential. It accompanies the subject, unless no anchor may issue the type in
+	// these formats, or the credential has events that such a code would miss.
+	Handle string `json:"handle,omitzero"`
 }
 
 // An AuthorityStatus is the status in force and the event that decided it.
@@ -39,7 +43,7 @@ type AuthorityStatus struct {
 type StatusRequest struct {
 	Province    trust.Province `json:"province"`
 	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits
-	Identifier  string         `json:"identifier,omitzero"`  // 证照标识, root and check character included; needs an access token
+	Identifier  string         `json:"identifier,omitzero"`  // 证照标识, with its check character; needs an access token
 	Consistency string         `json:"consistency,omitzero"` // local (default) or linearizable
 	Index       uint64         `json:"index,omitzero"`       // index of a receipt whose write the response must reflect
 }
@@ -125,6 +129,9 @@ func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error)
 	if in.Identifier != "" && in.Province == h.province && c.principal.Authority != "" {
 		if out.Subject, err = subjectInUse(&log, c.principal.Authority, subjects); err != nil {
 			return err
+		}
+		if handle, ok := p.Handle(h.keys.held, in.Identifier); ok && statuslog.HandleSubject(handle[:]) == out.Subject {
+			out.Handle = hex.EncodeToString(handle[:])
 		}
 	}
 	return c.writeJSON(out)

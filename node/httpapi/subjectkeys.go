@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -55,24 +56,23 @@ func (k keyring) of(v *registry.View, code trust.Province) ([]*statuslog.Subject
 	return keys, nil
 }
 
-// subjects returns the possible subjects of an identifier, starting with the one under the current key.
-func (k keyring) subjects(v *registry.View, code trust.Province, identifier string) ([]trust.Subject, error) {
-	if err := statuslog.CheckIdentifier(identifier); err != nil {
+// subjects returns the possible subjects of an identifier, starting with the one for its first event.
+func (k keyring) subjects(v *registry.View, code trust.Province, id string) ([]trust.Subject, error) {
+	if err := identifier.Check(id); err != nil {
 		return nil, err
 	}
-	keys, err := k.of(v, code)
-	if err != nil {
+	if _, err := k.of(v, code); err != nil {
 		return nil, err
 	}
-	subjects := make([]trust.Subject, len(keys))
-	for i, key := range keys {
-		subjects[i] = key.Subject(identifier)
+	subjects, missing := v.Provinces[code].Subjects(k.held, id)
+	if missing > 0 {
+		return nil, errSubjectKeyMissing
 	}
 	return subjects, nil
 }
 
 // subjectInUse returns the subject that the authority has already used for a credential, so that the subject survives a key rotation.
-// Otherwise it returns the subject under the current key.
+// Otherwise it returns the first subject.
 func subjectInUse(log *registry.Log, authority string, subjects []trust.Subject) (trust.Subject, error) {
 	for _, subject := range subjects {
 		if len(subjects) == 1 {
@@ -91,8 +91,8 @@ func subjectInUse(log *registry.Log, authority string, subjects []trust.Subject)
 
 // resolver returns a function that converts an identifier to the subject that the authority uses for it.
 func (k keyring) resolver(own *ownLog, authority string) func(string) (trust.Subject, error) {
-	return func(identifier string) (trust.Subject, error) {
-		subjects, err := k.subjects(own.View, own.Province.Code, identifier)
+	return func(id string) (trust.Subject, error) {
+		subjects, err := k.subjects(own.View, own.Province.Code, id)
 		if err != nil {
 			return trust.Subject{}, err
 		}

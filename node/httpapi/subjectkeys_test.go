@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
@@ -85,13 +86,13 @@ func (k *keyed) holding(keys ...*statuslog.SubjectKey) *front {
 	return k.frontWith(k.t, func(c *Config) { c.SubjectKeys = heldKeys(keys) })
 }
 
-func (k *keyed) asked(identifier, token string) request {
-	body := must[[]byte](k.t)(strictjson.Marshal(StatusRequest{Province: sample.Code, Identifier: identifier}))
+func (k *keyed) asked(id, token string) request {
+	body := must[[]byte](k.t)(strictjson.Marshal(StatusRequest{Province: sample.Code, Identifier: id}))
 	return request{method: http.MethodPost, path: askStatus, kind: asJSON, token: token, body: string(body)}
 }
 
-func (k *keyed) said(identifier, status string) request {
-	body := must[[]byte](k.t)(strictjson.Marshal(Events{Authority: k.operated.Code, Events: []Event{{Identifier: identifier, Status: status}}}))
+func (k *keyed) said(id, status string) request {
+	body := must[[]byte](k.t)(strictjson.Marshal(Events{Authority: k.operated.Code, Events: []Event{{Identifier: id, Status: status}}}))
 	return request{method: http.MethodPost, path: batches, kind: asJSON, token: k.operatedToken, body: string(body)}
 }
 
@@ -145,6 +146,42 @@ func TestEventsByIdentifier(t *testing.T) {
 			t.Errorf("the log holds %q: %s", secret, f.log)
 		}
 	}
+}
+
+// A revocation by either name reaches the other, although the subject key changed after the code was issued.
+func TestHandleAndIdentifierShareAStatus(t *testing.T) {
+	k := newKeyed(t)
+	f := k.holding(k.one, k.two)
+	k.name(k.one)
+	lookUp := func(in StatusRequest) (status CredentialStatus) {
+		in.Province = sample.Code
+		body := must[[]byte](t)(strictjson.Marshal(in))
+		read(t, f.send(request{method: http.MethodPost, path: askStatus, kind: asJSON, token: k.operatedToken, body: string(body)}), &status)
+		return status
+	}
+	var ids, handles [2]string
+	for i := range ids {
+		ids[i] = must[identifier.Licence](t)(identifier.NewLicence(sample.CredentialType, k.operated.Code, fmt.Sprint(i), 1)).Text()
+		handles[i] = lookUp(StatusRequest{Identifier: ids[i]}).Handle
+	}
+	k.name(k.two, k.one)
+	if got := lookUp(StatusRequest{Identifier: ids[0]}).Handle; got != handles[0] || got == "" {
+		t.Fatalf("handle after the rotation = %q, want %q", got, handles[0])
+	}
+	if got := lookUp(StatusRequest{Identifier: licence}).Handle; got != "" {
+		t.Errorf("handle of a type without codes = %q, want none", got)
+	}
+	body := must[[]byte](t)(strictjson.Marshal(Events{Authority: k.operated.Code, Events: []Event{
+		{Identifier: strings.TrimPrefix(ids[0], identifier.Root+"."), Status: "revoked"}, {Handle: handles[1], Status: "revoked"},
+	}}))
+	read(t, f.send(request{method: http.MethodPost, path: batches, kind: asJSON, token: k.operatedToken, body: string(body)}), new(Receipt))
+	for _, other := range []StatusRequest{{Handle: handles[0]}, {Identifier: ids[1]}} {
+		if got := lookUp(other).Statuses; len(got) != 1 || got[0].Status != statuslog.StatusRevoked {
+			t.Errorf("statuses of %+v = %+v, want revoked", other, got)
+		}
+	}
+	wantProblem(t, f.send(k.said("JY23101010000002", "revoked")).Result(), http.StatusBadRequest, "malformed")
+	wantProblem(t, f.send(k.asked("JY23101010000002", k.operatedToken)).Result(), http.StatusBadRequest, "malformed")
 }
 
 // TestStatusByIdentifierIsRefused checks that a lookup by identifier needs a token and all subject keys.

@@ -31,7 +31,7 @@ const defaultUses = 100
 type UsesRequest struct {
 	Province   trust.Province `json:"province,omitzero"`   // home province of the credential; default: the node's
 	Handle     string         `json:"handle,omitzero"`     // 32 hexadecimal digits
-	Identifier string         `json:"identifier,omitzero"` // 证照标识, root and check character included
+	Identifier string         `json:"identifier,omitzero"` // 证照标识, with its check character
 	Subject    trust.Subject  `json:"subject,omitzero"`    // as in status events; for authorities only
 	From       trust.Time     `json:"from,omitzero"`       // default: the start of the retention period
 	Until      trust.Time     `json:"until,omitzero"`      // default: now

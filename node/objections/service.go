@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/sm4"
@@ -80,6 +81,7 @@ func (s *Service) Collector() prometheus.Collector { return s.counts }
 // File stores an objection and tries once to deliver it. Run retries. The same caller, non-empty key and claim return the same
 // objection. Refusals: Malformed, UnknownAuthority, KeyReused, NotReady, state.QuotaUsed.
 func (s *Service) File(ctx context.Context, who Caller, key string, claim Complaint) (none Objection, _ error) {
+	claim.Identifier = identifier.Canonical(claim.Identifier)
 	r, err := s.newRecord(s.cfg.Own, who.Filer, filing{Nonce: sm3.Sum([]byte(cmp.Or(key, rand.Text()))), Claim: claim})
 	if err != nil {
 		return none, err
@@ -163,6 +165,7 @@ func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (pa
 
 // Decide stores a step of the issuing authority. Repeating a step has no effect. Refusals: Malformed, NotReady, state.Conflict.
 func (s *Service) Decide(ctx context.Context, who Caller, id trust.Digest, d Decision) (o Objection, err error) {
+	d.Successor = identifier.Canonical(d.Successor)
 	if err := d.check(); err != nil {
 		return o, err
 	}

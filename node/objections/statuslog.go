@@ -17,20 +17,14 @@ const endOfTime trust.Time = math.MaxInt64
 
 var errNoSubject = trust.Refuse(trust.NotReady, "the trust list names no subject key, or this node lacks one")
 
-// subjects returns the subjects of a credential, starting with the one under the current key.
-func (s *Service) subjects(id string) (all []trust.Subject, _ error) {
-	own := s.cfg.Registry.View().Provinces[s.cfg.Own]
-	if own == nil || own.List == nil || len(own.List.SubjectKeys()) == 0 {
-		return nil, errNoSubject
-	}
-	for _, digest := range own.List.SubjectKeys() {
-		key := s.cfg.SubjectKeys.SubjectKey(digest)
-		if key == nil {
-			return nil, errNoSubject
+// subjects returns the subjects of a credential, starting with the one for its first event.
+func (s *Service) subjects(id string) ([]trust.Subject, error) {
+	if own := s.cfg.Registry.View().Provinces[s.cfg.Own]; own != nil && own.List != nil {
+		if all, missing := own.Subjects(s.cfg.SubjectKeys, id); missing == 0 && len(all) > 0 {
+			return all, nil
 		}
-		all = append(all, key.Subject(id))
 	}
-	return all, nil
+	return nil, errNoSubject
 }
 
 // mark makes the status log agree with the objections to one credential. A decision in the meantime keeps MarkPending set, because it

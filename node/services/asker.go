@@ -69,7 +69,7 @@ func (s *Asker) send(ctx context.Context, q ask.Question) (a ask.Answer, err err
 // Destination is like HomeOf, but also places two kinds of unlisted issuer, because existing clients cannot name a province. A region
 // code in place of the issuer leads to that region's province. An office of the own province leads to the own store.
 func (s *Asker) Destination(id string) (trust.Province, error) {
-	v := s.cfg.Registry.View()
+	v, id := s.cfg.Registry.View(), identifier.Canonical(id)
 	home, err := HomeOf(v, id)
 	if !errors.Is(err, errNoHome) {
 		return home, err
@@ -123,6 +123,7 @@ func belongsElsewhere(v *registry.View, id string, province trust.Province) bool
 // normalize fills in defaults and removes the members that the operation ignores.
 func normalize(q *ask.Question) error {
 	q.Holder.Name, q.Holder.Number = strings.TrimSpace(q.Holder.Name), strings.TrimSpace(q.Holder.Number)
+	q.Identifier = identifier.Canonical(q.Identifier)
 	switch q.Operation {
 	case ask.Copy:
 		q.Format = cmp.Or(q.Format, "ofd")
@@ -140,6 +141,9 @@ func mergeFields(q *ask.Question) (err error) {
 	fields := map[string]string{}
 	merge := func(name, value string) string {
 		if value = strings.TrimSpace(value); value != "" {
+			if name == fieldIdentifier {
+				value = identifier.Canonical(value)
+			}
 			if fields[name] != "" && fields[name] != value {
 				err = errTwoValues
 			}

@@ -53,6 +53,7 @@ func (h *Home) checkPermission(p *Permission) error {
 // IssueCode returns a holder's code and its last valid second. It stores nothing. The caller must have authenticated the holder
 // platform. The error is a Malformed refusal.
 func (h *Home) IssueCode(p Permission) (code string, expires trust.Time, err error) {
+	p.Identifier = identifier.Canonical(p.Identifier)
 	if err := h.checkPermission(&p); err != nil {
 		return "", 0, err
 	}

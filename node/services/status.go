@@ -29,7 +29,7 @@ func isBarred(status string) bool {
 // A logged is a credential as the status log knows it.
 type logged struct {
 	identifier.Licence
-	subject trust.Subject // under the current subject key
+	subject trust.Subject // the first of its subjects
 	status  string        // empty without an event
 	fresh   bool          // the log is recent enough to exclude a revocation
 }
@@ -99,15 +99,12 @@ func fromOneIssuer(p *registry.Province, credentialType string, entries []status
 }
 
 // subjects returns at least one subject. Without a subject key a credential can have neither a status nor a record of use.
-func (c *Config) subjects(p *registry.Province, id string) (all []trust.Subject, _ error) {
-	for _, digest := range p.List.SubjectKeys() {
-		key := c.SubjectKeys.SubjectKey(digest)
-		if key == nil {
-			return nil, errUnavailable
-		}
-		all = append(all, key.Subject(id))
-	}
-	if len(all) == 0 {
+func (c *Config) subjects(p *registry.Province, id string) ([]trust.Subject, error) {
+	all, missing := p.Subjects(c.SubjectKeys, id)
+	switch {
+	case missing > 0:
+		return nil, errUnavailable
+	case len(all) == 0:
 		return nil, errNotOffered
 	}
 	return all, nil

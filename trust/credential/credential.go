@@ -57,10 +57,10 @@ type Credential struct {
 	Anchor       string         // signed anchor id; "" when the format has none
 	Type         string         // credential type code (证照类型代码, or the format's own, e.g. "vaccination")
 	Authority    string         // 颁发机构代码 that the credential names; "" when none
-	Handle       []byte         // 16-byte random status handle; nil when none
+	Handle       []byte         // 16-byte status handle; nil when none
 
-	// Identifier is the unmodified identifier of a credential without a handle, or "". The status lookup combines it with the province's
-	// subject key. It may contain a citizen number and must not appear in logs, metrics or errors.
+	// Identifier is the unmodified identifier that the credential states, or "". The status lookup derives the handle from it with the
+	// province's subject key. It may contain a citizen number and must not appear in logs, metrics or errors.
 	Identifier string
 
 	// StatusNamed reports that the credential has a status claim. Its status is then unknown unless the status log or that source provides

@@ -3,10 +3,11 @@ package statuslog
 import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// HandleSize is the length in bytes of a credential's random handle.
+// HandleSize is the length in bytes of a credential's status handle.
 const HandleSize = 16
 
 // Domain separation prefixes for the kinds of subjects.
@@ -17,21 +18,23 @@ const (
 	crlPrefix         = "hutong/crl/v1\x00"
 )
 
-// HandleSubject returns the subject of a credential with a random handle. The caller checks that the handle has HandleSize bytes.
+// HandleSubject returns the subject of the credential with this handle. The caller checks that the handle has HandleSize bytes.
 func HandleSubject(handle []byte) trust.Subject {
 	return trust.Subject(sm3.Sum([]byte(handlePrefix), handle))
 }
 
-// IdentifierSubject returns the subject of a credential that has only an identifier. The province's subject key prevents enumeration of
-// serials and ID numbers. identifier includes the root and the check character. ASCII letters are converted to upper case.
-func IdentifierSubject(key []byte, identifier string) trust.Subject {
-	upper := []byte(identifier)
-	for i, c := range upper {
-		if 'a' <= c && c <= 'z' {
-			upper[i] = c - ('a' - 'A')
-		}
-	}
-	return sm3.HMAC(key, []byte(identifierPrefix), upper)
+// IdentifierHandle returns the handle of the licence with an identifier, in any spelling (see identifier.Canonical). The province's
+// subject key prevents enumeration of serials and ID numbers.
+func IdentifierHandle(key []byte, id string) [HandleSize]byte {
+	sum := sm3.HMAC(key, []byte(identifierPrefix), []byte(identifier.Canonical(id)))
+	return [HandleSize]byte(sum[:])
+}
+
+// IdentifierSubject returns the subject of the licence with an identifier. It is the subject of its handle, so a sealed file and a code
+// of one licence have one status.
+func IdentifierSubject(key []byte, id string) trust.Subject {
+	handle := IdentifierHandle(key, id)
+	return HandleSubject(handle[:])
 }
 
 // CertificateSubject returns the subject of a certificate. It uses the normalized issuer name, so the encoding in a certificate or CRL

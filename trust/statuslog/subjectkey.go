@@ -12,9 +12,6 @@ import (
 // SubjectKeySize is the length in bytes of a province's subject key.
 const SubjectKeySize = 32
 
-// MaxIdentifierBytes bounds an identifier. The longest one in GB/T 36904 has 129 bytes.
-const MaxIdentifierBytes = 256
-
 // A SubjectKey is the secret with which a province derives subjects from identifiers. It allows guessing identifiers, so only admitted
 // nodes and the province's authorities receive it. The trust list publishes its Digest. It is immutable and prints as a prefix of that
 // digest.
@@ -55,6 +52,11 @@ func (k *SubjectKey) Subject(identifier string) trust.Subject {
 	return IdentifierSubject(k.secret[:], identifier)
 }
 
+// Handle returns the handle of the credential with that identifier; see IdentifierHandle.
+func (k *SubjectKey) Handle(identifier string) [HandleSize]byte {
+	return IdentifierHandle(k.secret[:], identifier)
+}
+
 // String returns the first digits of the digest.
 func (k *SubjectKey) String() string { return "subject key " + k.Digest().Short() }
 
@@ -63,16 +65,3 @@ func (k *SubjectKey) GoString() string { return k.String() }
 
 // LogValue is String, so that logs do not reveal the secret.
 func (k *SubjectKey) LogValue() slog.Value { return slog.StringValue(k.String()) }
-
-// CheckIdentifier returns Malformed unless identifier has 1 to MaxIdentifierBytes visible ASCII characters. The error does not quote
-// it. The form of GB/T 36904 is not required, because other identifiers are in use.
-func CheckIdentifier(identifier string) error {
-	good := identifier != "" && len(identifier) <= MaxIdentifierBytes
-	for i := 0; good && i < len(identifier); i++ {
-		good = identifier[i] > ' ' && identifier[i] < 0x7f
-	}
-	if !good {
-		return trust.Refuse(trust.Malformed, "identifier: want 1 to %d visible ASCII characters", MaxIdentifierBytes)
-	}
-	return nil
-}

@@ -54,17 +54,3 @@ func TestSubjectKeyIsNotPrinted(t *testing.T) {
 		}
 	}
 }
-
-func TestCheckIdentifier(t *testing.T) {
-	for _, good := range []string{"1", "1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.001.U", "a_b-c", strings.Repeat("x", MaxIdentifierBytes)} {
-		if err := CheckIdentifier(good); err != nil {
-			t.Errorf("CheckIdentifier(%q) = %v, want no error", good, err)
-		}
-	}
-	for _, bad := range []string{"", " Q", "Q R", "Q\n", "Q\x00", "证照", "\x7f", strings.Repeat("x", MaxIdentifierBytes+1)} {
-		err := CheckIdentifier(bad)
-		if err == nil || bad != "" && strings.Contains(err.Error(), bad) {
-			t.Errorf("CheckIdentifier(%q) = %v, want a refusal that does not repeat it", bad, err)
-		}
-	}
-}

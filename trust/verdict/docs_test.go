@@ -102,7 +102,7 @@ var about = map[verdict.Step]string{
 	verdict.StepStatus: "For the credential:\n\n" +
 		"- Only events of the anchor's own authority count. They count even outside the log's coverage.\n" +
 		"- The absence of events passes from the coverage's `since` on. A province therefore declares `since` only if the log includes all earlier revocations.\n" +
-		"- A credential with only an identifier (OFD) is looked up under each subject key in the province's list. If one key is unavailable, absence proves nothing.\n" +
+		"- A credential that states an identifier is looked up under each subject key in the province's list. If one key is unavailable, absence proves nothing.\n" +
 		"- If the data is past grace, a suspension (暂扣) is unknown. A final status still applies.\n\n" +
 		"For the certificates in its chain:\n\n" +
 		"- Events of the authority that lists the issuing CA also count. The national list alone governs national roots.\n" +

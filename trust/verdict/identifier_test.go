@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -90,6 +93,10 @@ var identifierRows = []row{
 		under(one, police, 3, statuslog.StatusSuspended), under(two, police, 4, statuslog.StatusValid)), verdict.Valid, nil},
 	{"suspended under the present key, after a word under the one before", saying(both, both,
 		under(one, police, 3, statuslog.StatusValid), under(two, police, 4, statuslog.StatusSuspended)), verdict.Invalid, codes{verdict.CredentialSuspended}},
+	{"a handle that is not the identifier's", func(w *world) {
+		identified(onlyOne, onlyOne)(w)
+		w.c.Handle = make([]byte, statuslog.HandleSize)
+	}, verdict.Indeterminate, codes{verdict.HandleMismatch}},
 	{"no identifier", func(w *world) {
 		identified(onlyOne, onlyOne)(w)
 		w.c.Identifier = ""
@@ -98,6 +105,39 @@ var identifierRows = []row{
 		identified(both, both)(w)
 		w.breakLog(shanghai, statuslog.KindCredential, one.Subject(w.c.Identifier))
 	}, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
+}
+
+// A code that states an identifier shares the status of that licence, or is not valid.
+func TestCodeThatStatesAnIdentifier(t *testing.T) {
+	id := must(identifier.NewLicence(residence, police, "20260001", 1)).Text()
+	for name, test := range map[string]struct {
+		handle  [statuslog.HandleSize]byte
+		held    heldKeys
+		revoked *statuslog.SubjectKey
+		result  verdict.Result
+		reason  verdict.Code
+	}{
+		"its own handle":              {one.Handle(id), both, nil, verdict.Valid, ""},
+		"revoked under another key":   {one.Handle(id), both, two, verdict.Invalid, verdict.CredentialRevoked},
+		"revoked, and no key is held": {one.Handle(id), nil, one, verdict.Invalid, verdict.CredentialRevoked},
+		"a random handle":             {[16]byte{1}, both, nil, verdict.Indeterminate, verdict.HandleMismatch},
+		"a random handle, revoked":    {[16]byte{1}, both, one, verdict.Invalid, verdict.CredentialRevoked},
+		"a random handle, no key":     {[16]byte{1}, nil, one, verdict.Indeterminate, verdict.SubjectKeyMissing},
+	} {
+		w := newWorld(t)
+		w.lists[shanghai].SubjectKeyDigest, w.lists[shanghai].EarlierSubjectKeys = two.Digest(), []trust.Digest{one.Digest()}
+		w.q.SubjectKeys = test.held
+		w.c = must(qrcode.Decode(must(qrcode.Encode(qrcode.Claims{
+			Province: shanghai, Anchor: w.police().ID, Type: residence, Authority: police, Handle: test.handle, Issued: issued,
+			Face: []credential.Claim{{Name: "zzbs", Value: id}},
+		}, keys().policeKey, nil))))
+		if test.revoked != nil {
+			w.say(shanghai, police, 3, statuslog.Event{Subject: test.revoked.Subject(id), Status: statuslog.StatusRevoked, Effective: issued})
+		}
+		if v := w.judge(); v.Result != test.result || test.reason != "" && !v.Has(test.reason) {
+			t.Errorf("%s: verdict = %s %v, want %s %s", name, v.Result, v.Reasons, test.result, test.reason)
+		}
+	}
 }
 
 // TestNoIdentifierInVerdicts checks that a verdict without disclose contains neither the identifier nor a key.

@@ -15,9 +15,10 @@ import (
 type statusFacts struct {
 	log         registry.Log
 	incomplete  error           // why log is not open
-	subjects    []trust.Subject // one for a handle, or one per available subject key for an identifier
+	subjects    []trust.Subject // one per available subject key for an identifier, and that of the handle
 	missingKeys int             // number of the province's subject keys that are unavailable
-	keyless     bool            // the credential has an identifier only, and the province names no subject key
+	keyless     bool            // the credential has an identifier, and the province names no subject key
+	strayHandle bool            // the handle does not belong to the identifier, so an event by one name misses the other
 	entries     []statuslog.Entry
 	err         error
 	buf         [1]trust.Subject // backs subjects, to avoid an allocation
@@ -26,32 +27,26 @@ type statusFacts struct {
 // readStatus reads the events about the credential. Only those of the anchor's authority count.
 func (j *judgement) readStatus(s *signer) *statusFacts {
 	f := new(statusFacts)
-	switch {
-	case len(j.cred.Handle) == statuslog.HandleSize:
-		f.subjects = append(f.buf[:0], statuslog.HandleSubject(j.cred.Handle))
-	case j.cred.Identifier != "":
-		j.readIdentifier(s, f)
-	}
+	j.deriveSubjects(s.province, f)
 	if f.log, f.incomplete = j.log(s.anchor.Province); f.incomplete == nil {
 		f.entries, f.err = f.log.Events(s.anchor.Authority, statuslog.KindCredential, f.subjects...)
 	}
 	return f
 }
 
-// readIdentifier derives one subject from the identifier for each subject key in the province's list.
-func (j *judgement) readIdentifier(s *signer, f *statusFacts) {
-	digests := s.province.List.SubjectKeys()
-	f.keyless = len(digests) == 0
-	for _, digest := range digests {
-		var key *statuslog.SubjectKey
-		if j.in.SubjectKeys != nil {
-			key = j.in.SubjectKeys.SubjectKey(digest)
-		}
-		if key == nil {
-			f.missingKeys++
-			continue
-		}
-		f.subjects = append(f.subjects, key.Subject(j.cred.Identifier))
+// deriveSubjects finds the subjects of the credential's identifier and handle.
+func (j *judgement) deriveSubjects(p *registry.Province, f *statusFacts) {
+	f.subjects = f.buf[:0]
+	if j.cred.Identifier != "" {
+		f.subjects, f.missingKeys = p.Subjects(j.in.SubjectKeys, j.cred.Identifier)
+		f.keyless = len(f.subjects)+f.missingKeys == 0
+	}
+	if len(j.cred.Handle) != statuslog.HandleSize {
+		return
+	}
+	if subject := statuslog.HandleSubject(j.cred.Handle); !slices.Contains(f.subjects, subject) {
+		f.strayHandle = len(f.subjects) > 0 && f.missingKeys == 0
+		f.subjects = append(f.subjects, subject)
 	}
 }
 
@@ -95,9 +90,12 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 		v.report(HistoryNotHeld, fmt.Sprintf("requested time %s, history starts at %s", j.validAt, s.province.Log.HistoryFrom))
 	}
 	if f.missingKeys > 0 && j.in.Offline {
-		v.report(NotKnownOffline, "the credential has only an identifier, and subject keys stay on the nodes")
+		v.report(NotKnownOffline, "the credential has an identifier, and subject keys stay on the nodes")
 	} else if f.missingKeys > 0 { // whatever the coverage, the log may have a revocation under that key
-		v.report(SubjectKeyMissing, fmt.Sprintf("%d of the %d subject keys of %s are not available here", f.missingKeys, f.missingKeys+len(f.subjects), s.anchor.Province))
+		v.report(SubjectKeyMissing, fmt.Sprintf("%d of the %d subject keys of %s are not available here", f.missingKeys, len(s.province.List.SubjectKeys()), s.anchor.Province))
+	}
+	if f.strayHandle {
+		v.report(HandleMismatch, "")
 	}
 	logged := s.anchor.StatusCoverage.Kind == list.CoverageLog
 	named := j.cred.StatusNamed && !logged || j.hasListedStatusList(s)

@@ -103,7 +103,7 @@ type Input struct {
 	Now          trust.Time           // the verifier's clock
 	ClockInDoubt bool                 // Now is unreliable
 	Offline      bool                 // the verifier has an offline pack: it has no subject keys, and never reports a revocation as certain
-	SubjectKeys  registry.SubjectKeys // for credentials that have only an identifier; may be nil
+	SubjectKeys  registry.SubjectKeys // for credentials that have an identifier; may be nil
 	Budget       *budget.Budget       // shared with parsing the credential; nil means unlimited
 	Signature    Signature            // the result of VerifyTogether; if zero, Judge verifies the signature itself
 }

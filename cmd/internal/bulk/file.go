@@ -140,9 +140,7 @@ func (f *File) detectEncoding() error {
 var byteOrderMark = []byte("\xef\xbb\xbf")
 
 func (f *File) read(wrong *LinesError) error {
-	var long, zeros int
-	var suspects []int32
-	err := f.lines(f.whole(), func(line int32, offset int64, text []byte) error {
+	return f.lines(f.whole(), func(line int32, offset int64, text []byte) error {
 		if line == 1 && bytes.HasPrefix(text, byteOrderMark) { // spreadsheets write one
 			text, offset = text[len(byteOrderMark):], int64(len(byteOrderMark))
 		}
@@ -160,26 +158,12 @@ func (f *File) read(wrong *LinesError) error {
 			wrong.add(line, "%v", err)
 			return nil
 		}
-		if isLong, isZeros := rounded(row.In.Identifier); isLong && f.parser.format == CSV {
-			if long++; isZeros {
-				if zeros++; len(suspects) < maxReported {
-					suspects = append(suspects, line)
-				}
-			}
-		}
 		f.order = append(f.order, indexEntry{
 			offset: offset, size: uint16(len(text)), line: line,
 			kind: row.Kind, subject: row.Subject, effective: row.Effective, status: row.Status, corrects: row.Corrects != nil,
 		})
 		return nil
 	})
-	if err == nil && zeros*100 > long { // one in a thousand is expected by chance
-		for _, line := range suspects {
-			wrong.add(line, "identifier: %s", lostDigits)
-		}
-		wrong.Count += zeros - len(suspects)
-	}
-	return err
 }
 
 // arrange drops duplicates, reports contradictions and sorts the events by effective time.

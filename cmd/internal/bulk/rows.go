@@ -11,13 +11,13 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -129,11 +129,8 @@ func (f *rowParser) row(text []byte) (row Row, err error) {
 }
 
 // placeholderSubject returns a subject that identifies a credential only within the file.
-func placeholderSubject(identifier string) (trust.Subject, error) {
-	if err := statuslog.CheckIdentifier(identifier); err != nil {
-		return trust.Subject{}, err
-	}
-	return statuslog.IdentifierSubject(nil, identifier), nil
+func placeholderSubject(id string) (trust.Subject, error) {
+	return statuslog.IdentifierSubject(nil, id), identifier.Check(id)
 }
 
 func readCSV(text []byte, header []string) (in httpapi.Event, err error) {
@@ -158,9 +155,6 @@ func readCSV(text []byte, header []string) (in httpapi.Event, err error) {
 		case "handle":
 			in.Handle = value
 		case "identifier":
-			if exponent.MatchString(value) {
-				return in, errors.New("identifier: " + lostDigits)
-			}
 			in.Identifier = value
 		case "subject":
 			in.Subject = new(trust.Subject)
@@ -193,18 +187,4 @@ func parseTime(value string) (trust.Time, error) {
 		return 0, err
 	}
 	return trust.ParseTime(trust.TimeOf(t).String())
-}
-
-// exponent matches a number in a spreadsheet's scientific notation.
-var exponent = regexp.MustCompile(`^[0-9]+([.,][0-9]+)?[eE]\+[0-9]+$`)
-
-const lostDigits = "a spreadsheet converted this to a number and lost its digits; format the column as text, enter the identifiers again and save the file"
-
-// rounded reports whether an identifier is a number of 18 or more digits, and whether it looks rounded to a spreadsheet's 15 digits.
-func rounded(identifier string) (long, zeros bool) {
-	const kept = 15
-	if len(identifier) < kept+3 || strings.Trim(identifier, "0123456789") != "" {
-		return false, false
-	}
-	return true, strings.Trim(identifier[kept:], "0") == ""
 }

@@ -35,15 +35,6 @@ func readAll(text string, format Format) (rows []Row, err error) {
 	return rows, nil
 }
 
-// numbers are lines with identifiers of 18 digits.
-func numbers(n int, end string) string {
-	var b strings.Builder
-	for i := range n {
-		fmt.Fprintf(&b, "%015d%s,revoked\n", 440300000000000+i, end)
-	}
-	return b.String()
-}
-
 func TestRead(t *testing.T) {
 	for _, c := range []struct {
 		name, text string
@@ -61,8 +52,6 @@ func TestRead(t *testing.T) {
 			statuslog.Event{Status: statuslog.StatusRevoked, Reason: "a", Effective: at}, 1, 2},
 		{"in the encoding of Chinese spreadsheets", "handle,status,reason\r\n" + handle + ",\xb5\xf5\xcf\xfa,\xb2\xe9\xd1\xe9\r\n", CSV,
 			statuslog.Event{Status: statuslog.StatusRevoked, Reason: "查验", Effective: at}, 1, 2},
-		{"one identifier of many ends in zeros", "identifier,status\n" + numbers(150, "123") + "440300000000012000,revoked\n", CSV,
-			statuslog.Event{Status: statuslog.StatusRevoked, Effective: at}, 151, 2},
 		{"JSON", `{"handle":"` + handle + `","status":"revoked","reason":"r"}` + "\n", NDJSON, statuslog.Event{Status: statuslog.StatusRevoked, Reason: "r", Effective: at}, 1, 1},
 	} {
 		rows, err := readAll(c.text, c.format)
@@ -106,8 +95,7 @@ func TestReadRefuses(t *testing.T) {
 		{"another word from the same time on", head + good + handle + ",suspended,,\n", "line 3: it contradicts line 2: same credential and effective time"},
 		{"another reason from the same time on", head + good + handle + ",revoked,a,\n", "line 3: it contradicts line 2"},
 		{"reinstated after it was revoked", head + handle + ",valid,,2027-01-16T08:00:00Z\n" + handle + ",revoked,,2027-01-15T08:00:00Z\n", "line 2: line 3 gives this credential a final status"},
-		{"an identifier as a spreadsheet shows it", "identifier,status\n4.403E+17,revoked\n", "line 2: identifier: a spreadsheet"},
-		{"identifiers of which 15 digits are left", "identifier,status\n" + numbers(30, "000"), "30 invalid lines; nothing was sent\nline 2: identifier: a spreadsheet"},
+		{"the printed number", "identifier,status\nJY23101010000002,revoked\n", "line 2: malformed: identifier: not-an-identifier; want a 证照标识"},
 		{"a time of no zone", head + handle + ",revoked,,2026-01-31 08:00:00\n", "line 2: effective: want a time with its zone"},
 		{"too few fields", head + good + handle + ",revoked\n", "line 3: 2 fields, want 4"},
 		{"too many fields", head + handle + ",revoked,,,\n", "line 2: 5 fields, want 4"},

@@ -126,7 +126,7 @@ func TestSendCut(t *testing.T) {
 
 // Identifiers are resolved to subjects. A failed lookup does not skip the event.
 func TestSendIdentifiers(t *testing.T) {
-	const text = "identifier,handle,status\n1.2.156.3005.2.A.B.C.001.D,,revoked\n,000102030405060708090a0b0c0d0e0f,revoked\n"
+	const text = "identifier,handle,status\nverbatim:1.2.156.3005.2.A.B.C.001.D,,revoked\n,000102030405060708090a0b0c0d0e0f,revoked\n"
 	c := &cluster{mute: true}
 	receiptFile := filepath.Join(t.TempDir(), "receipt")
 	if _, err := sendAll(t, text, receiptFile, c); !errors.Is(err, errCut) || len(c.taken) != 0 {

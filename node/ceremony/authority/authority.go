@@ -13,6 +13,7 @@ package authority
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"sync"
@@ -114,8 +115,8 @@ type Claims struct {
 	NotBefore    trust.Time              // zero: from Issued on
 	Expires      trust.Time              // zero: 长期
 	Presentation bool                    // a short-lived presentation code
-	Handle       [qrcode.HandleSize]byte // zero: random; a presentation code uses its credential's handle
-	Face         []credential.Claim      // the visible claims; the holder of an SD-JWT may withhold each
+	Handle       [qrcode.HandleSize]byte // zero: random, for a licence without an identifier; all forms of a licence share it
+	Face         []credential.Claim      // the visible claims; the holder of an SD-JWT may withhold each but the 证照标识
 	Holder       *sdjwt.HolderKey        // SD-JWT only: the key to bind it to, or nil
 	Place        *httpapi.StatusPlace    // SD-JWT only: its slot in a Token Status List, or nil
 }
@@ -133,6 +134,9 @@ func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte
 		return "", handle, err
 	}
 	if handle = c.Handle; handle == [qrcode.HandleSize]byte{} {
+		if id, _ := credential.IdentifierIn(c.Face); id != "" {
+			return "", handle, errors.New("a licence with an identifier needs the handle that a node derives from it")
+		}
 		handle = NewHandle()
 	}
 	if c.Format == FormatSDJWT {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -24,8 +25,12 @@ func (a *Authority) issueSDJWT(c Claims, handle [qrcode.HandleSize]byte, key *sm
 		contents.Open = append(contents.Open, statusClaim(p))
 	}
 	for _, claim := range c.Face {
-		value := strictjson.Value{Kind: strictjson.String, Text: claim.Value}
-		contents.Hidden = append(contents.Hidden, strictjson.Member{Name: claim.Name, Value: value})
+		member := strictjson.Member{Name: claim.Name, Value: strictjson.Value{Kind: strictjson.String, Text: claim.Value}}
+		if credential.NamesIdentifier(claim.Name) {
+			contents.Open = append(contents.Open, member)
+		} else {
+			contents.Hidden = append(contents.Hidden, member)
+		}
 	}
 	token, err := sdjwt.Issue(rand.Reader, contents, key)
 	return string(token), err

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
-	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/identifier"
 )
 
 // Format is the name of this format in an anchor's formats[].
@@ -64,7 +64,7 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	}
 	c.Type, c.Authority, c.NotBefore, c.Expires, c.CopyUntil = m.TypeCode, m.AuthorityCode, m.From, m.Until, m.CopyUntil
 	c.CopyCauses = m.CopyCauses
-	if statuslog.CheckIdentifier(m.Identifier) == nil {
+	if identifier.Check(identifier.Verbatim+m.Identifier) == nil {
 		c.Identifier = m.Identifier
 	}
 	for _, item := range m.Items {

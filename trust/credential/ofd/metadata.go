@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd/eseal"
 	"github.com/hutong-project/hutong/trust/identifier"
 )
@@ -38,7 +39,7 @@ var fieldNames = func() map[string]string {
 	names := make(map[string]string)
 	for field, list := range map[string]string{
 		"type":       "证照类型代码 CertificateTypeCode ZZLXDM",
-		"identifier": "证照标识 电子证照标识 CertificateIdentifier ZZBS",
+		"identifier": strings.Join(credential.IdentifierNames, " "),
 		"authority":  "证照颁发机构代码 CertificateIssuingAuthorityCode ZZBFJGDM",
 		"issued":     "证照颁发日期 CertificateIssuedDate ZZBFRQ",
 		"from":       "证照有效期起始日期 有效期起始日期 CertificateEffectiveDate ZZYXQQSRQ",

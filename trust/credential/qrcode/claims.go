@@ -12,7 +12,7 @@ import (
 
 // Limits on HT1 claims, in bytes unless noted.
 const (
-	HandleSize = 16 // of the random status handle
+	HandleSize = 16 // of the status handle
 	KIDSize    = 8  // of the key hint: the first bytes of the key id
 
 	MaxAnchor    = credential.MaxAnchorID // of [a-z0-9.-]

@@ -178,6 +178,10 @@ func readClaims(c *credential.Credential, payload []byte) string {
 	c.Type, c.Authority, c.Handle = claims.Type, claims.Authority, handle
 	c.Issued, c.NotBefore, c.Expires = claims.Issued, claims.NotBefore, claims.Expires
 	c.Face = claims.Face
+	var one bool
+	if c.Identifier, one = credential.IdentifierIn(c.Face); !one {
+		return "the claims state two identifiers"
+	}
 	return ""
 }
 

@@ -21,7 +21,7 @@ type Contents struct {
 	Anchor    string           // ID of the issuing anchor in that list
 	Type      string           // 证照类型代码
 	Authority string           // 颁发机构代码
-	Handle    [handleSize]byte // random; identifies the credential in the status log
+	Handle    [handleSize]byte // identifies the credential in the status log
 
 	Issued    trust.Time // required
 	NotBefore trust.Time // zero: valid from Issued on

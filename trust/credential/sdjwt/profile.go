@@ -26,7 +26,7 @@ const ownClaim = "hutong"
 // ownVersion is the only supported version of ownClaim.
 const ownVersion = 1
 
-// handleSize is the length of the random status handle.
+// handleSize is the length of the status handle.
 const handleSize = 16
 
 // notDisclosable lists the claims that must not be selectively disclosable: those of SD-JWT VC and ownClaim.
@@ -82,7 +82,26 @@ func (t *Token) Credential() (*credential.Credential, error) {
 			return nil, trust.Refuse(trust.TooLarge, "more than %d claims, or one with a path of more than %d bytes", maxFace, maxPath)
 		}
 	}
+	if c.Handle != nil {
+		if err := t.readIdentifier(c); err != nil {
+			return nil, err
+		}
+	}
 	return c, nil
+}
+
+// readIdentifier reads the 证照标识 among the claims of the Hutong profile. The verdict uses it, so the holder must not control it.
+func (t *Token) readIdentifier(c *credential.Credential) error {
+	for name, selective := range t.selective {
+		if selective && credential.NamesIdentifier(name) {
+			return trust.Refuse(trust.Malformed, "%s must not be in a disclosure", name)
+		}
+	}
+	var one bool
+	if c.Identifier, one = credential.IdentifierIn(c.Face); !one {
+		return trust.Refuse(trust.Malformed, "the claims state two identifiers")
+	}
+	return nil
 }
 
 // readStatusReference parses {"status_list":{"idx":…,"uri":…}}. It returns nil for other mechanisms and for malformed claims.

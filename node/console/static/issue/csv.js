@@ -6,7 +6,6 @@ import { reasonFault, statuses } from "./words.js";
 const names = ["handle", "identifier", "subject"];
 const columns = [...names, "kind", "status", "reason", "sourceCode", "effective", "expires"];
 const exportAgain = t("从签发系统重新导出这一行", "Export this line again");
-const lostDigits = { problem: t("表格软件把它当作数字，丢了位数", "A spreadsheet rounded it"), remedy: t("把这一列设为文本后重填", "Format the column as text and fill it again") };
 const statusByWord = new Map(Object.entries(statuses).flatMap(([name, s]) => [name, s.zh, ...s.also].map((word) => [word, name])));
 
 /** Encodes rows, with the byte order mark that spreadsheets need. */
@@ -51,7 +50,6 @@ const readers = {
   subject: hexadecimal(64),
   effective: time,
   expires: time,
-  identifier: (text) => (/^\d+([.,]\d+)?e\+\d+$/i.test(text) ? lostDigits : text),
   status: (text) => statusByWord.get(text) ??
     { problem: t("没有这种状态", "No such status"), remedy: t("填“注销”“吊销”“撤销”“失效”“暂扣”或“有效”", "Use cancelled, revoked, rescinded, lapsed, suspended or valid") },
   reason: (text) => (reasonFault(text) ? { problem: reasonFault(text), remedy: t("改写。原因在全国可见", "Rewrite it: every province can read it") } : text),
@@ -65,7 +63,7 @@ function readLine(header, fields) {
     const text = fields[i];
     if (!text && column !== "status") continue;
     const value = readers[column]?.(text) ?? text;
-    if (value.problem) return { ...value, column, content: column === "identifier" || reasonFault(text) ? t("（不显示）", "(hidden)") : text.slice(0, 40) };
+    if (value.problem) return { ...value, column, content: reasonFault(text) ? t("（不显示）", "(hidden)") : text.slice(0, 40) };
     event[column] = value;
   }
   if (names.filter((name) => event[name]).length === 1) return { event };
@@ -79,9 +77,5 @@ export function readEvents(bytes) {
   if (!known || !header.includes("status") || !names.some((name) => header.includes(name))) {
     return [{ line: 1, problem: t("列名不对", "Wrong column names"), remedy: t("存为 CSV，第一行如 ", "Save as CSV with a first line like ") + "handle,status,reason" }];
   }
-  const rows = lines.flatMap((fields, i) => (fields?.every((f) => !f) ? [] : { line: i + 2, remedy: exportAgain, ...readLine(header, fields) }));
-  const long = rows.filter((row) => /^\d{18,}$/.test(row.event?.identifier));
-  const rounded = long.filter((row) => /^\d{15}0+$/.test(row.event.identifier));
-  if (rounded.length * 100 > long.length) for (const row of rounded) Object.assign(row, lostDigits, { column: "identifier" });
-  return rows;
+  return lines.flatMap((fields, i) => (fields?.every((f) => !f) ? [] : { line: i + 2, remedy: exportAgain, ...readLine(header, fields) }));
 }

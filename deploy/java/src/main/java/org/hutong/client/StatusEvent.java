@@ -40,7 +40,7 @@ public final class StatusEvent {
         return new StatusEvent("handle", handle, status);
     }
 
-    /** Names a credential without a handle by its 证照标识. A signed batch needs the subject instead. */
+    /** Names a credential by its 证照标识. A signed batch needs the subject instead. */
     public static StatusEvent ofIdentifier(String identifier, Status status) {
         return new StatusEvent("identifier", identifier, status);
     }

@@ -109,8 +109,8 @@ final class ClientTest {
         page = other.feed(PROVINCE, page.next(), 30);
         equal("a correction", page.changes().get(0).text("status"), "valid");
 
-        node.push(authority, "java-4", singletonList(StatusEvent.ofIdentifier("JAVA.1", Status.NOT_ACTIVE)));
+        node.push(authority, "java-4", singletonList(StatusEvent.ofIdentifier("verbatim:JAVA.1", Status.NOT_ACTIVE)));
         String subject = other.feed(PROVINCE, page.next(), 30).changes().get(0).text("subject");
-        equal("by identifier", other.statusByIdentifier(PROVINCE, "JAVA.1").text("subject"), subject);
+        equal("by identifier", other.statusByIdentifier(PROVINCE, "verbatim:JAVA.1").text("subject"), subject);
     }
 }

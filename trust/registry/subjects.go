@@ -1,0 +1,55 @@
+package registry
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/credential/sdjwt"
+	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// Subjects returns the subjects of the licence with an identifier, one for each subject key of the province that held has, and the
+// number of keys that it lacks. If none is missing, the licence's first event belongs under the first subject. p must have a trust
+// list. held may be nil.
+func (p *Province) Subjects(held SubjectKeys, id string) (subjects []trust.Subject, missing int) {
+	digests := p.List.SubjectKeys()
+	if len(digests) > 1 && p.grantsCodes(id) {
+		slices.Reverse(digests) // a code keeps its handle across a rotation, so the oldest key stays in use
+	}
+	for _, digest := range digests {
+		if key := subjectKey(held, digest); key != nil {
+			subjects = append(subjects, key.Subject(id))
+		}
+	}
+	return subjects, len(digests) - len(subjects)
+}
+
+// Handle returns the handle that every code and SD-JWT of the licence with an identifier must carry. It belongs to the first of its
+// Subjects. ok is false if no anchor may issue the licence's type in these formats, or if held lacks the key.
+func (p *Province) Handle(held SubjectKeys, id string) (handle [statuslog.HandleSize]byte, ok bool) {
+	if digests := p.List.SubjectKeys(); len(digests) > 0 && p.grantsCodes(id) {
+		if key := subjectKey(held, digests[len(digests)-1]); key != nil {
+			return key.Handle(id), true
+		}
+	}
+	return handle, false
+}
+
+// grantsCodes reports whether the list has an anchor for the identifier's type in a format with a handle. Withdrawn and refused anchors
+// count, because their codes exist.
+func (p *Province) grantsCodes(id string) bool {
+	licence, _, err := identifier.ParseLicence(identifier.Canonical(id))
+	return err == nil && slices.ContainsFunc(p.List.Evaluated().List.Anchors, func(a list.Anchor) bool {
+		return a.IssuesType(licence.Type) && (a.AllowsFormat(qrcode.FormatHT1) || a.AllowsFormat(sdjwt.Format))
+	})
+}
+
+func subjectKey(held SubjectKeys, digest trust.Digest) *statuslog.SubjectKey {
+	if held == nil {
+		return nil
+	}
+	return held.SubjectKey(digest)
+}
