@@ -18,6 +18,7 @@ type contents struct {
 	signatures    []*verification // without the checks that depend on trust
 	lists         map[string]bool
 	roots         map[string]bool // files at which a viewer starts
+	entryChooses  bool            // the entry file decides what a viewer displays
 	structural    map[string]bool // the entry file, the lists and the signatures' own files
 	signatureDirs map[string]bool // directories that contain signature files
 }
@@ -36,7 +37,7 @@ func (p *Package) readAll() (*contents, error) {
 	r := &contents{
 		metadata: p.readMetadata(items), unsupported: p.unsupported(),
 		lists: make(map[string]bool), roots: make(map[string]bool), structural: map[string]bool{entryFile: true},
-		signatureDirs: make(map[string]bool),
+		signatureDirs: make(map[string]bool), entryChooses: !p.hasOneRoot(documents),
 	}
 	for _, d := range documents {
 		for _, file := range d.roots {
@@ -85,9 +86,9 @@ func (p *Package) readAll() (*contents, error) {
 
 // unshown reports whether a file is never displayed. That applies to structural files and to data that signing tools leave next to a
 // signature, such as signFilePaths.dat. The entry file may be unsigned, so an attacker can make any file the document root. Roots
-// therefore always count as displayed, and covered files determine the rest.
+// therefore always count as displayed, and covered files determine the rest. If there is a choice of roots, the entry file counts too.
 func (r *contents) unshown(file string) bool {
-	if r.roots[file] {
+	if r.roots[file] || file == entryFile && r.entryChooses {
 		return false
 	}
 	ext := strings.ToLower(path.Ext(file))

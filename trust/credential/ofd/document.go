@@ -135,6 +135,38 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 	return documents, items, err
 }
 
+// hasOneRoot reports whether documents name one root, and it is the only file of the package at which a viewer can start.
+func (p *Package) hasOneRoot(documents []document) bool {
+	if len(documents) != 1 || len(documents[0].roots) != 1 {
+		return false
+	}
+	for i := range p.entries {
+		name := rootElement(p.entries[i].data)
+		if (name == "Document" || name == "DocVersion") != (p.entries[i].path == documents[0].roots[0]) {
+			return false
+		}
+	}
+	return true
+}
+
+// rootElement returns the local name of the first element of an XML file, or "". It validates nothing.
+func rootElement(data []byte) string {
+	for {
+		rest, opened := bytes.CutPrefix(bytes.TrimLeft(data, "\ufeff \t\r\n"), []byte("<"))
+		switch {
+		case !opened:
+			return ""
+		case bytes.HasPrefix(rest, []byte("!--")):
+			_, data, _ = bytes.Cut(rest, []byte("-->"))
+		case bytes.HasPrefix(rest, []byte("?")), bytes.HasPrefix(rest, []byte("!")):
+			_, data, _ = bytes.Cut(rest, []byte(">"))
+		default:
+			name := rest[:max(0, bytes.IndexAny(rest[:min(len(rest), maxName)], "/> \t\r\n"))]
+			return string(name[bytes.IndexByte(name, ':')+1:])
+		}
+	}
+}
+
 // unsupported returns the unsupported GM/T 0099-2020 feature that the package uses, or "".
 func (p *Package) unsupported() string {
 	for _, e := range p.entries {

@@ -29,7 +29,7 @@ func TestEntryFileNotCovered(t *testing.T) {
 		want      ofd.Outcome
 		uncovered string
 	}{
-		{"as it was", func(f ofdtest.Files) ofdtest.Files { return f }, ofd.Passed, ""},
+		{"as it was signed", func(f ofdtest.Files) ofdtest.Files { return f.Without(other) }, ofd.Passed, ""},
 		{"another root", inText("OFD.xml", root, other), ofd.Unknown, "/" + other},
 		{"another version", inText("OFD.xml", "</ofd:DocRoot>", version), ofd.Unknown, "/" + other},
 		{"the list as the root", inText("OFD.xml", root, listFile), ofd.Unknown, "/" + listFile},

@@ -76,16 +76,21 @@ var sideFile = regexp.MustCompile(`(?i)^cus[tl]omdatas?\.xml$`)
 // readMetadata returns the metadata from the entry file, or else from a separate file. It returns nil if there is none.
 func (p *Package) readMetadata(items []Item) *Metadata {
 	m := &Metadata{File: entryFile, Items: items}
-	for i := 0; i < len(p.entries) && len(m.Items) == 0; i++ {
+	for i := 0; i < len(p.entries) && len(items) == 0; i++ {
 		e := p.entries[i]
 		if !sideFile.MatchString(path.Base(e.path)) {
 			continue
 		}
 		var side []Item
 		nothing := func(*element) error { return nil }
-		if scan(e.data, p.budget, "metadata", nothing, func(e *element) error { return appendItem(&side, e) }) == nil {
-			m.File, m.Items = e.path, side
+		if scan(e.data, p.budget, "metadata", nothing, func(e *element) error { return appendItem(&side, e) }) != nil || len(side) == 0 {
+			continue
 		}
+		if len(m.Items) > 0 { // the order of the files is unsigned, so it must not choose
+			m.Defects = append(m.Defects, "metadata-contradiction: "+path.Base(e.path))
+			break
+		}
+		m.File, m.Items = e.path, side
 	}
 	if len(m.Items) == 0 {
 		return nil

@@ -66,7 +66,7 @@ func (p *Package) signatureXML(of *parts, file string) *signatureXML {
 	x.data, _ = p.File(file)
 	if x.info, x.err = readSignature(x.data, p.budget); x.err == nil {
 		x.digest = p.digest(file)
-		x.references = p.compare(file, x.info)
+		x.references = p.compare(x.info)
 	}
 	return x
 }
@@ -131,8 +131,9 @@ func (p *Package) digest(file string) trust.Digest {
 // sm3Names lists the CheckMethod values that mean SM3.
 var sm3Names = []string{"SM3", "1.2.156.10197.1.401", "1.2.156.10197.1.401.1"}
 
-// compare checks the digests of the files that a Signature.xml references.
-func (p *Package) compare(from string, info *signedInfo) (r references) {
+// compare checks the digests of the files that a Signature.xml references. A reference always starts at the package root. Otherwise a
+// file could be moved to where this package finds it and a viewer does not.
+func (p *Package) compare(info *signedInfo) (r references) {
 	if !slices.Contains(sm3Names, strings.ToUpper(strings.TrimSpace(info.checkMethod))) {
 		return r
 	}
@@ -141,7 +142,7 @@ func (p *Package) compare(from string, info *signedInfo) (r references) {
 		if p.budget.Take(1, budget.Element) != nil {
 			return r
 		}
-		file, found := p.Resolve(from, named.file)
+		file, found := p.Resolve(entryFile, named.file)
 		if !found {
 			r.missing++
 			continue
