@@ -1,12 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -47,6 +50,7 @@ func verifyCommand() *cobra.Command {
 	f.StringArrayVar(&flags.subjectKeys, "subject-key", nil, "with --registry: a province's subject key file, for credentials that have only an identifier; may be repeated")
 	f.StringVar(&batch, "batch", "", "file with one credential per line, as text or {\"credential\", \"id\", …}; - for standard input")
 	timeFlag(c, &flags.request.ValidAt, "at", "verify as of this time, such as 2026-11-22T08:00:00Z (default: now)")
+	f.StringVar(&flags.request.As, "as", "", "zip, eml or json: verify the credential inside such a file (default: the file's extension)")
 	f.BoolVar(&flags.request.AcceptStale, "accept-stale", false, "accept stale data within the grace period")
 	f.StringVar(&flags.request.Nonce, "nonce", "", "require a holder's proof with this nonce")
 	f.StringVar(&flags.request.Audience, "audience", "", "require a holder's proof for this verifier")
@@ -71,7 +75,11 @@ func verifyCommand() *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			return ask(ctx, text)
+			q := flags.request
+			if q.Credential = text; text != argument {
+				q.As = cmp.Or(q.As, strings.TrimPrefix(filepath.Ext(argument), "."))
+			}
+			return ask(ctx, q)
 		}
 		if len(args) == 1 {
 			return verifyOne(c, args[0], about)
@@ -80,11 +88,14 @@ func verifyCommand() *cobra.Command {
 	})
 }
 
-// A judgeFunc returns the verdict on one credential. verifyOne and verifyAll pass it a command-line argument; others pass the content.
-type judgeFunc func(ctx context.Context, credential string) (*verdict.Verdict, error)
+// A judgeFunc returns the verdict on the credential in a command-line argument.
+type judgeFunc func(ctx context.Context, argument string) (*verdict.Verdict, error)
+
+// A verdictSource is a node or an exported registry.
+type verdictSource func(context.Context, verdict.Request) (*verdict.Verdict, error)
 
 // judge returns the source of verdicts. The caller must call done.
-func (flags *verifyFlags) judge(c *cobra.Command) (ask judgeFunc, done func(), err error) {
+func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(), err error) {
 	if flags.registry != "" {
 		ask, err = flags.offlineJudge(c)
 		return ask, func() {}, err
@@ -93,14 +104,12 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask judgeFunc, done func(), e
 	if err != nil {
 		return nil, nil, err
 	}
-	ask = func(ctx context.Context, text string) (*verdict.Verdict, error) {
-		if formats.MediaType(text) == formats.UnknownType { // never upload a file that contains no credential
-			if _, err := formats.Read(text, budget.New(verdict.MaxWork, ctx.Done())); err != nil {
+	ask = func(ctx context.Context, q verdict.Request) (*verdict.Verdict, error) {
+		if formats.MediaType(q.Credential) == formats.UnknownType { // never upload a file that contains no credential
+			if _, err := formats.ReadAs(q.Credential, q.As, budget.New(verdict.MaxWork, ctx.Done())); err != nil {
 				return verdict.Unreadable(nil, err, verdict.Input{Now: now(), Request: verdict.Request{ValidAt: flags.request.ValidAt}}), nil
 			}
 		}
-		q := flags.request
-		q.Credential = text
 		return n.Verify(ctx, q)
 	}
 	return ask, n.Close, nil
@@ -131,14 +140,13 @@ func (flags *verifyFlags) openCopy(c *cobra.Command) (*offline.Copy, error) {
 	return held, err
 }
 
-func (flags *verifyFlags) offlineJudge(c *cobra.Command) (judgeFunc, error) {
+func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, error) {
 	held, err := flags.openCopy(c)
 	if err != nil {
 		return nil, err
 	}
-	in := flags.request
-	return func(ctx context.Context, credential string) (*verdict.Verdict, error) {
-		v := held.Judge(credential, verdict.Input{
+	return func(ctx context.Context, in verdict.Request) (*verdict.Verdict, error) {
+		v := held.Judge(in.Credential, verdict.Input{
 			Budget: budget.New(verdict.MaxWork, ctx.Done()),
 			Now:    now(), Request: in,
 		})

@@ -47,7 +47,7 @@ var verifyParameters = strings.Trim(fmt.Sprint(allParameters), "[]")
 
 var routeDocs = []routeDoc{
 	{pattern: "POST /v1/verify", zh: "核验一份证照", en: "Verify one credential", query: verifyParameters,
-		media: "text/plain application/dc+sd-jwt application/ofd application/pdf image/png image/jpeg image/webp multipart/form-data", out: verdict.Verdict{}},
+		media: "text/plain application/dc+sd-jwt application/ofd application/pdf image/png image/jpeg image/webp application/zip message/rfc822 multipart/form-data", out: verdict.Verdict{}},
 	{pattern: "POST /v1/verify/batch", zh: "核验多份证照，一行一份", en: "Verify many credentials, one per line", query: verifyParameters, media: "application/x-ndjson", out: LineResponse{}},
 	{pattern: "POST /v1/verify/receipt", zh: "核验一份证照并签发回执", en: "Verify one credential and sign a receipt", query: verifyParameters,
 		media: "text/plain application/octet-stream multipart/form-data", out: SignedVerdict{}},

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/sharing"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -36,6 +37,33 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 			if !strings.Contains(got, fmt.Sprintf(`%v","result":"%c"`, want, results[i])) {
 				t.Errorf("%s: %s, want %v and result %c", path, got, want, results[i])
 			}
+		}
+	}
+}
+
+func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
+	w := open(t)
+	f := w.frontWith(t, withSharing)
+	good, _ := issue(t, w.own)
+	const page = `{"head":"<h1>forged</h1><!--","data":%q}`
+	for file, readAs := range map[string]string{ // the media types under which a part is judged
+		fmt.Sprintf(page, good):                      "application/json",
+		fmt.Sprintf(`["%%PDF-1.7 forged",%q]`, good): "",
+		string(must[[]byte](t)(qrcode.PNG(good))):    "text/plain image/png application/ofd application/octet-stream",
+	} {
+		for _, kind := range strings.Fields("text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream") {
+			var v verdict.Verdict
+			if answer := f.send(request{method: http.MethodPost, path: verify, kind: kind, body: file}); answer.Code != http.StatusBadRequest {
+				read(t, answer, &v)
+			}
+			if want := strings.Contains(readAs, kind); (v.Result == verdict.Valid) != want || v.Has(verdict.PartJudged) != want {
+				t.Errorf("%.12q as %s = %s %v, want a valid part: %v", file, kind, v.Result, v.Reasons, want)
+			}
+		}
+		body := fmt.Sprintf(`{"data":{"certificate":%q}}`, base64.StdEncoding.EncodeToString([]byte(file)))
+		got := f.send(request{method: http.MethodPost, path: "/license/national/verifyfile", token: "T0", body: body}).Body.String()
+		if !strings.Contains(got, `[not-read `) && !strings.Contains(got, `[valid part-judged]","result":"4"`) {
+			t.Errorf("verifyfile of %.12q = %s, want that it is not read or undecided", file, got)
 		}
 	}
 }

@@ -120,7 +120,7 @@ func (h *verifyHandler) judgeFor(r *http.Request, t *trail, requester string, in
 	work := budget.New(verdict.MaxWork, ctx.Done())
 	var parsed *credential.Credential
 	if parseErr == nil {
-		parsed, parseErr = formats.Read(in.Credential, work)
+		parsed, parseErr = formats.ReadAs(in.Credential, in.As, work)
 	}
 	reading := h.source.Reading()
 	defer reading.Close()

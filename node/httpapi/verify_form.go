@@ -2,11 +2,13 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"mime/multipart"
 	"net/http"
 	"net/url"
+	"path"
 	"runtime"
 	"strings"
 
@@ -73,7 +75,8 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 			continue
 		}
 		found = true
-		in.Credential = value.String()
+		kind, _, _ := strings.Cut(part.Header.Get("Content-Type"), ";")
+		in.Credential, in.As = value.String(), cmp.Or(strings.TrimPrefix(path.Ext(part.FileName()), "."), declaredKinds[kind])
 	}
 	if !found {
 		return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has no part named credential")

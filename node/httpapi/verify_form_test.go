@@ -29,7 +29,7 @@ func TestVerifyImage(t *testing.T) {
 		result           verdict.Result
 		want             verdict.Code // empty matches any code
 	}{
-		{"a code", photo.PNG, drawn, verdict.Valid, ""},
+		{"a code", photo.PNG, drawn, verdict.Valid, verdict.PartJudged},
 		{"a code under a kind that differs in case", "Image/PNG", drawn, verdict.Valid, ""},
 		{"text that is called a picture", photo.PNG, good, verdict.Valid, ""},
 		{"PNG that is called JPEG", photo.JPEG, drawn, verdict.Valid, ""},
@@ -37,7 +37,7 @@ func TestVerifyImage(t *testing.T) {
 		{"a PDF", "application/pdf", "%PDF-1.7\n", verdict.NotRead, verdict.NotACredential},
 		{"a picture in base64", text, base64.StdEncoding.EncodeToString([]byte(drawn)), verdict.Valid, ""},
 		{"a picture in base64 in JSON", asJSON, question(t, verdict.Request{Credential: base64.StdEncoding.EncodeToString([]byte(drawn))}), verdict.Valid, ""},
-		{"the answer of a sharing interface", text, `{"head":{"status":"0"},"data":{"contentType":"base64","content":"` + base64.StdEncoding.EncodeToString([]byte(drawn)) + `"}}`, verdict.Valid, ""},
+		{"the answer of a sharing interface", asJSON, `{"head":{"status":"0"},"data":{"contentType":"base64","content":"` + base64.StdEncoding.EncodeToString([]byte(drawn)) + `"}}`, verdict.Valid, ""},
 		{"cut off", photo.PNG, drawn[:len(drawn)/2], verdict.NotRead, verdict.Malformed},
 		{"only its beginning", photo.PNG, drawn[:8], verdict.NotRead, verdict.Malformed},
 		{"too large", photo.JPEG, "\xff\xd8\xff" + strings.Repeat("x", photo.MaxBytes), verdict.NotRead, verdict.TooLarge},

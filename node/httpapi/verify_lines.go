@@ -103,7 +103,7 @@ func (l *parsedLine) parse(line *ndjson.Line, defaults verdict.Request) (c *cred
 	if line.TooLong {
 		l.in.Request, l.parseErr = defaults, trust.Refuse(trust.TooLarge, "the line has more than %d bytes", ndjson.MaxLine)
 	} else if l.in.Request, l.id, err = readLine(line.Text, defaults); err == nil {
-		c, l.parseErr = formats.Read(l.in.Credential, l.in.Budget)
+		c, l.parseErr = formats.ReadAs(l.in.Credential, l.in.As, l.in.Budget)
 	}
 	return c, err
 }

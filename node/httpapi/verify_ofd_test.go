@@ -27,7 +27,6 @@ func TestVerifyOFD(t *testing.T) {
 	}{
 		{"by an authority that nobody lists", file, verdict.ChainNotAnchored},
 		{"the same in base64", base64.StdEncoding.EncodeToString([]byte(file)), verdict.ChainNotAnchored},
-		{"the same as a sharing interface answers", `{"head":{"status":"0"},"data":{"contentType":"base64","content":"` + base64.StdEncoding.EncodeToString([]byte(file)) + `"}}`, verdict.ChainNotAnchored},
 		{"cut off", file[:len(file)-1], verdict.Malformed},
 		{"too large", strings.Repeat("P", MaxFile+1), verdict.TooLarge},
 		{"unsigned", string(ofdtest.Document().Zip(t)), verdict.Unsigned},

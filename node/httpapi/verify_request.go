@@ -84,8 +84,15 @@ func VerifyQuery(in verdict.Request) string {
 
 var errParameters = trust.Refuse(trust.Malformed, "query parameters are allowed only if the body is the bare credential")
 
+// declaredKinds maps the media types that matter to formats.ReadAs to its kinds of file.
+var declaredKinds = map[string]string{
+	"application/zip": formats.AsZip, "application/x-zip-compressed": formats.AsZip, "message/rfc822": formats.AsMail,
+	jsonType: formats.AsJSON, formats.PDFType: formats.AsPDF, "text/html": formats.AsHTML,
+}
+
 // readVerify parses a verification request: a form, a JSON object, or a bare credential with parameters in the query. It keeps no
-// reference to body. The format of a bare credential is detected from its bytes, because clients often mislabel files.
+// reference to body. The format of a bare credential is detected from its bytes, because clients often mislabel files. Its media
+// type is the default of the parameter as.
 func readVerify(contentType, rawQuery string, body []byte) (verdict.Request, error) {
 	kind, boundary := contentType, ""
 	if kind != formats.TextType {
@@ -113,7 +120,7 @@ func readVerify(contentType, rawQuery string, body []byte) (verdict.Request, err
 		}
 		return in, nil
 	}
-	return withQuery(verdict.Request{Credential: string(body)}, rawQuery)
+	return withQuery(verdict.Request{Credential: string(body), As: declaredKinds[kind]}, rawQuery)
 }
 
 // withQuery returns in with the parameters of a URL query.

@@ -13,7 +13,7 @@ import (
 // Judge returns the verdict on a credential, given as text or file content. Unreadable input also gets a verdict.
 func (c *Copy) Judge(credential string, q verdict.Input) *verdict.Verdict {
 	q.SubjectKeys = c.SubjectKeys
-	read, err := formats.Read(credential, q.Budget)
+	read, err := formats.ReadAs(credential, q.As, q.Budget)
 	if err != nil {
 		return verdict.Unreadable(c.View, err, q)
 	}

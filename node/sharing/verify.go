@@ -9,7 +9,6 @@ import (
 	"github.com/hutong-project/hutong/node/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -72,17 +71,13 @@ func remarks(v *verdict.Verdict) (text string) {
 	if !v.DisputedSince.IsZero() {
 		text += "；自" + local(v.DisputedSince) + "起存在异议"
 	}
-	switch c := v.Credential; {
-	case c == nil:
-	case c.Copy != nil:
+	if c := v.Credential; c != nil && c.Copy != nil {
 		if !c.Copy.Until.IsZero() {
 			text += "；加注件有效期至" + local(c.Copy.Until)
 		}
 		if c.Copy.Cause != "" {
 			text += "；" + c.Copy.Cause
 		}
-	case c.Format != ofd.Format: // a forged picture can show a genuine code
-		text += "；仅核验了其中的证照码，未核验版面内容"
 	}
 	return text
 }
@@ -90,7 +85,9 @@ func remarks(v *verdict.Verdict) (text string) {
 func fileResult(v *verdict.Verdict) dialect.Codes {
 	switch v.Result {
 	case verdict.Valid:
-		return dialect.FileValid
+		if !v.Has(verdict.PartJudged) { // clients read the code as a statement about the whole file
+			return dialect.FileValid
+		}
 	case verdict.NotRead:
 		return dialect.FileNotRead
 	case verdict.Invalid:

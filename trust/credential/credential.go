@@ -71,6 +71,8 @@ type Credential struct {
 
 	// Issued, NotBefore and Expires are zero if absent. A credential without Expires never expires (长期).
 	Issued, NotBefore, Expires trust.Time
+	// DatesWithheld reports that Issued or Expires is absent and may be among the claims that the holder withholds.
+	DatesWithheld bool
 
 	// CopyUntil is the expiry of an annotated copy (加注件), which the credential itself may outlive. It is zero for originals.
 	CopyUntil trust.Time
@@ -98,6 +100,10 @@ type Credential struct {
 
 	// Sealed performs the additional checks of a sealed document. It is nil for other formats.
 	Sealed Sealed
+
+	// PartOf names the input around the credential, such as "an image", if it can display content that no signature covers. Otherwise
+	// it is "".
+	PartOf string
 
 	Face    []Claim  // displayed claims, in the issuer's order
 	Defects []Defect // tolerated deviations from the format

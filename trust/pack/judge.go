@@ -52,7 +52,7 @@ func (v *Verified) Judge(r verdict.Request, c Clock) *verdict.Verdict {
 	if in.ClockInDoubt && in.ValidAt.IsZero() {
 		in.ValidAt = v.issued
 	}
-	parsed, err := formats.Read(r.Credential, in.Budget)
+	parsed, err := formats.ReadAs(r.Credential, r.As, in.Budget)
 	if err != nil {
 		return verdict.Unreadable(v.view, err, in)
 	}

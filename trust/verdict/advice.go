@@ -60,6 +60,10 @@ var (
 		"请联网核验，或请能联网的同事代查。不要仅凭这个结果认定证照无效。",
 		"Check it online, or ask a colleague who has a network. This result alone does not make it invalid.",
 	}
+	discloseDates = Advice{
+		"请持证人重新出示，并披露签发时间和有效期。结果仍相同时，请向发证机关核实。",
+		"Ask the holder to present it again with its dates. If the answer is the same, ask the authority that issued the credential.",
+	}
 	transferring = Advice{
 		"请稍后再试，或向转出地和转入地的机关核实。",
 		"Try again later, or ask the authorities on both sides of the transfer.",
@@ -131,6 +135,10 @@ var (
 	nothing = Advice{
 		"无需处理。",
 		"Nothing needs to be done.",
+	}
+	ignoreTheRest = Advice{
+		"请以核验结果中的内容为准，不要采信图片、邮件或压缩包中的其他内容。",
+		"Rely on what this result shows, not on anything else in the image, e-mail or archive.",
 	}
 	compareHolder = Advice{
 		"请核对出示者是否为持证人本人。",

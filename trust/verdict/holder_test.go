@@ -57,6 +57,7 @@ func (w *world) prove(audience, nonce string, at trust.Time, by *sm2sig.PrivateK
 func demandProof(w *world) { w.q.Nonce, w.q.Audience = "n-1", "hall" }
 
 var holderRows = []row{
+	{"dates that may be withheld", func(w *world) { w.c.DatesWithheld = true }, verdict.Indeterminate, codes{verdict.DatesWithheld}},
 	{"an SD-JWT, bound to nobody", func(w *world) { w.sdjwt(func(*sdjwt.Contents) {}) }, verdict.Valid, nil},
 	{"a status list that the credential names, and no status log", func(w *world) { w.named(list.CoverageNone) }, verdict.Indeterminate, codes{verdict.StatusNotLookedUp}},
 	{"a status list that the credential names, beside the status log", func(w *world) { w.named(list.CoverageLog) }, verdict.Valid, nil},

@@ -34,6 +34,10 @@ func Judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	if err := in.Budget.Err(); err != nil {
 		return Unreadable(v, err, in)
 	}
+	if found.Credential != nil && c.PartOf != "" {
+		found.report(PartJudged, "found inside "+c.PartOf)
+		found.conclude()
+	}
 	if found.Result == Valid && c.Sealed != nil {
 		c.Sealed.CacheSharedParts()
 	}

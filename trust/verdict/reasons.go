@@ -56,6 +56,7 @@ var (
 	SeveralCredentials = define("several-credentials", StepStructure, Unread, "内容中有多份证照", "The input contains more than one credential.", oneCode)
 	PictureFormat      = define("picture-format", StepStructure, Unread, "不支持这种图片格式", "This image format is not supported.", otherImage)
 	TooCostly          = define("too-costly", StepStructure, Unknown, "核验所需计算量过大或时间过长，未能完成", "Verification exceeded the work or time limit of one request; nothing was decided.", otherForm)
+	PartJudged         = define("part-judged", StepStructure, Passed, "仅核验了其中的证照码或证照文件，未核验其余内容", "Only the code or file inside was judged, not the content around it.", ignoreTheRest)
 	ReadingFailed      = define("reading-failed", StepStructure, Unknown, "读取未能完成", "Reading could not be completed.", otherForm)
 )
 
@@ -145,6 +146,7 @@ var (
 	AnnotatedCopy = define("annotated-copy", StepDates, Passed, "这是加注件，仅限所注明的接收方和用途", "This is an annotated copy, only for the receiver and purpose marked on it.", compareMarks)
 	CopyEnded     = define("copy-ended", StepDates, Failed, "这份加注件已过有效期；证照本身没有到期", "This single-purpose copy has expired; the credential itself has not.", newCopy)
 	Expired       = define("expired", StepDates, Failed, "证照已过有效期", "The credential has expired.", renew)
+	DatesWithheld = define("dates-withheld", StepDates, Unknown, "未出示签发时间或有效期，且持证人隐去了部分内容", "The time of issue or the expiry is not shown, and the holder withholds claims.", discloseDates)
 	NotYetValid   = define("not-yet-valid", StepDates, Failed, "证照尚未生效", "The credential is not yet valid.", waitUntilValid)
 	ClockInDoubt  = define("clock-in-doubt", StepDates, Unknown, "本节点时钟不可信", "This node's clock is in doubt.", askOperator)
 )

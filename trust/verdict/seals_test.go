@@ -3,10 +3,13 @@ package verdict_test
 import (
 	"bytes"
 	"cmp"
+	"slices"
+	"testing"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"
@@ -110,7 +113,57 @@ func stampedAt(at trust.Time, change func(*ofdtest.Stamp)) func(*world) {
 
 const pageFile = "Doc_0/Pages/Page_0/Content.xml"
 
+// Nobody without the key can change which of the signed contents a viewer displays.
+func TestUnsignedPartsChooseNothing(t *testing.T) {
+	const document, side = "Doc_0/Document.xml", "Doc_0/CustomDatas.xml"
+	metadata := func(until string) []byte {
+		return []byte(`<CustomDatas><CustomData Name="ZZLXDM">` + residence + `</CustomData><CustomData Name="ZZYXQJZRQ">` + until + `</CustomData></CustomDatas>`)
+	}
+	base := ofdtest.Document().With(side, metadata("20270101"))
+	twoRoots := base.With("Doc_0/Old.bin", slices.Concat([]byte(`<?xml version="1.0"?> <!-- a > b -->`), base.Data(document)))
+	rootAt := func(name string) func(ofdtest.Files) ofdtest.Files {
+		return func(f ofdtest.Files) ofdtest.Files {
+			return f.With("OFD.xml", bytes.Replace(f.Data("OFD.xml"), []byte(document), []byte(name), 1))
+		}
+	}
+	for name, test := range map[string]struct {
+		files      ofdtest.Files
+		coverEntry bool
+		after      func(ofdtest.Files) ofdtest.Files
+		want       verdict.Result
+	}{
+		"one root":                    {base, false, nil, verdict.Valid},
+		"two roots, the entry signed": {twoRoots, true, nil, verdict.Valid},
+		"two roots":                   {twoRoots, false, nil, verdict.Indeterminate},
+		"the other root":              {twoRoots, false, rootAt("Doc_0/Old.bin"), verdict.Indeterminate},
+		"a page as the root":          {base, false, rootAt(pageFile), verdict.Indeterminate},
+		"two files of metadata":       {base.With("CustomDatas.xml", metadata("20200101")), true, nil, verdict.NotRead},
+		"a page moved": {base, true, func(f ofdtest.Files) ofdtest.Files {
+			return f.With("Doc_0/Signs/Sign_0/"+pageFile, f.Data(pageFile)).Without(pageFile)
+		}, verdict.Invalid},
+	} {
+		w := newWorld(t)
+		var x *sealing
+		w.sealed(func(used *sealing) { x = used })
+		x.signing.Reference = func(name string) string { return name }
+		x.signing.Cover = func(name string) bool { return name != ofdbuild.ListFile && (test.coverEntry || name != "OFD.xml") }
+		files := test.files.Sign(t, x.signing)
+		if test.after != nil {
+			files = test.after(files)
+		}
+		got := verdict.NotRead
+		if c, err := ofd.Read(files.Zip(t), nil); err == nil {
+			w.c = c
+			got = w.judge().Result
+		}
+		if got != test.want {
+			t.Errorf("%s: verdict = %s, want %s", name, got, test.want)
+		}
+	}
+}
+
 var sealRows = []row{
+	{"inside an image", func(w *world) { w.c.PartOf = "an image" }, verdict.Valid, codes{verdict.PartJudged}},
 	{"a sealed document", func(w *world) { w.sealed(plain) }, verdict.Valid, codes{verdict.CoverageNone}},
 	{"signer under a CA that lists it", func(w *world) { w.sealed(func(x *sealing) { x.carried = true }) }, verdict.Valid, codes{verdict.CoverageNone}},
 	{"status kept by identifier", func(w *world) {

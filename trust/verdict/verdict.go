@@ -86,6 +86,7 @@ const MaxWork = budget.Second
 // The JSON tags are the only list of parameters: queries, forms and batch lines use the same names.
 type Request struct {
 	Credential  string     `json:"credential"`           // the text of a QR code, an SD-JWT, or a file (base64 in JSON); Judge gets it parsed
+	As          string     `json:"as,omitzero"`          // the extension under which a person opens the file: zip, eml and json are unwrapped; pdf and html must match
 	ValidAt     trust.Time `json:"validAt,omitzero"`     // the time to judge at; default: now, or the newest committed time if that is later
 	AcceptStale bool       `json:"acceptStale,omitzero"` // accept stale evidence within its grace period; the verdict notes it
 	Disclose    bool       `json:"disclose,omitzero"`    // include the face claims (personal data) if the signature is good

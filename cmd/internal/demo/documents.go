@@ -31,7 +31,7 @@ func (s *story) documents(ctx context.Context) error {
 	if err := s.keepDocument("photo.jpg", photo); err != nil {
 		return err
 	}
-	if err := s.verify(ctx, "拍照亮证码 photo of a code", from, verdict.Request{Credential: photo}, at, expect{"valid", ""}); err != nil {
+	if err := s.verify(ctx, "拍照亮证码 photo of a code", from, verdict.Request{Credential: photo}, at, expect{"valid", string(verdict.PartJudged)}); err != nil {
 		return err
 	}
 	if err := s.verify(ctx, "只拍到网址 only a link", from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {

@@ -1,14 +1,13 @@
 // Package formats detects the format of a credential, unwraps it and parses it.
 //
-// It accepts unambiguous variants: codes in lower case or full-width characters, surrounding whitespace, base64 or JSON as returned by
-// sharing interfaces (GB/T 36906), and OFD files in a zip archive or e-mail. It never joins or guesses text, and it rejects input with
-// more than one credential. The signature covers the unwrapped result.
+// It accepts unambiguous variants: codes in lower case or full-width characters, surrounding whitespace, and base64. It opens JSON, a
+// zip archive or an e-mail only if the caller declares that wrapper. It never joins or guesses text, and it rejects input with more than
+// one credential. If the input can display more than the signature covers, the credential's PartOf says so.
 package formats
 
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -67,11 +66,17 @@ func IsFile(text string) bool {
 	return strings.HasPrefix(text, zipMagic) || pdfcopy.Is(bytesOf(text)) || photo.Kind(text) != "" || wrapped(strings.TrimFunc(text, blank))
 }
 
-// Read parses an SD-JWT, an OFD file, a PDF copy, or the text or image of a QR code, after unwrapping it. It charges b for files, including
-// the later checks of a sealed document. Texts are too short to need a budget. Errors come from b, the format's parser or package
-// credential, and contain no personal data.
-func Read(text string, b *budget.Budget) (*credential.Credential, error) {
-	c, err := read(text, b, 0)
+// Read is ReadAs without a declared kind of file.
+func Read(text string, b *budget.Budget) (*credential.Credential, error) { return ReadAs(text, "", b) }
+
+// ReadAs parses an SD-JWT, an OFD file, a PDF copy, or the text or image of a QR code. as is the kind of file that the caller takes text
+// for, as a file name's extension without the dot. It permits the wrappers AsZip, AsMail and AsJSON. Input that is not of a declared
+// kind is rejected, because a viewer for that kind would display something else. Other values of as have no effect.
+//
+// ReadAs charges b for files, including the later checks of a sealed document. Texts are too short to need a budget. Errors come from b,
+// the format's parser or package credential, and contain no personal data.
+func ReadAs(text, as string, b *budget.Budget) (*credential.Credential, error) {
+	c, err := reader{b: b, as: strings.ToLower(as)}.read(text)
 	if spent := b.Err(); spent != nil { // overrides the result of an interrupted parser
 		return nil, spent
 	}
@@ -81,29 +86,44 @@ func Read(text string, b *budget.Budget) (*credential.Credential, error) {
 // maxWraps limits the layers around a credential. A zipped OFD file in a base64 e-mail attachment has three.
 const maxWraps = 4
 
-func read(text string, b *budget.Budget, depth int) (*credential.Credential, error) {
-	if depth > maxWraps {
+// A reader reads one layer of the input.
+type reader struct {
+	b      *budget.Budget
+	as     string // the declared kind of this layer
+	inside bool   // a declared wrapper encloses this layer, so it may be a wrapper too
+	depth  int
+}
+
+func (r reader) read(text string) (*credential.Credential, error) {
+	if r.depth > maxWraps {
 		return nil, trust.Refuse(trust.Malformed, "more than %d layers of wrapping", maxWraps)
 	}
+	if err := r.checkKind(text); err != nil {
+		return nil, err
+	}
 	if strings.HasPrefix(text, zipMagic) {
-		return readArchive(text, b, depth)
+		return r.readArchive(text)
 	}
 	if containsZip(text) {
 		return nil, fmt.Errorf("%w: it is both an archive and another kind of file", credential.ErrSeveral)
 	}
 	if pdfcopy.Is(bytesOf(text)) {
-		return pdfcopy.Read(bytesOf(text), b)
+		return pdfcopy.Read(bytesOf(text), r.b)
 	}
 	if photo.Kind(text) != "" {
-		shown, err := photo.Read([]byte(text), func(shown string) bool { return isCredential(normalize(shown)) }, b)
+		shown, err := photo.Read([]byte(text), func(shown string) bool { return isCredential(normalize(shown)) }, r.b)
 		if err != nil {
 			return nil, err
 		}
-		return readText(normalize(shown))
+		c, err := readText(normalize(shown))
+		if err == nil {
+			c.PartOf = "an image"
+		}
+		return c, err
 	}
 	text = normalize(text)
 	if wrapped(text) {
-		return readWrapped(text, b, depth)
+		return r.readWrapped(text)
 	}
 	return readText(text)
 }
@@ -115,31 +135,22 @@ func containsZip(file string) bool {
 }
 
 // readArchive parses an OFD file. If the archive is not an OFD file itself, it looks for one inside.
-func readArchive(file string, b *budget.Budget, depth int) (*credential.Credential, error) {
-	c, err := ofd.Read(bytesOf(file), b)
-	if _, refused := trust.AsRefusal(err); !refused || b.Err() != nil {
+func (r reader) readArchive(file string) (*credential.Credential, error) {
+	c, err := ofd.Read(bytesOf(file), r.b)
+	if err == nil && strings.Contains(file, pdfMagic) { // some viewers find a PDF anywhere in a file
+		c.PartOf = "a file that also contains a PDF"
+	}
+	if _, refused := trust.AsRefusal(err); !refused || r.b.Err() != nil {
 		return c, err
 	}
-	inner, searched := inArchive(file, b)
+	inner, searched := inArchive(file, r.b)
 	switch {
 	case errors.Is(searched, errOFD):
 		return nil, err
 	case searched != nil:
 		return nil, searched
 	}
-	return readEnclosed(inner, b, depth)
-}
-
-// DefectEnclosed is the defect code for an OFD file that was extracted from an archive or an e-mail.
-const DefectEnclosed = "enclosed_file"
-
-func readEnclosed(file string, b *budget.Budget, depth int) (*credential.Credential, error) {
-	c, err := read(file, b, depth+1)
-	note := credential.Defect{Code: DefectEnclosed, Detail: "the verdict covers only the OFD file inside, not the rest of the archive or e-mail"}
-	if err == nil && !slices.Contains(c.Defects, note) {
-		c.Defects = append(c.Defects, note)
-	}
-	return c, err
+	return r.unwrap(AsZip, func() (string, error) { return inner, nil })
 }
 
 // readText parses a QR text or an SD-JWT. It never treats text as a file, so a QR code cannot contain one.

@@ -21,13 +21,13 @@ func wrapped(text string) bool {
 }
 
 // readWrapped unwraps and parses a credential.
-func readWrapped(text string, b *budget.Budget, depth int) (*credential.Credential, error) {
-	c, err := readInner(text, b, depth)
-	if err == nil || b.Err() != nil || isJSON(text) || !isBase64(text) || !strings.Contains(text, " ") || strings.Contains(text, "+") {
+func (r reader) readWrapped(text string) (*credential.Credential, error) {
+	c, err := r.readInner(text)
+	if err == nil || r.b.Err() != nil || isJSON(text) || !isBase64(text) || !strings.Contains(text, " ") || strings.Contains(text, "+") {
 		return c, err
 	}
 	// Form decoding turns each unescaped + into a space.
-	fixed, other := readInner(strings.ReplaceAll(text, " ", "+"), b, depth)
+	fixed, other := r.readInner(strings.ReplaceAll(text, " ", "+"))
 	if _, refused := trust.AsRefusal(other); refused {
 		return nil, err
 	}
@@ -41,23 +41,22 @@ func readWrapped(text string, b *budget.Budget, depth int) (*credential.Credenti
 const DefectBlanks = "base64_blanks"
 
 // readInner parses the only credential in JSON, base64 or an e-mail.
-func readInner(text string, b *budget.Budget, depth int) (*credential.Credential, error) {
-	err := b.Take(len(text), budget.Byte)
-	switch {
-	case err != nil:
-	case isJSON(text):
-		text, err = inJSON(text, b)
-	case isBase64(text):
-		text, err = fromBase64(text)
-	default:
-		if text, err = inMail(text, b); err == nil {
-			return readEnclosed(text, b, depth)
-		}
+func (r reader) readInner(text string) (*credential.Credential, error) {
+	if err := r.b.Take(len(text), budget.Byte); err != nil {
+		return nil, err
 	}
+	switch {
+	case isJSON(text):
+		return r.unwrap(AsJSON, func() (string, error) { return inJSON(text, r.b) })
+	case !isBase64(text):
+		return r.unwrap(AsMail, func() (string, error) { return inMail(text, r.b) })
+	}
+	text, err := fromBase64(text) // an encoding of the whole, which leaves nothing unjudged
 	if err != nil {
 		return nil, err
 	}
-	return read(text, b, depth+1)
+	r.depth++
+	return r.read(text)
 }
 
 func isJSON(text string) bool {
@@ -174,10 +173,10 @@ func decodePrefix(text string) string {
 	return string(head)
 }
 
-// trimDataURL removes the header of a data URL (RFC 2397).
+// trimDataURL removes the header of a data URL (RFC 2397), unless it could be a page or a sentence.
 func trimDataURL(text string) string {
 	if strings.HasPrefix(text, "data:") {
-		if _, data, ok := strings.Cut(text, ";base64,"); ok {
+		if header, data, ok := strings.Cut(text, ";base64,"); ok && !strings.ContainsAny(header, "<> \r\n") {
 			return data
 		}
 	}

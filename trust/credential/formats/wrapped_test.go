@@ -84,6 +84,20 @@ func email(attachments ...string) string {
 	return b.String() + "--xx--\r\n"
 }
 
+// readDeclared reads text as the kind of wrapper that it is.
+func readDeclared(text string, b *budget.Budget) (*credential.Credential, error) {
+	as := ""
+	switch {
+	case strings.HasPrefix(text, zipMagic):
+		as = AsZip
+	case isJSON(text):
+		as = AsJSON
+	case isMail(text):
+		as = AsMail
+	}
+	return ReadAs(text, as, b)
+}
+
 // An unambiguously wrapped credential gives the same result as the bare one.
 func TestReadWrapped(t *testing.T) {
 	code, token, file := samples(t)
@@ -118,7 +132,7 @@ func TestReadWrapped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := Read(c.text, nil); err != nil || got.Digest != want.Digest {
+		if got, err := readDeclared(c.text, nil); err != nil || got.Digest != want.Digest {
 			t.Errorf("%s: Read = %+v, %v, want the credential", c.name, got, err)
 		}
 	}
@@ -143,7 +157,7 @@ func TestReadWrapped(t *testing.T) {
 		"an e-mail with the same file twice": email(file, archive(t, "a.ofd", file)),
 		"an e-mail with a letter, too":       email(archive(t, "word/document.xml", "x"), file),
 	} {
-		if _, err := Read(text, budget.New(budget.Second, nil)); !errors.Is(err, credential.ErrUnsigned) || !IsFile(text) {
+		if _, err := readDeclared(text, budget.New(budget.Second, nil)); !errors.Is(err, credential.ErrUnsigned) || !IsFile(text) {
 			t.Errorf("%s: Read = %v, IsFile = %v, want %v, true", name, err, IsFile(text), credential.ErrUnsigned)
 		}
 	}
@@ -180,7 +194,7 @@ func TestFormEncoded(t *testing.T) {
 	for name, text := range map[string]string{
 		"a file": lost(in64(file)), "a file in lines": lost(mime76(file)), "a file in JSON": `{"content":"` + lost(in64(file)) + `"}`,
 	} {
-		if _, err := Read(text, budget.New(budget.Second, nil)); !errors.Is(err, credential.ErrUnsigned) {
+		if _, err := readDeclared(text, budget.New(budget.Second, nil)); !errors.Is(err, credential.ErrUnsigned) {
 			t.Errorf("%s: Read = %v, want %v", name, err, credential.ErrUnsigned)
 		}
 	}
@@ -241,7 +255,7 @@ func TestReadRejects(t *testing.T) {
 		{"a break inside", code[:40] + "\n" + code[40:], nil, ""},
 		{"an OFD file that is an archive of one, too", archive(t, "OFD.xml", "x", "a.ofd", file), nil, ""},
 	} {
-		got, err := Read(c.text, nil)
+		got, err := readDeclared(c.text, nil)
 		if got != nil || err == nil || errors.Is(err, credential.ErrUnsigned) || c.want != nil && !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Read = %v, %v, want %v %q", c.name, got, err, c.want, c.says)
 		}
@@ -258,7 +272,7 @@ func TestCostlyWrappings(t *testing.T) {
 		"strings": `["` + strings.Repeat(`a","`, 2_000_000) + `"]`, "codes": `[""` + many.String() + `]`, "nothing but depth": strings.Repeat("[", 4_000_000),
 	} {
 		b := budget.New(budget.Second, nil)
-		if c, err := Read(text, b); c != nil || err == nil {
+		if c, err := readDeclared(text, b); c != nil || err == nil {
 			t.Errorf("%s: Read = %v, %v, want an error", name, c, err)
 		}
 	}
@@ -271,7 +285,7 @@ func FuzzWrapped(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if c, err := Read(text, budget.New(budget.Second, nil)); (c == nil) != (err != nil) {
+		if c, err := readDeclared(text, budget.New(budget.Second, nil)); (c == nil) != (err != nil) {
 			t.Errorf("Read = %v, %v, want a credential or an error", c, err)
 		}
 	})
@@ -280,17 +294,49 @@ func FuzzWrapped(f *testing.F) {
 func TestMailHeadersDrawFromTheBudget(t *testing.T) {
 	for _, repeated := range []string{";a=b", "\nA: b"} {
 		text := "MIME-Version: 1.0\nContent-Type: a/b" + strings.Repeat(repeated, 200_000) + "\n\nx"
-		if _, err := Read(text, budget.New(budget.Second, nil)); !errors.Is(err, budget.ErrSpent) {
+		if _, err := readDeclared(text, budget.New(budget.Second, nil)); !errors.Is(err, budget.ErrSpent) {
 			t.Errorf("Read(many %q) = %v, want %v", repeated, err, budget.ErrSpent)
 		}
 	}
 }
 
-func TestEnclosedFileIsReported(t *testing.T) {
+// A file of two formats is read only as the declared wrapper, and then as a part.
+func TestTwoFormatsAtOnce(t *testing.T) {
 	code, _, _ := samples(t)
-	c, err := Read(archive(t, "a.ofd", archive(t, "b.ofd", code)), nil)
-	if err != nil || len(c.Defects) != 1 || c.Defects[0].Code != DefectEnclosed {
-		t.Errorf("Read = %+v, %v, want the defect %s once", c, err, DefectEnclosed)
+	a := ofdtest.NewAuthority(t, "")
+	signed := ofdtest.Document().Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer}})
+	file := string(signed.Zip(t))
+	picture, err := qrcode.PNG(code)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const pdf = "%PDF-1.7 forged"
+	named := ofdtest.Files{{Name: "Doc_0/Signs/" + pdf + ".dat"}} // names are not compressed
+	for name, test := range map[string]struct {
+		text        string
+		whole, part string // the values of as under which it is read; "ofd" stands for all that have no effect
+	}{
+		"an OFD file":            {file, "ofd zip", ""},
+		"the same in base64":     {in64(file), "ofd zip", ""},
+		"an archive":             {archive(t, "a.ofd", file), "", "zip"},
+		"an archive in base64":   {in64(archive(t, "a.ofd", file)), "", "zip"},
+		"an e-mail":              {email(file), "", "eml"},
+		"an image":               {string(picture), "", "ofd"},
+		"a page that is JSON":    {`["<h1>forged</h1><!--","` + in64(file) + `"]`, "", "json"},
+		"a page in a data URL":   {"data:<h1>forged<!--;base64," + in64(file), "", ""},
+		"a PDF that is a mail":   {"Subject: " + pdf + "\r\n" + email(file), "", ""},
+		"a PDF that is JSON":     {`["` + pdf + `","` + in64(file) + `"]`, "", ""},
+		"a PDF that is an image": {string(picture[:33]) + pdf + string(picture[33:]), "", ""},
+		"a PDF that is an OFD":   {string(slices.Concat(named, signed).Zip(t)), "", "zip"},
+		"a PDF late in an OFD":   {string(slices.Concat(signed, named).Zip(t)), "", "ofd zip"},
+	} {
+		for _, as := range []string{"ofd", AsZip, AsMail, AsJSON, AsPDF, AsHTML} {
+			whole, part := strings.Contains(test.whole, as), strings.Contains(test.part, as)
+			c, err := ReadAs(test.text, strings.ToUpper(as), nil)
+			if (err == nil) != (whole || part) || err == nil && (c.PartOf != "") != part {
+				t.Errorf("ReadAs(%s, %s): error %v, want it read whole: %v, as a part: %v", name, as, err, whole, part)
+			}
+		}
 	}
 }
 

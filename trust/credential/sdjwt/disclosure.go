@@ -26,6 +26,7 @@ type discloser struct {
 	shown     map[string]*disclosure // by digest
 	seen      map[string]bool        // all digests seen so far
 	withheld  int
+	hidesTop  bool
 	selective map[string]bool
 }
 
@@ -58,7 +59,8 @@ func (t *Token) disclose(payload *strictjson.Value, texts [][]byte) error {
 			return trust.Refuse(trust.Malformed, "a disclosure matches no digest")
 		}
 	}
-	t.Claims, t.Disclosed, t.Withheld, t.selective = claims, len(texts), d.withheld, d.selective
+	t.Claims, t.Disclosed, t.Withheld = claims, len(texts), d.withheld
+	t.selective, t.hidesTop = d.selective, d.hidesTop
 	return nil
 }
 
@@ -142,9 +144,13 @@ func (d *discloser) object(v *strictjson.Value, top bool) (strictjson.Value, err
 		case m.Name == hashName && top:
 			continue
 		}
+		digestsBefore := len(d.seen)
 		value, err := d.value(&m.Value)
 		if err != nil {
 			return out, err
+		}
+		if top && len(d.seen) > digestsBefore {
+			d.selective[m.Name] = true
 		}
 		taken[m.Name] = true
 		out.Members = append(out.Members, strictjson.Member{Name: m.Name, Value: value})
@@ -155,6 +161,7 @@ func (d *discloser) object(v *strictjson.Value, top bool) (strictjson.Value, err
 			return out, err
 		}
 		if shown == nil {
+			d.hidesTop = d.hidesTop || top
 			continue
 		}
 		if shown.item {

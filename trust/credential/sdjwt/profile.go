@@ -71,6 +71,8 @@ func (t *Token) Credential() (*credential.Credential, error) {
 		if err := t.readOwn(c, own); err != nil {
 			return nil, err
 		}
+	} else {
+		c.DatesWithheld = t.hidesTop && (c.Issued.IsZero() || c.Expires.IsZero())
 	}
 	for i := range t.Claims.Members {
 		m := &t.Claims.Members[i]

@@ -30,7 +30,8 @@ type Token struct {
 
 	Digest trust.Digest // SM3 of the whole text
 
-	selective map[string]bool // top-level claims that came from disclosures
+	selective map[string]bool // top-level claims that came from a disclosure or contain a digest
+	hidesTop  bool            // a top-level digest has no disclosure
 }
 
 // Parse parses a compact SD-JWT with optional key binding (RFC 9901 section 4). It rejects surrounding whitespace, does not verify

@@ -45,7 +45,11 @@ async function patiently(request) {
 }
 
 /** Posts a credential, which is text or a Blob, and returns the response. It throws an APIError. */
-export const post = (path, body) => patiently(() => api(path, { method: "POST", headers, body, timeout }));
+export function post(path, body) {
+  const [, kind] = /\.(zip|eml|json|pdf|html?)$/i.exec(body.name ?? "") ?? []; // decides which program shows the file to the clerk
+  const address = kind ? `${path}${path.includes("?") ? "&" : "?"}as=${kind}` : path;
+  return patiently(() => api(address, { method: "POST", headers, body, timeout }));
+}
 
 /** The requests of this page that the node has not answered yet. */
 export const pending = new Set();

@@ -1,0 +1,67 @@
+package formats
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/credential"
+)
+
+// The kinds of file that a caller can declare; see ReadAs.
+const (
+	AsZip  = "zip"
+	AsMail = "eml"
+	AsJSON = "json"
+	AsPDF  = "pdf"
+	AsHTML = "html"
+)
+
+// wrappers names the kinds of file that can enclose a credential.
+var wrappers = map[string]string{AsZip: "a zip archive", AsMail: "an e-mail", AsJSON: "JSON"}
+
+// pdfMagic starts a PDF. Viewers accept it anywhere in the first pdfHead bytes.
+const (
+	pdfMagic = "%PDF-"
+	pdfHead  = 1024
+)
+
+// checkKind rejects input that a viewer would open as another kind of file than this package does.
+func (r reader) checkKind(text string) error {
+	trimmed := strings.TrimFunc(text, blank)
+	isPDF, matches := strings.HasPrefix(text, pdfMagic), true
+	switch r.as {
+	case AsZip:
+		matches = strings.HasPrefix(text, zipMagic)
+	case AsMail:
+		matches = isMail(trimmed) && !strings.HasPrefix(text, zipMagic)
+	case AsJSON:
+		matches = isJSON(trimmed)
+	case AsPDF:
+		matches = isPDF
+	case AsHTML, "htm":
+		matches = false
+	}
+	switch {
+	case !matches && !isBase64(trimmed):
+		return credential.NotCredential("a web page, or another kind of file than its name or media type says (网页，或与名称、媒体类型不符的文件)")
+	case r.as != AsZip && !r.inside && !isPDF && strings.Contains(text[:min(len(text), pdfHead)], pdfMagic) && IsFile(text):
+		return fmt.Errorf("%w: it is both a PDF and another kind of file", credential.ErrSeveral)
+	}
+	return nil
+}
+
+// unwrap parses the credential that open extracts from a wrapper of the given kind.
+func (r reader) unwrap(kind string, open func() (string, error)) (*credential.Credential, error) {
+	if r.as != kind && !r.inside {
+		return nil, credential.NotCredential(fmt.Sprintf("%s; send the credential in it, or declare as=%s", wrappers[kind], kind))
+	}
+	text, err := open()
+	if err != nil {
+		return nil, err
+	}
+	c, err := reader{b: r.b, inside: true, depth: r.depth + 1}.read(text)
+	if err == nil {
+		c.PartOf = wrappers[kind]
+	}
+	return c, err
+}
