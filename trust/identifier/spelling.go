@@ -11,7 +11,7 @@ import (
 const Verbatim = "verbatim:"
 
 // Canonical returns the one spelling of a licence identifier: with upper-case ASCII letters, with its root, and without Verbatim. It
-// adds the root only if the result is an identifier. It validates nothing; see Check.
+// validates nothing; see Check.
 func Canonical(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if 'a' <= r && r <= 'z' {
@@ -19,10 +19,8 @@ func Canonical(text string) string {
 		}
 		return r
 	}, strings.TrimPrefix(text, Verbatim))
-	if !strings.HasPrefix(text, Root) {
-		if _, _, err := ParseLicence(Root + "." + text); err == nil {
-			return Root + "." + text
-		}
+	if strings.Count(text, ".") == 4 { // type, issuer, serial, version and check character
+		return Root + "." + text
 	}
 	return text
 }
