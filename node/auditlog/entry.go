@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -48,6 +49,9 @@ func (e *Entry) Note(kind, value string) {
 func Item(kind, value string) string {
 	if kind == "identifier" || kind == "holder" || kind == "name" {
 		value = strings.ToUpper(strings.Join(strings.Fields(value), ""))
+	}
+	if kind == "identifier" {
+		value = identifier.Canonical(strings.TrimPrefix(value, strings.ToUpper(identifier.Verbatim)))
 	}
 	return kind + ":" + clip(value)
 }

@@ -57,10 +57,10 @@ type Credential struct {
 	Anchor       string         // signed anchor id; "" when the format has none
 	Type         string         // credential type code (证照类型代码, or the format's own, e.g. "vaccination")
 	Authority    string         // 颁发机构代码 that the credential names; "" when none
-	Handle       []byte         // 16-byte random status handle; nil when none
+	Handle       []byte         // 16-byte status handle; nil when none
 
-	// Identifier is the unmodified identifier of a credential without a handle, or "". The status lookup combines it with the province's
-	// subject key. It may contain a citizen number and must not appear in logs, metrics or errors.
+	// Identifier is the unmodified identifier that the credential states, or "". The status lookup derives the handle from it with the
+	// province's subject key. It may contain a citizen number and must not appear in logs, metrics or errors.
 	Identifier string
 
 	// StatusNamed reports that the credential has a status claim. Its status is then unknown unless the status log or that source provides
@@ -71,6 +71,8 @@ type Credential struct {
 
 	// Issued, NotBefore and Expires are zero if absent. A credential without Expires never expires (长期).
 	Issued, NotBefore, Expires trust.Time
+	// DatesWithheld reports that Issued or Expires is absent and may be among the claims that the holder withholds.
+	DatesWithheld bool
 
 	// CopyUntil is the expiry of an annotated copy (加注件), which the credential itself may outlive. It is zero for originals.
 	CopyUntil trust.Time
@@ -98,6 +100,10 @@ type Credential struct {
 
 	// Sealed performs the additional checks of a sealed document. It is nil for other formats.
 	Sealed Sealed
+
+	// PartOf names the input around the credential, such as "an image", if it can display content that no signature covers. Otherwise
+	// it is "".
+	PartOf string
 
 	Face    []Claim  // displayed claims, in the issuer's order
 	Defects []Defect // tolerated deviations from the format

@@ -86,6 +86,7 @@ const MaxWork = budget.Second
 // The JSON tags are the only list of parameters: queries, forms and batch lines use the same names.
 type Request struct {
 	Credential  string     `json:"credential"`           // the text of a QR code, an SD-JWT, or a file (base64 in JSON); Judge gets it parsed
+	As          string     `json:"as,omitzero"`          // the extension under which a person opens the file: zip, eml and json are unwrapped; pdf and html must match
 	ValidAt     trust.Time `json:"validAt,omitzero"`     // the time to judge at; default: now, or the newest committed time if that is later
 	AcceptStale bool       `json:"acceptStale,omitzero"` // accept stale evidence within its grace period; the verdict notes it
 	Disclose    bool       `json:"disclose,omitzero"`    // include the face claims (personal data) if the signature is good
@@ -103,7 +104,7 @@ type Input struct {
 	Now          trust.Time           // the verifier's clock
 	ClockInDoubt bool                 // Now is unreliable
 	Offline      bool                 // the verifier has an offline pack: it has no subject keys, and never reports a revocation as certain
-	SubjectKeys  registry.SubjectKeys // for credentials that have only an identifier; may be nil
+	SubjectKeys  registry.SubjectKeys // for credentials that have an identifier; may be nil
 	Budget       *budget.Budget       // shared with parsing the credential; nil means unlimited
 	Signature    Signature            // the result of VerifyTogether; if zero, Judge verifies the signature itself
 }
