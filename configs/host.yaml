@@ -22,6 +22,7 @@ api:
 
 keys:
   head: [keys/head.pem, keys/hosted/at-head.pem, keys/hosted/mo-head.pem]
+  secret: keys/secret-1.pem
   passphraseFile: /run/hutong/passphrase
 
 # Keep this required setting last: a truncated file is then rejected.

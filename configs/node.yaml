@@ -101,6 +101,8 @@ api:
 
 keys:
   head: [keys/head.pem]              # shared by the cluster
+  secret: keys/secret-1.pem          # protects sessions, holders' codes, links and objections; the same on all nodes (docs/keys.md)
+  # earlierSecrets: [keys/secret-0.pem]   # still decrypt stored objections after `hutong province secret add`
   # subject: [keys/subject-1.pem]    # derive subjects from identifiers; `hutong province subject-key add` creates them
   # storage: [keys/storage-1.pem]    # encrypt data and backups, newest first; `hutong province storage-key add` creates them
   # encryption: [keys/encryption-1.pem]   # decrypt questions and answers; `hutong province encryption-key add` creates them

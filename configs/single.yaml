@@ -20,6 +20,7 @@ api:
 
 keys:
   head: [keys/head.pem]
+  secret: keys/secret-1.pem
   operator: keys/operator.pem
 
 # Keep this required setting last: a truncated file is then rejected.

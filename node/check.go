@@ -64,7 +64,8 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 func readable(cfg *config.Config) error {
 	secret := append([]string{cfg.Keys.Operator, cfg.Keys.PassphraseFile, cfg.Federation.Identity, cfg.Federation.NetworkKey, cfg.API.Tokens}, cfg.Keys.Head...)
 	secret = append(secret, cfg.Keys.Subject...)
-	secret = append(secret, cfg.Keys.Audit)
+	secret = append(secret, cfg.Keys.Audit, cfg.Keys.Secret)
+	secret = append(secret, cfg.Keys.EarlierSecrets...)
 	secret = append(secret, cfg.Keys.Storage...)
 	secret = append(secret, cfg.Keys.Encryption...)
 	var open []string

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"crypto/elliptic"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -22,23 +24,29 @@ import (
 
 // keys are the private keys that a node holds.
 type keys struct {
-	identity   crypto.PrivKey
-	head       []*sm2sig.PrivateKey
-	operator   *sm2sig.PrivateKey
-	audit      *sm2sig.PrivateKey
-	encryption []*sm2sig.PrivateKey
-	subject    []*statuslog.SubjectKey
-	lists      *tokenstatus.Signer // nil: none
-	storage    *atrest.Keys        // nil: none
+	identity       crypto.PrivKey
+	head           []*sm2sig.PrivateKey
+	secret         *sm2sig.PrivateKey
+	earlierSecrets []*sm2sig.PrivateKey
+	operator       *sm2sig.PrivateKey
+	audit          *sm2sig.PrivateKey
+	encryption     []*sm2sig.PrivateKey
+	subject        []*statuslog.SubjectKey
+	lists          *tokenstatus.Signer // nil: none
+	storage        *atrest.Keys        // nil: none
 }
 
 // openKeys opens the files in parallel, because each derivation from a passphrase is slow on purpose.
 func openKeys(cfg *config.Config, guard keyfile.Guard) (held keys, err error) {
 	var tasks []func() error
 	held.head = loadLater(&tasks, cfg.Keys.Head, guard, keyfile.LoadSM2)
+	held.earlierSecrets = loadLater(&tasks, cfg.Keys.EarlierSecrets, guard, keyfile.LoadSM2)
 	held.encryption = loadLater(&tasks, cfg.Keys.Encryption, guard, keyfile.LoadSM2)
 	held.subject = loadLater(&tasks, cfg.Keys.Subject, guard, keyfile.LoadSubjectKey)
 	tasks = append(tasks, func() (err error) {
+		held.secret, err = keyfile.LoadSM2(cfg.Keys.Secret, guard)
+		return err
+	}, func() (err error) {
 		if cfg.Keys.Audit != "" {
 			held.audit, err = keyfile.LoadSM2(cfg.Keys.Audit, guard)
 		}
@@ -60,6 +68,9 @@ func openKeys(cfg *config.Config, guard keyfile.Guard) (held keys, err error) {
 	group.Wait()
 	if err := cmp.Or(errs...); err != nil {
 		return held, err
+	}
+	if slices.ContainsFunc(held.head, func(k *sm2sig.PrivateKey) bool { return k.Public().Equal(held.secret.Public()) }) {
+		return held, errors.New("keys.secret is also a head key; run `hutong province secret add`")
 	}
 	if held.storage, err = openStorageKeys(cfg, guard); err != nil {
 		return held, err

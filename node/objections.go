@@ -16,7 +16,7 @@ func (s *startup) openObjections() error {
 		AskOwn: func(ctx context.Context, q ask.Question) ask.Answer { return n.services.home.Ask(ctx, q) },
 		Now:    s.now, Logger: s.log.With("part", "objections"),
 	}
-	for _, key := range s.keys.head {
+	for _, key := range append(s.keys.earlierSecrets, s.keys.secret) {
 		derived, err := key.DeriveKey("hutong/v1/objections/" + s.cfg.Province)
 		if err != nil {
 			return err

@@ -15,9 +15,9 @@ import (
 	"github.com/hutong-project/hutong/node/session"
 )
 
-// clusterKey derives a key from the first head key, which all nodes of the cluster hold.
+// clusterKey derives a key from the cluster secret.
 func (s *startup) clusterKey(purpose string) (session.Key, error) {
-	return s.keys.head[0].DeriveKey("hutong/v1/" + purpose + "/" + s.cfg.Province)
+	return s.keys.secret.DeriveKey("hutong/v1/" + purpose + "/" + s.cfg.Province)
 }
 
 func (s *startup) openSessions() error {

@@ -90,10 +90,19 @@ func (r rig) during(fault string, f func()) {
 	}
 }
 
+func TestSecretInTheDevice(t *testing.T) {
+	r := start(t, false)
+	key, file := r.Key(keyholder.RoleClusterSecret)
+	elsewhere := must(r.Sibling(t, keyholder.NodeRoles).Client.Open(file))
+	if a := must(key.DeriveKey("hutong/v1/a")); a != must(elsewhere.DeriveKey("hutong/v1/a")) || a == must(key.DeriveKey("hutong/v1/b")) {
+		t.Error("a derived key must depend on the purpose and not on the holder")
+	}
+}
+
 func TestKeysInTheDevice(t *testing.T) {
 	for _, short := range []bool{false, true} {
 		r := start(t, short)
-		head, file := r.Key(keyholder.RoleHead)
+		head, _ := r.Key(keyholder.RoleHead)
 		encryption, _ := r.Key(keyholder.RoleEncryption)
 		wrapped := must(r.Client.Wrap(keyholder.RoleSecret, "", secret))
 		imported := must(r.Client.Open(must(r.Client.Import(keyholder.RoleHead, "", trusttest.NewKey()))))
@@ -111,9 +120,6 @@ func TestKeysInTheDevice(t *testing.T) {
 		for _, at := range []int{100, 10} { // C2, then C1
 			ciphertext[at] ^= 1
 			r.want("a changed ciphertext", errOf(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), sm2sig.ErrDecryption)
-		}
-		if a := must(head.DeriveKey("hutong/v1/a")); a != must(must(node.Open(file)).DeriveKey("hutong/v1/a")) || a == must(head.DeriveKey("hutong/v1/b")) {
-			t.Error("a derived key must depend on the purpose and not on the holder")
 		}
 		if got := must(r.Client.Report()).Device; got != "Hutong double 1" {
 			t.Errorf("Device = %q", got)

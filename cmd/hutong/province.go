@@ -19,6 +19,7 @@ func provinceCommand() *cobra.Command {
 			provinceKeyChange("add --dir DIR --role list|head", "Generate a list key or head key and add it to the request", true),
 			provinceKeyChange("drop --dir DIR --role list|head --id KEYID", "Drop a key from the request once a newer key has signed; its file is kept", false)),
 		provinceTLCP(), provinceJoin(), provinceSecondOfficer(),
+		group("secret", "The secret that protects sessions, holders' codes, links and objections", provinceSecretAdd()),
 		group("subject-key", "The key that derives subjects from identifiers", provinceSubjectKeyAdd()),
 		group("storage-key", "The key that encrypts the nodes' data and backups", provinceStorageKeyAdd()),
 		group("encryption-key", "The key that decrypts questions and answers of other provinces", provinceEncryptionKeyAdd()),

@@ -65,6 +65,9 @@ func (c *Config) check() error {
 	if len(c.Keys.Head) == 0 {
 		p.add("keys.head", "missing: name the key that signs the province's heads")
 	}
+	if c.Keys.Secret == "" {
+		p.add("keys.secret", "missing: name the cluster secret; `hutong province secret add` creates one")
+	}
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.Log.Level) {
 		p.add("log.level", "%.20q, want debug, info, warn or error", c.Log.Level)
 	}

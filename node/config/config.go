@@ -208,6 +208,9 @@ type Keys struct {
 	Head     []string `yaml:"head"`              // head keys of the province and of those that it hosts
 	Subject  []string `yaml:"subject,omitempty"` // subject keys of the province, the present one and earlier ones
 	Operator string   `yaml:"operator"`          // operator status key; none: operator-signed events are refused
+	// Secret is the cluster secret, from which the keys of sessions, holders' codes, links and objections derive. All nodes have the same.
+	Secret         string   `yaml:"secret"`
+	EarlierSecrets []string `yaml:"earlierSecrets,omitempty"` // for stored objections only, until they are encrypted for Secret
 	// Storage lists the keys of the data directory and of backups. The first encrypts, and all decrypt. Without one, the data is plain.
 	Storage []string `yaml:"storage,omitempty"`
 	Audit   string   `yaml:"audit,omitempty"` // signs the audit log; none: there is no audit log
@@ -366,7 +369,7 @@ func (c *Config) resolve(dir string) {
 func (c *Config) Files() []*string {
 	all := []*string{
 		&c.Federation.Identity, &c.Federation.NetworkKey, &c.API.Tokens, &c.StatusLists.CA, &c.Keys.Operator, &c.Keys.StatusLists, &c.Keys.PassphraseFile,
-		&c.Keys.Audit,
+		&c.Keys.Audit, &c.Keys.Secret,
 	}
 	all = slices.Concat(all, c.Cluster.TLCP.Files(), c.Federation.TLCP.Files())
 	if t := c.Cluster.TLS; t != nil {
@@ -384,7 +387,7 @@ func (c *Config) Files() []*string {
 	if o := c.API.OIDC; o != nil {
 		all = append(all, &o.ClientSecretFile, &o.CA)
 	}
-	for _, keys := range [][]string{c.Keys.Head, c.Keys.Encryption, c.Keys.Storage, c.Keys.Subject} {
+	for _, keys := range [][]string{c.Keys.Head, c.Keys.EarlierSecrets, c.Keys.Encryption, c.Keys.Storage, c.Keys.Subject} {
 		for i := range keys {
 			all = append(all, &keys[i])
 		}

@@ -47,6 +47,11 @@ func SetStorageKeys(path string, files []string) error {
 	return change(path, func(whole *ast.File) error { return set(whole, "keys", "storage", files) })
 }
 
+// SetSecrets replaces keys.secret and keys.earlierSecrets in the file at path.
+func SetSecrets(path, secret string, earlier []string) error {
+	return Replace(path, "keys", map[string]any{"secret": secret, "earlierSecrets": earlier})
+}
+
 // SetStatusLists sets api.statusLists to published and statusLists.allow to from in the file at path. It skips empty arguments.
 func SetStatusLists(path, published string, from []string) error {
 	return change(path, func(whole *ast.File) error {

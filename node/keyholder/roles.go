@@ -11,15 +11,16 @@ type Role string
 
 // The roles of a node's keys.
 const (
-	RoleHead        Role = "head"
-	RoleOperator    Role = "operator"
-	RoleEncryption  Role = "encryption"
-	RoleStatusLists Role = "status-lists"
-	RoleTLCPSign    Role = "tlcp-sign"
-	RoleTLCPEncrypt Role = "tlcp-encrypt"
-	RoleAudit       Role = "audit"
-	RoleStorage     Role = "storage"
-	RoleSecret      Role = "secret" // not an SM2 key: the holder hands it back
+	RoleHead          Role = "head"
+	RoleOperator      Role = "operator"
+	RoleEncryption    Role = "encryption"
+	RoleStatusLists   Role = "status-lists"
+	RoleTLCPSign      Role = "tlcp-sign"
+	RoleTLCPEncrypt   Role = "tlcp-encrypt"
+	RoleAudit         Role = "audit"
+	RoleStorage       Role = "storage"
+	RoleClusterSecret Role = "cluster-secret"
+	RoleSecret        Role = "secret" // not an SM2 key: the holder hands it back
 )
 
 // The offline roles, which people and authorities use.
@@ -39,8 +40,10 @@ const (
 
 // Sets of roles. They must not be modified.
 var (
-	NodeRoles = []Role{RoleHead, RoleOperator, RoleEncryption, RoleStatusLists, RoleTLCPSign, RoleTLCPEncrypt, RoleAudit, RoleStorage, RoleSecret}
-	AllRoles  = slices.Concat(NodeRoles, []Role{
+	NodeRoles = []Role{
+		RoleHead, RoleOperator, RoleEncryption, RoleStatusLists, RoleTLCPSign, RoleTLCPEncrypt, RoleAudit, RoleStorage, RoleClusterSecret, RoleSecret,
+	}
+	AllRoles = slices.Concat(NodeRoles, []Role{
 		RoleNational, RoleRoot, RoleList, RoleCA, RoleCredential, RoleStatus, RoleWallet, RoleLogin, RoleConfig, RoleAuditReader, RoleOfflineSecret,
 	})
 )

@@ -109,8 +109,10 @@ func writeSecrets(dir string, served []*trusttest.Province) (config.Config, erro
 		Disk:       config.Disk{ReserveMiB: new(1), Limit: config.Duration(2 * time.Minute)},
 		Federation: config.Federation{Identity: "peer.pem", Exchange: config.Duration(DefaultExchange)},
 		API:        config.API{Allow: []string{"127.0.0.0/8"}, Tokens: filepath.Join(dir, "access.yaml")},
-		Keys:       config.Keys{Operator: filepath.Join(dir, "operator.pem"), PassphraseFile: filepath.Join(dir, "passphrase")},
-		Log:        config.Log{Level: "info"},
+		Keys: config.Keys{
+			Operator: filepath.Join(dir, "operator.pem"), Secret: filepath.Join(dir, "secret.pem"), PassphraseFile: filepath.Join(dir, "passphrase"),
+		},
+		Log: config.Log{Level: "info"},
 	}
 	err := errors.Join(os.MkdirAll(dir, 0o700), keyfile.Write(cfg.Keys.PassphraseFile, []byte(Passphrase+"\n")), access.Create(cfg.API.Tokens))
 	if err != nil {
@@ -121,18 +123,15 @@ func writeSecrets(dir string, served []*trusttest.Province) (config.Config, erro
 			return cfg, err
 		}
 	}
-	keys := map[string]*sm2sig.PrivateKey{cfg.Keys.Operator: own.OperatorKey()}
+	keys := map[string]*sm2sig.PrivateKey{cfg.Keys.Operator: own.OperatorKey(), cfg.Keys.Secret: trusttest.NewKey()}
+	roles := map[string]keyholder.Role{cfg.Keys.Operator: keyholder.RoleOperator, cfg.Keys.Secret: keyholder.RoleClusterSecret}
 	for _, p := range served {
 		file := filepath.Join(dir, "head-"+string(p.Code)+".pem")
 		cfg.Keys.Head, keys[file] = append(cfg.Keys.Head, file), p.HeadKey()
 	}
 	// Key derivation is slow, so use all cores.
 	return cfg, localnet.Parallel(slices.Collect(maps.Keys(keys)), func(file string) error {
-		role := keyholder.RoleHead
-		if file == cfg.Keys.Operator {
-			role = keyholder.RoleOperator
-		}
-		return keyfile.SaveSM2(file, role, keys[file], Guard)
+		return keyfile.SaveSM2(file, cmp.Or(roles[file], keyholder.RoleHead), keys[file], Guard)
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-var errUnreadable = trust.Refuse(trust.NotReady, "no key in keys.head of this node decrypts the objection")
+var errUnreadable = trust.Refuse(trust.NotReady, "no cluster secret of this node decrypts the objection")
 
 // A record is a stored objection. Its content is empty until storage.open has decrypted it.
 type record struct {

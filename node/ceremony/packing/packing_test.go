@@ -58,7 +58,7 @@ func TestPack(t *testing.T) {
 	}
 
 	n, dir := trusttest.Must(Pack(files[0], o)), t.TempDir()
-	const want = "access.yaml cluster-ca.pem cluster-key.pem cluster.pem head-310000.pem node.yaml operator.pem peer.pem"
+	const want = "access.yaml cluster-ca.pem cluster-key.pem cluster.pem head-310000.pem node.yaml operator.pem peer.pem secret.pem"
 	if got := strings.Join(slices.Sorted(maps.Keys(n.Files)), " "); got != want {
 		t.Errorf("packed %s, want %s", got, want)
 	}

@@ -1,7 +1,6 @@
 package province
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -38,7 +37,7 @@ func (c *Cluster) NodeConfig(i int) config.Config {
 		API: config.API{
 			Listen: c.state.Nodes[i].listenOn(c.state.Nodes[i].API), Allow: c.state.allowed(), Tokens: TokensFile,
 		},
-		Keys: config.Keys{Head: c.state.headFiles(), Subject: c.state.SubjectFiles, Operator: cmp.Or(c.state.OperatorFile, operatorKey)},
+		Keys: config.Keys{Head: c.state.headFiles(), Subject: c.state.SubjectFiles, Operator: c.state.operatorFile()},
 		Log:  config.Log{Level: "info"},
 	}
 	if !c.state.ClusterID.IsZero() {
@@ -46,6 +45,7 @@ func (c *Cluster) NodeConfig(i int) config.Config {
 	}
 	c.TLCP().configure(&cfg, i)
 	cfg.Cluster.Members = c.members()
+	cfg.Keys.Secret, cfg.Keys.EarlierSecrets = c.state.SecretFile, c.remaining(c.state.EarlierSecretFiles)
 	cfg.Keys.Audit, cfg.Audit.Readers = c.state.AuditFile, c.state.AuditReaders
 	cfg.Keys.Encryption = c.encryptionFiles()
 	cfg.Keys.Storage = c.remaining(c.state.StorageFiles)

@@ -132,6 +132,9 @@ func populate(dir string, guard keyfile.Guard, s *State, o Options) error {
 		s.Nodes[i].Peer = id.String()
 	}
 	if len(s.Nodes) > 0 {
+		if err := s.newSecret(dir, guard); err != nil {
+			return err
+		}
 		if err := makeCertificates(dir, guard, s, time.Now()); err != nil {
 			return err
 		}

@@ -1,7 +1,6 @@
 package province
 
 import (
-	"cmp"
 	"errors"
 	"path/filepath"
 
@@ -57,7 +56,7 @@ func (p *Province) Sealer(guard keyfile.Guard) (*ask.Sealer, error) {
 		return nil, ErrNoNational
 	}
 	var keys []*sm2sig.PrivateKey
-	for _, file := range append([]string{cmp.Or(p.OperatorFile, operatorKey)}, p.Cluster.encryptionFiles()...) {
+	for _, file := range append([]string{p.operatorFile()}, p.Cluster.encryptionFiles()...) {
 		key, err := keyfile.LoadSM2(filepath.Join(p.dir, file), guard)
 		if err != nil {
 			return nil, err

@@ -1,6 +1,7 @@
 package province
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -121,6 +122,8 @@ func (s *State) headFiles() []string {
 	}
 	return s.HeadFiles
 }
+
+func (s *State) operatorFile() string { return cmp.Or(s.OperatorFile, operatorKey) }
 
 // KeyAt returns the index of the only key whose id starts with prefix. of names the keys' source in errors.
 func KeyAt(keys []national.Key, prefix, of string) (int, error) {

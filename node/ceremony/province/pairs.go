@@ -46,7 +46,7 @@ func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths,
 			return paths, err
 		}
 	}
-	if err := cmp.Or(checkNames(p.Hosts), t.checkGuard(guard)); err != nil {
+	if err := cmp.Or(checkNames(p.Hosts), t.cluster.checkGuard(guard)); err != nil {
 		return paths, err
 	}
 	ca, err := t.privateCA(guard, now)

@@ -2,6 +2,7 @@
 //
 //	keys/list-1.pem …      sign trust lists; can be kept offline
 //	keys/head.pem          signs heads; every node has it
+//	keys/secret-1.pem …    protect sessions, holders' codes, links and objections; every node has them
 //	keys/subject-1.pem …   derive subjects from identifiers; every node has them
 //	keys/encryption-1.pem  decrypts questions and answers; every node has it
 //	keys/operator.pem      signs status batches for authorities that cannot; every node has it
@@ -66,6 +67,9 @@ type State struct {
 	HeadFiles []string            `json:"headKeyFiles,omitzero"` // of the head keys in the request; default: keys/head.pem
 	// OperatorFile is the file of the newest operator key; default: keys/operator.pem.
 	OperatorFile string `json:"operatorKeyFile,omitzero"`
+	// SecretFile is the file of the cluster secret. It is empty without nodes.
+	SecretFile         string   `json:"secretFile,omitzero"`
+	EarlierSecretFiles []string `json:"earlierSecretFiles,omitzero"`
 	// SubjectFiles are the files of the subject keys, oldest first.
 	SubjectFiles []string `json:"subjectKeyFiles,omitzero"`
 	Founding     int      `json:"founding,omitzero"` // number of Nodes that bootstrap the cluster; 0: all

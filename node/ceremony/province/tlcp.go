@@ -44,7 +44,7 @@ func (c *Cluster) TLCP() TLCP { return TLCP{c} }
 // further names of the HTTP interface, such as a load balancer's. Enable returns the written files, and can be repeated.
 func (t TLCP) Enable(wires []Wire, hosts []string, guard keyfile.Guard, now time.Time) (written []string, err error) {
 	c := t.cluster
-	if err := cmp.Or(t.check(wires, Wires()), checkNames(hosts), t.checkGuard(guard)); err != nil {
+	if err := cmp.Or(t.check(wires, Wires()), checkNames(hosts), t.cluster.checkGuard(guard)); err != nil {
 		return nil, err
 	}
 	s := *c.state
@@ -85,12 +85,6 @@ func (t TLCP) check(wires, allowed []Wire) error {
 		return ErrNoNational
 	}
 	return nil
-}
-
-// checkGuard detects a wrong passphrase before it protects a new key.
-func (t TLCP) checkGuard(guard keyfile.Guard) error {
-	_, err := keyfile.LoadSM2(filepath.Join(t.cluster.dir, t.cluster.state.headFiles()[0]), guard)
-	return err
 }
 
 func checkNames(hosts []string) (err error) {

@@ -142,7 +142,10 @@ func TestRolesAreBound(t *testing.T) {
 	want(t, "another master key", holdertest.Start(t).Client.Check(file), refused)
 	want(t, "unwrapping a key", errOf(h.Client.Unwrap(file)), refused)
 	want(t, "wrapping as a key", errOf(h.Client.Wrap(keyholder.RoleHead, "", make([]byte, 16))), refused)
-	want(t, "deriving", errOf(key.DeriveKey("hutong/v1/a")), refused)
+	for role, result := range map[keyholder.Role]error{keyholder.RoleOperator: refused, keyholder.RoleHead: refused, keyholder.RoleClusterSecret: nil} {
+		k, _ := node.Key(role)
+		want(t, "deriving from a key of role "+string(role), errOf(k.DeriveKey("hutong/v1/a")), result)
+	}
 	want(t, "decrypting", errOf(key.Decrypt(must(key.Public().Encrypt([]byte{1}, sm2sig.C1C3C2)), sm2sig.C1C3C2)), refused)
 
 	_, unseen := h.Key(keyholder.RoleOperator)

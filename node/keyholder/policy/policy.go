@@ -67,7 +67,7 @@ func Decrypt(role keyholder.Role, ciphertext []byte) error {
 
 // Derive returns an error unless a key of role may derive a key for purpose.
 func Derive(role keyholder.Role, purpose []byte) error {
-	if role != keyholder.RoleHead && role != keyholder.RoleStorage || !bytes.HasPrefix(purpose, []byte("hutong/v1/")) || len(purpose) > 256 {
+	if role != keyholder.RoleClusterSecret && role != keyholder.RoleStorage || !bytes.HasPrefix(purpose, []byte("hutong/v1/")) || len(purpose) > 256 {
 		return fmt.Errorf("a key of role %s derives no key for this purpose", role)
 	}
 	return nil

@@ -1,0 +1,36 @@
+package node_test
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/session"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A guest knows one of its host's head keys, and that one may be first in keys.head.
+func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
+	nodes, token := startWithOperator(t, nodetest.ClusterPlan{
+		Province: home, Hosts: []nodetest.Partner{{Code: "AT", Types: []string{"x"}, Algorithms: []string{"SM2"}}},
+		Configure: func(c *config.Config) { slices.Reverse(c.Keys.Head) },
+	})
+	cfg := &nodes[0].Config
+	tokens := trusttest.Must(access.OpenTokens(cfg.API.Tokens))
+	for _, file := range append(slices.Clone(cfg.Keys.Head), cfg.Keys.Secret) {
+		key := trusttest.Must(trusttest.Must(keyfile.LoadSM2(file, nodetest.Guard)).DeriveKey("hutong/v1/session/" + string(home)))
+		s := trusttest.Must(session.New(session.Config{Key: key, Tokens: tokens, Clock: time.Now}).StartWithToken(token))
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, nodes[0].Client.Base()+"/v1/cluster/members", nil)
+		req.Header.Set("Authorization", "Bearer "+s.Ticket)
+		resp := trusttest.Must(http.DefaultClient.Do(req))
+		resp.Body.Close()
+		if refused := resp.StatusCode == http.StatusUnauthorized; refused == (file == cfg.Keys.Secret) {
+			t.Errorf("a ticket made with %s: status %d", file, resp.StatusCode)
+		}
+	}
+}
