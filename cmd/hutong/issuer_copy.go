@@ -17,7 +17,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/copies"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 type copyOutput struct {
@@ -84,6 +83,9 @@ func copyExpiry(text string, now trust.Time) (trust.Time, error) {
 type sealerFiles struct{ dir, key, certificate, seal, originals string }
 
 func (f sealerFiles) load(c *cobra.Command) (s copies.Sealer, err error) {
+	if s, err = f.open(c); err != nil {
+		return s, err
+	}
 	if f.certificate != "" {
 		chain, err := keydir.Parse(f.certificate, certs.ParseFile)
 		if err != nil {
@@ -97,28 +99,26 @@ func (f sealerFiles) load(c *cobra.Command) (s copies.Sealer, err error) {
 		}
 	}
 	if f.seal != "" {
-		if s.Seal, err = os.ReadFile(f.seal); err != nil {
-			return s, err
-		}
+		s.Seal, err = os.ReadFile(f.seal)
 	}
-	s.Key, err = f.loadKey(c)
 	return s, err
 }
 
-func (f sealerFiles) loadKey(c *cobra.Command) (*sm2sig.PrivateKey, error) {
+func (f sealerFiles) open(c *cobra.Command) (s copies.Sealer, _ error) {
 	if (f.dir == "") == (f.key == "") {
-		return nil, errors.New("want either --dir or --key")
+		return s, errors.New("want either --dir or --key")
 	}
 	guard, err := readGuard(c)
 	if err != nil {
-		return nil, err
+		return s, err
 	}
 	if f.key != "" {
-		return keyfile.LoadSM2(f.key, guard)
+		s.Key, err = keyfile.LoadSM2(f.key, guard)
+		return s, err
 	}
 	a, err := authority.Load(f.dir, guard)
 	if err != nil {
-		return nil, err
+		return s, err
 	}
-	return a.SigningKey()
+	return a.Sealer()
 }

@@ -168,8 +168,8 @@ var (
 )
 
 func roleFlag(c *cobra.Command, roles *[]list.Role) {
-	c.Flags().Func("role", "role of the authority: issuer (default), sealMaker (of electronic seals) or timeStamp; may be repeated", func(text string) error {
-		role, err := oneOf(list.RoleIssuer, list.RoleSealMaker, list.RoleTimeStamp)(text)
+	c.Flags().Func("role", "role of the authority: issuer (default), sealMaker (of electronic seals) or timeStamp, which may be combined; or copyMaker (seals only copies, in OFD)", func(text string) error {
+		role, err := oneOf(list.RoleIssuer, list.RoleCopyMaker, list.RoleSealMaker, list.RoleTimeStamp)(text)
 		*roles = append(*roles, role)
 		return err
 	})

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/licences"
 	"github.com/hutong-project/hutong/trust/ask"
-	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/copies"
 )
 
 func storeCommand() *cobra.Command {
@@ -84,13 +84,13 @@ func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Stor
 		if err != nil {
 			return err
 		}
-		sealers := make([]*sm2sig.PrivateKey, len(*issuers))
+		sealers := make([]copies.Sealer, len(*issuers))
 		for i, path := range *issuers {
 			a, err := authority.Load(path, guard)
 			if err != nil {
 				return err
 			}
-			if sealers[i], err = a.SigningKey(); err != nil {
+			if sealers[i], err = a.Sealer(); err != nil {
 				return err
 			}
 		}

@@ -6,7 +6,6 @@ package expiry
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
@@ -108,7 +107,7 @@ const reportExpiredFor = 30 * 24 * 60 * 60
 func firstAnchor(l *list.Evaluated, now trust.Time) *Deadline {
 	newest := map[string]*Deadline{}
 	for _, a := range l.Anchors {
-		if a.Status != list.Granted || !slices.Contains(a.Roles, list.RoleIssuer) || len(a.CredentialTypes) == 0 {
+		if a.Status != list.Granted || !a.HasRole(list.RoleIssuer) && !a.HasRole(list.RoleCopyMaker) || len(a.CredentialTypes) == 0 {
 			continue
 		}
 		d := &Deadline{
@@ -120,8 +119,9 @@ func firstAnchor(l *list.Evaluated, now trust.Time) *Deadline {
 				d.From, d.Until = c.NotBefore, c.NotAfter
 			}
 		}
-		if held := newest[a.Authority]; held == nil || held.Until < d.Until {
-			newest[a.Authority] = d
+		duty := fmt.Sprint(a.Authority, a.HasRole(list.RoleCopyMaker)) // a copy maker does not succeed an issuer
+		if held := newest[duty]; held == nil || held.Until < d.Until {
+			newest[duty] = d
 		}
 	}
 	var first *Deadline

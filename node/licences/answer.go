@@ -1,7 +1,6 @@
 package licences
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -10,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/sharing/dialect"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/copies"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // An answerer answers the questions of the sharing interface.
@@ -86,12 +85,11 @@ func (s *Store) find(q *ask.Question) (found []*Licence, err error) {
 
 // copy uses the purpose as the cause. The original never leaves the store.
 func (s answerer) copy(l *Licence, q *ask.Question) (ask.Answer, error) {
-	i := slices.IndexFunc(s.sealers, func(k *sm2sig.PrivateKey) bool {
-		id := k.Public().ID()
-		return bytes.Equal(id[:], l.Signer)
+	i := slices.IndexFunc(s.sealers, func(sealer copies.Sealer) bool {
+		return len(l.Signer) == len(trust.KeyID{}) && sealer.Copies(trust.KeyID(l.Signer))
 	})
 	if i < 0 {
-		s.log.Warn("cannot make a copy: the store lacks the key that sealed the original", "type", l.Fields[dialect.TypeCode])
+		s.log.Warn("cannot make a copy: no --issuer copies the originals of this signer", "type", l.Fields[dialect.TypeCode])
 		return ask.Answer{Outcome: ask.NotProvided}, nil
 	}
 	original, err := s.get(tableFile, l.Identifier())
@@ -99,7 +97,7 @@ func (s answerer) copy(l *Licence, q *ask.Question) (ask.Answer, error) {
 		return ask.Answer{}, err
 	}
 	order := copies.Order{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), Until: q.Until}
-	file, err := copies.Make(original, order, copies.Sealer{Key: s.sealers[i]})
+	file, err := copies.Make(original, order, s.sealers[i])
 	switch {
 	case errors.Is(err, copies.ErrExpiry):
 		return ask.Answer{Outcome: ask.Malformed}, nil

@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/sharing/dialect"
 	"github.com/hutong-project/hutong/node/signedfile"
+	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/sm4"
@@ -51,7 +52,7 @@ type Store struct {
 	cipher   *sm4.Cipher
 	guard    keyfile.Guard
 	signed   *signedfile.Verifier
-	sealers  []*sm2sig.PrivateKey
+	sealers  []copies.Sealer
 	writing  sync.Mutex // keeps the three tables consistent
 }
 
@@ -76,8 +77,8 @@ func Create(dir string, guard keyfile.Guard) error {
 	return errors.Join(s.db.Set(s.marker(), nil, pebble.Sync), s.Close())
 }
 
-// Open opens an existing store. It can make copies of the licences that one of the sealers signed.
-func Open(dir string, guard keyfile.Guard, sealers ...*sm2sig.PrivateKey) (*Store, error) {
+// Open opens an existing store. It makes each copy with the first sealer that copies the original's signer.
+func Open(dir string, guard keyfile.Guard, sealers ...copies.Sealer) (*Store, error) {
 	s, err := open(dir, guard, &pebble.Options{ErrorIfNotExists: true})
 	if err != nil {
 		return nil, err

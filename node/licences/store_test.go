@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/upstream"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -47,7 +48,7 @@ func create(t *testing.T) *Store {
 	if err := Create(dir, guard); err != nil {
 		t.Fatal(err)
 	}
-	return must(Open(dir, guard, issuer.Key))
+	return must(Open(dir, guard, copies.Sealer{Key: issuer.Key}))
 }
 
 func TestBothDialects(t *testing.T) {

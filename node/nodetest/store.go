@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/licences"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/identifier"
@@ -71,7 +72,7 @@ func (s *Store) start(clusterDir, dialect string, cfg *config.Config, log *slog.
 	if err := licences.Create(dir, Guard); err != nil {
 		return err
 	}
-	if s.licences, err = licences.Open(dir, Guard, s.Authority.Key); err != nil {
+	if s.licences, err = licences.Open(dir, Guard, copies.Sealer{Key: s.Authority.Key}); err != nil {
 		return err
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")

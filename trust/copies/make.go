@@ -52,7 +52,7 @@ type Order struct {
 	Until  trust.Time // default: Now plus DefaultLife
 }
 
-// A Sealer seals copies. Verifiers accept them only if the trust list would let it issue the original.
+// A Sealer seals copies. Verifiers accept them only from an issuer of the original's type or a copy maker of its authority.
 type Sealer struct {
 	Key         *sm2sig.PrivateKey
 	Certificate []byte // DER; default: the original's
@@ -167,10 +167,12 @@ func (s Sealer) accept(r *ofd.Report, issuer []byte) (lock *ofd.Signature, err e
 }
 
 func (s Sealer) knows(signer *certs.Certificate) bool {
-	if signer == nil || signer.SM2Key() == nil {
-		return false
-	}
-	return signer.SM2Key().Equal(s.Key.Public()) || slices.ContainsFunc(s.Originals, func(c *certs.Certificate) bool { return c.KeyID() == signer.KeyID() })
+	return signer != nil && signer.SM2Key() != nil && (signer.SM2Key().Equal(s.Key.Public()) || s.Copies(signer.KeyID()))
+}
+
+// Copies reports whether s copies the originals that the key with this id has signed.
+func (s Sealer) Copies(signer trust.KeyID) bool {
+	return signer == s.Key.Public().ID() || slices.ContainsFunc(s.Originals, func(c *certs.Certificate) bool { return c.KeyID() == signer })
 }
 
 // locks reports whether s verifies and covers all displayed files.

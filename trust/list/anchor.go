@@ -39,6 +39,9 @@ func checkRoles(at string, roles []Role) error {
 	if len(roles) == 0 {
 		return trust.BadField(at, "is empty")
 	}
+	if slices.Equal(roles, []Role{RoleCopyMaker}) { // it combines with no other role
+		return nil
+	}
 	return checkSet(at, roles, 3, func(r Role) bool { return r == RoleIssuer || r == RoleSealMaker || r == RoleTimeStamp })
 }
 
@@ -100,6 +103,9 @@ func (a *Anchor) checkSigner() error {
 		return trust.Inconsistent(a.at()+".statusCoverage", "log without a since after 1970")
 	case c.Kind == CoverageNone && !c.Since.IsZero():
 		return trust.Inconsistent(a.at()+".statusCoverage", "none with a since")
+	}
+	if a.HasRole(RoleCopyMaker) && (len(a.StatusKeys)+len(a.StatusLists) > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone) {
+		return trust.Inconsistent(a.at(), "a copyMaker states no status: want no status keys or lists, the signer self and the coverage none")
 	}
 	return nil
 }

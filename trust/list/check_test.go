@@ -102,6 +102,8 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"no role", malformed, "roles", func(l *list.List) { l.Anchors[0].Roles = nil }},
 		{"unknown role", malformed, "roles", func(l *list.List) { l.Anchors[0].Roles = []list.Role{"Issuer"} }},
 		{"role twice", malformed, "roles", func(l *list.List) { l.Anchors[0].Roles = []list.Role{list.RoleIssuer, list.RoleIssuer} }},
+		{"copy maker with another role", malformed, "roles", func(l *list.List) { l.Anchors[0].Roles = []list.Role{list.RoleSealMaker, list.RoleCopyMaker} }},
+		{"copy maker with a say in statuses", trust.Contradiction, "copyMaker", func(l *list.List) { l.Anchors[0].Roles = []list.Role{list.RoleCopyMaker} }},
 		{"subject with other characters", malformed, "subjects", func(l *list.List) { l.Anchors[0].Subjects = []string{"a b"} }},
 		{"subject twice", malformed, "subjects", func(l *list.List) { l.Anchors[0].Subjects = []string{"A", "A"} }},
 		{"pattern of types", malformed, "credentialTypes", func(l *list.List) { l.Anchors[0].CredentialTypes = []string{"111*"} }},

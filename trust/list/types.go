@@ -44,6 +44,7 @@ type Role string
 // The roles of an anchor.
 const (
 	RoleIssuer    Role = "issuer"
+	RoleCopyMaker Role = "copyMaker" // seals annotated copies of its authority's credentials, and nothing else
 	RoleSealMaker Role = "sealMaker"
 	RoleTimeStamp Role = "timeStamp"
 )

@@ -5,7 +5,9 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"html"
+	"slices"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -16,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdfcopy"
 	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -175,6 +178,62 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 		c.copy = must(copies.Make(c.file, copies.Order{Cause: "入学", Now: c.q.Now}, successor))
 		if original, v := c.verify(c.file), c.verify(c.copy); original.Result != row.want || v.Result != row.want {
 			t.Errorf("%s: original %s, copy %s %v, want %s", name, original.Result, v.Result, v.Reasons, row.want)
+		}
+	}
+}
+
+// The copy maker is the anchor "ca" with the key leafKey. It forges each file itself.
+func TestCopyMakerSealsOnlyCopies(t *testing.T) {
+	k, held := keys(), []*statuslog.SubjectKey{subjectKey(1)}
+	of := func(signer []byte) string {
+		return fmt.Sprint(int64(issued), " ", base64.StdEncoding.EncodeToString(signer))
+	}
+	inDays := func(n trust.Time) string { return (issued + n*day).Std().In(trust.China).Format("20060102") }
+	marks := []string{"JZJZZSY", "入学", "JZJYXQJZSJ", inDays(90), "HutongOriginal", of(k.police)}
+	id := []string{"ZZBS", must(identifier.NewLicence(residence, police, "20260001", 1)).Text()}
+	good := slices.Concat(id, marks)
+	for name, row := range map[string]struct {
+		metadata []string
+		change   func(*world)
+		result   verdict.Result
+		code     verdict.Code
+	}{
+		"a copy":                       {good, nil, verdict.Valid, verdict.AnnotatedCopy},
+		"an original":                  {id, nil, verdict.Invalid, verdict.RoleNotGranted},
+		"no original's signer":         {slices.Concat(id, marks[:4]), nil, verdict.Invalid, verdict.RoleNotGranted},
+		"no identifier":                {marks, nil, verdict.Invalid, verdict.RoleNotGranted},
+		"no expiry":                    {slices.Concat(id, marks[:2], marks[4:]), nil, verdict.Invalid, verdict.RoleNotGranted},
+		"a late expiry":                {slices.Concat(id, marks[:3], []string{inDays(91)}, marks[4:]), nil, verdict.Invalid, verdict.RoleNotGranted},
+		"its own original":             {slices.Concat(id, marks[:5], []string{of(k.leaf)}), nil, verdict.Invalid, verdict.RoleNotGranted},
+		"a type that it lacks":         {good, func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} }, verdict.Invalid, verdict.TypeNotGranted},
+		"a type that the issuer lacks": {good, func(w *world) { w.police().CredentialTypes = []string{} }, verdict.Invalid, verdict.TypeNotGranted},
+		"another authority's issuer, for a file that names no authority": {
+			good, func(w *world) { w.police().Authority, w.c.Authority = cityHall, "" }, verdict.Invalid, verdict.AuthorityMismatch,
+		},
+		"revoked":                      {good, under(held[0], police, 1, statuslog.StatusRevoked), verdict.Invalid, verdict.CredentialRevoked},
+		"before the issuer's coverage": {good, func(w *world) { w.police().StatusCoverage.Since = now + 1 }, verdict.Indeterminate, verdict.StatusNotCovered},
+		"a revoked certificate": {good, func(w *world) {
+			c := holderOf(k.leaf)
+			key := subjectOf{shanghai, statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER)}
+			w.log.entries[key] = []statuslog.Entry{{Authority: police, Event: statuslog.Event{Kind: statuslog.KindCertificate, Status: statuslog.StatusRevoked, Effective: issued}}}
+		}, verdict.Invalid, verdict.CertificateRevoked},
+		"a stolen key": {good, func(w *world) {
+			a := w.anchor(shanghai, "ca")
+			a.CompromisedSince, a.LastTrustedIndex = issued, new(uint64)
+		}, verdict.Invalid, verdict.KeyCompromised},
+	} {
+		w := newWorld(t)
+		identified(held, held)(w)
+		w.sealed(func(x *sealing) { x.carried, x.metadata = true, row.metadata })
+		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
+		maker := w.anchor(shanghai, "ca")
+		maker.Roles, maker.StatusKeys = []list.Role{list.RoleCopyMaker}, []list.StatusKey{}
+		if row.change != nil {
+			row.change(w)
+		}
+		v := verdict.Judge(w.view(), &w.log, w.c, w.q)
+		if v.Result != row.result || !v.Has(row.code) || v.Result == verdict.Valid && v.Has(verdict.CoverageNone) {
+			t.Errorf("%s: verdict = %s %v, want %s %s", name, v.Result, v.Reasons, row.result, row.code)
 		}
 	}
 }

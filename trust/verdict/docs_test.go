@@ -92,7 +92,8 @@ var about = map[verdict.Step]string{
 		"- Compromised since T: at or after T fails. Before T passes only with a time stamp from before T, or with an event about the credential by its own authority at or before the last trusted log position.\n" +
 		"- If entries of several provinces match, those in good standing take precedence, because any province can list a public certificate as withdrawn.\n" +
 		"- With a time stamp, anchor and province must also have been in good standing at the time that the signer stated.",
-	verdict.StepGrant: "The anchor must be allowed to issue this credential and must be the authority that the credential names.",
+	verdict.StepGrant: "The anchor must be allowed to issue this credential and must be the authority that the credential names.\n" +
+		"A `copyMaker` anchor may seal only [copies](formats/copy.md#copy-makers) of what an issuer of its authority may issue.",
 	verdict.StepFormat: "- A QR code that is itself a credential has no further rules. A presentation code is valid for at most 24 hours.\n" +
 		"- A holder's proof must verify if it is present. It is required if the request has a nonce or an audience.\n" +
 		"- In a sealed document (OFD), the signature must reference all displayed content and the metadata, and every referenced part must be unchanged. All other signatures in the file must be valid too.\n" +

@@ -138,9 +138,9 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	a := s.anchor
 	v.pass(StepGrant)
 	switch {
-	case !a.HasRole(list.RoleIssuer):
+	case !j.fitsRole(a):
 		v.report(RoleNotGranted, "")
-	case !a.IssuesType(j.cred.Type):
+	case !slices.Contains(a.CredentialTypes, j.cred.Type):
 		v.report(TypeNotGranted, "type "+quote(j.cred.Type))
 	}
 	if !a.AllowsFormat(j.cred.Format) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
@@ -21,6 +22,7 @@ type judgement struct {
 	issued       trust.Time // the time that decides steps 3 to 5
 	issueAssumed bool       // the credential states no time of issue
 	proved       bool       // a trusted time stamp proves issued
+	ofOriginal   bool       // the steps apply to cred.Original
 	clockInDoubt bool
 	skew         trust.Time // seconds that clocks may differ
 }
@@ -138,7 +140,11 @@ func (j *judgement) assess(s *signer) *Verdict {
 	j.judgeFormat(v, s)
 	j.judgeDates(v)
 	v.nameType(j.cred.Face)
-	j.judgeStatus(v, s, status)
+	if !a.HasRole(list.RoleCopyMaker) {
+		j.judgeStatus(v, s, status)
+	} else if status.incomplete == nil {
+		j.judgeCertificates(v, s, status) // judgeOriginal adds the credential's status
+	}
 	j.judgeOriginal(v, s)
 	j.judgeFreshness(v, a.Province)
 	return v.conclude()
@@ -200,7 +206,7 @@ func preferGoodStanding(verdicts []*Verdict) []*Verdict {
 func (j *judgement) granting(signers []signer) []signer {
 	var granted []signer
 	for _, s := range signers {
-		if s.anchor.IssuesType(j.cred.Type) && s.anchor.AllowsFormat(j.cred.Format) &&
+		if j.fitsRole(s.anchor) && slices.Contains(s.anchor.CredentialTypes, j.cred.Type) && s.anchor.AllowsFormat(j.cred.Format) &&
 			(j.cred.Authority == "" || j.cred.Authority == s.anchor.Authority) {
 			granted = append(granted, s)
 		}

@@ -1,7 +1,29 @@
 package verdict
 
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/list"
+)
+
+// maxCopyLife is in seconds: the 90 days of a copy and the rest of the last one. It ends the use of a withdrawn key for backdated copies.
+const maxCopyLife trust.Time = 91 * 24 * 3600
+
+// fitsRole reports whether a's role lets it sign the credential. A copy maker's copy must expire, and must lead to the status and the
+// issuer of its original.
+func (j *judgement) fitsRole(a *list.Anchored) bool {
+	c := j.cred
+	if !a.HasRole(list.RoleCopyMaker) {
+		return a.HasRole(list.RoleIssuer)
+	}
+	return !j.ofOriginal && c.Original != nil && c.Identifier != "" && !c.CopyUntil.IsZero() && c.CopyUntil <= j.issued+maxCopyLife
+}
+
 // judgeOriginal repeats steps 3 to 5 and the status of certificates for the signature that a copy replaces. Otherwise a new seal would
 // validate a document that was sealed during a suspension or with a stolen key. It can only worsen v.
+//
+// If the sealer is a copy maker, the original must be of the same authority, and its anchor decides step 8.
 func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	o := j.cred.Original
 	if o == nil {
@@ -10,11 +32,16 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	cred, own, keyID := *j.cred, *j, o.Signer.KeyID()
 	cred.Province, cred.Issued = sealer.anchor.Province, o.Issued
 	cred.Signer, cred.Chain, cred.KID = o.Signer, [][]byte{o.Signer.Raw}, keyID[:]
-	own.cred, own.issued, own.proved = &cred, o.Issued, false
+	own.cred, own.issued, own.proved, own.ofOriginal = &cred, o.Issued, false, true
 
 	found := newVerdict(j.in)
 	search := signerSearch{view: j.view, cred: &cred, now: j.in.Now, clockInDoubt: j.clockInDoubt, budget: j.in.Budget, attested: true}
 	signers, why, detail := search.run()
+	copyMaker := sealer.anchor.HasRole(list.RoleCopyMaker)
+	if copyMaker && len(signers) > 0 {
+		signers = slices.DeleteFunc(signers, func(s signer) bool { return s.anchor.Authority != sealer.anchor.Authority })
+		why, detail = AuthorityMismatch, "its issuer is not the copy maker's authority"
+	}
 	if len(signers) == 0 {
 		found.report(why, detail)
 	} else if granted := own.granting(signers); len(granted) > 0 {
@@ -26,7 +53,9 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 		own.judgeChain(found, s)
 		own.judgeStanding(found, s, status)
 		own.judgeGrant(found, s)
-		if status.incomplete == nil {
+		if copyMaker && i == 0 {
+			own.judgeStatus(v, s, status)
+		} else if status.incomplete == nil {
 			own.judgeCertificates(found, s, status)
 		}
 	}

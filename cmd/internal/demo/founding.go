@@ -146,6 +146,9 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 	if m == w.visit.home {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Signer: list.SignerOperator}
 		grants[w.visit.police] = province.AnchorGrant{Types: []string{typeIdentity}, Formats: sealed}
+		for _, a := range w.visit.issuers() {
+			grants[a.copyMaker] = province.AnchorGrant{Types: grants[a].Types, Roles: []list.Role{list.RoleCopyMaker}}
+		}
 	}
 	for a, g := range grants {
 		request, err := os.ReadFile(filepath.Join(m.Dir(), a.ID, authority.RequestFile))

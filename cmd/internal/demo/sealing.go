@@ -9,13 +9,20 @@ import (
 	"github.com/hutong-project/hutong/trust/identifier"
 )
 
-// seal returns a licence of the holder with the electronic seal of an authority of m.
-func (m *member) seal(by *issuer, typeCode, title string, serial int) (ofdbuild.Files, error) {
-	signer, err := by.SigningKey()
+// makeSeal returns an electronic seal for an authority of m.
+func (m *member) makeSeal(owner *issuer) ([]byte, error) {
+	maker, err := m.sealMaker.SigningKey()
 	if err != nil {
 		return nil, err
 	}
-	maker, err := m.sealMaker.SigningKey()
+	start := now().Add(-time.Minute)
+	info := ofdbuild.SealInfo{Version: 4, Name: "演示专用章", Signers: [][]byte{owner.certificate}, Created: start, From: start, Until: start.Add(year)}
+	return ofdbuild.Sign(info.DER(), maker, m.sealMaker.certificate)
+}
+
+// seal returns a licence of the holder with the electronic seal of an authority of m.
+func (m *member) seal(by *issuer, typeCode, title string, serial int) (ofdbuild.Files, error) {
+	signer, err := by.SigningKey()
 	if err != nil {
 		return nil, err
 	}
@@ -23,15 +30,12 @@ func (m *member) seal(by *issuer, typeCode, title string, serial int) (ofdbuild.
 	if err != nil {
 		return nil, err
 	}
-	start := now().Add(-time.Minute)
-	certificate := by.certificate
-	info := ofdbuild.SealInfo{Version: 4, Name: "演示专用章", Signers: [][]byte{certificate}, Created: start, From: start, Until: start.Add(year)}
-	seal, err := ofdbuild.Sign(info.DER(), maker, m.sealMaker.certificate)
+	seal, err := m.makeSeal(by)
 	if err != nil {
-		return nil, fmt.Errorf("making a seal: %w", err)
+		return nil, err
 	}
 	document := ofdbuild.Document("ZZBS", number.Text(), "证照名称", title, "持证主体", holder, "持证主体代码", holderNumber, "证照有效期截止日期", "20991231")
-	return document.Seal(seal, signer, certificate, now())
+	return document.Seal(seal, signer, by.certificate, now())
 }
 
 // sealedDocuments returns a document with an electronic seal, and a copy whose page was altered after sealing.

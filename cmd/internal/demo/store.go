@@ -9,6 +9,8 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/ceremony/authority"
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/licences"
 	"github.com/hutong-project/hutong/node/localnet"
@@ -31,12 +33,24 @@ type visit struct {
 	kept, revoked          string // identifiers of the citizen's two titles
 }
 
+// issuers returns the authorities whose licences are in the store.
+func (v *visit) issuers() []*issuer { return []*issuer{v.home.sealer, v.police} }
+
 // createVisit creates the authorities, the tokens and the empty store.
 func (w *world) createVisit() (err error) {
 	v := &w.visit
 	v.home, v.away = w.members[2], w.members[0]
 	if v.police, err = w.createIssuer(v.home, 3, "police", "广东省公安厅"); err != nil {
 		return err
+	}
+	var sealers []string
+	for _, a := range v.issuers() {
+		id, r := a.ID+"-copies", a.Request
+		dir := filepath.Join(v.home.Dir(), id)
+		a.copyMaker, sealers = new(issuer), append(sealers, "--issuer", dir)
+		if a.copyMaker.Authority, err = authority.Create(dir, v.home.users.guard, v.home.Code, r.Authority, r.Name, id); err != nil {
+			return err
+		}
 	}
 	if v.hall, err = identifier.MakeUSCC("12", string(v.away.Code), "00000009"); err != nil {
 		return err
@@ -54,10 +68,9 @@ func (w *world) createVisit() (err error) {
 	}
 	v.storeDir, v.storeAddress = filepath.Join(v.home.Dir(), "store"), fmt.Sprint("127.0.0.1:", ports[0])
 	node := v.home.cluster.Nodes[0]
-	v.store = localnet.Node{Name: "store", ConfigFile: v.storeDir, Binary: node.Binary, Env: v.home.users.env, Args: []string{
+	v.store = localnet.Node{Name: "store", ConfigFile: v.storeDir, Binary: node.Binary, Env: v.home.users.env, Args: append([]string{
 		"store", "--dir", v.storeDir, "--listen", v.storeAddress,
-		"--issuer", filepath.Join(v.home.Dir(), v.home.sealer.ID), "--issuer", filepath.Join(v.home.Dir(), v.police.ID),
-	}}
+	}, sealers...)}
 	return licences.Create(v.storeDir, v.home.users.guard)
 }
 
@@ -116,7 +129,26 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 	return errors.Join(err, s.keepDocument("licence.ofd", string(file)))
 }
 
+// equipCopyMaker puts a seal and the certificates into the directory of a's copy maker.
+func (v *visit) equipCopyMaker(a *issuer) error {
+	dir := filepath.Join(v.home.Dir(), a.copyMaker.ID)
+	seal, err := v.home.makeSeal(a.copyMaker)
+	if err != nil {
+		return err
+	}
+	return errors.Join(
+		keydir.Write(filepath.Join(dir, authority.SealFile), seal),
+		keydir.WriteCertificate(filepath.Join(dir, authority.CertificateFile), a.copyMaker.certificate),
+		keydir.WriteCertificate(filepath.Join(dir, authority.OriginalsFile), a.certificate),
+	)
+}
+
 func (v *visit) startStore(ctx context.Context) error {
+	for _, a := range v.issuers() {
+		if err := v.equipCopyMaker(a); err != nil {
+			return err
+		}
+	}
 	if err := v.store.Start(); err != nil {
 		return err
 	}

@@ -77,6 +77,7 @@ type issuer struct {
 	*authority.Authority
 	account
 	certificate []byte
+	copyMaker   *issuer // the store's key for copies of its licences; may be nil
 }
 
 // create creates the coordinator and the provinces with their keys and authorities. The nodes will be processes of binary, if it is set.

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/list"
 )
 
@@ -31,7 +32,7 @@ const (
 
 // An AnchorGrant lists the permissions of an authority.
 type AnchorGrant struct {
-	Types    []string          // credential types, at least one for an issuer
+	Types    []string          // credential types, at least one for an issuer or a copy maker
 	Roles    []list.Role       // empty: issuer
 	Formats  []string          // empty: HT1
 	Signer   list.SignerKind   // empty: self
@@ -46,6 +47,18 @@ func rolesOrIssuer(roles []list.Role) []list.Role {
 		return []list.Role{list.RoleIssuer}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(roles)))
+}
+
+func (g AnchorGrant) needsTypes() bool {
+	return slices.ContainsFunc(rolesOrIssuer(g.Roles), func(r list.Role) bool { return r == list.RoleIssuer || r == list.RoleCopyMaker })
+}
+
+// limitCopyMaker gives a copy maker the one format of copies, and removes its say in statuses: its keys lie in a store.
+func limitCopyMaker(a *list.Anchor) {
+	if a.HasRole(list.RoleCopyMaker) {
+		a.Formats = []string{ofd.Format}
+		a.StatusKeys, a.StatusSigner, a.StatusCoverage = nil, list.SignerSelf, list.Coverage{Kind: list.CoverageNone}
+	}
 }
 
 // AddAnchor certifies the credential key in an authority's request and adds an anchor for it to the draft. It also adds the province's
@@ -82,6 +95,7 @@ func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, guard keyfile.Guard
 	} else {
 		a.StatusKeys = []list.StatusKey{{Key: r.StatusKey}}
 	}
+	limitCopyMaker(&a)
 	draft := l.Draft.clone()
 	l.addCA(&draft, since)
 	draft.insert(a)
@@ -99,7 +113,7 @@ func (l *TrustList) mayAdd(r *authority.Request, g AnchorGrant) error {
 		return trust.Refuse(trust.ForeignProvince, "the request is for province %s, but the key directory belongs to %s", r.Province, l.enrollment.Request.Code)
 	case l.Draft.find(r.ID) != nil:
 		return fmt.Errorf("adding an anchor: id %s is in use; a renewed certificate is a new anchor, so request another id", r.ID)
-	case len(g.Types) == 0 && slices.Contains(rolesOrIssuer(g.Roles), list.RoleIssuer):
+	case len(g.Types) == 0 && g.needsTypes():
 		return errors.New("adding an anchor: no credential type; name at least one")
 	case g.Signer != "" && g.Signer != list.SignerSelf && g.Signer != list.SignerOperator:
 		return fmt.Errorf("adding an anchor: signer %.20q, want %s or %s", g.Signer, list.SignerSelf, list.SignerOperator)

@@ -62,6 +62,9 @@ func grants(a *list.Anchor) string {
 	if len(a.CredentialTypes) == 0 {
 		return "issues nothing itself"
 	}
+	if a.HasRole(list.RoleCopyMaker) {
+		return fmt.Sprintf("only copies of %s", strings.Join(a.CredentialTypes, " "))
+	}
 	return fmt.Sprintf("%s in %s, statuses signed by %s, coverage %s",
 		strings.Join(a.CredentialTypes, " "), strings.Join(a.Formats, " "), a.StatusSigner, a.StatusCoverage.Kind)
 }

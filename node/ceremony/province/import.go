@@ -52,7 +52,7 @@ func (i *ImportedAnchor) typesOf(c *certs.Certificate) ([]string, error) {
 		return i.Types, nil
 	}
 	types := c.CredentialTypes()
-	if len(types) == 0 && slices.Contains(rolesOrIssuer(i.Roles), list.RoleIssuer) {
+	if len(types) == 0 && i.needsTypes() {
 		return nil, errors.New("importing an anchor: name a credential type; the certificate names none")
 	}
 	return types, nil
@@ -94,6 +94,7 @@ func (l *TrustList) ImportAnchor(certificate []byte, i ImportedAnchor, now trust
 	if i.Coverage == list.CoverageLog {
 		a.StatusCoverage.Since = since
 	}
+	limitCopyMaker(&a)
 	draft := l.Draft.clone()
 	draft.insert(a)
 	if !i.Force {

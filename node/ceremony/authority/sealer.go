@@ -1,0 +1,38 @@
+package authority
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/node/ceremony/keydir"
+	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/copies"
+)
+
+// The files with which a key directory seals copies of another key's originals.
+const (
+	SealFile        = "seal.der"        // the electronic seal for CertificateFile
+	CertificateFile = "certificate.pem" // of the credential key, from the province
+	OriginalsFile   = "originals.pem"   // the certificates that seal the originals
+)
+
+// Sealer opens the credential key for sealing copies. With SealFile, it fails unless the other two files are readable. Without it, the
+// sealer copies only its own key's originals and reuses their seals.
+func (a *Authority) Sealer() (s copies.Sealer, err error) {
+	if s.Key, err = a.SigningKey(); err != nil {
+		return s, err
+	}
+	if s.Seal, err = keydir.Read(filepath.Join(a.dir, SealFile)); errors.Is(err, fs.ErrNotExist) {
+		return s, nil
+	} else if err != nil {
+		return s, err
+	}
+	chain, err := keydir.Parse(filepath.Join(a.dir, CertificateFile), certs.ParseFile)
+	if err != nil {
+		return s, err
+	}
+	s.Certificate = chain[0].Raw
+	s.Originals, err = keydir.Parse(filepath.Join(a.dir, OriginalsFile), certs.ParseFile)
+	return s, err
+}
