@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hutong-project/hutong/node/apitls"
 	"github.com/hutong-project/hutong/node/config"
@@ -25,7 +27,7 @@ func (s *startup) openSessions() error {
 	if err != nil {
 		return err
 	}
-	c := session.Config{Key: key, Tokens: s.tokens, Announce: s.announceSignOut, Clock: s.clock}
+	c := session.Config{Key: key, Tokens: s.tokens, File: filepath.Join(s.cfg.DataDir, "sign-outs.json"), Announce: s.exchangeSignOuts, Clock: s.clock}
 	if o := s.cfg.API.OIDC; o != nil {
 		provider, err := readOIDC(s.cfg, s.guard)
 		if err != nil {
@@ -39,25 +41,42 @@ func (s *startup) openSessions() error {
 	}
 	s.cluster.sessions = session.New(c)
 	s.cluster.nonces, s.cluster.clock = login.NewNonces(s.cfg.Node), s.clock
-	return nil
+	return s.cluster.sessions.Load()
 }
 
-// announceSignOut tells the other members, and waits for at most callTimeout.
-func (n *Node) announceSignOut(ctx context.Context, out session.SignOut) {
+// signOutInterval bounds how long a node that missed a sign-out stays ignorant once it can reach a node that has it.
+const signOutInterval = 10 * time.Second
+
+// repeatSignOuts exchanges sign-outs at the start and then regularly, until ctx ends.
+func (n *Node) repeatSignOuts(ctx context.Context) error {
+	for {
+		n.exchangeSignOuts(ctx)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(signOutInterval):
+		}
+	}
+}
+
+// exchangeSignOuts gives the other members all sign-outs and records theirs. It needs no leader, and waits for at most callTimeout.
+func (n *Node) exchangeSignOuts(ctx context.Context) {
 	var group sync.WaitGroup
+	sessions := n.cluster.sessions
 	for _, id := range n.cluster.Others() {
 		group.Go(func() {
-			if _, err := call[bool](ctx, &n.cluster, id, callSignOut, out); err != nil {
-				n.log.Warn("announcing a sign-out", "to", id, "error", err)
+			theirs, _ := call[session.SignOuts](ctx, &n.cluster, id, callSignOut, sessions.SignOuts()) // the next exchange tries again
+			if err := sessions.Record(theirs); err != nil {
+				n.log.Warn("storing sign-outs", "error", err)
 			}
 		})
 	}
 	group.Wait()
 }
 
-func (c *cluster) serveSignOut(_ context.Context, out session.SignOut) (bool, error) {
-	c.sessions.Record(out)
-	return true, nil
+func (c *cluster) serveSignOut(_ context.Context, theirs session.SignOuts) (session.SignOuts, error) {
+	err := c.sessions.Record(theirs)
+	return c.sessions.SignOuts(), err
 }
 
 func (s *startup) openHTTPS() (err error) {

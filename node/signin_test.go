@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // startWithOperator starts one cluster without lists and returns an operator's token.
@@ -38,7 +39,8 @@ func startWithOperator(t *testing.T, plan nodetest.ClusterPlan) ([]*nodetest.Nod
 	return f.Nodes(), token
 }
 
-// A session writes at the leader and at a follower, and signing out at one node voids a copy of the cookie at the other.
+// A session writes at the leader and at a follower, and signing out at one node voids a copy of the cookie at the other,
+// also after restarts and at a node that missed it.
 func TestSessionAtEveryNode(t *testing.T) {
 	nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home, Nodes: 2})
 	jar, _ := cookiejar.New(nil)
@@ -77,6 +79,27 @@ func TestSessionAtEveryNode(t *testing.T) {
 	site := &url.URL{Scheme: "http", Host: "127.0.0.1"}
 	copied := jar.Cookies(site)
 	post(nodes[0], "/v1/session/end", http.StatusOK)
+	jar.SetCookies(site, copied)
+	post(nodes[1], "/v1/session/renew", http.StatusUnauthorized)
+
+	if err := errors.Join(nodes[0].Stop(), nodes[1].Stop(), nodes[0].Start()); err != nil {
+		t.Fatal(err)
+	}
+	jar.SetCookies(site, copied)
+	post(nodes[0], "/v1/session/renew", http.StatusUnauthorized)
+
+	loaded := trusttest.Must(config.Load(nodes[1].ConfigFile))
+	missed := filepath.Join(loaded.DataDir, "sign-outs.json")
+	if err := errors.Join(os.Remove(missed), nodes[1].Start()); err != nil {
+		t.Fatal(err)
+	}
+	err := localnet.Retry(t.Context(), "the sign-outs of the other node", time.Minute, func(context.Context) error {
+		_, err := os.Stat(missed)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	jar.SetCookies(site, copied)
 	post(nodes[1], "/v1/session/renew", http.StatusUnauthorized)
 }

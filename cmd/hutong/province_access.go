@@ -60,7 +60,7 @@ func provinceAccessEnrol() *cobra.Command {
 		if certificate.NotAfter < now() {
 			return access.ErrCertificateExpired
 		}
-		if err := access.Enrol(p.TokensFile(), who, certificate); err != nil {
+		if err := p.Enrol(who, certificate); err != nil {
 			return err
 		}
 		digest := certificate.Digest().String()

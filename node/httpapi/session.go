@@ -153,7 +153,9 @@ func (h *sessionHandler) signOut(c *call) error {
 	if err != nil {
 		return err
 	}
-	h.sessions.End(context.WithoutCancel(c.r.Context()), s)
+	if err := h.sessions.End(context.WithoutCancel(c.r.Context()), s); err != nil {
+		return err
+	}
 	return h.store(c, session.Session{})
 }
 

@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -38,8 +37,9 @@ var ErrMachine = errors.New("only a person may do this")
 type Config struct {
 	Key      Key // the same on all nodes of the cluster
 	Tokens   *access.Tokens
-	Grants   []access.Grant                 // roles for the groups of the identity provider
-	Announce func(context.Context, SignOut) // passes a sign-out to Manager.Record on the other nodes; may be nil
+	Grants   []access.Grant        // roles for the groups of the identity provider
+	File     string                // stores the sign-outs; empty: they last until the process ends
+	Announce func(context.Context) // passes Manager.SignOuts to Manager.Record on the other nodes; may be nil
 	Clock    func() time.Time
 }
 
@@ -69,22 +69,19 @@ type claims struct {
 	Started, Expires time.Time
 }
 
-// A SignOut ends one session and all older sessions of the same user. A node therefore needs only one entry per user.
-type SignOut struct {
-	User    string
-	Started int64 // of the session, in Unix nanoseconds
-}
-
 // A Manager starts, checks and ends sessions. It is safe for concurrent use.
 type Manager struct {
 	cfg Config
 
 	mu        sync.Mutex
-	signedOut map[string]int64 // the latest SignOut.Started by user
+	signedOut SignOuts
+
+	saving sync.Mutex // orders the writes of Config.File; Open never waits for it
+	saved  SignOuts   // what this process has last written there
 }
 
-// New returns a manager that knows of no sign-outs.
-func New(cfg Config) *Manager { return &Manager{cfg: cfg, signedOut: map[string]int64{}} }
+// New returns a manager that knows of no sign-outs until Load or Record.
+func New(cfg Config) *Manager { return &Manager{cfg: cfg, signedOut: SignOuts{}} }
 
 // StartWithToken starts a session for the holder of an access token or a request ticket. It fails like Direct, or with ErrMachine.
 func (m *Manager) StartWithToken(token string) (Session, error) {
@@ -180,22 +177,4 @@ func (m *Manager) Principal(secret string) (access.Principal, error) {
 	}
 	s, err := m.Open(secret)
 	return s.Principal, err
-}
-
-// End signs s out on this node and on the nodes that can be reached. Nodes remember sign-outs only until they restart.
-func (m *Manager) End(ctx context.Context, s Session) {
-	out := SignOut{User: s.User, Started: s.claims.Started.UnixNano()}
-	m.Record(out)
-	if m.cfg.Announce != nil {
-		m.cfg.Announce(ctx, out)
-	}
-}
-
-// Record applies a sign-out on this node.
-func (m *Manager) Record(out SignOut) {
-	expired := m.cfg.Clock().Add(-MaxLifetime).UnixNano()
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	maps.DeleteFunc(m.signedOut, func(_ string, started int64) bool { return started < expired })
-	m.signedOut[out.User] = max(m.signedOut[out.User], out.Started)
 }

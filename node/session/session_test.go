@@ -2,6 +2,7 @@ package session
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
@@ -85,8 +86,29 @@ func TestEnd(t *testing.T) {
 		time.Sleep(time.Minute)
 		copied, _ := m.Renew(s)
 		wantOpen(t, "of a renewed copy", m, copied, nil)
-		m.End(t.Context(), s)
+		if err := m.End(t.Context(), s); err != nil {
+			t.Fatal(err)
+		}
 		wantOpen(t, "of a renewed copy after signing out", m, copied, ErrEnded)
+	})
+}
+
+func TestSignOutSurvivesARestart(t *testing.T) {
+	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+		dir := filepath.Join(t.TempDir(), "data")
+		m.cfg.File = filepath.Join(dir, "sign-outs.json")
+		if m.End(t.Context(), s) == nil {
+			t.Error("End() without a directory = nil, want an error")
+		}
+		wantOpen(t, "although the write failed", m, s, ErrEnded)
+		restarted := New(m.cfg)
+		if err := errors.Join(os.Mkdir(dir, 0o700), m.Record(nil), restarted.Load()); err != nil {
+			t.Fatal(err)
+		}
+		wantOpen(t, "after a restart", restarted, s, ErrEnded)
+		if err := os.Truncate(m.cfg.File, 5); err != nil || New(m.cfg).Load() == nil {
+			t.Errorf("Load() of a truncated file = nil, want an error; truncating: %v", err)
+		}
 	})
 }
 

@@ -200,7 +200,7 @@ func pairKeys(file string, guard keyfile.Guard) (sign, encrypt *sm2sig.PrivateKe
 }
 
 func certifyPair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subject, keys tlcpcert.Request, now time.Time) error {
-	if err := checkNotRevoked(dir, file, keys.Sign, keys.Encrypt); err != nil {
+	if err := checkNotRevoked(dir, file, keys.Sign.ID(), keys.Encrypt.ID()); err != nil {
 		return err
 	}
 	text, err := ca.Issue(s, keys.Sign, keys.Encrypt, now)

@@ -17,7 +17,6 @@ import (
 	"github.com/hutong-project/hutong/node/tlcpnodes"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/sm2sig"
 )
 
 // register keeps a copy of a pair, so that it can be revoked when its owner's files are gone.
@@ -139,6 +138,14 @@ func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 	return r, keydir.Write(caFile, text)
 }
 
+// Enrol is access.Enrol for TokensFile. It refuses a key that TLCP.Revoke has listed, in any certificate.
+func (p *Province) Enrol(who access.Principal, c *certs.Certificate) error {
+	if err := checkNotRevoked(p.dir, who.Name, c.SigningKey()); err != nil {
+		return err
+	}
+	return access.Enrol(p.TokensFile(), who, c)
+}
+
 // checkUnused returns an error if a would lock out a current node.
 func (t TLCP) checkUnused(a *tlcp.Authorities) error {
 	for id, pair := range t.nodePairs() {
@@ -149,14 +156,14 @@ func (t TLCP) checkUnused(a *tlcp.Authorities) error {
 	return nil
 }
 
-// checkNotRevoked returns an error if the TLCPCAFile in dir lists one of the keys for the pair in file.
-func checkNotRevoked(dir, file string, keys ...*sm2sig.PublicKey) error {
+// checkNotRevoked returns an error if the TLCPCAFile in dir lists one of the keys. owner names a pair's file or a person.
+func checkNotRevoked(dir, owner string, keys ...trust.KeyID) error {
 	trusted, err := tlcpcert.ReadTrusted(filepath.Join(dir, TLCPCAFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // the federation's pairs need no private CA
 		return err
 	}
-	if slices.ContainsFunc(keys, func(k *sm2sig.PublicKey) bool { return slices.Contains(trusted.Revoked, k.ID()) }) {
-		return fmt.Errorf("a key for %s is revoked; its owner must delete both key files, so that new keys are made", file)
+	if slices.ContainsFunc(keys, func(k trust.KeyID) bool { return slices.Contains(trusted.Revoked, k) }) {
+		return fmt.Errorf("a key for %s is revoked; its owner must delete both key files, so that new keys are made", owner)
 	}
 	return nil
 }
