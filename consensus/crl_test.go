@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// The numbers of imported CRLs never decrease for one authority, and the affected certificates can be listed.
+// The numbers of imported CRLs never decrease, a reader gets only the newest, and the affected certificates can be listed.
 func TestCRLFloor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -41,27 +41,26 @@ func TestCRLFloor(t *testing.T) {
 			{"two that go back within one batch", []statuslog.Event{crl("12", "d", now-40), crl("11", "c", now-41)}, trust.Rollback},
 			{"the one after that", []statuslog.Event{crl("11", "c", now-50)}, ""},
 		} {
-			_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, step.events...))
+			_, err := m.AppendEvents(t.Context(), statuslog.CRLAuthority, step.events)
 			if step.want == "" {
 				number++
 			}
 			if r, refused := trust.AsRefusal(err); (step.want == "") != (err == nil) || refused && r.Code != step.want {
-				t.Errorf("%s: AppendBatch = %v, want code %q", step.name, err, step.want)
+				t.Errorf("%s: AppendEvents = %v, want code %q", step.name, err, step.want)
 			}
 		}
-		// Another authority has lists of its own.
-		if _, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{crl("1", "z", now-1000)}); err != nil {
-			t.Errorf("AppendEvents of another authority = %v, want no error", err)
-		}
-		if _, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{crl("0", "y", now-1000)}); err == nil {
-			t.Error("AppendEvents with a lower number: no error")
+		if _, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{crl("99", "z", now)}); err == nil {
+			t.Error("AppendEvents accepts a crl event of an authority")
 		}
 		c.eventually("a head over the batches", func() bool {
 			h := m.View().Provinces[own].Head
-			return h != nil && h.Log.Size == number+1
+			return h != nil && h.Log.Size == number
 		})
 		d := m.Reading()
 		defer d.Close()
+		if last, err := d.Events(own, statuslog.CRLAuthority, statuslog.KindCRL, ca); err != nil || len(last) != 1 || last[0].SourceCode != "11" {
+			t.Errorf("Events of kind crl = %v, %v, want only number 11", last, err)
+		}
 		var subjects []trust.Subject
 		var events []int
 		err := d.Subjects(own, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {

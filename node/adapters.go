@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/ownlists"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 // registryAdapter adapts the registry to the federation and the other readers of its published view.
@@ -95,6 +96,7 @@ func permit(tokens access.Authenticator) func(token, authority string) error {
 			return err
 		case authority == "" && !who.Operator():
 			return errors.New("it is not an operator's token")
+		case authority == statuslog.CRLAuthority && who.Authority != "": // the forwarding node has verified the CRL
 		case authority != who.Authority:
 			return errors.New("it belongs to another authority")
 		}

@@ -52,7 +52,7 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 	hold := []certs.RevokedEntry{{SerialDER: police.Certificate.SerialDER, Revoked: f.Now() - 100, Reason: certs.CertificateHold}}
 	for i, entries := range [][]certs.RevokedEntry{nil, hold, nil} {
 		crl := certs.CRLTemplate{Number: big.NewInt(int64(i + 1)), ThisUpdate: f.Now() + trust.Time(i-10), NextUpdate: f.Now().Add(time.Hour), Entries: entries}
-		trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.CRL(crl), false))
+		trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.CRL(crl)))
 		check(nodetest.Until(ctx, fmt.Sprint("the pack follows CRL ", i+1), func() (bool, error) {
 			v := judgeOffline(t, n, text, 0)
 			return v.Has(verdict.AskOnline) == (entries != nil) && (v.Result == verdict.Valid) == (entries == nil), nil

@@ -19,6 +19,8 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
+const authorityToken = "the authority's access token for its province's nodes"
+
 // A sender submits an authority's status changes to a node of its province.
 type sender struct {
 	authority          *authority.Authority
@@ -34,7 +36,7 @@ type sender struct {
 func withSender(c *cobra.Command, action func(s *sender, args []string) error) *cobra.Command {
 	dir := requiredFlag(c, "dir", "the authority's key directory")
 	operator := c.Flags().Bool("operator", false, "let the cluster sign with its operator key, for an authority that cannot sign")
-	address, tokenFile := nodeFlag(c), tokenFlag(c, "the authority's access token for its province's nodes")
+	address, tokenFile := nodeFlag(c), tokenFlag(c, authorityToken)
 	return does(c, func(args []string) (err error) {
 		var guard keyfile.Guard
 		if !*operator {

@@ -85,10 +85,12 @@ func (p *province) checkBatch(s *statuslog.SignedBatch, now trust.Time, skew tim
 	return nil
 }
 
-// checkCRLs rejects a batch that imports an older CRL than the authority imported before. The rule binds only writers; readers order
-// CRLs by time. Comparing with the last event suffices, so the cost does not grow with the log.
+// checkCRLs rejects a batch that imports an older CRL than the last one of its series, so the last event is always the newest.
 func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 	last := map[trust.Subject]*statuslog.Event{}
+	hidden := func(position uint64) bool {
+		return p.log.tally.notCounting.Has(position) || dropped(p.log.compaction, position)
+	}
 	for i := range s.Events {
 		next := &s.Events[i]
 		if next.Kind != statuslog.KindCRL {
@@ -96,9 +98,12 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 		}
 		before, known := last[next.Subject]
 		if !known {
-			var err error
-			if before, err = p.lastCRL(b, next.Subject, s.Authority); err != nil {
+			logged, err := lastCRL(b, p.code, next.Subject, hidden)
+			if err != nil {
 				return err
+			}
+			if len(logged) > 0 {
+				before = &logged[0].Event
 			}
 		}
 		if before != nil {
@@ -111,18 +116,21 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 	return nil
 }
 
-// lastCRL returns an authority's last counting event about a series of CRLs, or nil.
-func (p *province) lastCRL(b *store.Batch, subject trust.Subject, authority string) (last *statuslog.Event, err error) {
-	lower, upper := store.AuthorityEvents(p.code, uint8(statuslog.KindCRL), subject, authority)
-	hidden := func(position uint64) bool {
-		return p.log.tally.notCounting.Has(position) || dropped(p.log.compaction, position)
-	}
-	err = b.ScanBack(lower, upper, func(key, _ []byte) error {
-		e, ok, err := readEvent(b, p.code, key, hidden)
-		if !ok || e.Subject != subject || e.Authority != authority {
+// A backReader is a store.Batch or a store.View.
+type backReader interface {
+	store.Reader
+	ScanBack(lower, upper []byte, f func(key, value []byte) error) error
+}
+
+// lastCRL returns the last event about a series of CRLs whose position is not hidden, or none. It reads no earlier event.
+func lastCRL(r backReader, code trust.Province, subject trust.Subject, hidden func(position uint64) bool) (last []statuslog.Entry, err error) {
+	lower, upper := store.AuthorityEvents(code, uint8(statuslog.KindCRL), subject, statuslog.CRLAuthority)
+	err = r.ScanBack(lower, upper, func(key, _ []byte) error {
+		e, ok, err := readEvent(r, code, key, hidden)
+		if !ok || e.Subject != subject {
 			return err
 		}
-		last = &e.Event
+		last = append(last, e)
 		return errEnough
 	})
 	if err == errEnough {

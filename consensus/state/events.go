@@ -18,12 +18,15 @@ const maxExamined = 16 * statuslog.MaxHistory
 
 // Events returns an authority's counting events about a subject, in log order. It ignores staged leaves. An empty authority selects all
 // authorities. The work for each authority is bounded: a longer history is replaced by a statuslog.Overflow. v must be the database
-// view that p belongs to.
+// view that p belongs to. Of kind crl, it returns only the last event.
 func Events(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
-	if kind == statuslog.KindDispute { // every verdict asks, and many logs have none
+	if kind == statuslog.KindDispute || kind == statuslog.KindCRL { // every verdict asks, and many logs have none
 		if has, err := v.HasEvents(p.Code, uint8(kind)); !has {
 			return nil, fault(err)
 		}
+	}
+	if kind == statuslog.KindCRL {
+		return lastCRL(v, p.Code, subject, func(position uint64) bool { return uncounted(p, position) })
 	}
 	prefix := store.AuthorityPrefix(p.Code, uint8(kind), subject, authority)
 	if authority == "" {
@@ -66,7 +69,7 @@ func (h *histories) add(key, _ []byte) error {
 	if found {
 		h.entries = append(h.entries, e)
 	}
-	if h.keys++; err == nil && h.kind != statuslog.KindCRL && (h.keys > maxExamined || len(h.entries)-h.start > statuslog.MaxHistory) {
+	if h.keys++; err == nil && (h.keys > maxExamined || len(h.entries)-h.start > statuslog.MaxHistory) {
 		return errEnough
 	}
 	return err

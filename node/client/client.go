@@ -162,14 +162,9 @@ func (c *Client) Places(ctx context.Context, token string, in httpapi.PlacesRequ
 	return out, err
 }
 
-// ImportCRL imports a CRL (DER) of the authority's CA. With plan, the response lists events for the authority to sign; otherwise the
-// cluster signs them with its operator key. Repeat the call until the response is complete.
-func (c *Client) ImportCRL(ctx context.Context, token string, der []byte, plan bool) (httpapi.CRLImport, error) {
-	path := "/v1/crls"
-	if plan {
-		path += "?plan=true"
-	}
-	return call[httpapi.CRLImport](ctx, c, request{path: path, token: token, contentType: httpapi.CRLType, body: bytes.NewReader(der)})
+// ImportCRL imports a CRL (DER) of the authority's CA. Repeat the call until the response is complete.
+func (c *Client) ImportCRL(ctx context.Context, token string, der []byte) (httpapi.CRLImport, error) {
+	return call[httpapi.CRLImport](ctx, c, request{path: "/v1/crls", token: token, contentType: httpapi.CRLType, body: bytes.NewReader(der)})
 }
 
 // PublishNational submits a national list.

@@ -19,13 +19,12 @@ import (
 // CRLType is the media type of a CRL in DER (RFC 5280, section 4.2.1.13; RFC 2585).
 const CRLType = "application/pkix-crl"
 
-// maxCRLEvents limits the events that one request appends or returns. The client repeats a large import until it is complete.
+// maxCRLEvents limits the events that one request appends. The client repeats a large import until it is complete.
 const maxCRLEvents = 4 * statuslog.MaxEvents
 
-// A CRLImport is the response to a CRL. It lists the batches appended under the operator key or, with plan=true, the events to sign.
-// The client repeats the request until Complete is true.
+// A CRLImport is the response to a CRL. It lists the batches appended under the operator key. The client repeats the request until
+// Complete is true.
 type CRLImport struct {
-	Authority  string       `json:"authority"`
 	Issuer     string       `json:"issuer"` // the CA's name, for display
 	Number     string       `json:"number,omitzero"`
 	ThisUpdate trust.Time   `json:"thisUpdate"`
@@ -33,7 +32,6 @@ type CRLImport struct {
 	Content    trust.Digest `json:"content"` // SM3 of the signed part
 	Entries    int          `json:"entries"`
 	Defects    []string     `json:"defects"` // tolerated deviations from the format
-	CA         []byte       `json:"ca"`      // DER of the certificate that verified the CRL
 
 	New      int  `json:"new"`      // certificates in this response that were neither revoked nor on hold before
 	Changed  int  `json:"changed"`  // certificates whose status became worse
@@ -41,18 +39,13 @@ type CRLImport struct {
 	Kept     int  `json:"kept"`     // certificates that keep a worse status from the log
 	Complete bool `json:"complete"` // no events remain after this response
 
-	Events   []Event   `json:"events"`   // with plan=true: the events to sign, in order
-	Receipts []Receipt `json:"receipts"` // without plan=true: one per appended batch
+	Receipts []Receipt `json:"receipts"` // one per appended batch
 }
 
-// importCRL turns a CRL into status events. The CA's signature authenticates the CRL; the token names the authority of the events.
+// importCRL turns a CRL into status events. The CA's signature authenticates the CRL; the caller only delivers it.
 func (h *eventHandler) importCRL(c *call) error {
 	if c.mediaType() != CRLType {
 		return errMediaType
-	}
-	plan := c.r.URL.Query().Get("plan")
-	if plan != "" && plan != "true" {
-		return trust.Refuse(trust.Malformed, "plan: want true, or nothing")
 	}
 	if !h.importing.TryLock() {
 		return fmt.Errorf("%w: another CRL is being imported", consensus.ErrBusy)
@@ -75,14 +68,7 @@ func (h *eventHandler) importCRL(c *call) error {
 	if err != nil {
 		return err
 	}
-	if plan != "" {
-		resp.Events = make([]Event, len(events))
-		for i := range events {
-			resp.Events[i] = eventOf(&events[i])
-		}
-		return c.writeJSON(resp)
-	}
-	receipts, err := h.appendCRL(c.r.Context(), c.principal.Authority, events)
+	receipts, err := h.appendCRL(c.r.Context(), events)
 	if errors.Is(err, consensus.ErrBusy) && len(receipts) > 0 { // busy means that nothing changed, so report the appended part
 		_, resp, err = h.planCRL(reading, crl, c.principal.Authority, len(receipts)*statuslog.MaxEvents)
 	}
@@ -93,13 +79,13 @@ func (h *eventHandler) importCRL(c *call) error {
 	return c.writeJSON(resp)
 }
 
-// planCRL compares the CRL with the authority's events in reading, and returns at most limit missing events.
+// planCRL verifies a CRL that the authority delivered, compares it with the log, and returns at most limit missing events.
 func (h *eventHandler) planCRL(reading *ownLog, crl *certs.CRL, authority string, limit int) ([]statuslog.Event, *CRLImport, error) {
 	whole, err := reading.View.Log(reading.reading, h.province, h.now(), nil) // the size of the CRL bounds the work
 	if err != nil {
 		return nil, nil, err
 	}
-	own, log := whole.Province, authorityLog{reading.reading, &whole, authority}
+	own, log := whole.Province, importLog{reading.reading, &whole}
 	skew := time.Duration(reading.View.National.Policy.Skew) * time.Second
 	in, err := revocation.Check(crl, own.List.Evaluated().Anchors, authority, log, h.now(), skew)
 	if err != nil {
@@ -110,20 +96,20 @@ func (h *eventHandler) planCRL(reading *ownLog, crl *certs.CRL, authority string
 		return nil, nil, err
 	}
 	return p.Events, &CRLImport{
-		Authority: authority, Issuer: crl.IssuerText, Number: crl.Number, ThisUpdate: crl.ThisUpdate, NextUpdate: crl.NextUpdate,
-		Content: crl.Content(), Entries: crl.Len, Defects: append([]string{}, crl.Defects...), CA: in.CA.Raw,
+		Issuer: crl.IssuerText, Number: crl.Number, ThisUpdate: crl.ThisUpdate, NextUpdate: crl.NextUpdate,
+		Content: crl.Content(), Entries: crl.Len, Defects: append([]string{}, crl.Defects...),
 		New: p.New, Changed: p.Changed, Lifted: p.Lifted, Kept: p.Kept, Complete: p.Complete,
-		Events: []Event{}, Receipts: []Receipt{},
+		Receipts: []Receipt{},
 	}, nil
 }
 
 // appendCRL has the cluster sign and append the events in order, so that the crl event is last. Idempotency keys prevent duplicates
 // after an unknown outcome. After a crash, importing the same CRL again appends the rest. An error comes with the earlier receipts.
-func (h *eventHandler) appendCRL(ctx context.Context, authority string, events []statuslog.Event) ([]Receipt, error) {
+func (h *eventHandler) appendCRL(ctx context.Context, events []statuslog.Event) ([]Receipt, error) {
 	receipts := []Receipt{}
 	for batch := range slices.Chunk(events, statuslog.MaxEvents) {
 		ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
-		receipt, err := h.statusLog.AppendOnce(ctx, authority, keyOf(batch), batch)
+		receipt, err := h.statusLog.AppendOnce(ctx, statuslog.CRLAuthority, keyOf(batch), batch)
 		cancel()
 		if err != nil {
 			return receipts, err
@@ -148,31 +134,22 @@ func keyOf(events []statuslog.Event) string {
 	return fmt.Sprintf("crl-%x", sum[:20])
 }
 
-// An authorityLog presents one authority's events to package revocation.
-type authorityLog struct {
-	reading   *consensus.Reading
-	log       *registry.Log
-	authority string
+// An importLog presents the province's log to package revocation.
+type importLog struct {
+	reading *consensus.Reading
+	log     *registry.Log
 }
 
-func (l authorityLog) Events(kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
-	return l.log.Events(l.authority, kind, subject)
+func (l importLog) Events(authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
+	return l.log.Events(authority, kind, subject)
 }
 
-func (l authorityLog) Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error {
+func (l importLog) Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error {
 	return l.reading.Subjects(l.log.Province.Code, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, all []statuslog.Entry) error {
-		if own := l.own(all); len(own) > 0 {
-			return f(s, own)
+		imported := slices.DeleteFunc(slices.Clone(all), func(e statuslog.Entry) bool { return e.Authority != statuslog.CRLAuthority })
+		if len(imported) == 0 {
+			return nil
 		}
-		return nil
+		return f(s, imported)
 	})
-}
-
-// own returns the authority's entries. It never modifies all, which may be shared.
-func (l authorityLog) own(all []statuslog.Entry) []statuslog.Entry {
-	foreign := func(e statuslog.Entry) bool { return e.Authority != l.authority }
-	if !slices.ContainsFunc(all, foreign) {
-		return all
-	}
-	return slices.DeleteFunc(slices.Clone(all), foreign)
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/x509/pkix"
 	"encoding/binary"
+	"encoding/json"
 	"math/big"
 	"net/http"
 	"testing"
@@ -54,7 +55,7 @@ func TestImportCRL(t *testing.T) {
 		t.Fatalf("busy without progress: status %d, want 503", got)
 	}
 	read(t, f.send(first), &a)
-	if a.Complete || a.New != maxCRLEvents || len(a.Receipts) != 4 || a.Entries != len(entries) || len(a.Events) != 0 || a.Number != "5" {
+	if a.Complete || a.New != maxCRLEvents || len(a.Receipts) != 4 || a.Entries != len(entries) || a.Number != "5" {
 		t.Fatalf("first answer: complete %v, %d new, %d receipts, %d entries", a.Complete, a.New, len(a.Receipts), a.Entries)
 	}
 	read(t, f.send(first), &a)
@@ -72,17 +73,11 @@ func TestImportCRL(t *testing.T) {
 		t.Errorf("without five holds: %+v, want 5 lifted", a)
 	}
 
-	// The other authority has the same CA and a log of its own.
-	plan := w.crlRequest(t, crls+"?plan=true", w.ownToken, crl(5, now-100, entries[:3]...))
+	// The other authority has the same CA and shares the import.
 	before = w.held()
-	read(t, f.send(plan), &a)
-	if !a.Complete || len(a.Events) != 4 || len(a.Receipts) != 0 || a.Events[3].Kind != "crl" || w.held() != before {
-		t.Errorf("plan: %+v, want three certificates and the crl event, and nothing appended", a)
-	}
-	for i := range a.Events {
-		if _, err := a.Events[i].Read(); err != nil {
-			t.Errorf("event %d of the plan: %v", i, err)
-		}
+	second.token = w.ownToken
+	if read(t, f.send(second), &a); !a.Complete || len(a.Receipts) != 0 || w.held() != before {
+		t.Errorf("the same from another authority: %+v, want nothing", a)
 	}
 
 	foreign := w.crlRequest(t, crls, w.operatedToken, crl(7, now))
@@ -102,6 +97,10 @@ func TestImportCRL(t *testing.T) {
 	expired.NextUpdate = now - 1
 	huge := w.crlRequest(t, crls, w.operatedToken, crl(7, now))
 	huge.body = "\x30\x84\x17\xd7\x84\x00" + huge.body[4:]
+	stated := func(authority, kind string) request {
+		in := Events{Authority: authority, Events: []Event{{Kind: kind, Subject: &trust.Subject{1}, Status: "valid", Expires: now + 1000}}}
+		return request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: string(must[[]byte](t)(json.Marshal(in)))}
+	}
 	for _, c := range []struct {
 		name   string
 		in     request
@@ -119,9 +118,10 @@ func TestImportCRL(t *testing.T) {
 		{"indirect", w.crlRequest(t, crls, w.operatedToken, extra(28, []byte{0x30, 3, 0x84, 1, 0xff})), 400, "malformed"},
 		{"expired", w.crlRequest(t, crls, w.operatedToken, expired), 422, "expired"},
 		{"from the future", w.crlRequest(t, crls, w.operatedToken, crl(7, now.Add(time.Hour))), 422, "from-future"},
-		{"an authority that signs by itself", w.crlRequest(t, crls, w.ownToken, crl(7, now)), 403, "unknown-key"},
+		{"a lower number from another authority", w.crlRequest(t, crls, w.ownToken, crl(5, now)), 409, "rollback"},
+		{"a crl event without a CRL", stated(w.operated.Code, "crl"), 400, "malformed"},
+		{"an event in the name of the CRLs", stated(statuslog.CRLAuthority, "certificate"), 403, "forbidden"},
 		{"no token", w.crlRequest(t, crls, "", crl(7, now)), 401, "unauthorized"},
-		{"another plan", w.crlRequest(t, crls+"?plan=maybe", w.ownToken, crl(7, now)), 400, "malformed"},
 		{"as text", request{method: http.MethodPost, path: crls, kind: asJSON, token: w.ownToken, body: "{}"}, 415, "unsupported-media-type"},
 		{"too large", request{method: http.MethodPost, path: crls, kind: CRLType, token: w.ownToken, body: string(make([]byte, certs.MaxCRLSize+1))}, 413, "too-large"},
 	} {

@@ -22,7 +22,7 @@ type Events struct {
 
 // An Event is one change of status. Exactly one of Handle, Identifier and Subject must be set.
 type Event struct {
-	Kind        string         `json:"kind,omitzero"`       // credential (default), certificate or crl
+	Kind        string         `json:"kind,omitzero"`       // credential (default), certificate or issuance
 	Handle      string         `json:"handle,omitzero"`     // 32 hexadecimal digits: the credential's status handle
 	Identifier  string         `json:"identifier,omitzero"` // 证照标识; converted to a subject and never stored
 	Subject     *trust.Subject `json:"subject,omitzero"`    // 64 hexadecimal digits

@@ -52,7 +52,7 @@ var routeDocs = []routeDoc{
 	{pattern: "POST /v1/verify/receipt", zh: "核验一份证照并签发回执", en: "Verify one credential and sign a receipt", query: verifyParameters,
 		media: "text/plain application/octet-stream multipart/form-data", out: SignedVerdict{}},
 	{pattern: "POST /v1/status-batches", zh: "提交状态变更", en: "Push changes of status", query: "wait", header: "Idempotency-Key", in: Events{}, out: Receipt{}, token: "authority"},
-	{pattern: "POST /v1/crls", zh: "导入证书吊销列表", en: "Import a CRL of the authority's CA", query: "plan", media: "application/pkix-crl", out: CRLImport{}, token: "authority"},
+	{pattern: "POST /v1/crls", zh: "导入证书吊销列表", en: "Import a CRL of the authority's CA", media: "application/pkix-crl", out: CRLImport{}, token: "authority"},
 	{pattern: "GET /v1/credentials/status", zh: "查询证照状态", en: "Look up a credential's status", query: "province handle consistency index", out: CredentialStatus{}},
 	{pattern: "POST /v1/credentials/status", zh: "查询证照状态（可用证照标识）", en: "Look up a credential's status, by identifier too", in: StatusRequest{}, out: CredentialStatus{}, token: "authority or operator, by identifier"},
 	{pattern: "POST /v1/credentials/uses", zh: "查询用证记录", en: "Look up where a credential was verified", in: UsesRequest{}, out: Uses{}, token: "authority or holder platform"},

@@ -12,7 +12,8 @@ var _ registry.StatusReader = (*Copy)(nil)
 // A log has a province's leaves and an index by subject. Batches are parsed again on demand, because most are never needed.
 type log struct {
 	leaves      [][]byte
-	bySubject   map[trust.Subject][]uint32 // indexes of leaves, ascending
+	bySubject   map[trust.Subject][]uint32        // indexes of leaves, ascending
+	lastCRL     map[trust.Subject]statuslog.Entry // by series
 	notCounting registry.Uncounted
 	end         uint64
 }
@@ -23,7 +24,7 @@ const chunk = 4096
 // readLog indexes the leaves that count under the list. As on a node, positions must increase, and times must neither decrease nor
 // exceed the head's time, until.
 func readLog(leaves [][]byte, under *list.List, until trust.Time) (*log, error) {
-	l := &log{leaves: leaves, bySubject: map[trust.Subject][]uint32{}}
+	l := &log{leaves: leaves, bySubject: map[trust.Subject][]uint32{}, lastCRL: map[trust.Subject]statuslog.Entry{}}
 	counter := statuslog.NewCounter(under)
 	var last trust.Time
 	for from := 0; from < len(leaves); from += chunk {
@@ -70,7 +71,9 @@ func (l *log) count(counter *statuslog.Counter, s *statuslog.SignedBatch, index 
 	}
 	for i := range s.Events {
 		subject := s.Events[i].Subject
-		if at := l.bySubject[subject]; len(at) == 0 || at[len(at)-1] != index {
+		if s.Events[i].Kind == statuslog.KindCRL {
+			l.lastCRL[subject] = statuslog.Entry{Ref: statuslog.EventRef{Position: position, Index: uint32(i)}, Authority: s.Authority, Event: s.Events[i]}
+		} else if at := l.bySubject[subject]; len(at) == 0 || at[len(at)-1] != index {
 			l.bySubject[subject] = append(at, index)
 		}
 	}
@@ -80,6 +83,12 @@ func (l *log) count(counter *statuslog.Counter, s *statuslog.SignedBatch, index 
 func (c *Copy) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
 	l := c.logs[p]
 	if l == nil {
+		return nil, nil
+	}
+	if kind == statuslog.KindCRL {
+		if last, known := l.lastCRL[s]; known {
+			return []statuslog.Entry{last}, nil
+		}
 		return nil, nil
 	}
 	var found []statuslog.Entry

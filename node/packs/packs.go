@@ -160,7 +160,7 @@ func (m *Maker) province(r *reading.Reading, code trust.Province, authorities []
 	part := &pack.Province{Code: code, Head: s.head, List: p.List.Raw(), Equivocating: p.Equivocation != nil, Authorities: authorities, CRLs: s.crls}
 	wanted := func(authority string) bool { return len(authorities) == 0 || slices.Contains(authorities, authority) }
 	for _, set := range s.sets {
-		if set.Kind == statuslog.KindCertificate || wanted(set.Authority) { // a CA revokes certificates of other authorities
+		if set.Kind == statuslog.KindCertificate || wanted(set.Authority) { // CRLs and seal makers concern all authorities
 			part.Sets = append(part.Sets, set)
 		}
 	}

@@ -103,7 +103,8 @@ func (s *scan) read(r *reading.Reading, code trust.Province, now trust.Time, b *
 		for authority, entries := range byAuthority {
 			switch {
 			case kind == statuslog.KindCRL:
-				s.crls = append(s.crls, newestCRL(entries))
+				last := &entries[len(entries)-1]
+				s.crls = append(s.crls, pack.CRL{Subject: last.Subject, ThisUpdate: last.Effective, NextUpdate: last.Expires})
 			case !staysValid(entries, now):
 				if sets[authority] == nil {
 					sets[authority] = new(golomb.Builder)
@@ -144,13 +145,4 @@ func staysValid(entries []statuslog.Entry, now trust.Time) bool {
 		return status == 0 || status == statuslog.StatusValid
 	}
 	return valid(now) && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !valid(e.Effective) })
-}
-
-func newestCRL(entries []statuslog.Entry) (crl pack.CRL) {
-	for _, e := range entries {
-		if e.Effective >= crl.ThisUpdate {
-			crl = pack.CRL{Authority: e.Authority, Subject: e.Subject, ThisUpdate: e.Effective, NextUpdate: e.Expires}
-		}
-	}
-	return crl
 }

@@ -57,9 +57,17 @@ func (f *fakeLog) add(recorded trust.Time, authority string, events ...statuslog
 	return f.addNumber(recorded, authority, f.numbers[authority], true, events...)
 }
 
+// authorityOf returns an authority that may log e.
+func authorityOf(e statuslog.Event) string {
+	if e.Kind == statuslog.KindCRL {
+		return statuslog.CRLAuthority
+	}
+	return "A"
+}
+
 func (f *fakeLog) addNumber(recorded trust.Time, authority string, number uint64, verified bool, events ...statuslog.Event) uint64 {
 	b := statuslog.Batch{Province: "310000", Authority: authority, Number: number, Time: recorded * day, Events: events}
-	b.Operator = authority == statuslog.DisputeAuthority
+	b.Operator = authority == statuslog.DisputeAuthority || authority == statuslog.CRLAuthority
 	leaf := statuslog.Leaf{Position: f.next, Recorded: recorded * day, Signed: must(b.Sign(keys()[3]))}
 	f.leaves, f.verified = append(f.leaves, leaf.Marshal()), append(f.verified, verified)
 	f.next++

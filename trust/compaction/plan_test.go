@@ -97,7 +97,7 @@ func TestDroppableBatches(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			f := &fakeLog{}
 			for _, b := range test.batches {
-				f.add(50, "A", b...)
+				f.add(50, authorityOf(b[0]), b...)
 			}
 			size := len(f.leaves) + 1
 			f.add(60, "A", say(99, revoked, 60)) // the last batch is always kept

@@ -43,7 +43,7 @@ func TestWorkGrowsWithTheLog(t *testing.T) {
 			for i := range trust.Time(each) {
 				events = append(events, test.event(b*each+i))
 			}
-			f.add(50, "A", events...)
+			f.add(50, authorityOf(events[0]), events...)
 		}
 		f.add(60, "A", say(99, revoked, 60))
 		s, err := compaction.Compact(f, trustList(), f.state(batches+1), today*day, retention)

@@ -31,8 +31,8 @@ type SealTrust struct {
 
 	Checks *certs.SignatureCache // optional
 
-	// TimeStampers returns the time-stamping authorities that were trusted at the given time.
-	TimeStampers func(at trust.Time) []*certs.Certificate
+	// TimeStamper returns a time-stamping authority that satisfies named and was trusted at the given time, or nil.
+	TimeStamper func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate
 
 	// Revoked returns when a certificate was revoked, or 0 if it was not. An error means that the status is unknown.
 	Revoked func(*certs.Certificate) (trust.Time, error)

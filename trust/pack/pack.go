@@ -59,10 +59,9 @@ type Set struct {
 	Code      []byte
 }
 
-// A CRL holds the dates of the newest CRL that an authority imported for a CA.
+// A CRL holds the dates of the newest CRL of a series.
 type CRL struct {
 	_                      struct{} `cbor:",toarray"`
-	Authority              string
 	Subject                trust.Subject
 	ThisUpdate, NextUpdate trust.Time
 }

@@ -70,7 +70,7 @@ func TestUndecided(t *testing.T) {
 		verdict.StaleHead:             func(f *fixture) { f.Issued += hour },
 		verdict.CRLPastGrace: func(f *fixture) {
 			subject := statuslog.CRLSubject(f.world.Root.Certificate, nil)
-			f.part.CRLs = []pack.CRL{{Authority: f.police.Code, Subject: subject, ThisUpdate: now - year, NextUpdate: now - year/2}}
+			f.part.CRLs = []pack.CRL{{Subject: subject, ThisUpdate: now - year, NextUpdate: now - year/2}}
 		},
 	} {
 		f := newFixture()

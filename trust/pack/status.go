@@ -58,7 +58,7 @@ func (all statuses) Events(p trust.Province, authority string, kind statuslog.Ki
 		return nil, verdict.ErrMaybeRevoked
 	case kind == statuslog.KindCRL:
 		for _, crl := range s.crls {
-			if crl.Authority == authority && crl.Subject == subject {
+			if crl.Subject == subject {
 				event := statuslog.Event{Kind: kind, Subject: subject, Effective: crl.ThisUpdate, Expires: crl.NextUpdate}
 				return []statuslog.Entry{{Authority: authority, Event: event}}, nil
 			}

@@ -31,19 +31,10 @@ type index struct {
 	paths       map[*list.Anchored][]trust.Subject // status subjects of the certificates of each path
 	checks      certs.SignatureCache               // signatures verified under this list
 	crls        map[certs.Name][]trust.Subject     // status subjects of the CRLs of a CA, by its name: one for each of its keys
-	byCA        map[caID][]string                  // authorities of the anchors with a CA certificate
 
 	statusLists  []string                    // addresses, each once
 	byStatusList map[string][]*list.Anchored // anchors that name an address
 }
-
-// A caID identifies a CA across certificate renewals.
-type caID struct {
-	name certs.Name
-	key  trust.KeyID
-}
-
-func idOf(ca *certs.Certificate) caID { return caID{ca.Subject(), ca.SigningKey()} }
 
 var emptyIndex index // read only
 
@@ -68,7 +59,6 @@ func (x *index) fill() {
 	x.authorities = make(map[string]bool)
 	x.paths = make(map[*list.Anchored][]trust.Subject, len(x.anchors))
 	x.crls = make(map[certs.Name][]trust.Subject)
-	x.byCA = make(map[caID][]string)
 	x.byStatusList = make(map[string][]*list.Anchored)
 	for _, a := range x.anchors {
 		key, sum := a.Certificate.KeyID(), a.Certificate.SHA256()
@@ -87,8 +77,10 @@ func (x *index) fill() {
 				x.addCRLs(c)
 			}
 		}
-		if ca := a.Certificate; ca.CA && !slices.Contains(x.byCA[idOf(ca)], a.Authority) {
-			x.byCA[idOf(ca)] = append(x.byCA[idOf(ca)], a.Authority)
+	}
+	for _, r := range x.of.Evaluated().Refused { // a CRL outlives the entry under which it was imported
+		if r.Certificate != nil && r.Certificate.CA {
+			x.addCRLs(r.Certificate)
 		}
 	}
 }
@@ -193,10 +185,6 @@ func (p *Province) PathSubjects(a *list.Anchored) []trust.Subject { return p.sea
 
 // CRLs returns the status subjects of the CRLs of the CA with this name, one for each of its keys. The caller must not change them.
 func (p *Province) CRLs(ca certs.Name) []trust.Subject { return p.search().crls[ca] }
-
-// AuthoritiesOf returns the authorities that have an anchor with the name and key of ca. They may state the status of certificates that
-// ca issued. The caller must not modify the result.
-func (p *Province) AuthoritiesOf(ca *certs.Certificate) []string { return p.search().byCA[idOf(ca)] }
 
 // HasAuthority reports whether an anchor of p's trust list has this authority.
 func (p *Province) HasAuthority(code string) bool { return p.search().authorities[code] }

@@ -226,7 +226,7 @@ type SubjectKeys interface {
 type StatusReader interface {
 	// Events returns the counting events about a subject in log order, up to the size that the View's head pins. An empty authority selects
 	// all authorities. A history that is too long is replaced by a statuslog.Overflow. After an error the status is unknown. It is safe for
-	// concurrent use.
+	// concurrent use. Of kind crl, it returns only the last event.
 	Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error)
 	// StatusList returns the newest stored status list at an address that p's trust list names, or nil. The list is signed by an allowed
 	// signer. The caller must not modify it. It is safe for concurrent use.

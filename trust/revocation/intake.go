@@ -3,6 +3,7 @@ package revocation
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -12,11 +13,11 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// A Log is one authority's part of a province's status log.
+// A Log is a province's status log.
 type Log interface {
-	// Events returns the authority's events about a subject that count, in log order.
-	Events(kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error)
-	// Certificates calls f for each certificate with events, which are in log order, until f returns an error. f must not keep entries.
+	// Events returns an authority's events about a subject that count, in log order. Of kind crl, the last one suffices.
+	Events(authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error)
+	// Certificates calls f for each certificate with events from CRLs, in log order, until f returns an error. f must not keep entries.
 	Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error
 }
 
@@ -32,7 +33,7 @@ type Intake struct {
 }
 
 // Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it. It must be current at
-// now and at least as new as earlier imports from that CA. Refusals: UnknownAuthority, BadSignature, FromFuture, Expired, Rollback,
+// now and at least as new as the last import from that CA by any authority. Refusals: UnknownAuthority, BadSignature, FromFuture, Expired, Rollback,
 // Equivocation. Other errors come from log.
 func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
 	if limit := now.Add(skew); crl.ThisUpdate > limit {
@@ -45,32 +46,60 @@ func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, 
 	case crl.NextUpdate <= now:
 		return nil, trust.Refuse(trust.Expired, "CRL: nextUpdate %s has passed; get the newest one from the CA", crl.NextUpdate)
 	}
-	if err := checkCAStatus(crl, ca, log, now.Add(skew)); err != nil {
+	if err := checkCAName(ca, anchors); err != nil {
 		return nil, err
 	}
+	for _, by := range []string{statuslog.CRLAuthority, authority} {
+		entries, err := log.Events(by, statuslog.KindCertificate, statuslog.CertificateSubject(ca.Issuer(), ca.SerialDER))
+		if err != nil {
+			return nil, err
+		}
+		if err := checkCAStatus(crl, statuslog.Fold(entries, now.Add(skew))); err != nil {
+			return nil, err
+		}
+	}
 	in := &Intake{CRL: crl, CA: ca, tag: tagOf(crl, ca), at: now.Add(skew)}
-	taken, err := log.Events(statuslog.KindCRL, subjectOf(crl, ca))
+	taken, err := log.Events(statuslog.CRLAuthority, statuslog.KindCRL, subjectOf(crl, ca))
 	if err != nil {
 		return nil, err
 	}
-	e := in.Event()
-	for i := range slices.Backward(taken) { // the newest import gives the most useful refusal
-		if err := statuslog.CheckCRLFollows(&taken[i].Event, &e); err != nil {
+	if len(taken) > 0 {
+		last, next := &taken[len(taken)-1].Event, in.Event()
+		if err := statuslog.CheckCRLFollows(last, &next); err != nil {
 			return nil, err
 		}
-		in.Again = in.Again || taken[i].Reason == e.Reason
+		in.Again = last.Reason == next.Reason
 	}
 	return in, nil
 }
 
+// checkCAName rejects a CA if another key has its name closer to the root. A certificate's subject in the log names its issuer but not
+// the issuer's key, so the owner of a subordinate CA could otherwise create a namesake and revoke the certificates of the real CA.
+func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
+	own, other := math.MaxInt, math.MaxInt // least number of CAs with other names above the key
+	for _, a := range anchors {
+		above := 0
+		for _, c := range slices.Backward(a.Path) {
+			switch {
+			case c.Subject() != ca.Subject():
+				above++
+			case c.SigningKey() == ca.SigningKey():
+				own = min(own, above)
+			case c.CA:
+				other = min(other, above)
+			}
+		}
+	}
+	if other < own {
+		return trust.Refuse(trust.UnknownAuthority, "CRL: a CA with another key has the name of its issuer and is closer to the root")
+	}
+	return nil
+}
+
 // checkCAStatus rejects a CRL if the CA's certificate had a final status when the CRL was issued. A revocation applies regardless of
 // its date, because a stolen key can backdate a CRL.
-func checkCAStatus(crl *certs.CRL, ca *certs.Certificate, log Log, at trust.Time) error {
-	entries, err := log.Events(statuslog.KindCertificate, statuslog.CertificateSubject(ca.Issuer(), ca.SerialDER))
-	if err != nil {
-		return err
-	}
-	if state := statuslog.Fold(entries, at); state.Status == statuslog.StatusRevoked || state.Status.Final() && state.Since <= crl.ThisUpdate {
+func checkCAStatus(crl *certs.CRL, state statuslog.State) error {
+	if state.Status == statuslog.StatusRevoked || state.Status.Final() && state.Since <= crl.ThisUpdate {
 		return trust.Refuse(trust.BadSignature, "CRL: the certificate of its CA is no longer valid: %s since %s", state.Status, state.Since)
 	}
 	return nil

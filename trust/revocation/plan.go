@@ -30,7 +30,7 @@ func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
 	listed := make(map[trust.Subject]bool) // certificates on hold that the CRL still lists
 	for e := range in.CRL.Entries() {
 		subject := statuslog.CertificateSubject(in.CRL.Issuer(), e.SerialDER)
-		entries, err := log.Events(statuslog.KindCertificate, subject)
+		entries, err := log.Events(statuslog.CRLAuthority, statuslog.KindCertificate, subject)
 		if err != nil {
 			return nil, err
 		}

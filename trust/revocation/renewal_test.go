@@ -114,3 +114,36 @@ func TestRevokedSigner(t *testing.T) {
 		t.Error("signed with a key that was revoked since: it is taken")
 	}
 }
+
+// An authority that declares a CA revoked stops its own imports, but not those of others.
+func TestAuthorityCannotBlockTheImportsOfAnother(t *testing.T) {
+	w := newWorld(t)
+	w.anchors[0].Path = w.anchors[1].Path
+	subject := statuslog.CertificateSubject(w.ca.Issuer(), w.ca.SerialDER)
+	w.log.appendAs(other, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: now - 2*hour})
+	crl := w.make(w.template(now))
+	for authority, accepted := range map[string]bool{police: true, other: false} {
+		if _, err := revocation.Check(crl, w.anchors, authority, w.log, now, skew); (err == nil) != accepted {
+			t.Errorf("Check(as %s) = %v, want it accepted: %v", authority, err, accepted)
+		}
+	}
+}
+
+// The owner of a subordinate CA creates a CA with the name of another authority's CA. Its CRL would name the same certificates.
+func TestNamesakeOfAHigherCA(t *testing.T) {
+	w, namesake := newWorld(t), newWorld(t)
+	between, _ := newCA(t, "Subordinate CA")
+	w.anchors[0].Path = []*certs.Certificate{namesake.ca, between, w.ca}
+	forged := namesake.make(namesake.template(now, entry(1, certs.KeyCompromise, now-hour)))
+	_, err := revocation.Check(forged, w.anchors, other, w.log, now, skew)
+	if r, refused := trust.AsRefusal(err); !refused || r.Code != trust.UnknownAuthority {
+		t.Errorf("Check(the namesake's CRL) = %v, want %s", err, trust.UnknownAuthority)
+	}
+	if _, err := w.check(w.make(w.template(now))); err != nil {
+		t.Errorf("Check(the real CA's CRL) = %v, want nil", err)
+	}
+	w.anchors[0].Path = []*certs.Certificate{namesake.ca, w.ca}
+	if _, err := revocation.Check(forged, w.anchors, other, w.log, now, skew); err != nil {
+		t.Errorf("Check(a CRL under a new key that the CA has certified itself) = %v, want nil", err)
+	}
+}

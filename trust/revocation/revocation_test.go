@@ -28,7 +28,7 @@ const (
 
 var now, _ = trust.ParseTime("2026-06-10T00:00:00Z")
 
-// A memory is an in-memory log of one authority.
+// A memory is an in-memory log.
 type memory struct {
 	position uint64
 	entries  map[trust.Subject][]statuslog.Entry
@@ -38,23 +38,25 @@ type memory struct {
 
 func newMemory() *memory { return &memory{entries: map[trust.Subject][]statuslog.Entry{}} }
 
-func (m *memory) append(events ...statuslog.Event) {
+func (m *memory) append(events ...statuslog.Event) { m.appendAs(statuslog.CRLAuthority, events...) }
+
+func (m *memory) appendAs(authority string, events ...statuslog.Event) {
 	for i, e := range events {
 		if _, known := m.entries[e.Subject]; !known {
 			m.order = append(m.order, e.Subject)
 		}
-		m.entries[e.Subject] = append(m.entries[e.Subject], statuslog.Entry{Ref: statuslog.EventRef{Position: m.position, Index: uint32(i)}, Authority: police, Event: e})
+		m.entries[e.Subject] = append(m.entries[e.Subject], statuslog.Entry{Ref: statuslog.EventRef{Position: m.position, Index: uint32(i)}, Authority: authority, Event: e})
 	}
 	m.position++
 }
 
-func (m *memory) Events(kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
-	return m.entries[s], m.broken
+func (m *memory) Events(authority string, _ statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+	return slices.DeleteFunc(slices.Clone(m.entries[s]), func(e statuslog.Entry) bool { return e.Authority != authority }), m.broken
 }
 
 func (m *memory) Certificates(f func(trust.Subject, []statuslog.Entry) error) error {
 	for _, s := range m.order {
-		if e := m.entries[s]; e[0].Kind == statuslog.KindCertificate {
+		if e, _ := m.Events(statuslog.CRLAuthority, 0, s); len(e) > 0 && e[0].Kind == statuslog.KindCertificate {
 			if err := f(s, e); err != nil {
 				return err
 			}
@@ -189,7 +191,7 @@ func TestImport(t *testing.T) {
 	}
 
 	// 2 is no longer on hold, 3 is final, 1 was compromised, 4 has a milder reason, and 5 is no longer listed.
-	w.log.append(statuslog.Event{Kind: statuslog.KindCertificate, Subject: statuslog.CertificateSubject(w.ca.Subject(), serial(9)),
+	w.log.appendAs(police, statuslog.Event{Kind: statuslog.KindCertificate, Subject: statuslog.CertificateSubject(w.ca.Subject(), serial(9)),
 		Status: statuslog.StatusSuspended, Effective: now - 2*hour, Reason: "by hand"})
 	second := w.make(w.template(now-hour,
 		entry(3, certs.CessationOfOperation, now-2*hour), entry(1, certs.KeyCompromise, now-4*hour), entry(4, certs.Superseded, now-60*hour)))
@@ -235,7 +237,7 @@ func TestParts(t *testing.T) {
 	if _, err := w.check(part('a', 8, now)); err == nil {
 		t.Error("a lower number of the same part is taken")
 	}
-	if entries, _ := w.log.Events(statuslog.KindCRL, statuslog.CRLSubject(w.ca, nil)); len(entries) != 0 {
+	if entries, _ := w.log.Events(statuslog.CRLAuthority, statuslog.KindCRL, statuslog.CRLSubject(w.ca, nil)); len(entries) != 0 {
 		t.Errorf("%d events say that a list of all certificates was taken in", len(entries))
 	}
 }
@@ -360,7 +362,7 @@ func TestEventsFitBatches(t *testing.T) {
 		t.Fatalf("%d events, want 4103", len(p.Events))
 	}
 	for batch := range slices.Chunk(p.Events, statuslog.MaxEvents) {
-		b := statuslog.Batch{Province: "310000", Authority: police, Number: 1, Time: now, Events: batch}
+		b := statuslog.Batch{Province: "310000", Authority: statuslog.CRLAuthority, Operator: true, Number: 1, Time: now, Events: batch}
 		signed, err := b.Sign(w.key)
 		if err != nil || len(signed) > statuslog.MaxBatchBytes {
 			t.Fatalf("signing %d events: %d bytes, %v", len(batch), len(signed), err)

@@ -153,7 +153,7 @@ func (v VerifiedBatch) Raw() []byte { return v.raw }
 // position yet. Refusals: UnknownAuthority, UnknownKey, BadSignature.
 func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
 	var keys []list.StatusKey
-	known := s.Authority == DisputeAuthority
+	known := s.Authority == DisputeAuthority || s.Authority == CRLAuthority
 	for i := range l.Anchors {
 		if a := &l.Anchors[i]; a.Authority == s.Authority {
 			keys, known = append(keys, a.StatusKeys...), true

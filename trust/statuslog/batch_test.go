@@ -40,7 +40,7 @@ func fullBatch() *Batch {
 			{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Reason: "伪造材料", SourceCode: "07", Effective: monday - 9*day, Expires: monday + 900*day},
 			{Kind: KindCredential, Subject: subjectOf(2), Status: StatusTransferred, Effective: monday - day, Successor: &Link{"330000", subjectOf(3)}},
 			{Kind: KindCredential, Subject: subjectOf(4), Status: StatusValid, Effective: -day, Predecessor: &Link{"330000", subjectOf(5)}, Corrects: &EventRef{12, 4095}},
-			{Kind: KindCRL, Subject: trust.Subject{7}, Status: StatusValid, SourceCode: "1234567890123456789012345678901234567890", Effective: monday, Expires: monday + 7*day},
+			{Kind: KindCertificate, Subject: trust.Subject{7}, Status: StatusValid, SourceCode: "1234567890123456789012345678901234567890", Effective: monday, Expires: monday + 7*day},
 			{Kind: KindSeal, Subject: subjectOf(6), Status: StatusOther, SourceCode: "99", Effective: monday},
 		},
 	}
@@ -191,6 +191,16 @@ func TestEventRules(t *testing.T) {
 		{"crl number in hexadecimal", func(_ *Batch, e *Event) {
 			e.Kind, e.Status, e.Expires, e.SourceCode = KindCRL, StatusValid, monday, "0a"
 		}, trust.Malformed, "decimal"},
+		{"crl from an authority", func(b *Batch, e *Event) {
+			b.Operator, e.Kind, e.Status, e.Expires = true, KindCRL, StatusValid, monday+day
+		}, trust.Malformed, "only the import of a CRL"},
+		{"events from a CRL", func(b *Batch, e *Event) {
+			b.Authority, b.Operator, b.Events[0].Kind, b.Events[0].Expires, e.Kind = CRLAuthority, true, KindCRL, monday+day, KindCertificate
+		}, "", ""},
+		{"events from a CRL without the operator", func(b *Batch, e *Event) {
+			b.Authority, b.Events[0].Kind, e.Kind = CRLAuthority, KindCertificate, KindCertificate
+		}, trust.Malformed, "the operator signs"},
+		{"a credential from a CRL", func(b *Batch, _ *Event) { b.Authority, b.Operator = CRLAuthority, true }, trust.Malformed, "only those"},
 		{"one subject, one time, twice", func(b *Batch, e *Event) {
 			b.Events[0] = Event{Kind: e.Kind, Subject: e.Subject, Status: StatusValid, Effective: e.Effective}
 		}, trust.Contradiction, "events 0 and 1"},

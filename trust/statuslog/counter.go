@@ -74,7 +74,7 @@ type listedKey struct {
 // under the same list. Under a different list, pass nil and count from the first leaf.
 func CounterOf(s *list.Signers, last map[string]uint64) *Counter {
 	c := &Counter{province: s.Province, keys: map[signer]listedKey{}, operated: map[string]bool{}, last: map[string]uint64{}}
-	c.operated[DisputeAuthority] = true
+	c.operated[DisputeAuthority], c.operated[CRLAuthority] = true, true
 	maps.Copy(c.last, last)
 	for _, a := range s.Authorities {
 		c.operated[a.Code] = a.Operated

@@ -7,9 +7,24 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// CRLAuthority is the authority of all events from CRLs. The province's operator signs them after a node has verified the CRL, so they
+// do not depend on the authority that delivered it. The leading space keeps the name out of trust lists.
+const CRLAuthority = " crls"
+
+// checkCRLAuthority keeps the events from CRLs apart from those of authorities. It validates the event with index i.
+func (b *Batch) checkCRLAuthority(i int) error {
+	switch kind := b.Events[i].Kind; {
+	case b.Authority != CRLAuthority && kind == KindCRL:
+		return trust.Refuse(trust.Malformed, "event %d has kind crl, which only the import of a CRL creates", i)
+	case b.Authority == CRLAuthority && (!b.Operator || kind != KindCRL && kind != KindCertificate):
+		return trust.Refuse(trust.Malformed, "kind %d of event %d: the operator signs the events from CRLs, and only those, as %q", kind, i, CRLAuthority)
+	}
+	return nil
+}
+
 // CheckCRLFollows checks that a crl event may follow the previous one for the same CA. A CRL follows itself. Refusals: Rollback (a
 // lower number, no number after a numbered CRL, or an earlier this-update) and Equivocation (a different CRL with the same number or,
-// without numbers, the same time).
+// without numbers, the same time). The number 0 may repeat, because the national roots give it to all their CRLs.
 func CheckCRLFollows(before, next *Event) error {
 	number := compareNumbers(before.SourceCode, next.SourceCode)
 	same := before.Reason == next.Reason && before.Effective == next.Effective && before.Expires == next.Expires
@@ -18,7 +33,7 @@ func CheckCRLFollows(before, next *Event) error {
 		return trust.Refuse(trust.Rollback, "CRL number %q after number %q was imported", next.SourceCode, before.SourceCode)
 	case next.Effective < before.Effective:
 		return trust.Refuse(trust.Rollback, "CRL of %s after one of %s was imported", next.Effective, before.Effective)
-	case number == 0 && !same && (next.SourceCode != "" || next.Effective == before.Effective):
+	case number == 0 && !same && (strings.Trim(next.SourceCode, "0") != "" || next.Effective == before.Effective):
 		return trust.Refuse(trust.Equivocation, "another CRL with number %q of %s was imported before", before.SourceCode, before.Effective)
 	}
 	return nil

@@ -28,6 +28,8 @@ func TestCheckCRLFollows(t *testing.T) {
 		{"the same number, later", before, crl("9", "b", monday+1), trust.Equivocation},
 		{"the same number, another next update", before, &Event{SourceCode: "9", Reason: "a", Effective: monday, Expires: monday + 31*day}, trust.Equivocation},
 		{"a number at last", unnumbered, crl("0", "b", monday+1), ""},
+		{"zero again, later", crl("0", "a", monday), crl("0", "b", monday+1), ""},
+		{"zero again, of the same second", crl("0", "a", monday), crl("0", "b", monday), trust.Equivocation},
 		{"none, later", unnumbered, crl("", "b", monday+1), ""},
 		{"none, the same", unnumbered, crl("", "a", monday), ""},
 		{"none, of the same second", unnumbered, crl("", "b", monday), trust.Equivocation},

@@ -40,6 +40,9 @@ func (b *Batch) Check() error {
 		if err := b.checkDispute(i); err != nil {
 			return err
 		}
+		if err := b.checkCRLAuthority(i); err != nil {
+			return err
+		}
 	}
 	return b.checkContradictions()
 }

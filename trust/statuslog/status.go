@@ -14,7 +14,7 @@ const (
 	KindCredential  Kind = 1
 	KindCertificate Kind = 2
 	KindSeal        Kind = 3 // occurs only in old logs; see Event.CheckNew
-	KindCRL         Kind = 4 // an imported CRL of a CA
+	KindCRL         Kind = 4 // an imported CRL of a CA; see CRLAuthority
 	KindDispute     Kind = 5 // an objection (异议) to a credential; it never affects the status
 )
 
@@ -42,8 +42,8 @@ const sealsRejected = "kind seal is not accepted: verdicts check the status of t
 
 // ParseKind parses the kind of an authority's new event. Like Event.CheckNew, it rejects seals.
 func ParseKind(s string) (k Kind, err error) {
-	if k.UnmarshalText([]byte(s)) != nil || k == KindDispute {
-		return 0, trust.Refuse(trust.Malformed, "kind %.40q, want credential, certificate or crl", s)
+	if k.UnmarshalText([]byte(s)) != nil || k == KindCRL || k == KindDispute {
+		return 0, trust.Refuse(trust.Malformed, "kind %.40q, want credential, certificate or issuance", s)
 	}
 	if k == KindSeal {
 		return 0, trust.Refuse(trust.Malformed, sealsRejected)

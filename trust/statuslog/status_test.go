@@ -81,8 +81,8 @@ func TestKindWords(t *testing.T) {
 		if err := read.UnmarshalText(text); read != k || err != nil {
 			t.Errorf("UnmarshalText(%q) = %v, %v, want %v", text, read, err, k)
 		}
-		if got, err := ParseKind(string(text)); k != KindSeal && k != KindDispute && (got != k || err != nil) {
-			t.Errorf("ParseKind(%q) = %v, %v, want %v", text, got, err, k)
+		if got, err := ParseKind(string(text)); (got == k && err == nil) == (k == KindSeal || k == KindCRL || k == KindDispute) {
+			t.Errorf("ParseKind(%q) = %v, %v, want only the kinds that an authority states", text, got, err)
 		}
 	}
 	_, err := ParseKind("Credential")

@@ -29,15 +29,14 @@ var (
 	errCRLLapsed  = errors.New("the last CRL of the certificate's CA is past its period of grace")
 )
 
-// revoked returns the earliest time at which one of the authorities gave c a final status, directly or through a CRL, or 0 if none did.
+// revoked returns the earliest time at which a CRL or one of the authorities gave c a final status, or 0 if none did.
 // It returns an error if the status is unknown, for example because the CA's last CRL has lapsed.
-func (l certificateLog) revoked(c *certs.Certificate, authorities []string) (since trust.Time, err error) {
+func (l certificateLog) revoked(c *certs.Certificate, authorities ...string) (since trust.Time, err error) {
 	if l.incomplete != nil {
 		return 0, l.incomplete
 	}
 	subject := statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
-	authorities = slices.Compact(slices.Sorted(slices.Values(authorities)))
-	for _, authority := range authorities {
+	for _, authority := range slices.Concat(authorities, []string{statuslog.CRLAuthority}) {
 		entries, e := l.log.Events(authority, statuslog.KindCertificate, subject)
 		if e != nil {
 			return 0, errUnreadable
@@ -57,7 +56,7 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities []string) (sin
 	if since != 0 || err != nil {
 		return since, err
 	}
-	newest, err := l.newestCRL(c.Issuer(), authorities)
+	newest, err := l.newestCRL(c.Issuer())
 	if err != nil {
 		return 0, errUnreadable
 	}
@@ -69,20 +68,16 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities []string) (sin
 	return 0, nil
 }
 
-// newestCRL returns the event of the newest CRL of a CA that one of the authorities imported, or nil. Any key of the CA counts, because
-// many CAs sign all CRLs with the new key after a rotation.
-func (l certificateLog) newestCRL(ca certs.Name, authorities []string) (newest *statuslog.Entry, err error) {
+// newestCRL returns the event of the newest CRL of a CA, or nil. Any key of the CA counts, because many CAs sign all CRLs with the new
+// key after a rotation.
+func (l certificateLog) newestCRL(ca certs.Name) (newest *statuslog.Entry, err error) {
 	for _, crl := range l.province.CRLs(ca) {
-		for _, authority := range authorities {
-			entries, err := l.log.Events(authority, statuslog.KindCRL, crl)
-			if err != nil {
-				return nil, err
-			}
-			for i := range entries {
-				if e := &entries[i]; newest == nil || e.Effective >= newest.Effective {
-					newest = e
-				}
-			}
+		entries, err := l.log.Events(statuslog.CRLAuthority, statuslog.KindCRL, crl)
+		if err != nil {
+			return nil, err
+		}
+		if n := len(entries); n > 0 && (newest == nil || entries[n-1].Effective >= newest.Effective) {
+			newest = &entries[n-1]
 		}
 	}
 	return newest, nil
@@ -99,14 +94,14 @@ func (l certificateLog) crlAge(newest *statuslog.Entry, notAfter trust.Time) (st
 	return moment > newest.Expires, moment > newest.Expires.Add(grace)
 }
 
-// timeStampers returns the certificates of the timeStamp anchors that were granted and in force at the given time. It excludes CAs, and
-// anchors compromised or revoked at any time, because the reason for a revocation is unknown.
-func (l certificateLog) timeStampers(at trust.Time) (found []*certs.Certificate) {
+// timeStamper returns the certificate of a timeStamp anchor that a stamp names, if it was granted and in force at the given time. It
+// excludes CAs, and anchors compromised or revoked at any time, because the reason for a revocation is unknown.
+func (l certificateLog) timeStamper(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 	for _, a := range l.province.List.Evaluated().Anchors {
 		if !a.HasRole(list.RoleTimeStamp) || a.Certificate.CA || !a.CompromisedSince.IsZero() {
 			continue // a thief of the key could stamp any time
 		}
-		if then, _, _ := a.StatusAt(at); then != list.Granted {
+		if then, _, _ := a.StatusAt(at); then != list.Granted || !named(a.Certificate) {
 			continue
 		}
 		path := a.PathAt(at, false)
@@ -118,12 +113,12 @@ func (l certificateLog) timeStampers(at trust.Time) (found []*certs.Certificate)
 			if i > 0 && i == len(path)-1 {
 				break // the national root
 			}
-			since, err := l.revoked(c, responsibleFor(l.province, a, path, i))
+			since, err := l.revoked(c, a.Authority)
 			good = good && err == nil && since == 0
 		}
 		if good {
-			found = append(found, a.Certificate)
+			return a.Certificate
 		}
 	}
-	return found
+	return nil
 }

@@ -6,18 +6,15 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
-	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 // A pathCertificate is one certificate of the signer's path, with its subject in the status log.
 type pathCertificate struct {
-	at          int // index in the path; 0 is the signer
-	subject     trust.Subject
-	notAfter    trust.Time
-	issuer      *certs.Certificate // nil at the end of the path
-	authorities []string           // those whose events about it count
+	at       int // index in the path; 0 is the signer
+	subject  trust.Subject
+	notAfter trust.Time
+	issuer   *certs.Certificate // nil at the end of the path
 }
 
 // judgeCertificates checks the status of every certificate in the path except a national root, which the national list governs.
@@ -37,27 +34,13 @@ func (j *judgement) judgeCertificates(v *Verdict, s *signer, f *statusFacts) {
 		default:
 			b.subject = subjects[i]
 		}
-		b.authorities = responsibleFor(s.province, s.anchor, s.path, at)
 		j.judgeCertificate(v, s, f, &b)
 	}
 }
 
-// responsibleFor returns the authorities whose events about path[i] count: the anchor's own, and those that list the issuing CA.
-func responsibleFor(p *registry.Province, a *list.Anchored, path []*certs.Certificate, i int) []string {
-	all := []string{a.Authority}
-	if i+1 == len(path) {
-		return all
-	}
-	for _, authority := range p.AuthoritiesOf(path[i+1]) {
-		if authority != a.Authority {
-			all = append(all, authority)
-		}
-	}
-	return all
-}
-
+// judgeCertificate applies the CRLs and the events of the anchor's own authority. No other authority can affect the credential.
 func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *pathCertificate) {
-	for _, authority := range b.authorities {
+	for _, authority := range [...]string{s.anchor.Authority, statuslog.CRLAuthority} {
 		entries, err := f.log.Events(authority, statuslog.KindCertificate, b.subject)
 		if err != nil {
 			v.report(statusErrorCode(err), "")
@@ -77,7 +60,7 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 	}
 	// Once a CRL of a CA has been imported, each further one must arrive in time. Without any, only the authority's events count.
 	log := j.certificateLog(s)
-	newest, err := log.newestCRL(b.issuer.Subject(), b.authorities)
+	newest, err := log.newestCRL(b.issuer.Subject())
 	if err != nil {
 		v.report(StatusUnavailable, "")
 		return

@@ -36,40 +36,54 @@ func (j *judgement) stamped(s *signer) *judgement {
 // and issuers for its other signatures.
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 	t := credential.SealTrust{Now: j.in.Now, Skew: j.skew, Checks: s.province.Checks()}
-	var authorities []string
-	var granted, issuers, makers []*list.Anchored
+	var issuers, makers []*list.Anchored
 	for _, a := range s.province.List.Evaluated().Anchors {
 		if then, _, _ := a.StatusAt(j.issued); then != list.Granted || !a.CompromisedSince.IsZero() && j.issued >= a.CompromisedSince {
 			continue
 		}
 		if a.HasRole(list.RoleIssuer) {
 			t.Issuers, issuers = append(t.Issuers, a.Certificate), append(issuers, a)
-			authorities = append(authorities, a.Authority)
 		}
 		if a.HasRole(list.RoleSealMaker) {
 			t.Makers, makers = append(t.Makers, a.Certificate), append(makers, a)
-			authorities = append(authorities, a.Authority)
 		}
-		granted = append(granted, a)
 	}
 	t.MaySign, t.MayMake = coveredBy(issuers), coveredBy(makers)
 	log := j.certificateLog(s)
 	t.Revoked = func(c *certs.Certificate) (trust.Time, error) {
-		var responsible []string
-		for _, a := range granted {
-			for i, listed := range a.Path {
-				if listed.Issuer() == c.Issuer() && bytes.Equal(listed.SerialDER, c.SerialDER) {
-					responsible = append(responsible, responsibleFor(s.province, a, a.Path, i)...)
-				}
+		if owner := ownerOf(c, issuers, makers); owner != "" && owner != s.anchor.Authority {
+			return log.revoked(c, s.anchor.Authority, owner)
+		}
+		return log.revoked(c, s.anchor.Authority)
+	}
+	t.TimeStamper = log.timeStamper
+	return t
+}
+
+// ownerOf returns the authority that may withdraw c from the documents of others: the only one whose anchors rely on c or, among
+// several, the one that c names. It returns "" if there is none, as for a shared CA.
+func ownerOf(c *certs.Certificate, groups ...[]*list.Anchored) string {
+	owner, shared, named := "", false, c.OrganizationCode()
+	isC := func(listed *certs.Certificate) bool {
+		return listed.Issuer() == c.Issuer() && bytes.Equal(listed.SerialDER, c.SerialDER)
+	}
+	for _, anchors := range groups {
+		for _, a := range anchors {
+			switch {
+			case !a.SpeaksFor(c) && !slices.ContainsFunc(a.Path, isC):
+			case a.Authority == named && !c.CA:
+				return named
+			case owner == "":
+				owner = a.Authority
+			case owner != a.Authority:
+				shared = true
 			}
 		}
-		if responsible == nil {
-			responsible = authorities // a carried certificate, under an anchor of one of these
-		}
-		return log.revoked(c, responsible)
 	}
-	t.TimeStampers = log.timeStampers
-	return t
+	if shared {
+		return ""
+	}
+	return owner
 }
 
 // coveredBy returns a function that reports whether one of the anchors vouches for a certificate.

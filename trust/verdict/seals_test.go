@@ -3,6 +3,7 @@ package verdict_test
 import (
 	"bytes"
 	"cmp"
+	"crypto/rand"
 	"slices"
 	"testing"
 
@@ -93,6 +94,30 @@ func (w *world) aboutMaker(status statuslog.Status, at trust.Time) {
 	c := holderOf(keys().second)
 	key := subjectOf{shanghai, statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER)}
 	w.log.entries[key] = append(w.log.entries[key], statuslog.Entry{Authority: cityHall, Event: statuslog.Event{Kind: statuslog.KindCertificate, Status: status, Effective: at}})
+}
+
+var library = string(must(identifier.MakeUSCC("11", "310000", "00000005")))
+
+func revokedLongAgo(der []byte) statuslog.Event {
+	e := certificateEvent(der)
+	e.Effective = grant - day
+	return e
+}
+
+// shareMaker lets the library list the city hall's seal maker too.
+func (w *world) shareMaker() {
+	a := *w.anchor(shanghai, "second")
+	a.ID, a.Authority = "third", library
+	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
+}
+
+// sharedMaker seals a document under a maker that two authorities list, and logs a revocation of its certificate.
+func sharedMaker(revokedBy string) func(*world) {
+	return func(w *world) {
+		w.sealed(plain)
+		w.shareMaker()
+		w.say(shanghai, revokedBy, 0, revokedLongAgo(keys().second))
+	}
 }
 
 func plainStamp(*ofdtest.Stamp) {}
@@ -235,22 +260,35 @@ var sealRows = []row{
 	}, verdict.Indeterminate, codes{verdict.ContentAppended, verdict.CoverageNone}},
 	{"maker revoked before the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, grant-day) }, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
 	{"maker revoked after the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, issued) }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"maker revoked before the seal, by the authority of its CA", func(w *world) {
+	{"maker revoked by the document's issuer", sharedMaker(police), verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+	{"maker revoked by a CRL", sharedMaker(statuslog.CRLAuthority), verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+	{"maker revoked by one of two authorities that list it", sharedMaker(cityHall), verdict.Valid, codes{verdict.CoverageNone}},
+	{"maker revoked by the authority that its certificate names", func(w *world) {
 		k := keys()
-		w.sealed(func(x *sealing) { x.seal.Maker = ofdtest.Holder{Certificate: holderOf(k.leaf), Key: k.leafKey} })
-		maker := anchor("z", cityHall, k.leaf)
-		maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
-		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, maker)
-		e := certificateEvent(k.leaf)
-		e.Effective = grant - day
-		w.say(shanghai, police, 0, e)
+		own := must(certs.Issue(rand.Reader, certs.Template{CommonName: "maker", OrganizationCode: library, NotBefore: begin, NotAfter: end}, k.secondKey.Public(), k.root, k.rootKey))
+		w.sealed(func(x *sealing) { x.seal.Maker = ofdtest.Holder{Certificate: holderOf(own), Key: k.secondKey} })
+		w.anchor(shanghai, "second").Certificate = own
+		w.shareMaker()
+		w.say(shanghai, library, 0, revokedLongAgo(own))
 	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+	{"maker revoked by another authority that lists its CA", func(w *world) {
+		k := keys()
+		w.sealed(func(x *sealing) { x.seal.Maker = ofdtest.Holder{Certificate: holderOf(k.unlisted), Key: k.leafKey} })
+		w.anchor(shanghai, "second").Certificate = k.unlisted
+		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, anchor("their-ca", library, k.ca.Raw))
+		w.say(shanghai, library, 0, revokedLongAgo(k.unlisted))
+		w.say(shanghai, library, 1, revokedLongAgo(k.ca.Raw))
+	}, verdict.Valid, codes{verdict.CoverageNone}},
+	{"time stamp by an authority that a CRL has revoked", func(w *world) {
+		stampedAt(issued+3600, plainStamp)(w)
+		w.say(shanghai, statuslog.CRLAuthority, 0, certificateEvent(keys().stamper))
+	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.CoverageNone}},
 	{"maker suspended", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusSuspended, issued) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
-	{"CRL of the maker's CA, past its next update", func(w *world) { w.sealed(plain); w.crl(cityHall, keys().root, now-1) }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"CRL of the maker's CA, past grace", func(w *world) { w.sealed(plain); w.crl(cityHall, keys().root, now-86401) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
+	{"CRL of the maker's CA, past its next update", func(w *world) { w.sealed(plain); w.crl(keys().root, now-1) }, verdict.Valid, codes{verdict.CoverageNone}},
+	{"CRL of the maker's CA, past grace", func(w *world) { w.sealed(plain); w.crl(keys().root, now-86401) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"maker revoked before the seal, CRL past grace", func(w *world) {
 		w.sealed(plain)
-		w.crl(cityHall, keys().root, now-86401)
+		w.crl(keys().root, now-86401)
 		w.aboutMaker(statuslog.StatusRevoked, grant-day)
 	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
 	{"signed by a clock that is as far ahead as clocks may be", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew }) }, verdict.Valid, codes{verdict.CoverageNone}},

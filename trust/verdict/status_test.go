@@ -1,8 +1,14 @@
 package verdict_test
 
 import (
+	"crypto/rand"
+	"fmt"
+	"testing"
+
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -108,11 +114,18 @@ func certificateIs(der []byte, authority string, s statuslog.Status, t trust.Tim
 	}
 }
 
-// crl logs that an authority imported a CRL issued a day before its next update.
-func (w *world) crl(authority string, ca *certs.Certificate, nextUpdate trust.Time) {
-	w.say(shanghai, authority, 0, statuslog.Event{
+// crl logs the import of a CRL issued a day before its next update.
+func (w *world) crl(ca *certs.Certificate, nextUpdate trust.Time) {
+	w.say(shanghai, statuslog.CRLAuthority, 0, statuslog.Event{
 		Kind: statuslog.KindCRL, Subject: statuslog.CRLSubject(ca, nil), Status: statuslog.StatusValid, Effective: nextUpdate - day, Expires: nextUpdate,
 	})
+}
+
+// listRefused lists a CA for the city hall with a type that Shanghai may not grant.
+func (w *world) listRefused(ca []byte) {
+	a := anchor("their-ca", cityHall, ca)
+	a.CredentialTypes, w.province(shanghai).Types = []string{health}, []string{residence}
+	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 }
 
 // late defers access to the keys until the test runs.
@@ -186,16 +199,20 @@ var certificateStatusRows = []row{
 		certificateIs(keys().deepLeaf, police, statuslog.StatusSuperseded, issued+1)(w)
 		w.c.Issued, w.c.NotBefore = 0, issued
 	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
-	{"revoked by the authority whose anchor is its CA", func(w *world) {
-		w.carry(keys().leaf)
+	{"revoked by another authority that lists its CA", func(w *world) {
+		certificateIs(keys().subCA.Raw, cityHall, statuslog.StatusRevoked, issued)(w)
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, anchor("their-ca", cityHall, keys().ca.Raw))
-		w.say(shanghai, cityHall, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().leaf), Status: statuslog.StatusRevoked, Effective: issued})
-	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
-	{"a CA's authority speaks about no other CA's certificates", func(w *world) {
-		w.carry(keys().deepLeaf, keys().subCA.Raw)
-		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, anchor("their-ca", cityHall, keys().ca.Raw))
-		w.say(shanghai, cityHall, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().deepLeaf), Status: statuslog.StatusRevoked, Effective: issued})
 	}, verdict.Valid, nil},
+	{"revoked by a CRL whose importer's entry is refused", func(w *world) {
+		certificateIs(keys().subCA.Raw, statuslog.CRLAuthority, statuslog.StatusRevoked, issued)(w)
+		w.listRefused(keys().ca.Raw)
+	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
+	{"revoked by a CRL, corrected by its own authority", func(w *world) {
+		certificateIs(keys().deepLeaf, statuslog.CRLAuthority, statuslog.StatusRevoked, issued)(w)
+		e := certificateEvent(keys().deepLeaf)
+		e.Status, e.Corrects = statuslog.StatusValid, &statuslog.EventRef{}
+		w.say(shanghai, police, 1, e)
+	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
 	{"certificate suspended at issue, revoked since, asked about a day between", func(w *world) {
 		suspended, revoked := certificateEvent(w.police().Certificate), certificateEvent(w.police().Certificate)
 		suspended.Status, suspended.Effective, revoked.Effective = statuslog.StatusSuspended, issued-1, now-day
@@ -203,25 +220,31 @@ var certificateStatusRows = []row{
 		w.say(shanghai, police, 1, revoked)
 		w.q.ValidAt = now - 2*day
 	}, verdict.Invalid, codes{verdict.CertificateSuspended}},
-	{"CRL of the root, current", func(w *world) { w.crl(police, keys().root, now) }, verdict.Valid, nil},
-	{"CRL a second past its next update", func(w *world) { w.crl(police, keys().root, now-1) }, verdict.Valid, codes{verdict.CRLStale}},
-	{"CRL at the end of grace", func(w *world) { w.crl(police, keys().root, now-86400) }, verdict.Valid, codes{verdict.CRLStale}},
-	{"CRL past grace", func(w *world) { w.crl(police, keys().root, now-86401) }, verdict.Indeterminate, codes{verdict.CRLPastGrace}},
-	{"CRL past grace, another authority's word", func(w *world) { w.crl(cityHall, keys().root, now-86401) }, verdict.Valid, nil},
+	{"CRL of the root, current", func(w *world) { w.crl(keys().root, now) }, verdict.Valid, nil},
+	{"CRL a second past its next update", func(w *world) { w.crl(keys().root, now-1) }, verdict.Valid, codes{verdict.CRLStale}},
+	{"CRL at the end of grace", func(w *world) { w.crl(keys().root, now-86400) }, verdict.Valid, codes{verdict.CRLStale}},
+	{"CRL past grace", func(w *world) { w.crl(keys().root, now-86401) }, verdict.Indeterminate, codes{verdict.CRLPastGrace}},
+	{"CRL past grace, under a key of the CA that only a refused entry has", func(w *world) {
+		w.carry(keys().leaf)
+		template := certs.Template{CommonName: "test CA", Organization: "Hutong test", NotBefore: begin, NotAfter: end, CA: true, PathLen: -1}
+		rekeyed := must(certs.Issue(rand.Reader, template, keys().subCAKey.Public(), keys().root, keys().rootKey))
+		w.listRefused(rekeyed)
+		w.crl(holderOf(rekeyed), now-2*day)
+	}, verdict.Indeterminate, codes{verdict.CRLPastGrace}},
 	{"CRL past grace, asked about a moment before", func(w *world) {
-		w.crl(police, keys().root, now-2*day)
+		w.crl(keys().root, now-2*day)
 		w.q.ValidAt = now - 2*day
 	}, verdict.Valid, nil},
 	{"CRL past grace, then the next", func(w *world) {
-		w.crl(police, keys().root, now-2*day)
-		w.crl(police, keys().root, now+day)
+		w.crl(keys().root, now-2*day)
+		w.crl(keys().root, now+day)
 	}, verdict.Valid, nil},
 	{"CRL past grace, the certificate had ended", func(w *world) {
 		w.carry(keys().shortLeaf)
-		w.crl(police, keys().ca, now-10*day)
+		w.crl(keys().ca, now-10*day)
 	}, verdict.Valid, nil},
 	{"CRL past grace, and revoked", func(w *world) {
-		w.crl(police, keys().root, now-2*day)
+		w.crl(keys().root, now-2*day)
 		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: issued})
 	}, verdict.Invalid, codes{verdict.CertificateRevoked, verdict.CRLPastGrace}},
 	{"CRLs unreadable", func(w *world) { w.breakLog(shanghai, statuslog.KindCRL, statuslog.CRLSubject(keys().root, nil)) }, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
@@ -357,4 +380,37 @@ var clockRows = []row{
 	{"in doubt, revoked: it stays", func(w *world) { w.q.ClockInDoubt = true; is(statuslog.StatusRevoked)(w) }, verdict.Invalid,
 		codes{verdict.CredentialRevoked, verdict.ClockInDoubt, verdict.ClockInDoubt}},
 	{"in doubt, forged: it stays", func(w *world) { w.q.ClockInDoubt = true; w.c.Message[40] ^= 1 }, verdict.Invalid, codes{verdict.SignatureInvalid, verdict.ClockInDoubt}},
+}
+
+// countedLogs counts the lookups of events.
+type countedLogs struct {
+	*logs
+	lookups int
+}
+
+func (c *countedLogs) Events(p trust.Province, authority string, k statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+	c.lookups++
+	return c.logs.Events(p, authority, k, s)
+}
+
+func TestLookupsDoNotGrowWithTheAuthorities(t *testing.T) {
+	lookups := func(authorities int) int {
+		w := newWorld(t)
+		w.sealed(func(x *sealing) {
+			x.carried, x.seal.Maker = true, ofdtest.Holder{Certificate: holderOf(keys().leaf), Key: keys().leafKey}
+		})
+		for i := range authorities {
+			a := anchor(fmt.Sprint("z", i), string(must(identifier.MakeUSCC("11", "310000", fmt.Sprint(10000000+i)))), keys().ca.Raw)
+			a.Roles, a.CredentialTypes, a.Subjects = []list.Role{list.RoleSealMaker}, []string{}, []string{police}
+			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
+		}
+		counted := &countedLogs{logs: &w.log}
+		if v := verdict.Judge(w.view(), counted, w.c, w.q); v.Result != verdict.Valid {
+			t.Fatalf("with %d authorities: %s %v, want valid", authorities, v.Result, v.Reasons)
+		}
+		return counted.lookups
+	}
+	if few, many := lookups(1), lookups(8); many != few {
+		t.Errorf("%d lookups with 8 authorities under the CA, want %d as with one", many, few)
+	}
 }

@@ -129,7 +129,7 @@ type sealed struct {
 
 func trustOf(t credential.SealTrust) Trust {
 	return Trust{
-		Now: t.Now, Skew: t.Skew, Issuers: t.Issuers, Makers: t.Makers, Intermediates: t.Intermediates, TimeStampers: t.TimeStampers,
+		Now: t.Now, Skew: t.Skew, Issuers: t.Issuers, Makers: t.Makers, Intermediates: t.Intermediates, TimeStamper: t.TimeStamper,
 		MaySign: t.MaySign, MayMake: t.MayMake, Checks: t.Checks,
 		Status: func(c *certs.Certificate) (Revocation, error) {
 			since, err := t.Revoked(c)

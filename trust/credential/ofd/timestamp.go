@@ -41,10 +41,10 @@ func (t *Trust) stamp(s *eseal.Signature) (at trust.Time, code Code, detail stri
 		return 0, CodeStampNotCounted, err.Error()
 	case stamp.Time > t.Now+t.Skew:
 		return 0, CodeStampNotCounted, fmt.Sprintf("the time stamp is in the future: stamped %s, now %s", stamp.Time, t.Now)
-	case t.TimeStampers == nil:
+	case t.TimeStamper == nil:
 		return 0, CodeStampNotCounted, "no time-stamping authority is given"
 	}
-	authority := stamp.Signer(t.TimeStampers(stamp.Time))
+	authority := t.TimeStamper(stamp.Time, stamp.IsSigner)
 	if authority == nil {
 		return 0, CodeStampNotCounted, fmt.Sprintf("its signer was not a trusted time-stamping authority at %s", stamp.Time)
 	}

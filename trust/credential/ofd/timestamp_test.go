@@ -38,7 +38,7 @@ func TestTimeStamp(t *testing.T) {
 		{name: "with an accuracy", stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{0x30, 3, 2, 1, 1}}, code: ofd.CodeStamped},
 		{name: "the signer's key lost later", stamp: ofdtest.Stamp{By: tsa}, trust: compromised, code: ofd.CodeStamped},
 		{name: "a stranger's", stamp: ofdtest.Stamp{By: stranger}, code: ofd.CodeStampNotCounted},
-		{name: "nobody is trusted", stamp: ofdtest.Stamp{By: tsa}, trust: func(tr *ofd.Trust) { tr.TimeStampers = nil }, code: ofd.CodeStampNotCounted},
+		{name: "nobody is trusted", stamp: ofdtest.Stamp{By: tsa}, trust: func(tr *ofd.Trust) { tr.TimeStamper = nil }, code: ofd.CodeStampNotCounted},
 		{name: "not trusted then", stamp: ofdtest.Stamp{By: tsa, Time: at + 10}, code: ofd.CodeStampNotCounted},
 		{name: "from the future", stamp: ofdtest.Stamp{By: tsa, Time: ofdtest.Now + day}, code: ofd.CodeStampNotCounted},
 		{name: "a refusal", stamp: ofdtest.Stamp{By: tsa, Response: true, Status: 2}, code: ofd.CodeStampNotCounted},
@@ -50,11 +50,13 @@ func TestTimeStamp(t *testing.T) {
 		{name: "over another signature", stamp: ofdtest.Stamp{By: tsa, Of: []byte("another")}, want: ofd.Failed, code: ofd.CodeStampInvalid},
 	} {
 		tr := trusting(a)
-		tr.TimeStampers = func(moment trust.Time) []*certs.Certificate {
-			if moment > at {
-				return nil
+		tr.TimeStamper = func(moment trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
+			for _, c := range []*certs.Certificate{a.Signer.Certificate, tsa.Certificate} {
+				if moment <= at && named(c) {
+					return c
+				}
 			}
-			return []*certs.Certificate{a.Signer.Certificate, tsa.Certificate}
+			return nil
 		}
 		if c.trust != nil {
 			c.trust(&tr)

@@ -22,9 +22,9 @@ type Trust struct {
 	// Signers are candidates for signatures without an embedded certificate. Only the first 128 are tried.
 	Signers []*certs.Certificate
 
-	// TimeStampers returns the time-stamping authorities that were granted and in force at the given time and have not been revoked since.
+	// TimeStamper returns a time-stamping authority that satisfies named, was granted and in force at that time, and was never revoked.
 	// If it is nil, no time stamp is trusted.
-	TimeStampers func(at trust.Time) []*certs.Certificate
+	TimeStamper func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate
 
 	// Status returns a certificate's revocation status. The status is unknown if Status is nil or fails.
 	Status func(*certs.Certificate) (Revocation, error)

@@ -135,7 +135,7 @@ func longCRL(h *hostileRun) attack {
 	}
 	der := h.Provinces[sample.Code].CA.CRL(t)
 	return attack{len(der), func(ctx context.Context) (string, error) {
-		out, err := h.leader.ImportCRL(ctx, h.operated.Token, der, false)
+		out, err := h.leader.ImportCRL(ctx, h.operated.Token, der)
 		return fmt.Sprintf("accepted, %d new", out.New), err
 	}}
 }

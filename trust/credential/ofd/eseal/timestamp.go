@@ -2,7 +2,6 @@ package eseal
 
 import (
 	"bytes"
-	"slices"
 
 	"golang.org/x/crypto/cryptobyte/asn1"
 
@@ -79,14 +78,8 @@ func (s *TimeStamp) Covers(value []byte) bool {
 	return bytes.Equal(s.imprint, sum[:])
 }
 
-// Signer returns the given certificate that the token names as its signer, or nil. It ignores certificates embedded in the token.
-func (s *TimeStamp) Signer(among []*certs.Certificate) *certs.Certificate {
-	at := slices.IndexFunc(among, s.token.IsSigner)
-	if at < 0 {
-		return nil
-	}
-	return among[at]
-}
+// IsSigner reports whether the token names c as its signer.
+func (s *TimeStamp) IsSigner(c *certs.Certificate) bool { return s.token.IsSigner(c) }
 
 // Verify checks the token's signature under the key of authority. The caller must check that the certificate allows time stamping. The
 // errors are ErrSignature and ErrAlgorithm.
