@@ -13,7 +13,7 @@ import (
 
 func issuerCommand() *cobra.Command {
 	return group("issuer", "For an issuing authority: credentials and their statuses",
-		issuerInit(), issuerIssue(), issuerCopy(),
+		issuerInit(), issuerIssue(), issuerRegister(), issuerCopy(),
 		issuerChange("revoke", "Revoke a credential permanently (吊销), or give it another final --status", statuslog.StatusRevoked,
 			"revoked (吊销), rescinded (撤销), cancelled (注销) or lapsed (失效)"),
 		issuerChange("suspend", "Suspend a credential (暂扣) until it is reinstated", statuslog.StatusSuspended, ""),

@@ -30,11 +30,13 @@ type issueOutput struct {
 	Issued       trust.Time `json:"issued"`
 	Expires      trust.Time `json:"expires,omitzero"` // none: 长期
 
-	Status *httpapi.StatusPlace `json:"status,omitzero"` // its slot in a Token Status List
+	Issuance trust.Subject        `json:"issuance"`        // the subject of an event of kind issuance
+	Status   *httpapi.StatusPlace `json:"status,omitzero"` // its slot in a Token Status List
 }
 
 func issuerIssue() *cobra.Command {
 	var dir, handle, id, holder, image, node, statusNode, tokenFile string
+	var register, operator bool
 	var days int
 	var presentation time.Duration
 	var face []string
@@ -46,7 +48,9 @@ func issuerIssue() *cobra.Command {
 	c.Flags().StringVar(&holder, "holder", "", "SD-JWT only: the public key from hutong holder init, as text or as a file")
 	c.Flags().StringVar(&statusNode, "status-node", "", "SD-JWT only: a node of your province that assigns a Token Status List slot, for software that cannot read the status log")
 	c.Flags().StringVar(&id, "identifier", "", "the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)")
-	c.Flags().StringVar(&node, "node", "", "with an identifier: a node of your province, which derives the handle (default: --status-node)")
+	c.Flags().StringVar(&node, "node", "", "with an identifier or --register: a node of your province (default: --status-node)")
+	c.Flags().BoolVar(&register, "register", false, "log the content, so that the credential stays valid after a theft of the key")
+	c.Flags().BoolVar(&operator, "operator", false, "with --register: let the cluster sign with its operator key")
 	loginFlags(c)
 	c.Flags().StringVar(&tokenFile, "token-file", "", "with --node or --status-node: file with the access token (default: $"+tokenVariable+")")
 	c.Flags().StringVar(&image, "png", "", "QR code only: also write the image to this new file")
@@ -57,6 +61,9 @@ func issuerIssue() *cobra.Command {
 	require(c, "dir", "type")
 	c.MarkFlagsMutuallyExclusive("handle", "identifier")
 	return does(c, func([]string) error {
+		if register && node == "" && statusNode == "" {
+			return errors.New("--register needs --node")
+		}
 		guard, err := readGuard(c)
 		if err != nil {
 			return err
@@ -98,12 +105,23 @@ func issuerIssue() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		issuance, err := issuanceOf(f, text)
+		if err != nil {
+			return err
+		}
+		if register {
+			s := &sender{authority: f, operator: operator, notices: stderr(c), address: cmp.Or(node, statusNode), tokenFile: tokenFile}
+			defer s.close()
+			if _, err := s.register(c, []statuslog.Event{issuance}); err != nil {
+				return err
+			}
+		}
 		if image != "" {
 			if err := writePNG(image, text); err != nil {
 				return err
 			}
 		}
-		out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, claims.Place}
+		out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, issuance.Subject, claims.Place}
 		return emit(c, out, func(w io.Writer) { fmt.Fprintln(verbatim(w), text) })
 	})
 }

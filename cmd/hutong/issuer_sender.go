@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -49,12 +50,15 @@ func withSender(c *cobra.Command, action func(s *sender, args []string) error) *
 			return err
 		}
 		s := &sender{authority: a, operator: *operator, notices: stderr(c), address: *address, tokenFile: *tokenFile}
-		err = action(s, args)
-		if s.node != nil {
-			s.node.Close()
-		}
-		return err
+		defer s.close()
+		return action(s, args)
 	})
+}
+
+func (s *sender) close() {
+	if s.node != nil {
+		s.node.Close()
+	}
 }
 
 func (s *sender) connect() (err error) {
@@ -140,13 +144,10 @@ func (f *credentialFlags) resolve(c *cobra.Command, owner *authority.Authority) 
 	if err != nil {
 		return "", err
 	}
-	read, err := formats.Read(text, nil)
+	read, err := readOwn(owner, text)
 	switch {
 	case err != nil:
 		return "", err
-	case owner != nil && (read.Province != "" && read.Province != owner.Province || read.Authority != owner.Authority):
-		return "", trust.Refuse(trust.UnknownAuthority, "the credential belongs to authority %s in %s, but the key directory to %s in %s; only the issuer may change a status",
-			read.Authority, read.Province, owner.Authority, owner.Province)
 	case read.Identifier != "": // it reaches every form, even if the handle does not belong to it
 		f.identifier = identifier.Verbatim + read.Identifier
 	case len(read.Handle) == statuslog.HandleSize:
@@ -155,4 +156,14 @@ func (f *credentialFlags) resolve(c *cobra.Command, owner *authority.Authority) 
 		return "", errors.New("the credential has neither a status handle nor an identifier")
 	}
 	return read.Province, nil
+}
+
+// readOwn parses a credential. If owner is not nil, it rejects the credential of another authority.
+func readOwn(owner *authority.Authority, text string) (*credential.Credential, error) {
+	read, err := formats.Read(text, nil)
+	if err == nil && owner != nil && (read.Province != "" && read.Province != owner.Province || read.Authority != owner.Authority) {
+		return nil, trust.Refuse(trust.UnknownAuthority, "the credential belongs to authority %s in %s, but the key directory to %s in %s; only the issuer may change a status",
+			read.Authority, read.Province, owner.Authority, owner.Province)
+	}
+	return read, err
 }

@@ -116,7 +116,7 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 		return 0, err
 	}
 	for i, e := range batch.Entries(leaf.Position, leaf.Recorded) {
-		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindSeal {
+		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || e.Kind == statuslog.KindSeal {
 			continue
 		}
 		if w.full() {

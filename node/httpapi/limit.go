@@ -75,4 +75,4 @@ func checkHistories(log *registry.Log, authority string, events []statuslog.Even
 	return p
 }
 
-func limited(e statuslog.Event) bool { return e.Kind != statuslog.KindCRL && !e.Status.Final() }
+func limited(e statuslog.Event) bool { return !e.Status.Final() }

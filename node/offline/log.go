@@ -110,7 +110,7 @@ func (c *Copy) Events(p trust.Province, authority string, kind statuslog.Kind, s
 			}
 		}
 	}
-	if last := len(found) - 1; last >= statuslog.MaxHistory && authority != "" && kind != statuslog.KindCRL {
+	if last := len(found) - 1; last >= statuslog.MaxHistory && authority != "" {
 		return statuslog.Overflow(authority, kind, s, found[0].Ref, &found[last]), nil
 	}
 	return found, nil

@@ -84,6 +84,8 @@ func TestDroppableBatches(t *testing.T) {
 		{"lifted within the retention time", one(say(1, suspended, 10), say(1, valid, 950)), nil, nil},
 		{"handed over", one(linked, say(1, valid, 20)), nil, nil},
 		{"a certificate", one(other(statuslog.KindCertificate, valid, 10)), nil, nil},
+		{"an issuance", one(other(statuslog.KindIssuance, valid, 10)), nil, nil},
+		{"an issuance that has ended", one(until(other(statuslog.KindIssuance, valid, 10), 500)), nil, []uint64{0}},
 		{"a seal", one(until(other(statuslog.KindSeal, revoked, 10), 20)), nil, nil},
 		{"all crls but the last", one(crl(10, 20), crl(20, 30), crl(30, 40)), nil, []uint64{0, 1}},
 		{"a crl that ends later than the next", one(crl(10, 50), crl(20, 30)), nil, nil},

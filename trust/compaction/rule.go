@@ -17,12 +17,14 @@ type rule struct {
 
 // maxSubjectEvents limits the events per authority of a subject that can be dropped. The cost of checking a credential is quadratic in
 // its events. The limit keeps the whole check, which every cluster runs, linear in the log.
-var maxSubjectEvents = map[statuslog.Kind]int{statuslog.KindCredential: 1 << 6, statuslog.KindDispute: 1 << 6, statuslog.KindCRL: 1 << 16}
+var maxSubjectEvents = map[statuslog.Kind]int{
+	statuslog.KindCredential: 1 << 6, statuslog.KindIssuance: 1 << 6, statuslog.KindDispute: 1 << 6, statuslog.KindCRL: 1 << 16,
+}
 
 // objection returns the reason why r.drops is not allowed for a subject, or "". entries are one authority's counting events about the
 // subject in log order, including those beyond the compacted part. Events may be dropped in four cases:
 //   - The credential is valid or has no status from the cutoff on, and the kept events give the same result.
-//   - The credential expired before the cutoff, and no event about it is kept.
+//   - The credential or issuance expired before the cutoff, and no event about it is kept.
 //   - The subject is a CRL that the newest kept CRL replaced before the cutoff.
 //   - The subject is a dispute that is settled from the cutoff on, with and without the dropped events.
 //
@@ -48,6 +50,10 @@ func (r *rule) objection(kind statuslog.Kind, entries []statuslog.Entry) string 
 		return r.crl(before, kept)
 	case kind == statuslog.KindDispute:
 		return r.dispute(before, kept[:len(kept)-len(entries[end:])])
+	case kind == statuslog.KindIssuance:
+		if len(kept) > 0 || !r.expired(before) {
+			return "proves the age of a credential that has not expired"
+		}
 	case kind != statuslog.KindCredential:
 		return "is a " + kind.String() + ", which is kept forever"
 	case slices.ContainsFunc(before, func(e statuslog.Entry) bool { return e.Predecessor != nil || e.Successor != nil }):

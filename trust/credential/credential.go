@@ -112,10 +112,11 @@ type Credential struct {
 	Digest trust.Digest
 }
 
-// An Original names the signer and signing time of the document from which a copy was made.
+// An Original names the signer, signing time and content of the document from which a copy was made.
 type Original struct {
-	Signer *certs.Certificate
-	Issued trust.Time
+	Signer   *certs.Certificate
+	Issued   trust.Time
+	Issuance trust.Subject // see statuslog.IssuanceSubject
 }
 
 // IsCopy reports whether c is an annotated copy (加注件).

@@ -108,6 +108,9 @@ func (e *Event) check(home trust.Province, i int) error {
 	if e.Kind == KindCRL {
 		return e.checkCRL(i)
 	}
+	if e.Kind == KindIssuance && (e.Status != StatusValid || e.Predecessor != nil || e.Corrects != nil) {
+		return trust.Refuse(trust.Malformed, "event %d of kind issuance, want status valid and no link or correction", i)
+	}
 	return e.checkLinks(home, i)
 }
 

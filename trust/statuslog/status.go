@@ -16,6 +16,7 @@ const (
 	KindSeal        Kind = 3 // occurs only in old logs; see Event.CheckNew
 	KindCRL         Kind = 4 // an imported CRL of a CA; see CRLAuthority
 	KindDispute     Kind = 5 // an objection (异议) to a credential; it never affects the status
+	KindIssuance    Kind = 6 // the signed content of a credential; it proves the age of that content and never affects the status
 )
 
 var kindWords = map[Kind]string{
@@ -24,10 +25,11 @@ var kindWords = map[Kind]string{
 	KindSeal:        "seal",
 	KindCRL:         "crl",
 	KindDispute:     "dispute",
+	KindIssuance:    "issuance",
 }
 
 // Known reports whether k is one of the kinds.
-func (k Kind) Known() bool { return k >= KindCredential && k <= KindDispute }
+func (k Kind) Known() bool { return k >= KindCredential && k <= KindIssuance }
 
 // String returns the kind's name in JSON.
 func (k Kind) String() string {

@@ -16,6 +16,7 @@ const (
 	identifierPrefix  = "hutong/identifier/v1\x00"
 	certificatePrefix = "hutong/certificate/v1\x00"
 	crlPrefix         = "hutong/crl/v1\x00"
+	issuancePrefix    = "hutong/issuance/v1\x00"
 )
 
 // HandleSubject returns the subject of the credential with this handle. The caller checks that the handle has HandleSize bytes.
@@ -48,4 +49,11 @@ func CertificateSubject(issuer certs.Name, serialDER []byte) trust.Subject {
 func CRLSubject(ca *certs.Certificate, part []byte) trust.Subject {
 	key := ca.SigningKey()
 	return trust.Subject(sm3.Sum([]byte(crlPrefix), []byte(ca.Subject()), key[:], part))
+}
+
+// IssuanceSubject returns the subject of a credential's signed bytes and their raw signature. The signature makes it impossible to guess
+// the subject from the holder's data.
+func IssuanceSubject(message, signature []byte) trust.Subject {
+	content := sm3.Sum(message)
+	return trust.Subject(sm3.Sum([]byte(issuancePrefix), content[:], signature))
 }

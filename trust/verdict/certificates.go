@@ -2,7 +2,6 @@ package verdict
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
@@ -84,7 +83,7 @@ func (j *judgement) certificateLog(s *signer) certificateLog {
 }
 
 // judgeCertificateState judges the status of a certificate. A revocation spares earlier signatures, but the signer states the signing
-// time. That time is trusted only if the status rules out key theft, or if a time stamp or an earlier log event confirms it.
+// time. That time is trusted only if the status rules out key theft, or if a time stamp or an earlier issuance in the log confirms it.
 func (j *judgement) judgeCertificateState(v *Verdict, s *signer, f *statusFacts, b *pathCertificate, state statuslog.State) {
 	detail := fmt.Sprintf("certificate %d of the path: %s since %s", b.at+1, state.Status, state.Since)
 	issued := j.cred.Issued
@@ -108,14 +107,9 @@ func (j *judgement) judgeCertificateState(v *Verdict, s *signer, f *statusFacts,
 		v.report(CertificateRevokedLater, detail)
 	case j.proved:
 		v.report(CertificateRevokedLater, detail+"; a time stamp proves that the signature is older")
-	case f.recordedBefore(state.Since):
-		v.report(CertificateRevokedLater, detail+"; the log has an earlier event about the credential")
+	case j.registered(s.anchor, f, func(e statuslog.Entry) bool { return e.Recorded < state.Since }):
+		v.report(CertificateRevokedLater, detail+"; the log has an earlier issuance of this content")
 	default:
 		v.report(CertificateRevokedUnproven, detail)
 	}
-}
-
-// recordedBefore reports whether the log recorded an event about the credential before t.
-func (f *statusFacts) recordedBefore(t trust.Time) bool {
-	return slices.ContainsFunc(f.entries, func(e statuslog.Entry) bool { return e.Recorded < t })
 }

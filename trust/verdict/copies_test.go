@@ -162,7 +162,13 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 		"withdrawn later":    {func(w *world) { withdraw(w.police(), issued+1) }, verdict.Valid},
 		"stolen key":         {func(w *world) { compromise(w, issued) }, verdict.Invalid},
 		"perhaps backdated":  {func(w *world) { compromise(w, issued+1) }, verdict.Indeterminate},
-		"no grant":           {func(w *world) { w.police().Formats = []string{"HT1"} }, verdict.Invalid},
+		"registered before":  {func(w *world) { compromise(w, issued+1); proveAt(w, police, 1) }, verdict.Valid},
+		"another was registered": {func(w *world) {
+			compromise(w, issued+1)
+			proveAt(w, police, 1)
+			w.sealed(func(x *sealing) { x.metadata = append(x.metadata, "持证主体", "李四") })
+		}, verdict.Indeterminate},
+		"no grant": {func(w *world) { w.police().Formats = []string{"HT1"} }, verdict.Invalid},
 		"certificate revoked": {func(w *world) {
 			key := subjectOf{shanghai, statuslog.KindCertificate, statuslog.CertificateSubject(originals[0].Issuer(), originals[0].SerialDER)}
 			w.log.entries[key] = []statuslog.Entry{{Authority: police, Event: statuslog.Event{Kind: statuslog.KindCertificate, Status: statuslog.StatusRevoked, Effective: issued}}}

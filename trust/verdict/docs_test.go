@@ -89,7 +89,7 @@ var about = map[verdict.Step]string{
 	verdict.StepStanding: "This step checks the status of the anchor and its province at the time of issue.\n\n" +
 		"- Withdrawn since T: a credential issued before T passes with a note. One issued at or after T fails.\n" +
 		"- Suspended since T: before T passes. During the suspension is unknown, even if it was lifted later.\n" +
-		"- Compromised since T: at or after T fails. Before T passes only with a time stamp from before T, or with an event about the credential by its own authority at or before the last trusted log position.\n" +
+		"- Compromised since T: at or after T fails. Before T passes only with a time stamp from before T, or if its own authority logged the [issuance](formats/status-batch.md#issuances) of this very content at or before the last trusted log position.\n" +
 		"- If entries of several provinces match, those in good standing take precedence, because any province can list a public certificate as withdrawn.\n" +
 		"- With a time stamp, anchor and province must also have been in good standing at the time that the signer stated.",
 	verdict.StepGrant: "The anchor must be allowed to issue this credential and must be the authority that the credential names.",
@@ -108,7 +108,7 @@ var about = map[verdict.Step]string{
 		"- Only imported CRLs and the events of the anchor's own authority count. The national list alone governs national roots.\n" +
 		"- Certificates are judged at `validAt`. A revocation (吊销) applies to every requested time, because a thief of the key can backdate signatures.\n" +
 		"- A final status at or before the time of issue fails.\n" +
-		"- A later final status passes with a note if it rules out key theft (all but 吊销), or if a time stamp or an earlier log event proves the credential older. Otherwise the step is unknown.\n" +
+		"- A later final status passes with a note if it rules out key theft (all but 吊销), or if a time stamp or an earlier issuance in the log proves the credential older. Otherwise the step is unknown.\n" +
 		"- Once a [CRL](formats/crl.md) of a CA has been imported, the next must arrive in time. Past its next update passes with a note; past grace is unknown. An expired certificate needs no further CRL.",
 	verdict.StepFreshness: "The worst of national list, trust list (by `nextUpdate`) and head (by age) decides. Stale data is overdue by at most `grace`, and passes only with `acceptStale`.\n" +
 		"The data of a withdrawn province does not age. A province that equivocated is at best stale. A trust list is no longer in force once the coordinator drops the keys that signed it.",

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 // judgeChain is step 3: every certificate of the path was in force at the time of issue, and the signer's may sign credentials. The
@@ -107,7 +108,7 @@ func (j *judgement) judgeProvinceStanding(v *Verdict, p *national.Province) {
 }
 
 // judgeCompromise judges a signature by a compromised key. A thief can forge the time of issue but not the status log. Only a time
-// stamp, or a leaf about the credential at or before the last trusted position, proves that the credential predates the theft.
+// stamp, or an issuance at or before the last trusted position, proves that the credential predates the theft.
 func (j *judgement) judgeCompromise(v *Verdict, a *list.Anchored, status *statusFacts) {
 	detail := sinceText(a.CompromisedSince, j.issued)
 	if j.issued >= a.CompromisedSince {
@@ -118,15 +119,27 @@ func (j *judgement) judgeCompromise(v *Verdict, a *list.Anchored, status *status
 		v.report(KeyCompromisedStamped, detail)
 		return
 	}
-	if a.LastTrustedIndex != nil {
-		for i := range status.entries {
-			if status.entries[i].Ref.Position <= *a.LastTrustedIndex {
-				v.report(KeyCompromisedLater, detail)
-				return
-			}
-		}
+	if last := a.LastTrustedIndex; last != nil && j.registered(a, status, func(e statuslog.Entry) bool { return e.Ref.Position <= *last }) {
+		v.report(KeyCompromisedLater, detail)
+		return
 	}
 	v.report(KeyCompromisedUnproven, detail)
+}
+
+// registered reports whether the anchor's authority has logged the issuance of the signed content in an entry that satisfies early.
+// Events about a handle or an identifier prove nothing, because a thief can sign other content under them. Nor does an unreadable log.
+func (j *judgement) registered(a *list.Anchored, f *statusFacts, early func(statuslog.Entry) bool) bool {
+	if f.incomplete != nil {
+		return false
+	}
+	subject := statuslog.IssuanceSubject(j.cred.Message, j.cred.Signature)
+	if j.ofOriginal {
+		subject = j.cred.Original.Issuance
+	}
+	entries, err := f.log.Events(a.Authority, statuslog.KindIssuance, subject)
+	return err == nil && slices.ContainsFunc(entries, func(e statuslog.Entry) bool {
+		return e.Status == statuslog.StatusValid && early(e) // the entry of a statuslog.Overflow has made-up dates
+	})
 }
 
 func sinceText(since, issued trust.Time) string {

@@ -394,8 +394,14 @@ func compromise(w *world, t trust.Time) {
 	w.police().CompromisedSince, w.police().LastTrustedIndex = t, &four
 }
 
+// issuance returns the event that registers the credential's content at time t.
+func (w *world) issuance(t trust.Time) statuslog.Event {
+	subject := statuslog.IssuanceSubject(w.c.Message, w.c.Signature)
+	return statuslog.Event{Kind: statuslog.KindIssuance, Subject: subject, Status: statuslog.StatusValid, Effective: t}
+}
+
 func proveAt(w *world, authority string, position uint64) {
-	w.say(shanghai, authority, position, statuslog.Event{Status: statuslog.StatusValid, Effective: issued})
+	w.say(shanghai, authority, position, w.issuance(issued))
 }
 
 var compromiseRows = []row{
@@ -408,16 +414,29 @@ var compromiseRows = []row{
 	{"issued before, another authority's leaf", func(w *world) { compromise(w, issued+1); proveAt(w, cityHall, 1) },
 		verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
 	{"issued before, credential without a handle", func(w *world) { compromise(w, issued+1); proveAt(w, police, 1); w.c.Handle = nil },
-		verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven, verdict.StatusSubjectMissing}},
+		verdict.Indeterminate, codes{verdict.StatusSubjectMissing, verdict.KeyCompromisedLater}},
+	{"registered too often, after the theft", func(w *world) {
+		compromise(w, issued+1)
+		at := subjectOf{shanghai, statuslog.KindIssuance, w.issuance(now).Subject}
+		w.log.entries[at] = statuslog.Overflow(police, at.k, at.s, statuslog.EventRef{}, nil)
+	}, verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
+	{"other content under the handle of a registered credential", func(w *world) {
+		compromise(w, issued+1)
+		proveAt(w, police, 1)
+		w.state(statuslog.StatusValid, issued)
+		forged := claims()
+		forged.Expires = 0
+		w.c = w.issue(forged, keys().policeKey)
+	}, verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
 	{"compromised and withdrawn, issued between", func(w *world) { compromise(w, issued); withdraw(w.police(), issued+day); proveAt(w, police, 1) },
 		verdict.Invalid, codes{verdict.KeyCompromised, verdict.AnchorWithdrawnLater}},
 	{"compromised and withdrawn, proven older than both", func(w *world) { compromise(w, issued+1); withdraw(w.police(), issued+day); proveAt(w, police, 1) },
 		verdict.Valid, codes{verdict.AnchorWithdrawnLater, verdict.KeyCompromisedLater}},
 	{"log unreadable", func(w *world) {
 		compromise(w, issued+1)
-		w.breakLog(shanghai, statuslog.KindCredential, credentialSubject())
-	},
-		verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven, verdict.StatusUnavailable}},
+		proveAt(w, police, 1)
+		w.breakLog(shanghai, statuslog.KindIssuance, w.issuance(issued).Subject)
+	}, verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
 }
 
 var grantRows = []row{

@@ -21,6 +21,7 @@ type judgement struct {
 	issued       trust.Time // the time that decides steps 3 to 5
 	issueAssumed bool       // the credential states no time of issue
 	proved       bool       // a trusted time stamp proves issued
+	ofOriginal   bool       // the steps apply to cred.Original
 	clockInDoubt bool
 	skew         trust.Time // seconds that clocks may differ
 }

@@ -180,10 +180,10 @@ func defects() []defect {
 		{name: "issuer's key stolen, nothing shows that the credential is older", timed: true, before: anchorIs(func(a *list.Anchor, t at) {
 			a.CompromisedSince, a.LastTrustedIndex = t, new(uint64)
 		})},
-		{name: "issuer's key stolen, the log shows that the credential is older", timed: true, not: logless, before: func(w *world, f *column) {
+		{name: "issuer's key stolen, the log shows that the credential is older", timed: true, after: func(w *world, f *column) {
 			four := uint64(4)
 			w.anchorOf(f).CompromisedSince, w.anchorOf(f).LastTrustedIndex = moment, &four
-			w.say(f.province, f.authority, 4, statuslog.Event{Status: statuslog.StatusValid, Effective: issued})
+			w.say(f.province, f.authority, 4, w.issuance(issued))
 		}},
 
 		{name: "#What the issuer may issue"},

@@ -10,7 +10,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	cred, own, keyID := *j.cred, *j, o.Signer.KeyID()
 	cred.Province, cred.Issued = sealer.anchor.Province, o.Issued
 	cred.Signer, cred.Chain, cred.KID = o.Signer, [][]byte{o.Signer.Raw}, keyID[:]
-	own.cred, own.issued, own.proved = &cred, o.Issued, false
+	own.cred, own.issued, own.proved, own.ofOriginal = &cred, o.Issued, false, true
 
 	found := newVerdict(j.in)
 	search := signerSearch{view: j.view, cred: &cred, now: j.in.Now, clockInDoubt: j.clockInDoubt, budget: j.in.Budget, attested: true}

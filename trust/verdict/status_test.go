@@ -180,11 +180,15 @@ var certificateStatusRows = []row{
 	}), verdict.Indeterminate, codes{verdict.CertificateRevokedUnproven}},
 	{"revoked later, the log knew the credential before", func(w *world) {
 		certificateIs(keys().deepLeaf, police, statuslog.StatusRevoked, issued+2)(w)
-		w.state(statuslog.StatusValid, issued+1)
+		w.say(shanghai, police, 1, w.issuance(issued+1))
 	}, verdict.Valid, codes{verdict.CertificateRevokedLater}},
+	{"revoked later, the log knew only the handle before", func(w *world) {
+		certificateIs(keys().deepLeaf, police, statuslog.StatusRevoked, issued+2)(w)
+		w.state(statuslog.StatusValid, issued+1)
+	}, verdict.Indeterminate, codes{verdict.CertificateRevokedUnproven}},
 	{"revoked later, the log knew the credential no earlier", func(w *world) {
 		certificateIs(keys().deepLeaf, police, statuslog.StatusRevoked, issued+2)(w)
-		w.state(statuslog.StatusValid, issued+2)
+		w.say(shanghai, police, 1, w.issuance(issued+2))
 	}, verdict.Indeterminate, codes{verdict.CertificateRevokedUnproven}},
 	{"replaced later", late(func(k *keyring) func(*world) {
 		return certificateIs(k.deepLeaf, police, statuslog.StatusSuperseded, issued+1)

@@ -9,20 +9,24 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 const originalField = "HutongOriginal"
 
 // OriginalItem returns the metadata field in which a copy names its original's signature (docs/formats/copy.md).
 func OriginalItem(s *Signature) Item {
-	return Item{originalField, fmt.Sprintf("%d %s", int64(s.SigningTime), base64.StdEncoding.EncodeToString(s.Signer.Raw))}
+	issuance := statuslog.IssuanceSubject(s.Message, s.Value)
+	return Item{originalField, fmt.Sprintf("%d %x %s", int64(s.SigningTime), issuance[:], base64.StdEncoding.EncodeToString(s.Signer.Raw))}
 }
 
 // parseOriginal reverses OriginalItem. It returns nil for a malformed value.
 func parseOriginal(value string) *credential.Original {
-	seconds, encoded, _ := strings.Cut(value, " ")
+	seconds, rest, _ := strings.Cut(value, " ")
+	subject, encoded, _ := strings.Cut(rest, " ")
+	var issuance trust.Subject
 	issued, err := strconv.ParseUint(seconds, 10, 37) // ends before the year 9999
-	if err != nil || issued == 0 {
+	if err != nil || issued == 0 || issuance.UnmarshalText([]byte(subject)) != nil {
 		return nil
 	}
 	der, err := base64.StdEncoding.DecodeString(encoded)
@@ -33,5 +37,5 @@ func parseOriginal(value string) *credential.Original {
 	if err != nil {
 		return nil
 	}
-	return &credential.Original{Signer: signer, Issued: trust.Time(issued)}
+	return &credential.Original{Signer: signer, Issued: trust.Time(issued), Issuance: issuance}
 }
