@@ -23,7 +23,7 @@ var maxSubjectEvents = map[statuslog.Kind]int{
 
 // objection returns the reason why r.drops is not allowed for a subject, or "". entries are one authority's counting events about the
 // subject in log order, including those beyond the compacted part. Events may be dropped in four cases:
-//   - The credential is valid or has no status from the cutoff on, and the kept events give the same result.
+//   - The credential never had a final status, is valid or has no status from the cutoff on, and the kept events give the same result.
 //   - The credential or issuance expired before the cutoff, and no event about it is kept.
 //   - The subject is a CRL that the newest kept CRL replaced before the cutoff.
 //   - The subject is a dispute that is settled from the cutoff on, with and without the dropped events.
@@ -60,6 +60,8 @@ func (r *rule) objection(kind statuslog.Kind, entries []statuslog.Entry) string 
 		return "is linked to another one"
 	case len(kept) == 0 && r.expired(before):
 		return ""
+	case slices.ContainsFunc(before, func(e statuslog.Entry) bool { return e.Status.Final() }):
+		return "has had a final status and has not expired" // a correction stops counting if its key turns out to be stolen
 	case !r.staysValid(before):
 		return "is neither valid nor expired at " + r.cutoff.String()
 	case !r.equivalent(entries, kept):
@@ -70,13 +72,17 @@ func (r *rule) objection(kind statuslog.Kind, entries []statuslog.Entry) string 
 
 // expired reports whether the subject expired before the cutoff and has no event after its expiry. An expiry that had already passed
 // when it was stated does not qualify. Databases write such dates (1900-01-01) for "none", so dropping the revocation could revive the
-// credential.
+// credential. Each final event must state the expiry itself. A suspension never expires, because sources state its own last day.
 func (r *rule) expired(entries []statuslog.Entry) bool {
-	end := statuslog.Fold(entries, r.cutoff).Expires
+	state := statuslog.Fold(entries, r.cutoff)
+	if state.Status != statuslog.StatusValid && !state.Final {
+		return false
+	}
+	end := state.Expires
 	for i := range entries {
 		e := &entries[i]
 		stated := max(e.Effective, e.Recorded)
-		if stated >= end || !e.Expires.IsZero() && (e.Expires <= stated || e.Expires >= r.cutoff) {
+		if stated >= end || e.Status.Final() && e.Expires.IsZero() || !e.Expires.IsZero() && (e.Expires <= stated || e.Expires >= r.cutoff) {
 			return false
 		}
 	}
@@ -97,8 +103,11 @@ func (r *rule) staysValid(entries []statuslog.Entry) bool {
 func (r *rule) equivalent(all, kept []statuslog.Entry) bool {
 	for _, at := range r.moments(all) {
 		a, b := statuslog.Fold(all, at), statuslog.Fold(kept, at)
+		if b.Status != 0 && a.Expires != b.Expires {
+			return false // questions and the feed report it
+		}
 		if validAndUnlinked(&a) && validAndUnlinked(&b) {
-			continue // verdicts treat an absent subject as valid and do not use the log's expiry
+			continue // verdicts treat an absent subject as valid
 		}
 		if a.Status != b.Status || a.Since != b.Since || a.Final != b.Final || a.Status != 0 && a.Entry.Ref != b.Entry.Ref ||
 			!sameLink(a.Successor, b.Successor) || !sameLink(a.Predecessor, b.Predecessor) {
