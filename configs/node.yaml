@@ -105,7 +105,7 @@ keys:
   # storage: [keys/storage-1.pem]    # encrypt data and backups, newest first; `hutong province storage-key add` creates them
   # encryption: [keys/encryption-1.pem]   # decrypt questions and answers; `hutong province encryption-key add` creates them
   # audit: keys/audit-1.pem          # signs the audit log and switches it on; `hutong province audit-key add` creates it
-  operator: keys/operator.pem        # signs for authorities that cannot; leave out to refuse such events
+  operator: keys/operator.pem        # signs CRL imports, and for authorities that cannot; leave out to refuse both
   # statusLists: keys/lists.pem      # signs the lists of api.statusLists, with SM2 or on P-256; default: the operator's
   passphraseFile: /run/hutong/passphrase # mode 0600, never beside the keys; else the environment's HUTONG_PASSPHRASE
   # holder: /run/hutong-keys/socket  # a key holder in place of passphraseFile (docs/secrets.md); else HUTONG_KEY_HOLDER

@@ -123,6 +123,17 @@ func TestDisputesHaveTheirOwnRow(t *testing.T) {
 	}
 }
 
+func TestIssuancesAreNoChanges(t *testing.T) {
+	m := newMemory(1)
+	e := statuslog.Event{Kind: statuslog.KindIssuance, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Effective: 1}
+	b := statuslog.Batch{Province: m.Code, Authority: "A", Number: 2, Time: 1000, Events: []statuslog.Event{e}}
+	want := len(m.page("", MaxPage).Changes)
+	m.all = append(m.all, statuslog.Leaf{Position: 1, Recorded: 1000, Signed: trusttest.Must(b.Sign(key))})
+	if got := len(m.page("", MaxPage).Changes); got != want {
+		t.Errorf("%d changes after an issuance, want %d", got, want)
+	}
+}
+
 func TestCursorAfterTheLogChanged(t *testing.T) {
 	for _, test := range []struct {
 		name    string

@@ -104,6 +104,14 @@ func revokedLongAgo(der []byte) statuslog.Event {
 	return e
 }
 
+// makerUnderCA seals a document under a maker of the city hall whose CA is not the signer's.
+func makerUnderCA(w *world) {
+	w.sealed(func(x *sealing) {
+		x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().unlisted), Key: keys().leafKey}
+	})
+	w.anchor(shanghai, "second").Certificate = keys().unlisted
+}
+
 // shareMaker lets the library list the city hall's seal maker too.
 func (w *world) shareMaker() {
 	a := *w.anchor(shanghai, "second")
@@ -273,8 +281,7 @@ var sealRows = []row{
 	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
 	{"maker revoked by another authority that lists its CA", func(w *world) {
 		k := keys()
-		w.sealed(func(x *sealing) { x.seal.Maker = ofdtest.Holder{Certificate: holderOf(k.unlisted), Key: k.leafKey} })
-		w.anchor(shanghai, "second").Certificate = k.unlisted
+		makerUnderCA(w)
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, anchor("their-ca", library, k.ca.Raw))
 		w.say(shanghai, library, 0, revokedLongAgo(k.unlisted))
 		w.say(shanghai, library, 1, revokedLongAgo(k.ca.Raw))
@@ -284,12 +291,12 @@ var sealRows = []row{
 		w.say(shanghai, statuslog.CRLAuthority, 0, certificateEvent(keys().stamper))
 	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.CoverageNone}},
 	{"maker suspended", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusSuspended, issued) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
-	{"CRL of the maker's CA, past its next update", func(w *world) { w.sealed(plain); w.crl(keys().root, now-1) }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"CRL of the maker's CA, past grace", func(w *world) { w.sealed(plain); w.crl(keys().root, now-86401) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
+	{"CRL of the maker's CA, past its next update", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-1) }, verdict.Valid, codes{verdict.CoverageNone}},
+	{"CRL of the maker's CA, past grace", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-86401) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
 	{"maker revoked before the seal, CRL past grace", func(w *world) {
-		w.sealed(plain)
-		w.crl(keys().root, now-86401)
-		w.aboutMaker(statuslog.StatusRevoked, grant-day)
+		makerUnderCA(w)
+		w.crl(keys().ca, now-86401)
+		w.say(shanghai, cityHall, 0, revokedLongAgo(keys().unlisted))
 	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
 	{"signed by a clock that is as far ahead as clocks may be", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew }) }, verdict.Valid, codes{verdict.CoverageNone}},
 	{"signed a second further ahead", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew + 1 }) }, verdict.Invalid, codes{verdict.NotYetValid, verdict.ContentUndecided, verdict.CoverageNone}},
