@@ -84,6 +84,11 @@ func TestApprovalFollowsTheReachOfAChange(t *testing.T) {
 		o.want("suspending a certificate", o.append("", certificate), state.ApprovalRequired)
 		o.want("revoking", o.append("", changes(statuslog.StatusRevoked, 1)), state.ApprovalRequired)
 		many := changes(statuslog.StatusSuspended, 1, 2, 3, 4)
+		issuances := changes(statuslog.StatusValid, 1, 2, 3, 4)
+		for i := range issuances {
+			issuances[i].Kind = statuslog.KindIssuance
+		}
+		o.want("four issuances, which change no status", o.append("", issuances), "")
 		o.want("four suspensions", o.append("", many), state.ApprovalRequired)
 		for range 2 {
 			o.want("two of them", o.append("repeated", many[:2]), "")

@@ -64,11 +64,12 @@ func (p *province) checkOfficers(b *store.Batch, s *statuslog.SignedBatch, parts
 	if limit == 0 || strings.HasPrefix(s.Authority, " ") { // no officer speaks for a reserved name, such as statuslog.DisputeAuthority
 		return func(Receipt) {}, nil
 	}
-	if slices.ContainsFunc(s.Events, NeedsApproval) {
+	changes := slices.DeleteFunc(slices.Clone(s.Events), func(e statuslog.Event) bool { return e.Kind == statuslog.KindIssuance })
+	if slices.ContainsFunc(changes, NeedsApproval) {
 		return nil, trust.Refuse(ApprovalRequired, "a final status, a correction, an expiry date or a certificate needs a second officer; propose the change in the console")
 	}
 	before, err := Unapproved(b, s.Authority, now)
-	count := dayCount{Day: dayOf(now), Events: before + len(s.Events)}
+	count := dayCount{Day: dayOf(now), Events: before + len(changes)}
 	if err == nil && count.Events > limit {
 		err = trust.Refuse(ApprovalRequired, "more than %d changes a day need a second officer, and %d were made; propose the change in the console", limit, before)
 	}
