@@ -80,10 +80,16 @@ func TestDroppableBatches(t *testing.T) {
 		{"both dates stand for none", one(until(say(1, revoked, -700_000), -25567)), nil, nil},
 		{"its end was stated before, then it was revoked", one(until(say(1, valid, 5), 8), say(1, revoked, 10)), nil, nil},
 		{"revoked without a date, another word has one", one(until(say(1, revoked, 10), -25567), until(say(1, revoked, 20), 500)), nil, nil},
-		{"revoked, a correction took it back", one(say(1, revoked, 10), corrected), nil, []uint64{0, 1}},
+		{"revoked, a correction took it back", one(say(1, revoked, 10), corrected), nil, nil},
+		{"revoked, corrected and ended", one(until(say(1, revoked, 10), 500), until(corrected, 500)), nil, []uint64{0, 1}},
+		{"revoked without a date, a suspension had one", one(until(say(1, suspended, 10), 190), say(1, revoked, 40)), nil, nil},
+		{"revoked twice, once without a date", one(until(say(1, revoked, 10), 500), say(1, revoked, 40)), nil, nil},
+		{"suspended until a date", one(until(say(1, suspended, 10), 190)), nil, nil},
 		{"lifted within the retention time", one(say(1, suspended, 10), say(1, valid, 950)), nil, nil},
 		{"handed over", one(linked, say(1, valid, 20)), nil, nil},
 		{"a certificate", one(other(statuslog.KindCertificate, valid, 10)), nil, nil},
+		{"an issuance", one(other(statuslog.KindIssuance, valid, 10)), nil, nil},
+		{"an issuance that has ended", one(until(other(statuslog.KindIssuance, valid, 10), 500)), nil, []uint64{0}},
 		{"a seal", one(until(other(statuslog.KindSeal, revoked, 10), 20)), nil, nil},
 		{"all crls but the last", one(crl(10, 20), crl(20, 30), crl(30, 40)), nil, []uint64{0, 1}},
 		{"a crl that ends later than the next", one(crl(10, 50), crl(20, 30)), nil, nil},
@@ -97,7 +103,7 @@ func TestDroppableBatches(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			f := &fakeLog{}
 			for _, b := range test.batches {
-				f.add(50, "A", b...)
+				f.add(50, authorityOf(b[0]), b...)
 			}
 			size := len(f.leaves) + 1
 			f.add(60, "A", say(99, revoked, 60)) // the last batch is always kept

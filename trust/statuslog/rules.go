@@ -40,6 +40,9 @@ func (b *Batch) Check() error {
 		if err := b.checkDispute(i); err != nil {
 			return err
 		}
+		if err := b.checkCRLAuthority(i); err != nil {
+			return err
+		}
 	}
 	return b.checkContradictions()
 }
@@ -104,6 +107,9 @@ func (e *Event) check(home trust.Province, i int) error {
 	}
 	if e.Kind == KindCRL {
 		return e.checkCRL(i)
+	}
+	if e.Kind == KindIssuance && (e.Status != StatusValid || e.Predecessor != nil || e.Corrects != nil) {
+		return trust.Refuse(trust.Malformed, "event %d of kind issuance, want status valid and no link or correction", i)
 	}
 	return e.checkLinks(home, i)
 }
