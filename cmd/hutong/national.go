@@ -15,9 +15,9 @@ import (
 func nationalCommand() *cobra.Command {
 	return group("national", "For the national coordinator: the member provinces and their keys",
 		nationalInit(), nationalAdmit(),
-		nationalChange("suspend", "Suspend a province; credentials that it issues from now on are indeterminate", national.Suspended),
+		nationalChange("suspend", "Suspend a province; none of its credentials is valid until it is readmitted", national.Suspended),
 		nationalChange("readmit", "End the suspension of a province", national.Admitted),
-		nationalChange("withdraw", "Permanently withdraw a suspended province; earlier credentials keep their verdicts", national.Withdrawn),
+		nationalChange("withdraw", "Permanently withdraw a suspended province; the status of its credentials stays unknown", national.Withdrawn),
 		nationalNewSession(), nationalRotate(), nationalFormat(),
 		nationalSigner(), nationalPrepare(), nationalSign(), nationalPublish(), nationalDiscard(), nationalFederationKey())
 }

@@ -34,6 +34,9 @@ func (m *Machine) appendable() (*province, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := p.checkWritable(); err != nil {
+		return nil, err
+	}
 	if p.log.diverged {
 		return nil, trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for session %d", m.own, p.session)
 	}

@@ -25,6 +25,9 @@ func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
 	if err := m.recovery.check(); err != nil {
 		return err
 	}
+	if err := p.checkWritable(); err != nil {
+		return err
+	}
 	if err := c.New.check(b, p); err != nil {
 		return err
 	}

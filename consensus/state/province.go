@@ -65,6 +65,15 @@ func newProvince(code trust.Province) *province {
 	return &province{code: code, log: statusLog{code: code, tree: statuslog.NewTree()}, dirty: true}
 }
 
+// checkWritable rejects a change of a local province that no head can ever publish. A suspended province may write: other provinces
+// fetch its changes after the readmission.
+func (p *province) checkWritable() error {
+	if p.entry.Status == national.Withdrawn {
+		return trust.Refuse(trust.WrongSuccession, "%s is withdrawn, so a change would count in no other province", p.code)
+	}
+	return nil
+}
+
 func (p *province) save(b *store.Batch) {
 	l := &p.log
 	r := record{

@@ -111,5 +111,5 @@ var about = map[verdict.Step]string{
 		"- A later final status passes with a note if it rules out key theft (all but 吊销), or if a time stamp or an earlier log event proves the credential older. Otherwise the step is unknown.\n" +
 		"- Once a [CRL](formats/crl.md) of a CA has been imported, the next must arrive in time. Past its next update passes with a note; past grace is unknown. An expired certificate needs no further CRL.",
 	verdict.StepFreshness: "The worst of national list, trust list (by `nextUpdate`) and head (by age) decides. Stale data is overdue by at most `grace`, and passes only with `acceptStale`.\n" +
-		"The data of a withdrawn province does not age. A province that equivocated is at best stale. A trust list is no longer in force once the coordinator drops the keys that signed it.",
+		"The data of a withdrawn province does not age, but its credentials are never valid. A province that equivocated is at best stale. A trust list is no longer in force once the coordinator drops the keys that signed it.",
 }

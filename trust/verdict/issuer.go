@@ -89,6 +89,9 @@ func (j *judgement) judgeAnchorStanding(v *Verdict, a *list.Anchored) {
 
 // judgeProvinceStanding applies the suspension or withdrawal of a province to all its anchors. For a credential issued before the
 // province joined, only the anchor matters, because grants may predate membership.
+//
+// No stated time of issue makes a credential valid while its province is not admitted. A thief of its keys can state any time, and its
+// revocations no longer reach other provinces.
 func (j *judgement) judgeProvinceStanding(v *Verdict, p *national.Province) {
 	then, since, _ := p.StatusAt(j.issued)
 	switch then {
@@ -97,7 +100,11 @@ func (j *judgement) judgeProvinceStanding(v *Verdict, p *national.Province) {
 	case national.Withdrawn:
 		v.report(ProvinceWithdrawn, sinceText(since, j.issued))
 	default:
-		switch now, since, _ := p.StatusAt(j.in.Now); now {
+		now, since, _ := p.StatusAt(j.in.Now)
+		if p.Status != national.Admitted { // nodes disconnect the province at once, even if this clock is behind
+			now, since = p.Status, p.Since
+		}
+		switch now {
 		case national.Withdrawn:
 			v.report(ProvinceWithdrawnLater, sinceText(since, j.issued))
 		case national.Suspended:

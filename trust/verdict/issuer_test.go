@@ -365,12 +365,21 @@ var standingRows = []row{
 		verdict.Indeterminate, codes{verdict.AnchorSuspended}},
 	{"reinstated in the second of issue", func(w *world) { suspend(w.police(), issued-1); reinstate(w.police(), issued) }, verdict.Valid, nil},
 
-	{"province withdrawn a second after issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1) }, verdict.Valid, codes{verdict.ProvinceWithdrawnLater}},
+	{"province withdrawn a second after issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1) }, verdict.Indeterminate, codes{verdict.ProvinceWithdrawnLater}},
 	{"province withdrawn in the second of issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Withdrawn, issued) }, verdict.Invalid, codes{verdict.ProvinceWithdrawn}},
-	{"province suspended a second after issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, issued+1) }, verdict.Valid, codes{verdict.ProvinceSuspendedLater}},
+	{"province suspended a second after issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, issued+1) }, verdict.Indeterminate, codes{verdict.ProvinceSuspendedLater}},
 	{"province suspended in the second of issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, issued) }, verdict.Indeterminate, codes{verdict.ProvinceSuspended}},
 	{"another province suspended", func(w *world) { preferGoodStanding(w.province(zhejiang), national.Suspended, issued) }, verdict.Valid, nil},
-	{"province's suspension ahead", func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, now+1) }, verdict.Valid, nil},
+	{"province suspended, and this clock is behind", func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, now+1) },
+		verdict.Indeterminate, codes{verdict.ProvinceSuspendedLater}},
+	{"province suspended, stale data accepted", func(w *world) {
+		preferGoodStanding(w.province(shanghai), national.Suspended, issued+1)
+		w.q.AcceptStale = true
+	}, verdict.Indeterminate, codes{verdict.ProvinceSuspendedLater}},
+	{"province withdrawn, revocation known", func(w *world) {
+		preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1)
+		w.say(shanghai, w.police().Authority, 1, statuslog.Event{Status: statuslog.StatusRevoked, Effective: issued})
+	}, verdict.Invalid, codes{verdict.CredentialRevoked, verdict.ProvinceWithdrawnLater}},
 	{"issued before the province joined", func(w *world) { w.province(shanghai).Since = issued + 1 }, verdict.Valid, nil},
 	{"both province and anchor: the worse decides", func(w *world) {
 		preferGoodStanding(w.province(shanghai), national.Withdrawn, issued)
@@ -380,12 +389,12 @@ var standingRows = []row{
 		preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1)
 		w.q.Now = now + 40*day
 		w.national.NextUpdate = w.q.Now
-	}, verdict.Valid, codes{verdict.ProvinceWithdrawnLater}},
+	}, verdict.Indeterminate, codes{verdict.ProvinceWithdrawnLater}},
 	{"withdrawn province: another head than the last ages", func(w *world) {
 		preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1)
 		w.province(shanghai).LastHead.Digest[5] = 1
 		stale(w)
-	}, verdict.Indeterminate, codes{verdict.StaleHead, verdict.ProvinceWithdrawnLater}},
+	}, verdict.Indeterminate, codes{verdict.ProvinceWithdrawnLater, verdict.StaleHead}},
 }
 
 // compromise marks the police key as compromised since t, with the log trusted up to and including position 4.

@@ -99,9 +99,7 @@ var (
 	KeyCompromisedLater    = define("key-compromised-later", StepStanding, Passed, "密钥其后泄露，状态日志证明证照签发在先", "The key was compromised later; the status log proves that the credential is older.", nothing)
 	KeyCompromisedStamped  = define("key-compromised-stamped", StepStanding, Passed, "密钥其后泄露，时间戳证明签章在先", "The key was compromised later; a time stamp proves that the signature is older.", nothing)
 	ProvinceWithdrawn      = define("province-withdrawn", StepStanding, Failed, "签发时该省份或地区已退出", "The province had been withdrawn by the time of issue.", reissue)
-	ProvinceWithdrawnLater = define("province-withdrawn-later", StepStanding, Passed, "该省份或地区在签发之后退出", "The province was withdrawn after the time of issue.", nothing)
 	ProvinceSuspended      = define("province-suspended", StepStanding, Unknown, "签发时该省份或地区处于暂停", "The province was suspended at the time of issue.", askIssuer)
-	ProvinceSuspendedLater = define("province-suspended-later", StepStanding, Passed, "该省份或地区在签发之后被暂停", "The province was suspended after the time of issue.", nothing)
 )
 
 // The codes of step 5, what the issuer may issue.
@@ -174,6 +172,9 @@ var (
 	CertificateSuspendedLater     = define("certificate-suspended-later", StepStatus, Unknown, "签发所用证书在签发之后被冻结", "A certificate in the signer's chain was suspended after the time of issue.", askIssuer)
 	CRLStale                      = define("crl-stale", StepStatus, Passed, "证书机构的吊销列表已过更新时间，仍在宽限期内", "The CA's last revocation list is past its next update, within grace.", nothing)
 	CRLPastGrace                  = define("crl-past-grace", StepStatus, Unknown, "证书机构的吊销列表已超过宽限期，证书现状不明", "The CA's last revocation list is past its grace period; the certificate's status is unknown.", askAgainLater)
+
+	ProvinceWithdrawnLater = define("province-withdrawn-later", StepStatus, Unknown, "该省份或地区已退出：签名无误，证照状态不明", "The province has been withdrawn. The signature is good, and the status is unknown.", askIssuer)
+	ProvinceSuspendedLater = define("province-suspended-later", StepStatus, Unknown, "该省份或地区现已暂停：签名无误，证照状态不明", "The province is suspended now. The signature is good, and the status is unknown.", askIssuer)
 
 	CoverageNone         = define("coverage-none", StepStatus, Passed, "该机构不提供证照状态", "The issuer does not publish the status of its credentials.", statusByOtherMeans)
 	StatusNotCovered     = define("status-not-covered", StepStatus, Unknown, "状态日志不涵盖所查询的时间", "The status log does not cover the requested time.", askIssuer)
