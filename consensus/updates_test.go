@@ -331,45 +331,6 @@ func TestLargeLogIsStaged(t *testing.T) {
 	})
 }
 
-// A second national list with the same number contests the first until a successor of the first arrives.
-func TestContestedNationalList(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, nil)
-		c.begin()
-		m := c.follower()
-		c.world.NextNational(func(l *national.List) { l.Operator = "one" })
-		if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
-			t.Fatal(err)
-		}
-		rival := c.world.Rival(func(l *national.List) { l.Operator = "two" })
-		if got := codeOf(m.AdoptNational(t.Context(), [][]byte{rival.Raw})); got != trust.Equivocation {
-			t.Errorf("AdoptNational(rival) = %q, want %q", got, trust.Equivocation)
-		}
-		v := m.View()
-		if !v.Contested || v.National.Digest != c.world.National().Digest {
-			t.Errorf("contested %v with list %s, want true with %s", v.Contested, v.National.Digest, c.world.National().Digest)
-		}
-		forged := c.world.National().List
-		forged.Operator = "three"
-		raw := consensustest.Must(forged.Sign(consensustest.Key("national 0"), consensustest.Key("stranger")))
-		if got := codeOf(m.AdoptNational(t.Context(), [][]byte{raw})); got != trust.ThresholdMissed {
-			t.Errorf("AdoptNational(one signature of two) = %q, want %q", got, trust.ThresholdMissed)
-		}
-		c.world.NextNational(func(l *national.List) {})
-		if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
-			t.Fatal(err)
-		}
-		if m.View().Contested {
-			t.Errorf("still contested after a list that continues the own one")
-		}
-		chain, err := m.NationalChain(2, 1<<20)
-		if err != nil || len(chain) != 2 {
-			t.Errorf("NationalChain(2) = %d lists, %v, want 2", len(chain), err)
-		}
-		c.checkEqual()
-	})
-}
-
 func TestWritesAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

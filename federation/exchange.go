@@ -50,6 +50,9 @@ func summarize(view *registry.View) wire.Summary {
 	if view.National != nil {
 		s.NationalSequence, s.NationalDigest = view.National.Sequence, view.National.Digest
 	}
+	for _, fork := range view.Forks[max(0, len(view.Forks)-wire.MaxRivals):] {
+		s.Rivals = append(s.Rivals, fork.Rival)
+	}
 	for _, code := range view.Codes() {
 		doc := view.Provinces[code].Head
 		if doc == nil || len(s.Provinces) == wire.MaxProvinces {

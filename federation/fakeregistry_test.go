@@ -28,7 +28,8 @@ type fakeRegistry struct {
 	changed     chan struct{}
 	leading     bool
 	chain       [][]byte // national lists by sequence − 1
-	lists       map[trust.Digest][]byte
+	forks       []registry.Fork
+	lists       map[trust.Digest][]byte // trust lists and rivals
 	leaves      map[trust.Province][][]byte
 	trees       map[trust.Province]*statuslog.Tree
 	staged      map[trust.Province][][]byte // beyond leaves
@@ -85,7 +86,7 @@ func (r *fakeRegistry) setView(doc *national.Document, provinces map[trust.Provi
 			r.trees[entry.Code] = statuslog.NewTree()
 		}
 	}
-	r.view = registry.New(registry.View{Own: r.own, National: doc, Contested: contested, Provinces: next})
+	r.view = registry.New(registry.View{Own: r.own, National: doc, Forks: r.forks, Contested: contested, Provinces: next})
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
@@ -140,8 +141,10 @@ func (r *fakeRegistry) NationalChain(from uint64, maxBytes int) ([][]byte, error
 	if from < 1 || from > uint64(len(r.chain)) {
 		return nil, nil
 	}
-	return wire.Fit(r.chain[from-1:], maxBytes), nil
+	return wire.Fit(r.chain[from-1:], max(maxBytes, len(r.chain[from-1]))), nil
 }
+
+func (r *fakeRegistry) Rival(digest trust.Digest) ([]byte, error) { return r.ListRaw("", digest) }
 
 func (r *fakeRegistry) StatusListRaw(_ trust.Province, address string) ([]byte, trust.Digest, error) {
 	r.mu.Lock()
@@ -178,12 +181,19 @@ func (r *fakeRegistry) AdoptNational(_ context.Context, chain [][]byte) error {
 			return err
 		}
 		have := r.view.National
-		switch {
-		case doc.Digest == have.Digest || doc.Sequence < have.Sequence:
+		held := must(national.Read(r.chain[min(doc.Sequence, have.Sequence)-1]))
+		if doc.Digest == held.Digest {
 			continue
-		case doc.Sequence == have.Sequence:
+		}
+		if doc.Contradicts(held) {
+			if err := doc.CheckSignedAfter(must(national.Read(r.chain[max(doc.Sequence, 2)-2]))); err != nil {
+				return err
+			}
+			if r.lists[doc.Digest] == nil {
+				r.lists[doc.Digest], r.forks = raw, append(r.forks, registry.Fork{Sequence: held.Sequence, Rival: doc.Digest})
+			}
 			r.setView(have, r.view.Provinces, true)
-			continue
+			return trust.Refuse(trust.Equivocation, "a fork")
 		}
 		if err := doc.CheckFollows(have); err != nil {
 			return err

@@ -28,7 +28,7 @@ type fetcher struct {
 	log      *slog.Logger
 
 	national chan struct{} // lock for walking the national chain
-	rivals   digestSet     // conflicting national lists that were already requested
+	claims   claimSet      // national lists of other chains that were already followed up
 	slots    chan struct{} // semaphore for the subtrees of all logs that are in flight or buffered
 	quotas   table[listQuota]
 }

@@ -225,9 +225,6 @@ func nationalRows() []hostileRow {
 		row("a national list that skips a number [url_and_metadata_version_mismatch]", func(x *hostile) {
 			lure(x, x.nationalList(func(l *national.List) { l.Sequence++ }, "national 0", "national 1"))
 		})(refusedWith(trust.Incomplete)),
-		row("a national list that follows another one", func(x *hostile) {
-			lure(x, x.nationalList(func(l *national.List) { l.Previous = trust.Digest{8} }, "national 0", "national 1"))
-		})(refusedWith(trust.WrongSuccession)),
 		row("garbage in place of a national list", func(x *hostile) {
 			lure(x, []byte("{}"))
 		})(refusedWith(trust.Malformed)),

@@ -1,16 +1,16 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
 )
 
 const (
@@ -29,18 +29,37 @@ func (f *fetcher) nationalSequence() uint64 {
 	return 0
 }
 
-// reachNational walks the national chain up to the number that the head names. If the head does not verify under the list in force, it
-// is either signed with newer keys or forged, and only its sender is asked.
+// reachNational walks the national chain up to the number that the head names, and looks for a fork if the head names another digest. If
+// the head does not verify under the list in force, it is either signed with newer keys or forged, and only its sender is asked.
 func (f *fetcher) reachNational(ctx context.Context, c *candidate) error {
-	want := c.doc.NationalList.Sequence
-	if want <= f.nationalSequence() {
+	named := c.doc.NationalList
+	if f.holdsNational(named) {
 		return nil
 	}
 	sources := []peer.ID{c.source}
 	if entry, _ := lookup(f.registry, c.doc.Province); entry != nil && c.verify(entry) == nil {
 		sources = f.net.Sources(entry, c.source)
 	}
-	return f.walkNational(ctx, want, sources)
+	return f.followNational(ctx, named, sources)
+}
+
+// followNational adopts the lists up to the named one. If the chain then lacks that list, it asks the sources for the proof of a fork.
+func (f *fetcher) followNational(ctx context.Context, named head.NationalRef, sources []peer.ID) (err error) {
+	sources = sources[:min(len(sources), nationalSources)]
+	if named.Sequence > f.nationalSequence() {
+		err = f.walkNational(ctx, named.Sequence, sources)
+	}
+	if err != nil && (refusalCode(err) == "" || refusalCode(err) == trust.Equivocation) || f.holdsNational(named) {
+		return err
+	}
+	for _, source := range sources {
+		found := f.claims.once(source, named.Digest, func() error { return f.findFork(ctx, source, min(named.Sequence, f.nationalSequence())) })
+		if refusalCode(found) == trust.Equivocation {
+			return found
+		}
+		err = cmp.Or(err, found)
+	}
+	return err
 }
 
 // walkNational fetches and adopts the lists up to number want from the first sources that have them.
@@ -53,7 +72,7 @@ func (f *fetcher) walkNational(ctx context.Context, want uint64, sources []peer.
 		return ctx.Err()
 	}
 	var last error
-	for _, source := range sources[:min(len(sources), nationalSources)] {
+	for _, source := range sources {
 		if last = f.walkFrom(ctx, want, source); last == nil || ctx.Err() != nil {
 			return last
 		}
@@ -68,7 +87,7 @@ func (f *fetcher) walkFrom(ctx context.Context, want uint64, source peer.ID) err
 		if have >= want {
 			return nil
 		}
-		if err := f.fetchNational(ctx, have+1, source); err != nil {
+		if err := f.fetchNational(ctx, source, wire.NationalRequest{From: have + 1}); err != nil {
 			return err
 		}
 		if !f.await(ctx, applyTimeout, func() bool { return f.nationalSequence() > have }) {
@@ -77,24 +96,37 @@ func (f *fetcher) walkFrom(ctx context.Context, want uint64, source peer.ID) err
 	}
 }
 
-// fetchNational requests the chain starting at number from and passes it to the registry.
-func (f *fetcher) fetchNational(ctx context.Context, from uint64, source peer.ID) error {
-	var reply wire.NationalResponse
-	if err := f.net.Request(ctx, source, wire.NationalProtocol, &wire.NationalRequest{From: from}, &reply); err != nil {
+// fetchNational requests national lists and passes them to the registry.
+func (f *fetcher) fetchNational(ctx context.Context, source peer.ID, request wire.NationalRequest) error {
+	lists, err := f.requestNational(ctx, source, request)
+	if err != nil {
 		return err
 	}
+	return f.adoptNational(ctx, source, lists)
+}
+
+// requestNational returns at least one unverified list.
+func (f *fetcher) requestNational(ctx context.Context, source peer.ID, request wire.NationalRequest) ([][]byte, error) {
+	var reply wire.NationalResponse
+	if err := f.net.Request(ctx, source, wire.NationalProtocol, &request, &reply); err != nil {
+		return nil, err
+	}
 	if len(reply.Lists) == 0 {
-		return fmt.Errorf("asking %s for national list %d: %w", source, from, ErrNotHeld)
+		return nil, fmt.Errorf("asking %s for national list %d: %w", source, request.From, ErrNotHeld)
 	}
 	f.report.fetched("national", sizeOf(reply.Lists))
-	err := f.registry.AdoptNational(ctx, reply.Lists)
-	if refusalCode(err) != "" {
+	return reply.Lists, nil
+}
+
+func (f *fetcher) adoptNational(ctx context.Context, source peer.ID, lists [][]byte) error {
+	err := f.registry.AdoptNational(ctx, lists)
+	if code := refusalCode(err); code != "" && code != trust.Equivocation { // a fork is the coordinator's fault
 		home, _ := f.net.Admitted().Home(source)
 		f.report.count(home, err)
 		f.net.Blame(source, err)
 	}
 	if err != nil {
-		return fmt.Errorf("adopting national lists starting at %d from %s: %w", from, source, err)
+		return fmt.Errorf("adopting national lists from %s: %w", source, err)
 	}
 	return nil
 }
@@ -116,41 +148,16 @@ func (f *fetcher) await(ctx context.Context, timeout time.Duration, condition fu
 	}
 }
 
-// syncNational fetches the national list in a peer's summary if it is newer. It fetches a different list with the same number once.
+// syncNational follows the national list in a peer's summary, and fetches one of the proofs of forks that this cluster lacks.
 func (f *fetcher) syncNational(ctx context.Context, source peer.ID, theirs *wire.Summary) {
-	view := f.registry.View()
-	if view.National == nil {
+	if f.nationalSequence() == 0 {
 		return
 	}
-	var err error
-	switch have := view.National; {
-	case theirs.NationalSequence > have.Sequence:
-		err = f.walkNational(ctx, theirs.NationalSequence, []peer.ID{source})
-	case theirs.NationalSequence == have.Sequence && theirs.NationalDigest != have.Digest && f.rivals.first(theirs.NationalDigest):
-		err = f.fetchNational(ctx, theirs.NationalSequence, source)
+	err := f.followNational(ctx, head.NationalRef{Sequence: theirs.NationalSequence, Digest: theirs.NationalDigest}, []peer.ID{source})
+	if err == nil { // a cluster that is behind would adopt a rival as its next list
+		err = f.fetchRival(ctx, source, theirs.Rivals)
 	}
 	if err != nil {
 		f.log.Info("national list not adopted", "peer", source, "number", theirs.NationalSequence, "error", err)
 	}
-}
-
-// A digestSet remembers the most recent digests. The zero value is ready to use.
-type digestSet struct {
-	mu   sync.Mutex
-	seen []trust.Digest
-}
-
-// maxRivals bounds a digestSet. A peer that invents digests only causes repeated fetches.
-const maxRivals = 64
-
-func (b *digestSet) first(d trust.Digest) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if slices.Contains(b.seen, d) {
-		return false
-	}
-	if b.seen = append(b.seen, d); len(b.seen) > maxRivals {
-		b.seen = b.seen[1:]
-	}
-	return true
 }

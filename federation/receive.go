@@ -190,6 +190,10 @@ func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	if err := c.verify(entry); err != nil {
 		return false, err
 	}
+	if entry.InCompromisedSession() { // its other heads prove neither a contradiction nor a loss
+		err := c.follow(nil, entry, trust.TimeOf(r.clock()), r.registry.View().National.Policy)
+		return held == nil || !held.Local, err
+	}
 	r.report.saw(c.doc)
 	if held != nil && held.Local {
 		return r.checkLocal(c, prev)

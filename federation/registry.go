@@ -24,9 +24,10 @@ type Viewer interface {
 // A Store provides the data that other provinces fetch. Missing data yields an empty result and no error. Results are immutable. It
 // must be safe for concurrent use.
 type Store interface {
-	// NationalChain returns consecutive national lists starting at from, up to maxBytes but at least one. For a contested number it returns
-	// the list in force.
+	// NationalChain returns consecutive national lists starting at from, up to maxBytes but at least one.
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
+	// Rival returns the envelope of the national list that one of View.Forks names.
+	Rival(digest trust.Digest) ([]byte, error)
 	// ListRaw returns the envelope of p's trust list with that digest.
 	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
 	// StatusListRaw returns the copy of p's status list at an address, as its issuer signed it, and its SM3.
@@ -44,7 +45,8 @@ type Store interface {
 // nothing. A *trust.Refusal names the failed check; any other error means undecided. A follower forwards to the leader. It must be safe
 // for concurrent use.
 type Adopter interface {
-	// AdoptNational adopts consecutive national lists and skips held ones. A different list with a held number makes that number contested.
+	// AdoptNational adopts consecutive national lists and skips held ones. A list that contradicts a held one is stored as the proof
+	// of a fork, and refused as Equivocation.
 	AdoptNational(ctx context.Context, chain [][]byte) error
 	// AdoptUpdate adopts a head with the pinned data that the view lacks. The update's leaves continue the staged ones. A head of an own or
 	// hosted province is adopted only during recovery; such a head without data starts a recovery.

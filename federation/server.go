@@ -23,6 +23,13 @@ type server struct {
 }
 
 func (s *server) national(_ context.Context, _ transport.Caller, q *wire.NationalRequest) (wire.Message, error) {
+	if !q.Rival.IsZero() {
+		raw, err := s.registry.Rival(q.Rival)
+		if raw == nil {
+			return &wire.NationalResponse{}, err
+		}
+		return &wire.NationalResponse{Lists: [][]byte{raw}}, nil
+	}
 	lists, err := s.registry.NationalChain(q.From, wire.ChainBytes)
 	return &wire.NationalResponse{Lists: wire.Fit(lists, wire.ChainBytes)}, err
 }

@@ -147,7 +147,7 @@ func TestNationalListTravelsFirst(t *testing.T) {
 	})
 }
 
-// Each node fetches a conflicting national list once and marks the number as contested.
+// Each node fetches a conflicting national list, marks its own as contested and then stops asking.
 func TestRivalNationalListIsShown(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
@@ -163,8 +163,10 @@ func TestRivalNationalListIsShown(t *testing.T) {
 			if !w.at[at].reg.View().Contested {
 				t.Errorf("national list at %s is not contested", at)
 			}
-			if got := w.at[at].counted("fetched_bytes_total", "kind=national"); got > 2*len(rival) {
-				t.Errorf("%s fetched %d bytes of national lists in two minutes, want one list", at, got)
+			before := w.at[at].counted("fetched_bytes_total", "kind=national")
+			later(2 * time.Minute)
+			if got := w.at[at].counted("fetched_bytes_total", "kind=national") - before; got > 0 {
+				t.Errorf("%s fetched another %d bytes of national lists after the proof, want none", at, got)
 			}
 		}
 	})

@@ -50,9 +50,12 @@ func printFederation(w io.Writer, s *httpapi.FederationState) {
 	}
 	contested := ""
 	if s.Contested {
-		contested = ", CONTESTED by a second list of this number"
+		contested = ", CONTESTED until the keys that signed the fork are dropped"
 	}
 	fmt.Fprintf(w, "national list %d, %s, next update %s%s\n", s.National.Sequence, localize(w, s.National.Freshness), s.National.NextUpdate, contested)
+	for _, sequence := range s.Forks {
+		fmt.Fprintf(w, "the national list forked at number %d; `hutong federation evidence` saves the proof\n", sequence)
+	}
 	var t table
 	t.row("province", "standing", "head", "age", "lag", "generation/size", "from")
 	for _, p := range s.Provinces {

@@ -18,7 +18,7 @@ func nationalCommand() *cobra.Command {
 		nationalChange("suspend", "Suspend a province; none of its credentials is valid until it is readmitted", national.Suspended),
 		nationalChange("readmit", "End the suspension of a province", national.Admitted),
 		nationalChange("withdraw", "Permanently withdraw a suspended province; the status of its credentials stays unknown", national.Withdrawn),
-		nationalNewSession(), nationalRotate(), nationalFormat(),
+		nationalCompromised(), nationalNewSession(), nationalRotate(), nationalFormat(),
 		nationalSigner(), nationalPrepare(), nationalSign(), nationalPublish(), nationalDiscard(), nationalFederationKey())
 }
 

@@ -29,7 +29,7 @@ func provinceCommand() *cobra.Command {
 			provinceAnchorStatus("withdraw", "Withdraw an anchor; earlier credentials keep their verdicts", list.Withdrawn),
 			provinceAnchorStatus("suspend", "Suspend an anchor; credentials that it issues from then on are indeterminate", list.Suspended),
 			provinceAnchorStatus("grant", "End the suspension or withdrawal of an anchor", list.Granted)),
-		group("list", "The trust list", provinceListSign(), provinceListPublish(), provinceListDiscard()),
+		group("list", "The trust list", provinceListSign(), provinceListPublish(), provinceListDiscard(), provinceListRestore()),
 		group("compact", "Shorten the status log", provinceCompactPlan(), provinceCompactSign(), provinceCompactApply()),
 		group("access", "Who may use the HTTP interface", provinceAccessEnrol(), provinceAccessList(), provinceAccessRemove()),
 		group("token", "Access tokens for the HTTP interface", provinceTokenAdd()))

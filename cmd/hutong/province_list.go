@@ -8,6 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 )
 
@@ -42,5 +43,30 @@ func provinceListDiscard() *cobra.Command {
 	return discardCommand(provinceDir, "ANCHOR", discard, func(p *province.Province, args []string) (string, error) {
 		id := strings.Join(args, "")
 		return cmp.Or(id, "every anchor") + " is reset to the last published list", p.List.DiscardAnchors(id, now())
+	})
+}
+
+type restoreOutput struct {
+	Number  uint64       `json:"number"`
+	Digest  trust.Digest `json:"digest"`
+	Anchors int          `json:"anchors"`
+}
+
+func provinceListRestore() *cobra.Command {
+	c := command("restore --dir DIR --node URL", cobra.NoArgs, "After a compromise, reset the draft to the last trust list that counts")
+	node := nodeFlag(c)
+	return provinceDir.with(c, func(p *province.Province, _ []string) error {
+		if p.List.Pinned().IsZero() {
+			return trust.Refuse(trust.NotReady, "the imported national list pins no trust list to continue; import the newest with `hutong province nodes`")
+		}
+		d, err := trustListAt(c.Context(), *node, p.Code, p.List.Pinned())
+		if err != nil {
+			return err
+		}
+		if err := p.List.RestorePinned(d, now()); err != nil {
+			return err
+		}
+		out := restoreOutput{d.Number, d.Digest, len(d.Anchors)}
+		return emitf(c, out, "the draft is trust list %d again, with %d anchors; repeat your own later changes before you sign\n", out.Number, out.Anchors)
 	})
 }

@@ -96,19 +96,29 @@ func compare(d *reading.Reading, p *registry.Province, doc *list.Document, n *st
 	return nil
 }
 
-// newFindings evaluates again the trust lists that the national list n affects.
-func (a *Adopter) newFindings(ctx context.Context, v *registry.View, n *national.Document) (all []state.NewFindings, err error) {
-	for _, code := range v.Codes() {
-		held := v.Provinces[code].List
+// newFindings evaluates again the trust lists that the national list n affects or puts back in force.
+func (a *Adopter) newFindings(ctx context.Context, d *reading.Reading, n *national.Document) (all []state.NewFindings, err error) {
+	for _, code := range d.View.Codes() {
+		held := d.View.Provinces[code].List
+		var doc *list.Document
 		entry, listed := n.Province(code)
-		if held == nil || !listed || held.Grounds == list.Grounds(entry, n.Roots) {
+		switch {
+		case !listed:
+		case entry.InCompromisedSession():
+			if doc, err = state.PinnedList(d.Store(), entry); err != nil {
+				return nil, err
+			}
+		case held != nil && held.Grounds != list.Grounds(entry, n.Roots):
+			doc = held.Evaluated().Document
+		}
+		if doc == nil {
 			continue
 		}
-		f, err := a.evaluator.find(ctx, held.Evaluated().Document, entry, n)
+		f, err := a.evaluator.find(ctx, doc, entry, n)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, state.NewFindings{Province: code, List: held.Digest, Findings: f})
+		all = append(all, state.NewFindings{Province: code, List: doc.Digest, Findings: f})
 	}
 	return all, nil
 }

@@ -3,6 +3,7 @@ package adopt
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/consensus/reading"
 	"github.com/hutong-project/hutong/consensus/state"
@@ -17,8 +18,8 @@ import (
 const commandTarget = 3 << 20
 
 // AdoptNational appends national lists, given in ascending order, and skips those already stored. A cluster's first list must be the
-// pinned one. Refusals are those of package national; earlier lists may stay adopted. A second valid list with the sequence in force is
-// rejected as Equivocation but stored, and marks the registry as contested. The call is idempotent.
+// pinned one. Refusals are those of package national; earlier lists may stay adopted. A fully signed list that contradicts the stored chain
+// is rejected as Equivocation, and stored as the proof of a fork. The call is idempotent.
 func (c *Client) AdoptNational(ctx context.Context, chain [][]byte) error {
 	_, err := c.Adopt(ctx, chain)
 	return err
@@ -40,81 +41,88 @@ func (a *Adopter) adoptNational(ctx context.Context, chain [][]byte) (state.Repl
 	docs := make([]*national.Document, len(chain))
 	for i, raw := range chain {
 		var err error
-		if docs[i], err = national.Read(raw); err != nil {
+		if docs[i], err = national.ReadTrusted(raw); err != nil {
 			return state.Reply{}, err
 		}
 	}
 	return a.cfg.Write(ctx, func(d *reading.Reading) (any, error) { return a.VerifyNational(ctx, d, docs) })
 }
 
-// VerifyNational returns the command that adopts the new lists of a chain, or nil if none is new.
+// VerifyNational returns the command that adopts the new lists of a chain or records a fork, or nil if no list is new. It verifies the
+// key proofs of a list after its signatures, because anybody may send one.
 func (a *Adopter) VerifyNational(ctx context.Context, d *reading.Reading, docs []*national.Document) (any, error) {
-	added, err := a.newNational(d, docs)
-	if err != nil || len(added) == 0 {
-		return nil, err
-	}
 	c := &state.AdoptNational{Now: a.cfg.Now(), Pin: a.cfg.Pin}
-	for _, doc := range added {
-		c.Raws = append(c.Raws, doc.Raw)
-	}
-	if last := d.View.National; last != nil {
-		c.Before = last.Digest
-		if added[0].Sequence == last.Sequence { // it contests the list in force and is not adopted
-			return c, nil
-		}
-	}
-	c.Findings, err = a.newFindings(ctx, d.View, added[len(added)-1])
-	return c, err
-}
-
-// newNational verifies and returns the new lists of a chain.
-func (a *Adopter) newNational(d *reading.Reading, docs []*national.Document) (added []*national.Document, err error) {
 	last := d.View.National
+	if last != nil {
+		c.Before = last.Digest
+	}
 	for _, doc := range docs {
 		held, err := d.Store().Load(store.NationalKey(doc.Sequence))
 		if err != nil {
 			return nil, fmt.Errorf("reading national list %d: %w", doc.Sequence, err)
 		}
-		switch {
-		case last == nil:
-			err = doc.CheckPinned(a.cfg.Pin)
-		case held != nil && sameNational(held, doc):
+		if held != nil && sameNational(held, doc) {
 			continue
-		case len(added) == 0 && doc.Sequence == last.Sequence:
-			return []*national.Document{doc}, checkRival(d.Store(), last, doc)
-		default:
-			err = doc.CheckFollows(last)
 		}
-		if err == nil {
-			err = doc.CheckTime(a.cfg.Now(), doc.Policy.Skew)
+		if len(c.Raws) == 0 {
+			if forks, err := provesFork(d, doc); err != nil {
+				return nil, err
+			} else if forks {
+				c.Raws = [][]byte{doc.Raw}
+				return c, nil
+			}
 		}
-		if err != nil {
+		if err := a.checkNext(last, doc); err != nil {
 			return nil, err
 		}
-		last = doc
-		added = append(added, doc)
+		last, c.Raws = doc, append(c.Raws, doc.Raw)
 	}
-	return added, nil
+	if len(c.Raws) == 0 {
+		return nil, nil
+	}
+	var err error
+	c.Findings, err = a.newFindings(ctx, d, last)
+	return c, err
 }
 
-// checkRival checks that a second list with the sequence in force is validly signed. Apply then rejects it and stores it as evidence.
-func checkRival(v store.Reader, last, doc *national.Document) error {
-	raw, err := v.Load(store.NationalKey(doc.Sequence - 1))
-	if err != nil {
-		return fmt.Errorf("reading national list %d: %w", doc.Sequence-1, err)
+// checkNext verifies doc as the successor of last, or as the first list if last is nil.
+func (a *Adopter) checkNext(last, doc *national.Document) (err error) {
+	if last == nil {
+		err = doc.CheckPinned(a.cfg.Pin)
+	} else {
+		err = doc.CheckFollows(last)
 	}
-	if raw == nil {
-		err := doc.CheckFollows(last)
-		if refusal, ok := trust.AsRefusal(err); ok && refusal.Code == trust.Equivocation {
-			return nil
-		}
+	if err != nil {
 		return err
 	}
-	before, err := national.ReadTrusted(raw)
-	if err != nil {
-		return fmt.Errorf("reading national list %d: %w", doc.Sequence-1, err)
+	if err := doc.CheckTime(a.cfg.Now(), doc.Policy.Skew); err != nil {
+		return err
 	}
-	return doc.CheckFollows(before)
+	return doc.CheckProofs()
+}
+
+// provesFork reports whether doc proves a fork that the cluster must store. Retired keys can sign any number of rivals, so a further
+// one of the same sequence is only refused, unless it is the first that contests the list in force.
+func provesFork(d *reading.Reading, doc *national.Document) (bool, error) {
+	fork, err := state.FindFork(d.Store(), d.View.National, doc)
+	if err != nil || fork == nil {
+		return false, err
+	}
+	before, err := state.StoredNational(d.Store(), doc.Sequence-1)
+	if err == nil && before == nil { // the fork is at the cluster's first list
+		before, err = state.StoredNational(d.Store(), doc.Sequence)
+	}
+	if err != nil {
+		return false, fmt.Errorf("reading national list %d: %w", doc.Sequence-1, err)
+	}
+	if err := doc.CheckSignedAfter(before); err != nil {
+		return false, err
+	}
+	known := slices.ContainsFunc(d.View.Forks, func(f registry.Fork) bool { return f.Sequence == fork.Sequence })
+	if known && (d.View.Contested || !fork.Contests(d.View.National)) {
+		return false, state.ForkRefusal(fork)
+	}
+	return true, doc.CheckProofs()
 }
 
 func sameNational(raw []byte, doc *national.Document) bool {

@@ -181,6 +181,8 @@ func obstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
 	switch {
 	case p.Entry.Status == national.Withdrawn:
 		return "it is withdrawn"
+	case p.Entry.InCompromisedSession():
+		return "its session is compromised"
 	case p.Entry.Status == national.Suspended && p.Entry.Host != "":
 		// A suspended province with its own nodes is disconnected, but peers would keep adopting the heads of a hosted one. They must all
 		// stay at one head, which the coordinator names when it withdraws the jurisdiction.

@@ -53,6 +53,8 @@ var metrics = []struct{ name, label, help string }{
 	{"disk_reserve_bytes", "", "Bytes in reserve for a full disk."},
 	{"audit_signatures_total", "", "Stored signatures that were verified again since the start."},
 	{"audit_passes_total", "", "Complete audits since the start."},
+	{"national_forks", "", "Stored proofs that the national list has forked."},
+	{"national_contested", "", "1 while the keys that signed a fork can still sign national lists."},
 	{"head_age_seconds", "province", "Age of the province's head."},
 	{"head_sequence", "province", "Number of the province's head in its session."},
 	{"list_number", "province", "Number of the province's trust list."},
@@ -104,7 +106,10 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	w.collectRaft(emit)
 	w.collectDisk(emit)
 	collectBacklog(emit, c.backlog.Status())
-	for _, p := range w.core.Source().View().Provinces {
+	view := w.core.Source().View()
+	emit("national_forks", float64(len(view.Forks)))
+	emit("national_contested", bit(view.Contested))
+	for _, p := range view.Provinces {
 		collectProvince(emit, p, w.cfg.Clock())
 	}
 	if s := c.cluster(); s != nil {

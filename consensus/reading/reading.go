@@ -5,7 +5,6 @@ package reading
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"sync/atomic"
 
@@ -166,21 +165,19 @@ func (closedStore) Load([]byte) ([]byte, error)                             { re
 func (closedStore) Peek([]byte, func([]byte) error) error                   { return state.ErrClosed }
 func (closedStore) Scan(_, _ []byte, _ func(key, value []byte) error) error { return state.ErrClosed }
 
-// Evidence returns all stored proofs of equivocation: the first one per province and session, and a contesting national list.
+// Evidence returns all stored proofs of equivocation: the first one per province and session, and the forks of the national list.
 func (d *Reading) Evidence() (*evidence.File, error) {
 	f := &evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{}}
 	v, err := d.Database()
 	if err != nil {
 		return nil, err
 	}
-	if d.View.National != nil {
-		rival, err := state.Rival(v)
+	for _, fork := range d.View.Forks {
+		proof, err := state.ForkProof(v, fork)
 		if err != nil {
-			return nil, fmt.Errorf("reading the contesting national list: %w", err)
+			return nil, err
 		}
-		if rival != nil {
-			f.Proofs = append(f.Proofs, evidence.Proof{Kind: evidence.NationalLists, A: d.View.National.Raw, B: rival})
-		}
+		f.Proofs = append(f.Proofs, proof)
 	}
 	for _, code := range d.View.Codes() {
 		proofs, err := state.Proofs(v, code)

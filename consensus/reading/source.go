@@ -115,6 +115,13 @@ func (s *Source) NationalChain(from uint64, maxBytes int) ([][]byte, error) {
 	return state.NationalChain(d.Store(), from, maxBytes)
 }
 
+// Rival returns the envelope of the rival of a fork of the national list, or nil if it is not stored.
+func (s *Source) Rival(digest trust.Digest) ([]byte, error) {
+	d := s.Reading()
+	defer d.Close()
+	return d.Store().Load(store.RivalKey(digest))
+}
+
 // ListRaw returns the envelope of a current or earlier trust list, or nil if it is not stored.
 func (s *Source) ListRaw(p trust.Province, digest trust.Digest) ([]byte, error) {
 	d := s.Reading()

@@ -55,6 +55,9 @@ func (m *Machine) compact(b *store.Batch, c *Compact) error {
 // compacted part must be published. For a foreign log it is the list that c.Head pins.
 func (m *Machine) compactionList(p *province, c *Compact, d *compaction.Document) (*list.Summary, error) {
 	if p.local && !m.recovery.active() {
+		if err := p.checkWritable(); err != nil {
+			return nil, err
+		}
 		return p.ownCompactionList(d)
 	}
 	if _, err := m.adoptable(d.Province); err != nil {

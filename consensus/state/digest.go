@@ -59,6 +59,7 @@ var covered = [256]covering{
 	'm': bySummary, 'n': bySummary, 'r': bySummary, 'p': bySummary, 'l': bySummary, 'x': bySummary, 'h': bySummary, 'w': bySummary, 'q': bySummary,
 	'f': bySummary, 'z': bySummary, 'v': bySummary, 'g': bySummary, // 'g': each proof is in the summary during its session
 	'b': bySummary, 's': bySummary, 'i': bySummary, 'I': bySummary, 'd': bySummary, // the root of the log, and which leaves do not count
+	'H': bySummary, // each earlier head was in the summary
 	'a': bySummary, // each digest includes the previous one
 	'c': byMembers, 't': byMembers, 'y': byMembers,
 	'L': byCommand,                 // copies of status lists
@@ -125,7 +126,10 @@ func (m *Machine) summary(c canon) canon {
 			p.log.read = Digest{}
 		}
 	}
-	c = c.time(m.newest).flag(m.national.contested).flag(m.national.list != nil)
+	c = c.time(m.newest).flag(m.national.contested()).flag(m.national.list != nil)
+	for _, f := range m.national.forks {
+		c = c.digest(f.Rival)
+	}
 	if m.national.list != nil {
 		c = c.digest(m.national.list.Digest)
 	}

@@ -116,6 +116,3 @@ func Proofs(v store.Reader, code trust.Province) ([]*registry.Evidence, error) {
 	}
 	return all, nil
 }
-
-// Rival returns the envelope of the national list that contests the one in force, or nil.
-func Rival(v store.Reader) ([]byte, error) { return v.Load(store.RivalKey()) }

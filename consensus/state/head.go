@@ -46,6 +46,8 @@ func (p *province) mayCut() error {
 	switch {
 	case p.entry.Status == national.Withdrawn:
 		return trust.Refuse(trust.NotReady, "%s is withdrawn", p.code)
+	case p.entry.InCompromisedSession():
+		return p.checkWritable()
 	case p.list == nil:
 		return trust.Refuse(trust.NotReady, "%s has not published a trust list", p.code)
 	case p.list.Session != p.entry.Session:
@@ -79,6 +81,7 @@ func (p *province) signHead(b *store.Batch, c *SignHead) error {
 }
 
 func (p *province) setHead(b *store.Batch, d *head.Document) {
+	rememberHead(b, p, d)
 	p.head, p.dirty = d, true
 	b.Set(store.HeadKey(p.code), d.Raw)
 }

@@ -15,6 +15,9 @@ import (
 // NowVerifiable returns the indexes of p's leaves that were stored unverified and that verify under the keys of l.
 func NowVerifiable(v store.Reader, p *registry.Province, l *list.List, bad *BadLeaves) (indexes []uint64, err error) {
 	db, counter := logStore{p.Code, p.Log.Generation}, statuslog.NewCounter(l)
+	if p.List == nil { // after a rollback nothing has counted the leaves
+		return db.verifiable(v, counter, 0, p.Log.Size, bad)
+	}
 	gaps := p.Log.End - p.Log.Size // a position exceeds its index by at most this
 	for _, leaf := range p.NotCounting {
 		index, k, err := db.find(v, leaf.Position, leaf.Position-min(leaf.Position, gaps), p.Log.Size)
@@ -36,9 +39,13 @@ func NowVerifiable(v store.Reader, p *registry.Province, l *list.List, bad *BadL
 }
 
 // StagedVerifiable is NowVerifiable for the staged leaves below index to.
-func (l Log) StagedVerifiable(v store.Reader, c *statuslog.Counter, to uint64, bad *BadLeaves) (indexes []uint64, err error) {
-	err = l.db.eachMark(v, l.Tree.Size(), to, func(index uint64, k *mark) error {
-		good, err := bad.verify(v, l.db.code, k, c)
+func (l Log) StagedVerifiable(v store.Reader, c *statuslog.Counter, to uint64, bad *BadLeaves) ([]uint64, error) {
+	return l.db.verifiable(v, c, l.Tree.Size(), to, bad)
+}
+
+func (db logStore) verifiable(v store.Reader, c *statuslog.Counter, from, to uint64, bad *BadLeaves) (indexes []uint64, err error) {
+	err = db.eachMark(v, from, to, func(index uint64, k *mark) error {
+		good, err := bad.verify(v, db.code, k, c)
 		if good {
 			indexes = append(indexes, index)
 		}

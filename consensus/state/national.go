@@ -16,8 +16,8 @@ var nationalKey = store.MetaKey("national") // sequence of the list in force
 
 // A nationalChain is the state of the chain of national lists.
 type nationalChain struct {
-	list      *national.Document // in force; nil: none yet
-	contested bool               // another validly signed list has the same sequence
+	list  *national.Document // in force; nil: none yet
+	forks []registry.Fork    // append-only: views share its prefixes
 }
 
 func (n *nationalChain) load(v *store.View) (err error) {
@@ -31,27 +31,14 @@ func (n *nationalChain) load(v *store.View) (err error) {
 	if n.list == nil {
 		return fmt.Errorf("the database lacks national list %d", sequence)
 	}
-	rival, err := Rival(v)
-	n.contested = rival != nil
+	_, err = loadOptional(v, forksKey, &n.forks)
 	return err
 }
 
 func (n *nationalChain) append(b *store.Batch, d *national.Document) {
 	b.Set(store.NationalKey(d.Sequence), d.Raw)
 	b.Set(nationalKey, encode(d.Sequence))
-	if n.contested {
-		b.Delete(store.RivalKey())
-	}
-	n.list, n.contested = d, false
-}
-
-// contest stores a second validly signed list with the sequence in force, and returns Equivocation.
-func (n *nationalChain) contest(b *store.Batch, d *national.Document) error {
-	if !n.contested {
-		n.contested = true
-		b.Set(store.RivalKey(), d.Raw)
-	}
-	return trust.Refuse(trust.Equivocation, "a second national list %d, %s, beside %s: both are kept", d.Sequence, d.Digest, n.list.Digest)
+	n.list = d
 }
 
 // checkBasis returns errMoved unless b names the national list in force.
@@ -90,8 +77,10 @@ func (m *Machine) adoptNational(b *store.Batch, c *AdoptNational) error {
 			return err
 		}
 	}
-	if m.national.list != nil && docs[0].Sequence == m.national.list.Sequence && docs[0].Digest != m.national.list.Digest {
-		return m.national.contest(b, docs[0])
+	if fork, err := FindFork(b, m.national.list, docs[0]); err != nil {
+		return err
+	} else if fork != nil {
+		return m.national.recordFork(b, fork, docs[0])
 	}
 	last := m.national.list
 	for _, d := range docs {
@@ -100,11 +89,14 @@ func (m *Machine) adoptNational(b *store.Batch, c *AdoptNational) error {
 		}
 		last = d
 	}
-	lists, err := listsUnder(m.order, last, c.Findings)
+	lists, err := listsUnder(b, m.order, last, c.Findings)
 	if err != nil {
 		return err
 	}
 	for _, d := range docs {
+		if err := m.rollBackCompromised(b, d); err != nil {
+			return err
+		}
 		m.national.append(b, d)
 		if err := m.follow(b); err != nil {
 			return err
@@ -112,9 +104,12 @@ func (m *Machine) adoptNational(b *store.Batch, c *AdoptNational) error {
 	}
 	for _, p := range m.order {
 		p.setEntry(last, m.own)
-		if l := lists[p.code]; l != nil {
+		if l := lists[p.code]; l != nil && (p.list != nil || p.entry.InCompromisedSession()) { // else a rollback dropped it
 			p.list = l
 			l.putFacts(b)
+		}
+		if err := restorePinned(b, p); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -133,16 +128,22 @@ func checkNational(last, d *national.Document, c *AdoptNational) error {
 }
 
 // listsUnder returns the trust lists that n affects, with their new findings. It returns errMoved if the findings for one are missing.
-func listsUnder(provinces []*province, n *national.Document, found []NewFindings) (map[trust.Province]*storedList, error) {
+func listsUnder(r store.Reader, provinces []*province, n *national.Document, found []NewFindings) (map[trust.Province]*storedList, error) {
 	changed := map[trust.Province]*storedList{}
 	for _, p := range provinces {
 		code, held := p.code, p.list
 		entry, listed := n.Province(code)
-		if held == nil || !listed {
+		if !listed {
 			continue
 		}
+		if entry.InCompromisedSession() && (held == nil || held.Digest != entry.Compromised.TrustList) {
+			var err error
+			if held, err = pinnedList(r, entry); err != nil {
+				return nil, err
+			}
+		}
 		grounds := list.Grounds(entry, n.Roots)
-		if grounds == held.Grounds {
+		if held == nil || grounds == held.Grounds {
 			continue
 		}
 		at := slices.IndexFunc(found, func(f NewFindings) bool {
@@ -183,19 +184,12 @@ func (p *province) setEntry(n *national.Document, own trust.Province) {
 // startSession drops the old session's pending head, evidence and staged leaves, and rewinds the log to the state in entry. Batches
 // removed from this province's own log are appended again at unused positions.
 func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Province) error {
-	p.log.stopBuilding(b)
-	p.session, p.dirty = entry.Session, true
-	p.pending, p.evidence = nil, nil
+	p.session = entry.Session
 	if u := m.recovery.status; u != nil && entry.Signer() == m.own && u.Stuck {
 		m.recovery.set(b, registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince})
 	}
-	b.Delete(store.PendingKey(p.code))
-	b.Delete(store.EvidenceKey(p.code))
-	for done := false; !done; {
-		var err error
-		if done, err = p.log.dropStaged(b); err != nil {
-			return err
-		}
+	if err := dropUnadopted(b, p); err != nil {
+		return err
 	}
 	if m.recovery.active() && entry.Code == m.own {
 		p.log.skipUnknown(m.newest)
@@ -212,4 +206,16 @@ func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Prov
 		}
 	}
 	return nil
+}
+
+// dropUnadopted drops the pending head, the current evidence, the staged leaves and a generation in progress.
+func dropUnadopted(b *store.Batch, p *province) (err error) {
+	p.log.stopBuilding(b)
+	p.pending, p.evidence, p.dirty = nil, nil, true
+	b.Delete(store.PendingKey(p.code))
+	b.Delete(store.EvidenceKey(p.code))
+	for done := false; !done && err == nil; {
+		done, err = p.log.dropStaged(b)
+	}
+	return err
 }

@@ -71,6 +71,9 @@ func (p *province) checkWritable() error {
 	if p.entry.Status == national.Withdrawn {
 		return trust.Refuse(trust.WrongSuccession, "%s is withdrawn, so a change would count in no other province", p.code)
 	}
+	if p.entry.InCompromisedSession() {
+		return trust.Refuse(trust.NotReady, "session %d of %s is compromised; changes count again in its next session", p.session, p.code)
+	}
 	return nil
 }
 

@@ -178,7 +178,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 
 // raiseFloor makes a foreign head the floor. A local head must already be adopted, or recovery cannot finish.
 func (p *province) raiseFloor(b *store.Batch, h *head.Document) error {
-	if h.Session != p.entry.Session {
+	if h.Session != p.entry.Session || p.entry.InCompromisedSession() {
 		return nil
 	}
 	held := p.head != nil && p.head.Session == h.Session && p.head.Sequence >= h.Sequence

@@ -10,8 +10,8 @@ import (
 // View returns the current state. Unchanged provinces are shared with the previous view.
 func (m *Machine) View() *registry.View {
 	v := registry.View{
-		Own: m.own, National: m.national.list, Contested: m.national.contested, Newest: m.newest, Applied: m.applied, Recovering: m.recovery.status,
-		Provinces: map[trust.Province]*registry.Province{},
+		Own: m.own, National: m.national.list, Newest: m.newest, Applied: m.applied, Recovering: m.recovery.status,
+		Forks: m.national.forks, Contested: m.national.contested(), Provinces: map[trust.Province]*registry.Province{},
 	}
 	if m.view != nil {
 		v.Provinces = maps.Clone(m.view.Provinces)
@@ -39,6 +39,7 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	}
 	state := p.log.state()
 	q.Code, q.Entry, q.Head = p.code, p.entry, p.head
+	q.List, q.ListKeysRevoked = nil, false
 	if p.list != nil {
 		q.List, q.ListKeysRevoked = p.list.Held, p.list.ListKeysRevoked
 	}

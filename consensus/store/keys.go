@@ -11,10 +11,11 @@ import (
 const (
 	tableMeta         = 'm'
 	tableNational     = 'n' // sequence → national list
-	tableRival        = 'r' // a second valid national list of one number
+	tableRival        = 'r' // digest → national list of another chain, kept forever
 	tableList         = 'l' // province, digest → trust list
 	tableProvince     = 'p' // province → state of its log and list
 	tableHead         = 'h' // province → last signed or adopted head
+	tablePastHead     = 'H' // province, session, list number, hour → earlier head
 	tablePending      = 'w' // province → payload that waits for its signature
 	tableEvidence     = 'q' // province → two heads of its session that contradict each other
 	tablePast         = 'g' // province, session → the same, kept forever
@@ -80,8 +81,8 @@ func ObjectionCountKey(p trust.Province, filer string) []byte {
 	return append([]byte{tableObjection, 1}, string(p)+"/"+filer...)
 }
 
-// RivalKey returns the key of the national list that contests the one in force.
-func RivalKey() []byte { return []byte{tableRival} }
+// RivalKey returns the key of a national list that contradicts the stored chain.
+func RivalKey(d trust.Digest) []byte { return append([]byte{tableRival}, d[:]...) }
 
 // ListKey returns the key of a trust list.
 func ListKey(p trust.Province, d trust.Digest) []byte {
@@ -118,6 +119,11 @@ func ProvinceKey(p trust.Province) []byte { return provinceKey(tableProvince, p)
 
 // HeadKey returns the key of a province's last head.
 func HeadKey(p trust.Province) []byte { return provinceKey(tableHead, p) }
+
+// PastHeadKey returns the key of an earlier head of a province. The keys of a session ascend with the heads.
+func PastHeadKey(p trust.Province, session, list, hour uint64) []byte {
+	return binary.BigEndian.AppendUint64(indexed(tablePastHead, p, session, list), hour)
+}
 
 // PendingKey returns the key of a province's head payload that is agreed and not yet signed.
 func PendingKey(p trust.Province) []byte { return provinceKey(tablePending, p) }

@@ -54,6 +54,12 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "A province's data conflicts or shrank. Call the coordinator.", summary_zh: "某省数据矛盾或缩减，请联系国家协调方。"}
 
+      # A fork under replaced keys contests nothing, but a thief's branch looks like that from inside.
+      - alert: HutongNationalListForked
+        expr: hutong_national_contested == 1 or delta(hutong_national_forks[1d]) > 0
+        labels: {severity: critical}
+        annotations: {summary: "The national list has forked. Call the coordinator.", summary_zh: "国家清单出现分叉，请联系国家协调方。"}
+
       # Twelve days cover the Spring Festival and three working days.
       - alert: HutongListRenewal
         expr: hutong:due:days{what=~"national-list|trust-list"} < 12

@@ -54,6 +54,26 @@ tests:
             exp_annotations: {summary: "A province's data is over 15 minutes old.", summary_zh: "某省数据滞后超过 15 分钟。"}
   - interval: 1m
     input_series:
+      - {series: 'hutong_national_contested{job="hutong"}', values: 0x59 1x60}
+    alert_rule_test:
+      - {alertname: HutongNationalListForked, eval_time: 59m}
+      - alertname: HutongNationalListForked
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "The national list has forked. Call the coordinator.", summary_zh: "国家清单出现分叉，请联系国家协调方。"}
+  - interval: 1m
+    input_series:
+      - {series: 'hutong_national_forks{job="hutong"}', values: 0x59 1x60}
+    alert_rule_test:
+      - {alertname: HutongNationalListForked, eval_time: 59m}
+      - alertname: HutongNationalListForked
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "The national list has forked. Call the coordinator.", summary_zh: "国家清单出现分叉，请联系国家协调方。"}
+  - interval: 1m
+    input_series:
       - {series: 'hutong_equivocation{job="hutong"}', values: 0x59 0x60}
       - {series: 'hutong_log_diverged{job="hutong"}', values: 0x59 1x60}
     alert_rule_test:

@@ -12,10 +12,11 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// A NationalRequest asks for the national lists starting at a number.
+// A NationalRequest asks for the national lists starting at a number, or for the rival of a fork.
 type NationalRequest struct {
-	_    struct{} `cbor:",toarray"`
-	From uint64
+	_     struct{} `cbor:",toarray"`
+	From  uint64
+	Rival trust.Digest // if not zero, the response has only that list
 }
 
 func (*NationalRequest) limit() int { return 64 }

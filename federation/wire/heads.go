@@ -85,12 +85,19 @@ type Summary struct {
 	NationalSequence uint64
 	NationalDigest   trust.Digest
 	Provinces        []ProvinceSummary
-	Reads            uint64 // the newest format version that the node supports
+	Reads            uint64         // the newest format version that the node supports
+	Rivals           []trust.Digest // of the proven forks of the national list; at most MaxRivals
 }
+
+// MaxRivals is the number of forks that a Summary can announce.
+const MaxRivals = 256
 
 func (*Summary) limit() int { return MaxProvinces*128 + overhead }
 
 func (m *Summary) check() error {
+	if len(m.Rivals) > MaxRivals {
+		return trust.Refuse(trust.TooLarge, "summary of %d forks, want at most %d", len(m.Rivals), MaxRivals)
+	}
 	if len(m.Provinces) > MaxProvinces {
 		return trust.Refuse(trust.TooLarge, "summary of %d provinces, want at most %d", len(m.Provinces), MaxProvinces)
 	}

@@ -127,7 +127,7 @@ func (r *Report) stale(p *httpapi.ProvinceState) {
 	case is(registry.PartNationalHead):
 		a = publishNational
 	case is(registry.PartNationalFork):
-		a = advice{coordinator, "Two national lists have the same number. Find out who signed them, then sign and publish the next list."}
+		a = advice{coordinator, "Two national lists have the same number. Find out who signed them, drop those keys with `hutong national rotate`, and publish the next list."}
 	case is(registry.PartFormat):
 		a = upgrade
 	case p.CatchUp != nil:

@@ -8,9 +8,13 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/sample"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -175,6 +179,9 @@ func TestBadInput(t *testing.T) {
 		{"a national list that is none", post("/v1/national-list", asJSON, `{"payload":"`+secret+`"}`), 400, "malformed"},
 		{"a trust list that is none", post("/v1/trust-lists", asJSON, secret), 400, "malformed"},
 		{"a trust list for a national one", post("/v1/national-list", asJSON, string(nextList)), 400, "malformed"},
+		{"an unsigned national list, before its key proofs", post("/v1/national-list", asJSON, unproved(nextNational)), 403, "threshold-missed"},
+		{"earlier heads without a number", request{path: "/v1/trust-lists/310000/history?skip=" + secret + "x"}, 400, "malformed"},
+		{"a trust list that is not held", request{path: "/v1/trust-lists/310000?digest=" + trust.Digest{1}.String()}, 404, "not-found"},
 		{"a national list with a flipped signature", post("/v1/national-list", asJSON, flipped(nextNational)), 403, "threshold-missed"},
 		{"a trust list with a flipped signature", post("/v1/trust-lists", asJSON, flipped(nextList)), 403, "threshold-missed"},
 		{"another trust list with the number in force", post("/v1/trust-lists", asJSON, string(otherList)), 409, "equivocation"},
@@ -225,4 +232,12 @@ func currentNational(w *world) uint64 {
 	reading := w.Registry.Reading()
 	defer reading.Close()
 	return reading.View.National.List.Sequence
+}
+
+// unproved returns a national list without signatures and with a false key proof.
+func unproved(raw []byte) string {
+	l := trusttest.Must(national.Read(raw)).List
+	l.Keys[0].Proof = l.Keys[1].Proof
+	format := dsse.Format{PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
+	return string(trusttest.Must(format.Sign(trusttest.Must(strictjson.Marshal(&l)))))
 }

@@ -14,7 +14,8 @@ type FederationState struct {
 	Province  trust.Province       `json:"province"`
 	Reads     int                  `json:"formatVersion"` // newest format version that this node supports
 	National  *NationalState       `json:"nationalList,omitzero"`
-	Contested bool                 `json:"contested"` // a second national list with this number has been seen
+	Contested bool                 `json:"contested"`      // the keys that signed a fork can still sign national lists
+	Forks     []uint64             `json:"forks,omitzero"` // the numbers at which the national list is proven to have forked
 	Provinces []FederationProvince `json:"provinces"`
 }
 
@@ -99,6 +100,9 @@ func (h *nodeHandler) federation(c *call) error {
 	state := FederationState{
 		Province: h.province, Reads: cmp.Or(v.Reads, national.NewestFormat), National: nationalState(v, now), Contested: v.Contested,
 		Provinces: []FederationProvince{},
+	}
+	for _, fork := range v.Forks {
+		state.Forks = append(state.Forks, fork.Sequence)
 	}
 	for _, code := range v.Codes() {
 		p := v.Provinces[code]

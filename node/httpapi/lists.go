@@ -1,9 +1,11 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
@@ -57,11 +59,63 @@ func (h *listHandler) trustList(c *call) error {
 	if err != nil {
 		return malformed("", err)
 	}
+	if text := c.r.URL.Query().Get("digest"); text != "" {
+		return h.earlierList(c, code, text)
+	}
 	p := h.source.view().Provinces[code]
 	if p == nil || p.List == nil {
 		return notFound("This node has no trust list of that province")
 	}
 	return writeEnvelope(c, p.List.Digest, p.List.Raw())
+}
+
+// earlierList responds with any trust list that the cluster has stored.
+func (h *listHandler) earlierList(c *call, code trust.Province, text string) error {
+	digest, err := trust.ParseDigest(text)
+	if err != nil {
+		return trust.Refuse(trust.Malformed, "digest: want the digest of a trust list")
+	}
+	reading := h.source.Reading()
+	raw, err := state.ListRaw(reading.Store(), code, digest)
+	reading.Close()
+	if err != nil {
+		return err
+	}
+	if raw == nil {
+		return notFound("This node has no such trust list")
+	}
+	return writeEnvelope(c, digest, raw)
+}
+
+// A ListHistory is a page of the heads that a cluster remembers of a province's current session: the first one with each trust list,
+// and for each hour the last one that changed the log.
+type ListHistory struct {
+	Heads [][]byte `json:"heads"` // envelopes, oldest first; none after the last page
+}
+
+// historyPage is the number of heads in a ListHistory.
+const historyPage = 1000
+
+func (h *listHandler) history(c *call) error {
+	code, err := trust.ParseProvince(c.r.PathValue("province"))
+	if err != nil {
+		return malformed("", err)
+	}
+	skip, err := strconv.ParseUint(cmp.Or(c.r.URL.Query().Get("skip"), "0"), 10, 31)
+	if err != nil {
+		return trust.Refuse(trust.Malformed, "skip: want a number")
+	}
+	reading := h.source.Reading()
+	defer reading.Close()
+	entry, _, err := reading.View.Member(code)
+	if err != nil {
+		return err
+	}
+	heads, err := state.PastHeads(reading.Store(), code, entry.Session, int(skip), historyPage)
+	if err != nil {
+		return err
+	}
+	return c.writeJSON(ListHistory{Heads: append([][]byte{}, heads...)})
 }
 
 // writeEnvelope responds with a signed document, byte for byte. Its digest is the entity tag.
@@ -79,7 +133,7 @@ func (h *listHandler) adoptNational(c *call) error {
 	}
 	ctx, cancel := c.proposing()
 	defer cancel()
-	doc, err := national.Read(raw)
+	doc, err := national.ReadTrusted(raw) // the leader verifies the key proofs, after the signatures
 	if err != nil {
 		return err
 	}

@@ -103,6 +103,7 @@ func (h *handlers) routes() []route {
 		{"GET /v1/trust-lists", anyone, h.node.provinces, always},
 		{"POST /v1/trust-lists", anyone, h.lists.publish, always},
 		{"GET /v1/trust-lists/{province}", anyone, h.lists.trustList, always},
+		{"GET /v1/trust-lists/{province}/history", anyone, h.lists.history, always},
 		{"GET /v1/compaction", operatorOnly, h.compaction.plan, compaction},
 		{"POST /v1/compaction", anyone, h.compaction.compact, compaction},
 

@@ -112,6 +112,9 @@ func (m *Maker) signingKey(v *registry.View) (*sm2sig.PrivateKey, error) {
 	if part := v.NationalAge(m.now(v)).Part; part == registry.PartNationalHead {
 		return nil, trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
 	}
+	if entry.InCompromisedSession() {
+		return nil, trust.Refuse(trust.NotReady, "the head keys of %s are compromised", entry.Code)
+	}
 	for _, key := range m.cfg.HeadKeys {
 		if slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == key.Public().ID() }) {
 			return key, nil

@@ -31,7 +31,7 @@ type Kind string
 const (
 	Heads         Kind = "heads"         // two heads of one session: see head.Contradicts
 	Leaves        Kind = "leaves"        // two heads of one session whose logs hold different leaves at one index
-	NationalLists Kind = "nationalLists" // two national lists with one number
+	NationalLists Kind = "nationalLists" // two national lists of different chains: see national.Document.Contradicts
 )
 
 // A File holds proofs.
@@ -94,7 +94,7 @@ func (p *Proof) check() error {
 }
 
 // Check verifies the proof under the national list n and describes the contradiction in English. For heads, n must list the signing
-// keys. For two national lists, n is their predecessor or one of the two. The caller must authenticate n by its digest.
+// keys. For two national lists, n is the list before them or one of the two. The caller must authenticate n by its digest.
 //
 // Refusals: those of parsing and of statuslog.Fork.Check; UnknownProvince, UnknownKey, BadSignature, ThresholdMissed; Malformed (no
 // contradiction).
@@ -150,24 +150,20 @@ func (p *Proof) checkLists(n *national.Document) (why string, err error) {
 		}
 	}
 	a, b := lists[0], lists[1]
-	if a.Sequence != b.Sequence || a.Digest == b.Digest {
+	if !a.Contradicts(b) && !b.Contradicts(a) {
 		return "", trust.Refuse(trust.Malformed, "national lists %d and %d do not contradict each other", a.Sequence, b.Sequence)
 	}
-	why = fmt.Sprintf("two national lists %d: %s and %s", a.Sequence, a.Digest, b.Digest)
 	for _, d := range lists {
-		if d.Digest == n.Digest {
-			if err := d.CheckPinned(n.Digest); err != nil {
-				return "", err
-			}
-			continue
-		}
-		err := d.CheckFollows(n)
-		if r, ok := trust.AsRefusal(err); n.Sequence == d.Sequence && ok && r.Code == trust.Equivocation {
-			err = nil
-		}
-		if err != nil {
+		if err := d.CheckSignedAfter(n); err != nil {
 			return "", err
 		}
 	}
-	return why, nil
+	if a.Sequence > b.Sequence {
+		a, b = b, a
+	}
+	other := b.Digest
+	if b.Sequence > a.Sequence {
+		other = b.Previous
+	}
+	return fmt.Sprintf("two national lists %d: %s and %s", a.Sequence, a.Digest, other), nil
 }

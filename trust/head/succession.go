@@ -19,7 +19,7 @@ const RisePerSecond = 10
 //
 // Refusals: ForeignProvince, WrongSession, FromFuture, Rollback (a number or time below prev's, or a log below the session's start),
 // Equivocation (see Contradicts), FastForward, RootMismatch (wrong root at the session's start), WrongSuccession and DigestMismatch
-// (the heads of a withdrawn province end with lastHead).
+// (the heads of a withdrawn province end with lastHead; a compromised session has only its pinned head).
 func (d *Document) CheckFollows(prev *Document, entry *national.Province, now trust.Time, policy national.Policy) error {
 	probe.Note(probe.Succession, d.envelope.Payload)
 	switch {
@@ -89,9 +89,18 @@ func (d *Document) checkLogState(start *national.LogState) error {
 	return nil
 }
 
+// Compromise returns the entry of the national list that makes d the last head that counts.
+func (d *Document) Compromise() national.Compromise {
+	return national.Compromise{Head: national.HeadRef{Session: d.Session, Sequence: d.Sequence, Digest: d.Digest}, TrustList: d.TrustList.Digest, Log: d.Log}
+}
+
 func (d *Document) checkLastHead(entry *national.Province) error {
 	last := entry.LastHead
-	switch {
+	switch c := entry.Compromised; {
+	case entry.InCompromisedSession() && d.Compromise() != *c:
+		return trust.Refuse(trust.WrongSuccession, "head %d of %s, which is compromised: only head %d (%s) counts", d.Sequence, d.Province, c.Head.Sequence, c.Head.Digest.Short())
+	case entry.InCompromisedSession():
+		return nil
 	case last == nil || d.Sequence < last.Sequence:
 		return nil
 	case d.Sequence > last.Sequence:

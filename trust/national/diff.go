@@ -137,6 +137,7 @@ func (c *changes) province(old, new *Province) {
 	c.value("status", statusLine(old), statusLine(new))
 	c.set("ended status", endedLines(old), endedLines(new))
 	c.value("last head", headLine(old.LastHead), headLine(new.LastHead))
+	c.value("last that counts after a compromise", compromiseLine(old.Compromised), compromiseLine(new.Compromised))
 	c.keys("list key", old.ListKeys, new.ListKeys)
 	c.value("list threshold", ofKeys(old.ListThreshold, old.ListKeys), ofKeys(new.ListThreshold, new.ListKeys))
 	c.keys("head key", old.HeadKeys, new.HeadKeys)
@@ -190,6 +191,13 @@ func headLine(h *HeadRef) string {
 		return ""
 	}
 	return fmt.Sprintf("%d of session %d, %s", h.Sequence, h.Session, h.Digest)
+}
+
+func compromiseLine(c *Compromise) string {
+	if c == nil {
+		return ""
+	}
+	return fmt.Sprintf("head %d of session %d (%s), trust list %s, %d leaves", c.Head.Sequence, c.Head.Session, c.Head.Digest, c.TrustList, c.Log.Size)
 }
 
 func logLine(s *LogState) string {

@@ -31,13 +31,23 @@ func Read(raw []byte) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.checkProofs(); err != nil {
-		return nil, checked(err, d)
+	if err := d.CheckProofs(); err != nil {
+		return nil, err
 	}
 	return d, nil
 }
 
-// ReadTrusted is Read without verifying the key proofs. Use it only if a trusted party has already verified them.
+// CheckProofs verifies the key proofs of a list from ReadTrusted. The largest list has thousands, which take about a second. The
+// refusal is BadSignature.
+func (d *Document) CheckProofs() error {
+	if err := d.checkProofs(); err != nil {
+		return checked(err, d)
+	}
+	return nil
+}
+
+// ReadTrusted is Read without verifying the key proofs. Unless a trusted party has verified them, call CheckProofs after checking the
+// signatures.
 func ReadTrusted(raw []byte) (*Document, error) {
 	envelope, err := format.Parse(raw)
 	if err != nil {
@@ -82,8 +92,8 @@ func (l *List) Payload() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.checkProofs(); err != nil {
-		return nil, checked(err, d)
+	if err := d.CheckProofs(); err != nil {
+		return nil, err
 	}
 	return payload, nil
 }

@@ -22,6 +22,7 @@ func (p *Province) check(l *List) error {
 		CheckText(p.at()+".nameEn", p.NameEN),
 		p.checkStatus(l.Issued),
 		p.checkSession(),
+		p.checkCompromise(),
 		CheckPeers(p.at()+".peers", p.Peers),
 	)
 	if err != nil {

@@ -22,19 +22,30 @@ func (d *Document) CheckPinned(pin trust.Digest) error {
 // still prevents rollback.
 //
 // Refusals: Rollback (prev itself, or a lower number, time, session or format version), Incomplete (a gap), WrongSuccession,
-// ThresholdMissed, Equivocation (a different, fully signed list with prev's number). To detect a rival with an older number or other
-// keys, check it against the list before that number.
+// ThresholdMissed, Equivocation (a different, fully signed list with prev's number). To detect a fork at any number, use Contradicts and
+// CheckSignedAfter.
 func (d *Document) CheckFollows(prev *Document) error {
 	if err := d.checkNumber(prev); err != nil {
 		return err
 	}
-	if err := CheckThreshold(d.envelope, PayloadType, prev.Keys, prev.Threshold, "the previous list's keys"); err != nil {
-		return err
-	}
-	if err := CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys"); err != nil {
+	if err := d.CheckSignedAfter(prev); err != nil {
 		return err
 	}
 	return d.checkContent(prev)
+}
+
+// CheckSignedAfter verifies that a threshold of prev's keys and a threshold of d's own keys signed d. The refusal is ThresholdMissed.
+func (d *Document) CheckSignedAfter(prev *Document) error {
+	if err := CheckThreshold(d.envelope, PayloadType, prev.Keys, prev.Threshold, "the previous list's keys"); err != nil {
+		return err
+	}
+	return CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys")
+}
+
+// Contradicts reports whether d and held belong to different chains: d has held's number and another digest, or the next number and
+// another predecessor. It verifies no signatures.
+func (d *Document) Contradicts(held *Document) bool {
+	return d.Sequence == held.Sequence && d.Digest != held.Digest || d.Sequence == held.Sequence+1 && d.Previous != held.Digest
 }
 
 // CheckContinues is CheckFollows without the signature checks. Use it only if a trusted party has already made them.
@@ -97,7 +108,7 @@ func (p *Province) checkFollows(old *Province) error {
 	case old.LastHead != nil && !equal(p.LastHead, old.LastHead):
 		return trust.Refuse(trust.WrongSuccession, "%s: lastHead changed after the withdrawal", p.at())
 	}
-	return nil
+	return p.checkCompromiseFollows(old)
 }
 
 func equal[T comparable](a, b *T) bool {

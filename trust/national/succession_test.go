@@ -217,3 +217,52 @@ func TestCheckTime(t *testing.T) {
 		}
 	}
 }
+
+func TestCompromise(t *testing.T) {
+	pin := func(sequence uint64) *national.Compromise {
+		return &national.Compromise{
+			Head: national.HeadRef{Session: 1, Sequence: sequence, Digest: trust.Digest{1}}, TrustList: trust.Digest{2},
+			Log: national.LogState{Size: sequence, Root: trust.Digest{3}},
+		}
+	}
+	status := func(e *national.Province, s national.Status) {
+		e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
+		e.Status, e.Since = s, e.Since+1
+	}
+	nextSession := func(e *national.Province) {
+		status(e, national.Admitted)
+		e.Session, e.LogState = 2, &pin(5).Log
+		e.HeadKeys = []national.Key{proved(70, national.RoleHead, "310000")}
+		e.ListKeys, e.ListThreshold = []national.Key{proved(71, national.RoleList, "310000")}, 1
+	}
+	l := list1()
+	stolen := *p(l, "310000")
+	status(p(l, "310000"), national.Suspended)
+	p(l, "310000").Compromised = pin(5)
+	first := signed(t, l, 0, 1)
+	for name, test := range map[string]struct {
+		want   trust.RefusalCode
+		change func(*national.Province)
+	}{
+		"unchanged":                   {"", func(*national.Province) {}},
+		"an earlier head":             {"", func(e *national.Province) { e.Compromised = pin(4) }},
+		"a later head":                {trust.WrongSuccession, func(e *national.Province) { e.Compromised = pin(6) }},
+		"removed":                     {trust.WrongSuccession, func(e *national.Province) { e.Compromised = nil }},
+		"readmitted in that session":  {trust.Contradiction, func(e *national.Province) { status(e, national.Admitted) }},
+		"next session":                {"", nextSession},
+		"next session, a longer log":  {trust.WrongSuccession, func(e *national.Province) { nextSession(e); e.LogState = &pin(6).Log }},
+		"next session, old head keys": {trust.WrongSuccession, func(e *national.Province) { nextSession(e); e.HeadKeys = stolen.HeadKeys }},
+		"next session, old list keys": {trust.WrongSuccession, func(e *national.Province) { nextSession(e); e.ListKeys = stolen.ListKeys }},
+		"next session, another pin":   {trust.WrongSuccession, func(e *national.Province) { nextSession(e); e.Compromised = pin(4) }},
+	} {
+		n := next(first)
+		test.change(p(n, "310000"))
+		_, err := n.Payload()
+		if err == nil {
+			err = signed(t, n, 0, 1).CheckFollows(first)
+		}
+		if codeOf(err) != test.want {
+			t.Errorf("%s: %v, want %q", name, err, test.want)
+		}
+	}
+}

@@ -79,9 +79,10 @@ type Province struct {
 	Status        Status         `json:"status"`
 	Since         trust.Time     `json:"since"`
 	Reason        string         `json:"reason,omitzero"`
-	History       []Period       `json:"history"`           // past statuses, oldest first
-	LastHead      *HeadRef       `json:"lastHead,omitzero"` // present exactly when withdrawn
-	ListKeys      []Key          `json:"listKeys"`          // role RoleList
+	History       []Period       `json:"history"`              // past statuses, oldest first
+	LastHead      *HeadRef       `json:"lastHead,omitzero"`    // present exactly when withdrawn
+	Compromised   *Compromise    `json:"compromised,omitzero"` // the latest theft of its keys; it stays in later sessions
+	ListKeys      []Key          `json:"listKeys"`             // role RoleList
 	ListThreshold int            `json:"listThreshold"`
 	HeadKeys      []Key          `json:"headKeys"`          // role RoleHead
 	Session       uint64         `json:"session"`           // only increases; a new session resets all numbers of the province

@@ -34,7 +34,7 @@ type Pack struct {
 	Signer    trust.Province // one of its head keys signs
 	Issued    trust.Time
 	National  [][]byte   // envelopes of consecutive national lists; the last is in force
-	Contested bool       // the signer has seen a rival of the last national list
+	Contested bool       // the signer holds a fork that contests the last national list
 	Provinces []Province // in ascending order of Code
 }
 

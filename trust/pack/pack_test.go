@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/golomb"
+	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/pack"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -171,6 +172,32 @@ func TestCheckFollows(t *testing.T) {
 		if err := c.next.CheckFollows(c.prev); codeOf(err) != c.want {
 			t.Errorf("case %d: CheckFollows() = %v, want %q", i, err, c.want)
 		}
+	}
+}
+
+// After a compromise a pack goes back to the pinned head. It may carry no later one, and the stolen keys sign no pack.
+func TestCompromisedProvince(t *testing.T) {
+	f := newFixture()
+	stolen, other := f.province, f.world.Admit("330000")
+	f.world.NextNational(nil)
+	f.National, f.Signer, f.province = f.world.Raws(), other.Code, other
+	f.part.Head = stolen.NextHead(now, nil).Raw
+	before := f.verified()
+	f.National = append(f.National, f.world.NextNational(func(l *national.List) {
+		e := &l.Provinces[0]
+		e.History = []national.Period{{Status: e.Status, Since: e.Since}}
+		e.Status, e.Since, e.Compromised = national.Suspended, now, new(stolen.Heads[0].Compromise())
+	}).Raw)
+	if _, err := pack.Verify(f.signed()); codeOf(err) != trust.WrongSuccession {
+		t.Errorf("Verify(a later head) = %v, want %s", err, trust.WrongSuccession)
+	}
+	f.part.Head = stolen.Heads[0].Raw
+	if err := f.verified().CheckFollows(before); err != nil {
+		t.Errorf("CheckFollows(back to the pinned head) = %v, want nil", err)
+	}
+	f.Signer, f.province = stolen.Code, stolen
+	if _, err := pack.Verify(f.signed()); codeOf(err) != trust.BadSignature {
+		t.Errorf("Verify(signed with a stolen key) = %v, want %s", err, trust.BadSignature)
 	}
 }
 

@@ -50,6 +50,9 @@ func Verify(raw []byte) (*Verified, error) {
 	if !listed || !slices.ContainsFunc(signer.HeadKeys, func(k national.Key) bool { return k.Key.Verify(message, e.Signature) }) {
 		return nil, trust.Refuse(trust.BadSignature, "offline pack: no head key of %.20q signed it", p.Signer)
 	}
+	if signer.InCompromisedSession() {
+		return nil, trust.Refuse(trust.BadSignature, "offline pack: the head keys of %s are compromised", p.Signer)
+	}
 	v := &Verified{signer: p.Signer, issued: p.Issued, chain: chain, status: statuses{}}
 	if v.view, err = p.view(n); err != nil {
 		return nil, err
@@ -142,7 +145,7 @@ func (v *Verified) CheckFollows(prev *Verified) error {
 		return trust.Refuse(trust.Rollback, "offline pack of %s after one of %s", v.issued, prev.issued)
 	}
 	for code := range v.status {
-		if prev.status[code] == nil {
+		if prev.status[code] == nil || v.view.Provinces[code].Entry.InCompromisedSession() { // Verify accepts only the pinned head
 			continue
 		}
 		if h, old := v.view.Provinces[code].Head, prev.view.Provinces[code].Head; h.Session == old.Session && h.Sequence < old.Sequence {

@@ -170,9 +170,13 @@ func (p *Province) Counts() bool {
 	return p != nil && p.Entry != nil && p.List != nil && p.Head != nil && !p.ListKeysRevoked && p.List.Damage() == nil
 }
 
-// atLastHead reports whether p is withdrawn and its head is the lastHead of its entry.
+// atLastHead reports whether p is withdrawn and its head is the last one that counts.
 func (p *Province) atLastHead() bool {
-	return p.Entry.Status == national.Withdrawn && p.Entry.LastHead != nil && p.Entry.LastHead.Digest == p.Head.Digest
+	last := p.Entry.LastHead
+	if p.Entry.InCompromisedSession() {
+		last = &p.Entry.Compromised.Head
+	}
+	return p.Entry.Status == national.Withdrawn && last != nil && last.Digest == p.Head.Digest
 }
 
 // passedLastHead reports whether p is withdrawn and its head is later than its lastHead. This happens in its own cluster and in

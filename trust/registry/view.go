@@ -20,8 +20,8 @@ import (
 type View struct {
 	Own      trust.Province     // the cluster's own province
 	National *national.Document // in force; nil: none has been adopted
-	// Contested is true if a second national list with the same number was seen. The list in force is then stale until another list
-	// continues it or an operator sets a new pin.
+	Forks    []Fork             // all proven forks of the national list, in order of arrival
+	// Contested is true while the keys that signed the rival of a fork meet the threshold of the list in force. That list is then stale.
 	Contested bool
 	Provinces map[trust.Province]*Province // those of the national list; a code without data may be missing
 	Newest    trust.Time                   // the latest time that any applied command carried
@@ -41,6 +41,24 @@ type View struct {
 
 	codes         []trust.Province // of Provinces, ascending
 	nationalAhead bool             // enough clusters name a newer national list: see NewerList
+}
+
+// A Fork names a fully signed national list that contradicts one of the cluster's chain (docs/decisions/0062).
+type Fork struct {
+	Sequence uint64        // of the cluster's list
+	Rival    trust.Digest  // of the other list
+	Signers  []trust.KeyID // the keys that signed the rival, of those in force when it arrived
+}
+
+// Contests reports whether the signers of the rival could also sign the successor of n.
+func (f Fork) Contests(n *national.Document) bool {
+	listed := 0
+	for _, k := range n.Keys {
+		if slices.Contains(f.Signers, k.Key.ID()) {
+			listed++
+		}
+	}
+	return listed >= n.Threshold
 }
 
 // A Province is the stored state of one province. It is read-only once it is part of a View. To change it, put a modified copy into the
@@ -180,6 +198,9 @@ func New(v View) *View {
 		p := v.Provinces[code]
 		if p.List != nil && (p.index == nil || p.index.of != p.List) {
 			p.index = &index{of: p.List}
+		}
+		if p.List == nil && p.index != nil {
+			p.index = nil
 		}
 		if p.Head != nil {
 			heads = append(heads, p.Head)

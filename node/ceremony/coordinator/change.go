@@ -31,11 +31,15 @@ func (c *Coordinator) Change(code trust.Province, change Change, now trust.Time)
 	case change.Status == national.Withdrawn && (c.published(code) == nil || c.published(code).Status != national.Suspended):
 		return nil, trust.Refuse(trust.NotReady, "%s is still signing heads: suspend it and publish that list, then withdraw it", code)
 	}
-	e := *old
-	e.History = append(slices.Clone(old.History), national.Period{Status: old.Status, Since: old.Since, Reason: old.Reason})
-	e.Status, e.Reason, e.LastHead = change.Status, change.Reason, change.LastHead
-	e.Since = max(now, old.Since+1) // two changes within one second
+	e := change.applyTo(*old, now)
 	return &e, c.saveDraft(c.Draft.with(e), now)
+}
+
+func (c Change) applyTo(e national.Province, now trust.Time) national.Province {
+	e.History = append(slices.Clone(e.History), national.Period{Status: e.Status, Since: e.Since, Reason: e.Reason})
+	e.Status, e.Reason, e.LastHead = c.Status, c.Reason, c.LastHead
+	e.Since = max(now, e.Since+1) // two changes within one second
+	return e
 }
 
 // NewSession starts the province's next session from the given log state. It resolves equivocation, or a stolen head key that skipped
@@ -57,6 +61,9 @@ func (c *Coordinator) NewSession(code trust.Province, state national.LogState, n
 	e.Session = 2
 	if published := c.published(code); published != nil {
 		e.Session = published.Session + 1
+	}
+	if e.Compromised != nil {
+		return &e, c.saveSuccessor(c.Draft.with(e), now)
 	}
 	return &e, c.saveDraft(c.Draft.with(e), now)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
-// diff describes the changes between two trust lists for a signer, one per line.
-func diff(old, new *list.List) []string {
+// Diff describes the changes between two trust lists, one per line.
+func Diff(old, new *list.List) []string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	was := map[string]*list.Anchor{}

@@ -154,6 +154,9 @@ func (l *TrustList) next(now trust.Time, days int) (*list.Document, error) {
 	if l.enrollment.National == nil {
 		return nil, ErrNoNational
 	}
+	if err := l.checkRestored(); err != nil {
+		return nil, err
+	}
 	d, err := l.build(l.Draft, now, days)
 	if err != nil {
 		return nil, err
@@ -173,7 +176,7 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 	if last := l.Last(); last != nil {
 		old = &last.List
 	}
-	preview := &signing.Preview{Title: fmt.Sprintf("trust list %d of %s", d.Number, d.Province), NextUpdate: d.NextUpdate, Changes: diff(old, &d.List)}
+	preview := &signing.Preview{Title: fmt.Sprintf("trust list %d of %s", d.Number, d.Province), NextUpdate: d.NextUpdate, Changes: Diff(old, &d.List)}
 	warn := func(format string, args ...any) {
 		preview.Warnings = append(preview.Warnings, fmt.Sprintf(format, args...))
 	}

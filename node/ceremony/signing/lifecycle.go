@@ -315,5 +315,28 @@ func (l *Lifecycle[D]) Discard(neverPublished bool) error {
 	return l.clearPending()
 }
 
+// Restore makes d the last published list, and drops the pending one. It renames the files of later lists to *.void.
+func (l *Lifecycle[D]) Restore(d *D) error {
+	h := l.rules.Header(d)
+	if err := l.clearPending(); err != nil {
+		return err
+	}
+	for {
+		session, number, err := newestPublished(l.dir)
+		if err != nil {
+			return err
+		}
+		if session < h.Session || session == h.Session && number <= h.Number {
+			break
+		}
+		later := publishedFile(l.dir, session, number)
+		if err := os.Rename(later, later+".void"); err != nil {
+			return err
+		}
+	}
+	l.last = d
+	return keydir.Write(publishedFile(l.dir, h.Session, h.Number), h.Raw)
+}
+
 // Describe returns the name of this kind of list and the header of d.
 func (l *Lifecycle[D]) Describe(d *D) (name string, h Header) { return l.rules.Name, l.rules.Header(d) }

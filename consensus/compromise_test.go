@@ -1,0 +1,197 @@
+package consensus
+
+import (
+	"math"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// nextEntry signs the next national list with a changed entry.
+func (c *cluster) nextEntry(code trust.Province, change func(*national.Province)) *national.Document {
+	return c.world.NextNational(func(l *national.List) {
+		change(&l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == code })])
+	})
+}
+
+func setStatus(e *national.Province, status national.Status) {
+	e.History = append(slices.Clone(e.History), national.Period{Status: e.Status, Since: e.Since})
+	e.Status, e.Since = status, e.Since+1
+}
+
+func (c *cluster) compromised(last *head.Document) *national.Document {
+	return c.nextEntry(last.Province, func(e *national.Province) {
+		setStatus(e, national.Suspended)
+		e.Compromised = new(last.Compromise())
+	})
+}
+
+// afterCompromise signs the national list that begins session 2 under new keys, and a first trust list with the anchors of pinned.
+func (c *cluster) afterCompromise(pinned *list.Document) (*national.Document, *list.Document) {
+	n := c.nextEntry(pinned.Province, func(e *national.Province) {
+		setStatus(e, national.Admitted)
+		e.Session, e.LogState = 2, &e.Compromised.Log
+		e.ListKeys = []national.Key{consensustest.Must(national.NewKey(consensustest.Key("new list"), national.RoleList, e.Code))}
+		e.HeadKeys = []national.Key{consensustest.Must(national.NewKey(consensustest.Key("new head"), national.RoleHead, e.Code))}
+	})
+	l := pinned.List
+	l.Session = 2
+	return n, consensustest.Must(list.Read(consensustest.Must(l.Sign(consensustest.Key("new list")))))
+}
+
+func thiefsAnchor(l *list.List) {
+	a := l.Anchors[len(l.Anchors)-1]
+	a.ID, a.StatusKeys = "thief", []list.StatusKey{{Key: consensustest.Key("thief").Public()}}
+	l.Anchors = append(l.Anchors, a)
+}
+
+// checkPinned checks that a node has the pinned head and list, and that the suspension of "a" is not lifted.
+func checkPinned(t *testing.T, m *node, last *head.Document) {
+	t.Helper()
+	p := m.View().Provinces[last.Province]
+	if !p.Counts() || p.Head.Digest != last.Digest || p.List.Digest != last.TrustList.Digest || logOf(m, p.Code) != last.Log || p.Equivocation != nil {
+		t.Fatalf("state of %s = %+v, want that of head %d", p.Code, p, last.Sequence)
+	}
+	checkStatus(t, m, p.Code, "a", statuslog.StatusSuspended)
+}
+
+func checkStatus(t *testing.T, m *node, p trust.Province, handle string, want statuslog.Status) {
+	t.Helper()
+	d := m.Reading()
+	defer d.Close()
+	entries, err := d.Events(p, consensustest.Police, statuslog.KindCredential, consensustest.Revoked(handle).Subject)
+	if got := statuslog.Fold(entries, math.MaxInt64).Status; err != nil || got != want {
+		t.Errorf("status of %q = %s, %v, want %s", handle, got, err, want)
+	}
+}
+
+func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
+	for name, seen := range map[string]struct{ honest, thief bool }{
+		"adopted both": {true, true}, "adopted only the thief's head": {false, true}, "stopped at the pinned head": {true, false}, "joins later": {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startCluster(t, 1, nil)
+				c.begin()
+				p := c.world.Provinces[foreign]
+				adopt := func(u registry.Update, wanted bool) {
+					t.Helper()
+					if !wanted {
+						return
+					}
+					if err := c.leader().AdoptUpdate(t.Context(), u); err != nil {
+						t.Fatal(err)
+					}
+				}
+				pinned := p.NextList(nil)
+				p.Append(now(), p.Batch(1, suspended("a")))
+				last := p.NextHead(now(), nil)
+				honest := update(p, pinned, 0)
+				adopt(honest, seen.honest)
+				p.Append(now(), p.Batch(2, lifted("a")))
+				forged := p.NextList(thiefsAnchor)
+				p.NextHead(now(), nil)
+				thief := update(p, forged, 0)
+				adopt(thief, seen.thief)
+				if seen.thief { // the thief also equivocates, which stops the adoption of heads
+					p.NextHead(now()+1, func(h *head.Head) { h.Sequence-- })
+					wantCode(t, "a second head 2", c.leader().AdoptUpdate(t.Context(), update(p, nil, 0)), trust.Equivocation)
+				}
+
+				c.mustAdopt(c.compromised(last))
+				if !seen.honest {
+					if held := c.leader().View().Provinces[foreign]; held.List != nil || held.Head != nil {
+						t.Errorf("state without the pinned head = %+v, want no list and no head", held)
+					}
+					wantCode(t, "the thief's head", c.leader().AdoptUpdate(t.Context(), thief), trust.WrongSuccession)
+					adopt(honest, true)
+				}
+				checkPinned(t, c.leader(), last)
+				wantCode(t, "the thief's head", c.leader().AdoptUpdate(t.Context(), thief), trust.WrongSuccession)
+				c.mustAdopt(c.world.NextNational(nil))
+				c.stop(c.nodes[0])
+				c.start(c.nodes[0])
+				checkPinned(t, c.leader(), last)
+
+				n, first := c.afterCompromise(pinned)
+				c.mustAdopt(n)
+				h := last.Head
+				h.Session, h.TrustList.Digest = 2, first.Digest
+				adopt(registry.Update{Province: foreign, Head: consensustest.Must(h.Sign(consensustest.Key("new head"))), List: first.Raw, From: 1}, true)
+				if held := c.leader().View().Provinces[foreign]; !held.Counts() || held.Shrunk != "" {
+					t.Errorf("the list of session 2 counts: %v, shrunk: %q, want true and nothing", held.Counts(), held.Shrunk)
+				}
+				checkStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
+			})
+		})
+	}
+}
+
+// The thief used the province's own cluster. Its next session must neither append those leaves again nor demand those anchors.
+func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
+	for name, atOnce := range map[string]bool{"one list at a time": false, "both lists at once": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				clock := new(jumpingClock)
+				c := startCluster(t, 3, clock.set)
+				c.begin()
+				p, m := c.world.Provinces[own], c.leader()
+				consensustest.Must(m.AppendBatch(t.Context(), p.Batch(1, suspended("a"))))
+				last := c.published().View().Provinces[own].Head
+				clock.jump(time.Hour) // of the heads within an hour, a cluster remembers the last
+				consensustest.Must(m.AppendBatch(t.Context(), p.Batch(2, lifted("a"))))
+				consensustest.Must(m.Publish(t.Context(), p.NextList(thiefsAnchor).Raw))
+				c.published()
+
+				marked := c.compromised(last)
+				if !atOnce {
+					c.mustAdopt(marked)
+					_, err := m.AppendBatch(t.Context(), p.Batch(2, lifted("a")))
+					wantCode(t, "a batch in the compromised session", err, trust.NotReady)
+					wantCode(t, "the thief's list again", m.PublishList(t.Context(), p.Lists[1].Raw), trust.NotReady)
+					time.Sleep(time.Minute)
+					checkPinned(t, m, last)
+				}
+				n, first := c.afterCompromise(p.Lists[0])
+				c.mustAdopt(marked, n)
+				consensustest.Must(m.Publish(t.Context(), first.Raw))
+				checkStatus(t, m, own, "a", statuslog.StatusSuspended)
+				if receipt := c.push(2, "b"); receipt.Position != 2 {
+					t.Errorf("position of the next batch = %d, want 2: the thief's is not used again", receipt.Position)
+				}
+				c.stop(c.nodes[2])
+				c.start(c.nodes[2])
+				c.settle()
+				c.checkEqual()
+			})
+		})
+	}
+}
+
+func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		p, m := c.world.Provinces[own], c.leader()
+		last := c.published().View().Provinces[own].Head.Compromise().Head
+		c.mustAdopt(c.nextEntry(own, func(e *national.Province) { setStatus(e, national.Suspended) }))
+		c.push(1, "counts after a readmission")
+		c.mustAdopt(c.nextEntry(consensustest.Hosted, func(e *national.Province) { e.Host = foreign }))
+		c.mustAdopt(c.nextEntry(own, func(e *national.Province) {
+			setStatus(e, national.Withdrawn)
+			e.LastHead = &last
+		}))
+		_, err := m.AppendBatch(t.Context(), p.Batch(2, consensustest.Revoked("b")))
+		wantCode(t, "AppendBatch()", err, trust.WrongSuccession)
+		wantCode(t, "PublishList()", m.PublishList(t.Context(), p.NextList(nil).Raw), trust.WrongSuccession)
+	})
+}

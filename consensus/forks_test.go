@@ -1,0 +1,96 @@
+package consensus
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/dsse"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/strictjson"
+)
+
+func (c *cluster) adopt(lists ...*national.Document) error {
+	var raws [][]byte
+	for _, d := range lists {
+		raws = append(raws, d.Raw)
+	}
+	return c.leader().AdoptNational(c.t.Context(), raws)
+}
+
+func (c *cluster) mustAdopt(lists ...*national.Document) {
+	c.t.Helper()
+	if err := c.adopt(lists...); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// checkForks also verifies each proof as a third party would.
+func (c *cluster) checkForks(when string, proofs int, contested bool) {
+	c.t.Helper()
+	d := c.leader().Reading()
+	defer d.Close()
+	file := consensustest.Must(d.Evidence())
+	if len(file.Proofs) != proofs || d.View.Contested != contested {
+		c.t.Errorf("%s: %d proofs, contested %v, want %d and %v", when, len(file.Proofs), d.View.Contested, proofs, contested)
+	}
+	for _, proof := range file.Proofs {
+		if _, err := proof.Check(c.world.Chain[0]); err != nil {
+			c.t.Errorf("%s: Check() = %v", when, err)
+		}
+	}
+}
+
+func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		w := c.world
+		branch := func(of *national.Document, name string) *national.Document {
+			return w.Successor(of, func(l *national.List) { l.Operator = name })
+		}
+		for range 3 {
+			c.mustAdopt(w.NextNational(nil))
+		}
+		two := branch(w.Chain[0], "other")
+		half := consensustest.Must(national.Read(consensustest.Must(two.List.Sign(w.NationalKeys[0]))))
+		wantCode(t, "a rival with one signature of two", c.adopt(half), trust.ThresholdMissed)
+		c.checkForks("after a partly signed list", 0, false)
+
+		wantCode(t, "a rival of an earlier list", c.adopt(two), trust.Equivocation)
+		wantCode(t, "a further rival of that list", c.adopt(branch(w.Chain[0], "third")), trust.Equivocation)
+		c.checkForks("after two rivals of list 2", 1, true)
+		wantCode(t, "the next number of another branch", c.adopt(branch(branch(w.Chain[2], "other"), "longer")), trust.Equivocation)
+		c.mustAdopt(w.NextNational(nil))
+		c.checkForks("after a later list under the same keys", 2, true)
+
+		// The coordinator drops one of the two keys that signed the rivals.
+		l := w.Successor(w.National(), func(l *national.List) { l.Keys = l.Keys[1:] }).List
+		c.mustAdopt(consensustest.Must(national.Read(consensustest.Must(l.Sign(w.NationalKeys...)))))
+		c.stop(c.nodes[0])
+		c.start(c.nodes[0])
+		c.checkForks("after the rotation and a restart", 2, false)
+		wantCode(t, "a rival under retired keys", c.adopt(branch(w.Chain[1], "retired")), trust.Equivocation)
+		c.checkForks("after a rival under retired keys", 3, false)
+		again := consensustest.Must(branch(w.Chain[0], "again").List.Sign(w.NationalKeys[1:]...))
+		wantCode(t, "a rival under the remaining keys", c.adopt(consensustest.Must(national.Read(again))), trust.Equivocation)
+		c.checkForks("after a rival under the remaining keys", 4, true)
+	})
+}
+
+// Anybody may send a list, and its key proofs can cost a second. The refusal shows which check came first.
+func TestSignaturesAreCheckedBeforeKeyProofs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		l := c.world.Successor(c.world.National(), nil).List
+		l.Keys[2].Proof = l.Keys[1].Proof
+		payload := consensustest.Must(strictjson.Marshal(&l))
+		format := dsse.Format{PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
+		for want, signers := range map[trust.RefusalCode]int{trust.ThresholdMissed: 1, trust.BadSignature: 2} {
+			raw := consensustest.Must(format.Sign(payload, c.world.NationalKeys[:signers]...))
+			wantCode(t, "a list with a false key proof", c.leader().AdoptNational(t.Context(), [][]byte{raw}), want)
+		}
+	})
+}

@@ -1,0 +1,154 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/national"
+)
+
+// After a theft of a province's keys, the coordinator pins one of its earlier heads (docs/decisions/0061). A cluster then drops all later
+// data. It returns to the pinned head if it has that head, and otherwise fetches it like any other.
+
+const secondsPerHour = 3600
+
+// rememberHead keeps the heads that the coordinator can choose from: the first one with each trust list, and for each hour the last
+// one that changed the log. Call it before d replaces p.head.
+func rememberHead(b *store.Batch, p *province, d *head.Document) {
+	switch {
+	case p.entry.InCompromisedSession(): // the pinned head must not replace an earlier one
+	case p.head == nil || p.head.TrustList != d.TrustList:
+		b.Set(store.PastHeadKey(p.code, d.Session, d.TrustList.Number, 0), d.Raw)
+	case p.head.Log != d.Log:
+		b.Set(store.PastHeadKey(p.code, d.Session, d.TrustList.Number, uint64(d.Issued/secondsPerHour)), d.Raw)
+	}
+}
+
+// PastHeads returns the envelopes of the remembered heads of a session, oldest first. It omits the first skip and returns at most limit.
+func PastHeads(r store.Reader, code trust.Province, session uint64, skip, limit int) (heads [][]byte, err error) {
+	err = r.Scan(store.PastHeadKey(code, session, 0, 0), store.PastHeadKey(code, session+1, 0, 0), func(_, raw []byte) error {
+		if len(heads) == limit {
+			return errEnough
+		}
+		if skip--; skip < 0 {
+			heads = append(heads, bytes.Clone(raw))
+		}
+		return nil
+	})
+	if err != nil && err != errEnough {
+		return nil, fmt.Errorf("reading the earlier heads of %s: %w", code, err)
+	}
+	return heads, nil
+}
+
+// rollBackCompromised rolls back each province for which n pins another head than the national list in force.
+func (m *Machine) rollBackCompromised(b *store.Batch, n *national.Document) error {
+	for _, p := range m.order {
+		entry, listed := n.Province(p.code)
+		if !listed || !entry.InCompromisedSession() {
+			continue
+		}
+		if old, _ := m.national.list.Province(p.code); old != nil && old.Compromised != nil && *old.Compromised == *entry.Compromised {
+			continue
+		}
+		if err := rollBack(b, p, entry.Compromised, p.code == m.own); err != nil {
+			return fmt.Errorf("rolling %s back to head %d: %w", p.code, entry.Compromised.Head.Sequence, err)
+		}
+	}
+	return nil
+}
+
+// rollBack drops everything that c does not pin. The proof of an equivocation stays among the past evidence.
+func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) error {
+	if err := dropUnadopted(b, p); err != nil {
+		return err
+	}
+	p.log.tally.facts = nil // no list lets the removed leaves count
+	if err := cutLog(b, p, c.Log, own); err != nil {
+		return err
+	}
+	p.floor = nil
+	b.Delete(store.FloorKey(p.code))
+	if p.head != nil && p.head.Compromise() != *c {
+		p.head = nil
+		b.Delete(store.HeadKey(p.code))
+	}
+	if p.list != nil && p.list.Digest == c.TrustList {
+		p.log.tally.facts = p.list.facts
+	} else {
+		p.list, p.shrunk, p.keeper = nil, "", trust.Digest{}
+		b.Delete(store.FactsKey(p.code))
+	}
+	return p.log.recount(b)
+}
+
+// cutLog is rewind for a log whose later leaves may be a thief's. The own log loses them like any other, so that the next session does
+// not append them again.
+func cutLog(b *store.Batch, p *province, want national.LogState, own bool) error {
+	l := &p.log
+	if own {
+		if err := l.reservePositions(b); err != nil {
+			return err
+		}
+		b.DeleteRange(store.AsideKeys(l.code))
+	}
+	if own && l.generation == want.Generation && l.tree.Size() > want.Size {
+		pinned, err := l.db().tree(b, want.Size)
+		if err != nil {
+			return err
+		}
+		own = pinned.Root() != want.Root // rewind keeps an own log that never had the state
+	}
+	return l.rewind(b, want, own)
+}
+
+// PinnedList returns the trust list that entry.Compromised pins, or nil if the cluster never stored it.
+func PinnedList(r store.Reader, entry *national.Province) (*list.Document, error) {
+	return loadDocument(r, store.ListKey(entry.Code, entry.Compromised.TrustList), ReadList)
+}
+
+// pinnedList is PinnedList in the stored form, without findings.
+func pinnedList(r store.Reader, entry *national.Province) (*storedList, error) {
+	raw, err := r.Load(store.ListKey(entry.Code, entry.Compromised.TrustList))
+	if err != nil || raw == nil {
+		return nil, err
+	}
+	d, err := ReadList(raw)
+	if err != nil {
+		return nil, fault(err)
+	}
+	return newStoredList(raw, FactsOf(d, list.Findings{}), nil), nil
+}
+
+// restorePinned counts the log under the pinned list after a rollback, and restores the pinned head if the cluster remembers it.
+func restorePinned(b *store.Batch, p *province) error {
+	if p.entry == nil || !p.entry.InCompromisedSession() || p.list == nil {
+		return nil
+	}
+	if !p.log.tally.under(p.list.Digest) {
+		p.log.tally.facts = p.list.facts
+		if err := p.log.recount(b); err != nil {
+			return err
+		}
+	}
+	if p.head != nil || p.log.state() != p.entry.Compromised.Log {
+		return nil
+	}
+	heads, err := PastHeads(b, p.code, p.session, 0, math.MaxInt)
+	for _, raw := range heads {
+		d, err := head.Read(raw)
+		if err != nil {
+			return fault(err)
+		}
+		if d.Compromise() == *p.entry.Compromised {
+			p.head = d
+			b.Set(store.HeadKey(p.code), raw)
+		}
+	}
+	return err
+}
