@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"html"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -192,7 +193,7 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 	k, held := keys(), []*statuslog.SubjectKey{subjectKey(1)}
 	of := func(signer []byte) string {
-		return fmt.Sprint(int64(issued), " ", base64.StdEncoding.EncodeToString(signer))
+		return fmt.Sprint(int64(issued), " ", strings.Repeat("1", 64), " ", base64.StdEncoding.EncodeToString(signer))
 	}
 	inDays := func(n trust.Time) string { return (issued + n*day).Std().In(trust.China).Format("20060102") }
 	marks := []string{"JZJZZSY", "入学", "JZJYXQJZSJ", inDays(90), "HutongOriginal", of(k.police)}
