@@ -1,18 +1,24 @@
 package consensus
 
 import (
-	"maps"
+	"context"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/recovery"
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A province that names a nonexistent national list cannot block a recovery.
+// A province that names a nonexistent national list delays a recovery only as a silent one does.
 func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -25,6 +31,11 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 		if got := recovery.LaterNational(v, heard); got != 0 {
 			t.Errorf("laterNational = %d on the word of one province, want 0", got)
 		}
+		recovering := *v
+		recovering.Recovering = new(registry.Recovering)
+		if found := c.leader().leader.Recoverer.Evaluate(&recovering, heard); !strings.HasPrefix(found.Trouble, "waiting for 330000") {
+			t.Errorf("Evaluate() = %+v, want to wait until the list arrives or an operator gives the province up", found)
+		}
 		ours := consensustest.Must(head.Read(consensustest.Must(ownHead(c, 98).Sign(c.world.Provinces[own].HeadKey()))))
 		if got := recovery.LaterNational(v, append(heard, Testimony{Province: foreign, Heads: [][]byte{ours.Raw}})); got != 98 {
 			t.Errorf("laterNational = %d where a head of this cluster names 98, want that", got)
@@ -32,23 +43,62 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 	})
 }
 
-// A recovering cluster does not wait for a suspended province, which is disconnected.
-func TestRecoveryBesideASuspendedProvince(t *testing.T) {
+// One confirmation publishes a batch, so a recovery waits for every province that may have given one.
+func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
-		v := *c.leader().View()
-		suspended, entry := *v.Provinces[foreign], *v.Provinces[foreign].Entry
-		entry.Code, entry.Status = "440000", national.Suspended
-		suspended.Code, suspended.Entry = entry.Code, &entry
-		v.Recovering = &registry.Recovering{Why: "restored"}
-		v.Provinces = maps.Clone(v.Provinces)
-		v.Provinces[entry.Code] = &suspended
-		found := c.leader().leader.Recoverer.Evaluate(registry.New(v), []Testimony{{Province: foreign}})
-		if !found.Enough || found.Trouble != "" {
-			t.Errorf("weigh = enough %v, trouble %q, want enough: the only province that can be asked has answered", found.Enough, found.Trouble)
+		publish := func(change func(*national.List)) {
+			time.Sleep(time.Second)
+			c.world.NextNational(change)
+			if err := c.leader().AdoptNational(t.Context(), c.world.Raws()); err != nil {
+				t.Fatal(err)
+			}
 		}
+		suspend := func(code trust.Province) func(*national.List) {
+			return func(l *national.List) {
+				p := &l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == code })]
+				p.History, p.Status, p.Since, p.Reason = []national.Period{{Status: p.Status, Since: p.Since}}, national.Suspended, now(), "test"
+			}
+		}
+		const second, down, gone, late = "340000", "350000", "360000", "370000"
+		for _, code := range []trust.Province{second, down, gone, late} {
+			c.world.Admit(code)
+		}
+		publish(nil)
+		publish(suspend(gone))
+		c.push(1, "first")
+		saved := backupOf(t, c.published())
+		c.stop(c.nodes[0])
+
+		c = c.twin(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = answering{foreign, second} })
+		publish(suspend(late))
+		for _, step := range []struct {
+			awaited string
+			giveUp  trust.Province
+		}{{"waiting for 350000, 370000:", down}, {"waiting for 370000:", late}} {
+			c.eventually(step.awaited, func() bool {
+				u := c.leader().View().Recovering
+				return u != nil && strings.HasPrefix(u.Trouble, step.awaited)
+			})
+			if err := c.follower().Cluster().GiveUp(t.Context(), step.giveUp); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.awaitRecovery()
+		wantCode(t, "GiveUp() after the recovery", c.leader().Cluster().GiveUp(t.Context(), second), state.Conflict)
+		c.checkEqual()
 	})
+}
+
+// answering is the provinces that respond, without any head that the cluster lacks.
+type answering []trust.Province
+
+func (a answering) QueryHeads(context.Context, bool) (all []Testimony) {
+	for _, code := range a {
+		all = append(all, Testimony{Province: code})
+	}
+	return all
 }
 
 // ownHead is the cluster's last head as if it had named another national list.

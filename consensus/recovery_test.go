@@ -305,7 +305,7 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 			}
 		}
 		v := d.follower().View()
-		if got := v.Provinces[consensustest.Own]; got.Head.Sequence != was || got.Log.Size != 1 || v.Recovering == nil || !strings.Contains(v.Recovering.Trouble, "0 of 1 other provinces") {
+		if got := v.Provinces[consensustest.Own]; got.Head.Sequence != was || got.Log.Size != 1 || v.Recovering == nil || !strings.Contains(v.Recovering.Trouble, "waiting for "+string(foreign)) {
 			t.Errorf("while unsettled the head is %d, the log %d, the trouble %+v; want head %d, 1 leaf, and that nobody answered", got.Head.Sequence, got.Log.Size, v.Recovering, was)
 		}
 		world.mu.Lock()

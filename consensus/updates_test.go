@@ -3,6 +3,7 @@ package consensus
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -84,6 +85,7 @@ func checkEvents(t *testing.T, m *node, p trust.Province, e statuslog.Event, wan
 	d := m.Reading()
 	defer d.Close()
 	got, err := d.Events(p, "", e.Kind, e.Subject)
+	got = slices.DeleteFunc(slices.Clone(got), func(e statuslog.Entry) bool { return e.Void })
 	if err != nil || len(got) != want {
 		t.Errorf("Events(%s) on %s = %d events, %v, want %d", p, m.id, len(got), err, want)
 	}

@@ -298,7 +298,9 @@ func (p *pusher) lastConfirmed(code trust.Province) (doc *head.Document, changed
 func (n *Node) AwaitPublished(ctx context.Context, code trust.Province, generation, size uint64) error {
 	for {
 		doc, changed := n.pusher.lastConfirmed(code)
-		if doc != nil && (doc.Log.Generation > generation || doc.Log.Generation == generation && doc.Log.Size >= size) {
+		entry, _ := lookup(n.cfg.Registry, code)
+		current := doc != nil && entry != nil && doc.Session == entry.Session // a new session may have cut what an earlier head pinned
+		if current && (doc.Log.Generation > generation || doc.Log.Generation == generation && doc.Log.Size >= size) {
 			return nil
 		}
 		select {

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 const (
@@ -342,6 +343,17 @@ func TestAwaitPublished(t *testing.T) {
 			t.Errorf("AwaitPublished after a push = %v, want nil", err)
 		}
 		w.holds(zj, sh)
+
+		w.publishNational(func(l *national.List) {
+			l.Provinces[0].Session, l.Provinces[0].LogState = 2, &national.LogState{Root: statuslog.NewTree().Root()}
+		})
+		if err := w.at[sh].reg.AdoptNational(t.Context(), w.Raws()[1:]); err != nil {
+			t.Fatal(err)
+		}
+		later(3 * time.Second)
+		if err := w.at[sh].node.AwaitPublished(ctx, sh, 0, 1); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("AwaitPublished after a new session = %v, want a deadline", err)
+		}
 	})
 }
 

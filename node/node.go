@@ -111,6 +111,7 @@ func (n *Node) Run(ctx context.Context) error {
 		func() error { return n.repeatSignOuts(work) },
 		func() error { return n.cluster.operations.history.Run(work) },
 		func() error { return n.cluster.operations.timePublications(work) },
+		func() error { return n.cluster.operations.doubts.run(work) },
 		func() error { return expiry.Watch(work, n.deadlines, n.now, n.log) },
 		func() error { return n.api.Serve(n.listener) },
 	}

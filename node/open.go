@@ -264,6 +264,7 @@ func (s *startup) openAPI() error {
 	if s.https != nil {
 		c.TLS = s.https.ServerConfig()
 	}
+	c.DoubtWarnings = s.cluster.operations.doubts.warnings
 	c.PairWarnings = s.federationTLCP.Warnings
 	c.HolderWarning = s.holder.warning
 	if s.audit != nil {

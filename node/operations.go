@@ -29,12 +29,14 @@ type operations struct {
 	journal      *backups.Journal
 	tickets      backups.Tickets
 	publications prometheus.Histogram
+	doubts       *doubtWatch
 }
 
 func (s *startup) openOperations() error {
 	o, f := &s.cluster.operations, promauto.With(s.metrics)
 	o.node, o.history = s.Node, vitals.New(s.metrics, s.clock)
 	o.journal = backups.Open(filepath.Join(s.cfg.DataDir, "last-backup.json"), s.registry.WriteBackup, s.now, s.log)
+	o.doubts = newDoubtWatch(s.registry.Source, f, s.log)
 	o.publications = f.NewHistogram(prometheus.HistogramOpts{
 		Name: "hutong_publication_seconds", Help: "Time from applying a status change until another province confirmed it.",
 		Buckets: prometheus.ExponentialBuckets(0.025, 2, 13),

@@ -22,7 +22,7 @@ func clusterCommand() *cobra.Command {
 		clusterChange("promote", "Give a node a vote, once it has caught up", true, "even if the node is unreachable or behind"),
 		clusterChange("demote", "Remove a node's vote; it continues to replicate and verify", true, "even if no majority is reachable afterwards"),
 		clusterChange("remove", "Remove a node permanently; its id cannot be reused", true, "even if no majority is reachable afterwards"),
-		clusterMove(), clusterUpgrade(),
+		clusterMove(), clusterUpgrade(), clusterGiveUp(),
 		clusterChange("transfer-leader", "Transfer leadership to a node (default: the most up-to-date one)", false, ""))
 }
 

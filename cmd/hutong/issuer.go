@@ -18,7 +18,7 @@ func issuerCommand() *cobra.Command {
 			"revoked (吊销), rescinded (撤销), cancelled (注销) or lapsed (失效)"),
 		issuerChange("suspend", "Suspend a credential (暂扣) until it is reinstated", statuslog.StatusSuspended, ""),
 		issuerChange("reinstate", "Lift a suspension; with --corrects, reverse a final status", statuslog.StatusValid, ""),
-		issuerImportCRL(), issuerStatus(), issuerUses(), issuerNewStatusKey())
+		issuerImportCRL(), issuerStatus(), issuerDoubts(), issuerUses(), issuerNewStatusKey())
 }
 
 type issuerInitOutput struct {

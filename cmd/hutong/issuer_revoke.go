@@ -98,8 +98,10 @@ func (s *sender) pushSigned(c *cobra.Command, e statuslog.Event, waitReplicated 
 			out.Receipt, err = s.node.PushPublished(c.Context(), s.token, signed)
 			out.Published, unreplicated = err == nil, nil
 			if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Receipt != nil {
-				out.Receipt, unreplicated = *problem.Receipt, err
-				return nil
+				out.Receipt, unreplicated, err = *problem.Receipt, err, nil
+			}
+			if err == nil {
+				s.keep(c.Context(), &out.Receipt, signed)
 			}
 			return authority.Outcome(err)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -29,8 +30,9 @@ type sender struct {
 	notices            io.Writer
 	address, tokenFile string
 
-	node  *client.Client // set by connect
-	token string
+	node     *client.Client // set by connect
+	token    string
+	national *national.List // fetched for the first receipt
 }
 
 // withSender adds --dir, --operator and the flags of withNode. The action checks its input first and then calls connect.
@@ -85,12 +87,34 @@ func (s *sender) post(ctx context.Context, receipt *httpapi.Receipt) func([]byte
 }
 
 func (s *sender) postBatch(ctx context.Context, signed []byte) (httpapi.Receipt, error) {
-	return whileBusy(ctx, s.notices, func() (httpapi.Receipt, error) { return s.node.PushBatch(ctx, s.token, signed) })
+	r, err := whileBusy(ctx, s.notices, func() (httpapi.Receipt, error) { return s.node.PushBatch(ctx, s.token, signed) })
+	if err == nil {
+		s.keep(ctx, &r, signed)
+	}
+	return r, err
 }
 
 // postEvents posts events for the cluster to sign.
 func (s *sender) postEvents(ctx context.Context, key string, in httpapi.Events) (httpapi.Receipt, error) {
-	return whileBusy(ctx, s.notices, func() (httpapi.Receipt, error) { return s.node.PushEventsOnce(ctx, s.token, key, in) })
+	r, err := whileBusy(ctx, s.notices, func() (httpapi.Receipt, error) { return s.node.PushEventsOnce(ctx, s.token, key, in) })
+	if err == nil {
+		s.keep(ctx, &r, nil)
+	}
+	return r, err
+}
+
+// keep checks and stores a receipt. It only warns of a failure, because the batch is in the log and must not be sent as a new one.
+func (s *sender) keep(ctx context.Context, r *httpapi.Receipt, signed []byte) {
+	var err error
+	if s.national == nil {
+		s.national, err = nationalListOf(ctx, s.node, "")
+	}
+	if err == nil {
+		err = s.authority.KeepReceipt(r, signed, s.national)
+	}
+	if err != nil {
+		fmt.Fprintf(s.notices, "batch %d was accepted, but there is no proof of that: %v\n", r.Number, err)
+	}
 }
 
 // whileBusy is client.WhileBusy with a notice at the first repetition.

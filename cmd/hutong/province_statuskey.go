@@ -80,7 +80,7 @@ func provinceStatusKeyClose() *cobra.Command {
 		return emit(c, out, func(w io.Writer) {
 			fmt.Fprintf(w, "status key %s of %s counts only below position %d of the status log, in the draft\n", out.ID.Short(), out.owner(), *out.Until)
 			fmt.Fprintln(w, "Sign the list and publish it to put this into force. That reverts all changes that the key signed from that position on.")
-			fmt.Fprintln(w, "Submit the genuine ones again with another key.")
+			fmt.Fprintln(w, "Credentials that they revoked or suspended are then in doubt. Their authority settles them with `hutong issuer doubts` and another key.")
 		})
 	})
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 
@@ -19,6 +20,7 @@ type receiptCheck struct {
 	Result  verdict.Result   `json:"result"` // about the receipt, not about the credential
 	Detail  string           `json:"detail,omitzero"`
 	Receipt *receipt.Receipt `json:"receipt,omitzero"` // present if a signature verified
+	Batch   *receipt.Batch   `json:"batch,omitzero"`   // in its place, for the receipt of a status batch
 }
 
 var receiptWords = map[verdict.Result]string{
@@ -54,18 +56,25 @@ func verifyReceiptCommand() *cobra.Command {
 // checkReceipt confirms a receipt only under the national list in force. A key that has left the list may have been stolen, and a
 // thief can backdate receipts.
 func (flags *verifyFlags) checkReceipt(c *cobra.Command, data []byte) (receiptCheck, error) {
-	d, err := receipt.Read(data, budget.New(verdict.MaxWork, c.Context().Done()))
-	if err != nil {
+	var good receiptCheck
+	var verify func(*national.List) error
+	var named uint64
+	if d, err := receipt.ReadBatch(data); err == nil {
+		good.Batch, verify, named = &d.Batch, d.Verify, d.NationalList
+	} else if d, err := receipt.Read(data, budget.New(verdict.MaxWork, c.Context().Done())); err == nil {
+		good.Receipt, verify, named = &d.Receipt, d.Verify, d.Evidence.NationalList
+	} else {
 		return receiptCheck{Result: verdict.NotRead, Detail: err.Error()}, nil
 	}
 	l, err := flags.nationalList(c, "")
 	if err != nil {
 		return receiptCheck{}, err
 	}
-	if err = d.Verify(l); err == nil {
-		return receiptCheck{Result: verdict.Valid, Receipt: &d.Receipt}, nil
+	if err = verify(l); err == nil {
+		good.Result = verdict.Valid
+		return good, nil
 	}
-	out, named := receiptCheck{Result: verdict.Invalid, Detail: err.Error()}, d.Evidence.NationalList
+	out := receiptCheck{Result: verdict.Invalid, Detail: err.Error()}
 	switch refusal, _ := trust.AsRefusal(err); {
 	case refusal.Code != trust.UnknownKey || named == l.Sequence || named == 0:
 	case flags.node == "" || named > l.Sequence:
@@ -75,8 +84,8 @@ func (flags *verifyFlags) checkReceipt(c *cobra.Command, data []byte) (receiptCh
 		if l, err = flags.nationalList(c, fmt.Sprint("?sequence=", named)); err != nil {
 			return receiptCheck{}, err
 		}
-		if d.Verify(l) == nil {
-			out.Result, out.Receipt = verdict.Indeterminate, &d.Receipt
+		if verify(l) == nil {
+			out.Result, out.Receipt, out.Batch = verdict.Indeterminate, good.Receipt, good.Batch
 			out.Detail += fmt.Sprintf("; list %d did, and the signature is good: ask the province why the key was retired", l.Sequence)
 		}
 	}
@@ -92,7 +101,11 @@ func (flags *verifyFlags) nationalList(c *cobra.Command, query string) (*nationa
 		}
 		return &held.View.National.List, nil
 	}
-	raw, err := callNode(flags.node, func(n *client.Client) ([]byte, error) { return n.Raw(c.Context(), "/v1/national-list"+query) })
+	return callNode(flags.node, func(n *client.Client) (*national.List, error) { return nationalListOf(c.Context(), n, query) })
+}
+
+func nationalListOf(ctx context.Context, n *client.Client, query string) (*national.List, error) {
+	raw, err := n.Raw(ctx, "/v1/national-list"+query)
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +120,9 @@ func (out receiptCheck) print(w io.Writer) {
 	fmt.Fprintln(w, receiptWords[out.Result])
 	if out.Detail != "" {
 		indented(w, 2, out.Detail)
+	}
+	if b := out.Batch; b != nil {
+		fmt.Fprintf(w, "%s logged batch %d of authority %s at position %d, at %s\n  %s\n", b.Province, b.Number, b.Authority, b.Position, b.Recorded, b.Digest)
 	}
 	r := out.Receipt
 	if r == nil {

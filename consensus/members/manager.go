@@ -72,6 +72,8 @@ func (m *Manager) Apply(ctx context.Context, c Change) error {
 		return m.move(ctx, c.Member.ID, c.Member.Address)
 	case OpFinalize:
 		return m.finalize(ctx)
+	case OpGiveUp:
+		return m.commit(ctx, &state.GiveUp{Province: c.Province})
 	case OpToken:
 		now := m.cfg.Now()
 		if c.Until <= now || c.Until > now.Add(MaxTokenLife) {

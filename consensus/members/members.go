@@ -32,16 +32,18 @@ const (
 	OpToken    Op = 6
 	OpMove     Op = 7
 	OpFinalize Op = 8
+	OpGiveUp   Op = 9
 )
 
 // A Change is a membership request as it is sent to the leader.
 type Change struct {
-	_      struct{} `cbor:",toarray"`
-	Op     Op
-	Member NewMember    // OpJoin uses all fields, OpMove ID and Address, the others ID
-	Token  trust.Digest // for OpJoin and OpToken
-	Force  bool
-	Until  trust.Time // for OpToken
+	_        struct{} `cbor:",toarray"`
+	Op       Op
+	Member   NewMember    // OpJoin uses all fields, OpMove ID and Address, the others ID
+	Token    trust.Digest // for OpJoin and OpToken
+	Force    bool
+	Until    trust.Time     // for OpToken
+	Province trust.Province // for OpGiveUp
 }
 
 // A Cluster gives access to the membership from any node. It is safe for concurrent use.
@@ -90,4 +92,10 @@ func (c *Cluster) Move(ctx context.Context, id, address string) error {
 // TransferLeader makes the node id the leader. An empty id selects the most up-to-date voter.
 func (c *Cluster) TransferLeader(ctx context.Context, id string) error {
 	return c.submit(ctx, Change{Op: OpTransfer, Member: NewMember{ID: id}})
+}
+
+// GiveUp lets the current recovery finish without an answer of a province. Published changes that only this province has are then
+// missing. Refusals: UnknownProvince, ForeignProvince (it is the own one), state.Conflict (the cluster is not recovering).
+func (c *Cluster) GiveUp(ctx context.Context, code trust.Province) error {
+	return c.submit(ctx, Change{Op: OpGiveUp, Province: code})
 }

@@ -36,8 +36,6 @@ const (
 	// queryTimeout bounds one round of queries, and roundInterval is the pause between two.
 	queryTimeout  = 5 * time.Second
 	roundInterval = time.Second
-	// minWitnesses is how many other provinces must respond before a recovery finishes. If fewer exist, all must respond.
-	minWitnesses = 2
 )
 
 // Config configures a Recoverer.
@@ -131,9 +129,9 @@ func (s *Recoverer) Step(ctx context.Context, d *reading.Reading) time.Duration 
 	var err error
 	switch {
 	case u.Stuck:
-	case found.Trouble == "" && (found.Enough || u.NoOtherProvince) && !hasUnpublishedLeaves(d.View):
+	case found.Trouble == "" && !hasUnpublishedLeaves(d.View):
 		if _, err = s.cfg.Propose(ctx, &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Floors: found.Floors}); err == nil {
-			s.cfg.Logger.Info("this cluster has recovered", "responses", len(responses), "floors", len(found.Floors))
+			s.cfg.Logger.Info("this cluster has recovered", "responses", len(responses), "floors", len(found.Floors), "without", u.Without)
 		}
 	case found.Trouble != u.Trouble || found.Stuck || hasUnpublishedLeaves(d.View):
 		_, err = s.cfg.Propose(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Trouble: found.Trouble, Stuck: found.Stuck})
@@ -160,7 +158,6 @@ func hasUnpublishedLeaves(v *registry.View) bool {
 
 // Findings summarize the responses of one round.
 type Findings struct {
-	Enough  bool     // enough provinces responded
 	Floors  [][]byte // the highest head presented for each province
 	Trouble string   // what blocks the recovery, or ""
 	Stuck   bool
@@ -207,14 +204,8 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Finding
 				h.Sequence, code, h.Log.Size)
 		}
 	}
-	others := v.OtherProvinces()
-	want := min(minWitnesses, others)
-	f.Enough = want > 0 && len(responded) >= want
-	if f.Trouble == "" && !f.Enough && !v.Recovering.NoOtherProvince {
-		f.Trouble = fmt.Sprintf("%d of %d other provinces have reported their heads, want %d", len(responded), others, want)
-		if want == 0 {
-			f.Trouble = "the national list names no other admitted province; restore with --no-other-province to state that there is none"
-		}
+	if f.Trouble == "" && !v.Recovering.NoOtherProvince {
+		f.Trouble = s.awaited(v, responded, highest)
 	}
 	return f
 }

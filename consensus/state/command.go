@@ -192,6 +192,12 @@ type StartRecovery struct {
 	Stuck   bool   // recovery needs a new session
 }
 
+// GiveUp ends a recovery's wait for a province. An operator has accepted the loss of the data that only this province has.
+type GiveUp struct {
+	_        struct{} `cbor:",toarray"`
+	Province trust.Province
+}
+
 // FinishRecovery ends recovery.
 type FinishRecovery struct {
 	_      struct{} `cbor:",toarray"`

@@ -67,6 +67,7 @@ var covered = [256]covering{
 	'O': byCommand,                 // objections
 	'j': byCommand,                 // pieces of a command that has no effect yet
 	'u': byCommand,                 // leaves that are set aside
+	'C': byCommand,                 // events that a new session removed
 	'A': byCommand, 'E': byCommand, // proposals
 	// The command lists the places, and the outcome shows whether they were assigned.
 	'T': byCommand, 'P': byCommand, 'S': byCommand,
@@ -137,6 +138,9 @@ func (m *Machine) summary(c canon) canon {
 		c = c.flag(false)
 	} else {
 		c = c.flag(true).time(u.Since).flag(u.NoOtherProvince).flag(u.Stuck)
+		for _, code := range u.Without {
+			c = c.text(string(code))
+		}
 	}
 	c = c.digest(m.digests.members).number(uint64(len(m.order)))
 	for _, p := range m.order {

@@ -16,9 +16,9 @@ import (
 // maxExamined bounds the keys examined for one authority and subject. It includes those of leaves that do not count.
 const maxExamined = 16 * statuslog.MaxHistory
 
-// Events returns an authority's counting events about a subject, in log order. It ignores staged leaves. An empty authority selects all
-// authorities. The work for each authority is bounded: a longer history is replaced by a statuslog.Overflow. v must be the database
-// view that p belongs to. Of kind crl, it returns only the last event.
+// Events returns an authority's counting and void events about a subject, in log order. It ignores staged leaves. An empty authority
+// selects all authorities. The work for each authority is bounded: a longer history is replaced by a statuslog.Overflow. v must be the
+// database view that p belongs to. Of kind crl, it returns only the last event.
 func Events(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
 	if kind == statuslog.KindDispute || kind == statuslog.KindCRL { // every verdict asks, and many logs have none
 		if has, err := v.HasEvents(p.Code, uint8(kind)); !has {
@@ -26,7 +26,7 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 		}
 	}
 	if kind == statuslog.KindCRL {
-		return lastCRL(v, p.Code, subject, func(position uint64) bool { return uncounted(p, position) })
+		return lastCRL(v, p.Code, subject, func(position uint64) bool { return hidden(p, position) || p.NotCounting.Has(position) })
 	}
 	prefix := store.AuthorityPrefix(p.Code, uint8(kind), subject, authority)
 	if authority == "" {
@@ -43,7 +43,7 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 		return nil, fmt.Errorf("reading the events of a subject of %s: %w", p.Code, err)
 	}
 	statuslog.SortEntries(h.entries) // the database orders them by authority
-	return h.entries, nil
+	return withCut(v, p, authority, kind, subject, h.entries)
 }
 
 // histories collects the events about one subject, one authority after the other.
@@ -58,18 +58,22 @@ type histories struct {
 	// The history that is being read.
 	prefix      []byte
 	start, keys int // its first index in entries; the keys examined
+	counting    int // its entries that are not void
 }
 
 // add reads the event of a key. It returns errEnough if the history is too long.
 func (h *histories) add(key, _ []byte) error {
 	if prefix := store.HistoryPrefix(key); !bytes.Equal(prefix, h.prefix) {
-		h.prefix, h.start, h.keys = bytes.Clone(prefix), len(h.entries), 0
+		h.prefix, h.start, h.keys, h.counting = bytes.Clone(prefix), len(h.entries), 0, 0
 	}
 	e, found, err := h.read(key)
 	if found {
 		h.entries = append(h.entries, e)
 	}
-	if h.keys++; err == nil && (h.keys > maxExamined || len(h.entries)-h.start > statuslog.MaxHistory) {
+	if found && !e.Void {
+		h.counting++
+	}
+	if h.keys++; err == nil && (h.keys > maxExamined || h.counting > statuslog.MaxHistory) {
 		return errEnough
 	}
 	return err
@@ -86,7 +90,7 @@ func (h *histories) overflow() error {
 	h.keys = 0
 	err := h.v.ScanBack(h.prefix, store.After(h.prefix), func(key, _ []byte) error {
 		e, found, err := h.read(key)
-		if found {
+		if found = found && !e.Void; found {
 			last = &e
 		}
 		if h.keys++; err == nil && (found || h.keys > maxExamined) {
@@ -109,14 +113,23 @@ func (h *histories) overflow() error {
 	return nil
 }
 
-// countedEvent reads one event of p's log, and whether it counts.
+// countedEvent reads one event of p's log, and whether it counts or is void.
 func countedEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog.Entry, counts bool, err error) {
-	return readEvent(r, p.Code, key, func(position uint64) bool { return uncounted(p, position) })
+	e, counts, err = readEvent(r, p.Code, key, func(position uint64) bool { return hidden(p, position) })
+	counts = counts && visible(p, &e)
+	return e, counts, err
 }
 
-// uncounted reports whether the leaf at a position is staged, dropped or does not count.
-func uncounted(p *registry.Province, position uint64) bool {
-	return position >= p.Log.End || p.NotCounting.Has(position) || dropped(p.Compaction, position)
+// hidden reports whether the leaf at a position is staged, dropped or has never counted.
+func hidden(p *registry.Province, position uint64) bool {
+	why := p.NotCounting.Why(position)
+	return position >= p.Log.End || why != statuslog.Counts && !why.Voids() || dropped(p.Compaction, position)
+}
+
+// visible reports whether readers get an event of a leaf that is not hidden. It marks the event as void if the leaf does not count.
+func visible(p *registry.Province, e *statuslog.Entry) bool {
+	e.Void = p.NotCounting.Has(e.Ref.Position)
+	return !e.Void || e.Adverse()
 }
 
 // dropped reports whether d, which may be nil, drops a position. Dropped leaves remain stored until they are swept.

@@ -17,6 +17,7 @@ type statusLog struct {
 	given      uint64 // positions below it are never assigned again; end may be higher
 	diverged   bool   // the national list names a log state that this cluster's own log never had
 	tally      tally
+	cut        uint64 // number of events in the table of cut events
 
 	staged     *statuslog.Tree // tree plus the leaves that no adopted head pins yet; nil: there are none
 	stagedEnd  logEnd
@@ -138,7 +139,7 @@ func (l *statusLog) useGeneration(b *store.Batch, generation uint64, statement *
 
 // rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it are set aside. If the log never
 // had that state, a foreign log is fetched again. The own log is kept instead, and accepts nothing until the coordinator names a valid
-// state.
+// state. The adverse events that leave a foreign log are kept as void entries.
 func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) error {
 	l.diverged = false
 	if own {
@@ -158,12 +159,18 @@ func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) err
 			return l.setAside(b, want.Size)
 		}
 		if tree.Root() == want.Root {
+			if err := keepCut(b, l, want.Size); err != nil {
+				return err
+			}
 			return l.truncate(b, want.Size)
 		}
 	}
 	if own {
 		l.diverged = true
 		return nil
+	}
+	if err := keepRecent(b, l); err != nil {
+		return err
 	}
 	l.clear(b)
 	l.generation = want.Generation

@@ -216,7 +216,7 @@ func TestSurveyAgreesWithLookUps(t *testing.T) {
 	r.revoke(subjects[5], trust.Subject{9})
 	v, held := r.read()
 	p := *held
-	p.NotCounting = registry.Uncounted{{Position: p.Log.End - 1}}
+	p.NotCounting = registry.Uncounted{{Position: p.Log.End - 1, Why: string(statuslog.NotVerified)}}
 	survey, steps, seen := NewSurvey(&p), 0, map[trust.Subject]bool{}
 	pay := func(_, _ int) error {
 		steps++

@@ -105,6 +105,9 @@ func (p *province) load(v *store.View, r *record, n *national.Document) (err err
 	if err := p.log.loadCompaction(v); err != nil {
 		return err
 	}
+	if p.log.cut, err = countCut(v, p.code); err != nil {
+		return err
+	}
 	if err := p.log.loadNext(v); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
@@ -21,6 +22,7 @@ type recoveryRecord struct {
 	Since           trust.Time
 	Why             string
 	NoOtherProvince bool
+	Without         []trust.Province
 	Trouble         string
 	Stuck           bool
 }
@@ -40,7 +42,9 @@ func (r *recovery) load(v *store.View) error {
 	var u recoveryRecord
 	found, err := loadOptional(v, recoveryKey, &u)
 	if found {
-		r.status = &registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Trouble: u.Trouble, Stuck: u.Stuck}
+		r.status = &registry.Recovering{
+			Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Trouble: u.Trouble, Stuck: u.Stuck,
+		}
 	}
 	return err
 }
@@ -49,7 +53,9 @@ func (r *recovery) active() bool { return r.status != nil }
 
 func (r *recovery) set(b *store.Batch, u registry.Recovering) {
 	r.status = &u
-	b.Set(recoveryKey, encode(recoveryRecord{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Trouble: u.Trouble, Stuck: u.Stuck}))
+	b.Set(recoveryKey, encode(recoveryRecord{
+		Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Trouble: u.Trouble, Stuck: u.Stuck,
+	}))
 }
 
 // check returns NotReady during recovery.
@@ -136,6 +142,20 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 	m.recovery.set(b, registry.Recovering{
 		Since: c.Now, Why: fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", h.Sequence, h.Province),
 	})
+	return nil
+}
+
+func giveUp(m *Machine, b *store.Batch, c *GiveUp) error {
+	if _, err := m.foreign(c.Province); err != nil {
+		return err
+	}
+	if !m.recovery.active() {
+		return trust.Refuse(Conflict, "the cluster is not recovering")
+	}
+	if u := *m.recovery.status; !slices.Contains(u.Without, c.Province) {
+		u.Without = append(slices.Clip(u.Without), c.Province)
+		m.recovery.set(b, u)
+	}
 	return nil
 }
 

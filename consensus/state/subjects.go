@@ -12,17 +12,37 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// Subjects calls f for each subject of a kind, in order and starting at from, with its counting events in log order. It ignores staged
-// leaves. f must not retain entries. Each event costs a random read; a Survey is faster for a kind that fills most of the log.
+// Subjects calls f for each subject of a kind, in order and starting at from, with its counting and void events in log order. It
+// ignores staged leaves. f must not retain entries. Each event costs a random read; a Survey is faster for a kind that fills the log.
 func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
-	err := eachGroup(v, p.Code, kind, from, func(keys [][]byte) error {
+	cut, err := cutSubjects(v, p, kind)
+	if err != nil {
+		return err
+	}
+	visit := func(s trust.Subject, logged []statuslog.Entry) error {
+		entries, err := withCut(v, p, "", kind, s, logged)
+		if err != nil || len(entries) == 0 || bytes.Compare(s[:], from[:]) < 0 {
+			return err
+		}
+		return f(s, entries)
+	}
+	err = eachGroup(v, p.Code, kind, from, func(keys [][]byte) error {
 		return readGroup(v, p, keys, func(entries []statuslog.Entry) error {
-			if s := entries[0].Subject; bytes.Compare(s[:], from[:]) >= 0 {
-				return f(s, entries)
+			s := entries[0].Subject
+			for ; len(cut) > 0 && bytes.Compare(cut[0][:], s[:]) <= 0; cut = cut[1:] {
+				if cut[0] == s {
+					continue
+				}
+				if err := visit(cut[0], nil); err != nil {
+					return err
+				}
 			}
-			return nil
+			return visit(s, entries)
 		})
 	})
+	for ; err == nil && len(cut) > 0; cut = cut[1:] {
+		err = visit(cut[0], nil)
+	}
 	if err != nil {
 		return fmt.Errorf("reading the events of %s of kind %s: %w", p.Code, kind, err)
 	}
@@ -46,7 +66,7 @@ func eachGroup(v store.Reader, code trust.Province, kind statuslog.Kind, from tr
 	return f(keys)
 }
 
-// readGroup calls f with the counting events of each subject in a group.
+// readGroup calls f with the counting and void events that the log has of each subject in a group.
 func readGroup(v store.Reader, p *registry.Province, keys [][]byte, f func(entries []statuslog.Entry) error) error {
 	var entries []statuslog.Entry
 	for _, key := range keys {
@@ -79,6 +99,8 @@ type Survey struct {
 	keysRead bool              // all groups are done
 	index    uint64            // the next leaf
 	visited  map[uint64]uint64 // a bit for each event that was found in the keys
+	// cut has the subjects with cut events, which are visited last, and their entries from the log. It is nil until the first call.
+	cut map[trust.Subject][]statuslog.Entry
 }
 
 // NewSurvey returns a Survey that covers at least the present leaves of p.
@@ -86,10 +108,46 @@ func NewSurvey(p *registry.Province) *Survey {
 	return &Survey{size: p.Log.Size, visited: map[uint64]uint64{}}
 }
 
-// Continue calls f with the counting events of each remaining credential, in log order. Before each step it calls pay with the number
-// of sequential and random reads. After an error from pay, it may be called again with a later state that has the same session,
+// Continue calls f with the counting and void events of each remaining credential, in log order. Before each step it calls pay with the
+// number of sequential and random reads. After an error from pay, it may be called again with a later state that has the same session,
 // generation and trust list.
 func (s *Survey) Continue(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
+	if s.cut == nil {
+		subjects, err := cutSubjects(v, p, statuslog.KindCredential)
+		if err != nil {
+			return err
+		}
+		s.cut = map[trust.Subject][]statuslog.Entry{}
+		for _, subject := range subjects {
+			s.cut[subject] = nil
+		}
+	}
+	err := s.readLog(v, p, pay, func(entries []statuslog.Entry) {
+		if _, has := s.cut[entries[0].Subject]; has {
+			s.cut[entries[0].Subject] = slices.Clone(entries)
+		} else {
+			f(entries)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for subject, logged := range s.cut {
+		if err := pay(0, 1); err != nil {
+			return err
+		}
+		entries, err := withCut(v, p, "", statuslog.KindCredential, subject, logged)
+		if err != nil {
+			return err
+		}
+		if delete(s.cut, subject); len(entries) > 0 {
+			f(entries)
+		}
+	}
+	return nil
+}
+
+func (s *Survey) readLog(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
 	if !s.keysRead {
 		if err := s.readKeys(v, p, pay, f); err != nil {
 			return err
@@ -104,12 +162,12 @@ func (s *Survey) Continue(v store.Reader, p *registry.Province, pay func(sequent
 		if err := pay(len(signed.Events), 0); err != nil {
 			return err
 		}
-		if s.index++; p.NotCounting.Has(leaf.Position) {
+		if s.index++; hidden(p, leaf.Position) {
 			return nil
 		}
 		entries := signed.Entries(leaf.Position, leaf.Recorded)
 		for i := range entries {
-			if word, bit := bitOf(entries[i].Ref); entries[i].Kind == statuslog.KindCredential && s.visited[word]&bit == 0 {
+			if word, bit := bitOf(entries[i].Ref); entries[i].Kind == statuslog.KindCredential && s.visited[word]&bit == 0 && visible(p, &entries[i]) {
 				f(entries[i : i+1])
 			}
 		}

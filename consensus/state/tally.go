@@ -14,9 +14,6 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// badSignature is the reason for a leaf whose signature is invalid, or whose key was not listed when it arrived.
-const badSignature statuslog.Why = "not-verified"
-
 // A tally tracks which leaves of a log count under one trust list.
 type tally struct {
 	facts       *Facts             // of the trust list; nil: there is none, and the tally stays empty
@@ -52,7 +49,7 @@ func (t *tally) add(k *mark) error {
 	if k.Verified {
 		_, why = counter.Next(k.meta())
 	} else if _, why = counter.Key(k.meta()); why == statuslog.Counts {
-		why = badSignature
+		why = statuslog.NotVerified
 	}
 	if why != statuslog.Counts {
 		t.notCounting = append(t.notCounting, registry.UncountedLeaf{Position: k.Position, Why: string(why)})

@@ -210,6 +210,9 @@ func (l *statusLog) sweep(b *store.Batch) error {
 				l.saveNext(b)
 				return nil
 			}
+			if err := settleCut(b, l, old, index); err != nil {
+				return err
+			}
 			n, err := old.sweepLeaf(b, index)
 			if err != nil {
 				return err

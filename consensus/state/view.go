@@ -49,7 +49,7 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	if p.log.staged != nil {
 		q.Staged = registry.LogInfo{Generation: p.log.generation, Size: p.log.staged.Size(), Root: p.log.staged.Root()}
 	}
-	q.Equivocation, q.NotCounting = p.evidence, p.log.tally.notCounting
+	q.Equivocation, q.NotCounting, q.Cut = p.evidence, p.log.tally.notCounting, p.log.cut
 	if q.Compaction = p.log.compaction; q.Compaction != nil {
 		q.Log.HistoryFrom = q.Compaction.HistoryFrom
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 
 	"github.com/hutong-project/hutong/trust"
@@ -25,6 +26,7 @@ const (
 	tableFloor        = 'f' // province → lowest head that may be adopted
 	tableAside        = 'u' // province, position → leaf beyond the last head of a recovering cluster
 	tableEvent        = 'e' // province, kind, short subject | authority, position, index → nothing
+	tableCut          = 'C' // province, kind, subject, authority, position, index, recorded → adverse event that a new session removed
 	tableMember       = 'c' // id → node that joined or was removed
 	tableToken        = 't' // digest → join token
 	tableRegistration = 'y' // id → the node's data directory and intended voting role
@@ -194,6 +196,28 @@ func AsideKey(p trust.Province, position uint64) []byte {
 // AsideKeys returns the key range of the leaves set aside from a province's log, ordered by position.
 func AsideKeys(p trust.Province) (lower, upper []byte) {
 	return AsideKey(p, 0), append(AsideKey(p, 1<<64-1), 0)
+}
+
+// CutKeys returns the key range of an authority's events about a subject that new sessions removed. An empty authority selects all.
+func CutKeys(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
+	lower = append(append(provinceKey(tableCut, p), kind), s[:]...)
+	if authority != "" {
+		sum := sha256.Sum256([]byte(authority))
+		lower = append(lower, sum[:]...)
+	}
+	return lower, append(bytes.Clone(lower), bytes.Repeat([]byte{0xff}, sha256.Size+1)...)
+}
+
+// CutKey returns the key of one such event, given the lower bound of its authority's CutKeys. A later session may use its position
+// again, but not with its time.
+func CutKey(lower []byte, position uint64, index uint32, recorded trust.Time) []byte {
+	k := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(lower, position), index)
+	return binary.BigEndian.AppendUint64(k, uint64(recorded))
+}
+
+// AllCutKeys returns the key range of all those events of a province, ordered by kind and subject.
+func AllCutKeys(p trust.Province) (lower, upper []byte) {
+	return provinceKey(tableCut, p), append(provinceKey(tableCut, p), 0xff)
 }
 
 // ProvinceOf returns the province that the key of a province's record names.

@@ -60,6 +60,13 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "The national list has forked. Call the coordinator.", summary_zh: "国家清单出现分叉，请联系国家协调方。"}
 
+      # A new session leaves statuses in doubt until the province has published its leaves again.
+      - alert: HutongStatusInDoubt
+        expr: hutong_statuses_in_doubt > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "Revocations of a province no longer count. Call that province.", summary_zh: "某省的吊销记录不再被采信，请联系该省。"}
+
       # Twelve days cover the Spring Festival and three working days.
       - alert: HutongListRenewal
         expr: hutong:due:days{what=~"national-list|trust-list"} < 12

@@ -74,6 +74,16 @@ tests:
             exp_annotations: {summary: "The national list has forked. Call the coordinator.", summary_zh: "国家清单出现分叉，请联系国家协调方。"}
   - interval: 1m
     input_series:
+      - {series: 'hutong_statuses_in_doubt{job="hutong"}', values: 0x59 1x60}
+    alert_rule_test:
+      - {alertname: HutongStatusInDoubt, eval_time: 59m}
+      - alertname: HutongStatusInDoubt
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {job: hutong, severity: critical}
+            exp_annotations: {summary: "Revocations of a province no longer count. Call that province.", summary_zh: "某省的吊销记录不再被采信，请联系该省。"}
+  - interval: 1m
+    input_series:
       - {series: 'hutong_equivocation{job="hutong"}', values: 0x59 0x60}
       - {series: 'hutong_log_diverged{job="hutong"}', values: 0x59 1x60}
     alert_rule_test:

@@ -26,8 +26,9 @@ func (c *Client) Join(ctx context.Context, token string, in httpapi.Join) ([]htt
 	return out.Nodes, err
 }
 
-// ChangeMember applies promote, demote, remove, move or transfer-leader. It needs an operator's token.
-func (c *Client) ChangeMember(ctx context.Context, token, change string, in httpapi.MemberChange) error {
+// ChangeMember applies promote, demote, remove, move or transfer-leader with an httpapi.MemberChange, or give-up with an httpapi.GiveUp.
+// It needs an operator's token.
+func (c *Client) ChangeMember(ctx context.Context, token, change string, in any) error {
 	_, err := call[httpapi.Done](ctx, c, request{path: "/v1/cluster/" + change, token: token, json: in})
 	return err
 }

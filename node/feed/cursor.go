@@ -25,9 +25,9 @@ const (
 type cursor struct {
 	session, generation uint64 // session is 0 only in the empty cursor
 	subjectKeys         int
-	position            uint64
+	position            uint64 // before the first leaf: the number of cut events that the reader has passed
 	events              int    // of the leaf that the reader has, or wholeLeaf
-	check               uint64 // see cursorAt; 0 if the log was empty
+	check               uint64 // see cursorAt; 0 before the first leaf
 }
 
 const (

@@ -7,6 +7,7 @@ package feed
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -40,7 +41,8 @@ type Change struct {
 	Authority  string           `json:"authority"`
 	Kind       string           `json:"kind"`
 	Subject    trust.Subject    `json:"subject"`
-	Event      statuslog.Status `json:"event"` // as the authority stated it; an earlier event may prevail
+	Event      statuslog.Status `json:"event"`         // as the authority stated it; an earlier event may prevail
+	Void       bool             `json:"void,omitzero"` // the event no longer counts, and Status is in doubt
 	Reason     string           `json:"reason,omitzero"`
 	SourceCode string           `json:"sourceCode,omitzero"`
 	Effective  trust.Time       `json:"effective"`
@@ -71,6 +73,12 @@ func (l *Log) Page(after string, limit int) (*Page, error) {
 		index, at = 0, cursor{}
 	}
 	w := walk{log: l, histories: map[row][]statuslog.Entry{}, changes: []Change{}, limit: limit}
+	cut := l.province.Cut
+	if at.check == 0 {
+		if cut, err = w.readCut(at.position); err != nil {
+			return nil, fmt.Errorf("reading the cut events of %s: %w", l.province.Code, err)
+		}
+	}
 	var last *statuslog.Leaf
 	for skip := at.events; index < l.province.Log.Size && !w.full(); index, skip = index+1, 0 {
 		if last, err = l.leaves.leaf(index); err != nil {
@@ -83,9 +91,13 @@ func (l *Log) Page(after string, limit int) (*Page, error) {
 			break
 		}
 	}
+	next := l.cursorAt(last, at.events)
+	if last == nil {
+		next.position = cut
+	}
 	return &Page{
 		Province: l.province.Code, Standing: l.standing, Reset: reset, Changes: w.changes,
-		Next: l.cursorAt(last, at.events).String(), More: index < l.province.Log.Size,
+		Next: next.String(), More: index < l.province.Log.Size || cut < l.province.Cut,
 	}, nil
 }
 
@@ -105,10 +117,36 @@ type walk struct {
 
 func (w *walk) full() bool { return len(w.changes) >= w.limit || w.work >= maxWork }
 
+var errFull = errors.New("the page is full")
+
+// readCut adds the doubts from events that new sessions removed, except the first skip. They precede all leaves and have position 0.
+// It returns the number of events that the reader has passed.
+func (w *walk) readCut(skip uint64) (passed uint64, err error) {
+	passed = skip
+	err = w.log.leaves.eachCut(skip, func(e *statuslog.Entry) error {
+		if w.full() {
+			return errFull
+		}
+		passed, w.work = passed+1, w.work+1
+		after, err := w.stateAfter(e, statuslog.EventRef{Position: math.MaxUint64})
+		if after.Status == statuslog.StatusInDoubt && after.Entry.Repeats(e) {
+			e.Ref = statuslog.EventRef{}
+			w.add(e, after)
+		}
+		return err
+	})
+	if err == errFull {
+		err = nil
+	}
+	return passed, err
+}
+
 // read adds a leaf's events after the first skip. It returns the index of the first event that did not fit, or wholeLeaf.
 func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 	w.work += 1 + len(leaf.Signed)/64 // an event has about 64 bytes
-	if skip == wholeLeaf || w.log.province.NotCounting.Has(leaf.Position) {
+	why := w.log.province.NotCounting.Why(leaf.Position)
+	void := why.Voids()
+	if skip == wholeLeaf || why != statuslog.Counts && !void {
 		return wholeLeaf, nil
 	}
 	batch, err := statuslog.ReadBatch(leaf.Signed)
@@ -116,29 +154,36 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 		return 0, err
 	}
 	for i, e := range batch.Entries(leaf.Position, leaf.Recorded) {
-		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || e.Kind == statuslog.KindSeal {
+		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || e.Kind == statuslog.KindSeal || void && !e.Adverse() {
 			continue
 		}
 		if w.full() {
 			return i, nil
 		}
-		after, err := w.stateAfter(&e)
+		after, err := w.stateAfter(&e, e.Ref)
 		if err != nil {
 			return 0, err
 		}
-		w.changes = append(w.changes, Change{
-			Province: w.log.province.Code, Position: e.Ref.Position, Index: e.Ref.Index,
-			Authority: e.Authority, Kind: e.Kind.String(), Subject: e.Subject,
-			Event: e.Status, Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective, Recorded: e.Recorded,
-			Status: after.Status, Since: after.Since, Expires: after.Expires, Successor: (*Replacement)(after.Successor),
-		})
+		if e.Void = void; !void || after.Status == statuslog.StatusInDoubt {
+			w.add(&e, after)
+		}
 	}
 	return wholeLeaf, nil
 }
 
-// stateAfter folds the subject's events up to e. It ignores the clock, because no further change would announce an event that takes
-// effect a few seconds from now. An event that a statuslog.Overflow omits has the zero state.
-func (w *walk) stateAfter(e *statuslog.Entry) (_ statuslog.State, err error) {
+func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
+	w.changes = append(w.changes, Change{
+		Province: w.log.province.Code, Position: e.Ref.Position, Index: e.Ref.Index,
+		Authority: e.Authority, Kind: e.Kind.String(), Subject: e.Subject,
+		Event: e.Status, Void: e.Void, Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective, Recorded: e.Recorded,
+		Status: after.Status, Since: after.Since, Expires: after.Expires, Successor: (*Replacement)(after.Successor),
+	})
+}
+
+// stateAfter folds the events about e's subject up to last, and all void ones, because those that a session cut have no place in the
+// log. It ignores the clock, because no further change would announce an event that takes effect a few seconds from now. An event that a
+// statuslog.Overflow omits has the zero state.
+func (w *walk) stateAfter(e *statuslog.Entry, last statuslog.EventRef) (_ statuslog.State, err error) {
 	key := row{e.Authority, e.Kind, e.Subject}
 	history, known := w.histories[key]
 	if !known {
@@ -147,10 +192,13 @@ func (w *walk) stateAfter(e *statuslog.Entry) (_ statuslog.State, err error) {
 		}
 		w.histories[key] = history
 	}
-	w.work += statuslog.HistoryLength(history)
-	end := slices.IndexFunc(history, func(h statuslog.Entry) bool { return h.Ref == e.Ref }) + 1
-	if e.Kind == statuslog.KindDispute && end > 0 {
-		return statuslog.State{Status: e.Status, Since: cmp.Or(statuslog.DisputedSince(history[:end], math.MaxInt64), e.Effective)}, nil
+	w.work += max(len(history), statuslog.HistoryLength(history))
+	if !slices.ContainsFunc(history, func(h statuslog.Entry) bool { return h.Ref == e.Ref }) {
+		return statuslog.State{}, nil
 	}
-	return statuslog.Fold(history[:end], math.MaxInt64), nil
+	history = slices.DeleteFunc(slices.Clone(history), func(h statuslog.Entry) bool { return !h.Void && last.Before(h.Ref) })
+	if e.Kind == statuslog.KindDispute {
+		return statuslog.State{Status: e.Status, Since: cmp.Or(statuslog.DisputedSince(history, math.MaxInt64), e.Effective)}, nil
+	}
+	return statuslog.Fold(history, math.MaxInt64), nil
 }

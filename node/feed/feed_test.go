@@ -20,6 +20,7 @@ var key = trusttest.Must(sm2sig.Generate(nil))
 type memory struct {
 	registry.Province
 	all []statuslog.Leaf
+	cut []statuslog.Entry
 }
 
 func (m *memory) leaf(index uint64) (*statuslog.Leaf, error) { return &m.all[index], nil }
@@ -34,12 +35,32 @@ func (m *memory) find(position uint64) (uint64, *statuslog.Leaf, error) {
 func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
 	for _, l := range m.all {
 		for _, e := range trusttest.Must(statuslog.ReadBatch(l.Signed)).Entries(l.Position, l.Recorded) {
-			if of == (row{e.Authority, e.Kind, e.Subject}) && !m.NotCounting.Has(l.Position) {
+			e.Void = m.NotCounting.Why(l.Position).Voids() && e.Adverse()
+			if of == (row{e.Authority, e.Kind, e.Subject}) && (e.Void || !m.NotCounting.Has(l.Position)) {
 				entries = append(entries, e)
 			}
 		}
 	}
+	for _, e := range m.cut {
+		if e.Subject == of.subject {
+			entries = append(entries, e)
+		}
+	}
 	return entries, nil
+}
+
+func (m *memory) eachCut(skip uint64, f func(*statuslog.Entry) error) error {
+	for _, e := range m.cut[min(skip, m.Cut):] {
+		if err := f(&e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// forged marks a position as one that has never counted.
+func forged(position uint64) registry.Uncounted {
+	return registry.Uncounted{{Position: position, Why: string(statuslog.NotVerified)}}
 }
 
 func (m *memory) add(status statuslog.Status, subjects ...byte) {
@@ -80,7 +101,7 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 	m.add(revoked, 2)
 	m.add(revoked, 1)
 	m.add(valid, 1, 2)
-	m.NotCounting = registry.Uncounted{{Position: 1}}
+	m.NotCounting = forged(1)
 	want := []statuslog.Status{suspended, suspended, suspended, revoked, revoked, valid}
 	for limit := 1; limit <= len(want)+1; limit++ {
 		var got []statuslog.Status
@@ -106,6 +127,31 @@ func TestNewSubjectKeyResetsTheFeed(t *testing.T) {
 	p := trusttest.Must((&Log{province: &m.Province, subjectKeys: 1, leaves: m}).Page(next, 10))
 	if p.Reset != ResetSubjectKey || len(p.Changes) != 2 {
 		t.Errorf("Page() = reset %q with %d changes, want %q with 2", p.Reset, len(p.Changes), ResetSubjectKey)
+	}
+}
+
+func TestDoubtsReachTheTable(t *testing.T) {
+	const valid, doubt = statuslog.StatusValid, statuslog.StatusInDoubt
+	m := newMemory(0)
+	m.add(valid, 1)
+	m.add(statuslog.StatusRevoked, 2, 3)
+	m.add(valid, 3, 4)
+	m.NotCounting = registry.Uncounted{{Position: 1, Why: string(statuslog.OutsideSpan)}}
+	for _, subject := range []byte{1, 4, 5, 6} {
+		event := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{subject}, Status: statuslog.StatusRevoked, Effective: 1}
+		m.cut, m.Cut = append(m.cut, statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 1001, Void: true, Event: event}), m.Cut+1
+	}
+	for limit := 1; limit < 9; limit++ {
+		var table [7]statuslog.Status
+		for p := (&Page{More: true}); p.More; {
+			p = m.page(p.Next, limit)
+			for _, c := range p.Changes {
+				table[c.Subject[0]] = c.Status
+			}
+		}
+		if want := [7]statuslog.Status{0, doubt, doubt, valid, valid, doubt, doubt}; table != want {
+			t.Errorf("limit %d: table %v, want %v", limit, table, want)
+		}
 	}
 }
 
@@ -148,8 +194,8 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 		{"an earlier compaction dropped it", func(m *memory) { m.compact(3, 2000); m.compact(0, 2000) }, ResetCompacted, 3},
 		{"the cursor's leaf is dropped", func(m *memory) { m.compact(2, 2000) }, ResetCompacted, 4},
 		{"a new session", func(m *memory) { m.Entry.Session++ }, ResetSession, 5},
-		{"a read leaf stops counting", func(m *memory) { m.NotCounting = registry.Uncounted{{Position: 2}} }, ResetRewritten, 4},
-		{"an unread leaf stops counting", func(m *memory) { m.NotCounting = registry.Uncounted{{Position: 3}} }, "", 1},
+		{"a read leaf stops counting", func(m *memory) { m.NotCounting = forged(2) }, ResetRewritten, 4},
+		{"an unread leaf stops counting", func(m *memory) { m.NotCounting = forged(3) }, "", 1},
 		{"a restore loses the leaf", func(m *memory) { m.all = m.all[:2] }, ResetRewritten, 2},
 		{"and its position is reused", func(m *memory) { m.all = m.all[:2]; m.add(statuslog.StatusValid, 9) }, ResetRewritten, 3},
 	} {

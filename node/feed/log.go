@@ -23,6 +23,7 @@ type leaves interface {
 	leaf(index uint64) (*statuslog.Leaf, error)
 	find(position uint64) (index uint64, _ *statuslog.Leaf, _ error) // the leaf is nil if the log lacks the position
 	events(row) ([]statuslog.Entry, error)
+	eachCut(skip uint64, f func(*statuslog.Entry) error) error // see state.EachCut
 }
 
 // Of returns a province's log, which is usable until r is closed or ctx is done. It refuses an incomplete log, which would make readers
@@ -59,4 +60,8 @@ func (s stored) find(position uint64) (uint64, *statuslog.Leaf, error) {
 
 func (s stored) events(of row) ([]statuslog.Entry, error) {
 	return s.log.Events(of.authority, of.kind, of.subject)
+}
+
+func (s stored) eachCut(skip uint64, f func(*statuslog.Entry) error) error {
+	return state.EachCut(s.r.Store(), s.p, skip, f)
 }

@@ -38,6 +38,7 @@ var auditClasses = map[string]auditClass{
 	"POST /v1/cluster/remove":                auditChange,
 	"POST /v1/cluster/move":                  auditChange,
 	"POST /v1/cluster/transfer-leader":       auditChange,
+	"POST /v1/cluster/give-up":               auditChange,
 	"POST /v1/cluster/upgrade":               auditChange,
 	"POST /v1/cluster/join":                  auditChange,
 

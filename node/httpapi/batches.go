@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"sort"
@@ -13,13 +14,16 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/receipt"
+	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
 // BatchType is the media type of a batch that the authority signed.
 const BatchType = "application/cose"
 
-// A Receipt confirms that a batch is durable in the cluster. A repeated batch gets the same receipt, except for Index.
+// A Receipt confirms that a batch is durable in the cluster. A repeated batch gets the same receipt, except for Index and
+// the signature in Envelope.
 type Receipt struct {
 	Province  trust.Province `json:"province"`
 	Authority string         `json:"authority"`
@@ -32,6 +36,8 @@ type Receipt struct {
 	Count     uint32         `json:"count"`  // number of events in the request
 	// Overruled lists the request's events, by index, that do not change the status because it was already final.
 	Overruled []int `json:"overruled,omitzero"`
+	// Envelope is the province's signed statement of this receipt (docs/formats/receipt.md). It is absent if the node cannot sign now.
+	Envelope string `json:"envelope,omitzero"`
 }
 
 // StatusLog appends status batches. A receipt means that the batch is durable in the cluster.
@@ -52,8 +58,9 @@ type eventHandler struct {
 	source            source
 	keys              keyring
 	statusLog         StatusLog
-	publication       Publication // may be nil
-	proposals         Proposals   // may be nil
+	publication       Publication          // may be nil
+	proposals         Proposals            // may be nil
+	headKeys          []*sm2sig.PrivateKey // sign receipts
 	publishTimeout    time.Duration
 	now               func() trust.Time
 	stopping          context.Context
@@ -70,7 +77,7 @@ func (h *eventHandler) push(c *call) error {
 	if err != nil {
 		return err
 	}
-	resp := receiptOf(receipt)
+	resp := h.receiptOf(c.log, receipt)
 	if resp.Overruled, err = h.overruled(c.r.Context(), receipt, events); err != nil {
 		// Not wrapped: the client must see an unknown outcome, never a rejection.
 		return fmt.Errorf("looking up the effect of the batch at position %d: %v", receipt.Position, err)
@@ -132,10 +139,20 @@ func notPublished(receipt Receipt) error {
 	return p
 }
 
-func receiptOf(r consensus.Receipt) Receipt {
+// receiptOf returns the signed receipt. A failure to sign is only logged: the batch is durable, and the client must learn that.
+func (h *eventHandler) receiptOf(log *slog.Logger, r consensus.Receipt) Receipt {
+	statement := receipt.Batch{Province: r.Province, Authority: r.Authority, Number: r.Number, Digest: r.Digest, Position: r.Position, Recorded: r.Recorded}
+	var envelope []byte
+	var err error
+	if n := h.source.view().National; n != nil {
+		envelope, err = statement.Sign(&n.List, h.headKeys)
+	}
+	if err != nil && err != receipt.ErrNoKey { // a node without a listed key cannot sign heads either, which has its own alarm
+		log.Warn("the receipt of a batch is unsigned", "position", r.Position, "error", err)
+	}
 	return Receipt{
 		Province: r.Province, Authority: r.Authority, Number: r.Number, Position: r.Position,
-		Recorded: r.Recorded, Index: r.Index, Digest: r.Digest, First: r.First, Count: r.Count,
+		Recorded: r.Recorded, Index: r.Index, Digest: r.Digest, First: r.First, Count: r.Count, Envelope: string(envelope),
 	}
 }
 

@@ -6,11 +6,15 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
@@ -50,18 +54,19 @@ func (h *bundleHandler) export(c *call) error {
 		return err
 	}
 	v := reading.Published()
-	if err := cmp.Or(reading.Close(), v.CheckState()); err != nil {
+	cuts, err := unsettledCuts(reading)
+	if err := cmp.Or(err, reading.Close(), v.CheckState()); err != nil {
 		return err
 	}
 	c.w.Header().Set("Content-Type", BundleType)
 	out := &downloadWriter{w: c.w}
-	if err := h.writeExport(out, v); err != nil { // the client notices that the last line is missing
+	if err := h.writeExport(out, v, cuts); err != nil { // the client notices that the last line is missing
 		c.log.Warn("an export was interrupted", "bytes", out.n, "error", err)
 	}
 	return nil
 }
 
-func (h *bundleHandler) writeExport(w io.Writer, v *registry.View) error {
+func (h *bundleHandler) writeExport(w io.Writer, v *registry.View, cuts []bundle.Cut) error {
 	lines := 0
 	put := func(l *bundle.Line) error {
 		lines++
@@ -86,6 +91,11 @@ func (h *bundleHandler) writeExport(w io.Writer, v *registry.View) error {
 			return err
 		}
 	}
+	for i := range cuts {
+		if err := put(&bundle.Line{Cut: &cuts[i]}); err != nil {
+			return err
+		}
+	}
 	for _, code := range v.Codes() {
 		if v.CheckLog(code, h.now()) != nil {
 			continue
@@ -102,8 +112,33 @@ func (h *bundleHandler) writeExport(w io.Writer, v *registry.View) error {
 	return put(&bundle.Line{End: &bundle.End{Lines: lines}})
 }
 
+// unsettledCuts returns the events that new sessions removed and that leave a status in doubt.
+func unsettledCuts(reading *consensus.Reading) (cuts []bundle.Cut, err error) {
+	db, err := reading.Database()
+	if err != nil {
+		return nil, err
+	}
+	for _, code := range reading.View.Codes() {
+		p, events := reading.View.Provinces[code], []bundle.CutEvent(nil)
+		err := state.EachCut(db, p, 0, func(e *statuslog.Entry) error {
+			open, err := state.InDoubt(db, p, e)
+			if open {
+				events = append(events, bundle.NewCutEvent(e))
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		for part := range slices.Chunk(events, bundle.MaxCutEvents) {
+			cuts = append(cuts, bundle.Cut{Province: code, Events: part})
+		}
+	}
+	return cuts, nil
+}
+
 func (h *bundleHandler) exportProvince(p *registry.Province, put func(*bundle.Line) error) error {
-	if p.Head == nil || p.List == nil || p.List.Digest != p.Head.TrustList.Digest || p.Log.Generation != p.Head.Log.Generation {
+	if p.Head == nil || p.Head.Session != p.Entry.Session || p.List == nil || p.List.Digest != p.Head.TrustList.Digest || p.Log.Generation != p.Head.Log.Generation {
 		return nil // no head pins this data
 	}
 	log := p.Head.Log
@@ -183,6 +218,8 @@ func (h *bundleHandler) adoptLine(ctx context.Context, l *bundle.Line) (Imported
 		return Imported{Item: "header"}, nil
 	case l.End != nil:
 		return Imported{Item: "end"}, nil
+	case l.Cut != nil: // nothing proves these events
+		return Imported{Item: "cut events"}, nil
 	case l.NationalList != nil:
 		before := h.nationalSequence()
 		if err := h.bundles.AdoptNational(ctx, [][]byte{l.NationalList}); err != nil {

@@ -165,6 +165,7 @@ func (h *eventHandler) previewOne(log *ownLog, in *Events) (none EventPreview, _
 		return none, trust.Refuse(state.Conflict, "its subject has %d events, so only a final status is accepted", statuslog.MaxHistory)
 	}
 	e.Effective = cmp.Or(e.Effective, now)
-	after := statuslog.Fold(append(slices.Clip(entries), statuslog.Entry{Authority: in.Authority, Event: e}), max(now, e.Effective))
+	next := statuslog.Entry{Ref: statuslog.EventRef{Position: statuslog.MaxNumber}, Authority: in.Authority, Recorded: now, Event: e}
+	after := statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective))
 	return EventPreview{Subject: e.Subject, Status: after.Status, Approval: state.NeedsApproval(e)}, err
 }

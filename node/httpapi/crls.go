@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -68,7 +69,7 @@ func (h *eventHandler) importCRL(c *call) error {
 	if err != nil {
 		return err
 	}
-	receipts, err := h.appendCRL(c.r.Context(), events)
+	receipts, err := h.appendCRL(c.r.Context(), c.log, events)
 	if errors.Is(err, consensus.ErrBusy) && len(receipts) > 0 { // busy means that nothing changed, so report the appended part
 		_, resp, err = h.planCRL(reading, crl, c.principal.Authority, len(receipts)*statuslog.MaxEvents)
 	}
@@ -105,7 +106,7 @@ func (h *eventHandler) planCRL(reading *ownLog, crl *certs.CRL, authority string
 
 // appendCRL has the cluster sign and append the events in order, so that the crl event is last. Idempotency keys prevent duplicates
 // after an unknown outcome. After a crash, importing the same CRL again appends the rest. An error comes with the earlier receipts.
-func (h *eventHandler) appendCRL(ctx context.Context, events []statuslog.Event) ([]Receipt, error) {
+func (h *eventHandler) appendCRL(ctx context.Context, log *slog.Logger, events []statuslog.Event) ([]Receipt, error) {
 	receipts := []Receipt{}
 	for batch := range slices.Chunk(events, statuslog.MaxEvents) {
 		ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
@@ -114,7 +115,7 @@ func (h *eventHandler) appendCRL(ctx context.Context, events []statuslog.Event) 
 		if err != nil {
 			return receipts, err
 		}
-		receipts = append(receipts, receiptOf(receipt))
+		receipts = append(receipts, h.receiptOf(log, receipt))
 	}
 	return receipts, nil
 }

@@ -36,7 +36,8 @@ type LoggedEvent struct {
 	Event    Event      `json:"event"`
 	Position Position   `json:"position"`
 	Recorded trust.Time `json:"recorded"`
-	InForce  bool       `json:"inForce"` // it decides the current status
+	InForce  bool       `json:"inForce"`       // it decides the current status
+	Void     bool       `json:"void,omitzero"` // it no longer counts; if it is in force, the status is in doubt
 }
 
 // history is linearizable, because an officer decides on it. It leaves no record of use.
@@ -83,7 +84,7 @@ func (h *statusHandler) history(c *call) error {
 	current := statuslog.Fold(entries, now)
 	for i := range entries {
 		e := &entries[i]
-		resp.Events = append(resp.Events, LoggedEvent{eventOf(&e.Event), Position(e.Ref), e.Recorded, e == current.Entry})
+		resp.Events = append(resp.Events, LoggedEvent{eventOf(&e.Event), Position(e.Ref), e.Recorded, e == current.Entry, e.Void})
 	}
 	return c.writePrivateJSON(resp)
 }

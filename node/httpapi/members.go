@@ -25,6 +25,7 @@ type Members interface {
 	Move(ctx context.Context, id, address string) error
 	Versions(ctx context.Context) (members.Versions, error)
 	FinalizeUpgrade(ctx context.Context) error
+	GiveUp(ctx context.Context, code trust.Province) error
 }
 
 // A ClusterNode is one member of the cluster, as the responding node sees it.
@@ -81,6 +82,11 @@ type MemberChange struct {
 	Address string `json:"address,omitzero"` // for move: the new host:port of its Raft traffic
 }
 
+// A GiveUp is a request to finish the current recovery without an answer of a province.
+type GiveUp struct {
+	Province trust.Province `json:"province"`
+}
+
 // Done is the response to a membership change.
 type Done struct {
 	Done bool `json:"done"`
@@ -128,6 +134,20 @@ func (h *clusterHandler) finalize(c *call) error {
 	}
 	c.log.Info("an operator finalized the upgrade")
 	return h.versions(c)
+}
+
+func (h *clusterHandler) giveUp(c *call) error {
+	var in GiveUp
+	if err := c.readJSON(nil, maxMemberBody, &in); err != nil {
+		return err
+	}
+	ctx, cancel := c.proposing()
+	defer cancel()
+	if err := h.members.GiveUp(ctx, in.Province); err != nil {
+		return err
+	}
+	c.log.Warn("an operator gave up the published changes that only one other province may have", "province", in.Province)
+	return c.writeJSON(Done{true})
 }
 
 // change applies the membership change that the last element of the route names.

@@ -61,6 +61,8 @@ func (c *cluster) Versions(context.Context) (members.Versions, error) {
 	return members.Versions{InForce: 1, Nodes: []members.NodeVersion{{ID: "n1", Newest: 1}}}, c.err
 }
 
+func (c *cluster) GiveUp(context.Context, trust.Province) error { return c.note("give-up") }
+
 func (c *cluster) FinalizeUpgrade(context.Context) error { return c.note("finalize") }
 
 func (c *cluster) Move(_ context.Context, id, address string) error {

@@ -53,6 +53,7 @@ type nodeHandler struct {
 	tokens      *access.Tokens
 	prepared    func() bool
 	tlcp        *tlcp.Config // of the API; may be nil
+	doubts      func() []string
 	badPair     func() []string
 	keyHolder   func() string
 	shrinkLimit float64 // see Config.LogShrunk

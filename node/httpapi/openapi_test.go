@@ -109,6 +109,7 @@ var routeDocs = []routeDoc{
 	{pattern: "POST /v1/cluster/remove", zh: "移除成员", en: "Remove a member", in: MemberChange{}, out: Done{}, token: "operator"},
 	{pattern: "POST /v1/cluster/move", zh: "变更成员地址", en: "Change a member's address", in: MemberChange{}, out: Done{}, token: "operator"},
 	{pattern: "POST /v1/cluster/transfer-leader", zh: "移交领导权", en: "Transfer leadership", in: MemberChange{}, out: Done{}, token: "operator"},
+	{pattern: "POST /v1/cluster/give-up", zh: "恢复时不再等待某省", en: "Finish a recovery without a province", in: GiveUp{}, out: Done{}, token: "operator"},
 	{pattern: "GET /v1/cluster/upgrade", zh: "升级进度", en: "The progress of an upgrade", out: members.Versions{}, token: "operator"},
 	{pattern: "POST /v1/cluster/upgrade", zh: "确认升级", en: "Finalize an upgrade", out: members.Versions{}, token: "operator"},
 	{pattern: "POST /v1/cluster/join", zh: "加入集群", en: "Join the cluster", in: Join{}, out: Cluster{}, token: "join token"},
@@ -134,7 +135,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 	words := func(all ...any) *jsonschema.Schema { return &jsonschema.Schema{Type: "string", Enum: all} }
 	statuses := words()
 	for s := range statuslog.Status(255) {
-		if s.Known() {
+		if s.Known() || s == statuslog.StatusInDoubt {
 			statuses.Enum = append(statuses.Enum, s.String())
 		}
 	}

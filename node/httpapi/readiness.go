@@ -152,6 +152,9 @@ func (h *nodeHandler) warnings(v *registry.View) (all []string) {
 	if h.badPair != nil {
 		all = append(all, h.badPair()...)
 	}
+	if h.doubts != nil {
+		all = append(all, h.doubts()...)
+	}
 	if h.audit != nil {
 		all = append(all, h.audit.Warnings()...)
 	}

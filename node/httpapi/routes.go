@@ -126,6 +126,7 @@ func (h *handlers) routes() []route {
 		{"POST /v1/cluster/remove", operatorOnly, h.cluster.change, cluster},
 		{"POST /v1/cluster/move", operatorOnly, h.cluster.change, cluster},
 		{"POST /v1/cluster/transfer-leader", operatorOnly, h.cluster.change, cluster},
+		{"POST /v1/cluster/give-up", operatorOnly, h.cluster.giveUp, cluster},
 		{"GET /v1/cluster/upgrade", operatorOnly, h.cluster.versions, cluster},
 		{"POST /v1/cluster/upgrade", operatorOnly, h.cluster.finalize, cluster},
 		{"POST /v1/cluster/join", anyone, h.cluster.join, cluster}, // the cluster checks the join token
@@ -159,8 +160,8 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 		events: &eventHandler{
 			province: cfg.Province, source: src, keys: keys, statusLog: cfg.StatusLog, now: now,
 			publication: cfg.Publication, publishTimeout: publishTimeout, stopping: stopping,
-			proposals: cfg.Proposals,
-			bodies:    tokenBodies, crlBodies: newBodyQuota(2*certs.MaxCRLSize, 2*certs.MaxCRLSize),
+			proposals: cfg.Proposals, headKeys: cfg.HeadKeys,
+			bodies: tokenBodies, crlBodies: newBodyQuota(2*certs.MaxCRLSize, 2*certs.MaxCRLSize),
 		},
 		status:      &statusHandler{province: cfg.Province, source: src, keys: keys, now: now, bodies: verifyBodies},
 		uses:        &usesHandler{province: cfg.Province, source: src, keys: keys, records: cfg.Records, now: now, bodies: tokenBodies},
@@ -179,7 +180,7 @@ func newHandlers(stopping context.Context, cfg Config) *handlers {
 			id: cfg.Node, province: cfg.Province, source: src, peers: cfg.Peers, health: cfg.Health, certificate: cfg.Certificate, pairs: cfg.Pairs,
 			statusLists: cfg.StatusLists, tokens: cfg.Tokens, prepared: cfg.Prepared, shrinkLimit: cfg.LogShrunk, now: now,
 			keyHolder: cfg.HolderWarning, tlcp: cfg.TLCP, badPair: cfg.PairWarnings,
-			audit: cfg.Audit,
+			audit: cfg.Audit, doubts: cfg.DoubtWarnings,
 		},
 		metrics: cfg.Metrics,
 		audit:   &auditHandler{log: cfg.Audit},

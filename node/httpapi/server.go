@@ -37,7 +37,7 @@ type Config struct {
 	Health      Health
 	Backups     Backups              // nil disables the snapshot route
 	Publication Publication          // if nil, no batch is ever confirmed as published
-	HeadKeys    []*sm2sig.PrivateKey // sign verification receipts; may be nil
+	HeadKeys    []*sm2sig.PrivateKey // sign receipts; may be nil
 	SubjectKeys registry.SubjectKeys // may be nil
 	Tokens      *access.Tokens
 	Gate        *access.Gate
@@ -79,6 +79,7 @@ type Config struct {
 	Sharing    *sharing.Handler    // nil disables GB/T 36906 and CertShare
 	Objections *objections.Service // nil disables objections
 
+	DoubtWarnings func() []string // about statuses in doubt; may be nil
 	PairWarnings  func() []string // about the pair of federation.tlcp; may be nil
 	HolderWarning func() string   // returns HolderWarning, MarkWarning or ""; may be nil
 	Audit         Audit           // nil disables the audit log

@@ -1,7 +1,11 @@
 package offline
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -21,8 +25,8 @@ type log struct {
 // chunk limits the parsed batches in memory.
 const chunk = 4096
 
-// readLog indexes the leaves that count under the list. As on a node, positions must increase, and times must neither decrease nor
-// exceed the head's time, until.
+// readLog indexes the leaves that count under the list, and the void ones. As on a node, positions must increase, and times must neither
+// decrease nor exceed the head's time, until.
 func readLog(leaves [][]byte, under *list.List, until trust.Time) (*log, error) {
 	l := &log{leaves: leaves, bySubject: map[trust.Subject][]uint32{}, lastCRL: map[trust.Subject]statuslog.Entry{}}
 	counter := statuslog.NewCounter(under)
@@ -56,9 +60,9 @@ func readLog(leaves [][]byte, under *list.List, until trust.Time) (*log, error) 
 	return l, nil
 }
 
-// count passes the next leaf to the counter and indexes its subjects if it counts.
+// count passes the next leaf to the counter and indexes its subjects if it counts or is void.
 func (l *log) count(counter *statuslog.Counter, s *statuslog.SignedBatch, index uint32, position uint64, verified bool) {
-	why := statuslog.Why("not-verified")
+	why := statuslog.NotVerified
 	meta := s.Meta(position)
 	if verified {
 		_, why = counter.Next(meta)
@@ -67,9 +71,11 @@ func (l *log) count(counter *statuslog.Counter, s *statuslog.SignedBatch, index 
 	}
 	if why != statuslog.Counts {
 		l.notCounting = append(l.notCounting, registry.UncountedLeaf{Position: position, Why: string(why)})
-		return
 	}
 	for i := range s.Events {
+		if why != statuslog.Counts && !(why.Voids() && s.Events[i].Adverse()) {
+			continue
+		}
 		subject := s.Events[i].Subject
 		if s.Events[i].Kind == statuslog.KindCRL {
 			l.lastCRL[subject] = statuslog.Entry{Ref: statuslog.EventRef{Position: position, Index: uint32(i)}, Authority: s.Authority, Event: s.Events[i]}
@@ -77,6 +83,28 @@ func (l *log) count(counter *statuslog.Counter, s *statuslog.SignedBatch, index 
 			l.bySubject[subject] = append(at, index)
 		}
 	}
+}
+
+// A cutKey selects the events that new sessions removed about one subject.
+type cutKey struct {
+	province trust.Province
+	kind     statuslog.Kind
+	subject  trust.Subject
+}
+
+// cutEventBytes is the memory that one such event counts for, without its authority.
+const cutEventBytes = 256
+
+func (in *reader) addCut(cut *bundle.Cut) error {
+	for i := range cut.Events {
+		e := &cut.Events[i]
+		if in.bytes += cutEventBytes + len(e.Authority); in.bytes > MaxLogBytes { // not a refusal: the log must not count without them
+			return fmt.Errorf("the logs have more than %d bytes; ask a node", MaxLogBytes)
+		}
+		key := cutKey{cut.Province, e.Kind, e.Subject}
+		in.copy.cut[key] = append(in.copy.cut[key], e.Entry())
+	}
+	return nil
 }
 
 // Events implements registry.StatusReader.
@@ -105,13 +133,20 @@ func (c *Copy) Events(p trust.Province, authority string, kind statuslog.Kind, s
 			continue
 		}
 		for _, e := range batch.Entries(leaf.Position, leaf.Recorded) {
-			if e.Kind == kind && e.Subject == s {
+			e.Void = l.notCounting.Has(leaf.Position)
+			if e.Kind == kind && e.Subject == s && (!e.Void || e.Adverse()) {
 				found = append(found, e)
 			}
 		}
 	}
-	if last := len(found) - 1; last >= statuslog.MaxHistory && authority != "" {
-		return statuslog.Overflow(authority, kind, s, found[0].Ref, &found[last]), nil
+	if statuslog.HistoryLength(found) > statuslog.MaxHistory && authority != "" {
+		found = slices.DeleteFunc(found, func(e statuslog.Entry) bool { return e.Void })
+		return statuslog.Overflow(authority, kind, s, found[0].Ref, &found[len(found)-1]), nil
+	}
+	for _, e := range c.cut[cutKey{p, kind, s}] { // Fold accepts void entries anywhere after the others
+		if authority == "" || e.Authority == authority {
+			found = append(found, e)
+		}
 	}
 	return found, nil
 }

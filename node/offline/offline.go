@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
@@ -35,6 +36,7 @@ type Copy struct {
 	SubjectKeys registry.SubjectKeys // optional; the caller sets it before the first verdict
 
 	logs        map[trust.Province]*log
+	cut         map[cutKey][]statuslog.Entry
 	statusLists map[listKey]*tokenstatus.List
 }
 
@@ -60,7 +62,8 @@ type reader struct {
 // Rejected content is reported in Copy.Refused instead.
 func Read(r io.Reader, pin trust.Digest, now trust.Time) (*Copy, error) {
 	in := &reader{
-		copy: &Copy{logs: map[trust.Province]*log{}, statusLists: map[listKey]*tokenstatus.List{}}, pin: pin, now: now,
+		copy: &Copy{logs: map[trust.Province]*log{}, statusLists: map[listKey]*tokenstatus.List{}, cut: map[cutKey][]statuslog.Entry{}},
+		pin:  pin, now: now,
 		provinces: map[trust.Province]*incoming{}, adopted: map[trust.Province]*registry.Province{},
 	}
 	scan := bufio.NewScanner(r)
@@ -123,6 +126,8 @@ func (in *reader) add(l *bundle.Line, line int) error {
 		return in.addNational(l.NationalList)
 	case l.StatusList != nil:
 		return in.addStatusList(l.StatusList, line)
+	case l.Cut != nil:
+		return in.addCut(l.Cut)
 	case l.Update == nil:
 		return nil
 	case in.national == nil:

@@ -136,6 +136,26 @@ func (w *world) want(what string, at map[consensus.Place]tokenstatus.Status) {
 	}
 }
 
+func TestAStatusInDoubtIsNotValid(t *testing.T) {
+	w := newWorld(t)
+	is := w.Issuers[0]
+	h := is.Claims().Handle
+	at := w.place(is, h)
+	w.state(is, statuslog.StatusRevoked, h)
+	w.want("revoked", map[consensus.Place]tokenstatus.Status{at: tokenstatus.Invalid})
+	err := w.Publish(t.Context(), func(l *list.List) {
+		for i := range l.Anchors {
+			if a := &l.Anchors[i]; len(a.StatusKeys) > 0 && a.StatusKeys[0].Key.ID() == is.StatusKey.Public().ID() {
+				a.StatusKeys = []list.StatusKey{{Key: is.StatusKey.Public(), From: 1}}
+			}
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.want("taken back", map[consensus.Place]tokenstatus.Status{at: unknown})
+}
+
 // A slot shows the credential's status, regardless of the order of assignment and events.
 func TestLists(t *testing.T) {
 	w := newWorld(t)

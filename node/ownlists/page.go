@@ -6,8 +6,8 @@ import (
 	"github.com/hutong-project/hutong/trust/tokenstatus"
 )
 
-// unknown marks slots that may have been assigned without the cluster's knowledge. Status 3 is application-specific, so no verifier
-// treats it as valid.
+// unknown marks a status in doubt, and slots that may have been assigned without the cluster's knowledge. Status 3 is
+// application-specific, so no verifier treats it as valid.
 const unknown tokenstatus.Status = 3
 
 const statusBits = 2
@@ -84,11 +84,13 @@ func (l *Lists) setStatus(d source, p *page, at slot, of consensus.Placed) error
 	return nil
 }
 
-// publicStatus maps a status to the draft's values: final statuses are invalid, and all others except valid are suspended.
+// publicStatus maps a status to the draft's values: final statuses are invalid, and all other stated ones except valid are suspended.
 func publicStatus(s statuslog.Status) tokenstatus.Status {
 	switch {
 	case s == 0 || s == statuslog.StatusValid:
 		return tokenstatus.Valid
+	case s == statuslog.StatusInDoubt:
+		return unknown
 	case s.Final():
 		return tokenstatus.Invalid
 	}

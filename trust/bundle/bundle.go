@@ -7,6 +7,7 @@ package bundle
 import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -26,7 +27,9 @@ const (
 type Line struct {
 	Header       *Header `json:"header,omitzero"`
 	NationalList []byte  `json:"nationalList,omitzero"` // envelope, base64
-	Update       *Update `json:"update,omitzero"`
+	// Cut lines precede the updates of their province, so that a truncated file never has a log without them.
+	Cut    *Cut    `json:"cut,omitzero"`
+	Update *Update `json:"update,omitzero"`
 	// StatusList lines follow the updates, because the province's trust list determines the allowed signers.
 	StatusList *StatusList `json:"statusList,omitzero"`
 	End        *End        `json:"end,omitzero"`
@@ -36,6 +39,38 @@ type Line struct {
 type StatusList struct {
 	Province trust.Province `json:"province"`
 	Token    []byte         `json:"token"` // as its issuer signed it, of at most tokenstatus.MaxSize bytes
+}
+
+// MaxCutEvents is the number of events that an exporter puts in one Cut.
+const MaxCutEvents = 4096
+
+// A Cut lists adverse events that a new session removed from a province's log and that are not settled. Nothing proves them, but they
+// can only put a status in doubt.
+type Cut struct {
+	Province trust.Province `json:"province"`
+	Events   []CutEvent     `json:"events"`
+}
+
+// A CutEvent is the JSON form of a void statuslog.Entry.
+type CutEvent struct {
+	Authority string             `json:"authority"`
+	Kind      statuslog.Kind     `json:"kind"`
+	Subject   trust.Subject      `json:"subject"`
+	Status    statuslog.Status   `json:"status"`
+	Effective trust.Time         `json:"effective"`
+	Recorded  trust.Time         `json:"recorded"`
+	Ref       statuslog.EventRef `json:"at"`
+}
+
+// NewCutEvent returns the JSON form of e.
+func NewCutEvent(e *statuslog.Entry) CutEvent {
+	return CutEvent{e.Authority, e.Kind, e.Subject, e.Status, e.Effective, e.Recorded, e.Ref}
+}
+
+// Entry returns the void entry.
+func (c *CutEvent) Entry() statuslog.Entry {
+	event := statuslog.Event{Kind: c.Kind, Subject: c.Subject, Status: c.Status, Effective: c.Effective}
+	return statuslog.Entry{Ref: c.Ref, Authority: c.Authority, Recorded: c.Recorded, Void: true, Event: event}
 }
 
 // An End is the last line. A file without it is truncated, but its complete lines remain usable.
@@ -80,7 +115,7 @@ func Read(line []byte) (*Line, error) {
 		return nil, trust.Refuse(trust.Malformed, "bundle: %v", err)
 	}
 	members := 0
-	for _, there := range []bool{l.Header != nil, l.NationalList != nil, l.Update != nil, l.StatusList != nil, l.End != nil} {
+	for _, there := range []bool{l.Header != nil, l.NationalList != nil, l.Cut != nil, l.Update != nil, l.StatusList != nil, l.End != nil} {
 		if there {
 			members++
 		}

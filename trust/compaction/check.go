@@ -31,9 +31,6 @@ type count struct {
 	size      uint64
 }
 
-// unverified is the reason for a leaf whose signature does not verify.
-const unverified statuslog.Why = "not-verified"
-
 func countLeaves(log Log, l *list.List, size uint64, skip func(position uint64) bool) (*count, error) {
 	c := &count{uncounted: map[uint64]statuslog.Why{}, highest: map[string]uint64{}, above: map[uint64]bool{}}
 	counter := statuslog.NewCounter(l)
@@ -47,7 +44,7 @@ func countLeaves(log Log, l *list.List, size uint64, skip func(position uint64) 
 		}
 		_, why := counter.Key(m)
 		if why == statuslog.Counts && !verified {
-			why = unverified
+			why = statuslog.NotVerified
 		}
 		if why == statuslog.Counts {
 			_, why = counter.Next(m)
@@ -199,13 +196,17 @@ func (j *judge) subjectObjection(a subjectKey) (string, error) {
 	return why, nil
 }
 
-// counting returns an authority's events about a subject from the leaves that count.
+// counting returns an authority's events about a subject from the leaves that count, and its void ones.
 func (j *judge) counting(kind statuslog.Kind, subject trust.Subject, authority string) ([]statuslog.Entry, error) {
 	entries, err := j.log.Events(authority, kind, subject)
 	if err != nil {
 		return nil, err
 	}
+	for i := range entries {
+		e := &entries[i]
+		e.Void = e.Adverse() && j.all.uncounted[e.Ref.Position].Voids()
+	}
 	return slices.DeleteFunc(entries, func(e statuslog.Entry) bool {
-		return j.all.uncounted[e.Ref.Position] != statuslog.Counts
+		return !e.Void && j.all.uncounted[e.Ref.Position] != statuslog.Counts
 	}), nil
 }

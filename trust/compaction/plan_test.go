@@ -123,6 +123,18 @@ func TestDroppableBatches(t *testing.T) {
 	}
 }
 
+func TestTheEventThatSettlesADoubtIsKept(t *testing.T) {
+	f := new(fakeLog)
+	f.add(10, "A", say(2, valid, 10))
+	f.add(15, "A", say(3, valid, 15))
+	f.addNumber(20, "A", 1, true, say(1, revoked, 20)) // does not count
+	f.add(30, "A", say(1, valid, 30))
+	f.add(40, "A", say(99, revoked, 40))
+	if got := droppedBy(plan(t, f, 5)); !slices.Equal(got, []uint64{0}) {
+		t.Errorf("Compact() drops %v, want only position 0", got)
+	}
+}
+
 // normal reduces a state to the part that verdicts use: no status equals valid.
 func normal(s statuslog.State) statuslog.State {
 	s.Entry, s.Expires = nil, 0

@@ -58,6 +58,8 @@ func (r *rule) objection(kind statuslog.Kind, entries []statuslog.Entry) string 
 		return "is a " + kind.String() + ", which is kept forever"
 	case slices.ContainsFunc(before, func(e statuslog.Entry) bool { return e.Predecessor != nil || e.Successor != nil }):
 		return "is linked to another one"
+	case slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Void }): // dropping the event that settles it would revive the doubt
+		return "has an event that no longer counts"
 	case len(kept) == 0 && r.expired(before):
 		return ""
 	case slices.ContainsFunc(before, func(e statuslog.Entry) bool { return e.Status.Final() }):

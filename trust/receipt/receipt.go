@@ -1,4 +1,4 @@
-// Package receipt implements verification receipts: a province's signed statement that one of its nodes reached a verdict.
+// Package receipt implements a province's signed statements that one of its nodes reached a verdict, or that it logged a status batch.
 // docs/formats/receipt.md specifies them.
 //
 // A receipt has no data about the holder. It does not prove who asked, or that the credential is still valid.
@@ -68,13 +68,18 @@ func (r Receipt) Sign(l *national.List, keys []*sm2sig.PrivateKey) ([]byte, erro
 	if r.Evidence.NationalList == 0 {
 		r.Evidence.NationalList = l.Sequence
 	}
-	payload, err := strictjson.Marshal(r)
+	return sign(format, r, signers(l, r.Province), keys)
+}
+
+// sign signs content with the first of keys that is allowed.
+func sign(f dsse.Format, content any, allowed []national.Key, keys []*sm2sig.PrivateKey) ([]byte, error) {
+	payload, err := strictjson.Marshal(content)
 	if err != nil {
 		return nil, err
 	}
 	for _, key := range keys {
-		if slices.ContainsFunc(signers(l, r.Province), func(k national.Key) bool { return k.Key.ID() == key.Public().ID() }) {
-			return format.Sign(payload, key)
+		if slices.ContainsFunc(allowed, func(k national.Key) bool { return k.Key.ID() == key.Public().ID() }) {
+			return f.Sign(payload, key)
 		}
 	}
 	return nil, ErrNoKey
@@ -130,15 +135,17 @@ func Read(data []byte, b *budget.Budget) (*Document, error) {
 }
 
 // Verify checks that l admits the receipt's province and that one of its head keys signed. Refusals: UnknownKey, BadSignature.
-func (d *Document) Verify(l *national.List) error {
-	for _, k := range signers(l, d.Province) {
-		if !slices.ContainsFunc(d.envelope.Signatures, func(s dsse.Signature) bool { return s.KeyID == k.Key.ID().String() }) {
+func (d *Document) Verify(l *national.List) error { return verify(format, d.envelope, l, d.Province) }
+
+func verify(f dsse.Format, envelope *dsse.Envelope, l *national.List, signer trust.Province) error {
+	for _, k := range signers(l, signer) {
+		if !slices.ContainsFunc(envelope.Signatures, func(s dsse.Signature) bool { return s.KeyID == k.Key.ID().String() }) {
 			continue
 		}
-		if national.CheckThreshold(d.envelope, PayloadType, []national.Key{k}, 1, string(d.Province)) != nil {
+		if national.CheckThreshold(envelope, f.PayloadType, []national.Key{k}, 1, string(signer)) != nil {
 			return trust.Refuse(trust.BadSignature, "the receipt was altered or forged")
 		}
 		return nil
 	}
-	return trust.Refuse(trust.UnknownKey, "national list %d does not allow the receipt's key to sign for %s", l.Sequence, d.Province)
+	return trust.Refuse(trust.UnknownKey, "national list %d does not allow the receipt's key to sign for %s", l.Sequence, signer)
 }

@@ -50,6 +50,7 @@ const (
 	PartCatchingUp               // the cluster's state, which this node has not reached since its start
 	PartRecovering               // data that the cluster may have lost
 	PartDiverged                 // the log, which is not the one that the national list names
+	PartSession                  // the head, which belongs to an earlier session
 )
 
 // String returns the part's name.
@@ -67,6 +68,8 @@ func (p Part) String() string {
 		return "trust list"
 	case PartHead:
 		return "head"
+	case PartSession:
+		return "head of an earlier session"
 	case PartEquivocation:
 		return "equivocation"
 	case PartFormat:
@@ -122,6 +125,7 @@ func (v *View) NationalAge(now trust.Time) Age {
 //   - An equivocating province is at best stale and ages by its last undisputed head.
 //   - A trust list whose keys were revoked is unavailable, and so is a head whose log is missing.
 //   - Data that this node may have incompletely is unavailable: see CheckLog.
+//   - A head of an earlier session is unavailable. The new session may have cut leaves that the province has yet to publish again.
 func (v *View) Age(code trust.Province, now trust.Time) Age {
 	age := v.NationalAge(now)
 	p := v.Provinces[code]
@@ -150,7 +154,10 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 	if !p.Counts() {
 		return Age{Freshness: Unavailable, Part: PartListKeys}
 	}
-	if p.Log.Size == 0 && p.Head.Log.Size > 0 { // the log was dropped for refetching, so a missing event proves nothing
+	if p.Head.Session != p.Entry.Session {
+		return Age{Freshness: Unavailable, Part: PartSession}
+	}
+	if p.lacksLeaves() {
 		return Age{Freshness: Unavailable, Part: PartHead}
 	}
 	if p.atLastHead() || p.Equivocation == nil && p.passedLastHead() {
@@ -163,6 +170,12 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 		age.worsen(Age{Freshness: Stale, Part: PartEquivocation})
 	}
 	return age
+}
+
+// lacksLeaves reports whether the stored log is shorter than the one that the head pins, so that a missing event proves nothing. A
+// compaction may shorten the log before a head pins the new generation, but never empties it.
+func (p *Province) lacksLeaves() bool {
+	return p.Log.Size < p.Head.Log.Size && (p.Log.Generation == p.Head.Log.Generation || p.Log.Size == 0)
 }
 
 // Counts reports whether p's trust list is usable: a head pins it, its signers are still listed, and it is undamaged.

@@ -82,6 +82,8 @@ type Province struct {
 	Equivocation *Evidence
 	// NotCounting lists the leaves that do not count. They remain in the log and are reported.
 	NotCounting Uncounted
+	// Cut is the number of adverse events that this cluster has kept from leaves that new sessions removed. It never falls.
+	Cut uint64
 	// Diverged is true if the local log lacks the state that the national list names for this session. The cluster accepts no batches and
 	// signs no heads until a new session names a state that it has.
 	Diverged bool
@@ -129,18 +131,25 @@ type UncountedLeaf struct {
 }
 
 // Has reports whether the leaf at a position is among them.
-func (u Uncounted) Has(position uint64) bool {
-	_, found := slices.BinarySearchFunc(u, position, func(l UncountedLeaf, at uint64) int { return cmp.Compare(l.Position, at) })
-	return found
+func (u Uncounted) Has(position uint64) bool { return u.Why(position) != statuslog.Counts }
+
+// Why returns the reason why the leaf at a position does not count, or statuslog.Counts.
+func (u Uncounted) Why(position uint64) statuslog.Why {
+	i, found := slices.BinarySearchFunc(u, position, func(l UncountedLeaf, at uint64) int { return cmp.Compare(l.Position, at) })
+	if !found {
+		return statuslog.Counts
+	}
+	return statuslog.Why(u[i].Why)
 }
 
 // Recovering describes why a cluster may lack data that it published, and any obstacle to its recovery.
 type Recovering struct {
 	Since           trust.Time
 	Why             string
-	NoOtherProvince bool   // an operator stated that no other province has its data
-	Trouble         string // the obstacle, if one is known
-	Stuck           bool   // only a new session helps
+	NoOtherProvince bool             // an operator stated that no other province has its data
+	Without         []trust.Province // an operator gave up waiting for these provinces
+	Trouble         string           // the obstacle, if one is known
+	Stuck           bool             // only a new session helps
 }
 
 // Evidence is two heads of one session, both signed by the province, that cannot both be true.
@@ -245,9 +254,9 @@ type SubjectKeys interface {
 // A StatusReader stores the status logs of one View. Both must come from the same state. It does not know whether a log is complete,
 // so only a Log calls its methods.
 type StatusReader interface {
-	// Events returns the counting events about a subject in log order, up to the size that the View's head pins. An empty authority selects
-	// all authorities. A history that is too long is replaced by a statuslog.Overflow. After an error the status is unknown. It is safe for
-	// concurrent use. Of kind crl, it returns only the last event.
+	// Events returns the counting and void events about a subject in log order, up to the size that the View's head pins. An empty
+	// authority selects all authorities. A history that is too long is replaced by a statuslog.Overflow. After an error the status is
+	// unknown. It is safe for concurrent use. Of kind crl, it returns only the last event.
 	Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error)
 	// StatusList returns the newest stored status list at an address that p's trust list names, or nil. The list is signed by an allowed
 	// signer. The caller must not modify it. It is safe for concurrent use.

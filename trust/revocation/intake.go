@@ -28,8 +28,9 @@ type Intake struct {
 	// Again is true if the log shows that this CRL was already imported.
 	Again bool
 
-	tag string
-	at  trust.Time // time at which the log is evaluated; late enough for all its events
+	tag     string
+	anchors []*list.Anchored
+	at      trust.Time // time at which the log is evaluated; late enough for all its events
 }
 
 // Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it. It must be current at
@@ -58,7 +59,7 @@ func Check(crl *certs.CRL, anchors []*list.Anchored, authority string, log Log, 
 			return nil, err
 		}
 	}
-	in := &Intake{CRL: crl, CA: ca, tag: tagOf(crl, ca), at: now.Add(skew)}
+	in := &Intake{CRL: crl, CA: ca, tag: tagOf(crl, ca), anchors: anchors, at: now.Add(skew)}
 	taken, err := log.Events(statuslog.CRLAuthority, statuslog.KindCRL, subjectOf(crl, ca))
 	if err != nil {
 		return nil, err
@@ -97,9 +98,9 @@ func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
 }
 
 // checkCAStatus rejects a CRL if the CA's certificate had a final status when the CRL was issued. A revocation applies regardless of
-// its date, because a stolen key can backdate a CRL.
+// its date, because a stolen key can backdate a CRL. So does a doubt.
 func checkCAStatus(crl *certs.CRL, state statuslog.State) error {
-	if state.Status == statuslog.StatusRevoked || state.Status.Final() && state.Since <= crl.ThisUpdate {
+	if state.Status == statuslog.StatusRevoked || state.Status == statuslog.StatusInDoubt || state.Status.Final() && state.Since <= crl.ThisUpdate {
 		return trust.Refuse(trust.BadSignature, "CRL: the certificate of its CA is no longer valid: %s since %s", state.Status, state.Since)
 	}
 	return nil

@@ -2,9 +2,11 @@ package revocation
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
+	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -16,7 +18,7 @@ type Plan struct {
 
 	New     int // certificates newly revoked or put on hold
 	Changed int // certificates with an earlier date, a hold that became final, or a compromise
-	Lifted  int // holds that were lifted
+	Lifted  int // holds and doubts that were lifted
 	Kept    int // certificates that keep a worse status from the log
 }
 
@@ -27,14 +29,14 @@ var errFull = errors.New("the plan is full")
 // is complete. The crl event is last; it completes the import and excludes older CRLs. Errors come from log.
 func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
 	p := &Plan{}
-	listed := make(map[trust.Subject]bool) // certificates on hold that the CRL still lists
+	listed := make(map[trust.Subject]bool) // certificates on hold or in doubt that the CRL still lists
 	for e := range in.CRL.Entries() {
 		subject := statuslog.CertificateSubject(in.CRL.Issuer(), e.SerialDER)
 		entries, err := log.Events(statuslog.CRLAuthority, statuslog.KindCertificate, subject)
 		if err != nil {
 			return nil, err
 		}
-		if in.onHold(entries) {
+		if in.liftable(subject, entries) {
 			listed[subject] = true
 		}
 		event, change := in.compare(in.eventFor(subject, &e), entries)
@@ -44,7 +46,7 @@ func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
 		p.add(event, change)
 	}
 	err := log.Certificates(func(s trust.Subject, entries []statuslog.Entry) error {
-		if listed[s] || !in.onHold(entries) {
+		if listed[s] || !in.liftable(s, entries) {
 			return nil
 		}
 		if len(p.Events) >= limit {
@@ -187,4 +189,18 @@ func (in *Intake) compare(event statuslog.Event, entries []statuslog.Entry) (sta
 func (in *Intake) onHold(entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
 	return have.Status == statuslog.StatusSuspended && have.Entry.Event.Reason == in.tag
+}
+
+// liftable reports whether the CRL makes the certificate valid by omitting it: it is on hold, or in doubt and covered by this CRL. A
+// thief of the operator's key chooses the tag, so a complete CRL also covers the listed certificates of its CA under any tag.
+func (in *Intake) liftable(s trust.Subject, entries []statuslog.Entry) bool {
+	have := statuslog.Fold(entries, in.at)
+	if have.Status != statuslog.StatusInDoubt || have.Since > in.CRL.ThisUpdate {
+		return in.onHold(entries)
+	}
+	issued := func(c *certs.Certificate) bool {
+		return statuslog.CertificateSubject(in.CRL.Issuer(), c.SerialDER) == s
+	}
+	return have.Entry.Reason == in.tag ||
+		in.CRL.Part == nil && slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, issued) })
 }

@@ -220,6 +220,25 @@ func TestImport(t *testing.T) {
 }
 
 // Each partition of a CA's certificates has its own CRL numbers and holds.
+// After a theft of the operator's key, the next CRL settles the doubts about its CA's certificates.
+func TestCRLSettlesDoubts(t *testing.T) {
+	w := newWorld(t)
+	w.anchors[0].Path = []*certs.Certificate{{SerialDER: serial(3)}}
+	w.take(w.make(w.template(now-2*hour, entry(1, certs.KeyCompromise, now-3*hour), entry(2, certs.KeyCompromise, now-3*hour))), 10)
+	for _, n := range []int{3, 4} {
+		subject := statuslog.CertificateSubject(w.ca.Subject(), serial(n))
+		w.log.append(statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: now - 3*hour})
+	}
+	for _, entries := range w.log.entries {
+		entries[0].Void = entries[0].Adverse()
+	}
+	w.take(w.make(w.template(now-hour, entry(1, certs.KeyCompromise, now-3*hour))), 10)
+	w.want(1, statuslog.StatusRevoked, now-3*hour)
+	w.want(2, statuslog.StatusValid, now-hour)
+	w.want(3, statuslog.StatusValid, now-hour)
+	w.want(4, statuslog.StatusInDoubt, now-3*hour) // it may be another CA's
+}
+
 func TestParts(t *testing.T) {
 	w := newWorld(t)
 	part := func(name byte, number int64, made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {

@@ -21,6 +21,7 @@ const (
 	NotOperated      Why = "operator-not-allowed" // no anchor of the authority lets the operator sign
 	NoOperatorKey    Why = "no-operator-key"      // no operator status key has this id
 	OutsideSpan      Why = "outside-span"         // the key is listed, but none of its spans contains the position
+	NotVerified      Why = "not-verified"         // the signature is wrong; the caller of Next finds this
 	NumberNotAbove   Why = "number-not-above"     // at or below the number of the last leaf that counted
 )
 

@@ -22,19 +22,21 @@ type State struct {
 	Predecessor *Link
 }
 
-// Fold returns the state at time at. The entries must be in log order, must count (see Counter), and must share authority, kind and
-// subject.
+// Fold returns the state at time at. The entries must be in log order, must count (see Counter) or be void, and must share
+// authority, kind and subject.
 //
 // An event applies from its effective time; its recorded time is ignored. A final event prevails unless a later event corrects it.
 // Otherwise a later event replaces an earlier one. A backdated event is the exception: it applies only if it ends a valid status. So a
 // late 有效 does not lift a newer 暂扣, but a backdated 暂扣 applies. docs/formats/status-log.md has the full rule.
+//
+// A subject that would be valid or without a status is StatusInDoubt if it has a void entry that the valid event does not settle.
 func Fold(entries []Entry, at trust.Time) State {
 	var standing, final, expiring, descending *Entry
 	var successor *Link
 	withdrawn := corrected(entries, at)
 	for i := range entries {
 		e := &entries[i]
-		if e.Effective > at || withdrawn[i] {
+		if e.Effective > at || e.Void || withdrawn[i] {
 			continue
 		}
 		if e.Status == StatusValid && !e.Expires.IsZero() && (expiring == nil || e.Effective >= expiring.Effective) {
@@ -74,7 +76,22 @@ func Fold(entries []Entry, at trust.Time) State {
 	if decided != nil {
 		state.Status, state.Since, state.Entry = decided.Status, decided.Effective, decided
 	}
+	if state.Status == 0 || state.Status == StatusValid {
+		if void := unsettled(entries, decided, at); void != nil {
+			state.Status, state.Since, state.Entry = StatusInDoubt, void.Effective, void
+		}
+	}
 	return state
+}
+
+// unsettled returns the first void entry that is effective at time at and that valid, which may be nil, does not settle.
+func unsettled(entries []Entry, valid *Entry, at trust.Time) *Entry {
+	for i := range entries {
+		if e := &entries[i]; e.Void && e.Effective <= at && (valid == nil || !valid.Settles(e)) {
+			return e
+		}
+	}
+	return nil
 }
 
 // corrected marks the entries that are reversed by a correction effective at time at. A correction reverses only an earlier entry with
@@ -83,13 +100,16 @@ func corrected(entries []Entry, at trust.Time) map[int]bool {
 	var marked map[int]bool
 	for i := range entries {
 		c := &entries[i]
-		if c.Corrects == nil || c.Effective > at {
+		if c.Corrects == nil || c.Void || c.Effective > at {
 			continue
 		}
-		j, found := slices.BinarySearchFunc(entries[:i], *c.Corrects, func(e Entry, ref EventRef) int {
+		j, _ := slices.BinarySearchFunc(entries[:i], *c.Corrects, func(e Entry, ref EventRef) int {
 			return cmp.Or(cmp.Compare(e.Ref.Position, ref.Position), cmp.Compare(e.Ref.Index, ref.Index))
 		})
-		if !found {
+		for j < i && entries[j].Void { // a leaf that a session cut may share its position with one that counts
+			j++
+		}
+		if j == i || entries[j].Ref != *c.Corrects {
 			continue
 		}
 		if e := &entries[j]; e.Authority == c.Authority && e.Kind == c.Kind && e.Subject == c.Subject {

@@ -31,7 +31,13 @@ func HistoryLength(entries []Entry) int {
 	if len(entries) > 0 && entries[0].SourceCode == overflowCode && entries[0].Recorded == firstEffective {
 		return MaxHistory + 1
 	}
-	return len(entries)
+	n := 0
+	for i := range entries {
+		if !entries[i].Void { // or a thief could use up the room that the authority needs to settle them
+			n++
+		}
+	}
+	return n
 }
 
 // SortEntries puts entries in log order.

@@ -89,6 +89,9 @@ const (
 	StatusDisputed    Status = 10 // only with KindDispute
 	StatusSettled     Status = 11 // only with KindDispute
 	StatusOther       Status = 99 // 其他
+
+	// StatusInDoubt is a result of Fold and never occurs in an event: the authority has not settled a void entry.
+	StatusInDoubt Status = 100
 )
 
 // statusWords lists each status with its English and Chinese name, its certState code if any, and other spellings that sources use.
@@ -111,6 +114,7 @@ var statusWords = []struct {
 	{StatusDisputed, "disputed", "异议处理中", "", nil},
 	{StatusSettled, "settled", "异议已办结", "", nil},
 	{StatusOther, "other", "其他", "99", nil},
+	{StatusInDoubt, "in-doubt", "状态存疑", "", nil},
 }
 
 // parsed maps every accepted spelling to its status. printed maps a status to its English and Chinese name.
@@ -128,15 +132,15 @@ var parsed, printed = func() (map[string]Status, map[Status][2]string) {
 }()
 
 // ParseStatus parses an exact English name ("revoked"), Chinese name ("吊销") or two-digit certState code ("07"). It rejects the
-// statuses of a dispute, which an authority cannot set.
+// statuses that an authority cannot set: those of a dispute, and StatusInDoubt.
 func ParseStatus(s string) (Status, error) {
-	if v, ok := parsed[s]; ok && !v.ofDispute() {
+	if v, ok := parsed[s]; ok && v.Known() && !v.ofDispute() {
 		return v, nil
 	}
 	return 0, trust.Refuse(trust.Malformed, "status %.40q, want a word such as revoked or 吊销, or a code of certState, 01 to 07 or 99", s)
 }
 
-// Known reports whether s is one of the statuses.
+// Known reports whether an event may have the status s.
 func (s Status) Known() bool { return s >= StatusValid && s <= StatusSettled || s == StatusOther }
 
 // String returns the English name, as in JSON, or "none" for the zero Status.
@@ -173,15 +177,15 @@ func (s Status) Final() bool {
 
 // MarshalText returns the English name. It fails for an unknown status.
 func (s Status) MarshalText() ([]byte, error) {
-	if !s.Known() {
+	if !s.Known() && s != StatusInDoubt {
 		return nil, fmt.Errorf("writing a status: %s is unknown", s)
 	}
 	return []byte(s.String()), nil
 }
 
-// UnmarshalText accepts the same spellings as ParseStatus, and the statuses of a dispute.
+// UnmarshalText accepts the same spellings as ParseStatus, the statuses of a dispute, and StatusInDoubt.
 func (s *Status) UnmarshalText(text []byte) (err error) {
-	if *s = parsed[string(text)]; !s.ofDispute() {
+	if *s = parsed[string(text)]; !s.ofDispute() && *s != StatusInDoubt {
 		*s, err = ParseStatus(string(text))
 	}
 	return err

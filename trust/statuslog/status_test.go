@@ -41,7 +41,7 @@ func TestStatusWords(t *testing.T) {
 		}
 		text, err := s.MarshalText()
 		if !s.Known() {
-			if err == nil {
+			if err == nil && s != StatusInDoubt {
 				t.Errorf("Status(%d).MarshalText() = %q, want an error", i, text)
 			}
 			continue

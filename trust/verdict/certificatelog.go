@@ -42,7 +42,7 @@ func (l certificateLog) revoked(c *certs.Certificate, authorities ...string) (si
 			return 0, errUnreadable
 		}
 		state := statuslog.Fold(entries, l.validAt)
-		if now := statuslog.Fold(entries, l.now); now.Status.Final() && !state.Status.Final() {
+		if now := statuslog.Fold(entries, l.now); (now.Status.Final() || now.Status == statuslog.StatusInDoubt) && !state.Status.Final() {
 			state = now // a thief of the key can backdate signatures, so this applies to any requested time
 		}
 		switch {

@@ -49,7 +49,8 @@ func (j *judgement) judgeCertificate(v *Verdict, s *signer, f *statusFacts, b *p
 			continue
 		}
 		state := statuslog.Fold(entries, j.validAt)
-		if now := statuslog.Fold(entries, j.in.Now); now.Status == statuslog.StatusRevoked && (state.Status == 0 || state.Status == statuslog.StatusValid) {
+		now := statuslog.Fold(entries, j.in.Now)
+		if (now.Status == statuslog.StatusRevoked || now.Status == statuslog.StatusInDoubt) && (state.Status == 0 || state.Status == statuslog.StatusValid) {
 			state = now // a thief of the key can backdate signatures, so this applies to any requested time
 		}
 		j.judgeCertificateState(v, s, f, b, state)
@@ -93,6 +94,8 @@ func (j *judgement) judgeCertificateState(v *Verdict, s *signer, f *statusFacts,
 	later := !issued.IsZero() && issued < state.Since
 	switch {
 	case state.Status == 0 || state.Status == statuslog.StatusValid:
+	case state.Status == statuslog.StatusInDoubt:
+		v.report(StatusInDoubt, detail)
 	case state.Status == statuslog.StatusSuspended && j.pastGrace(s):
 		v.report(CertificateSuspendedPastGrace, detail)
 	case state.Status == statuslog.StatusSuspended && later:

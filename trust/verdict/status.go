@@ -127,6 +127,10 @@ func (j *judgement) judgeCoverage(v *Verdict, a *list.Anchored, f *statusFacts) 
 
 // judgeState judges a status that the authority has stated.
 func (j *judgement) judgeState(v *Verdict, s *signer, f *statusFacts, state statuslog.State) {
+	if state.Status == statuslog.StatusInDoubt {
+		v.report(StatusInDoubt, fmt.Sprintf("%s since %s", state.Entry.Status, state.Since))
+		return
+	}
 	detail := ""
 	if state.Status != statuslog.StatusValid {
 		detail = fmt.Sprintf("%s since %s", state.Status, state.Since)

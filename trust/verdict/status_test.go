@@ -32,6 +32,7 @@ var statusRows = []row{
 	{"revoked", is(statuslog.StatusRevoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"superseded", is(statuslog.StatusSuperseded), verdict.Invalid, codes{verdict.CredentialSuperseded}},
 	{"not active", is(statuslog.StatusNotActive), verdict.Invalid, codes{verdict.CredentialNotActive}},
+	{"a revocation that no longer counts", func(w *world) { w.state(statuslog.StatusRevoked, now-day); w.void() }, verdict.Indeterminate, codes{verdict.StatusInDoubt}},
 	{"other", is(statuslog.StatusOther), verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
 
 	{"revoked a second after the requested time", func(w *world) { w.state(statuslog.StatusRevoked, now+1) }, verdict.Valid, nil},
@@ -111,6 +112,15 @@ func certificateIs(der []byte, authority string, s statuslog.Status, t trust.Tim
 	return func(w *world) {
 		w.carry(keys().deepLeaf, keys().subCA.Raw)
 		w.say(shanghai, authority, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(der), Status: s, Effective: t})
+	}
+}
+
+// void makes all adverse events void.
+func (w *world) void() {
+	for _, entries := range w.log.entries {
+		for i := range entries {
+			entries[i].Void = entries[i].Adverse()
+		}
 	}
 }
 
@@ -252,6 +262,11 @@ var certificateStatusRows = []row{
 		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: issued})
 	}, verdict.Invalid, codes{verdict.CertificateRevoked, verdict.CRLPastGrace}},
 	{"CRLs unreadable", func(w *world) { w.breakLog(shanghai, statuslog.KindCRL, statuslog.CRLSubject(keys().root, nil)) }, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
+	{"a revocation that no longer counts, asked about an earlier day", func(w *world) {
+		certificateIs(keys().deepLeaf, police, statuslog.StatusRevoked, now)(w)
+		w.void()
+		w.q.ValidAt = now - 1
+	}, verdict.Indeterminate, codes{verdict.StatusInDoubt}},
 	{"other", late(func(k *keyring) func(*world) { return certificateIs(k.deepLeaf, police, statuslog.StatusOther, now) }), verdict.Indeterminate, codes{verdict.CertificateStatusOther}},
 	{"unreadable", func(w *world) { w.breakLog(shanghai, statuslog.KindCertificate, certificateSubject(keys().police)) }, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
 }

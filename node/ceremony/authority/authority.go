@@ -53,7 +53,7 @@ func Create(dir string, guard keyfile.Guard, province trust.Province, authority,
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	if err := keydir.Create(dir, "keys", "outbox", "batches"); err != nil {
+	if err := keydir.Create(dir, "keys", "outbox", "batches", "receipts"); err != nil {
 		return nil, err
 	}
 	credential, err := keydir.NewKey(filepath.Join(dir, credentialKey), keyholder.RoleCredential, guard)

@@ -26,6 +26,7 @@ var (
 		"application/vnd.hutong.trust-list+json":       "trust-list",
 		"application/vnd.hutong.head+json":             "head",
 		"application/vnd.hutong.compaction+json":       "compaction",
+		"application/vnd.hutong.batch-receipt+json":    "receipt",
 		"application/vnd.hutong.receipt+json":          "receipt",
 		"application/vnd.hutong.feed+json":             "feed",
 		"application/vnd.hutong.offline-pack+cbor":     "offline-pack",

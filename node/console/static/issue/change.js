@@ -7,11 +7,11 @@ import { parseTime, toCSV } from "./csv.js";
 import { ask, declare, persist, preview, profile } from "./requests.js";
 import { crumb, go } from "./screen.js";
 import { attempt, confirmation, ownSignature, speaker, statement, unknownOutcome } from "./statement.js";
-import { reasonFault, sentence, statuses, verbOf } from "./words.js";
+import { reasonFault, sentence, statuses, statusUnder, verbOf } from "./words.js";
 
 /** Shows the form for a credential of the Credential screen, with a status chosen. A final status in force makes it a correction. */
 export function changeScreen({ page, show }, credential, chosen) {
-  const before = credential.current?.event.status ?? "valid";
+  const before = statusUnder(credential.current);
   const corrects = statuses[before].final ? credential.current.position : undefined;
   const form = changeForm(before, chosen);
   const draft = () => readForm(form, { subject: credential.subject, corrects });

@@ -9,7 +9,7 @@ import { isOpen, proposalList } from "./approval.js";
 import { ask } from "./requests.js";
 import { go, state } from "./screen.js";
 import { searchForm } from "./search.js";
-import { explain, numberOf, statuses, verbOf } from "./words.js";
+import { explain, numberOf, statuses, statusUnder, verbOf } from "./words.js";
 
 /** Shows the credential that query names. Without a query it shows the authority's proposals. */
 export async function credentialScreen({ page, show, signal }, query) {
@@ -38,7 +38,7 @@ function describe(query, history, proposals) {
   if (!subject) return state("unread", t("没有认出这个证照", "The credential was not recognised"), verdict?.reasons.map(message).join(" "));
 
   const current = events.find((e) => e.inForce);
-  const status = statuses[current?.event.status ?? "valid"];
+  const status = statuses[statusUnder(current)];
   const { typeName, expires, issued, presentation } = verdict?.credential ?? {};
   const credential = { query, subject, typeName, current, number: numberOf(subject), revision: history.revision };
   const facts = [
@@ -72,14 +72,15 @@ function actions(credential, status) {
 }
 
 function story(credential, events, issued) {
-  const item = ({ event, position, recorded }) => {
+  const item = ({ event, position, recorded, void: takenBack }) => {
     const corrected = events.some(({ event: { corrects } }) => corrects?.position === position.position && corrects.index === position.index);
     const details = [when(event.effective), event.reason, when(recorded) !== when(event.effective) && t("记录于 ", "recorded ") + when(recorded)];
     const onclick = (click) => {
       click.preventDefault();
       go("progress", position.position, { credential, event, index: position.index });
     };
-    return h("li", sign(statuses[event.status].sign), h("b", verbOf(event), corrected && t("（已被更正）", " (corrected)")),
+    return h("li", sign(statuses[event.status].sign), h("b", verbOf(event), corrected && t("（已被更正）", " (corrected)"),
+      takenBack && t("（不再被采信）", " (no longer counts)")),
       h("span", details.filter(Boolean).join(t("，", ", ")), " ", h("a", { href: `#progress=${position.position}`, onclick }, t("进度", "Progress"))));
   };
   return sheet(t("状态记录", "History"), t("最近的在上面", "Newest first"),

@@ -31,6 +31,12 @@ export const statuses = {
   other: status("其他", "Other", t("其他状态", "Other status"), { sign: "open", also: ["99"] }),
 };
 
+// A status that no event states, so lists of statuses omit it.
+Object.defineProperty(statuses, "in-doubt", { value: { sign: "open", state: t("状态存疑", "In doubt") } });
+
+/** Returns the name of the status that the history's event in force gives, which may be absent. */
+export const statusUnder = (current) => (current?.void ? "in-doubt" : current?.event.status ?? "valid");
+
 /** Returns what an event does. */
 export const verbOf = (event) => (event.corrects ? t("更正为", "Correct: ") : "") + statuses[event.status].verb;
 

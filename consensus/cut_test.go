@@ -1,0 +1,108 @@
+package consensus
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// checkDoubts checks that every way to read the foreign log finds exactly these credentials in doubt.
+func checkDoubts(t *testing.T, m *node, handles ...string) {
+	t.Helper()
+	d := m.Reading()
+	defer d.Close()
+	p := d.View.Provinces[foreign]
+	found := map[string][]trust.Subject{"Events": nil, "Subjects": nil, "Survey": nil}
+	note := func(way string, entries []statuslog.Entry) {
+		if statuslog.Fold(entries, now()).Status == statuslog.StatusInDoubt {
+			found[way] = append(found[way], entries[0].Subject)
+		}
+	}
+	for _, handle := range handles {
+		note("Events", consensustest.Must(d.Events(foreign, "", statuslog.KindCredential, consensustest.Revoked(handle).Subject)))
+	}
+	all := d.Subjects(foreign, statuslog.KindCredential, trust.Subject{}, func(_ trust.Subject, entries []statuslog.Entry) error {
+		note("Subjects", entries)
+		return nil
+	})
+	survey := state.NewSurvey(p).Continue(d.Store(), p, func(_, _ int) error { return nil }, func(entries []statuslog.Entry) { note("Survey", entries) })
+	n, err := state.CountDoubts(consensustest.Must(d.Database()), p, t.Context().Err)
+	if all != nil || survey != nil || err != nil || n != len(handles) {
+		t.Errorf("CountDoubts() = %d, errors %v, %v, %v; want %d", n, all, survey, err, len(handles))
+	}
+	for way, subjects := range found {
+		lacks := func(handle string) bool { return !slices.Contains(subjects, consensustest.Revoked(handle).Subject) }
+		if len(subjects) != len(handles) || slices.ContainsFunc(handles, lacks) {
+			t.Errorf("%s finds %d credentials in doubt, want %q", way, len(subjects), handles)
+		}
+	}
+}
+
+// The events that a new session cuts stay in doubt until the province logs them again or the authority settles them. That survives a
+// restart, and a compaction that drops the settling event.
+func TestCutRevocationsStayInDoubt(t *testing.T) {
+	for name, forked := range map[string]bool{"a shorter log": false, "another log": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startCluster(t, 1, nil)
+				c.begin()
+				p, ago := c.world.Provinces[foreign], now()-3*dayLong
+				adopt := func(l *list.Document) {
+					t.Helper()
+					p.NextHead(now(), nil)
+					if err := c.leader().AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				kept, again := p.Batch(1, consensustest.Revoked("kept")), p.Batch(2, consensustest.Revoked("again"))
+				p.Append(ago, kept)
+				p.Append(ago, again)
+				p.Append(ago, p.Batch(3, suspended("lifted"), suspended("disowned"), consensustest.Revoked("lost"), consensustest.Revoked("overruled")))
+				overruled := consensustest.Revoked("overruled")
+				overruled.Status = statuslog.StatusValid
+				p.Append(ago, p.Batch(4, lifted("lifted"), overruled))
+				adopt(p.NextList(nil))
+
+				if p.Restart(); forked {
+					ago++
+				}
+				p.Append(ago, kept)
+				c.newSession(foreign, national.LogState{Size: 1, Root: p.Tree.Root()})
+				if got := c.leader().View().Age(foreign, now()); got.Freshness != registry.Unavailable {
+					t.Errorf("under the old head the cut log is %s, want unavailable", got.Freshness)
+				}
+				time.Sleep(time.Second)
+				p.Append(ago+1, again)
+				p.Append(ago+1, p.Batch(3, lifted("disowned")))
+				p.Append(ago+1, p.Batch(4, consensustest.Revoked("last")))
+				adopt(p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }))
+				checkDoubts(t, c.leader(), "lost", "overruled")
+
+				s := shorten(p, 4, 2)
+				h := p.NextHead(now(), func(h *head.Head) { h.Log = s.New })
+				u := registry.Update{Province: foreign, Head: h.Raw, Generation: 1, Compaction: consensustest.Must(s.Sign(p.ListKey()))}
+				if err := c.leader().AdoptCompaction(t.Context(), u); err != nil {
+					t.Fatal(err)
+				}
+				c.eventually("the end of the sweep", func() bool {
+					held := c.leader().View().Provinces[foreign]
+					return held.Log.Generation == 1 && held.Next == nil
+				})
+				c.stop(c.nodes[0])
+				c.start(c.nodes[0])
+				c.settle()
+				checkDoubts(t, c.leader(), "lost", "overruled")
+			})
+		})
+	}
+}

@@ -1,0 +1,207 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// A new session may remove leaves from another province's log. Their adverse events stay in a table of their own, and readers get them
+// as void entries (docs/decisions/0059). Rows are never deleted, so the feed can page through them by number.
+
+// cutEvent is a row of that table.
+type cutEvent struct {
+	_         struct{} `cbor:",toarray"`
+	Position  uint64
+	Index     uint32
+	Recorded  trust.Time
+	Authority string
+	Number    uint64
+	Operator  bool
+	Kind      uint8
+	Subject   trust.Subject
+	Status    uint8
+	Effective trust.Time
+	Settled   bool // by an event that the log no longer has
+}
+
+func (c *cutEvent) entry() statuslog.Entry {
+	return statuslog.Entry{
+		Ref: statuslog.EventRef{Position: c.Position, Index: c.Index}, Authority: c.Authority, Recorded: c.Recorded, Number: c.Number,
+		Operator: c.Operator, Void: true,
+		Event: statuslog.Event{Kind: statuslog.Kind(c.Kind), Subject: c.Subject, Status: statuslog.Status(c.Status), Effective: c.Effective},
+	}
+}
+
+func putCut(b *store.Batch, code trust.Province, e *statuslog.Entry, settled bool) {
+	lower, _ := store.CutKeys(code, uint8(e.Kind), e.Subject, e.Authority)
+	b.Set(store.CutKey(lower, e.Ref.Position, e.Ref.Index, e.Recorded), encode(cutEvent{
+		Position: e.Ref.Position, Index: e.Ref.Index, Recorded: e.Recorded, Authority: e.Authority, Number: e.Number, Operator: e.Operator,
+		Kind: uint8(e.Kind), Subject: e.Subject, Status: uint8(e.Status), Effective: e.Effective, Settled: settled,
+	}))
+}
+
+// cutAbout returns an authority's rows about a subject that are not marked as settled. An empty authority selects all.
+func cutAbout(r store.Reader, code trust.Province, authority string, kind statuslog.Kind, subject trust.Subject) (entries []statuslog.Entry, err error) {
+	lower, upper := store.CutKeys(code, uint8(kind), subject, authority)
+	err = scan(r, lower, upper, func(_ []byte, c *cutEvent) error {
+		if !c.Settled {
+			entries = append(entries, c.entry())
+		}
+		return nil
+	})
+	return entries, err
+}
+
+func countCut(r store.Reader, code trust.Province) (n uint64, err error) {
+	lower, upper := store.AllCutKeys(code)
+	err = r.Scan(lower, upper, func(_, _ []byte) error {
+		n++
+		return nil
+	})
+	return n, err
+}
+
+// keepCut keeps the adverse events of the leaves from an index on, which are about to be removed. It omits leaves that no listed key
+// signed, and events that the authority had already reversed. One event stands for the rest of a history that is too long.
+func keepCut(b *store.Batch, l *statusLog, from uint64) (err error) {
+	type history struct {
+		authority string
+		kind      statuslog.Kind
+		subject   trust.Subject
+	}
+	lengths := map[history]int{}
+	for index := from; index < l.tree.Size(); index++ {
+		var k mark
+		if err := loadInto(b, l.db().markKey(index), &k); err != nil {
+			return err
+		}
+		if !k.Verified || k.Province != l.code {
+			continue
+		}
+		leaf, signed, err := l.db().batch(b, index)
+		if err != nil {
+			return err
+		}
+		counts := !l.tally.notCounting.Has(leaf.Position)
+		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
+			h := history{e.Authority, e.Kind, e.Subject}
+			if n := lengths[h]; n > statuslog.MaxHistory || n == statuslog.MaxHistory && !e.Adverse() {
+				continue
+			}
+			lengths[h]++
+			if counts && (e.Status == statuslog.StatusValid || e.Corrects != nil) {
+				err := markSettled(b, l.code, &e, func(void *statuslog.Entry) bool {
+					return e.Corrects != nil && *e.Corrects == void.Ref || e.Status == statuslog.StatusValid && !void.Status.Final() && e.Settles(void)
+				})
+				if err != nil {
+					return err
+				}
+			}
+			if e.Adverse() {
+				putCut(b, l.code, &e, false)
+			}
+		}
+	}
+	l.cut, err = countCut(b, l.code)
+	return err
+}
+
+// maxRecentEvents bounds the work of keepRecent, which delays all other writes, to about a second.
+const maxRecentEvents = 1 << 18
+
+// keepRecent is keepCut for a log that is about to be fetched again. The log may be merely behind or may have forked at an unknown
+// leaf, so keepRecent covers its newest leaves.
+func keepRecent(b *store.Batch, l *statusLog) error {
+	from := l.tree.Size()
+	for events := 0; from > 0 && events < maxRecentEvents; from-- {
+		_, signed, err := l.db().batch(b, from-1)
+		if err != nil {
+			return err
+		}
+		events += 4 + len(signed.Events) // a leaf costs as much as four events
+	}
+	return keepCut(b, l, from)
+}
+
+// settleCut marks the rows that a leaf repeats or settles. A compaction has dropped the leaf, so readers no longer see that.
+func settleCut(b *store.Batch, l *statusLog, old logStore, index uint64) error {
+	if l.cut == 0 {
+		return nil
+	}
+	leaf, signed, err := old.batch(b, index)
+	if err != nil {
+		return err
+	}
+	for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
+		if err := markSettled(b, l.code, &e, func(void *statuslog.Entry) bool { return e.Repeats(void) || e.Settles(void) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// markSettled marks the rows with the authority and subject of e for which settled returns true.
+func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry, settled func(void *statuslog.Entry) bool) error {
+	rows, err := cutAbout(b, code, e.Authority, e.Kind, e.Subject)
+	for _, void := range rows {
+		if settled(&void) {
+			putCut(b, code, &void, true)
+		}
+	}
+	return err
+}
+
+// withCut adds an authority's cut events about a subject to its entries from the log, unless the log has them again. An empty authority
+// selects all. The result is in log order.
+func withCut(r store.Reader, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject, logged []statuslog.Entry) ([]statuslog.Entry, error) {
+	if p.Cut == 0 {
+		return logged, nil
+	}
+	rows, err := cutAbout(r, p.Code, authority, kind, subject)
+	if err != nil || len(rows) == 0 {
+		return logged, err
+	}
+	all := slices.Clip(logged)
+	for _, void := range rows {
+		if !slices.ContainsFunc(logged, func(e statuslog.Entry) bool { return e.Repeats(&void) }) {
+			all = append(all, void)
+		}
+	}
+	statuslog.SortEntries(all)
+	return all, nil
+}
+
+// cutSubjects returns the subjects of a kind that have cut events, in order.
+func cutSubjects(r store.Reader, p *registry.Province, kind statuslog.Kind) (subjects []trust.Subject, err error) {
+	err = EachCut(r, p, 0, func(e *statuslog.Entry) error {
+		if e.Kind == kind {
+			subjects = append(subjects, e.Subject)
+		}
+		return nil
+	})
+	return slices.Compact(subjects), err
+}
+
+// EachCut calls f with the p.Cut events that new sessions removed from p's log, except the first skip, until f returns an error. Their
+// order is fixed within a session. Many may be settled; InDoubt tells.
+func EachCut(r store.Reader, p *registry.Province, skip uint64, f func(e *statuslog.Entry) error) error {
+	if skip >= p.Cut {
+		return nil
+	}
+	lower, upper := store.AllCutKeys(p.Code)
+	return r.Scan(lower, upper, func(_, value []byte) error {
+		if skip > 0 {
+			skip--
+			return nil
+		}
+		var c cutEvent
+		if err := decode(value, &c); err != nil {
+			return err
+		}
+		return f(new(c.entry()))
+	})
+}

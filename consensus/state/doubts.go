@@ -1,0 +1,53 @@
+package state
+
+import (
+	"errors"
+	"math"
+
+	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// InDoubt reports whether the void entry is the one that leaves its subject in doubt. That is true of one entry per such subject and
+// authority.
+func InDoubt(v *store.View, p *registry.Province, void *statuslog.Entry) (bool, error) {
+	entries, err := Events(v, p, void.Authority, void.Kind, void.Subject)
+	s := statuslog.Fold(entries, math.MaxInt64)
+	return s.Status == statuslog.StatusInDoubt && s.Entry.Ref == void.Ref && s.Entry.Recorded == void.Recorded, err
+}
+
+// CountDoubts returns the number of p's subjects whose status is in doubt. It looks up every void event, so it may take seconds. It
+// polls stop and returns its error.
+func CountDoubts(v *store.View, p *registry.Province, stop func() error) (n int, err error) {
+	count := func(void *statuslog.Entry) error {
+		yes, err := InDoubt(v, p, void)
+		if yes {
+			n++
+		}
+		return errors.Join(err, stop())
+	}
+	for _, u := range p.NotCounting {
+		if !statuslog.Why(u.Why).Voids() {
+			continue
+		}
+		raw, err := leafAt(v, p.Code, u.Position)
+		if err != nil {
+			return 0, err
+		}
+		leaf, signed, err := readLeaf(raw)
+		if err != nil {
+			return 0, fault(err)
+		}
+		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
+			if !e.Adverse() {
+				continue
+			}
+			if err := count(&e); err != nil {
+				return 0, err
+			}
+		}
+	}
+	err = EachCut(v, p, 0, count)
+	return n, err
+}

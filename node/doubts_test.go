@@ -1,0 +1,107 @@
+package node_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/node/offline"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/bundle"
+	"github.com/hutong-project/hutong/trust/list"
+	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/pack"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A published revocation that a trust list or a new session takes back is in doubt at every door of another province, and alarms it.
+func TestRevocationThatStopsCounting(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	defer cancel()
+	var token string
+	f := start(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+		{Province: home, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}},
+		{Province: elsewhere, Configure: func(c *config.Config) { token = trusttest.Must(access.AddOperatorToken(c.API.Tokens, "operator")) }},
+	}})
+	here, there, p := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[home]
+	police := p.Authorities[0]
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	check(f.PublishAll(ctx))
+	check(f.WaitLists(ctx, there))
+	text, handle := police.Issue()
+	state := func(number uint64, s statuslog.Status, result verdict.Result) {
+		t.Helper()
+		_, err := here.Client.PushBatch(ctx, police.Token, police.Batch(number, trusttest.Event(handle, s)))
+		check(err)
+		becomes(t, ctx, there, text, result, "")
+	}
+	alarm := func(want bool) {
+		t.Helper()
+		check(nodetest.Until(ctx, "the warning and the metric follow", func() (bool, error) {
+			node, err := there.Client.Node(ctx)
+			metrics, _ := there.Client.Raw(ctx, "/metrics")
+			warns := slices.ContainsFunc(node.Warnings, func(w string) bool { return strings.Contains(w, "in doubt") })
+			return warns == want && bytes.Contains(metrics, []byte(`hutong_statuses_in_doubt{province="`+home+`"} 1`)) == want, err
+		}))
+	}
+	inDoubt := func() {
+		t.Helper()
+		becomes(t, ctx, there, text, verdict.Indeterminate, verdict.StatusInDoubt)
+		now := trust.TimeOf(time.Now())
+		if got := trusttest.Must(there.Client.Status(ctx, home, hex.EncodeToString(handle[:]))).Statuses; len(got) != 1 || got[0].Status != statuslog.StatusInDoubt {
+			t.Errorf("Status() = %+v, want in doubt", got)
+		}
+		rows := trusttest.Must(client.Feed{Client: there.Client, Token: token, Province: home}.Page(ctx, "", 0)).Changes
+		if len(rows) == 0 || rows[len(rows)-1].Status != statuslog.StatusInDoubt {
+			t.Errorf("the feed has %+v, want it to end in doubt", rows)
+		}
+		var export bytes.Buffer
+		trusttest.Must(there.Client.Export(ctx, token, &export))
+		held := trusttest.Must(offline.Read(&export, f.Chain[0].Digest, now))
+		wants(t, "export", held.Judge(text, verdict.Input{Now: now}), verdict.Indeterminate, verdict.StatusInDoubt)
+		response := trusttest.Must(http.Post(there.Client.Base()+"/v1/offline-pack", "application/json", strings.NewReader(`{"provinces":[{"province":"`+string(home)+`"}]}`)))
+		defer response.Body.Close()
+		packed := trusttest.Must(pack.Verify(trusttest.Must(io.ReadAll(response.Body))))
+		wants(t, "pack", packed.Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}), verdict.Indeterminate, verdict.AskOnline)
+		alarm(true)
+	}
+
+	state(1, statuslog.StatusRevoked, verdict.Invalid)
+	l := p.DraftList()
+	l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == "police" })].StatusKeys = []list.StatusKey{{Key: police.StatusKey.Public(), From: 1}}
+	check(f.Publish(ctx, l))
+	inDoubt()
+	state(1, statuslog.StatusValid, verdict.Valid)
+	alarm(false)
+
+	// The province loses its log, and its next session starts with an empty one.
+	state(2, statuslog.StatusRevoked, verdict.Invalid)
+	check(here.Stop())
+	f.NextNational(func(l *national.List) {
+		l.Provinces[0].Session, l.Provinces[0].LogState = 2, &national.LogState{Root: p.Tree.Root()}
+	})
+	check(f.Clusters[1].PublishNational(ctx, f.National().Raw))
+	wants(t, "under the old head", judge(t, ctx, there, verdict.Request{Credential: text, AcceptStale: true}), verdict.Indeterminate, verdict.EvidenceUnavailable)
+	next := p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
+	update := bundle.Update{Province: home, Head: p.NextHead(trust.TimeOf(time.Now()), nil).Raw, List: next.Raw, Leaves: [][]byte{}, Last: true}
+	trusttest.Must(there.Client.Import(ctx, token, trusttest.Must((&bundle.Line{Update: &update}).Marshal())))
+	inDoubt()
+}
