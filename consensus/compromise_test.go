@@ -97,7 +97,7 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				last := p.NextHead(now(), nil)
 				honest := update(p, pinned, 0)
 				adopt(honest, seen.honest)
-				p.Append(now(), p.Batch(2, lifted("a")))
+				p.Append(now(), p.Batch(2, lifted("a"), suspended("later"), lifted("later")))
 				forged := p.NextList(thiefsAnchor)
 				p.NextHead(now(), nil)
 				thief := update(p, forged, 0)
@@ -131,6 +131,9 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 					t.Errorf("the list of session 2 counts: %v, shrunk: %q, want true and nothing", held.Counts(), held.Shrunk)
 				}
 				checkStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
+				if seen.thief { // the suspension may be honest, and the lift the thief's
+					checkStatus(t, c.leader(), foreign, "later", statuslog.StatusInDoubt)
+				}
 			})
 		})
 	}
@@ -148,7 +151,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 				consensustest.Must(m.AppendBatch(t.Context(), p.Batch(1, suspended("a"))))
 				last := c.published().View().Provinces[own].Head
 				clock.jump(time.Hour) // of the heads within an hour, a cluster remembers the last
-				consensustest.Must(m.AppendBatch(t.Context(), p.Batch(2, lifted("a"))))
+				consensustest.Must(m.AppendBatch(t.Context(), p.Batch(2, lifted("a"), suspended("later"), lifted("later"))))
 				consensustest.Must(m.Publish(t.Context(), p.NextList(thiefsAnchor).Raw))
 				c.published()
 
@@ -165,6 +168,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 				c.mustAdopt(marked, n)
 				consensustest.Must(m.Publish(t.Context(), first.Raw))
 				checkStatus(t, m, own, "a", statuslog.StatusSuspended)
+				checkStatus(t, m, own, "later", statuslog.StatusInDoubt)
 				if receipt := c.push(2, "b"); receipt.Position != 2 {
 					t.Errorf("position of the next batch = %d, want 2: the thief's is not used again", receipt.Position)
 				}
