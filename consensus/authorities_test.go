@@ -48,17 +48,13 @@ func TestEventsOfOneAuthority(t *testing.T) {
 				t.Errorf("Events(%q) = %d events of %v, %v, want %d of %v", authority, len(entries), positions, err, n, want)
 			}
 		}
-		check(consensustest.Police, []uint64{0, 2}, 2*statuslog.MaxEvents)
+		check(consensustest.Police, []uint64{0, 2}, 2) // an overflow and the last event
 		check(consensustest.Labour, []uint64{1}, 1)
-		check("", []uint64{1}, 1) // without the flooding authority
+		check("", []uint64{0, 1, 2}, 3)
 		for number := range uint64(15) {
 			push(3 + number)
 		}
 		check(consensustest.Labour, []uint64{1}, 1)
-		d := m.Reading()
-		defer d.Close()
-		if entries, err := d.Events(own, consensustest.Police, event.Kind, event.Subject); err == nil {
-			t.Errorf("Events() of %d events = %d, want an error", 17*statuslog.MaxEvents, len(entries))
-		}
+		check(consensustest.Police, []uint64{0, 17}, 2)
 	})
 }

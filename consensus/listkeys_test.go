@@ -29,6 +29,9 @@ func TestDroppedListKeys(t *testing.T) {
 		}
 		is := func(m *node, want registry.Freshness, part registry.Part) {
 			t.Helper()
+			if err := m.Linearize(t.Context()); err != nil { // a restarted node vouches for nothing before that
+				t.Fatal(err)
+			}
 			v := m.View()
 			if got := v.Age(foreign, now()); got.Freshness != want || got.Part != part {
 				t.Errorf("the province is %s by its %s, want %s by %s", got.Freshness, got.Part, want, part)

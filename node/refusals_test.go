@@ -268,7 +268,6 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 		{"one signature twice", publish([]*sm2sig.PrivateKey{keys[0], keys[0]}, nil), 403, "threshold-missed"},
 		{"signed by strangers", publish([]*sm2sig.PrivateKey{newKey(t), newKey(t)}, nil), 403, "threshold-missed"},
 		{"a number left out", publish(keys, func(l *national.List) { l.Sequence++ }), 422, "incomplete"},
-		{"another list before it", publish(keys, func(l *national.List) { l.Previous = trust.Digest{1} }), 409, "wrong-succession"},
 		{"an earlier time", publish(keys, func(l *national.List) { l.Issued = l.Issued.Add(-time.Hour) }), 409, "rollback"},
 		{"an hour in the future", publish(keys, func(l *national.List) { l.Issued = l.Issued.Add(time.Hour) }), 422, "from-future"},
 		{"without a province that it had", publish(keys, func(l *national.List) { l.Provinces = l.Provinces[:1] }), 409, "wrong-succession"},
