@@ -218,6 +218,9 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 		entries, err := d.Events(p.Code, "", kind, subject)
 		var got []string
 		for _, e := range entries {
+			if e.Void { // it does not count
+				continue
+			}
 			got = append(got, fmt.Sprint(e.Ref.Position, e.Ref.Index, e.Authority, e.Number, e.Recorded, e.Status, e.Effective))
 		}
 		if err != nil || fmt.Sprint(got) != fmt.Sprint(f.events[subject]) {

@@ -92,6 +92,7 @@ func compare(d *reading.Reading, p *registry.Province, doc *list.Document, n *st
 	}
 	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(kept)); shrunk {
 		n.Shrunk, n.Keeper = fmt.Sprintf("trust list %d against %d: %s", doc.Number, kept.Number, refusal.Detail), kept.Digest
+		n.KeyDropped = doc.CheckKeepsSubjectKeys(&kept.List) != nil
 	}
 	return nil
 }

@@ -162,7 +162,7 @@ func (o *Operator) finishRepeated(authority string, p *part) bool {
 	var prior *state.PriorResult
 	v, err := d.Database()
 	if own := d.View.Provinces[o.cfg.Own]; err == nil && own != nil {
-		prior, err = state.PriorResultOf(v, own.Code, own.Log.Generation, authority, p.Key)
+		prior, err = state.PriorResultOf(v, own, authority, p.Key)
 	}
 	switch {
 	case err != nil:

@@ -68,12 +68,53 @@ func (p *province) checkOfficers(b *store.Batch, s *statuslog.SignedBatch, parts
 	if slices.ContainsFunc(changes, NeedsApproval) {
 		return nil, trust.Refuse(ApprovalRequired, "a final status, a correction, an expiry date or a certificate needs a second officer; propose the change in the console")
 	}
+	if err := p.checkNoVoidFinal(b, s.Authority, changes); err != nil {
+		return nil, err
+	}
 	before, err := Unapproved(b, s.Authority, now)
 	count := dayCount{Day: dayOf(now), Events: before + len(changes)}
 	if err == nil && count.Events > limit {
 		err = trust.Refuse(ApprovalRequired, "more than %d changes a day need a second officer, and %d were made; propose the change in the console", limit, before)
 	}
 	return func(Receipt) { b.Set(unapprovedKey(s.Authority), encode(count)) }, err
+}
+
+// VoidFinal reports whether e is a final status that no longer counts. Any change of its subject needs a second officer, because a plain
+// valid would settle the doubt.
+func VoidFinal(e statuslog.Entry) bool { return e.Void && e.Status.Final() }
+
+// checkNoVoidFinal refuses events about a subject that has a VoidFinal entry.
+func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []statuslog.Event) error {
+	notCounting := p.log.tally.notCounting
+	if len(notCounting) == 0 && p.log.cut == 0 {
+		return nil
+	}
+	hidden := func(position uint64) bool {
+		return !notCounting.Why(position).Voids() || dropped(p.log.compaction, position)
+	}
+	for _, e := range events {
+		void, err := cutAbout(b, p.code, authority, e.Kind, e.Subject)
+		if err != nil {
+			return err
+		}
+		found, examined := slices.ContainsFunc(void, VoidFinal), 0
+		lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
+		err = b.Scan(lower, upper, func(key, _ []byte) error {
+			logged, ok, err := readEvent(b, p.code, key, hidden)
+			found = found || ok && logged.Subject == e.Subject && logged.Status.Final()
+			if examined++; err == nil && (found || examined > maxExamined) { // no valid event decides so long a history
+				return errEnough
+			}
+			return err
+		})
+		if err != nil && err != errEnough {
+			return err
+		}
+		if found {
+			return trust.Refuse(ApprovalRequired, "a final status of the credential was taken back, so its changes need a second officer; propose the change in the console")
+		}
+	}
+	return nil
 }
 
 // checkApproved checks that s has exactly the events of an approved proposal. It closes the proposal as outdated if a subject has changed.

@@ -38,6 +38,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"given":      func(p *province) { p.log.given++ },
 		"list":       func(p *province) { p.list = newStoredList(nil, &Facts{Summary: list.Summary{Digest: digest}}, nil) },
 		"shrunk":     func(p *province) { p.shrunk = "an anchor" },
+		"keyDropped": func(p *province) { p.keyDropped = true },
 		"keeper":     func(p *province) { p.keeper = digest },
 		"head":       func(p *province) { p.head = &head.Document{Digest: digest} },
 		"floor":      func(p *province) { p.floor = &head.Document{Digest: digest} },

@@ -31,13 +31,14 @@ func FactsOf(d *list.Document, f list.Findings) *Facts {
 
 // NewList is the metadata that the leader proposes with a trust list.
 type NewList struct {
-	_       struct{} `cbor:",toarray"`
-	Facts   Facts
-	Before  trust.Digest // of the list in force that it was compared with; zero: none
-	Forgets string       // describes what it omits from Before; empty: nothing. A local list must omit nothing
-	Shrunk  string       // describes what it omits from Keeper
-	Keeper  trust.Digest // the last list that omitted nothing; zero if Shrunk is empty
-	Counted *Counted     // the tally under the new list; nil: apply counts the log
+	_          struct{} `cbor:",toarray"`
+	Facts      Facts
+	Before     trust.Digest // of the list in force that it was compared with; zero: none
+	Forgets    string       // describes what it omits from Before; empty: nothing. A local list must omit nothing
+	Shrunk     string       // describes what it omits from Keeper
+	Keeper     trust.Digest // the last list that omitted nothing; zero if Shrunk is empty
+	KeyDropped bool         // it omits a subject key of Keeper
+	Counted    *Counted     // the tally under the new list; nil: apply counts the log
 }
 
 // storedList is a trust list in force, with its facts.

@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -66,16 +67,20 @@ type PriorResult struct {
 	Receipt Receipt // without Index
 }
 
-// PriorResultOf returns the result for an authority's key. It returns nil if the key is unused or expired, or if p's log has lost the
-// batch.
-func PriorResultOf(r store.Reader, p trust.Province, generation uint64, authority, key string) (*PriorResult, error) {
+// PriorResultOf returns the result for an authority's key. It returns nil if the key is unused or expired, or if the batch is lost or
+// no longer counts in p's log.
+func PriorResultOf(r store.Reader, p *registry.Province, authority, key string) (*PriorResult, error) {
+	return priorResult(r, logStore{p.Code, p.Log.Generation}, p.NotCounting, authority, key)
+}
+
+func priorResult(r store.Reader, db logStore, notCounting registry.Uncounted, authority, key string) (*PriorResult, error) {
 	var u use
 	found, err := loadOptional(r, store.UsedKey(keyDigest(authority, key)), &u)
 	if err != nil || !found {
 		return nil, err
 	}
-	receipt, held, err := logStore{p, generation}.receipt(r, u.Batch)
-	if err != nil || !held {
+	receipt, held, err := db.receipt(r, u.Batch)
+	if err != nil || !held || notCounting.Has(receipt.Position) {
 		return nil, err
 	}
 	receipt.First, receipt.Count = u.First, u.Count
@@ -97,7 +102,7 @@ func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) error {
 	if err != nil {
 		return err
 	}
-	if err := checkParts(b, p.log.db(), s, c.Parts); err != nil {
+	if err := checkParts(b, &p.log, s, c.Parts); err != nil {
 		return err
 	}
 	appended, err := p.checkOfficers(b, s, c.Parts, m.newest)
@@ -119,7 +124,7 @@ func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) error {
 	return err
 }
 
-func checkParts(b *store.Batch, db logStore, s *statuslog.SignedBatch, parts []Part) error {
+func checkParts(b *store.Batch, l *statusLog, s *statuslog.SignedBatch, parts []Part) error {
 	total := uint64(0)
 	keys := map[string]bool{}
 	for _, part := range parts {
@@ -134,7 +139,7 @@ func checkParts(b *store.Batch, db logStore, s *statuslog.SignedBatch, parts []P
 			return trust.Refuse(trust.Malformed, "an idempotency key occurs twice in a batch")
 		}
 		keys[part.Key] = true
-		before, err := PriorResultOf(b, db.code, db.generation, s.Authority, part.Key)
+		before, err := priorResult(b, l.db(), l.tally.notCounting, s.Authority, part.Key)
 		if err != nil {
 			return err
 		}

@@ -73,7 +73,7 @@ func (p *province) setList(b *store.Batch, raw []byte, n *NewList, roots []*cert
 	if p.log.next != nil && p.log.next.local { // the compaction depends on the list in force
 		p.log.stopBuilding(b)
 	}
-	p.shrunk, p.keeper = n.Shrunk, n.Keeper
+	p.shrunk, p.keeper, p.keyDropped = n.Shrunk, n.Keeper, n.KeyDropped
 	p.list = newStoredList(raw, &n.Facts, roots)
 	p.list.put(b)
 	p.log.tally.facts, p.dirty = &n.Facts, true

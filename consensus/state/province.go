@@ -26,6 +26,7 @@ type record struct {
 	Given      uint64
 	Shrunk     string
 	Keeper     trust.Digest
+	KeyDropped bool
 }
 
 func (r *record) trees() (tree, staged *statuslog.Tree, err error) {
@@ -44,9 +45,10 @@ type province struct {
 	session uint64
 	log     statusLog
 
-	list   *storedList  // in force; nil: none yet
-	shrunk string       // describes the entries of an earlier list that list omits; empty: none
-	keeper trust.Digest // that earlier list
+	list       *storedList  // in force; nil: none yet
+	keyDropped bool         // list omits a subject key of keeper
+	shrunk     string       // describes the entries of an earlier list that list omits; empty: none
+	keeper     trust.Digest // that earlier list
 
 	head     *head.Document
 	floor    *head.Document // lower heads are rejected; may be nil
@@ -80,7 +82,7 @@ func (p *province) checkWritable() error {
 func (p *province) save(b *store.Batch) {
 	l := &p.log
 	r := record{
-		Session: p.session, Shrunk: p.shrunk, Keeper: p.keeper,
+		Session: p.session, Shrunk: p.shrunk, Keeper: p.keeper, KeyDropped: p.keyDropped,
 		Generation: l.generation, End: l.end, StagedEnd: l.stagedEnd, StagedList: l.stagedList, Diverged: l.diverged, Given: l.given,
 	}
 	r.Tree, _ = l.tree.MarshalBinary() // never fails
@@ -95,7 +97,7 @@ func (p *province) save(b *store.Batch) {
 
 // load fills a new province from its record and the database. n is the national list in force.
 func (p *province) load(v *store.View, r *record, n *national.Document) (err error) {
-	p.session, p.shrunk, p.keeper = r.Session, r.Shrunk, r.Keeper
+	p.session, p.shrunk, p.keeper, p.keyDropped = r.Session, r.Shrunk, r.Keeper, r.KeyDropped
 	p.log = statusLog{
 		code: p.code, generation: r.Generation, end: r.End, stagedEnd: r.StagedEnd, stagedList: r.StagedList, diverged: r.Diverged, given: r.Given,
 	}

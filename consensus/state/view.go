@@ -54,7 +54,7 @@ func (p *province) view(before *registry.Province) *registry.Province {
 		q.Log.HistoryFrom = q.Compaction.HistoryFrom
 	}
 	q.Next = p.log.next.view()
-	q.Diverged, q.Shrunk, q.HeadEntry = p.log.diverged, p.shrunk, p.headEntry
+	q.Diverged, q.Shrunk, q.KeyDropped, q.HeadEntry = p.log.diverged, p.shrunk, p.keyDropped, p.headEntry
 	q.BelowFloor = p.floor != nil && p.floor.Session == p.session && (p.head == nil || p.head.Session != p.session || p.head.Sequence < p.floor.Sequence)
 	return &q
 }

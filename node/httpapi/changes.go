@@ -98,7 +98,7 @@ func (h *eventHandler) checkRevision(ctx context.Context, authority string, e st
 		return err
 	}
 	if direct {
-		prior, err := state.PriorResultOf(log.reading.Store(), h.province, log.Province.Log.Generation, authority, revision.String())
+		prior, err := state.PriorResultOf(log.reading.Store(), log.Province, authority, revision.String())
 		if err != nil || prior != nil { // possibly a repeated request; the key decides
 			return err
 		}
@@ -167,5 +167,5 @@ func (h *eventHandler) previewOne(log *ownLog, in *Events) (none EventPreview, _
 	e.Effective = cmp.Or(e.Effective, now)
 	next := statuslog.Entry{Ref: statuslog.EventRef{Position: statuslog.MaxNumber}, Authority: in.Authority, Recorded: now, Event: e}
 	after := statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective))
-	return EventPreview{Subject: e.Subject, Status: after.Status, Approval: state.NeedsApproval(e)}, err
+	return EventPreview{Subject: e.Subject, Status: after.Status, Approval: state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal)}, err
 }

@@ -32,13 +32,13 @@ func (h *eventHandler) checkRoom(ctx context.Context, authority string, events [
 	if _, found, err := state.PositionOf(log.reading.Store(), h.province, batch); err != nil || found {
 		return err
 	}
-	if prior, err := state.PriorResultOf(log.reading.Store(), h.province, log.Province.Log.Generation, authority, key); err != nil || prior != nil {
+	if prior, err := state.PriorResultOf(log.reading.Store(), log.Province, authority, key); err != nil || prior != nil {
 		return err
 	}
 	return refusal
 }
 
-// checkHistories rejects the events that are not final and would make their subject's history too long. Concurrent requests may pass
+// checkHistories rejects the events that are neither final nor corrections and would make their subject's history too long. Concurrent requests may pass
 // together. That makes only the status of that subject unknown, until a final event follows.
 func checkHistories(log *registry.Log, authority string, events []statuslog.Event) error {
 	type key struct {
@@ -75,4 +75,4 @@ func checkHistories(log *registry.Log, authority string, events []statuslog.Even
 	return p
 }
 
-func limited(e statuslog.Event) bool { return !e.Status.Final() }
+func limited(e statuslog.Event) bool { return !e.Status.Final() && e.Corrects == nil }

@@ -113,6 +113,9 @@ func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error)
 	if in.Identifier != "" && c.principal.Authority != "" && in.Province != h.province {
 		return errAskHome
 	}
+	if in.Identifier != "" && c.principal.Authority != "" && p.NamesOtherAuthority(in.Identifier, c.principal.Authority) {
+		return errOthersIdentifier
+	}
 	log, err := reading.Log(c.r.Context(), in.Province, h.now())
 	if err != nil {
 		return err

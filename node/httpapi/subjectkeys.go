@@ -89,9 +89,15 @@ func subjectInUse(log *registry.Log, authority string, subjects []trust.Subject)
 	return subjects[0], nil
 }
 
+// errOthersIdentifier refuses an event that would get a receipt and change nothing.
+var errOthersIdentifier = trust.Refuse(trust.UnknownAuthority, "the identifier names another authority, which alone can state its status")
+
 // resolver returns a function that converts an identifier to the subject that the authority uses for it.
 func (k keyring) resolver(own *ownLog, authority string) func(string) (trust.Subject, error) {
 	return func(id string) (trust.Subject, error) {
+		if own.Province.NamesOtherAuthority(id, authority) {
+			return trust.Subject{}, errOthersIdentifier
+		}
 		subjects, err := k.subjects(own.View, own.Province.Code, id)
 		if err != nil {
 			return trust.Subject{}, err

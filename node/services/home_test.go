@@ -344,6 +344,9 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 		f := newFixture(t)
 		c.change(f)
 		status, info := f.home.Ask(t.Context(), f.question(ask.Status)), f.home.Ask(t.Context(), f.withCode(ask.Info))
+		if sealed := f.home.Ask(t.Context(), f.withCode(ask.Copy)); sealed.Outcome != c.info || sealed.Reason != info.Reason {
+			t.Errorf("%s: copy = %s, want %s", name, summary(sealed), summary(info))
+		}
 		if status.Outcome != c.status || status.Status == active || info.Outcome != c.info || len(info.Fields) > 0 {
 			t.Errorf("%s: status = %s, info = %s with %d fields, want %s and %s without a status or fields", name, summary(status), summary(info), len(info.Fields), c.status, c.info)
 		}

@@ -114,6 +114,8 @@ func (in *inquiry) copy(ctx context.Context) (a ask.Answer, err error) {
 		return a, errUntil
 	case c.barred():
 		return a, errNotInForce
+	case c.status == unknown || !c.fresh:
+		return a, errUnclear
 	}
 	if in.home.files.Acquire(ctx, 1) != nil {
 		return a, errUnavailable

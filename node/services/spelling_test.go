@@ -14,7 +14,7 @@ func TestQuestionsGetOneSpellingOfTheIdentifier(t *testing.T) {
 		{Operation: ask.Status, Identifier: strings.ToLower(rootless)},
 		{Operation: ask.Compare, Identifier: rootless, Fields: map[string]string{"ZZBS": strings.ToLower(rootless)}},
 	} {
-		if err := normalize(&q); err != nil || q.Identifier != identifier.Root+"."+rootless {
+		if err := Normalize(&q); err != nil || q.Identifier != identifier.Root+"."+rootless {
 			t.Errorf("normalize(%s) = %q, %v, want the whole identifier in upper case", q.Operation, q.Identifier, err)
 		}
 	}

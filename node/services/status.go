@@ -7,7 +7,6 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/identifier"
-	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -85,17 +84,23 @@ func (c *Config) lookUp(ctx context.Context, v *registry.View, store registry.St
 	}
 	entries, err := log.Events(authority, statuslog.KindCredential, subjects...)
 	found.subject, found.status, found.fresh = subjects[0], statusOf(statuslog.Fold(entries, log.Now), log.Now), log.Current()
-	if authority == "" && len(entries) > 0 && !fromOneIssuer(p, found.Type, entries) {
+	if authority == "" && len(entries) > 0 && !fromSoleIssuer(p, found.Type, entries) {
 		found.status = unknown
 	}
 	return found, err
 }
 
-// fromOneIssuer reports whether all entries are from one authority, which may issue the type. Any authority can log any subject.
-func fromOneIssuer(p *registry.Province, credentialType string, entries []statuslog.Entry) bool {
-	author := entries[0].Authority
-	return !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Authority != author }) &&
-		slices.ContainsFunc(p.List.Evaluated().Anchors, func(a *list.Anchored) bool { return a.Authority == author && a.IssuesType(credentialType) })
+// fromSoleIssuer reports whether all entries are from the only authority that may issue the type. Any authority can log any subject.
+func fromSoleIssuer(p *registry.Province, credentialType string, entries []statuslog.Entry) bool {
+	author, granted := entries[0].Authority, false
+	for _, a := range p.List.Evaluated().Anchors {
+		if a.IssuesType(credentialType) {
+			if granted = a.Authority == author; !granted {
+				return false
+			}
+		}
+	}
+	return granted && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Authority != author })
 }
 
 // subjects returns at least one subject. Without a subject key a credential can have neither a status nor a record of use.

@@ -34,7 +34,8 @@ func (l *List) checkSubjectKeys() error {
 }
 
 // keepsSubjectKeys rejects the removal of a subject key, which would hide the revocations made under it.
-func (l *List) keepsSubjectKeys(prev *List) error {
+// CheckKeepsSubjectKeys returns a WrongSuccession refusal if l omits a subject key of prev.
+func (l *List) CheckKeepsSubjectKeys(prev *List) error {
 	now := l.SubjectKeys()
 	for _, d := range prev.SubjectKeys() {
 		if !slices.Contains(now, d) {

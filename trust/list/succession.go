@@ -49,7 +49,7 @@ func (d *Document) CheckKeeps(prev *Document) error {
 	if err := keepsKeys("operatorStatusKeys", prev.OperatorStatusKeys, d.OperatorStatusKeys); err != nil {
 		return err
 	}
-	if err := d.keepsSubjectKeys(&prev.List); err != nil {
+	if err := d.CheckKeepsSubjectKeys(&prev.List); err != nil {
 		return err
 	}
 	anchors := make(map[string]*Anchor, len(d.Anchors))

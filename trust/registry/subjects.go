@@ -24,7 +24,16 @@ func (p *Province) Subjects(held SubjectKeys, id string) (subjects []trust.Subje
 			subjects = append(subjects, key.Subject(id))
 		}
 	}
-	return subjects, len(digests) - len(subjects)
+	if p.KeyDropped {
+		missing++
+	}
+	return subjects, missing + len(digests) - len(subjects)
+}
+
+// NamesOtherAuthority reports whether the issuer in a licence's identifier is a listed authority other than this one.
+func (p *Province) NamesOtherAuthority(id, authority string) bool {
+	licence, _, err := identifier.ParseLicence(identifier.Canonical(id))
+	return err == nil && licence.Issuer != authority && p.HasAuthority(licence.Issuer)
 }
 
 // Handle returns the handle that every code and SD-JWT of the licence with an identifier must carry. It belongs to the first of its

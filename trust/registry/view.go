@@ -96,6 +96,8 @@ type Province struct {
 	// Shrunk describes entries of an earlier trust list that List omits, such as a removed anchor. An honest cluster publishes no such
 	// list.
 	Shrunk string
+	// KeyDropped is true if those entries include a subject key. The events under it cannot be found, so it counts as missing.
+	KeyDropped bool
 
 	index *index
 }

@@ -195,7 +195,7 @@ func (in *Intake) onHold(entries []statuslog.Entry) bool {
 // thief of the operator's key chooses the tag, so a complete CRL also covers the listed certificates of its CA under any tag.
 func (in *Intake) liftable(s trust.Subject, entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
-	if have.Status != statuslog.StatusInDoubt || have.Since > in.CRL.ThisUpdate {
+	if have.Status != statuslog.StatusInDoubt || max(have.Since, have.Entry.Recorded) >= in.CRL.ThisUpdate { // an older CRL cannot know of it
 		return in.onHold(entries)
 	}
 	issued := func(c *certs.Certificate) bool {

@@ -31,7 +31,7 @@ type State struct {
 //
 // A subject that would be valid or without a status is StatusInDoubt if it has a void entry that the valid event does not settle.
 func Fold(entries []Entry, at trust.Time) State {
-	var standing, final, expiring, descending *Entry
+	var standing, final, theft, expiring, descending *Entry
 	var successor *Link
 	withdrawn := corrected(entries, at)
 	for i := range entries {
@@ -49,6 +49,9 @@ func Fold(entries []Entry, at trust.Time) State {
 		case e.Status.Final():
 			if final == nil || e.Effective < final.Effective {
 				final = e
+			}
+			if e.Kind == KindCertificate && e.Status == StatusRevoked { // only this status stops backdated signatures
+				theft = e
 			}
 		case standing == nil || e.Effective >= standing.Effective || standing.Status == StatusValid && e.Status != StatusValid:
 			standing = e
@@ -75,6 +78,9 @@ func Fold(entries []Entry, at trust.Time) State {
 	}
 	if decided != nil {
 		state.Status, state.Since, state.Entry = decided.Status, decided.Effective, decided
+	}
+	if theft != nil && final.Status != StatusRevoked {
+		state.Status, state.Entry = StatusRevoked, theft
 	}
 	if state.Status == 0 || state.Status == StatusValid {
 		if void := unsettled(entries, decided, at); void != nil {

@@ -221,3 +221,16 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 		t.Errorf("%d answers were valid and %d final, want at least 1000 each, or this test tries nothing", validSeen, finalSeen)
 	}
 }
+
+// A key can be stolen after its certificate was renewed. Only revoked stops the thief's backdated signatures.
+func TestRevokedCertificatePrevails(t *testing.T) {
+	for kind, want := range map[Kind]Status{KindCertificate: StatusRevoked, KindCredential: StatusSuperseded} {
+		entries := []Entry{
+			{Event: Event{Kind: kind, Status: StatusSuperseded, Effective: 3}},
+			{Ref: EventRef{Position: 1}, Event: Event{Kind: kind, Status: StatusRevoked, Effective: 5}},
+		}
+		if got := Fold(entries, 9); got.Status != want || got.Since != 3 {
+			t.Errorf("Fold(%s) = %s since %d, want %s since 3", kind, got.Status, got.Since, want)
+		}
+	}
+}

@@ -172,6 +172,8 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	}
 	if j.cred.Authority != "" && j.cred.Authority != a.Authority {
 		j.judgeAuthority(v, s)
+	} else if j.cred.Handle != nil && j.cred.Identifier != "" && s.province.NamesOtherAuthority(j.cred.Identifier, a.Authority) {
+		v.report(AuthorityMismatch, "its identifier names another authority") // whose revocations would miss it
 	}
 }
 

@@ -92,7 +92,7 @@ func (j *judgement) judgeStatus(v *Verdict, s *signer, f *statusFacts) {
 	if f.missingKeys > 0 && j.in.Offline {
 		v.report(NotKnownOffline, "the credential has an identifier, and subject keys stay on the nodes")
 	} else if f.missingKeys > 0 { // whatever the coverage, the log may have a revocation under that key
-		v.report(SubjectKeyMissing, fmt.Sprintf("%d of the %d subject keys of %s are not available here", f.missingKeys, len(s.province.List.SubjectKeys()), s.anchor.Province))
+		v.report(SubjectKeyMissing, fmt.Sprintf("%d subject keys of %s are not available here", f.missingKeys, s.anchor.Province))
 	}
 	if f.strayHandle {
 		v.report(HandleMismatch, "")

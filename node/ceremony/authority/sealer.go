@@ -3,6 +3,7 @@ package authority
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
@@ -17,13 +18,16 @@ const (
 	OriginalsFile   = "originals.pem"   // the certificates that seal the originals
 )
 
-// Sealer opens the credential key for sealing copies. With SealFile, it fails unless the other two files are readable. Without it, the
+// Sealer opens the credential key for sealing copies. With SealFile or OriginalsFile, it fails unless all three files are readable. Otherwise the
 // sealer copies only its own key's originals and reuses their seals.
 func (a *Authority) Sealer() (s copies.Sealer, err error) {
 	if s.Key, err = a.SigningKey(); err != nil {
 		return s, err
 	}
 	if s.Seal, err = keydir.Read(filepath.Join(a.dir, SealFile)); errors.Is(err, fs.ErrNotExist) {
+		if _, absent := os.Stat(filepath.Join(a.dir, OriginalsFile)); absent == nil { // a copy maker that could copy nothing
+			return s, err
+		}
 		return s, nil
 	} else if err != nil {
 		return s, err

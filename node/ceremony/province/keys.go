@@ -149,7 +149,11 @@ func keyWith(ids []trust.KeyID, prefix, of string) (int, error) {
 		found = i
 	}
 	if found < 0 {
-		return 0, trust.Refuse(trust.UnknownKey, "no key of the %s has an id that begins with %.70s", of, prefix)
+		short := make([]string, len(ids))
+		for i, id := range ids {
+			short[i] = id.Short()
+		}
+		return 0, trust.Refuse(trust.UnknownKey, "no key of the %s has an id that begins with %.70s; the ids are %s", of, prefix, strings.Join(short, ", "))
 	}
 	return found, nil
 }
