@@ -48,6 +48,9 @@ type Config struct {
 	Registerer prometheus.Registerer // nil: metrics are discarded; must not be shared with another Node
 	Clock      func() time.Time      // for checking signed times; nil: time.Now
 
+	// Network replaces TCP, for tests. It may be nil.
+	Network transport.Network
+
 	// For tests: see transport.Config.
 	host          host.Host
 	limitLoopback bool

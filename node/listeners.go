@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
@@ -50,7 +51,7 @@ func (s *startup) openListeners() (err error) {
 		return err
 	}
 	listen := func(address string, serve func(*httpapi.Server, net.Listener) error) error {
-		l, err := net.Listen("tcp", address)
+		l, err := transport.OrTCP(s.env.Network).Listen(address)
 		if err == nil {
 			s.sides = append(s.sides, sideListener{l, serve})
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"path/filepath"
 	"syscall"
 	"time"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/config"
@@ -34,11 +34,23 @@ import (
 )
 
 // Open starts a node. An error names the step that failed.
-func Open(cfg *config.Config, log *slog.Logger) (*Node, error) { return OpenAt(cfg, log, time.Now) }
+func Open(cfg *config.Config, log *slog.Logger) (*Node, error) {
+	return OpenIn(Environment{}, cfg, log)
+}
 
-// OpenAt is like Open but signs and checks times with clock. Timers still use the system clock.
-func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node, error) {
-	s := &startup{Node: &Node{cfg: cfg, log: log, clock: clock}, metrics: prometheus.NewRegistry(), witnesses: new(witnesses)}
+// An Environment replaces parts of the machine, for tests and measurements. The zero value replaces nothing.
+type Environment struct {
+	Clock     func() time.Time  // for signing and checking times; timers still use the system clock
+	Network   transport.Network // for HTTP, the cluster, the federation and the licence store
+	KeyRounds int               // see keyfile.Guard.Rounds
+}
+
+// OpenIn is Open in another environment.
+func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error) {
+	if env.Clock == nil {
+		env.Clock = time.Now
+	}
+	s := &startup{Node: &Node{cfg: cfg, log: log, clock: env.Clock}, env: env, metrics: prometheus.NewRegistry(), witnesses: new(witnesses)}
 	for _, step := range []struct {
 		name string
 		run  func() error
@@ -72,9 +84,10 @@ func OpenAt(cfg *config.Config, log *slog.Logger, clock func() time.Time) (*Node
 	return s.Node, nil
 }
 
-// A startup is a Node under construction, with the values that only the steps of OpenAt share.
+// A startup is a Node under construction, with the values that only the steps of OpenIn share.
 type startup struct {
 	*Node
+	env       Environment
 	keys      keys
 	tokens    *access.Tokens
 	gate      *access.Gate
@@ -89,6 +102,7 @@ func (s *startup) openKeys() (err error) {
 	if s.guard, err = observedGuard(s.cfg, s.holder.observe); err != nil {
 		return err
 	}
+	s.guard.Rounds = s.env.KeyRounds
 	files := SecretFiles(s.cfg)
 	s.holder.probe = func() error { return checkHeld(s.guard, files) }
 	s.keys, err = openKeys(s.cfg, s.guard)
@@ -107,7 +121,7 @@ func (s *startup) openAccess() (err error) {
 }
 
 func (s *startup) listen() (err error) {
-	s.listener, err = net.Listen("tcp", s.cfg.API.Listen)
+	s.listener, err = transport.OrTCP(s.env.Network).Listen(s.cfg.API.Listen)
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return fmt.Errorf("%w: if this machine is behind a gateway, set its local address with `hutong province move-node --listen`", err)
 	}
@@ -124,7 +138,7 @@ const compactionDelay = time.Second
 
 func (s *startup) openRegistry() (err error) {
 	c := registryConfig(s.cfg, s.keys, s.witnesses, s.log)
-	c.CompactionDelay = compactionDelay
+	c.CompactionDelay, c.Network = compactionDelay, s.env.Network
 	c.Clock, c.Permit, c.Calls = s.clock, permit(s.cluster.sessions), s.cluster.table()
 	c.OfficerOf = officerOf(s.cluster.sessions)
 	if s.certificate != nil {
@@ -205,7 +219,7 @@ func (s *startup) openFederation() (err error) {
 		Listen: f.Listen, Own: s.cfg.Code(), Registry: registryAdapter{s.registry}, SubjectKeys: s.subjects, Allow: f.Ranges(), Via: f.Gateways(),
 		Exchange: time.Duration(f.Exchange), Clock: s.clock, Logger: s.log.With("part", "federation"), Registerer: s.metrics,
 	}
-	c.Identity = s.keys.identity
+	c.Identity, c.Network = s.keys.identity, s.env.Network
 	if s.federationTLCP != nil {
 		c.TLCP = s.federationTLCP
 	}

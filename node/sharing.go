@@ -22,6 +22,9 @@ func (s *startup) openUpstream() (err error) {
 	}
 	if s.upstream, err = upstream.Open(*s.cfg.Store, s.guard); err == nil {
 		s.upstream.Log = s.log.With("part", "store")
+		if s.env.Network != nil {
+			s.upstream.DialWith(s.env.Network.Dial)
+		}
 		if files := s.httpPairs[config.StoreTLCP]; files != nil {
 			s.upstream.UseTLCP(files.ClientConfig())
 		} else if roots != nil {

@@ -29,7 +29,7 @@ func nodeTomorrow() {
 	cfg, err := config.Load(os.Args[1])
 	if err == nil {
 		var n *node.Node
-		if n, err = node.OpenAt(cfg, slog.New(slog.NewJSONHandler(os.Stderr, nil)), tomorrow); err == nil {
+		if n, err = node.OpenIn(node.Environment{Clock: tomorrow}, cfg, slog.New(slog.NewJSONHandler(os.Stderr, nil))); err == nil {
 			err = n.Run(ctx)
 		}
 	}

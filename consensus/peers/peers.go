@@ -78,6 +78,7 @@ func (n *Node) Listen() (_ raft.Transport, err error) {
 	}
 	n.port, err = transport.Listen(transport.Config{
 		Bind: c.Bind, Advertise: c.Advertise, Own: c.Own, Credentials: c.TLS, Channel: c.TLCP, Members: n.Servers, Removed: n.records.Removed,
+		Network: c.Network,
 	})
 	if err != nil {
 		return nil, err

@@ -119,6 +119,7 @@ type Config struct {
 	Reads     int    // the newest format version that the node reads
 	Supports  uint64 // the newest cluster version that the node supports
 	FS        vfs.FS
+	Network   transport.Network
 	Transport raft.Transport
 	Link      calls.Link // with Transport; if nil, writes on a follower return ErrNoLeader
 	Logs      LogStore

@@ -37,6 +37,7 @@ var ErrWrongPeer = errors.New("the peer is not the expected node")
 // is a member. Sessions are not resumed, so every connection is checked.
 type mutual struct {
 	net.Listener
+	network     Network // nil: TCP
 	advertise   string
 	own         trust.Province
 	credentials Credentials
@@ -60,7 +61,7 @@ func (m *mutual) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	raw, err := new(net.Dialer).DialContext(ctx, "tcp", string(to))
+	raw, err := OrTCP(m.network).Dial(ctx, string(to))
 	if err != nil {
 		return nil, fmt.Errorf("connecting to %s: %w", want, err)
 	}

@@ -5,6 +5,7 @@
 package transport
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"sync"
@@ -16,6 +17,28 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
+// A Network opens connections by host:port. It must be safe for concurrent use.
+type Network interface {
+	Listen(address string) (net.Listener, error)
+	Dial(ctx context.Context, address string) (net.Conn, error)
+}
+
+// OrTCP returns n, or the machine's TCP if n is nil.
+func OrTCP(n Network) Network {
+	if n == nil {
+		return tcp{}
+	}
+	return n
+}
+
+type tcp struct{}
+
+func (tcp) Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+
+func (tcp) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
 // Config configures a Port.
 type Config struct {
 	Bind        string // host:port to listen on
@@ -24,6 +47,7 @@ type Config struct {
 	Credentials Credentials // for TLS
 	Channel     Channel     // replaces TLS; with neither, plain TCP for nodes on one machine
 	Members     Members
+	Network     Network // nil: TCP
 	// Removed reports whether a node was removed. Such a node may connect to learn of its removal.
 	Removed func(id string) bool
 }
@@ -61,15 +85,15 @@ type Port struct {
 
 // Listen opens the port.
 func Listen(c Config) (*Port, error) {
-	l, err := net.Listen("tcp", c.Bind)
+	l, err := OrTCP(c.Network).Listen(c.Bind)
 	if err != nil {
 		return nil, fmt.Errorf("listening for the cluster on %s (set cluster.listen if the announced address does not belong to this machine): %w", c.Bind, err)
 	}
 	if c.Credentials == nil && c.Channel == nil {
-		return Over(plain{Listener: l, advertise: c.Advertise}), nil
+		return Over(plain{Listener: l, network: c.Network, advertise: c.Advertise}), nil
 	}
 	return Over(&mutual{
-		Listener: l, advertise: c.Advertise, own: c.Own, credentials: c.Credentials, channel: c.Channel,
+		Listener: l, network: c.Network, advertise: c.Advertise, own: c.Own, credentials: c.Credentials, channel: c.Channel,
 		members: c.Members, removed: c.Removed, recheck: memberRecheck,
 	}), nil
 }
@@ -148,6 +172,7 @@ func (c *dialed) Close() error {
 // plain is unprotected TCP, for nodes on one machine.
 type plain struct {
 	net.Listener
+	network   Network // nil: TCP
 	advertise string
 }
 
@@ -156,7 +181,9 @@ func (p plain) Addr() net.Addr { return address(p.advertise) }
 
 // Dial connects to another node.
 func (p plain) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	return net.DialTimeout("tcp", string(to), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	return OrTCP(p.network).Dial(ctx, string(to))
 }
 
 type address string

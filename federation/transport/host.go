@@ -12,6 +12,7 @@ import (
 	bandwidthcounter "github.com/libp2p/go-libp2p/core/metrics"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/sec"
+	libtransport "github.com/libp2p/go-libp2p/core/transport"
 	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	"github.com/libp2p/go-libp2p/p2p/host/peerstore/pstoremem"
@@ -113,7 +114,7 @@ func newSwarm(cfg Config, g *admission.Gate, r *admission.Resources, traffic ban
 }
 
 // newTCP returns TCP with Noise and yamux, wrapped in the network key and then in TLCP if they are configured.
-func newTCP(cfg Config, g *admission.Gate, r *admission.Resources) (*tcp.TcpTransport, error) {
+func newTCP(cfg Config, g *admission.Gate, r *admission.Resources) (libtransport.Transport, error) {
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
 	secure, err := noise.New(noise.ID, cfg.Identity, muxers)
 	if err != nil {
@@ -130,6 +131,9 @@ func newTCP(cfg Config, g *admission.Gate, r *admission.Resources) (*tcp.TcpTran
 	u, err := upgrader.New([]sec.SecureTransport{secure}, muxers, key, r, gate)
 	if err != nil {
 		return nil, err
+	}
+	if cfg.Network != nil {
+		return &overNetwork{cfg.Network, wrapper{u, cfg}, r}, nil
 	}
 	// With port reuse, a second process could listen on the same port and take half of the connections, unnoticed.
 	return tcp.NewTCPTransport(wrapper{u, cfg}, r, nil, tcp.DisableReuseport())

@@ -37,6 +37,7 @@ type Config struct {
 	NetworkKey *[32]byte
 	TLCP       Channel
 	Via        admission.Via
+	Network    Network
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 	Rejected   func(reason string) // counts a rejected connection or stream

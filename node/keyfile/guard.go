@@ -1,6 +1,7 @@
 package keyfile
 
 import (
+	"cmp"
 	"errors"
 	"path/filepath"
 
@@ -19,7 +20,10 @@ var ErrNoHolder = errors.New("it needs its key holder: pass --key-holder, or set
 type Guard struct {
 	Passphrase []byte
 	Holder     *keyholder.Client
+	Rounds     int // of the key derivation for new files; only tests set it, and 0 means sm2sig.Rounds
 }
+
+func (g Guard) rounds() int { return cmp.Or(g.Rounds, sm2sig.Rounds) }
 
 // Under returns the guard of files that are encrypted with a passphrase.
 func Under(passphrase string) Guard { return Guard{Passphrase: []byte(passphrase)} }
@@ -39,7 +43,7 @@ func (g Guard) Generate(role keyholder.Role, path string) (key *sm2sig.PrivateKe
 			key, err = g.Holder.Open(file)
 		}
 	} else if key, err = sm2sig.Generate(nil); err == nil {
-		file, err = key.EncryptPEM(g.Passphrase)
+		file, err = key.EncryptPEMRounds(g.Passphrase, g.rounds())
 	}
 	return key, file, err
 }
@@ -63,7 +67,7 @@ func (g Guard) sealSM2(path string, role keyholder.Role, key *sm2sig.PrivateKey)
 	if g.Holder != nil {
 		return g.Holder.Import(role, label(path), key)
 	}
-	return key.EncryptPEM(g.Passphrase)
+	return key.EncryptPEMRounds(g.Passphrase, g.rounds())
 }
 
 func (g Guard) openSM2(file []byte) (*sm2sig.PrivateKey, error) {

@@ -44,16 +44,16 @@ func (g Guard) sealSubjectKey(path string, key *statuslog.SubjectKey) ([]byte, e
 	if g.Holder != nil {
 		return g.Holder.Wrap(keyholder.RoleSecret, label(path), key.Bytes())
 	}
-	return encryptSubjectKey(key, g.Passphrase)
+	return g.encryptSubjectKey(key)
 }
 
 // encryptSubjectKey returns the file content for a key: its 32 bytes under PBES2 with SM4-GCM, which detects a wrong passphrase.
-func encryptSubjectKey(key *statuslog.SubjectKey, passphrase []byte) ([]byte, error) {
-	if len(passphrase) == 0 {
+func (g Guard) encryptSubjectKey(key *statuslog.SubjectKey) ([]byte, error) {
+	if len(g.Passphrase) == 0 {
 		return nil, ErrNoPassphrase
 	}
-	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4GCM, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 100_000))
-	algorithm, encrypted, err := encrypter.Encrypt(rand.Reader, passphrase, key.Bytes())
+	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4GCM, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, g.rounds()))
+	algorithm, encrypted, err := encrypter.Encrypt(rand.Reader, g.Passphrase, key.Bytes())
 	if err != nil {
 		return nil, err
 	}

@@ -86,6 +86,11 @@ func (s *Store) UseRoots(roots *x509.CertPool) {
 // UseTLCP supplies the opened files of store.tlcp. Call it before the first question.
 func (s *Store) UseTLCP(c *tlcp.Config) { tlcp.ConfigureTransport(s.transport, c) }
 
+// DialWith sets the function that opens connections. Call it before UseTLCP and the first question.
+func (s *Store) DialWith(dial func(ctx context.Context, address string) (net.Conn, error)) {
+	s.transport.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
+}
+
 // Close closes idle connections.
 func (s *Store) Close() { s.transport.CloseIdleConnections() }
 

@@ -21,8 +21,8 @@ var ErrNotEncrypted = errors.New("private key is not encrypted")
 const (
 	encryptedType = "ENCRYPTED PRIVATE KEY"
 
-	// PBKDF2-HMAC-SHA256 parameters of EncryptPEM. One derivation takes about 45 ms.
-	rounds   = 100_000
+	// Rounds is the number of PBKDF2-HMAC-SHA256 rounds of EncryptPEM. One derivation takes about 45 ms.
+	Rounds   = 100_000
 	saltSize = 16
 
 	// maxRounds limits the key derivation to about one second. OpenSSL's default is 2,048.
@@ -39,6 +39,11 @@ var (
 // EncryptPEM returns k as PEM-encoded PKCS#8, using PBES2 with PBKDF2-HMAC-SHA256 and SM4-CBC. OpenSSL 3 can read it. The passphrase
 // must not be empty.
 func (k *PrivateKey) EncryptPEM(passphrase []byte) ([]byte, error) {
+	return k.EncryptPEMRounds(passphrase, Rounds)
+}
+
+// EncryptPEMRounds is EncryptPEM with another number of rounds, for tests.
+func (k *PrivateKey) EncryptPEMRounds(passphrase []byte, rounds int) ([]byte, error) {
 	if k == nil || k.key == nil {
 		return nil, errors.New("encrypting a private key: no key was set")
 	}

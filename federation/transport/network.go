@@ -1,0 +1,68 @@
+package transport
+
+import (
+	"context"
+	"net"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	libtransport "github.com/libp2p/go-libp2p/core/transport"
+	"github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+)
+
+// A Network opens connections by host:port in place of TCP. Their addresses must be of the type *net.TCPAddr. It must be safe for
+// concurrent use.
+type Network interface {
+	Listen(address string) (net.Listener, error)
+	Dial(ctx context.Context, address string) (net.Conn, error)
+}
+
+// overNetwork is a libp2p transport for TCP addresses on a Network. The gate, the limits, Noise and yamux work as they do over TCP.
+type overNetwork struct {
+	network   Network
+	upgrader  libtransport.Upgrader
+	resources network.ResourceManager
+}
+
+func (t *overNetwork) CanDial(multiaddr.Multiaddr) bool { return true }
+func (t *overNetwork) Protocols() []int                 { return []int{multiaddr.P_TCP} }
+func (t *overNetwork) Proxy() bool                      { return false }
+
+func (t *overNetwork) Dial(ctx context.Context, to multiaddr.Multiaddr, id peer.ID) (libtransport.CapableConn, error) {
+	_, address, err := manet.DialArgs(to)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := t.network.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := manet.WrapNetConn(raw)
+	var scope network.ConnManagementScope
+	if err == nil {
+		scope, err = t.resources.OpenConnection(network.DirOutbound, true, to)
+	}
+	if err != nil {
+		_ = raw.Close()
+		return nil, err
+	}
+	return t.upgrader.Upgrade(ctx, t, conn, network.DirOutbound, id, scope)
+}
+
+func (t *overNetwork) Listen(at multiaddr.Multiaddr) (libtransport.Listener, error) {
+	_, address, err := manet.DialArgs(at)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := t.network.Listen(address)
+	if err != nil {
+		return nil, err
+	}
+	l, err := manet.WrapNetListener(raw)
+	if err != nil {
+		_ = raw.Close()
+		return nil, err
+	}
+	return t.upgrader.UpgradeGatedMaListener(t, t.upgrader.GateMaListener(l)), nil
+}
