@@ -15,7 +15,7 @@ import (
 var stamp = flag.Bool("stamp", false, "record that docs/zh-CN translates the current English pages")
 
 // englishOnly lists the pages for developers and evaluators. All others in docs and docs/console need a translation.
-var englishOnly = strings.Fields(`acceptance architecture conformance consensus costs dependencies first-change known-keys performance
+var englishOnly = strings.Fields(`acceptance architecture conformance consensus costs dependencies first-change known-keys model performance
 	reliability soak testing verdict-matrix`)
 
 var (

@@ -99,6 +99,9 @@ func checkFile(t *testing.T, path string) error {
 			return err
 		}
 		if rest, own := strings.CutPrefix(name, module+"/"); own {
+			if dir == "node/model" && !strings.HasSuffix(path, "_test.go") {
+				t.Errorf("%s imports %s: the reference model shares no code with the product", path, name)
+			}
 			target, _, _ := strings.Cut(rest, "/")
 			if !contains(allowed, target) {
 				t.Errorf("%s imports %s: %s may import %v", path, name, layer, allowed)
@@ -140,7 +143,7 @@ func TestWhatShips(t *testing.T) {
 		t.Fatalf("go list -deps names %d packages: the test looks for the wrong thing", len(packages))
 	}
 	unwanted := []string{"github.com/quic-go/", "github.com/pion/", "go.uber.org/fx", "github.com/tjfoc/"}
-	for _, part := range []string{"cmd/hutong-bench", "node/sample", "trust/credential/costly"} {
+	for _, part := range []string{"cmd/hutong-bench", "node/sample", "node/model", "trust/credential/costly"} {
 		unwanted = append(unwanted, module+"/"+part)
 	}
 	for _, line := range packages {

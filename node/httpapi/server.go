@@ -131,7 +131,7 @@ func New(cfg Config) *Server {
 	if cfg.Sessions != nil {
 		tokens = cfg.Sessions
 	}
-	for _, rt := range append(s.handlers.routes(), route{"/", anyone, s.noRoute, true}) {
+	for _, rt := range append(s.handlers.routes(), route{"/", noDoor, anyone, s.noRoute, true}) {
 		if rt.enabled {
 			s.mux.HandleFunc(rt.pattern, s.usage.measure(func(w http.ResponseWriter, r *http.Request) {
 				s.handlers.audit.serve(&call{w: w, r: r, log: cfg.Logger, tokens: tokens, usage: s.usage}, &rt)

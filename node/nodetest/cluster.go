@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/clustertls"
 	"github.com/hutong-project/hutong/node/config"
@@ -80,7 +79,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	if ips == nil {
 		ips = slices.Repeat([]string{"127.0.0.1"}, max(cp.Nodes, 1))
 	}
-	if p.Entry.Peers, err = addNodes(c, shared, ips); err != nil {
+	if p.Entry.Peers, err = addNodes(c, shared, ips, plan.Ports); err != nil {
 		return err
 	}
 	for _, n := range c.Nodes {
@@ -136,8 +135,8 @@ func writeSecrets(dir string, served []*trusttest.Province) (config.Config, erro
 }
 
 // addNodes adds a node on free ports of each IP address, and returns the peers for the national list.
-func addNodes(c *localnet.Cluster, cfg config.Config, ips []string) (peers []national.Peer, err error) {
-	ports, err := freeports.Take(3 * len(ips))
+func addNodes(c *localnet.Cluster, cfg config.Config, ips []string, take func(int) ([]int, error)) (peers []national.Peer, err error) {
+	ports, err := take(3 * len(ips))
 	if err != nil {
 		return nil, err
 	}

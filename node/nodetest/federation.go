@@ -14,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
@@ -33,6 +34,8 @@ type Plan struct {
 	Logger   *slog.Logger    // for in-process nodes; nil discards their logs
 	// Questions gives each cluster an encryption key, which Publish adds to its trust lists, an asker and the sharing interface.
 	Questions bool
+	// Ports returns n unused ports. Nil means free ports of this machine.
+	Ports func(n int) ([]int, error)
 }
 
 // A ClusterPlan describes a province that has nodes.
@@ -80,6 +83,9 @@ func New(plan Plan) (*Federation, error) {
 	if plan.Policy == (national.Policy{}) {
 		plan.Policy = national.DefaultPolicy()
 		plan.Policy.Clocks.HeadInterval = 2
+	}
+	if plan.Ports == nil {
+		plan.Ports = freeports.Take
 	}
 	if plan.Questions {
 		plan.Policy.FormatVersion = max(plan.Policy.FormatVersion, list.EncryptionFormat)

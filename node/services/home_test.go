@@ -133,6 +133,7 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 		{ask.Identity, 0, func(a *ask.Answer) { a.Found, a.Status = nil, revoked }, "cannot-tell"},
 		{ask.Identity, 0, func(a *ask.Answer) { a.Fields[fieldNumber] = "99**" }, "cannot-tell"},
 		{ask.Copy, statuslog.StatusRevoked, unchanged, "not-in-force"},
+		{ask.Copy, statuslog.StatusTransferred, unchanged, "status-unclear"},
 		{ask.Identity, 0, unchanged, "same"},
 		{ask.Identity, 0, func(a *ask.Answer) { a.Fields[fieldName] = "示例乙" }, "different"},
 		{ask.Identity, 0, func(a *ask.Answer) { a.Fields[fieldName] = "示**" }, "cannot-tell"},

@@ -15,21 +15,21 @@ const maxByHolder = 32
 // statusUnclear is the reason for withholding one licence that may have ended. It must not hide the holder's others.
 const statusUnclear = "status-unclear"
 
-var certShareOperations = map[string]operation{
-	"/certshare/querycertinfo":             certData(infoByIdentifier),
-	"/certshare/querycertinfobyholdercode": certData(infoByHolder),
-	"/certshare/getdatabyholder":           certData(infoByHolder),
-	"/certshare/querycertinfobyqrcode":     certData(infoByQRCode),
-	"/certshare/getdatebyqrcode":           certData(infoByQRCode),
-	"/certshare/querycertinfosbyverifytrx": certData(infoByConsent),
-	"/certshare/downloadurl":               sealed(linkByIdentifier),
-	"/certshare/downloadurlsbyholdercode":  sealed(linksByHolder),
-	"/certshare/downloadfile":              downloadFile,
-	"/certshare/verifycertinfo":            sealed(func(x *exchange) (any, error) { return compare(x, "certData", x.required("certTypeCode")) }),
-	"/certshare/verifyfile":                sealed(verifyContent),
-	"/certshare/getcertremarkinfo":         sealed(dictionary),
-	"/channelverify/begin/verify":          sealed(beginConsent),
-	"/channelverify/current/status":        sealed(consentStatus),
+var certShareOperations = map[string]entry{
+	"/certshare/querycertinfo":             {noDoor, certData(infoByIdentifier)},
+	"/certshare/querycertinfobyholdercode": {noDoor, certData(infoByHolder)},
+	"/certshare/getdatabyholder":           {noDoor, certData(infoByHolder)},
+	"/certshare/querycertinfobyqrcode":     {noDoor, certData(infoByQRCode)},
+	"/certshare/getdatebyqrcode":           {noDoor, certData(infoByQRCode)},
+	"/certshare/querycertinfosbyverifytrx": {noDoor, certData(infoByConsent)},
+	"/certshare/downloadurl":               {noDoor, sealed(linkByIdentifier)},
+	"/certshare/downloadurlsbyholdercode":  {noDoor, sealed(linksByHolder)},
+	"/certshare/downloadfile":              {noDoor, downloadFile},
+	"/certshare/verifycertinfo":            {door, sealed(func(x *exchange) (any, error) { return compare(x, "certData", x.required("certTypeCode")) })},
+	"/certshare/verifyfile":                {door, sealed(verifyContent)},
+	"/certshare/getcertremarkinfo":         {noDoor, sealed(dictionary)},
+	"/channelverify/begin/verify":          {noDoor, sealed(beginConsent)},
+	"/channelverify/current/status":        {noDoor, sealed(consentStatus)},
 }
 
 // sealed encrypts the result of run to the client's key, if it has one.

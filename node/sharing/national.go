@@ -11,13 +11,13 @@ import (
 	"github.com/hutong-project/hutong/trust/ask"
 )
 
-var nationalOperations = map[string]operation{
-	"query":          query,
-	"queryinfo":      queryInfo,
-	"downloadfile":   downloadFile,
-	"getdownloadurl": getDownloadURL,
-	"verifyinfo":     func(x *exchange) (any, error) { return compare(x, "certificateData", "") },
-	"verifyfile":     func(x *exchange) (any, error) { return verifyFile(x, "certificate") },
+var nationalOperations = map[string]entry{
+	"query":          {noDoor, query},
+	"queryinfo":      {noDoor, queryInfo},
+	"downloadfile":   {noDoor, downloadFile},
+	"getdownloadurl": {noDoor, getDownloadURL},
+	"verifyinfo":     {door, func(x *exchange) (any, error) { return compare(x, "certificateData", "") }},
+	"verifyfile":     {door, func(x *exchange) (any, error) { return verifyFile(x, "certificate") }},
 }
 
 func query(x *exchange) (any, error) {

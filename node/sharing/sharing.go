@@ -104,16 +104,39 @@ func (h *Handler) Register(r prometheus.Registerer) error {
 // An operation returns the data of a good answer.
 type operation func(*exchange) (any, error)
 
+// An entry is a row in a dialect's table of operations.
+type entry struct {
+	// door is true if the answer confirms that a licence is in force; TestModel must then ask it (docs/model.md). Operations that hand out
+	// fields or copies only relay a question, and questions are a door of their own.
+	door bool
+	run  operation
+}
+
+// The values of entry.door.
+const door, noDoor = true, false
+
+// Doors returns the names of the operations that confirm that a licence is in force.
+func Doors() (names []string) {
+	for _, table := range []map[string]entry{nationalOperations, certShareOperations} {
+		for name, e := range table {
+			if e.door {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
 // route finds an operation by the end of the path, because gateways put their own names in front. run is nil if there is none.
 func (h *Handler) route(r *http.Request) (d dialect.Dialect, name string, run operation) {
 	lower := strings.ToLower(r.URL.Path)
-	for name, run := range certShareOperations {
+	for name, e := range certShareOperations {
 		if strings.HasSuffix(lower, name) {
-			return dialect.CertShare, name[1:], run
+			return dialect.CertShare, name[1:], e.run
 		}
 	}
 	if dir, name := path.Split(lower); strings.HasSuffix(dir, h.cfg.Settings.Prefix+"/") {
-		return dialect.National, name, nationalOperations[name]
+		return dialect.National, name, nationalOperations[name].run
 	}
 	return 0, "", nil
 }

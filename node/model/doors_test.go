@@ -1,0 +1,516 @@
+package model_test
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing/synctest"
+	"time"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/hutong-project/hutong/node/feed"
+	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/model"
+	"github.com/hutong-project/hutong/node/offline"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/pack"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/tokenstatus"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// answerWithin is how long a client waits at a door. A door without a response has said "unknown".
+const answerWithin = 300 * time.Millisecond
+
+// A door is one way to learn whether a credential is in force.
+type door struct {
+	name         string
+	routes       []string // as the product declares them; each visit takes one
+	scope        model.Scope
+	source       source
+	neverInvalid bool
+	serves       func(*member, *licence) bool // nil: every node, about every licence
+	ask          func(*visit)
+}
+
+// A source says whose state a door reads.
+type source int
+
+const (
+	ownState  source = iota // the node's current state
+	homeState               // that of a node of the licence's province
+	dated                   // a document with a date
+)
+
+var doors = []*door{
+	{name: "verify", routes: []string{"POST /v1/verify"}, scope: model.Verdict, ask: askVerify},
+	{name: "batch", routes: []string{"POST /v1/verify/batch"}, scope: model.Verdict, serves: coded, ask: askBatch},
+	{name: "status look-up", routes: []string{"GET /v1/credentials/status", "POST /v1/credentials/status"}, ask: askStatus},
+	{name: "receipt", routes: []string{"POST /v1/verify/receipt"}, scope: model.Verdict, ask: askReceipt},
+	{name: "verifyfile", routes: []string{"verifyfile", "/certshare/verifyfile"}, scope: model.Verdict, ask: askVerifyFile},
+	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: stored, ask: askVerifyInfo},
+	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, ask: askQuestion},
+	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, ask: askIdentity},
+	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: atHome, ask: askHistory},
+	{name: "Token Status List", routes: []string{"GET /v1/status-lists/{number}"}, source: dated, serves: placed, ask: askStatusList},
+	{name: "feed", routes: []string{"GET /v1/feed/{province}", "GET /v1/feed/{province}/file"}, ask: askFeed},
+	{name: "offline pack", routes: []string{"POST /v1/offline-pack"}, scope: model.Verdict, source: dated, neverInvalid: true, ask: askPack},
+	{name: "export", routes: []string{"GET /v1/federation/export"}, scope: model.Verdict, source: dated, ask: askExport},
+}
+
+// cheapDoors need one signature check at most.
+var cheapDoors = doors[:3]
+
+func coded(_ *member, l *licence) bool  { return l.hasCodes() }
+func stored(_ *member, l *licence) bool { return l.identifier != "" }
+func atHome(n *member, l *licence) bool { return n.home == l.home() }
+func placed(n *member, l *licence) bool { return atHome(n, l) && l.place.Address != "" }
+
+// A visit is one question at one door, and its answer.
+type visit struct {
+	*world
+	model.Statement
+	door    *door
+	node    *member
+	licence *licence
+	route   string
+	turn    int // selects a form or a variant of the question
+
+	detail  string
+	excused bool // the door cannot answer this question even if all is healed
+}
+
+// ask asks the doors about l at every running node, and checks the answers against the model. A node may make progress between two
+// answers, so doors contradict each other only if they do so twice.
+func (w *world) ask(l *licence, doors []*door) []*visit {
+	turn := w.number("turn", 720)
+	for again := false; ; again = true {
+		all, contradiction := w.visitAll(l, doors, turn), false
+		for _, n := range running(w.nodes()) {
+			var statements []model.Statement
+			visits := where(all, func(v *visit) bool { return v.node == n })
+			for _, v := range visits {
+				w.tally.add("doors", v.door.name, v.Says.String())
+				w.tally.add("routes of doors", v.route, v.Says.String())
+				statements = append(statements, v.Statement)
+			}
+			err := w.truth.Check(n.truth, l.truth, statements, int64(now()))
+			if found := w.truth.Contradiction(l.truth, statements, int64(now())); found != nil && again {
+				err = cmp.Or(err, found)
+			} else if found != nil {
+				contradiction = true
+			}
+			if err != nil {
+				w.failf("about %s, at %s: %v\n%v", l, n.name, err, visits)
+			}
+		}
+		if !contradiction {
+			return all
+		}
+	}
+}
+
+// visitAll asks all doors at the same time.
+func (w *world) visitAll(l *licence, doors []*door, turn int) (all []*visit) {
+	synctest.Wait()
+	var group sync.WaitGroup
+	for i, n := range running(w.nodes()) {
+		for j, d := range doors {
+			if l.truth.Forged && d.scope == model.Status || d.serves != nil && !d.serves(n, l) {
+				continue
+			}
+			v := &visit{world: w, door: d, node: n, licence: l, turn: turn + i + j}
+			v.route = d.routes[v.turn/3%len(d.routes)]
+			v.Statement = model.Statement{Door: d.name, Scope: d.scope, Says: model.Unknown, Live: d.source == ownState || d.source == homeState && atHome(n, l)}
+			all = append(all, v)
+			group.Go(func() { d.ask(v) })
+		}
+	}
+	group.Wait()
+	return all
+}
+
+func (v *visit) String() string {
+	return fmt.Sprintf("\t%s at %s says %s (%s)\n", v.Door, v.node.name, v.Says, v.detail)
+}
+
+// send sends a request to the visit's route, unless it names another.
+func (v *visit) send(q request, out any) response {
+	if q.within = answerWithin; q.route == "" {
+		q.route = v.route
+	}
+	r := v.call(v.node, q, out)
+	if !r.ok() {
+		v.detail += " " + r.String() + " " + r.problem.Detail
+	}
+	return r
+}
+
+func (v *visit) choose(forms []form) form {
+	f := forms[v.turn%len(forms)]
+	v.detail = f.format
+	return f
+}
+
+// claimsFresh records that the door has called its data fresh.
+func (v *visit) claimsFresh() { v.AsOf = int64(now()) - maxHeadAge - 1 }
+
+// A judgement is the part of a verdict that the model reads.
+type judgement struct {
+	Result      string
+	Reasons     []struct{ Code string }
+	EvaluatedAt trust.Time
+	Evidence    struct{ Head *struct{ AgeSeconds int64 } }
+}
+
+var results = map[string]model.Answer{"valid": model.Valid, "invalid": model.Invalid}
+
+func (v *visit) hear(j judgement) {
+	if a, ok := results[j.Result]; ok {
+		v.Says = a
+	}
+	if v.Says == model.Valid {
+		v.claimsFresh()
+	}
+	if h := j.Evidence.Head; h != nil {
+		v.AsOf = max(v.AsOf, int64(j.EvaluatedAt)-h.AgeSeconds)
+	}
+	v.detail += fmt.Sprint(" ", j.Reasons)
+}
+
+func (v *visit) hearVerdict(in *verdict.Verdict) {
+	var j judgement
+	check(json.Unmarshal(must(json.Marshal(in)), &j))
+	v.hear(j)
+}
+
+// hearStatus records a status of the log or of a question. The empty status means that the log has no event.
+func (v *visit) hearStatus(status string, fresh bool) {
+	v.detail += " " + status
+	switch status {
+	case "", "valid", "active":
+		if fresh {
+			v.Says = model.Valid
+			v.claimsFresh()
+		}
+	case "unknown", "in-doubt", "transferred", "other":
+	default:
+		v.Says = model.Invalid
+	}
+}
+
+func askVerify(v *visit) {
+	var j judgement
+	if v.send(request{body: v.choose(v.licence.forms).data, mediaType: "application/octet-stream"}, &j).ok() {
+		v.hear(j)
+	}
+}
+
+func askBatch(v *visit) {
+	var line struct{ Verdict judgement }
+	if v.send(request{body: slices.Concat(v.choose(v.licence.codes()).data, []byte("\n")), mediaType: "text/plain"}, &line).ok() {
+		v.hear(line.Verdict)
+	}
+}
+
+// askReceipt reads the result that is signed.
+func askReceipt(v *visit) {
+	var out struct {
+		Verdict  judgement
+		Envelope string
+	}
+	if v.send(request{body: v.choose(v.licence.forms).data, mediaType: "application/octet-stream"}, &out).ok() {
+		var envelope struct{ Payload []byte }
+		var signed struct{ Result string }
+		check(json.Unmarshal([]byte(out.Envelope), &envelope))
+		check(json.Unmarshal(envelope.Payload, &signed))
+		out.Verdict.Result = signed.Result
+		v.hear(out.Verdict)
+	}
+}
+
+// share calls an operation of a sharing interface and returns its result.
+func (v *visit) share(national, certShare object) string {
+	route, data := "POST /license/national/"+v.route, national
+	if path.IsAbs(v.route) {
+		route, data = "POST "+v.route, certShare
+	}
+	var out struct {
+		Head struct{ Message string }
+		Data struct{ Result, Message string }
+	}
+	v.send(request{route: route, body: object{"head": object{"accessToken": v.node.home.askerToken}, "data": data}}, &out)
+	v.detail += " " + out.Head.Message + " " + out.Data.Message
+	return out.Data.Result
+}
+
+func askVerifyFile(v *visit) {
+	file := v.choose(v.licence.forms).data
+	switch v.share(object{"certificate": file}, object{"contentType": "base64", "content": file}) {
+	case "0":
+		v.hearStatus("valid", true)
+	case "1", "3", "7":
+		v.Says = model.Invalid
+	}
+}
+
+func askVerifyInfo(v *visit) {
+	fields := string(must(json.Marshal(object{"ZZBS": v.licence.identifier})))
+	switch v.share(object{"certificateData": fields}, object{"certTypeCode": licenceType, "certData": fields}) {
+	case "0":
+		v.hearStatus("valid", true)
+	case "1", "2", "3":
+		v.Says = model.Invalid
+	}
+}
+
+func askQuestion(v *visit) {
+	v.detail = []string{"status", "compare", "info", "status", "copy"}[v.turn%5]
+	q := object{"operation": v.detail, "identifier": v.licence.identifier, "province": v.licence.home().Code, "purpose": "测试"}
+	if v.detail == "compare" {
+		q["fields"] = object{"certificateHolderName": v.licence.holder}
+	}
+	v.excused = v.detail == "copy" // a copy has no status, and needs a valid seal
+	var a httpapi.Answer
+	v.send(request{token: v.node.home.askerToken, body: q}, &a)
+	v.detail += " " + string(a.Outcome) + " " + a.Reason
+	switch {
+	case a.File != nil:
+		v.Says = model.Valid // claims only that the log has nothing against the licence, however old it is
+	case a.Status != "":
+		v.hearStatus(a.Status, true)
+	case a.Reason == "not-in-force":
+		v.Says = model.Invalid
+	}
+}
+
+func askIdentity(v *visit) {
+	var a httpapi.Answer
+	l := v.licence
+	v.send(request{token: v.node.home.askerToken, body: object{"province": l.home().Code, "name": l.holder, "number": l.number, "purpose": "测试"}}, &a)
+	v.detail += fmt.Sprint(a.Outcome, " ", a.Reason, " ", a.Match)
+	switch a.Match {
+	case "same":
+		v.hearStatus("valid", true)
+	case "different":
+		v.Says = model.Invalid
+	}
+}
+
+// name returns the members by which a request names the licence: its identifier or its handle.
+func (l *licence) name(byIdentifier bool) object {
+	if byIdentifier && l.identifier != "" || !l.hasCodes() {
+		return object{"identifier": l.identifier}
+	}
+	return object{"handle": l.handleText()}
+}
+
+func askStatus(v *visit) {
+	l := v.licence
+	q := request{route: fmt.Sprintf("%s?province=%s&handle=%s", v.route, l.home().Code, l.handleText())}
+	if !l.hasCodes() {
+		v.route = "POST /v1/credentials/status"
+	}
+	if strings.HasPrefix(v.route, "POST") {
+		body := l.name(v.turn%3 != 0)
+		body["province"] = l.home().Code
+		q = request{token: v.node.home.operatorToken, body: body}
+	}
+	var out struct {
+		Standing string
+		Statuses []struct{ Authority, Status string }
+	}
+	if !v.send(q, &out).ok() {
+		return
+	}
+	status := ""
+	for _, s := range out.Statuses {
+		if s.Authority == l.authority().Code {
+			status = s.Status
+		}
+	}
+	v.detail += out.Standing
+	v.hearStatus(status, out.Standing == "fresh")
+}
+
+func askHistory(v *visit) {
+	var h struct {
+		Events []struct {
+			Event         struct{ Status string }
+			InForce, Void bool
+		}
+	}
+	if !v.send(request{token: v.licence.authority().Token, body: v.licence.name(v.turn%2 == 0)}, &h).ok() {
+		return
+	}
+	status := ""
+	for _, e := range h.Events {
+		if e.InForce {
+			status = e.Event.Status
+		}
+		v.excused = v.excused || e.Void
+	}
+	if v.excused && (status == "" || status == "valid") {
+		status = "in-doubt" // the officer sees the void event
+	}
+	v.hearStatus(status, true)
+}
+
+func askStatusList(v *visit) {
+	place := v.licence.place
+	r := v.send(request{route: "GET /v1/status-lists/" + path.Base(place.Address)}, nil)
+	v.excused = r.refused() // a restore has lost the list
+	if !r.ok() {
+		return
+	}
+	token := must(tokenstatus.Parse(r.body))
+	status := must(token.At(uint64(place.Index)))
+	v.detail, v.AsOf = strconv.Itoa(int(status)), int64(token.Issued)
+	v.Says = []model.Answer{model.Valid, model.Invalid, model.Invalid, model.Unknown}[status]
+	v.excused = status == 3 // a restore has lost the slot
+}
+
+// A feedReader keeps a table as docs/feed.md describes. It computes the subjects of its licences anew only after a reset.
+type feedReader struct {
+	cursor string
+	keys   []*statuslog.SubjectKey
+	rows   map[feedRow]feedChange
+}
+
+type feedRow struct {
+	Authority, Kind string
+	Subject         trust.Subject
+}
+
+type feedChange struct {
+	feedRow
+	Position uint64
+	Status   string
+}
+
+type feedPage struct {
+	Standing, Reset, Next string
+	More                  bool
+	Changes               []feedChange
+}
+
+func (v *visit) feedPage(after string) (page feedPage, ok bool) {
+	q := request{route: strings.Replace(v.route, "{province}", v.licence.home().name(), 1) + "?after=" + after, token: v.node.home.operatorToken}
+	if !strings.HasSuffix(v.route, "/file") {
+		return page, v.send(q, &page).ok()
+	}
+	r := v.send(q, nil)
+	if !r.ok() {
+		return page, false
+	}
+	check(json.Unmarshal(must(json.Marshal(must(feed.ReadFile(r.body)).Manifest)), &page))
+	for _, line := range slices.Collect(bytes.Lines(r.body))[1:] {
+		var c feedChange
+		check(json.Unmarshal(line, &c))
+		page.Changes = append(page.Changes, c)
+	}
+	return page, true
+}
+
+func askFeed(v *visit) {
+	l, reader := v.licence, v.node.feeds[v.licence.home()]
+	if reader == nil {
+		reader = new(feedReader)
+		v.node.feeds[l.home()] = reader
+	}
+	page, ok := feedPage{More: true}, false
+	for page.More {
+		if page, ok = v.feedPage(reader.cursor); !ok {
+			return
+		}
+		if reader.cursor = page.Next; page.Reset != "" {
+			reader.rows, reader.keys = map[feedRow]feedChange{}, l.home().subjectKeys
+		}
+		for _, c := range page.Changes {
+			reader.rows[c.feedRow] = c
+		}
+	}
+	var last feedChange
+	for _, s := range l.subjects(reader.keys) {
+		if c, ok := reader.rows[feedRow{l.authority().Code, "credential", s}]; ok && c.Position >= last.Position {
+			last = c
+		}
+	}
+	v.detail += page.Standing
+	v.hearStatus(last.Status, page.Standing == "fresh")
+}
+
+// A reading is a pack or an export that has been verified. Nodes that agree hand out the same content, so they share the reading.
+type reading func() (judge func(credential string) *verdict.Verdict, err error)
+
+// judgeBy judges a form by a document. read runs only if the content is new.
+func (v *visit) judgeBy(f form, content []byte, read reading) {
+	shared, _ := v.readings.LoadOrStore(sha256.Sum256(content), reading(sync.OnceValues(read)))
+	if judge, err := shared.(reading)(); err != nil {
+		v.detail += " " + err.Error()
+	} else {
+		v.hearVerdict(judge(string(f.data)))
+	}
+}
+
+func askPack(v *visit) {
+	f := v.choose(v.licence.forms)
+	// A phone has no subject keys, and a pack does not say what has happened to a certificate.
+	v.excused = f.format == ofd.Format || slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
+		return f.About == v.licence.anchor.id && f.Kind.Record() == model.StatusLog
+	})
+	r := v.send(request{body: object{"provinces": []object{{"province": v.licence.home().Code}}}}, nil)
+	if !r.ok() {
+		return
+	}
+	var signed [][]byte
+	var content pack.Pack
+	check(cbor.Unmarshal(r.body, &signed))
+	check(cbor.Unmarshal(signed[0], &content))
+	content.Signer, content.Issued = "", 0
+	v.judgeBy(f, must(cbor.Marshal(content)), func() (func(string) *verdict.Verdict, error) {
+		verified, err := pack.Verify(r.body)
+		received := now()
+		return func(credential string) *verdict.Verdict {
+			return verified.Judge(verdict.Request{Credential: credential}, pack.Clock{Now: now(), Received: received, Latest: now()})
+		}, err
+	})
+}
+
+// askExport judges the licence by the lines of its province.
+func askExport(v *visit) {
+	f, p := v.choose(v.licence.forms), v.licence.home()
+	r := v.send(request{token: v.node.home.operatorToken}, nil)
+	if !r.ok() {
+		return
+	}
+	lines := where(slices.Collect(bytes.Lines(r.body)), func(line []byte) bool {
+		return !bytes.HasPrefix(line, []byte(`{"update"`)) || bytes.HasPrefix(line, []byte(`{"update":{"province":"`+p.name()))
+	})
+	v.judgeBy(f, append(slices.Concat(lines[1:]...), byte(len(p.subjectKeys))), func() (func(string) *verdict.Verdict, error) {
+		bundle, err := offline.Read(bytes.NewReader(slices.Concat(lines...)), v.Chain[0].Digest, now())
+		if err != nil {
+			return nil, err
+		}
+		bundle.SubjectKeys = keyring(p.subjectKeys)
+		return func(credential string) *verdict.Verdict { return bundle.Judge(credential, verdict.Input{Now: now()}) }, nil
+	})
+}
+
+type keyring []*statuslog.SubjectKey
+
+func (keys keyring) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
+	if i := slices.IndexFunc(keys, func(k *statuslog.SubjectKey) bool { return k.Digest() == digest }); i >= 0 {
+		return keys[i]
+	}
+	return nil
+}

@@ -1,0 +1,94 @@
+package model
+
+import (
+	"strings"
+	"testing"
+)
+
+// The examples of docs/formats/status-log.md.
+func TestFold(t *testing.T) {
+	event := func(status string, since int64) *Fact { return &Fact{Status: status, Since: since} }
+	wrong := event("revoked", 5)
+	correction := &Fact{Status: "valid", Since: 8, Corrects: wrong}
+	for _, c := range []struct {
+		events []*Fact
+		want   int
+	}{
+		{[]*Fact{event("valid", 1), event("suspended", 5), event("valid", 8)}, 2},
+		{[]*Fact{event("suspended", 5), event("valid", 1)}, 0},
+		{[]*Fact{event("valid", 8), event("suspended", 5)}, 1},
+		{[]*Fact{wrong, event("valid", 8)}, 0},
+		{[]*Fact{wrong, correction}, 1},
+		{[]*Fact{wrong, event("cancelled", 6), correction}, 1},
+		{[]*Fact{wrong, event("cancelled", 3)}, 1},
+	} {
+		if got, want := fold(c.events), c.events[c.want]; got != want {
+			t.Errorf("fold = %+v, want %+v", got, want)
+		}
+	}
+}
+
+func TestWhatANodeMustKnow(t *testing.T) {
+	const home, acknowledged, now = "310000", 100, 200
+	c := Credential{Licence: "licence", Province: home}
+	says := func(a Answer) Statement { return Statement{Door: "door", Says: a, Live: true} }
+	type scene struct {
+		*World
+		own, foreign *Node
+		revocation   *Fact
+	}
+	for _, row := range []struct {
+		name  string
+		wrong string // a part of the error; empty if the statement is allowed
+		last  func(scene) (*Node, Statement)
+	}{
+		{"a follower may lag", "", func(s scene) (*Node, Statement) { return s.own, says(Valid) }},
+		{"a node that has started since", "says valid", func(s scene) (*Node, Statement) {
+			s.CatchUp(s.own)
+			return s.own, says(Valid)
+		}},
+		{"a node that has said so", "says valid", func(s scene) (*Node, Statement) {
+			if err := s.Check(s.foreign, c, []Statement{says(Invalid)}, now); err != nil {
+				t.Error(err)
+			}
+			return s.foreign, says(Valid)
+		}},
+		{"a head of the same second", "", func(s scene) (*Node, Statement) { return s.foreign, Statement{Says: Valid, AsOf: acknowledged} }},
+		{"a later head", "says valid", func(s scene) (*Node, Statement) { return s.foreign, Statement{Says: Valid, AsOf: acknowledged + 1} }},
+		{"a restore loses what is unpublished", "", func(s scene) (*Node, Statement) {
+			s.Restore(home, Knowledge{})
+			return s.own, says(Valid)
+		}},
+		{"a restore keeps what is published", "says valid", func(s scene) (*Node, Statement) {
+			s.Publish(s.revocation)
+			s.Restore(home, Knowledge{})
+			return s.own, says(Valid)
+		}},
+		{"a new session keeps what is published", "says valid", func(s scene) (*Node, Statement) {
+			s.Agree([]string{home, "440000"}, now)
+			s.Cut(s.revocation)
+			return s.foreign, says(Valid)
+		}},
+		{"a refused event", "says invalid", func(s scene) (*Node, Statement) {
+			s.Drop(s.revocation)
+			return s.own, says(Invalid)
+		}},
+	} {
+		w := new(World)
+		s := scene{w, w.AddNode(home), w.AddNode("440000"), w.State(Fact{Kind: Event, Province: home, About: c.Licence, Status: "revoked", Since: 1})}
+		w.Acknowledge(s.revocation, home, acknowledged)
+		n, statement := row.last(s)
+		err := w.Check(n, c, []Statement{statement}, now)
+		if (err == nil) != (row.wrong == "") || err != nil && !strings.Contains(err.Error(), row.wrong) {
+			t.Errorf("%s: Check = %v, want %q", row.name, err, row.wrong)
+		}
+	}
+}
+
+func TestDoorsOfOneNodeAgree(t *testing.T) {
+	w, c := new(World), Credential{Licence: "licence", Province: "310000"}
+	both := []Statement{{Door: "a", Says: Valid, Live: true}, {Door: "b", Says: Invalid, Live: true}}
+	if err := w.Contradiction(c, both, 2); err == nil {
+		t.Error("Contradiction = nil for valid and invalid from one state")
+	}
+}

@@ -1,0 +1,240 @@
+// Package model states what a federation may answer about a credential after any history. TestModel compares real nodes with it.
+//
+// It is written from docs/formats and docs/verdicts.md, and imports nothing of the product. It has no keys, encodings or logs: a history
+// is a list of facts. This file judges a credential from a set of facts. knowledge.go decides which facts a node must know.
+// Times are seconds since 1970. Nothing here is safe for concurrent use. See docs/model.md.
+package model
+
+import (
+	"slices"
+	"strings"
+)
+
+// An Answer is what a door says, or a set of such answers.
+type Answer uint8
+
+// The answers, from the best to the worst.
+const (
+	Valid   Answer = 1 << iota // valid, active, the same person
+	Unknown                    // indeterminate, refused, no response
+	Invalid                    // invalid, revoked, suspended
+)
+
+// String returns the names of the answers in the set.
+func (a Answer) String() string {
+	var names []string
+	for i, name := range []string{"valid", "unknown", "invalid"} {
+		if a&(1<<i) != 0 {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, " or ")
+}
+
+// worst returns the possible results of two checks, of which the worse one decides.
+func worst(a, b Answer) Answer {
+	best := max(a&-a, b&-b)
+	return (a | b) &^ (best - 1)
+}
+
+// A Credential is a licence in all its forms, or a forgery of one. Names are unique across provinces and kinds.
+type Credential struct {
+	Licence, Anchor, Authority, Province string
+
+	Issued int64 // as the credential states it
+	Forged bool  // a thief signed it with the anchor's key
+}
+
+// A Kind says what a fact is about.
+type Kind int
+
+// The kinds. Each comment names Fact.About and the values of Fact.Status.
+const (
+	Event       Kind = iota // a licence; a status of docs/formats/status-batch.md
+	Certificate             // an anchor; such a status, from the anchor's own authority
+	CRL                     // an anchor; such a status, from its CA
+	Standing                // an anchor; granted, suspended or withdrawn
+	Compromise              // an anchor
+	Grant                   // an authority; granted, or refused because its anchors claim too much
+	Membership              // a province; admitted, suspended or withdrawn
+	Pin                     // a province whose keys were stolen
+	kinds
+)
+
+// A Record is a series of signed documents.
+type Record int
+
+// The records.
+const (
+	StatusLog Record = iota
+	TrustList
+	NationalList
+	records
+)
+
+// Record returns where facts of this kind are recorded.
+func (k Kind) Record() Record {
+	switch {
+	case k <= CRL:
+		return StatusLog
+	case k <= Compromise:
+		return TrustList
+	}
+	return NationalList
+}
+
+// A Fact is one statement of an authority, a CA, a province or the coordinator.
+type Fact struct {
+	Kind            Kind
+	Province, About string
+	Status          string
+	Since           int64
+	Expires         int64 // of an event; 0 if it states none
+	Corrects        *Fact // may be nil
+	VoidedBy        *Fact // the pin after which a thief's statement counts for nothing; may be nil
+
+	fate
+}
+
+// A Scope is the part of the truth that a door reports.
+type Scope int
+
+// The scopes.
+const (
+	Status  Scope = iota // the events about the licence
+	Verdict              // also its signer, certificate and province
+)
+
+func (f *Fact) concerns(c Credential, s Scope) bool {
+	if s == Status {
+		return f.About == c.Licence || f.About == c.Province && f.Kind == Pin
+	}
+	return f.About == c.Licence || f.About == c.Anchor || f.About == c.Authority || f.About == c.Province
+}
+
+// judge returns the right answers about c for a reader that knows exactly these facts, which concern c and are in order.
+func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
+	var of [kinds][]*Fact
+	for _, f := range facts {
+		if !slices.Contains(facts, f.VoidedBy) {
+			of[f.Kind] = append(of[f.Kind], f)
+		}
+	}
+	a := judgeEvents(of[Event], now)
+	if s == Status {
+		return a
+	}
+	if grants := of[Grant]; len(of[Standing]) == 0 || len(grants) > 0 && grants[len(grants)-1].Status == "refused" {
+		return Unknown | Invalid // only fresh lists of all provinces prove that the signer of a file is not listed
+	}
+	for _, step := range []Answer{
+		judgeCertificate(c, fold(of[Certificate])), judgeCertificate(c, fold(of[CRL])),
+		judgeAnchor(c, of[Standing], of[Compromise]), judgeProvince(c, of[Membership]),
+	} {
+		a = worst(a, step)
+	}
+	if c.Forged {
+		a |= Invalid // never wrong about a forgery
+	}
+	return a
+}
+
+// Final reports whether only a correction ends a status.
+func Final(status string) bool {
+	return slices.Contains([]string{"rescinded", "cancelled", "lapsed", "revoked", "superseded"}, status)
+}
+
+// fold returns the event that decides, or nil: see "The fold" in docs/formats/status-log.md. No event takes effect in the future.
+func fold(events []*Fact) (decides *Fact) {
+	for _, e := range events {
+		switch {
+		case slices.ContainsFunc(events, func(later *Fact) bool { return later.Corrects == e }):
+		case decides == nil:
+			decides = e
+		case Final(decides.Status):
+			if Final(e.Status) && e.Since < decides.Since {
+				decides = e
+			}
+		case Final(e.Status), e.Since >= decides.Since, decides.Status == "valid" && e.Status != "valid":
+			decides = e
+		}
+	}
+	return decides
+}
+
+func judgeEvents(events []*Fact, now int64) Answer {
+	ended := func(e *Fact) bool { return e.Expires != 0 && e.Expires < now }
+	switch e := fold(events); {
+	case e == nil:
+		return Valid
+	case e.Status == "valid" && slices.ContainsFunc(events, ended):
+		return Valid | Invalid // a verdict reads the credential's own dates, a question reads the log's
+	case e.Status == "valid":
+		return Valid
+	case ended(e):
+		return Valid | Unknown | Invalid // the authority has declared this event obsolete, and a compaction may drop it
+	case e.Status == "transferred" || e.Status == "other":
+		return Unknown | Invalid
+	}
+	return Invalid
+}
+
+// judgeCertificate follows step 8 of docs/verdicts.md.
+func judgeCertificate(c Credential, e *Fact) Answer {
+	switch {
+	case e == nil || e.Status == "valid":
+		return Valid
+	case c.Issued >= e.Since:
+		return Invalid
+	case e.Status == "suspended":
+		return Unknown
+	case e.Status == "revoked":
+		return beforeTheft(c)
+	}
+	return Valid
+}
+
+// beforeTheft judges a credential that claims to be older than the theft of its key. Only a genuine one can have a proof of that.
+func beforeTheft(c Credential) Answer {
+	if c.Forged {
+		return Unknown
+	}
+	return Valid | Unknown
+}
+
+// judgeAnchor follows step 4 of docs/verdicts.md.
+func judgeAnchor(c Credential, periods, thefts []*Fact) Answer {
+	a := atIssue(c, periods, Invalid)
+	for _, theft := range thefts {
+		if c.Issued >= theft.Since {
+			return Invalid
+		}
+		a = worst(a, beforeTheft(c))
+	}
+	return a
+}
+
+// judgeProvince also doubts every credential of a province that is not admitted now: its revocations reach nobody.
+func judgeProvince(c Credential, periods []*Fact) Answer {
+	a := atIssue(c, periods, Valid)
+	if len(periods) > 0 && periods[len(periods)-1].Status != "admitted" {
+		return worst(a, Unknown)
+	}
+	return a
+}
+
+// atIssue judges the period in which c was issued. before is the answer if c precedes all periods.
+func atIssue(c Credential, periods []*Fact, before Answer) Answer {
+	for _, p := range slices.Backward(periods) {
+		switch {
+		case p.Since > c.Issued:
+		case p.Status == "suspended":
+			return Unknown
+		case p.Status == "withdrawn":
+			return Invalid
+		default:
+			return Valid
+		}
+	}
+	return before
+}
