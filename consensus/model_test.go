@@ -130,9 +130,9 @@ func newModel(t *testing.T) *model {
 	lists("a rival of national 2", false, rival)
 	lists("national 2 under one key", false, poor)
 
-	// Session 2 continues after the first leaf. The second leaf gets an unused position.
+	// Session 2 continues after the first leaf. The second leaf is appended again.
 	again := p.Batch(2, consensustest.Revoked("b"))
-	p.Leaves = append(p.Leaves[:1:1], statuslog.Leaf{Position: 2, Recorded: consensustest.Start + 20, Signed: again}.Marshal())
+	p.Leaves = append(p.Leaves[:1:1], statuslog.Leaf{Position: 1, Recorded: consensustest.Start + 20, Signed: again}.Marshal())
 	p.Tree = statuslog.NewTree()
 	for _, leaf := range p.Leaves {
 		p.Tree.Append(leaf)

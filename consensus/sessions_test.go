@@ -30,8 +30,8 @@ func (c *cluster) newSession(code trust.Province, state national.LogState) {
 	}
 }
 
-// A new session truncates the own log to the state that the coordinator names. Later batches are appended again at unused positions,
-// which their receipts report, and head numbers restart.
+// A new session truncates the own log to the state that the coordinator names. Later batches are appended again at their positions,
+// which corrections name, and head numbers restart.
 func TestNewSessionCutsTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -53,7 +53,7 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 		if err != nil || len(leaves) != 4 {
 			t.Fatalf("log after a new session = %d leaves, %v, want 4", len(leaves), err)
 		}
-		for i, want := range []uint64{0, 1, 4, 5} {
+		for i, want := range []uint64{0, 1, 2, 3} {
 			if leaf := consensustest.Must(statuslog.ReadLeaf(leaves[i])); leaf.Position != want {
 				t.Errorf("leaf %d after a new session stands at position %d, want %d", i, leaf.Position, want)
 			}
@@ -65,12 +65,12 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		receipt, err := m.AppendBatch(t.Context(), signed[2])
-		if err != nil || receipt.Position != 4 || receipt.Leaf != 2 {
-			t.Errorf("AppendBatch(again) = %+v, %v, want position 4 of leaf 2", receipt, err)
+		if err != nil || receipt.Position != 2 || receipt.Leaf != 2 {
+			t.Errorf("AppendBatch(again) = %+v, %v, want position 2 of leaf 2", receipt, err)
 		}
 		receipt, err = m.AppendBatch(t.Context(), p.Batch(5, consensustest.Revoked("4")))
-		if err != nil || receipt.Position != 6 || receipt.Leaf != 4 {
-			t.Errorf("AppendBatch(the next) = %+v, %v, want position 6 of leaf 4", receipt, err)
+		if err != nil || receipt.Position != 4 || receipt.Leaf != 4 {
+			t.Errorf("AppendBatch(the next) = %+v, %v, want position 4 of leaf 4", receipt, err)
 		}
 		c.eventually("a head of session 2", func() bool {
 			h := m.View().Provinces[own].Head
@@ -82,8 +82,8 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 		c.newSession(own, at[0])
 		c.settle()
 		for _, member := range c.nodes {
-			if log := member.View().Provinces[own].Log; log.Size != 5 || log.End != 12 {
-				t.Errorf("log of %s after a third session = %d leaves up to position %d, want 5 up to 12", member.id, log.Size, log.End)
+			if log := member.View().Provinces[own].Log; log.Size != 5 || log.End != 5 {
+				t.Errorf("log of %s after a third session = %d leaves up to position %d, want 5 up to 5", member.id, log.Size, log.End)
 			}
 		}
 		checkEvents(t, m, own, consensustest.Revoked("4"), 1)

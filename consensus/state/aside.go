@@ -55,8 +55,8 @@ func (l *statusLog) skipUnknown(until trust.Time) {
 	l.given = max(l.given, min(uint64(max(until, 0))+1, statuslog.MaxNumber/positionsPerSecond)*positionsPerSecond)
 }
 
-// appendAside appends the leaves that were set aside, in their old order, unless the log contains their batches. They keep position and
-// time if the log is unchanged. Otherwise they get new ones, and earlier receipts are outdated. Times are capped at notAfter.
+// appendAside appends the leaves that were set aside, in their old order, unless the log contains their batches. A leaf keeps its
+// position unless the log has passed it, because corrections and the spans of keys name positions. Times are capped at notAfter.
 func (l *statusLog) appendAside(b *store.Batch, notBefore, notAfter trust.Time) error {
 	lower, upper := store.AsideKeys(l.code)
 	aside, err := loadAll[asideLeaf](b, lower, upper)
@@ -71,7 +71,11 @@ func (l *statusLog) appendAside(b *store.Batch, notBefore, notAfter trust.Time) 
 		b.Delete(store.AsideKey(l.code, old.Position))
 		_, found, err := l.db().receipt(b, s.Digest)
 		if err == nil && !found {
-			_, err = l.append(b, s, max(min(old.Recorded, notAfter), notBefore), a.Verified)
+			position := old.Position
+			if position < l.end.Position {
+				position = l.nextPosition()
+			}
+			_, err = l.append(b, s, position, max(min(old.Recorded, notAfter), notBefore), a.Verified)
 		}
 		if err != nil {
 			return err

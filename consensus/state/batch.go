@@ -57,7 +57,7 @@ func (p *province) appendBatch(b *store.Batch, s *statuslog.SignedBatch, now tru
 	if err := p.checkCRLs(b, s); err != nil {
 		return Receipt{}, err
 	}
-	r, err := p.log.append(b, s, max(now, p.lastIssued()), true)
+	r, err := p.log.append(b, s, p.log.nextPosition(), max(now, p.lastIssued()), true)
 	p.log.checkpointCount(b)
 	return r, err
 }

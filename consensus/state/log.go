@@ -87,9 +87,9 @@ func (l *statusLog) putLeaves(b *store.Batch, leaves []newLeaf, unverified []uin
 	}
 }
 
-// append adds a batch at the next position. The leaf is recorded at notBefore, or at the time of the last leaf if that is later.
-func (l *statusLog) append(b *store.Batch, s *statuslog.SignedBatch, notBefore trust.Time, verified bool) (Receipt, error) {
-	leaf := statuslog.Leaf{Position: l.nextPosition(), Recorded: max(notBefore, l.end.Recorded), Signed: s.Raw}
+// append adds a batch at a position after the last leaf. The leaf is recorded at notBefore, or at the time of the last leaf if that is later.
+func (l *statusLog) append(b *store.Batch, s *statuslog.SignedBatch, position uint64, notBefore trust.Time, verified bool) (Receipt, error) {
+	leaf := statuslog.Leaf{Position: position, Recorded: max(notBefore, l.end.Recorded), Signed: s.Raw}
 	index, raw := l.tree.Size(), leaf.Marshal()
 	l.putLeaf(b, &newLeaf{leaf, index, raw, s}, verified)
 	l.tree.AppendNoting(raw, l.db().putNodes(b))
