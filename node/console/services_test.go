@@ -1,6 +1,7 @@
 package console_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -101,9 +102,9 @@ func (v *visit) requestCopy() {
 	decide(true)
 	v.see(p, "已收到加注件", "copy")
 	p.Press("保存 PDF")
-	var file []byte
+	var file string
 	p.Eval(`saved.arrayBuffer().then((b) => btoa(Array.from(new Uint8Array(b), (c) => String.fromCharCode(c)).join("")))`, &file)
-	v.must(os.WriteFile(v.copyPath, file, 0o600))
+	v.must(os.WriteFile(v.copyPath, trusttest.Must(base64.StdEncoding.DecodeString(file)), 0o600))
 	p.Press("发出申请")
 	v.see(p, "没有办成", "code-used")
 }
