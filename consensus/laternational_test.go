@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // A province that names a nonexistent national list delays a recovery only as a silent one does.
@@ -39,6 +40,25 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 		ours := consensustest.Must(head.Read(consensustest.Must(ownHead(c, 98).Sign(c.world.Provinces[own].HeadKey()))))
 		if got := recovery.LaterNational(v, append(heard, Testimony{Province: foreign, Heads: [][]byte{ours.Raw}})); got != 98 {
 			t.Errorf("laterNational = %d where a head of this cluster names 98, want that", got)
+		}
+	})
+}
+
+// A recovery that ignored the heads of a replaced key would lose their leaves and contradict them.
+func TestRecoveryWaitsForHeadsOfAReplacedKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		lost := ownHead(c, 1)
+		lost.Sequence = 9
+		heard := []Testimony{{Province: foreign, Heads: [][]byte{consensustest.Must(lost.Sign(trusttest.NewKey()))}}}
+		recovering := *c.leader().View()
+		for _, without := range [][]trust.Province{nil, {foreign}} {
+			recovering.Recovering = &registry.Recovering{Without: without}
+			found := c.leader().leader.Recoverer.Evaluate(&recovering, heard)
+			if got, want := strings.Contains(found.Trouble, "no longer listed"), without == nil; got != want {
+				t.Errorf("Evaluate() without %v = %+v, want to wait for the key: %v", without, found, want)
+			}
 		}
 	})
 }

@@ -3,10 +3,12 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/reading"
@@ -163,7 +165,7 @@ type Findings struct {
 	Stuck   bool
 }
 
-// Evaluate examines the peers' responses. It considers only signed heads, so a mere claim cannot block the cluster.
+// Evaluate examines the peers' responses. A mere claim delays the cluster no more than its sender's silence would.
 func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Findings) {
 	if number := LaterNational(v, responses); number > 0 {
 		f.Trouble = fmt.Sprintf("heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new session; if no peer has it, an operator must publish it",
@@ -172,6 +174,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Finding
 	}
 	responded := map[trust.Province]bool{}
 	highest := map[trust.Province]*head.Document{}
+	dropped := ""
 	for _, t := range responses {
 		responded[t.Province] = true
 		for _, raw := range t.Heads {
@@ -182,6 +185,10 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Finding
 			if why, conflict := s.conflicting(v, h, highest[h.Province]); conflict {
 				f.Trouble, f.Stuck = "two own heads conflict, so only a new session of the national list helps: "+why, true
 				return f
+			}
+			if underDroppedKey(v, h) && !slices.Contains(v.Recovering.Without, t.Province) {
+				dropped = fmt.Sprintf("%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new session of the national list helps",
+					t.Province, h.Sequence, h.Province)
 			}
 			err = s.follows(v, h)
 			if refusal, _ := trust.AsRefusal(err); refusal != nil && refusal.Code == trust.FromFuture && v.Provinces[h.Province].Local {
@@ -205,9 +212,19 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Finding
 		}
 	}
 	if f.Trouble == "" && !v.Recovering.NoOtherProvince {
-		f.Trouble = s.awaited(v, responded, highest)
+		f.Trouble = cmp.Or(dropped, s.awaited(v, responded, highest))
 	}
 	return f
+}
+
+// underDroppedKey reports whether h claims to be a lost local head, and no listed key signed it. The head key may have been replaced since,
+// and finishing would then lose published leaves. The cluster cannot verify the claim, so giving up its sender overrides it.
+func underDroppedKey(v *registry.View, h *head.Document) bool {
+	entry, p, err := v.Member(h.Province)
+	if err != nil || !p.Local || h.Session != entry.Session {
+		return false
+	}
+	return (p.Head == nil || p.Head.Session != h.Session || p.Head.Sequence < h.Sequence) && h.CheckSigned(entry) != nil
 }
 
 // LaterNational returns the number of a newer national list that must exist, or 0. It must exist if a head of this cluster names it, or
