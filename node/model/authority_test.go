@@ -84,7 +84,7 @@ func (w *world) draftEvent(keep func(*licence) bool) *draft {
 	if w.chance("late", 15) {
 		f.Since -= int64(w.number("seconds", 60))
 	}
-	if !model.Final(f.Status) && w.chance("expires", 30) {
+	if !model.Final(f.Status) && w.chance("expires", 50) {
 		f.Expires = int64(now()) + hour
 	}
 	return &draft{by: l.authority(), licence: l, fact: f, name: l.name(w.chance("by identifier", 50))}

@@ -61,7 +61,7 @@ var operations = []operation{
 	{"add-anchor", 8, (*world).addAnchor},
 	{"anchor-standing", 10, (*world).anchorStanding},
 	{"anchor-theft", 4, (*world).anchorTheft},
-	{"compaction", 6, (*world).compact},
+	{"compaction", 9, (*world).compact},
 	{"grant", 12, (*world).grant},
 	{"membership", 10, (*world).membership},
 	{"withdrawal", 3, (*world).withdrawal},
@@ -165,7 +165,11 @@ func (w *world) live(t *testing.T) (failed any) {
 			if _, expected := r.(failure); r != nil && !expected {
 				r = fmt.Sprintf("%v\n%s", r, debug.Stack())
 			}
-			failed = cmp.Or(failed, r)
+			if failed == nil {
+				failed = r
+			} else if r != nil {
+				failed = fmt.Sprintf("%v\nand then: %v", failed, r)
+			}
 		}()
 		run()
 	}

@@ -128,7 +128,7 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 		return Unknown | Invalid // only fresh lists of all provinces prove that the signer of a file is not listed
 	}
 	for _, step := range []Answer{
-		judgeCertificate(c, fold(of[Certificate])), judgeCertificate(c, fold(of[CRL])),
+		judgeCertificate(c, of[Certificate]), judgeCertificate(c, of[CRL]),
 		judgeAnchor(c, of[Standing], of[Compromise]), judgeProvince(c, of[Membership]),
 	} {
 		a = worst(a, step)
@@ -179,16 +179,16 @@ func judgeEvents(events []*Fact, now int64) Answer {
 	return Invalid
 }
 
-// judgeCertificate follows step 8 of docs/verdicts.md.
-func judgeCertificate(c Credential, e *Fact) Answer {
-	switch {
+// judgeCertificate follows step 8 of docs/verdicts.md. An earlier, milder status does not hide a revocation, which means theft.
+func judgeCertificate(c Credential, events []*Fact) Answer {
+	switch e := fold(events); {
 	case e == nil || e.Status == "valid":
 		return Valid
 	case c.Issued >= e.Since:
 		return Invalid
 	case e.Status == "suspended":
 		return Unknown
-	case e.Status == "revoked":
+	case slices.ContainsFunc(events, func(e *Fact) bool { return e.Status == "revoked" }):
 		return beforeTheft(c)
 	}
 	return Valid
