@@ -67,11 +67,7 @@ func (l *statusLog) putLeaf(b *store.Batch, leaf *newLeaf, verified bool) {
 	for i := range s.Events {
 		e := &s.Events[i]
 		key = keys.AppendKey(key[:0], uint8(e.Kind), e.Subject, uint32(i))
-		if e.Kind == statuslog.KindCRL { // the only kind that commands look up
-			b.Set(key, nil)
-		} else {
-			b.SetBlind(key)
-		}
+		b.SetBlind(key)
 	}
 
 	l.read, l.dirty = sumOfBatch(l.read, s), true

@@ -46,7 +46,7 @@ func (b *Batch) Set(key, value []byte) {
 func (b *Batch) Delete(key []byte) {
 	if b.err == nil {
 		b.wrote[key[0]] = true
-		b.flushBlind()
+		b.reveal(key, key)
 		b.err = batchOf(b).Delete(key, nil)
 	}
 }
@@ -55,7 +55,7 @@ func (b *Batch) Delete(key []byte) {
 func (b *Batch) DeleteRange(lower, upper []byte) {
 	if b.err == nil {
 		b.wrote[lower[0]] = true
-		b.flushBlind()
+		b.reveal(lower, upper)
 		b.err = batchOf(b).DeleteRange(lower, upper, nil)
 	}
 }
@@ -86,7 +86,10 @@ func (s *Store) NewBulkBatch() *Batch {
 func (b *Batch) Bytes() int { return batchOf(b).Len() + len(b.blind.data) }
 
 // Load implements Reader. It sees the batch's own writes.
-func (b *Batch) Load(key []byte) ([]byte, error) { return load(batchOf(b), key) }
+func (b *Batch) Load(key []byte) ([]byte, error) {
+	b.reveal(key, key)
+	return load(batchOf(b), key)
+}
 
 // Peek implements Reader. It sees the batch's own writes.
 func (b *Batch) Peek(key []byte, f func(value []byte) error) error {
@@ -99,11 +102,13 @@ func (b *Batch) Peek(key []byte, f func(value []byte) error) error {
 
 // Scan implements Reader. It sees the batch's writes from before the call.
 func (b *Batch) Scan(lower, upper []byte, f func(key, value []byte) error) error {
+	b.reveal(lower, upper)
 	return scan(batchOf(b), lower, upper, f)
 }
 
 // ScanBack is Scan from the last key to the first.
 func (b *Batch) ScanBack(lower, upper []byte, f func(key, value []byte) error) error {
+	b.reveal(lower, upper)
 	return walk(batchOf(b), lower, upper, (*pebble.Iterator).Last, (*pebble.Iterator).Prev, f)
 }
 
@@ -122,7 +127,7 @@ func (b *Batch) Commit() error {
 	if b.err != nil {
 		return fmt.Errorf("collecting a batch: %w", b.err)
 	}
-	b.flushBlind()
+	b.flushBlind(false)
 	if err := batchOf(b).Commit(pebble.NoSync); err != nil {
 		return fmt.Errorf("committing a batch: %w", damage(err))
 	}

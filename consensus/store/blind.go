@@ -15,12 +15,12 @@ type blindKeys struct {
 	order []uint64 // the start of a subject, then the offset in data
 }
 
-// SetBlind writes an event's key with an empty value. Reads of this batch do not see it, which saves half of the work. The batch must not
-// Set the same key to another value.
+// SetBlind writes an event's key with an empty value. The key enters the batch's index only if the batch later reads or deletes events,
+// which usually saves half of the work. The batch must not Set the same key to another value.
 func (b *Batch) SetBlind(key []byte) {
 	k := &b.blind
 	if len(k.data) >= 1<<offsetBits {
-		b.flushBlind()
+		b.flushBlind(true)
 	}
 	if cap(k.data)-len(k.data) <= len(key) { // append grows a large slice by only a quarter
 		k.data, k.order = slices.Grow(k.data, 2*len(k.data)), slices.Grow(k.order, 2*len(k.order))
@@ -30,13 +30,24 @@ func (b *Batch) SetBlind(key []byte) {
 	k.data = append(append(k.data, byte(len(key))), key...)
 }
 
-// flushBlind adds the collected keys to Pebble's batch. It must precede every deletion.
-func (b *Batch) flushBlind() {
+// reveal must precede each read or deletion from lower to upper. Replicas group entries into batches differently, so a command has to
+// see the events of the entries before it.
+func (b *Batch) reveal(lower, upper []byte) {
+	if len(b.blind.order) > 0 && (len(lower) == 0 || lower[0] <= tableEvent) && (len(upper) == 0 || upper[0] >= tableEvent) {
+		b.flushBlind(true)
+	}
+}
+
+// flushBlind adds the collected keys to Pebble's batch. Only indexed keys are visible before the commit.
+func (b *Batch) flushBlind(indexed bool) {
 	k := &b.blind
 	slices.Sort(k.order)
 	for _, o := range k.order {
 		record := k.data[o%(1<<offsetBits):]
-		copy(batchOf(b).SetDeferred(int(record[0]), 0).Key, record[1:]) // Finish would only add the key to the batch's index
+		op := batchOf(b).SetDeferred(int(record[0]), 0)
+		if copy(op.Key, record[1:]); indexed && b.err == nil {
+			b.err = op.Finish()
+		}
 	}
 	k.data, k.order = k.data[:0], k.order[:0]
 }

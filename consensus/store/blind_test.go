@@ -29,3 +29,18 @@ func TestBlindKeysKeepTheirOrderWithDeletions(t *testing.T) {
 		t.Error("SetBlind and Set give different databases")
 	}
 }
+
+// Replicas group entries into batches differently. They would disagree if a command missed the events of an earlier entry.
+func TestABatchReadsItsBlindKeys(t *testing.T) {
+	b := openAt(t, vfs.NewMem()).NewBatch()
+	defer b.Drop()
+	lower, upper := AuthorityEvents("310000", 1, trust.Subject{1}, "A")
+	for i, scan := range []func(lower, upper []byte, f func(key, value []byte) error) error{b.Scan, b.ScanBack} {
+		b.SetBlind(EventKey("310000", 1, trust.Subject{1}, "A", uint64(i), 0))
+		b.Delete(MetaKey("another table"))
+		seen := 0
+		if err := scan(lower, upper, func(_, _ []byte) error { seen++; return nil }); err != nil || seen != i+1 {
+			t.Errorf("scan %d sees %d events, %v, want %d", i, seen, err, i+1)
+		}
+	}
+}
