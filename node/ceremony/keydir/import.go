@@ -31,7 +31,7 @@ var roles = []struct {
 	{"operator*.pem", "", keyholder.RoleOperator},
 	{"encryption*.pem", "", keyholder.RoleEncryption},
 	{"storage*.pem", "", keyholder.RoleStorage},
-	{"secret-*.pem", "", keyholder.RoleClusterSecret},
+	{"secret*.pem", "", keyholder.RoleClusterSecret},
 	{"audit-*.pem", "", keyholder.RoleAudit},
 	{"auditor.pem", "", keyholder.RoleAuditReader},
 	{"config.pem", "", keyholder.RoleConfig},
