@@ -99,7 +99,9 @@ func (w *World) Agree(provinces []string, now int64) {
 		}
 	}
 	for _, n := range w.nodes {
-		w.CatchUp(n)
+		if slices.Contains(provinces, n.province) {
+			w.CatchUp(n)
+		}
 	}
 }
 

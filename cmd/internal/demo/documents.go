@@ -44,7 +44,7 @@ func (s *story) documents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.keepDocument("sealed.ofd", good), s.keepDocument("altered.ofd", altered)); err != nil {
+	if err := errors.Join(s.awaitSubjectKey(ctx, from, good), s.keepDocument("sealed.ofd", good), s.keepDocument("altered.ofd", altered)); err != nil {
 		return err
 	}
 	if err := s.verify(ctx, "电子印章 OFD sealed OFD", from, verdict.Request{Credential: good}, at, expect{"valid", "coverage-none"}); err != nil {

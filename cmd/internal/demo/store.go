@@ -119,14 +119,18 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 		}
 		*l.identifier = added.Identifier()
 	}
-	err = s.Await(ctx, "to receive the subject key of "+v.home.short, spreadWithin, func(n *localnet.Node, ctx context.Context) error {
-		judged, err := n.Client.Verify(ctx, verdict.Request{Credential: string(file)})
+	return errors.Join(s.awaitSubjectKey(ctx, v.home, string(file)), s.keepDocument("licence.ofd", string(file)))
+}
+
+// awaitSubjectKey waits until a sealed file of m is valid at every node. A node fetches the subject key after it adopts the trust list.
+func (s *story) awaitSubjectKey(ctx context.Context, m *member, file string) error {
+	return s.Await(ctx, "to receive the subject key of "+m.short, spreadWithin, func(n *localnet.Node, ctx context.Context) error {
+		judged, err := n.Client.Verify(ctx, verdict.Request{Credential: file})
 		if err == nil && judged.Result != verdict.Valid {
-			err = fmt.Errorf("the title is %s", judged.Result)
+			err = fmt.Errorf("the file is %s", judged.Result)
 		}
 		return err
 	})
-	return errors.Join(err, s.keepDocument("licence.ofd", string(file)))
 }
 
 // equipCopyMaker puts a seal and the certificates into the directory of a's copy maker.
