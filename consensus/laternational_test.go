@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -60,6 +61,35 @@ func TestRecoveryWaitsForHeadsOfAReplacedKey(t *testing.T) {
 				t.Errorf("Evaluate() without %v = %+v, want to wait for the key: %v", without, found, want)
 			}
 		}
+	})
+}
+
+// The peers remove the leaves that a new session cuts. A restored cluster would call their credentials valid without a word.
+func TestRecoveryNamesLeavesThatASessionCut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		v := *c.leader().View()
+		p := *v.Provinces[own]
+		entry := *p.Entry
+		entry.Session, entry.LogState = entry.Session+1, &national.LogState{Size: 1}
+		p.Entry, v.Provinces = &entry, maps.Clone(v.Provinces)
+		v.Provinces[own] = &p
+		for _, row := range []struct {
+			leaves  uint64
+			without []trust.Province
+			want    bool
+		}{{2, []trust.Province{foreign}, true}, {1, []trust.Province{foreign}, false}, {2, []trust.Province{foreign, own}, false}} {
+			old := ownHead(c, 1)
+			old.Log.Size, old.Log.Root = row.leaves, trust.Digest{1}
+			heard := []Testimony{{Province: foreign, Heads: [][]byte{consensustest.Must(old.Sign(trusttest.NewKey()))}}}
+			v.Recovering = &registry.Recovering{Without: row.without}
+			found := c.leader().leader.Recoverer.Evaluate(&v, heard)
+			if strings.Contains(found.Trouble, "has cut published leaves") != row.want {
+				t.Errorf("Evaluate() of a head with %d leaves, without %v = %+v, want to wait: %v", row.leaves, row.without, found, row.want)
+			}
+		}
+		wantCode(t, "GiveUp(own) outside a recovery", c.leader().Cluster().GiveUp(t.Context(), own), state.Conflict)
 	})
 }
 

@@ -35,7 +35,7 @@ func (s *Recoverer) awaited(v *registry.View, responded map[trust.Province]bool,
 	case missing != nil:
 		return fmt.Sprintf("waiting for %s: changes that were published since %s may exist only there. If a province cannot answer, "+
 			"`hutong cluster give-up CODE` accepts their loss", strings.Join(missing, ", "), since)
-	case v.OtherProvinces() == 0 && len(v.Recovering.Without) == 0:
+	case v.OtherProvinces() == 0 && !slices.ContainsFunc(v.Recovering.Without, func(code trust.Province) bool { return code != v.Own }):
 		return "the national list names no other admitted province; restore with --no-other-province to state that there is none"
 	}
 	return ""

@@ -174,7 +174,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Finding
 	}
 	responded := map[trust.Province]bool{}
 	highest := map[trust.Province]*head.Document{}
-	dropped := ""
+	dropped, cut := "", ""
 	for _, t := range responses {
 		responded[t.Province] = true
 		for _, raw := range t.Heads {
@@ -189,6 +189,10 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Finding
 			if underDroppedKey(v, h) && !slices.Contains(v.Recovering.Without, t.Province) {
 				dropped = fmt.Sprintf("%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new session of the national list helps",
 					t.Province, h.Sequence, h.Province)
+			}
+			if pinsCutLeaves(v, h) && !slices.Contains(v.Recovering.Without, v.Own) {
+				cut = fmt.Sprintf("a new session has cut published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer doubts` "+
+					"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again", t.Province, v.Own)
 			}
 			err = s.follows(v, h)
 			if refusal, _ := trust.AsRefusal(err); refusal != nil && refusal.Code == trust.FromFuture && v.Provinces[h.Province].Local {
@@ -212,7 +216,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Finding
 		}
 	}
 	if f.Trouble == "" && !v.Recovering.NoOtherProvince {
-		f.Trouble = cmp.Or(dropped, s.awaited(v, responded, highest))
+		f.Trouble = cmp.Or(dropped, s.awaited(v, responded, highest), cut)
 	}
 	return f
 }
@@ -225,6 +229,20 @@ func underDroppedKey(v *registry.View, h *head.Document) bool {
 		return false
 	}
 	return (p.Head == nil || p.Head.Session != h.Session || p.Head.Sequence < h.Sequence) && h.CheckSigned(entry) != nil
+}
+
+// pinsCutLeaves reports whether h is an own head of an earlier session, with leaves that neither the current session nor this cluster has.
+// The peers have removed them, so nobody can supply them. Its key may have been replaced, so the claim is not verified.
+func pinsCutLeaves(v *registry.View, h *head.Document) bool {
+	entry, p, err := v.Member(h.Province)
+	if err != nil || h.Province != v.Own || h.Session >= entry.Session || entry.LogState == nil {
+		return false
+	}
+	exceeds := func(generation, size uint64) bool {
+		return cmp.Or(cmp.Compare(h.Log.Generation, generation), cmp.Compare(h.Log.Size, size)) > 0
+	}
+	return exceeds(entry.LogState.Generation, entry.LogState.Size) &&
+		(p.Head == nil || p.Head.Session < entry.Session && exceeds(p.Head.Log.Generation, p.Head.Log.Size))
 }
 
 // LaterNational returns the number of a newer national list that must exist, or 0. It must exist if a head of this cluster names it, or

@@ -193,6 +193,7 @@ type StartRecovery struct {
 }
 
 // GiveUp ends a recovery's wait for a province. An operator has accepted the loss of the data that only this province has.
+// The own province stands for its leaves that a new session has cut.
 type GiveUp struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province

@@ -146,7 +146,7 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 }
 
 func giveUp(m *Machine, b *store.Batch, c *GiveUp) error {
-	if _, err := m.foreign(c.Province); err != nil {
+	if _, err := m.foreign(c.Province); err != nil && c.Province != m.own {
 		return err
 	}
 	if !m.recovery.active() {

@@ -80,6 +80,15 @@ func (w *world) giveUpLog(p *province) {
 	}
 }
 
+// giveUpCutLeaves accepts the loss of what a new session has cut. The cluster was restored before it could append that again.
+func (w *world) giveUpCutLeaves(n *member) {
+	for _, f := range where(w.truth.Facts(), func(f *model.Fact) bool { return f.Province == n.home.name() && f.Kind.Record() == model.StatusLog && f.Open() }) {
+		w.truth.Lose(f)
+	}
+	w.tally.add("operations", "give up the leaves that a session cut", "run")
+	w.write(n, request{route: "POST /v1/cluster/give-up", token: n.home.operatorToken, body: object{"province": n.home.Code}}, nil)
+}
+
 // disagreement returns what keeps the provinces from agreeing, and does what their operators would do about it.
 func (w *world) disagreement(admitted []*province, logs map[*province]httpapi.LogState) (why string) {
 	states := map[*member]httpapi.NodeState{}
@@ -100,6 +109,9 @@ func (w *world) disagreement(admitted []*province, logs map[*province]httpapi.Lo
 			case s.Recovering != "":
 				if out := w.outcast(); out != nil && strings.Contains(s.Recovering, out.name()) { // the others have all that it had
 					w.write(n, request{route: "POST /v1/cluster/give-up", token: p.operatorToken, body: object{"province": out.Code}}, nil)
+				}
+				if strings.Contains(s.Recovering, "give-up "+p.name()) {
+					w.giveUpCutLeaves(n)
 				}
 				why = n.name + " is recovering: " + s.Recovering
 			case !w.catchUp(n):
