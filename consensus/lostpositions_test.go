@@ -71,6 +71,13 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				}
 
 				d.newSession(own, stands)
+				d.eventually("that it names the loss", func() bool {
+					u := m.View().Recovering
+					return u != nil && strings.Contains(u.Trouble, "has cut published leaves")
+				})
+				if err := m.Cluster().GiveUp(t.Context(), own); err != nil {
+					t.Fatal(err)
+				}
 				d.awaitRecovery()
 				d.publishIn(test.sessions + 1)
 				if receipt := d.push(5, "afterwards"); receipt.Position <= given {
