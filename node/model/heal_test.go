@@ -82,7 +82,9 @@ func (w *world) giveUpLog(p *province) {
 
 // giveUpCutLeaves accepts the loss of what a new session has cut. The cluster was restored before it could append that again.
 func (w *world) giveUpCutLeaves(n *member) {
-	for _, f := range where(w.truth.Facts(), func(f *model.Fact) bool { return f.Province == n.home.name() && f.Kind.Record() == model.StatusLog && f.Open() }) {
+	for _, f := range where(w.truth.Facts(), func(f *model.Fact) bool {
+		return f.Province == n.home.name() && f.Kind.Record() == model.StatusLog && f.Open()
+	}) {
 		w.truth.Lose(f)
 	}
 	w.tally.add("operations", "give up the leaves that a session cut", "run")
