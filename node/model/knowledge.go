@@ -131,6 +131,9 @@ func (w *World) Cut(f *Fact) {
 func (w *World) Lose(f *Fact) {
 	f.published = false
 	clear(f.acknowledged)
+	if f.Kind == CRL { // Settle does this for the other kinds
+		w.doubted = append(w.doubted, f)
+	}
 	for _, n := range w.nodes {
 		delete(n.knows, f)
 	}
