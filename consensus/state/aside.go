@@ -55,6 +55,34 @@ func (l *statusLog) skipUnknown(until trust.Time) {
 	l.given = max(l.given, min(uint64(max(until, 0))+1, statuslog.MaxNumber/positionsPerSecond)*positionsPerSecond)
 }
 
+// dropCompactedAside forgets the leaves that were set aside, and that a compaction has dropped from the recovered log. Appended again, they
+// would not count, and their events would put settled credentials in doubt. Only the last statement may be known, so the test is that
+// a leaf precedes the log's history and that the log has used its number.
+func (l *statusLog) dropCompactedAside(b *store.Batch) error {
+	if l.compaction == nil || l.tally.facts == nil {
+		return nil
+	}
+	counter, err := l.tally.counting()
+	if err != nil {
+		return err
+	}
+	lower, upper := store.AsideKeys(l.code)
+	aside, err := loadAll[asideLeaf](b, lower, upper)
+	if err != nil {
+		return err
+	}
+	for _, a := range aside {
+		leaf, s, err := readLeaf(a.Raw)
+		if err != nil {
+			return fault(err)
+		}
+		if leaf.Recorded <= l.compaction.HistoryFrom && s.Number < counter.Expected(s.Authority) {
+			b.Delete(store.AsideKey(l.code, leaf.Position))
+		}
+	}
+	return nil
+}
+
 // appendAside appends the leaves that were set aside, in their old order, unless the log contains their batches. A leaf keeps its
 // position unless the log has passed it, because corrections and the spans of keys name positions. Times are capped at notAfter.
 func (l *statusLog) appendAside(b *store.Batch, notBefore, notAfter trust.Time) error {

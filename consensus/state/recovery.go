@@ -187,6 +187,9 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 		if !p.local {
 			continue
 		}
+		if err := p.log.dropCompactedAside(b); err != nil {
+			return err
+		}
 		if err := p.log.appendAside(b, p.publishedUntil(), math.MaxInt64); err != nil {
 			return err
 		}
