@@ -37,6 +37,9 @@ type fetcher struct {
 type listQuota struct {
 	bytes    admission.Bucket
 	nextCopy time.Time // earliest time of the next search for a better signed copy
+
+	nextStatement time.Time       // the same for the compaction statement
+	signed        signedStatement // the last one that passed the check
 }
 
 var errListBudget = errors.New("the province exceeded its quota of trust lists for the last minute")
@@ -69,6 +72,7 @@ func (f *fetcher) fetch(ctx context.Context, c *candidate) result {
 	if err = f.followGenerations(ctx, c, update, entry); err != nil {
 		return resultOf(err)
 	}
+	f.renewStatement(ctx, c, update, entry)
 	_, held = lookup(f.registry, c.doc.Province)
 	err = f.fetchLeaves(ctx, c, update, firstMissing(c.doc, entry, held))
 	if err != nil && f.holds(c.doc) { // another node of the cluster was faster
@@ -104,10 +108,15 @@ func firstMissing(doc *head.Document, entry *national.Province, held *registry.P
 	return min(from, doc.Log.Size)
 }
 
+// quota needs no lock after it returns, because only the province's one fetch uses the result.
+func (f *fetcher) quota(code trust.Province) (quota *listQuota) {
+	f.quotas.with(code, func(q *listQuota) { quota = q })
+	return quota
+}
+
 // missingList returns the trust list that the registry needs with c, or nil if it needs none.
 func (f *fetcher) missingList(ctx context.Context, c *candidate, entry *national.Province, held *registry.Province) (raw []byte, err error) {
-	var quota *listQuota
-	f.quotas.with(entry.Code, func(q *listQuota) { quota = q }) // only the province's one fetch uses it
+	quota := f.quota(entry.Code)
 	switch {
 	case held == nil || held.List == nil || held.List.Digest != c.doc.TrustList.Digest:
 		if quota.bytes.Empty(provinceLists, time.Now()) {

@@ -3,6 +3,7 @@ package federation
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -70,6 +71,40 @@ func (f *fetcher) followGenerations(ctx context.Context, c *candidate, update re
 	return fmt.Errorf("following %s into generation %d of its log: more than %d generations", entry.Code, target, maxGenerations)
 }
 
+// A signedStatement is a statement that has enough signatures under a national entry.
+type signedStatement struct {
+	doc   *compaction.Document
+	entry *national.Province
+}
+
+// renewStatement replaces the held statement if the province has replaced the list keys that signed it. A province that has lost its data
+// gets the statement back only from its peers, and exports contain it. The head is adopted even if its source has no better copy.
+func (f *fetcher) renewStatement(ctx context.Context, c *candidate, update registry.Update, entry *national.Province) {
+	_, held := lookup(f.registry, entry.Code)
+	if held == nil || held.Compaction == nil {
+		return
+	}
+	quota, have := f.quota(entry.Code), signedStatement{held.Compaction, entry}
+	if quota.signed == have || update.List == nil && time.Now().Before(quota.nextStatement) {
+		return
+	}
+	if have.doc.CheckSigned(entry) == nil {
+		quota.signed = have
+		return
+	}
+	quota.nextStatement = time.Now().Add(copyInterval)
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+	defer cancel()
+	doc, err := f.statementFrom(ctx, c.source, entry, have.doc.New.Generation)
+	if err == nil && doc.Digest == have.doc.Digest {
+		update.Compaction = doc.Raw
+		err = f.registry.AdoptCompaction(ctx, update)
+	}
+	if err != nil {
+		f.log.Info("the current list keys have not signed the held compaction statement", "province", entry.Code, "error", err)
+	}
+}
+
 // statements returns the statements that start the generations first to last. It fetches those that are not in have.
 func (f *fetcher) statements(ctx context.Context, c *candidate, entry *national.Province, have []*compaction.Document, first, last uint64) ([]*compaction.Document, error) {
 	for len(have) > 0 && have[0].New.Generation < first {
@@ -91,17 +126,21 @@ func (f *fetcher) statements(ctx context.Context, c *candidate, entry *national.
 // fetchCompaction returns the first valid statement that a source has.
 func (f *fetcher) fetchCompaction(ctx context.Context, c *candidate, entry *national.Province, generation uint64) (*compaction.Document, error) {
 	return firstValid(ctx, f, "compaction statement", c, entry, func(source peer.ID) (*compaction.Document, error) {
-		request := &wire.CompactionRequest{Province: entry.Code, Generation: generation}
-		var reply wire.CompactionResponse
-		if err := f.net.Request(ctx, source, wire.CompactionProtocol, request, &reply); err != nil {
-			return nil, err
-		}
-		if len(reply.Statement) == 0 {
-			return nil, fmt.Errorf("asking %s for a compaction: %w", source, ErrNotHeld)
-		}
-		f.report.fetched("compaction", len(reply.Statement))
-		return checkCompaction(reply.Statement, entry, generation)
+		return f.statementFrom(ctx, source, entry, generation)
 	})
+}
+
+func (f *fetcher) statementFrom(ctx context.Context, source peer.ID, entry *national.Province, generation uint64) (*compaction.Document, error) {
+	request := &wire.CompactionRequest{Province: entry.Code, Generation: generation}
+	var reply wire.CompactionResponse
+	if err := f.net.Request(ctx, source, wire.CompactionProtocol, request, &reply); err != nil {
+		return nil, err
+	}
+	if len(reply.Statement) == 0 {
+		return nil, fmt.Errorf("asking %s for a compaction: %w", source, ErrNotHeld)
+	}
+	f.report.fetched("compaction", len(reply.Statement))
+	return checkCompaction(reply.Statement, entry, generation)
 }
 
 func checkCompaction(raw []byte, entry *national.Province, generation uint64) (*compaction.Document, error) {

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -39,6 +40,10 @@ func (r *fakeRegistry) AdoptCompaction(_ context.Context, u registry.Update) err
 	held := r.view.Provinces[u.Province]
 	all := append(r.leaves[u.Province][:len(r.leaves[u.Province]):len(r.leaves[u.Province])], r.staged[u.Province]...)
 	switch {
+	case held != nil && held.Compaction != nil && held.Compaction.Digest == doc.Digest:
+		r.compactions[u.Province][doc.New.Generation] = doc.Raw
+		r.change(u.Province, func(q *registry.Province) { q.Compaction = doc })
+		return nil
 	case len(all) > 0 && doc.Old.Generation > held.Log.Generation && held.Head.Issued <= doc.HistoryFrom:
 		r.leaves[u.Province], r.staged[u.Province] = nil, nil // away for too long
 	case len(all) > 0 && doc.Old.Generation != held.Log.Generation:
@@ -213,6 +218,43 @@ func TestLyingSourceOfAStatement(t *testing.T) {
 			w.at[sh].reg.cut()
 			later(time.Minute)
 			w.followed(w.at[sh].reg.View().Provinces[sh].Log.Generation)
+		}
+	})
+}
+
+// Peers keep a statement that the current list keys have signed, because a restored province gets it back only from them.
+func TestStatementFollowsTheListKeys(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t, sh, zj, gd)
+		home := w.at[sh].reg
+		home.cut(leavesFrom(0, 20)...)
+		home.shorten(20, 3)
+		home.cut()
+		w.startAll()
+		later(30 * time.Second)
+		w.followed(1)
+
+		raw := w.publishNational(func(l *national.List) {
+			at := slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == sh })
+			l.Provinces[at].ListKeys = []national.Key{proved("next list key", national.RoleList, sh)}
+		})
+		for code := range w.at {
+			w.adoptNational(code, [][]byte{raw})
+		}
+		home.cut(leaf(20, 10))
+		later(time.Second)
+		w.holds(zj, sh) // without a better statement, too
+
+		renewed := must(home.View().Provinces[sh].Compaction.Statement.Sign(key("next list key")))
+		if err := home.AdoptCompaction(t.Context(), registry.Update{Province: sh, Compaction: renewed}); err != nil {
+			t.Fatal(err)
+		}
+		later(copyInterval)
+		home.cut()
+		later(time.Second)
+		entry, held := lookup(w.at[zj].reg, sh)
+		if err := held.Compaction.CheckSigned(entry); err != nil {
+			t.Errorf("CheckSigned(the peer's statement) = %v, want no error", err)
 		}
 	})
 }
