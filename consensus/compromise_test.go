@@ -199,3 +199,27 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 		wantCode(t, "PublishList()", m.PublishList(t.Context(), p.NextList(nil).Raw), trust.WrongSuccession)
 	})
 }
+
+// The coordinator pins a head that the province itself no longer remembers. A peer that presents it shows no loss.
+func TestPinnedHeadStartsNoRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		world := &others{without: true}
+		c := startCluster(t, 1, func(cfg *Config) { cfg.Witnesses = world })
+		c.begin()
+		c.push(1, "first")
+		first := c.published().View().Provinces[own].Head
+		c.eventually("a head without news", func() bool { return c.leader().View().Provinces[own].Head.Sequence > first.Sequence })
+		world.hold(t, c.leader())
+		c.push(2, "the thief's")
+		c.published()
+		c.mustAdopt(c.compromised(world.own.Head))
+		c.stop(c.nodes[0])
+		c.start(c.nodes[0])
+		world.serve(c)
+		m := c.leader()
+		time.Sleep(5 * time.Second)
+		if v := m.View(); v.Recovering != nil || logOf(m, own) != world.own.Head.Log {
+			t.Errorf("after a restart: recovering %+v with the log %+v, want no recovery and the pinned log", v.Recovering, logOf(m, own))
+		}
+	})
+}

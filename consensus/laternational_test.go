@@ -141,6 +141,24 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 	})
 }
 
+// A follower that is cut off from its cluster may lack the head that its province confirmed, so its answer does not end a recovery.
+func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		v := *c.published().View()
+		v.Recovering = &registry.Recovering{}
+		s := recovery.New(recovery.Config{Now: now})
+		heard := []Testimony{{Province: foreign, Lagging: true}}
+		if got := s.Evaluate(&v, heard).Trouble; !strings.HasPrefix(got, "waiting for "+string(foreign)) {
+			t.Errorf("Evaluate(a lagging peer) = %q, want a wait for its province", got)
+		}
+		if got := s.Evaluate(&v, append([]Testimony{{Province: foreign}}, heard...)).Trouble; got != "" {
+			t.Errorf("Evaluate(a current and a lagging peer) = %q, want no obstacle", got)
+		}
+	})
+}
+
 // answering is the provinces that respond, without any head that the cluster lacks.
 type answering []trust.Province
 

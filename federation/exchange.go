@@ -28,11 +28,13 @@ const (
 	exchangeProvinces = 2
 	// parallelExchanges bounds the concurrent exchanges when all provinces are asked.
 	parallelExchanges = 8
+	// linearizeTimeout bounds the wait for the own leader before a response to a recovering peer.
+	linearizeTimeout = time.Second
 )
 
 // An exchanger compares summaries with peers and swaps the heads that either side lacks.
 type exchanger struct {
-	registry Viewer
+	registry Registry
 	net      *transport.Transport
 	fetcher  *fetcher
 	receiver *receiver
@@ -46,7 +48,7 @@ type exchanger struct {
 }
 
 func summarize(view *registry.View) wire.Summary {
-	s := wire.Summary{Reads: uint64(cmp.Or(view.Reads, national.NewestFormat))}
+	s := wire.Summary{Reads: uint64(cmp.Or(view.Reads, national.NewestFormat)), Recovering: view.Recovering != nil}
 	if view.National != nil {
 		s.NationalSequence, s.NationalDigest = view.National.Sequence, view.National.Digest
 	}
@@ -143,14 +145,16 @@ func (x *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 	return &reply, nil
 }
 
-func (x *exchanger) serveExchange(_ context.Context, from transport.Caller, s network.Stream) error {
+func (x *exchanger) serveExchange(ctx context.Context, from transport.Caller, s network.Stream) error {
 	var theirs wire.Summary
 	if err := wire.Read(s, s.Scope(), &theirs); err != nil {
 		return err
 	}
 	x.net.Update(from.ID, func(p *transport.PeerState) { p.Reads = theirs.Reads })
+	reply := &wire.ExchangeResponse{Current: theirs.Recovering && x.linearize(ctx)}
 	view := x.registry.View()
-	if err := wire.Write(s, &wire.ExchangeResponse{Summary: summarize(view), Heads: headsBeyond(view, &theirs), Time: uint64(max(0, x.clock().UnixMilli()))}); err != nil {
+	reply.Summary, reply.Heads, reply.Time = summarize(view), headsBeyond(view, &theirs), uint64(max(0, x.clock().UnixMilli()))
+	if err := wire.Write(s, reply); err != nil {
 		return err
 	}
 	var rest wire.ExchangeRest
@@ -169,6 +173,14 @@ func (x *exchanger) serveExchange(_ context.Context, from transport.Caller, s ne
 		leave()
 	}
 	return nil
+}
+
+// linearize reports whether the view has caught up with the cluster. A node that is cut off from its cluster may lack a head that the
+// cluster has confirmed.
+func (x *exchanger) linearize(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, linearizeTimeout)
+	defer cancel()
+	return x.registry.Linearize(ctx) == nil
 }
 
 // backlogLimit bounds the inbound exchanges that are processed at a time.

@@ -3,6 +3,7 @@ package federation
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -116,6 +117,14 @@ func (r *fakeRegistry) Leading() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.leading
+}
+
+// Linearize succeeds only on a leader, as if followers were cut off.
+func (r *fakeRegistry) Linearize(context.Context) error {
+	if !r.Leading() {
+		return errors.New("no leader")
+	}
+	return nil
 }
 
 func (r *fakeRegistry) PeerConfirmed() {

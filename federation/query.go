@@ -2,7 +2,9 @@ package federation
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/semaphore"
@@ -15,10 +17,12 @@ import (
 type Testimony struct {
 	Province trust.Province
 	Heads    [][]byte // envelopes of heads that this cluster lacks; unverified
+	Lagging  bool     // the peer did not vouch that it has all heads of its cluster
 }
 
 // QueryHeads exchanges with every connected peer and returns the responses that arrive before ctx ends. If connected is false, it also
-// tries the peers of each unconnected province until one responds. The responses are processed in the background like any exchange.
+// tries the other peers of each province until one responds that does not lag. The responses are processed in the background like any
+// exchange.
 func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []Testimony) {
 	var mu sync.Mutex
 	slots := semaphore.NewWeighted(parallelExchanges)
@@ -34,24 +38,32 @@ func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []Testimony)
 		n.net.Go(func() { n.exchanger.process(n.net.Context(), id, &reply.Summary, reply.Heads) })
 		mu.Lock()
 		defer mu.Unlock()
-		all = append(all, Testimony{Province: code, Heads: enveloped(reply.Heads)})
-		return true
+		all = append(all, Testimony{Province: code, Heads: enveloped(reply.Heads), Lagging: !reply.Current})
+		return reply.Current
 	}
 	var group sync.WaitGroup
 	for _, code := range n.net.Admitted().Targets {
-		live := n.net.ConnectedOf(code)
-		for _, id := range live {
-			group.Go(func() { query(code, id) })
-		}
-		if len(live) == 0 && !connected {
-			group.Go(func() {
-				for _, id := range n.net.PeersOf(code) {
+		group.Go(func() {
+			var asked sync.WaitGroup
+			var current atomic.Bool
+			live := n.net.ConnectedOf(code)
+			for _, id := range live {
+				asked.Go(func() {
 					if query(code, id) {
-						return
+						current.Store(true)
 					}
+				})
+			}
+			asked.Wait()
+			if connected || current.Load() {
+				return
+			}
+			for _, id := range n.net.PeersOf(code) {
+				if !slices.Contains(live, id) && query(code, id) {
+					return
 				}
-			})
-		}
+			}
+		})
 	}
 	group.Wait() // every stream ends with ctx
 	return all

@@ -30,8 +30,12 @@ func TestQueryHeads(t *testing.T) {
 		w.at[sh].reg.view = registry.New(view)
 		w.at[sh].reg.mu.Unlock()
 
+		w.at[gd].reg.setLeading(false)
 		answered := map[string]bool{}
 		for _, heard := range w.at[sh].node.QueryHeads(t.Context(), true) {
+			if want := heard.Province == gd; heard.Lagging != want {
+				t.Errorf("Lagging of %s = %v, want %v", heard.Province, heard.Lagging, want)
+			}
 			for _, raw := range heard.Heads {
 				if string(raw) == string(lost.Raw) {
 					answered[string(heard.Province)] = true

@@ -68,6 +68,8 @@ type Registry interface {
 	Viewer
 	Store
 	Adopter
+	// Linearize waits until View includes every write that the cluster acknowledged before the call.
+	Linearize(ctx context.Context) error
 	// PeerConfirmed is called whenever another province may have confirmed an own or hosted head. It may call Node.Progress.
 	PeerConfirmed()
 }

@@ -30,6 +30,7 @@ type Witnesses interface {
 type Testimony struct {
 	Province trust.Province // the peer's province
 	Heads    [][]byte       // unverified heads of any province that this cluster lacks
+	Lagging  bool           // the peer may lack heads that its cluster has confirmed
 }
 
 const (
@@ -95,10 +96,11 @@ func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
 	return nil
 }
 
-// lost reports whether h is a validly signed head of a local province that follows or contradicts the stored one.
+// lost reports whether h is a validly signed head of a local province that follows or contradicts the stored one. After a theft the
+// coordinator has made the cluster drop its heads, so their absence proves no loss.
 func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
-	if err != nil || !p.Local || h.Session != entry.Session || h.CheckSigned(entry) != nil {
+	if err != nil || !p.Local || h.Session != entry.Session || entry.InCompromisedSession() || h.CheckSigned(entry) != nil {
 		return false
 	}
 	if p.Head == nil {
@@ -149,7 +151,7 @@ func (s *Recoverer) Step(ctx context.Context, d *reading.Reading) time.Duration 
 func hasUnpublishedLeaves(v *registry.View) bool {
 	p := v.Provinces[v.Own]
 	switch {
-	case p == nil || p.Entry == nil:
+	case p == nil || p.Entry == nil || p.Entry.InCompromisedSession():
 		return false
 	case p.Head != nil && p.Head.Session == p.Entry.Session:
 		return p.Log.Size > p.Head.Log.Size
@@ -176,7 +178,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Finding
 	highest := map[trust.Province]*head.Document{}
 	dropped, cut := "", ""
 	for _, t := range responses {
-		responded[t.Province] = true
+		responded[t.Province] = responded[t.Province] || !t.Lagging
 		for _, raw := range t.Heads {
 			h, err := head.Read(raw)
 			if err != nil {

@@ -93,6 +93,8 @@ func Pending(v store.Reader, p trust.Province) ([]byte, error) { return v.Load(s
 // those.
 func (p *province) headSize() uint64 {
 	switch {
+	case p.entry != nil && p.entry.InCompromisedSession(): // the log ends at the pinned head, which may not be stored
+		return p.log.tree.Size()
 	case p.head != nil && p.head.Session == p.session:
 		return p.sizeOf(p.head)
 	case p.entry != nil && p.entry.LogState != nil:

@@ -87,6 +87,7 @@ type Summary struct {
 	Provinces        []ProvinceSummary
 	Reads            uint64         // the newest format version that the node supports
 	Rivals           []trust.Digest // of the proven forks of the national list; at most MaxRivals
+	Recovering       bool           // the cluster may lack data that it published
 }
 
 // MaxRivals is the number of forks that a Summary can announce.
@@ -122,6 +123,9 @@ type ExchangeResponse struct {
 	Summary Summary
 	Heads   [][]byte
 	Time    uint64 // milliseconds since 1970-01-01T00:00:00Z
+	// Current says that the response reflects all that the responder's cluster had stored before the request. Only a recovering requester
+	// gets it.
+	Current bool
 }
 
 func (*ExchangeResponse) limit() int {

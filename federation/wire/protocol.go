@@ -23,7 +23,7 @@ type Protocol struct {
 // The protocols. An incompatible change gets a new number.
 var (
 	HeadProtocol       = Protocol{"/hutong/head/2", 15 * time.Second, 0, 8, 16}
-	ExchangeProtocol   = Protocol{"/hutong/exchange/3", 10 * time.Second, 4 * time.Second, 2, 8}
+	ExchangeProtocol   = Protocol{"/hutong/exchange/4", 10 * time.Second, 4 * time.Second, 2, 8}
 	NationalProtocol   = Protocol{"/hutong/national/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	ListProtocol       = Protocol{"/hutong/list/1", 30 * time.Second, 4 * time.Second, 2, 8}
 	LogProtocol        = Protocol{"/hutong/log/1", 20 * time.Second, 4 * time.Second, 4, 16}
