@@ -3,7 +3,6 @@ package consensus
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -16,11 +15,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
-
-var longDamage = flag.Bool("damage.long", false, "damage many more bytes of each file")
 
 // stoppedNode has the files, Raft log and state digest of a stopped node.
 type stoppedNode struct {
@@ -104,7 +101,7 @@ func damages(content []byte) map[string][]byte {
 	if len(content) < 1024 {
 		flips = 24
 	}
-	if *longDamage {
+	if tier.Long.Enabled() {
 		cuts, flips = 100, 4000
 	}
 	for i := range min(cuts, len(content)) {
@@ -123,8 +120,8 @@ func damages(content []byte) map[string][]byte {
 
 // For every damaged file, the node either keeps its state or names the file and a remedy, at the start or at the first read.
 func TestDamagedFiles(t *testing.T) {
-	if !*longDamage {
-		slow.Test(t)
+	if !tier.Long.Enabled() {
+		tier.Integration.Require(t)
 	}
 	for _, crashed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("crashed=%v", crashed), func(t *testing.T) {

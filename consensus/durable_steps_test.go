@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A node's reactions to a failed durable step.
@@ -49,8 +49,8 @@ func lifeWith(t *testing.T, i *injector) (l *diskLife) {
 // Each kind of durable step fails, early and late, with and without effect. After a restart the node leads and has every acknowledged
 // write.
 func TestEachStepOfANodeFails(t *testing.T) {
-	if !*everyStep {
-		slow.Test(t)
+	if !tier.Long.Enabled() {
+		tier.Integration.Require(t)
 	}
 	whole := &injector{}
 	lifeWith(t, whole)
@@ -64,7 +64,7 @@ func TestEachStepOfANodeFails(t *testing.T) {
 	}
 	for kind, times := range whole.steps {
 		for n := 1; n <= times; n++ {
-			if !*everyStep && (n == 3 || n == 2 && follows(kind, n) != ends) {
+			if !tier.Long.Enabled() && (n == 3 || n == 2 && follows(kind, n) != ends) {
 				n = times // or near the end, since runs differ in length
 			}
 			for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {

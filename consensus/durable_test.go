@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
@@ -20,9 +19,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
-
-var everyStep = flag.Bool("durable.every", false, "crash at each moment of a life, and fail every step of one")
 
 // remains are the files of an exited node and the writes that it had acknowledged.
 type remains struct {
@@ -264,7 +262,7 @@ const lifeBatches = 10
 // The power fails at many points of a run, including inside Pebble's own steps.
 func TestCrashAtManyMoments(t *testing.T) {
 	every := 4
-	if *everyStep {
+	if tier.Long.Enabled() {
 		every = 1
 	}
 	var all []*remains

@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // An incoming snapshot reports its progress and changes nothing until it is adopted. A truncated or corrupt one changes nothing at all.
@@ -93,7 +93,7 @@ func TestInstalling(t *testing.T) {
 
 // After a power loss at any point of an installation, the node has the old or the new state and catches up.
 func TestCrashWhileInstalling(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	outcomes := map[string]int{}
 	// The stride is small enough to reach writes after the switch.
 	for stop, whole := 1, false; !whole; stop += 1 + min(stop, 20)/10 {

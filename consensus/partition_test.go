@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/replica"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // healed heals the network and ends the workload. It checks that all nodes have the same bytes and members, that no acknowledged write
@@ -51,7 +52,7 @@ func (l *workload) healed() {
 // TestOneWayPartitions: links fail one way, some at a time, while all nodes write and read.
 func TestOneWayPartitions(t *testing.T) {
 	seeds := uint64(3)
-	if *everyStep {
+	if tier.Long.Enabled() {
 		seeds = 60
 	}
 	for seed := range seeds {

@@ -11,13 +11,13 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/adopt"
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A prediction is the model's expected outcome of a command.
@@ -266,7 +266,7 @@ func (d *driver) disturb(t *rapid.T) {
 // For any sequence of commands, floors never decrease, positions are unique, times increase and statuses follow from list and log. The
 // same log gives the same bytes despite batching and faults. For a longer run use -rapid.checks=5000.
 func TestRandomCommands(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	seen := map[string]int{}
 	total := 0
 	rapid.Check(t, func(t *rapid.T) {

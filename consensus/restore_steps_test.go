@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/replica"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // After any failed step and any crash, the node has the old state or the restored one, or does not start. Repeating the restore works.
@@ -58,7 +59,7 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 					if err == nil && what != "restored" {
 						t.Errorf("%s: Restore() = no error, and after a crash the state is %s", hit, what)
 					}
-					if what != "refused" && !*everyStep {
+					if what != "refused" && !tier.Long.Enabled() {
 						continue // the others are much alike
 					}
 					cfg.FS = left

@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/replica"
@@ -21,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A splitCluster has nodes that refuse the second trust list, as builds with other character tables would. Nodes with the same
@@ -173,7 +173,7 @@ func TestMinorityStops(t *testing.T) {
 
 // Without a majority no node stops, writes, publishes or judges, even after restarts.
 func TestNoMajority(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	const a, b = trust.Malformed, trust.OverClaim
 	for _, c := range []struct {
 		name    string

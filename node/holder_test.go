@@ -18,7 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
@@ -33,6 +32,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -72,9 +72,7 @@ func (h *faultyHolder) relay(node net.Conn) {
 
 // startHeld starts a pair, moves the keys at home into holders, and restarts those nodes without a passphrase.
 func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, map[*nodetest.Node]*faultyHolder) {
-	if !slow.Enabled() {
-		t.Skip("needs HUTONG_SLOW=1")
-	}
+	tier.Integration.Require(t)
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()

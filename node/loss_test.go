@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/backup"
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
@@ -26,12 +25,13 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A province loses all three nodes under load and restores an old backup. Every published batch returns at its position, no two
 // observed heads conflict, and the province accepts new batches.
 func TestLosingACluster(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	watching, stop := context.WithCancel(ctx)

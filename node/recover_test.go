@@ -8,16 +8,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A province permanently loses two of three nodes under load, and the third continues alone. All acknowledged batches survive,
 // published ones at their positions. No two observed heads conflict, and the lost nodes cannot rejoin.
 func TestRecoveringACluster(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	watching, stop := context.WithCancel(ctx)

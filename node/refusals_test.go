@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
@@ -25,6 +24,7 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -327,7 +327,7 @@ func post(ctx context.Context, n *nodetest.Node, path, token, kind string, body 
 
 // TestBodyThatNeverEnds: a body that drips costs one connection for the ten seconds of docs/http-api.md.
 func TestBodyThatNeverEnds(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	if testing.Short() {
 		t.Skip("takes the ten seconds of the read timeout")
 	}

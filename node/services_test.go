@@ -3,7 +3,6 @@ package node_test
 import (
 	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,15 +15,12 @@ import (
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
-
-var servicesCluster = flag.Bool("services", false, "test the services in a cluster of three nodes")
 
 // All nodes of the home province agree on consents, spent codes and misses, also after a restart.
 func TestServicesInACluster(t *testing.T) {
-	if !*servicesCluster {
-		t.Skip("needs -services")
-	}
+	tier.Integration.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	check := func(err error) {

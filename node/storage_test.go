@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/backup"
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
@@ -26,6 +25,7 @@ import (
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -44,7 +44,7 @@ func filesWith(dir, text string) map[string][]byte {
 
 // A cluster switches encryption on, one node at a time. An officer's name and a subject are on its disks before, and gone afterwards.
 func TestEncryptingACluster(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	const name = "欧阳示例"
 	must := func(err error) {
 		if t.Helper(); err != nil {
@@ -122,7 +122,7 @@ func TestEncryptingACluster(t *testing.T) {
 
 // Without its holder a node writes backups but does not start, and it keeps its data.
 func TestStorageOutlivesTheHolder(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	h, key := holdertest.Start(t), filepath.Join(t.TempDir(), "storage.pem")
 	trusttest.Must(keydir.NewKey(key, keyholder.RoleStorage, keyfile.Guard{Holder: h.Client}))
 	var token string

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/holder"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
@@ -23,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // The holder starts the test binary as hutong-sdf.
@@ -51,9 +51,7 @@ type rig struct {
 }
 
 func start(t *testing.T, short bool) rig {
-	if !slow.Enabled() {
-		t.Skip("needs HUTONG_SLOW=1, gcc and libssl-dev")
-	}
+	tier.Integration.Require(t)
 	device, dir := t.TempDir(), t.TempDir()
 	t.Setenv("SDF_DOUBLE", device)
 	s := &sdf.Settings{Program: must(os.Executable()), Library: filepath.Join(device, "libdouble.so"), MasterIndex: 1, Sessions: 3, TimeoutSeconds: 5, ShortDecrypt: short}

@@ -13,17 +13,18 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 const assessmentPage = "../../docs/assessment.md"
 
 // TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's commands, and "before-start" by the ExecStartPre.
 func TestAssessmentRecipe(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil || !slow.Enabled() {
-		t.Skip("needs openssl and HUTONG_SLOW=1")
+	tier.Integration.Require(t)
+	if _, err := exec.LookPath("openssl"); err != nil {
+		t.Skip("needs openssl")
 	}
 	script, base := string(trusttest.Must(os.ReadFile("testdata/assess.txtar"))), freeBase(t.Fatalf, 3)
 	for i, block := range pageBlock.FindAllStringSubmatch(string(trusttest.Must(os.ReadFile(assessmentPage))), -1) {

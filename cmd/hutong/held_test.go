@@ -9,19 +9,17 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder/holder"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
 	"github.com/hutong-project/hutong/node/keyholder/sdf"
 	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // TestScriptsWithAHolder repeats scripts with a key holder and without any passphrase.
 func TestScriptsWithAHolder(t *testing.T) {
-	if !slow.Enabled() {
-		t.Skip("needs HUTONG_SLOW=1")
-	}
+	tier.Integration.Require(t)
 	files := []string{"testdata/import-and-pack.txtar"}
 	for _, name := range []string{
 		"compaction", "documents", "encryption-key", "issue", "network-key", "partner", "recover", "rotate", "rotate-head",
@@ -38,9 +36,7 @@ func TestScriptsWithAHolder(t *testing.T) {
 }
 
 func TestHolderProcess(t *testing.T) {
-	if !slow.Enabled() {
-		t.Skip("needs HUTONG_SLOW=1")
-	}
+	tier.Integration.Require(t)
 	mustRun(t, append(strings.Fields(readUnit(t, "../../deploy/hutong-keys.service")["Service.ExecStart"][0])[1:], "--help"))
 	dir, passphrase := t.TempDir(), []byte(holdertest.Passphrase)
 	if err := holder.Create(dir, passphrase); err != nil {

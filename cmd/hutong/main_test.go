@@ -26,9 +26,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/national"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -65,10 +65,10 @@ func english(env *testscript.Env) error {
 // bouncyCastle is where Debian's libbcprov-java puts the library that docs/examples/java uses.
 const bouncyCastle = "/usr/share/java/bcprov.jar"
 
-// condition implements the script conditions [slow] and [bouncycastle].
+// condition implements the script conditions [integration] and [bouncycastle].
 func condition(name string) (bool, error) {
-	if name == "slow" {
-		return slow.Enabled(), nil
+	if name == "integration" {
+		return tier.Integration.Enabled(), nil
 	}
 	if name != "bouncycastle" {
 		return false, fmt.Errorf("unknown condition %q", name)

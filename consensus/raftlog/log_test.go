@@ -3,7 +3,6 @@ package raftlog
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func open(t testing.TB, path string) *Log {
@@ -191,8 +191,6 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 	return refused
 }
 
-var long = flag.Bool("raftlog.long", false, "damage every byte of the sample, not a part of them")
-
 // The test flips bits in many bytes of a small file, including all of bbolt's structures, and truncates it at many sizes.
 func TestDamagedLog(t *testing.T) {
 	path, content := sample(t, 5)
@@ -201,7 +199,7 @@ func TestDamagedLog(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 7))
 	page := os.Getpagesize()
 	for at := range content {
-		if !*long && at%page >= 32 && at%197 != 0 {
+		if !tier.Long.Enabled() && at%page >= 32 && at%197 != 0 {
 			continue
 		}
 		bad := bytes.Clone(content)

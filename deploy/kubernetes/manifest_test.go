@@ -3,7 +3,6 @@ package kubernetes
 
 import (
 	"encoding/json"
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,9 +16,8 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
-
-var binary = flag.String("kubernetes.binary", "", "a static hutong; runs the tests that download the schemas and start containers")
 
 // The module is only downloaded, for its api/openapi-spec.
 const schemaModule, schemaSum = "k8s.io/kubernetes@v1.34.1", "h1:F3p8dtpv+i8zQoebZeK5zBqM1g9x1aIdnA5vthvcuUk="
@@ -45,9 +43,12 @@ func run(t *testing.T, program string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
+// binary is the program under test.
+var binary string
+
 func hutong(t *testing.T, line string) string {
 	t.Helper()
-	return run(t, *binary, strings.Fields(line)...)
+	return run(t, binary, strings.Fields(line)...)
 }
 
 func decode(t *testing.T, text string, v any) {
@@ -61,9 +62,8 @@ type secret struct {
 }
 
 func TestKubernetes(t *testing.T) {
-	if *binary == "" {
-		t.Skip("needs -kubernetes.binary")
-	}
+	tier.E2E.Require(t)
+	binary = tier.Program(t)
 	deploy := trusttest.Must(filepath.Abs(".."))
 	t.Chdir(t.TempDir())
 	t.Setenv("HUTONG_PASSPHRASE", "a passphrase for tests")

@@ -52,7 +52,7 @@ func testPods(t *testing.T, set statefulSet, secrets []secret, dockerfile string
 	spec, id := set.Spec.Template.Spec, "hutong-pods-"+strings.ToLower(rand.Text()[:8])
 	container, pods := spec.Containers[0], []string{"hutong-0", "hutong-1", "hutong-2"}
 	must(t, os.MkdirAll("image/data", 0o755))
-	run(t, "install", *binary, "image/hutong")
+	run(t, "install", binary, "image/hutong")
 	run(t, "docker", "build", "-q", "-t", id, "-f", dockerfile, "image")
 	t.Cleanup(func() { run(t, "docker", "image", "rm", id) })
 	run(t, "docker", "network", "create", id)
@@ -77,7 +77,7 @@ func testPods(t *testing.T, set statefulSet, secrets []secret, dockerfile string
 		}
 	}
 	publish := func(line, pod string) {
-		eventually(t, *binary, append(strings.Fields(line), "--node", "http://"+run(t, "docker", "port", id+pod, "8100"))...)
+		eventually(t, binary, append(strings.Fields(line), "--node", "http://"+run(t, "docker", "port", id+pod, "8100"))...)
 	}
 	var before []string
 	for _, pod := range pods {

@@ -2,7 +2,6 @@ package guest
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"log/slog"
 	"net"
@@ -18,9 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
-
-var withNodes = flag.Bool("nodes", false, "run the test that starts four nodes")
 
 type platform struct{}
 
@@ -30,9 +28,7 @@ func (platform) Ask(context.Context, ask.Question) ask.Answer {
 
 // A province asks a guest through a host of three nodes, which have only the guest's head key.
 func TestQuestionThroughAHost(t *testing.T) {
-	if !*withNodes {
-		t.Skip("needs -nodes")
-	}
+	tier.Integration.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	check := func(err error) {

@@ -3,7 +3,6 @@ package nodetest_test
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -28,10 +27,9 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
-
-var program = flag.String("privacy.binary", "", "run the nodes as processes of this program, and search their memory too (Linux)")
 
 const (
 	asking, host, home, hosted trust.Province = "310000", "330000", "440000", "HK"
@@ -44,7 +42,12 @@ const (
 )
 
 // TestWhoLearnsWhat checks docs/privacy.md. 上海 asks 广东 and 香港. 浙江 hosts 香港 and relays everyone's lists and logs.
+// With the tag e2e the nodes are processes, and it searches their memory too (Linux).
 func TestWhoLearnsWhat(t *testing.T) {
+	program := ""
+	if tier.E2E.Enabled() {
+		program = tier.Program(t)
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	dir := t.TempDir()
@@ -54,7 +57,7 @@ func TestWhoLearnsWhat(t *testing.T) {
 	log := slog.New(slog.NewJSONHandler(logFile, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	gateway := tap{must(net.Listen("tcp", "127.0.0.1:0")), forwarded}
 	debug := func(c *config.Config) { c.Log.Level = "debug" }
-	f := must(nodetest.Start(ctx, nodetest.Plan{Dir: dir, Binary: *program, Questions: true, Logger: log, Clusters: []nodetest.ClusterPlan{
+	f := must(nodetest.Start(ctx, nodetest.Plan{Dir: dir, Binary: program, Questions: true, Logger: log, Clusters: []nodetest.ClusterPlan{
 		{Province: asking, Configure: debug},
 		{Province: host, Hosts: []nodetest.Partner{{Code: hosted, Types: []string{nodetest.LicenceType}, Algorithms: []string{"SM2"}}}, Configure: func(c *config.Config) {
 			debug(c)
@@ -99,7 +102,7 @@ func TestWhoLearnsWhat(t *testing.T) {
 			t.Errorf("the metrics of %s contain %q", n.Name, found)
 		}
 	}
-	if *program != "" {
+	if program != "" {
 		if !slices.Contains(search.For(name).InMemory(v.counter.Process()), name) {
 			t.Error("the search misses the name in the asking node's memory")
 		}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -21,15 +20,12 @@ import (
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var oldClients = flag.Bool("sharing", false, "run both dialects through a cluster of three nodes to another province's store")
-
 func TestOldClients(t *testing.T) {
-	if !*oldClients {
-		t.Skip("needs -sharing")
-	}
+	tier.Integration.Require(t)
 	for _, store := range []string{"gbt36906", "certshare"} {
 		t.Run(store, func(t *testing.T) { testOldClients(t, store) })
 	}

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/guest"
 	"github.com/hutong-project/hutong/node/httpapi"
@@ -21,13 +20,12 @@ import (
 	"github.com/hutong-project/hutong/node/tlcpcert/tlcpcerttest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A node reaches a store and a guest's gateway that require its certificates. The gateway reaches the node over TLCP too.
 func TestStoreAndGuestOverTLCP(t *testing.T) {
-	if !slow.Enabled() {
-		t.Skip("needs HUTONG_SLOW=1")
-	}
+	tier.Integration.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	ca, subject := tlcpcerttest.New(t), tlcpcert.Subject{Name: "server", Hosts: []string{"127.0.0.1"}}

@@ -2,7 +2,6 @@ package objections_test
 
 import (
 	"context"
-	"flag"
 	"slices"
 	"strings"
 	"testing"
@@ -13,16 +12,13 @@ import (
 	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var withNodes = flag.Bool("nodes", false, "run the test that starts two provinces")
-
 // An office in 上海 objects to a licence of 广东, which has three nodes and loses its leader on the way.
 func TestAcrossProvinces(t *testing.T) {
-	if !*withNodes {
-		t.Skip("needs -nodes")
-	}
+	tier.Integration.Require(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	check := func(err error) {

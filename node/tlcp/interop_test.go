@@ -19,6 +19,7 @@ import (
 	theirx509 "github.com/tjfoc/gmsm/x509"
 
 	"github.com/hutong-project/hutong/trust/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // gmtlsConfig configures an implementation that shares no code with this one, not even SM2, SM3 or SM4. It has only the CBC suite.
@@ -65,8 +66,9 @@ func TestGmtlsClient(t *testing.T) {
 
 // Wireshark gets only the premaster secret. It derives the keys and verifies the records with its own code.
 func TestWiresharkDecrypts(t *testing.T) {
-	if _, err := exec.LookPath("tshark"); err != nil || os.Getenv("HUTONG_SLOW") == "" {
-		t.Skip("needs tshark and HUTONG_SLOW=1")
+	tier.Integration.Require(t)
+	if _, err := exec.LookPath("tshark"); err != nil {
+		t.Skip("needs tshark")
 	}
 	for _, suite := range bothSuites {
 		var mu sync.Mutex

@@ -88,7 +88,7 @@ func (k *PublicKey) parse(spki []byte) error {
 
 // FromECDSA converts an ecdsa.PublicKey. It fails unless the key is a point on sm2p256v1.
 func FromECDSA(key *ecdsa.PublicKey) (*PublicKey, error) {
-	//lint:ignore SA1019 this only checks that the coordinates are set; the library's check would panic without them
+	//nolint:staticcheck // this only checks that the coordinates are set; the library's check would panic without them
 	if key == nil || key.X == nil || key.Y == nil || !sm2.IsSM2PublicKey(key) {
 		return nil, errors.New("converting an SM2 public key: not a key on sm2p256v1")
 	}

@@ -139,7 +139,7 @@ func TestFromECDSA(t *testing.T) {
 
 // pointAt builds a key without validation.
 func pointAt(x, y *big.Int) *ecdsa.PublicKey {
-	//lint:ignore SA1019 broken keys can be made in no other way
+	//nolint:staticcheck // broken keys can be made in no other way
 	return &ecdsa.PublicKey{Curve: sm2.P256(), X: x, Y: y}
 }
 

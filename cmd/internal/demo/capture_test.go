@@ -17,6 +17,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // markerPort receives the datagrams that enclose a capture.
@@ -34,8 +35,8 @@ func isolated(t *testing.T) bool {
 		return true
 	}
 	cmd := exec.Command("unshare", "--map-root-user", "--net", "sh", "-c", `ip link set lo up && exec "$@"`, "sh",
-		os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-capture.binary="+*program, "-capture.keep="+*keepCaptures)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), variable+"=1"), os.Stdout, os.Stderr
+		os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-capture.keep="+*keepCaptures)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), variable+"=1", "HUTONG_BINARY="+tier.Program(t)), os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)
 	}

@@ -28,18 +28,16 @@ import (
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/sm4"
 	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 var (
-	program      = flag.String("capture.binary", "", "capture the demo of this program; needs Linux, tshark, unshare and ip")
 	keepCaptures = flag.String("capture.keep", "", "directory in which to leave gm.pcapng and plain.pcapng")
 )
 
-// TestNothingInClear checks docs/demo-gm.md.
+// TestNothingInClear checks docs/demo-gm.md. It needs Linux, tshark, unshare and ip.
 func TestNothingInClear(t *testing.T) {
-	if *program == "" {
-		t.Skip("needs -capture.binary")
-	}
+	tier.E2E.Require(t)
 	if !isolated(t) {
 		return
 	}
@@ -93,7 +91,7 @@ type recording struct {
 
 func record(t *testing.T, gm bool) *recording {
 	var out bytes.Buffer
-	o := Options{Binary: *program, GM: gm, Out: &out}
+	o := Options{Binary: tier.Program(t), GM: gm, Out: &out}
 	r := &recording{story: newStory(o), dir: must(os.MkdirTemp(t.TempDir(), strings.Repeat("x", 100)))} // too long for a socket
 	file := filepath.Join(cmp.Or(*keepCaptures, t.TempDir()), filepath.Base(t.Name())+".pcapng")
 	t.Setenv("TMPDIR", r.dir) // so that the search includes forgotten temporary files

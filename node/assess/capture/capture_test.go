@@ -3,13 +3,13 @@ package capture
 import (
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 const (
@@ -49,8 +49,9 @@ func TestShortenedPacketIsRefused(t *testing.T) {
 
 // The file has one HTTP request, one TLS 1.3 connection and one request that gets a TLCP alert, all on loopback.
 func TestRead(t *testing.T) {
-	if _, err := exec.LookPath("tshark"); err != nil || os.Getenv("HUTONG_SLOW") == "" {
-		t.Skip("needs tshark and HUTONG_SLOW=1")
+	tier.Integration.Require(t)
+	if _, err := exec.LookPath("tshark"); err != nil {
+		t.Skip("needs tshark")
 	}
 	const want = "[{{9741 other  } 1 0 0 []} {{9742 tls 0x0303 0x1302} 1 0 0 []} {{9743 refused  } 1 0 0 []}]"
 	if s, err := Read(t.Context(), "testdata/others.pcap", nil); err != nil || fmt.Sprint(s.Groups) != want {

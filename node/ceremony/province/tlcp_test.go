@@ -6,17 +6,17 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/tlcpcert"
 	"github.com/hutong-project/hutong/node/tlcpcert/tlcpcerttest"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func TestPairsFollowTheNodes(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 1))})
 	first, c := w.join()[0], w.province.Cluster
 	if _, err := c.TLCP().Enable([]province.Wire{province.APIWire}, nil, keyfile.Under("wrong"), now.Std()); err == nil {

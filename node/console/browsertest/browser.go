@@ -1,6 +1,6 @@
 // Package browsertest tests the console in headless Chromium, against real nodes.
 //
-// Its tests are skipped unless the flag -browser is set. With -pictures DIR, Page.Audit also saves a screenshot of each state.
+// Its tests are skipped without the build tag e2e. With -pictures DIR, Page.Audit also saves a screenshot of each state.
 // All tests of a binary share one browser process.
 package browsertest
 
@@ -15,10 +15,10 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/hutong-project/hutong/node/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 var (
-	enabled  = flag.Bool("browser", false, "run the tests that need Chromium")
 	pictures = flag.String("pictures", "", "save a screenshot of each audited state in this `directory`")
 	patience = flag.Duration("patience", 45*time.Second, "limit of each wait for the browser")
 )
@@ -49,12 +49,10 @@ func Main(m *testing.M) {
 	os.Exit(code)
 }
 
-// Require skips the test unless -browser is set.
+// Require skips the test without the build tag e2e.
 func Require(t testing.TB) {
 	t.Helper()
-	if !*enabled {
-		t.Skip("needs Chromium: pass -browser")
-	}
+	tier.E2E.Require(t)
 }
 
 // Start calls Require, starts a federation in this process, and waits until every node has every trust list. It sets plan.Dir.

@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 func TestMetric(t *testing.T) {
@@ -68,7 +68,7 @@ func TestPlotIsSVG(t *testing.T) {
 
 // The smallest federation runs all stages and reports every figure.
 func TestFederationOfTwo(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	if testing.Short() {
 		t.Skip("starts nodes")
 	}
@@ -119,7 +119,7 @@ func TestFederationOfTwo(t *testing.T) {
 }
 
 func TestOverloadOfTwo(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	report, err := Overloaded(t.Context(), OverloadOptions{Provinces: []int{2}, Duration: time.Second, Batch: 32, Progress: func(string) {}})
 	if err != nil {
 		t.Fatal(err)

@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // The attacker's updates must parse and follow each other, because a rejection would cost the cluster nothing.
@@ -41,7 +41,7 @@ func TestAttackerSignsWhatIsAccepted(t *testing.T) {
 }
 
 func TestClusterAcceptsReplicatedAttacks(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	if testing.Short() {
 		t.Skip("starts nodes")
 	}

@@ -7,13 +7,13 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/trust/strictjson"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // TestVerify runs a short measurement. It does not check speed.
 func TestVerify(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	r, err := Verify(t.Context(), 120*time.Millisecond, "")
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +58,7 @@ func TestVerify(t *testing.T) {
 
 // TestLicences runs a short measurement with few licences.
 func TestLicences(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	defer func(all map[Mix]int) { licences = all }(licences)
 	licences = map[Mix]int{MixShared: 4 * templates, MixOwnFont: 4 * templates, MixUnshared: 4 * templates}
 	r, err := Verify(t.Context(), 60*time.Millisecond, "ofd")

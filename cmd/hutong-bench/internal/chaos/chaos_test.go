@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -18,13 +16,13 @@ import (
 	"github.com/hutong-project/hutong/consensus/lifecycle"
 	hutong "github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 var (
-	short = flag.Bool("chaos.short", false, "four runs with fixed seeds, at least 200 faults and at most five minutes together")
-	long  = flag.Duration("chaos.long", 0, "run for this long, one seed after the other (with -timeout 0)")
-	seed  = flag.Uint64("chaos.seed", 1, "the first seed")
-	cuts  = flag.Bool("chaos.cuts", false, "fail where the network cannot be cut or a disk not be filled, instead of skipping those faults")
+	long = flag.Duration("chaos.long", 0, "run for this long, one seed after the other (with -timeout 0)")
+	seed = flag.Uint64("chaos.seed", 1, "the first seed")
+	cuts = flag.Bool("chaos.cuts", false, "fail where the network cannot be cut or a disk not be filled, instead of skipping those faults")
 )
 
 const (
@@ -62,16 +60,14 @@ func runNode(file string) int {
 	return 0
 }
 
-// TestHistories runs real processes under faults. See docs/reliability.md.
+// TestHistories runs real processes under faults: without -chaos.long, four runs with fixed seeds and at least 200 faults. See docs/reliability.md.
 func TestHistories(t *testing.T) {
-	if !*short && *long == 0 {
-		t.Skip("slow: run with -chaos.short or -chaos.long 1h")
-	}
+	tier.E2E.Require(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := Options{Binary: program(t), Seed: *seed, For: shortRun, Faults: shortFaults, Dense: true}
+	o := Options{Binary: tier.Program(t), Seed: *seed, For: shortRun, Faults: shortFaults, Dense: true}
 	if *long > 0 {
 		o.For, o.Faults, o.Dense = longRun, longFaults, false
 	}
@@ -133,18 +129,4 @@ func tryMount(t *testing.T) error {
 		return err
 	}
 	return unmount()
-}
-
-// program returns HUTONG_BINARY, or builds hutong if that is unset.
-func program(t *testing.T) string {
-	t.Helper()
-	if path := os.Getenv("HUTONG_BINARY"); path != "" {
-		return path
-	}
-	path := filepath.Join(t.TempDir(), "hutong")
-	build := exec.Command("go", "build", "-o", path, "github.com/hutong-project/hutong/cmd/hutong")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building hutong: %v\n%s", err, out)
-	}
-	return path
 }

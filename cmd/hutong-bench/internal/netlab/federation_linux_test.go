@@ -14,10 +14,10 @@ import (
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 var (
-	long = flag.Bool("federation.net", false, "run real provinces on bad networks, in namespaces; needs root")
 	away = flag.Duration("federation.away", 2*time.Second, "how long a province is cut off from all others")
 )
 
@@ -159,9 +159,7 @@ func (f *federation) eventEverywhere() {
 
 // All provinces converge after a partial partition, after slow, lossy and one-way links, and after a province was isolated.
 func TestFederationOnBadNetworks(t *testing.T) {
-	if !*long {
-		t.Skip("run it with -federation.net, as root")
-	}
+	tier.E2E.Require(t)
 	f := build(t)
 	a, b, d := f.sites[0], f.sites[1], f.sites[3]
 	f.eventEverywhere()

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 const passphrase = "HUTONG_PASSPHRASE=netlab"
@@ -37,14 +37,7 @@ func newBed(t *testing.T, hosts int) *bed {
 			t.Errorf("Close() = %v", err)
 		}
 	})
-	b := &bed{t: t, lab: lab, dir: t.TempDir(), binary: os.Getenv("HUTONG_BINARY")}
-	if b.binary == "" {
-		b.binary = filepath.Join(b.dir, "hutong")
-		if out, err := exec.Command("go", "build", "-o", b.binary, "github.com/hutong-project/hutong/cmd/hutong").CombinedOutput(); err != nil {
-			t.Fatalf("building hutong: %v\n%s", err, out)
-		}
-	}
-	return b
+	return &bed{t: t, lab: lab, dir: t.TempDir(), binary: tier.Program(t)}
 }
 
 // try runs a command on a host and returns its standard output.

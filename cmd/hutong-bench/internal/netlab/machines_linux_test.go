@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/consensustest/slow"
 	"github.com/hutong-project/hutong/node/localnet"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // A machines is a province whose nodes run on separate hosts. Their addresses are not loopback, so they need the cluster's certificates.
@@ -80,7 +80,7 @@ func (h *machines) members(i, machine int) (ids []string) {
 // A cluster on several machines is restored from a backup, and then recovered from a single node. Both commands use only the files of
 // stopped nodes.
 func TestRestoreAndRecoverOnMachines(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	h := newMachines(t, 3)
 	h.found()
 	for i := 1; i <= 3; i++ {
@@ -114,7 +114,7 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 // A restore does not need current membership in the configurations. In the first case, a node was replaced after they were written. In
 // the second, all machines are new and the operator lists them with --members.
 func TestRestoreWithOtherNodes(t *testing.T) {
-	slow.Test(t)
+	tier.Integration.Require(t)
 	h := newMachines(t, 6)
 	h.found()
 	old := map[int][]byte{}

@@ -1,0 +1,5 @@
+//go:build e2e
+
+package tier
+
+func init() { enabled[E2E] = true }

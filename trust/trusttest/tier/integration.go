@@ -1,0 +1,5 @@
+//go:build integration
+
+package tier
+
+func init() { enabled[Integration] = true }

@@ -1,0 +1,5 @@
+//go:build long
+
+package tier
+
+func init() { enabled[Long] = true }

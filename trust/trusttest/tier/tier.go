@@ -1,0 +1,51 @@
+// Package tier assigns tests to the tiers of docs/testing.md. The build tags integration, e2e and long switch a tier on. Without its tag
+// a test is still compiled and vetted, and reports itself as skipped.
+package tier
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// A Tier is a group of tests that `go test ./...` omits. Its value is its build tag.
+type Tier string
+
+const (
+	// Integration tests start real nodes or other programs, or take many seconds.
+	Integration Tier = "integration"
+	// E2E tests need a browser, containers or root.
+	E2E Tier = "e2e"
+	// Long makes tests exhaustive that otherwise take a sample.
+	Long Tier = "long"
+)
+
+var enabled = map[Tier]bool{}
+
+// Enabled reports whether the test binary was built with the tier's tag.
+func (r Tier) Enabled() bool { return enabled[r] }
+
+// Require skips t unless the tier is enabled.
+func (r Tier) Require(t testing.TB) {
+	t.Helper()
+	if !r.Enabled() {
+		t.Skipf("needs -tags %s", r)
+	}
+}
+
+// Program returns the path of a static hutong. It builds one for t, unless HUTONG_BINARY names one. The working directory must be
+// inside the module.
+func Program(t testing.TB) string {
+	t.Helper()
+	if path := os.Getenv("HUTONG_BINARY"); path != "" {
+		return path
+	}
+	path := filepath.Join(t.TempDir(), "hutong")
+	build := exec.Command("go", "build", "-o", path, "github.com/hutong-project/hutong/cmd/hutong")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building hutong: %v\n%s", err, out)
+	}
+	return path
+}
