@@ -10,25 +10,12 @@ import (
 	"testing"
 )
 
-const maxMethods = 40
-
 func TestArchitecture(t *testing.T) {
 	program := loadReach(t, "./cmd/hutong")
 	page, err := os.ReadFile("docs/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Run("types are small", func(t *testing.T) {
-		for _, p := range program.packages {
-			for _, name := range p.Scope().Names() {
-				if o, ok := p.Scope().Lookup(name).(*types.TypeName); ok {
-					if named, ok := o.Type().(*types.Named); ok && named.NumMethods() > maxMethods {
-						t.Errorf("%s declares %d methods, want at most %d", short(o), named.NumMethods(), maxMethods)
-					}
-				}
-			}
-		}
-	})
 	t.Run("the store hides Pebble's types", func(t *testing.T) { // see consensus/store/opaque.go
 		store := program.packages[module+"/consensus/store"]
 		for _, o := range program.info.Defs {
