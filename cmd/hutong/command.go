@@ -20,18 +20,26 @@ func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	for _, c := range commands {
 		names = append(names, c.Name())
 	}
-	g := &cobra.Command{
-		Use: use, Short: short, Args: cobra.ArbitraryArgs, SuggestionsMinimumDistance: 2,
-		RunE: func(c *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return c.Help()
-			}
-			if meant := c.SuggestionsFor(args[0]); len(meant) > 0 {
-				return fmt.Errorf("%s has no command %.40q; did you mean %s?", c.CommandPath(), args[0], strings.Join(meant, " or "))
-			}
-			return fmt.Errorf("%s has no command %.40q; there are %s", c.CommandPath(), args[0], strings.Join(names, ", "))
-		},
+	g := &cobra.Command{Use: use, Short: short, Args: cobra.ArbitraryArgs, SuggestionsMinimumDistance: 2}
+	unknown := func(name string) error {
+		if meant := g.SuggestionsFor(name); len(meant) > 0 {
+			return fmt.Errorf("%s has no command %.40q; did you mean %s?", g.CommandPath(), name, strings.Join(meant, " or "))
+		}
+		return fmt.Errorf("%s has no command %.40q; there are %s", g.CommandPath(), name, strings.Join(names, ", "))
 	}
+	g.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return c.Help()
+		}
+		return unknown(args[0])
+	}
+	// The flags after a misspelled subcommand are unknown to the group, but they are not the mistake.
+	g.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if c == g && c.Flags().NArg() > 0 {
+			return unknown(c.Flags().Arg(0))
+		}
+		return err
+	})
 	g.AddCommand(commands...)
 	return g
 }

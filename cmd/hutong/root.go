@@ -34,10 +34,23 @@ func run(args []string, in io.Reader, out, errs io.Writer) int {
 }
 
 func rootCommand() *cobra.Command {
-	root := group("hutong", "Verify electronic credentials of every province, and run a province's node",
-		nationalCommand(), provinceCommand(), issuerCommand(), holderCommand(), verifyCommand(), askCommand(), objectionCommand(), statusCommand(),
-		feedCommand(), federationCommand(), clusterCommand(), snapshotCommand(), storageCommand(), nodeCommand(), guestCommand(), storeCommand(), demoCommand(), versionCommand(),
-		keysCommand(), doctorCommand(), assessCommand(), verifyReleaseCommand(), selfTestCommand(), loginCommand(), auditCommand(), configCommand())
+	var commands []*cobra.Command
+	var sections []*cobra.Group
+	section := func(title string, members ...*cobra.Command) {
+		for _, c := range members {
+			c.GroupID = title
+		}
+		commands, sections = append(commands, members...), append(sections, &cobra.Group{ID: title, Title: title})
+	}
+	section("To try it:", demoCommand())
+	section("For verifiers:", verifyCommand(), askCommand(), feedCommand(), loginCommand())
+	section("For issuing authorities:", issuerCommand(), holderCommand(), objectionCommand(), storeCommand())
+	section("For provincial operators:", provinceCommand(), nodeCommand(), statusCommand(), doctorCommand(), configCommand(), clusterCommand(),
+		federationCommand(), snapshotCommand(), guestCommand())
+	section("For national coordinators:", nationalCommand())
+	section("For security officers:", keysCommand(), storageCommand(), auditCommand(), assessCommand(), verifyReleaseCommand(), selfTestCommand())
+	root := group("hutong", "Verify electronic credentials of every province, and run a province's node", append(commands, versionCommand())...)
+	root.AddGroup(sections...)
 	caFlag(root)
 	help.Install(root)
 	root.SilenceErrors, root.SilenceUsage = true, true
