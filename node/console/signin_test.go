@@ -52,7 +52,7 @@ func TestSignInWithToken(t *testing.T) {
 	p.Audit("signin")
 	p.Fill("#signin-token", "ht_wrong")
 	p.Keys(kb.Enter)
-	p.WaitText(".notice", "口令不对，或已停用")
+	p.WaitText(".notice", "令牌不对，或已停用")
 	p.Audit("signin-refused")
 	p.Upload("#signin-file", signinFile(t, token+"\n"+other))
 	p.WaitText(".notice", "只有一个")

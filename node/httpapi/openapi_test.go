@@ -114,7 +114,7 @@ var routeDocs = []routeDoc{
 	{pattern: "POST /v1/cluster/upgrade", zh: "确认升级", en: "Finalize an upgrade", out: members.Versions{}, token: "operator"},
 	{pattern: "POST /v1/cluster/join", zh: "加入集群", en: "Join the cluster", in: Join{}, out: Cluster{}, token: "join token"},
 	{pattern: "GET /v1/session", zh: "当前登录状态", en: "Who is signed in", out: SessionState{}},
-	{pattern: "POST /v1/session", zh: "用访问口令或证书登录", en: "Sign in with an access token or a certificate", out: SessionState{}, token: "any"},
+	{pattern: "POST /v1/session", zh: "用访问令牌或证书登录", en: "Sign in with an access token or a certificate", out: SessionState{}, token: "any"},
 	{pattern: "GET /v1/session/challenge", zh: "签名请求的挑战值", en: "The challenge for signed requests", out: Challenge{}},
 	{pattern: "POST /v1/session/renew", zh: "延长登录", en: "Renew the session", out: SessionState{}, token: "session"},
 	{pattern: "POST /v1/session/end", zh: "退出登录", en: "Sign out", out: SessionState{}, token: "session"},
@@ -338,7 +338,7 @@ func openAPI(t *testing.T) []byte {
 			if r.token != "session" && r.token != "join token" {
 				operation["security"] = append(r.security(), object{"signature": []string{}}, object{"tlcp": []string{}})
 			}
-			operation["description"] = "访问口令 Access token: " + r.token
+			operation["description"] = "访问令牌 Access token: " + r.token
 		}
 		if paths[path] == nil {
 			paths[path] = object{}

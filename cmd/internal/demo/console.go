@@ -82,7 +82,7 @@ func (s *story) showConsole(m *member, tokens string) error {
   revoked.jpg   无效 invalid: revoked in another province
   altered.ofd   无效 invalid: forged after sealing
 
-登录口令 tokens to sign in with: %s
+登录令牌 tokens to sign in with: %s
   operator.token, officer.token
 
 Ctrl-C 结束 stops the demo.

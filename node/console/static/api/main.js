@@ -29,7 +29,7 @@ function renderOperation({ method, path, operationId, description, parameters, r
   const parameter = (p) => row(p.name, { query: t("查询参数", "query"), path: t("路径", "path"), header: t("请求头", "header") }[p.in], optional(p.required));
   const response = ([status, r]) => row(status === "default" ? "4xx, 5xx" : status, r.content ? bodies(r.content) : r.description);
   return entry(operationId, [h("code", `${method.toUpperCase()} ${path}`), " ", t(names["x-summary-zh"], names.summary)],
-    h("p", description ?? t("不需要访问口令。", "Needs no access token.")),
+    h("p", description ?? t("不需要访问令牌。", "Needs no access token.")),
     part(t("参数", "Parameters"), parameters && h("dl.pairs", parameters.map(parameter))),
     part(t("请求", "Request"), requestBody && h("div", bodies(requestBody.content))),
     part(t("应答", "Responses"), h("dl.pairs", Object.entries(responses).map(response))));

@@ -9,16 +9,16 @@ export const outcomeChannel = "signin";
 
 /** Why signing in can fail. */
 export const failures = {
-  token: t("口令不对，或已停用。", "The token is wrong or no longer in use."),
+  token: t("令牌不对，或已停用。", "The token is wrong or no longer in use."),
   certificate: t("证书未登记或已过期，或者登录码已失效。", "The certificate is not enrolled or has expired, or the sign-in code is no longer valid."),
   "certificate-required": t("请用证书登录，或粘贴 hutong login code 生成的登录码。", "Sign in with a certificate, or paste the code from hutong login code."),
   machine: t("这是供程序使用的凭据，不能登录。", "This access is for a program and cannot sign in."),
-  file: t("这个文件里应当有且只有一个访问口令。", "The file must contain exactly one access token."),
+  file: t("这个文件里应当有且只有一个访问令牌。", "The file must contain exactly one access token."),
   node: t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly."),
   cookie: t("浏览器没有保存登录状态，请允许本站使用 Cookie。", "The browser did not keep the session. Allow cookies for this site."),
   refused: t("统一身份认证没有完成，请再试一次。", "Single sign-on did not complete. Try again."),
   "no-role": t("这个账号没有本平台的权限，请联系省平台开通。", "This account has no role here. Ask the provincial platform for one."),
-  unavailable: t("统一身份认证现在连不上，请稍后再试，或用访问口令登录。", "Single sign-on is unreachable. Try later, or use an access token."),
+  unavailable: t("统一身份认证现在连不上，请稍后再试，或用访问令牌登录。", "Single sign-on is unreachable. Try later, or use an access token."),
 };
 
 const maxFileSize = 16 << 10;
@@ -95,7 +95,7 @@ export function signInForm(state, { role, objection, onDone }) {
     "The provincial platform issues it; this page does not store it. Closing the browser or 15 idle minutes sign you out.");
   if (state.user && objection(state.user)) fill(message, notice("open", objection(state.user)));
   return [message, h("form.sheet.pad", { onsubmit },
-    h("div.field", h("label", { for: field.id }, t("访问口令", "Access token")), h("p.hint", { id: "signin-hint" }, hint), field),
+    h("div.field", h("label", { for: field.id }, t("访问令牌", "Access token")), h("p.hint", { id: "signin-hint" }, hint), field),
     h("div.buttons",
       h("button.button.first", { type: "submit" }, t("登录", "Sign in")),
       button(t("从文件读取", "Read from a file"), () => picker.click()),
@@ -109,6 +109,6 @@ function insecureNotice() {
     ? [t("节点不能确认连接已加密，不能登录", "The node cannot confirm encryption, so you cannot sign in"),
       t("请省平台检查 api.trustedProxies 和 X-Forwarded-Proto。", "Ask the provincial platform to check api.trustedProxies and X-Forwarded-Proto.")]
     : [t("本页没有加密，不能登录", "This page is not encrypted, so you cannot sign in"),
-      t("口令可能在途中被人看到。请向省平台索取以 https:// 开头的地址。", "Others could read your token. Ask the provincial platform for the https:// address.")];
+      t("令牌可能在途中被人看到。请向省平台索取以 https:// 开头的地址。", "Others could read your token. Ask the provincial platform for the https:// address.")];
   return [notice("no", h("strong", what), h("p", advice)), h("a.button", { href: "./" }, t("去核验", "Go to Check"))];
 }
