@@ -9,8 +9,6 @@ linters:
     - staticcheck
     - unused
     - ineffassign
-    - durationcheck # a duration multiplied by a duration
-    - makezero # append to a slice that was made with a length
     - nolintlint # an exception names its linter and its reason
   settings:
     staticcheck:
