@@ -200,31 +200,41 @@ func TestRestoredFromBeforeACompaction(t *testing.T) {
 	})
 }
 
-// A backup has batches that were published later and then dropped by a compaction. The recovery must not append them again.
-func TestRecoveryLeavesOutCompactedBatches(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		clock := new(jumpingClock)
-		c := startCluster(t, 1, clock.set)
-		c.begin()
-		c.published()
-		empty := backupOf(t, c.nodes[0])
-		mute := c.twin(1, empty, repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys = nil })
-		mute.awaitRecovery()
-		if _, err := mute.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, suspended("a"))); err != nil {
-			t.Fatal(err)
-		}
-		saved := backupOf(t, mute.nodes[0])
-		mute.stop(mute.nodes[0])
+// unpublishedBackup returns a backup of a copy of c that has accepted a batch after its last head.
+func unpublishedBackup(c *cluster, batch []byte) []byte {
+	c.t.Helper()
+	mute := c.twin(1, backupOf(c.t, c.published()), repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys = nil })
+	defer mute.stop(mute.nodes[0])
+	mute.awaitRecovery()
+	if _, err := mute.leader().AppendBatch(c.t.Context(), batch); err != nil {
+		c.t.Fatal(err)
+	}
+	return backupOf(c.t, mute.nodes[0])
+}
 
-		compactOwn(t, c, clock, func(*node) {})
-		world := &others{}
-		world.hold(t, c.published())
-		c.stop(c.nodes[0])
-		e := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
-		world.serve(e)
-		e.awaitRecovery()
-		if v := e.published().View().Provinces[own]; v.Log.Size != 3 || len(v.NotCounting) > 0 {
-			t.Errorf("log after the recovery has %d leaves, not counting %v; want 3 that all count", v.Log.Size, v.NotCounting)
-		}
-	})
+// A backup has a batch that was published later and then dropped by a compaction. The recovery must not append it again. A revocation
+// under the same number was never dropped, so it returns as a doubt.
+func TestRecoveryLeavesOutCompactedBatches(t *testing.T) {
+	for _, revocation := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			clock := new(jumpingClock)
+			c := startCluster(t, 1, clock.set)
+			c.begin()
+			event, void := suspended("a"), 0
+			if revocation {
+				event, void = consensustest.Revoked("lost"), 1
+			}
+			saved := unpublishedBackup(c, c.world.Provinces[own].Batch(1, event))
+			compactOwn(t, c, clock, func(*node) {})
+			world := &others{}
+			world.hold(t, c.published())
+			c.stop(c.nodes[0])
+			e := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses, cfg.Clock = world, clock.now })
+			world.serve(e)
+			e.awaitRecovery()
+			if v := e.published().View().Provinces[own]; int(v.Log.Size) != 3+void || len(v.NotCounting) != void {
+				t.Errorf("log after the recovery has %d leaves, not counting %v; want 3 that count and %d more", v.Log.Size, v.NotCounting, void)
+			}
+		})
+	}
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/recovery"
+	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
@@ -220,6 +222,53 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if v := m.View(); v.Recovering != nil || logOf(m, own) != world.own.Head.Log {
 			t.Errorf("after a restart: recovering %+v with the log %+v, want no recovery and the pinned log", v.Recovering, logOf(m, own))
+		}
+	})
+}
+
+// A recovery has set a leaf aside when the coordinator pins a head with that leaf. The cluster has no other copy.
+func TestPinKeepsLeavesThatWereSetAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		batch := c.world.Provinces[own].Batch(1, consensustest.Revoked("x"))
+		saved := unpublishedBackup(c, batch)
+		e := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Witnesses = nil, &others{silent: true} })
+		c.stop(c.nodes[0])
+		pin := *c.twin(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head
+		e.eventually("a leaf set aside", func() bool { return logOf(e.leader(), own).Size == 0 })
+		e.mustAdopt(e.compromised(&pin))
+		if got := logOf(e.leader(), own); got != pin.Log || got.Size != 1 {
+			t.Errorf("log after the pin = %+v, want the pinned leaf: %+v", got, pin.Log)
+		}
+	})
+}
+
+// afterRecovery returns the own province once it has published again.
+func (c *cluster) afterRecovery() *registry.Province {
+	c.awaitRecovery()
+	return c.published().View().Provinces[own]
+}
+
+// A peer presents the pinned head of a hosted jurisdiction, which the host does not remember. The host's recovery ends all the same.
+func TestRecoveryBesideAPinnedGuest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		c.eventually("a head of the guest", func() bool { return c.leader().View().Provinces[hosted].Head != nil })
+		nextHead := func() *head.Document {
+			last := c.published().View().Provinces[hosted].Head
+			c.eventually("a head without news", func() bool { return c.leader().View().Provinces[hosted].Head.Sequence > last.Sequence })
+			return c.leader().View().Provinces[hosted].Head
+		}
+		pin := nextHead()
+		nextHead()
+		c.mustAdopt(c.compromised(pin))
+		v := *c.published().View()
+		v.Recovering = &registry.Recovering{}
+		found := recovery.New(recovery.Config{Now: now, Source: c.leader().core.Source()}).Evaluate(&v, []Testimony{{Province: foreign, Heads: [][]byte{pin.Raw}}})
+		if found.Trouble != "" {
+			t.Errorf("Evaluate(the pinned head) = %q, want no obstacle", found.Trouble)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/hutong-project/hutong/trust"
@@ -44,17 +45,19 @@ func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []Testimony)
 	var group sync.WaitGroup
 	for _, code := range n.net.Admitted().Targets {
 		group.Go(func() {
-			var asked sync.WaitGroup
+			var asked errgroup.Group
+			asked.SetLimit(2) // the stalling peers of one province must not take all slots
 			var current atomic.Bool
 			live := n.net.ConnectedOf(code)
 			for _, id := range live {
-				asked.Go(func() {
+				asked.Go(func() error {
 					if query(code, id) {
 						current.Store(true)
 					}
+					return nil
 				})
 			}
-			asked.Wait()
+			_ = asked.Wait()
 			if connected || current.Load() {
 				return
 			}

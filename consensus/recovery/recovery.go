@@ -181,7 +181,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Finding
 		responded[t.Province] = responded[t.Province] || !t.Lagging
 		for _, raw := range t.Heads {
 			h, err := head.Read(raw)
-			if err != nil {
+			if err != nil || pinnedHere(v, h.Province) {
 				continue
 			}
 			if why, conflict := s.conflicting(v, h, highest[h.Province]); conflict {
@@ -221,6 +221,13 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []Testimony) (f Finding
 		f.Trouble = cmp.Or(dropped, s.awaited(v, responded, highest), cut)
 	}
 	return f
+}
+
+// pinnedHere reports whether a local province is in a compromised session. It signs no further head in that session, so none needs to be
+// recovered, and a thief may have signed any.
+func pinnedHere(v *registry.View, code trust.Province) bool {
+	entry, p, err := v.Member(code)
+	return err == nil && p.Local && entry.InCompromisedSession()
 }
 
 // underDroppedKey reports whether h claims to be a lost local head, and no listed key signed it. The head key may have been replaced since,

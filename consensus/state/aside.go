@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -57,10 +59,14 @@ func (l *statusLog) skipUnknown(until trust.Time) {
 
 // dropCompactedAside forgets the leaves that were set aside, and that a compaction has dropped from the recovered log. Appended again, they
 // would not count, and their events would put settled credentials in doubt. Only the last statement may be known, so the test is that
-// a leaf precedes the log's history and that the log has used its number.
+// a leaf precedes the log's history, that the log has used its number, and that it has no event that every compaction keeps.
 func (l *statusLog) dropCompactedAside(b *store.Batch) error {
 	if l.compaction == nil || l.tally.facts == nil {
 		return nil
+	}
+	lasts := func(e statuslog.Event) bool {
+		return e.Kind == statuslog.KindCertificate || e.Kind == statuslog.KindSeal ||
+			e.Kind == statuslog.KindCredential && e.Status.Final() && (e.Expires == 0 || e.Expires >= l.compaction.HistoryFrom)
 	}
 	counter, err := l.tally.counting()
 	if err != nil {
@@ -76,7 +82,7 @@ func (l *statusLog) dropCompactedAside(b *store.Batch) error {
 		if err != nil {
 			return fault(err)
 		}
-		if leaf.Recorded <= l.compaction.HistoryFrom && s.Number < counter.Expected(s.Authority) {
+		if leaf.Recorded <= l.compaction.HistoryFrom && s.Number < counter.Expected(s.Authority) && !slices.ContainsFunc(s.Events, lasts) {
 			b.Delete(store.AsideKey(l.code, leaf.Position))
 		}
 	}

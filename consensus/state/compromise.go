@@ -91,20 +91,27 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 // not append them again.
 func cutLog(b *store.Batch, p *province, want national.LogState, own bool) error {
 	l := &p.log
-	if own {
-		if err := l.reservePositions(b); err != nil {
+	if !own {
+		return l.rewind(b, want, false)
+	}
+	if err := l.reservePositions(b); err != nil {
+		return err
+	}
+	size := l.tree.Size()
+	if size < want.Size { // a recovery may have set pinned leaves aside
+		if err := l.appendAside(b, 0, math.MaxInt64); err != nil {
 			return err
 		}
-		b.DeleteRange(store.AsideKeys(l.code))
 	}
-	if own && l.generation == want.Generation && l.tree.Size() > want.Size {
-		pinned, err := l.db().tree(b, want.Size)
-		if err != nil {
-			return err
-		}
-		own = pinned.Root() != want.Root // rewind keeps an own log that never had the state
+	b.DeleteRange(store.AsideKeys(l.code))
+	pinned, err := l.beginsWith(b, want)
+	if err == nil && !pinned && l.tree.Size() > size {
+		err = l.truncate(b, size)
 	}
-	return l.rewind(b, want, own)
+	if err != nil {
+		return err
+	}
+	return l.rewind(b, want, !pinned) // rewind keeps an own log that never had the state
 }
 
 // PinnedList returns the trust list that entry.Compromised pins, or nil if the cluster never stored it.

@@ -133,6 +133,15 @@ func (l *statusLog) useGeneration(b *store.Batch, generation uint64, statement *
 	}
 }
 
+// beginsWith reports whether the log has the state s, or had it before it grew.
+func (l *statusLog) beginsWith(r store.Reader, s national.LogState) (bool, error) {
+	if l.generation != s.Generation || l.tree.Size() <= s.Size {
+		return l.state() == s, nil
+	}
+	tree, err := l.db().tree(r, s.Size)
+	return err == nil && tree.Root() == s.Root, err
+}
+
 // rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it are set aside. If the log never
 // had that state, a foreign log is fetched again. The own log is kept instead, and accepts nothing until the coordinator names a valid
 // state. The adverse events that leave a foreign log are kept as void entries.
@@ -146,20 +155,16 @@ func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) err
 	if l.state() == want {
 		return nil
 	}
-	if l.generation == want.Generation && l.tree.Size() > want.Size {
-		tree, err := l.db().tree(b, want.Size)
-		if err != nil {
+	switch longer, err := l.beginsWith(b, want); {
+	case err != nil:
+		return err
+	case longer && own:
+		return l.setAside(b, want.Size)
+	case longer:
+		if err := keepCut(b, l, want.Size); err != nil {
 			return err
 		}
-		if tree.Root() == want.Root && own {
-			return l.setAside(b, want.Size)
-		}
-		if tree.Root() == want.Root {
-			if err := keepCut(b, l, want.Size); err != nil {
-				return err
-			}
-			return l.truncate(b, want.Size)
-		}
+		return l.truncate(b, want.Size)
 	}
 	if own {
 		l.diverged = true
