@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/node/offline"

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"

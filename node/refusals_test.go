@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/hutong-project/hutong/cmd/internal/help"
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"

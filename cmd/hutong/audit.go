@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/auditlog"
 	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"

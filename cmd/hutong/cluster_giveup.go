@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 )

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/trust"

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
-	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"

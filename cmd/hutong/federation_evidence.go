@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/trust"
 	proof "github.com/hutong-project/hutong/trust/evidence"
 	"github.com/hutong-project/hutong/trust/national"

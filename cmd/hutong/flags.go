@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
 )
 

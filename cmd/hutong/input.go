@@ -15,7 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder"

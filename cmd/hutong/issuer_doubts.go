@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/feed"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust/statuslog"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/verdict"

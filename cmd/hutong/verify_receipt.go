@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/national"

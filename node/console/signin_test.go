@@ -16,7 +16,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/console/browsertest"
 	"github.com/hutong-project/hutong/node/login"

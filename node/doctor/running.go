@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/node/tlcpcert"

@@ -11,7 +11,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
 )
 

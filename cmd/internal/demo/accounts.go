@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/keyfile"
 	keyserver "github.com/hutong-project/hutong/node/keyholder/holder"
 	"github.com/hutong-project/hutong/node/login"

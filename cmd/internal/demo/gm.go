@@ -13,9 +13,9 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder"
 	keyserver "github.com/hutong-project/hutong/node/keyholder/holder"

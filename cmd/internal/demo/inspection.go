@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/console"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/tlcp"

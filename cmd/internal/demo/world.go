@@ -9,10 +9,10 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"

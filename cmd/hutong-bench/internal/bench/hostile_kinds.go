@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust/certs"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
 )
 

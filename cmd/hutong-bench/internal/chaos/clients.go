@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/localnet"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/localnet"
 )
 

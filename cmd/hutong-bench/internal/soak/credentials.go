@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/client"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"

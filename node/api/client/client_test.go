@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/client"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
