@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/ownlists"
 	"github.com/hutong-project/hutong/trust"
@@ -69,17 +70,17 @@ func (w *witnesses) QueryHeads(ctx context.Context, connected bool) (all []conse
 type membership struct{ *members.Cluster }
 
 // Nodes returns the members of the cluster.
-func (m membership) Nodes(ctx context.Context) ([]httpapi.ClusterNode, error) {
-	nodes := []httpapi.ClusterNode{}
+func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
+	nodes := []api.ClusterNode{}
 	for _, s := range m.Members(ctx) {
-		n := httpapi.ClusterNode{
+		n := api.ClusterNode{
 			ID: s.ID, Address: s.Address,
-			Voter: s.Voter, Leader: s.Leader, Reachable: s.Reachable, Applied: s.Applied, ReadOnly: s.ReadOnly, Health: httpapi.HealthUnknown,
+			Voter: s.Voter, Leader: s.Leader, Reachable: s.Reachable, Applied: s.Applied, ReadOnly: s.ReadOnly, Health: api.HealthUnknown,
 		}
 		if s.Health != nil {
-			n.Health, n.HealthSince = httpapi.HealthBad, trust.TimeOf(s.Health.Since)
+			n.Health, n.HealthSince = api.HealthBad, trust.TimeOf(s.Health.Since)
 			if s.Health.Healthy {
-				n.Health = httpapi.HealthGood
+				n.Health = api.HealthGood
 			}
 		}
 		nodes = append(nodes, n)
@@ -127,7 +128,7 @@ func (e peerStatus) Provinces() []httpapi.ProvinceSync {
 			sync.Refusals[string(code)] = n
 		}
 		for _, p := range s.Peers {
-			peer := httpapi.PeerState{ID: p.ID.String(), Connected: p.Connected, LastError: p.LastError, Undialable: p.Undialable, FormatVersion: p.Reads}
+			peer := api.PeerState{ID: p.ID.String(), Connected: p.Connected, LastError: p.LastError, Undialable: p.Undialable, FormatVersion: p.Reads}
 			if !p.LastOK.IsZero() {
 				peer.LastOK = trust.TimeOf(p.LastOK)
 			}
@@ -137,7 +138,7 @@ func (e peerStatus) Provinces() []httpapi.ProvinceSync {
 			sync.Source = s.Source.String()
 		}
 		if c := s.CatchUp; c != nil {
-			sync.CatchUp = &httpapi.CatchUp{Have: c.Have, Of: c.Of, LeavesPerSecond: uint64(c.LeavesPerSecond), Sources: []string{}}
+			sync.CatchUp = &api.CatchUp{Have: c.Have, Of: c.Of, LeavesPerSecond: uint64(c.LeavesPerSecond), Sources: []string{}}
 			for _, id := range c.Sources {
 				sync.CatchUp.Sources = append(sync.CatchUp.Sources, id.String())
 			}

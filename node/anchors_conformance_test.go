@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
@@ -171,7 +171,7 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 			t.Fatalf("a list with %d foreign certificates is taken, so that the rest counts: %v", len(g.foreign), err)
 		}
 	}
-	var first []httpapi.ProvinceState
+	var first []api.ProvinceState
 	for _, c := range f.Clusters {
 		n := c.Nodes[0]
 		if err := f.WaitLists(ctx, n); err != nil {
@@ -203,13 +203,13 @@ func subjectOf(t *testing.T, code trust.Province) string {
 }
 
 // pictures checks a node's view of each province with genuine anchors, and returns the part that all nodes must agree on.
-func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) []httpapi.ProvinceState {
+func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) []api.ProvinceState {
 	t.Helper()
 	state, err := n.Client.Node(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var pictures []httpapi.ProvinceState
+	var pictures []api.ProvinceState
 	for _, p := range state.Provinces {
 		cas, ours := g.provinces[p.Province]
 		if !ours {
@@ -223,7 +223,7 @@ func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) 
 				t.Errorf("%s shows of %s %+v, want a foreign anchor, %s and why", n.Name, p.Province, r, trust.NotChained)
 			}
 		}
-		pictures = append(pictures, httpapi.ProvinceState{
+		pictures = append(pictures, api.ProvinceState{
 			Province: p.Province, List: p.List, ListDigest: p.ListDigest, Anchors: p.Anchors, Refused: p.Refused,
 		})
 	}

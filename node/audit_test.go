@@ -15,9 +15,9 @@ import (
 
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/auditlog"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
 	"github.com/hutong-project/hutong/node/login"
@@ -63,7 +63,7 @@ func TestAuditLogWithAHolder(t *testing.T) {
 	loginFile := filepath.Join(t.TempDir(), "li.pem")
 	certificate := trusttest.Must(login.Create(loginFile, "li", 1, nodetest.Guard))
 	signer, digest := trusttest.Must(login.Load(loginFile, home, nodetest.Guard)), certificate.Digest().String()
-	var nonces httpapi.Challenge
+	var nonces api.Challenge
 	check(json.Unmarshal(trusttest.Must(n.Client.Raw(ctx, "/v1/session/challenge")), &nonces))
 	signed := func(path, signed, sent string) string {
 		r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.API()+path, strings.NewReader(sent)))
@@ -84,10 +84,10 @@ func TestAuditLogWithAHolder(t *testing.T) {
 		}
 	}
 
-	trusttest.Must(abroad.Client.Ask(ctx, f.Askers[elsewhere].Token, httpapi.Question{Operation: ask.Status, Identifier: id}))
+	trusttest.Must(abroad.Client.Ask(ctx, f.Askers[elsewhere].Token, api.Question{Operation: ask.Status, Identifier: id}))
 	holder.Stop()
-	trusttest.Must(n.Client.Ask(ctx, token, httpapi.Question{Operation: ask.Consent, Identifier: id, Purpose: "示例事项"}))
-	trusttest.Must(n.Client.CheckIdentity(ctx, token, httpapi.IdentityCheck{Province: home, Name: name, Number: number, Purpose: "示例事项"}))
+	trusttest.Must(n.Client.Ask(ctx, token, api.Question{Operation: ask.Consent, Identifier: id, Purpose: "示例事项"}))
+	trusttest.Must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: "示例事项"}))
 	post("/license/national/query?token="+token, "", `{"data":{"certificateHolderCode":"`+number+`","certificateTypeCode":"11100000000013127D001"}}`)
 	post("/v1/session", f.Stores[home].HoldersToken, "")
 	post("/v1/session", "wrong", "")

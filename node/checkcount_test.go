@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
@@ -100,14 +100,14 @@ func countRevocation(t *testing.T, ctx context.Context, p *pair, a *trusttest.Au
 }
 
 // revokeEverywhere revokes a new credential and waits until every node rejects it.
-func revokeEverywhere(t *testing.T, ctx context.Context, p *pair, a *trusttest.Authority, through *nodetest.Node) (trust.Province, httpapi.Receipt) {
+func revokeEverywhere(t *testing.T, ctx context.Context, p *pair, a *trusttest.Authority, through *nodetest.Node) (trust.Province, api.Receipt) {
 	claims := a.Claims()
-	var receipt httpapi.Receipt
+	var receipt api.Receipt
 	var signed []byte
 	var err error
 	if a == p.hospital {
-		events := []httpapi.Event{{Handle: hex.EncodeToString(claims.Handle[:]), Status: "revoked"}}
-		receipt, err = through.Client.PushEvents(ctx, a.Token, httpapi.Events{Authority: a.Code, Events: events})
+		events := []api.Event{{Handle: hex.EncodeToString(claims.Handle[:]), Status: "revoked"}}
+		receipt, err = through.Client.PushEvents(ctx, a.Token, api.Events{Authority: a.Code, Events: events})
 	} else {
 		signed = a.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))
 		receipt, err = through.Client.PushBatch(ctx, a.Token, signed)

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
@@ -245,7 +245,7 @@ func TestStatusTravels(t *testing.T) {
 	p := startPair(t, ctx, 1)
 	claims := p.police.Claims()
 	text := issue(t, p.police, claims)
-	push := func(status statuslog.Status) httpapi.Receipt {
+	push := func(status statuslog.Status) api.Receipt {
 		t.Helper()
 		signed := p.police.NextBatch(trusttest.Event(claims.Handle, status))
 		receipt, err := p.here.Client.PushBatch(ctx, p.police.Token, signed)
@@ -286,7 +286,7 @@ func TestStatusTravels(t *testing.T) {
 func testOperated(t *testing.T, ctx context.Context, p *pair) {
 	claims := p.hospital.Claims()
 	text := issue(t, p.hospital, claims)
-	in := httpapi.Events{Authority: p.hospital.Code, Events: []httpapi.Event{{Handle: hex.EncodeToString(claims.Handle[:]), Status: "吊销", Reason: "测试"}}}
+	in := api.Events{Authority: p.hospital.Code, Events: []api.Event{{Handle: hex.EncodeToString(claims.Handle[:]), Status: "吊销", Reason: "测试"}}}
 	receipt, err := p.here.Client.PushEvents(ctx, p.hospital.Token, in)
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/doctor"
@@ -135,8 +136,8 @@ func TestNodeOutlivesItsKeyHolder(t *testing.T) {
 			trusttest.Must(p.here.Client.PushBatch(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
 			becomes(t, ctx, p.here, text, verdict.Invalid, verdict.CredentialRevoked)
 			push := func() error {
-				events := []httpapi.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}}
-				_, err := p.here.Client.PushEvents(ctx, p.hospital.Token, httpapi.Events{Authority: p.hospital.Code, Events: events})
+				events := []api.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}}
+				_, err := p.here.Client.PushEvents(ctx, p.hospital.Token, api.Events{Authority: p.hospital.Code, Events: events})
 				return err
 			}
 			refused(t, ctx, p, []refusal{{"events", push, 503, "busy"}})

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -51,8 +51,8 @@ func (w twoIssuers) publish(change func(*list.List)) {
 	}
 }
 
-func (w twoIssuers) push(by *trusttest.Authority, key string, e httpapi.Event) (httpapi.Receipt, error) {
-	return w.n.Client.PushEventsOnce(w.ctx, by.Token, key, httpapi.Events{Authority: by.Code, Events: []httpapi.Event{e}})
+func (w twoIssuers) push(by *trusttest.Authority, key string, e api.Event) (api.Receipt, error) {
+	return w.n.Client.PushEventsOnce(w.ctx, by.Token, key, api.Events{Authority: by.Code, Events: []api.Event{e}})
 }
 
 func (w twoIssuers) want(when, text string, reason verdict.Code) {
@@ -79,7 +79,7 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 	}})
 	trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.a.Token, newer))
 	revoked, handle := w.b.Issue()
-	event := httpapi.Event{Handle: hex.EncodeToString(handle[:]), Status: "revoked"}
+	event := api.Event{Handle: hex.EncodeToString(handle[:]), Status: "revoked"}
 	last := trusttest.Must(w.push(w.b, "revocation", event))
 	w.publish(func(l *list.List) {
 		l.OperatorStatusKeys, l.ApprovalAbove = []list.StatusKey{{Key: p.OperatorKey().Public(), From: last.Position + 1}}, 100
@@ -99,9 +99,9 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 	w := startTwoIssuers(t)
 	id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, w.a.Code, "X1", 1)).Text()
-	_, err := w.push(w.b, "foreign", httpapi.Event{Identifier: id, Status: "revoked"})
+	_, err := w.push(w.b, "foreign", api.Event{Identifier: id, Status: "revoked"})
 	w.refused("an event about another's identifier", err, "malformed")
-	lookUp := httpapi.StatusRequest{Province: home, Identifier: id}
+	lookUp := api.StatusRequest{Province: home, Identifier: id}
 	_, err = w.n.Client.LookupStatus(w.ctx, w.b.Token, lookUp)
 	w.refused("a look-up of it", err, "unknown-authority")
 
@@ -111,8 +111,8 @@ func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 	w.want("a code with it", w.b.Encode(claims), verdict.AuthorityMismatch)
 
 	id = trusttest.Must(identifier.NewLicence(nodetest.LicenceType, trusttest.AuthorityCode(home, 77), "X1", 1)).Text()
-	trusttest.Must(w.push(w.b, "unlisted", httpapi.Event{Identifier: id, Status: "revoked"}))
-	question := httpapi.Question{Operation: ask.Status, Identifier: id, Province: home}
+	trusttest.Must(w.push(w.b, "unlisted", api.Event{Identifier: id, Status: "revoked"}))
+	question := api.Question{Operation: ask.Status, Identifier: id, Province: home}
 	if a := trusttest.Must(w.n.Client.Ask(w.ctx, w.f.Askers[home].Token, question)); a.Status == "revoked" || a.Status == "active" {
 		t.Errorf("the status of an identifier that either authority may have issued = %q, want none", a.Status)
 	}

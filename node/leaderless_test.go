@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -24,7 +24,7 @@ func TestWithoutLeader(t *testing.T) {
 	claims, operated := p.police.Claims(), p.hospital.Claims()
 	text := issue(t, p.police, claims)
 	signed := p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))
-	events := httpapi.Events{Authority: p.hospital.Code, Events: []httpapi.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}}}
+	events := api.Events{Authority: p.hospital.Code, Events: []api.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}}}
 	raw, err := p.lists.DraftList().Sign(p.lists.ListKey())
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -27,7 +28,7 @@ func (c *cluster) spendNonce(ctx context.Context, nonce login.Nonce) error {
 		return c.nonces.Spend(nonce, c.clock())
 	}
 	_, err := call[bool](ctx, c, nonce.Node(), callNonce, nonce)
-	if r, refused := trust.AsRefusal(err); err == nil || refused && slices.Contains([]trust.RefusalCode{login.Replayed, login.WrongTime, login.Limited}, r.Code) {
+	if r, refused := trust.AsRefusal(err); err == nil || refused && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, r.Code) {
 		return err
 	}
 	return login.ErrStale

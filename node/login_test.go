@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
 	"github.com/hutong-project/hutong/node/localnet"
@@ -35,7 +35,7 @@ func TestSignedRequestsInACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	signer := trusttest.Must(login.Load(file, home, guard))
-	var first httpapi.Challenge
+	var first api.Challenge
 	_ = json.Unmarshal(trusttest.Must(nodes[0].Client.Raw(t.Context(), "/v1/session/challenge")), &first)
 	const write, body = "/v1/cluster/join-tokens", `{"seconds":60}`
 	sign := func(path string) http.Header {
@@ -71,7 +71,7 @@ func TestSignedRequestsInACluster(t *testing.T) {
 	}
 	check(post(nodes[1], "/v1/session", sign("/v1/session"), body, `"name":"li"`),
 		post(nodes[1], "/v1/verify/batch", sign("/v1/verify/batch"), body, `"line":1`),
-		post(nodes[0], write, http.Header{httpapi.LoginHeader: {"tlcp"}}, body, "no-certificate"))
+		post(nodes[0], write, http.Header{api.LoginHeader: {"tlcp"}}, body, "no-certificate"))
 
 	read := func(n *nodetest.Node) error {
 		_, err := n.Client.Federation(client.WithSigner(t.Context(), signer), client.ByCertificate)
@@ -101,14 +101,14 @@ func TestLoginByTLCP(t *testing.T) {
 			t.Errorf("signing in with %v = %s, want %s", header, got, want)
 		}
 	}
-	signIn("unknown-certificate", httpapi.LoginHeader)
+	signIn("unknown-certificate", api.LoginHeader)
 	if err := access.Enrol(nodes[0].Config.API.Tokens, access.Principal{Name: "li", Role: access.RoleOperator}, pair.Identity().Sign); err != nil {
 		t.Fatal(err)
 	}
-	signIn(`"name":"li"`, httpapi.LoginHeader)
+	signIn(`"name":"li"`, api.LoginHeader)
 	signIn("unauthorized")
-	signIn("cross-origin", httpapi.LoginHeader, "Sec-Fetch-Site")
-	signIn("no-certificate", httpapi.LoginHeader, "X-Forwarded-For")
+	signIn("cross-origin", api.LoginHeader, "Sec-Fetch-Site")
+	signIn("no-certificate", api.LoginHeader, "X-Forwarded-For")
 	c := trusttest.Must(client.NewTLCP("https://"+nodes[0].API(), pair.ClientConfig()))
 	defer c.Close()
 	if _, err := c.Members(t.Context(), client.ByCertificate); err != nil {

@@ -16,9 +16,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
@@ -178,7 +178,7 @@ func (l *loss) push(ctx context.Context) {
 	})
 }
 
-func (l *loss) keep(receipt httpapi.Receipt, signed []byte, err error) {
+func (l *loss) keep(receipt api.Receipt, signed []byte, err error) {
 	if err != nil {
 		return
 	}
@@ -207,7 +207,7 @@ func (l *loss) load(ctx context.Context) {
 }
 
 // insist pushes a batch until it is answered, by a receipt or a refusal, or ctx ends.
-func (l *loss) insist(ctx context.Context, signed []byte) (receipt httpapi.Receipt, err error) {
+func (l *loss) insist(ctx context.Context, signed []byte) (receipt api.Receipt, err error) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -293,7 +293,7 @@ func (l *loss) look(ctx context.Context, n *nodetest.Node) {
 	if err != nil {
 		return
 	}
-	var heads []httpapi.HeadState
+	var heads []api.HeadState
 	if err := strictjson.Unmarshal(answer, &heads); err != nil {
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/nodetest"
@@ -28,7 +29,7 @@ import (
 type officer struct {
 	t     *testing.T
 	node  *nodetest.Node
-	token any // a string or a *login.Signer
+	token any // a string or a *api.Signer
 }
 
 // call returns "ok" or the code of the problem. It uses GET if in is nil, and repeats the request while the cluster is unavailable.
@@ -37,12 +38,12 @@ func (o officer) call(path string, in, out any) string {
 	if in != nil {
 		method, body = http.MethodPost, trusttest.Must(strictjson.Marshal(in))
 	}
-	problem := httpapi.Problem{}
+	problem := api.Problem{}
 	o.until(path+" is available", func() bool {
 		r := trusttest.Must(http.NewRequest(method, "http://"+o.node.API()+"/v1/"+path, bytes.NewReader(body)))
 		r.Header = http.Header{"Content-Type": {"application/json"}}
-		if signer, ok := o.token.(*login.Signer); ok {
-			var c httpapi.Challenge
+		if signer, ok := o.token.(*api.Signer); ok {
+			var c api.Challenge
 			_ = json.Unmarshal(trusttest.Must(o.node.Client.Raw(o.t.Context(), "/v1/session/challenge")), &c)
 			trusttest.Must(r, signer.Sign(r, body, c.Challenge, time.Now()))
 		} else {
@@ -148,7 +149,7 @@ func TestOfficers(t *testing.T) {
 	if err := there.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	var receipt httpapi.Receipt
+	var receipt api.Receipt
 	o.li.want("ok", "status-batches", o.change(o.credential(), "suspended"), &receipt)
 	if confirmed(o.li, receipt.Position) || progress.Position != receipt.Position || len(progress.Provinces) != 1 {
 		t.Errorf("progress with a stopped province = %+v, want one that has not confirmed", progress)
@@ -156,27 +157,27 @@ func TestOfficers(t *testing.T) {
 	o.li.want("not-found", fmt.Sprint("status-progress/", receipt.Position+1), nil, nil)
 }
 
-func (o officers) credential() (h httpapi.History) {
+func (o officers) credential() (h api.History) {
 	_, handle := o.authority.Issue()
-	o.li.want("ok", "credentials/history", httpapi.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
+	o.li.want("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
 	return h
 }
 
-func (o officers) change(h httpapi.History, status string) httpapi.Events {
-	return httpapi.Events{Authority: o.authority.Code, Revision: h.Revision, Events: []httpapi.Event{{Subject: &h.Subject, Status: status}}}
+func (o officers) change(h api.History, status string) api.Events {
+	return api.Events{Authority: o.authority.Code, Revision: h.Revision, Events: []api.Event{{Subject: &h.Subject, Status: status}}}
 }
 
-func (o officers) wantEvents(h httpapi.History, want int) (now httpapi.History) {
+func (o officers) wantEvents(h api.History, want int) (now api.History) {
 	o.Helper()
-	o.zhao.want("ok", "credentials/history", httpapi.HistoryRequest{Subject: &h.Subject}, &now)
+	o.zhao.want("ok", "credentials/history", api.HistoryRequest{Subject: &h.Subject}, &now)
 	if len(now.Events) != want {
 		o.Fatalf("history = %+v, want %d events", now.Events, want)
 	}
 	return now
 }
 
-func (o officers) propose(in httpapi.Events) (path string) {
-	var p httpapi.Proposal
+func (o officers) propose(in api.Events) (path string) {
+	var p api.Proposal
 	o.li.want("ok", "status-proposals", in, &p)
 	return "status-proposals/" + p.ID.String()
 }
@@ -184,12 +185,12 @@ func (o officers) propose(in httpapi.Events) (path string) {
 // approval tries every way around the second officer, and returns the position of the approved revocation.
 func (o officers) approval() uint64 {
 	h := o.credential()
-	for _, e := range []httpapi.Event{
+	for _, e := range []api.Event{
 		{Status: "吊销"}, {Status: "04"}, {Status: "rescinded"}, {Status: "lapsed"}, {Status: "superseded"}, {Kind: "certificate", Status: "suspended"},
-		{Status: "valid", Corrects: &httpapi.Position{}}, {Status: "valid", Expires: trust.TimeOf(time.Now().Add(time.Hour))},
+		{Status: "valid", Corrects: &api.Position{}}, {Status: "valid", Expires: trust.TimeOf(time.Now().Add(time.Hour))},
 	} {
 		e.Subject = &h.Subject
-		in := httpapi.Events{Authority: o.authority.Code, Events: []httpapi.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, e}}
+		in := api.Events{Authority: o.authority.Code, Events: []api.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, e}}
 		o.li.want("approval-required", "status-batches", in, nil)
 	}
 	path := o.propose(o.change(h, "revoked"))
@@ -200,15 +201,15 @@ func (o officers) approval() uint64 {
 	o.foreign.want("not-found", path, nil, nil)
 	o.wantEvents(h, 0)
 
-	var p httpapi.Proposal
+	var p api.Proposal
 	got := atOnce(func() string { return o.wang.call(path+"/approve", "", &p) }, func() string { return o.zhao.call(path+"/approve", "", nil) })
 	if !slices.Equal(got, []string{"ok", "ok"}) || p.Stage != "recorded" || p.Proposer != "li" {
 		o.Fatalf("two approvals = %v, %+v, want both to see li's proposal recorded", got, p)
 	}
 	o.li.want("conflict", path+"/reject", "", nil)
-	var previews []httpapi.EventPreview
+	var previews []api.EventPreview
 	in := o.change(o.wantEvents(h, 1), "valid")
-	in.Events = append(in.Events, httpapi.Event{Handle: "1", Status: "valid"})
+	in.Events = append(in.Events, api.Event{Handle: "1", Status: "valid"})
 	if o.li.want("ok", "status-previews", in, &previews); previews[0].Status != statuslog.StatusRevoked || previews[1].Fault == "" {
 		o.Errorf("previews = %+v, want still revoked, and a fault", previews)
 	}
@@ -227,7 +228,7 @@ func (o officers) decisionsAtOnce() {
 
 func (o officers) changesAtOnce() {
 	h := o.credential()
-	in := []httpapi.Events{o.change(h, "suspended"), o.change(h, "not-active")}
+	in := []api.Events{o.change(h, "suspended"), o.change(h, "not-active")}
 	got := atOnce(func() string { return o.li.call("status-batches", in[0], nil) }, func() string { return o.wang.call("status-batches", in[1], nil) })
 	if !slices.Contains(got, "ok") || !slices.Contains(got, "key-reused") {
 		o.Fatalf("two changes at once = %v, want one rejected", got)
@@ -238,7 +239,7 @@ func (o officers) changesAtOnce() {
 
 func (o officers) outdatedRevision() {
 	h := o.credential()
-	o.wang.want("ok", "status-batches", o.change(httpapi.History{Subject: h.Subject}, "suspended"), nil)
+	o.wang.want("ok", "status-batches", o.change(api.History{Subject: h.Subject}, "suspended"), nil)
 	o.li.want("conflict", "status-batches", o.change(h, "valid"), nil)
 	o.li.want("conflict", "status-proposals", o.change(h, "revoked"), nil)
 	o.wantEvents(h, 1)

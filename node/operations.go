@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/backups"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/release"
@@ -83,7 +84,7 @@ func (o *operations) report() httpapi.Report {
 	r := httpapi.Report{ID: o.node.cfg.Node, Version: release.Version, DiskSize: o.diskSize(), Backup: o.journal.State(), Samples: o.history.Samples()}
 	now := o.node.now()
 	for _, d := range o.node.deadlines() {
-		r.Deadlines = append(r.Deadlines, httpapi.DeadlineState{
+		r.Deadlines = append(r.Deadlines, api.DeadlineState{
 			What: string(d.Kind), Province: d.Province, Until: d.Until, Due: d.Due(now), Detail: d.Text(now),
 		})
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -25,9 +25,9 @@ func TestUsesComeHome(t *testing.T) {
 	wants(t, "abroad", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Valid, "")
 	wants(t, "at home", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid, "")
 
-	question := httpapi.UsesRequest{Handle: hex.EncodeToString(claims.Handle[:])}
+	question := api.UsesRequest{Handle: hex.EncodeToString(claims.Handle[:])}
 	for _, n := range p.Clusters[0].Nodes {
-		var uses httpapi.Uses
+		var uses api.Uses
 		err := nodetest.Until(ctx, "both uses are seen at "+n.Name, func() (done bool, err error) {
 			uses, err = n.Client.Uses(ctx, p.police.Token, question)
 			return len(uses.Uses) >= 2 && len(uses.Missing) == 0, err
@@ -46,7 +46,7 @@ func TestUsesComeHome(t *testing.T) {
 	if uses, err := p.here.Client.Uses(ctx, p.hospital.Token, question); err != nil || len(uses.Uses) != 0 {
 		t.Errorf("another authority sees %+v, %v, want nothing", uses.Uses, err)
 	}
-	if _, err := p.there.Client.Uses(ctx, p.bureau.Token, httpapi.UsesRequest{Province: home, Handle: question.Handle}); err == nil {
+	if _, err := p.there.Client.Uses(ctx, p.bureau.Token, api.UsesRequest{Province: home, Handle: question.Handle}); err == nil {
 		t.Error("the other province shows uses of a credential that is not its own")
 	}
 
@@ -63,7 +63,7 @@ func TestUsesComeHome(t *testing.T) {
 			t.Errorf("%s: %v, %v, want a file for its owner alone", file, info, err)
 		}
 	}
-	var uses httpapi.Uses
+	var uses api.Uses
 	err = nodetest.Until(ctx, "only node-3 is missing", func() (done bool, err error) { // a busy one may be late
 		uses, err = p.here.Client.Uses(ctx, p.police.Token, question)
 		return slices.Equal(uses.Missing, []string{"node-3"}), err

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/dsse"
@@ -39,7 +39,7 @@ type refusal struct {
 // refused sends each request, checks the response, and checks that the nodes' state is unchanged.
 func refused(t *testing.T, ctx context.Context, p *pair, table []refusal) {
 	t.Helper()
-	before := [2]httpapi.NodeState{stableState(t, ctx, p.here), stableState(t, ctx, p.there)}
+	before := [2]api.NodeState{stableState(t, ctx, p.here), stableState(t, ctx, p.there)}
 	for _, test := range table {
 		err := test.do()
 		var got *client.ProblemError
@@ -56,7 +56,7 @@ func refused(t *testing.T, ctx context.Context, p *pair, table []refusal) {
 }
 
 // stableState returns a node's state without the fields that change over time.
-func stableState(t *testing.T, ctx context.Context, n *nodetest.Node) httpapi.NodeState {
+func stableState(t *testing.T, ctx context.Context, n *nodetest.Node) api.NodeState {
 	t.Helper()
 	state, err := n.Client.Node(ctx)
 	if err != nil {
@@ -134,13 +134,13 @@ func TestBatchesRefused(t *testing.T) {
 			b.Events = []statuslog.Event{event}
 			b.Events[0].Effective = b.Time.Add(time.Hour)
 		}), 422, "from-future"},
-		{"one flipped bit", raw(p.here, police, httpapi.BatchType, flipped), 403, "bad-signature"},
-		{"broken off", raw(p.here, police, httpapi.BatchType, signed[:len(signed)-1]), 400, "malformed"},
-		{"with more behind it", raw(p.here, police, httpapi.BatchType, append(bytes.Clone(signed), 0)), 400, "malformed"},
-		{"at another province", raw(p.there, p.bureau.Token, httpapi.BatchType, signed), 403, "forbidden"},
+		{"one flipped bit", raw(p.here, police, api.BatchType, flipped), 403, "bad-signature"},
+		{"broken off", raw(p.here, police, api.BatchType, signed[:len(signed)-1]), 400, "malformed"},
+		{"with more behind it", raw(p.here, police, api.BatchType, append(bytes.Clone(signed), 0)), 400, "malformed"},
+		{"at another province", raw(p.there, p.bureau.Token, api.BatchType, signed), 403, "forbidden"},
 		{"as another type", raw(p.here, police, "text/plain", signed), 415, "unsupported-media-type"},
-		{"over a megabyte", raw(p.here, police, httpapi.BatchType, make([]byte, statuslog.MaxBatchBytes+1)), 413, "too-large"},
-		{"a credential", raw(p.here, police, httpapi.BatchType, []byte(text)), 400, "malformed"},
+		{"over a megabyte", raw(p.here, police, api.BatchType, make([]byte, statuslog.MaxBatchBytes+1)), 413, "too-large"},
+		{"a credential", raw(p.here, police, api.BatchType, []byte(text)), 400, "malformed"},
 
 		{"events of who signs itself", raw(p.here, police, "application/json", []byte(strings.ReplaceAll(events, p.hospital.Code, p.police.Code))), 403, "unknown-key"},
 		{"events with another's token", raw(p.here, police, "application/json", []byte(events)), 403, "forbidden"},

@@ -10,9 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/nodetest"
-	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
@@ -35,10 +34,10 @@ func TestServicesInACluster(t *testing.T) {
 	for _, n := range append([]*nodetest.Node{abroad}, nodes...) {
 		check(f.WaitLists(ctx, n))
 	}
-	person := httpapi.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
+	person := api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
 	id, _, err := s.Issue(person.Name, person.Number)
 	check(err)
-	summary := func(a httpapi.Answer, err error) string {
+	summary := func(a api.Answer, err error) string {
 		if err != nil {
 			return err.Error()
 		}
@@ -51,10 +50,10 @@ func TestServicesInACluster(t *testing.T) {
 		}
 	}
 
-	q := httpapi.Question{Operation: ask.Consent, Identifier: id, Purpose: person.Purpose}
+	q := api.Question{Operation: ask.Consent, Identifier: id, Purpose: person.Purpose}
 	want(summary(nodes[0].Client.Ask(ctx, hall, q)), "answered")
 	q.Consent.ID = trusttest.Must(nodes[1].Client.Consents(ctx, s.HoldersToken, "")).Consents[0].ID
-	check(nodes[2].Client.DecideConsent(ctx, s.HoldersToken, q.Consent.ID, services.ConsentDecision{Granted: true}))
+	check(nodes[2].Client.DecideConsent(ctx, s.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
 	q.HolderCode = trusttest.Must(nodes[0].Client.Ask(ctx, hall, q)).Consent.Grants[0].HolderCode
 	q.Operation = ask.Copy
 	results := make([]string, len(nodes))
@@ -84,8 +83,8 @@ func TestServicesInACluster(t *testing.T) {
 		}
 	}
 	check(nodetest.Until(ctx, "the holder sees the identity check", func() (bool, error) {
-		page, err := nodes[0].Client.Uses(ctx, s.HoldersToken, httpapi.UsesRequest{Identifier: id})
-		return slices.ContainsFunc(page.Uses, func(u httpapi.Use) bool {
+		page, err := nodes[0].Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: id})
+		return slices.ContainsFunc(page.Uses, func(u api.Use) bool {
 			return u.Question == a.ID && u.Province == elsewhere && u.Operation == "identity" && u.Outcome == "same"
 		}), err
 	}))

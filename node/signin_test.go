@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/apitls"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -68,11 +68,11 @@ func TestSessionAtEveryNode(t *testing.T) {
 		}
 		return body
 	}
-	var state httpapi.SessionState
+	var state api.SessionState
 	if err := json.Unmarshal(post(nodes[0], "/v1/session", http.StatusOK), &state); err != nil || state.User == nil {
 		t.Fatalf("signing in: %+v, %v", state, err)
 	}
-	header = http.Header{httpapi.SessionHeader: {state.User.ID}}
+	header = http.Header{api.SessionHeader: {state.User.ID}}
 	for _, n := range nodes {
 		post(n, "/v1/cluster/join-tokens", http.StatusOK)
 	}

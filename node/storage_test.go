@@ -16,9 +16,9 @@ import (
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
@@ -61,8 +61,8 @@ func TestEncryptingACluster(t *testing.T) {
 	must(f.PublishAll(t.Context()))
 	o.li.until("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
 	code, handle := police.Issue()
-	var h httpapi.History
-	o.li.want("ok", "credentials/history", httpapi.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
+	var h api.History
+	o.li.want("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
 	subject, records := string(h.Subject[:]), filepath.Join(first.DataDir(), "records")
 	work := func() string {
 		o.li.until("a verdict", func() bool {
@@ -84,7 +84,7 @@ func TestEncryptingACluster(t *testing.T) {
 		must(n.Start())
 		work()
 	}
-	var p httpapi.Proposal
+	var p api.Proposal
 	if o.li.want("ok", proposal, nil, &p); p.Proposer != name {
 		t.Errorf("proposer = %q, want %q", p.Proposer, name)
 	}

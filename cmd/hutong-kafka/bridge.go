@@ -14,10 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/atomicfile"
-	"github.com/hutong-project/hutong/node/feed"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/strictjson"
@@ -39,8 +38,8 @@ type bridge struct {
 // A message is the value of a record. It has either Reset, Change or Standing.
 type message struct {
 	Province trust.Province    `json:"province"`
-	Reset    feed.Reset        `json:"reset,omitzero"`
-	Change   *feed.Change      `json:"change,omitzero"`
+	Reset    api.Reset         `json:"reset,omitzero"`
+	Change   *api.Change       `json:"change,omitzero"`
 	Standing registry.Standing `json:"standing,omitzero"` // marks the current end of the log
 }
 
@@ -91,7 +90,7 @@ func (b *bridge) copyPage(ctx context.Context, code trust.Province) error {
 	if err != nil {
 		return err
 	}
-	page, err := source.Page(ctx, after, httpapi.MaxFeedWait)
+	page, err := source.Page(ctx, after, api.MaxFeedWait)
 	if err != nil {
 		return err
 	}

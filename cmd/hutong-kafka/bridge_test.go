@@ -18,9 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/feed"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -46,13 +45,13 @@ func TestBridgeSurvivesFailuresAndRestarts(t *testing.T) {
 		kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", "bridge", "secret")))
 	defer kafka.Close()
 	rejectFirstWrite(kafka)
-	at := func(position uint64) []feed.Change {
-		return []feed.Change{{Province: "310000", Position: position, Subject: trust.Subject{1}, Event: statuslog.StatusRevoked, Effective: 1, Recorded: 1}}
+	at := func(position uint64) []api.Change {
+		return []api.Change{{Province: "310000", Position: position, Subject: trust.Subject{1}, Event: statuslog.StatusRevoked, Effective: 1, Recorded: 1}}
 	}
-	pages := map[string]feed.Page{
+	pages := map[string]api.Page{
 		"":  {Changes: at(1), Next: "a", More: true},
 		"a": {Changes: at(2), Next: "b"},
-		"b": {Reset: feed.ResetSession, Changes: at(1), Next: "c"},
+		"b": {Reset: api.ResetSession, Changes: at(1), Next: "c"},
 	}
 	var requests atomic.Int32
 	var stopAt atomic.Value
@@ -63,7 +62,7 @@ func TestBridgeSurvivesFailuresAndRestarts(t *testing.T) {
 			w.WriteHeader(http.StatusBadGateway)
 		case after == stopAt.Load() || r.Header.Get("Authorization") != "Bearer secret":
 			w.WriteHeader(http.StatusUnauthorized)
-			_, _ = w.Write(trusttest.Must(strictjson.Marshal(httpapi.Problem{Status: http.StatusUnauthorized, Code: "unauthorized"})))
+			_, _ = w.Write(trusttest.Must(strictjson.Marshal(api.Problem{Status: http.StatusUnauthorized, Code: "unauthorized"})))
 		default:
 			page.Province, page.Standing = "310000", "fresh"
 			_, _ = w.Write(trusttest.Must(strictjson.Marshal(page)))
@@ -112,9 +111,9 @@ func TestBridgeSurvivesFailuresAndRestarts(t *testing.T) {
 
 func TestResumeAfterAnUnacknowledgedPage(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		page := feed.Page{Province: "310000", Standing: "fresh", Changes: []feed.Change{}, Next: "z"}
+		page := api.Page{Province: "310000", Standing: "fresh", Changes: []api.Change{}, Next: "z"}
 		if r.URL.Query().Get("after") == "withdrawn" {
-			page.Reset = feed.ResetRewritten
+			page.Reset = api.ResetRewritten
 		}
 		_, _ = w.Write(trusttest.Must(strictjson.Marshal(page)))
 	}))

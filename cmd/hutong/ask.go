@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 )
@@ -29,7 +29,7 @@ func askCommand() *cobra.Command {
 }
 
 func askAbout(op ask.Operation, summary string) *cobra.Command {
-	q, file := httpapi.Question{Operation: op}, new(string)
+	q, file := api.Question{Operation: op}, new(string)
 	c := command(string(op)+" --node URL IDENTIFIER", cobra.ExactArgs(1), summary)
 	parsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "home province (default: the one that lists the issuer)")
 	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
@@ -76,7 +76,7 @@ func fillOrRemove(f *os.File, data []byte) error {
 }
 
 func askIdentity() *cobra.Command {
-	var q httpapi.IdentityCheck
+	var q api.IdentityCheck
 	c := command("identity --node URL --province CODE --name NAME --number NUMBER --purpose TEXT", cobra.NoArgs,
 		"Ask whether a name and a number belong together")
 	parsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "the province that issued the identity credential")
@@ -94,7 +94,7 @@ func askIdentity() *cobra.Command {
 }
 
 // emitAnswer prints an answer and returns its exit code.
-func emitAnswer(c *cobra.Command, a httpapi.Answer) error {
+func emitAnswer(c *cobra.Command, a api.Answer) error {
 	err := emit(c, a, func(w io.Writer) {
 		fmt.Fprintf(verbatim(w), "%s: %s\n%s\n", cmp.Or(string(a.Match), a.Reason, string(a.Outcome)), a.ZH, a.EN)
 		if a.Status != "" {
@@ -119,7 +119,7 @@ func emitAnswer(c *cobra.Command, a httpapi.Answer) error {
 }
 
 func holderCode() *cobra.Command {
-	var q httpapi.HolderCodeRequest
+	var q api.HolderCodeRequest
 	c := command("code --node URL --province CODE --authority USCC --purpose TEXT IDENTIFIER", cobra.ExactArgs(1),
 		"As the holders' platform, allow one question about a credential within ten minutes")
 	parsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "the asker's province")

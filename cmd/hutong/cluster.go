@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 )
 
 func clusterCommand() *cobra.Command {
@@ -40,11 +40,11 @@ for so long that it knows no current member, update its configuration with --wri
 		if err != nil {
 			return err
 		}
-		return emit(c, httpapi.Cluster{Nodes: nodes}, func(w io.Writer) { printMembers(w, nodes) })
+		return emit(c, api.Cluster{Nodes: nodes}, func(w io.Writer) { printMembers(w, nodes) })
 	})
 }
 
-func printMembers(w io.Writer, nodes []httpapi.ClusterNode) {
+func printMembers(w io.Writer, nodes []api.ClusterNode) {
 	var t table
 	t.row("node", "role", "applied", "health", "address")
 	for _, n := range nodes {
@@ -94,14 +94,14 @@ joined with --read-only or cluster.autopilot is off.`
 		if err != nil {
 			return err
 		}
-		return emit(c, httpapi.Cluster{Nodes: nodes}, func(w io.Writer) {
+		return emit(c, api.Cluster{Nodes: nodes}, func(w io.Writer) {
 			printMembers(w, nodes)
 			fmt.Fprintf(w, "start it with `hutong node --config %s`; `hutong cluster members` shows its progress\n", file)
 		})
 	})
 }
 
-func join(c *cobra.Command, n *client.Client, token, file string, readOnly bool) ([]httpapi.ClusterNode, error) {
+func join(c *cobra.Command, n *client.Client, token, file string, readOnly bool) ([]api.ClusterNode, error) {
 	cfg, err := keydir.Parse(file, config.Parse)
 	if err != nil {
 		return nil, err
@@ -110,7 +110,7 @@ func join(c *cobra.Command, n *client.Client, token, file string, readOnly bool)
 		return nil, fmt.Errorf("%s has cluster.bootstrap: true, so its node starts a cluster and cannot join one; create a joining node with `hutong province add-node`", file)
 	}
 	self := cfg.Self()
-	nodes, err := n.Join(c.Context(), token, httpapi.Join{ID: self.ID, Address: self.Address, ReadOnly: readOnly})
+	nodes, err := n.Join(c.Context(), token, api.Join{ID: self.ID, Address: self.Address, ReadOnly: readOnly})
 	if err != nil {
 		return nil, err
 	}
@@ -122,12 +122,12 @@ func join(c *cobra.Command, n *client.Client, token, file string, readOnly bool)
 }
 
 // refreshMembers writes the nodes of the cluster into the configuration of one of them.
-func refreshMembers(file string, nodes []httpapi.ClusterNode) error {
+func refreshMembers(file string, nodes []api.ClusterNode) error {
 	cfg, err := keydir.Parse(file, config.Parse)
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(nodes, func(n httpapi.ClusterNode) bool { return n.ID == cfg.Node }) {
+	if !slices.ContainsFunc(nodes, func(n api.ClusterNode) bool { return n.ID == cfg.Node }) {
 		return fmt.Errorf("%s belongs to %s, which is not a node of the cluster; create a joining node with `hutong province add-node`", file, cfg.Node)
 	}
 	if cfg.Cluster.ID == "" {
@@ -137,7 +137,7 @@ func refreshMembers(file string, nodes []httpapi.ClusterNode) error {
 }
 
 // writeMembers replaces the other members in a configuration. It preserves the rest of the file, including comments.
-func writeMembers(file string, cfg *config.Config, nodes []httpapi.ClusterNode) error {
+func writeMembers(file string, cfg *config.Config, nodes []api.ClusterNode) error {
 	known := map[string]config.Member{}
 	for _, m := range cfg.Cluster.Members {
 		known[m.ID] = m
@@ -159,7 +159,7 @@ type memberChangeOutput struct {
 
 // clusterChange returns promote, demote, remove or transfer-leader. If force is not empty, it is the help of --force.
 func clusterChange(change, short string, needsID bool, force string) *cobra.Command {
-	var in httpapi.MemberChange
+	var in api.MemberChange
 	args := cobra.ExactArgs(1)
 	use := change + " ID --node URL"
 	if !needsID {
@@ -186,7 +186,7 @@ func clusterChange(change, short string, needsID bool, force string) *cobra.Comm
 }
 
 func clusterMove() *cobra.Command {
-	var in httpapi.MemberChange
+	var in api.MemberChange
 	c := command("move ID --address HOST:PORT --node URL", cobra.ExactArgs(1),
 		"Change a node's cluster address before it starts there")
 	c.Long = `Changes a node's address in its cluster. Stop the node, run this command against another node, write the address into

@@ -3,8 +3,8 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -20,7 +20,7 @@ func clusterGiveUp() *cobra.Command {
 			return trust.Refuse(trust.NotReady, "published revocations that only %s has would be lost, and their credentials would be valid again. "+
 				"If it returns with them, this province needs a new session. Import an export of that province if there is one, or repeat with --accept-loss", code)
 		}
-		out := httpapi.GiveUp{Province: code}
+		out := api.GiveUp{Province: code}
 		if err := n.ChangeMember(c.Context(), token, "give-up", out); err != nil {
 			return err
 		}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 )
 
 // Only the members of a configuration are rewritten. The operator's comments stay.
@@ -21,7 +21,7 @@ func TestRefreshMembersKeepsComments(t *testing.T) {
 	if err := os.WriteFile(file, before, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	nodes := []httpapi.ClusterNode{{ID: "shanghai-1", Address: "10.31.0.1:7100"}, {ID: "shanghai-4", Address: "10.31.0.4:7100"}}
+	nodes := []api.ClusterNode{{ID: "shanghai-1", Address: "10.31.0.1:7100"}, {ID: "shanghai-4", Address: "10.31.0.4:7100"}}
 	if err := refreshMembers(file, nodes); err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/consensus/members"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 )
 
@@ -25,16 +26,25 @@ formats, so you can go back, until you run this command with --finalize. Take a 
 	})
 }
 
-func printVersions(w io.Writer, v members.Versions) {
+func printVersions(w io.Writer, v api.Versions) {
 	fmt.Fprintf(w, "cluster version in force: %d\n", v.InForce)
 	for _, n := range v.Nodes {
 		if n.Newest > 0 {
 			fmt.Fprintf(w, "%s supports up to cluster version %d\n", n.ID, n.Newest)
 		}
 	}
-	if target, err := v.Target(); err != nil {
+	if target, err := upgradeTarget(v); err != nil {
 		fmt.Fprintln(w, err)
 	} else if target > v.InForce {
 		fmt.Fprintf(w, "all nodes support cluster version %d; take a backup, then repeat this command with --finalize\n", target)
 	}
+}
+
+// upgradeTarget applies the cluster's own rule, members.Versions.Target, to a response.
+func upgradeTarget(v api.Versions) (uint64, error) {
+	own := members.Versions{InForce: v.InForce}
+	for _, n := range v.Nodes {
+		own.Nodes = append(own.Nodes, members.NodeVersion(n))
+	}
+	return own.Target()
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/bundle"
 )
@@ -72,7 +72,7 @@ func without(ts *testscript.TestScript, _ bool, args []string) {
 
 // follows NODE HOME waits until NODE has the same log of HOME's province as HOME.
 func follows(ts *testscript.TestScript, _ bool, args []string) {
-	var states [2]httpapi.NodeState
+	var states [2]api.NodeState
 	met := within(time.Minute, func() bool {
 		for i, address := range args {
 			c, err := client.New(address)
@@ -90,11 +90,11 @@ func follows(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-func logOf(s *httpapi.NodeState, code trust.Province) httpapi.LogState {
+func logOf(s *api.NodeState, code trust.Province) api.LogState {
 	for _, p := range s.Provinces {
 		if p.Province == code {
 			return p.Log
 		}
 	}
-	return httpapi.LogState{}
+	return api.LogState{}
 }

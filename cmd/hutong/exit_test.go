@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/lifecycle"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -20,7 +20,7 @@ import (
 
 func TestExitCodes(t *testing.T) {
 	problem := func(status int) error {
-		return fmt.Errorf("asking: %w", &client.ProblemError{Problem: httpapi.Problem{Status: status, Code: "x", Title: "Refused"}})
+		return fmt.Errorf("asking: %w", &client.ProblemError{Problem: api.Problem{Status: status, Code: "x", Title: "Refused"}})
 	}
 	for _, test := range []struct {
 		err  error
@@ -37,7 +37,7 @@ func TestExitCodes(t *testing.T) {
 		{problem(403), 1, "Refused"},
 		{problem(409), 1, "Refused"},
 		{problem(401), 1, "docs/login.md"},
-		{&client.ProblemError{Problem: httpapi.Problem{Status: 401, Code: "unauthorized"}}, 1, "hutong province token add"},
+		{&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}, 1, "hutong province token add"},
 		{problem(429), 3, "Refused"},
 		{problem(500), 3, "Refused"},
 		{problem(503), 3, "Refused"},

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 )
 
 func federationCommand() *cobra.Command {
@@ -29,7 +29,7 @@ func federationStatus() *cobra.Command {
 		if err != nil && (*tokenFile != "" || os.Getenv(tokenVariable) != "") {
 			return err
 		}
-		state, err := callNode(*node, func(n *client.Client) (httpapi.FederationState, error) {
+		state, err := callNode(*node, func(n *client.Client) (api.FederationState, error) {
 			state, err := n.Federation(c.Context(), secret)
 			if p, ok := errors.AsType[*client.ProblemError](err); ok && secret == client.ByCertificate && (p.Code == "forbidden" || p.Code == "unknown-certificate") {
 				return n.Federation(c.Context(), "") // the certificate may only serve to connect
@@ -43,7 +43,7 @@ func federationStatus() *cobra.Command {
 	})
 }
 
-func printFederation(w io.Writer, s *httpapi.FederationState) {
+func printFederation(w io.Writer, s *api.FederationState) {
 	if s.National == nil {
 		fmt.Fprintln(w, "no national list yet")
 		return
@@ -82,7 +82,7 @@ func headOf(session, sequence uint64) string {
 	return fmt.Sprintf("%d.%d", session, sequence)
 }
 
-func lagOf(p *httpapi.FederationProvince) string {
+func lagOf(p *api.FederationProvince) string {
 	if p.HeadLag == 0 {
 		return "0"
 	}
@@ -90,7 +90,7 @@ func lagOf(p *httpapi.FederationProvince) string {
 }
 
 // remarks returns the problems of a province that need an operator's attention.
-func remarks(p *httpapi.FederationProvince, newest uint64) (lines []string) {
+func remarks(p *api.FederationProvince, newest uint64) (lines []string) {
 	if p.FormatVersion > 0 && p.FormatVersion < newest {
 		lines = append(lines, fmt.Sprintf("not all of its nodes read format version %d, only up to %d; upgrade them before the national list requires it", newest, p.FormatVersion))
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 )
@@ -65,7 +65,7 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 		Entries: crl.Len, Defects: append([]string{}, crl.Defects...),
 	}
 	for {
-		part, err := whileBusy(c.Context(), stderr(c), func() (httpapi.CRLImport, error) { return n.ImportCRL(c.Context(), token, crl.Raw) })
+		part, err := whileBusy(c.Context(), stderr(c), func() (api.CRLImport, error) { return n.ImportCRL(c.Context(), token, crl.Raw) })
 		if err != nil {
 			return nil, err
 		}

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/feed"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -25,8 +25,8 @@ genuine rows, change the others to valid, and send the file. After a new session
 		if err != nil {
 			return err
 		}
-		doubts := map[string]feed.Change{}
-		for page := (feed.Page{More: true}); page.More; {
+		doubts := map[string]api.Change{}
+		for page := (api.Page{More: true}); page.More; {
 			if page, err = (client.Feed{Client: n, Token: token, Province: a.Province}).Page(c.Context(), page.Next, 0); err != nil {
 				return err
 			}

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
@@ -30,8 +30,8 @@ type issueOutput struct {
 	Issued       trust.Time `json:"issued"`
 	Expires      trust.Time `json:"expires,omitzero"` // none: 长期
 
-	Issuance trust.Subject        `json:"issuance"`        // the subject of an event of kind issuance
-	Status   *httpapi.StatusPlace `json:"status,omitzero"` // its slot in a Token Status List
+	Issuance trust.Subject    `json:"issuance"`        // the subject of an event of kind issuance
+	Status   *api.StatusPlace `json:"status,omitzero"` // its slot in a Token Status List
 }
 
 func issuerIssue() *cobra.Command {
@@ -136,7 +136,7 @@ func licenceHandle(ctx context.Context, f *authority.Authority, id, url, tokenFi
 		return handle, err
 	}
 	defer s.node.Close()
-	status, err := s.node.LookupStatus(ctx, s.token, httpapi.StatusRequest{Province: f.Province, Identifier: id, Consistency: "linearizable"})
+	status, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{Province: f.Province, Identifier: id, Consistency: "linearizable"})
 	if err != nil {
 		return handle, err
 	}
@@ -165,7 +165,7 @@ func reserveSlot(ctx context.Context, f *authority.Authority, claims *authority.
 	}
 	// The node needs only the subject, which reveals less than the handle.
 	subject := statuslog.HandleSubject(claims.Handle[:])
-	given, err := node.Places(ctx, access, httpapi.PlacesRequest{Authority: f.Authority, Credentials: []httpapi.NewlyIssued{{Subject: &subject}}})
+	given, err := node.Places(ctx, access, api.PlacesRequest{Authority: f.Authority, Credentials: []api.NewlyIssued{{Subject: &subject}}})
 	if err == nil {
 		claims.Place = &given.Places[0]
 	}

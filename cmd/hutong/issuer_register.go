@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -55,7 +55,7 @@ func issuanceOf(owner *authority.Authority, text string) (statuslog.Event, error
 }
 
 // register connects and logs issuances as one batch. A repetition is harmless.
-func (s *sender) register(c *cobra.Command, events []statuslog.Event) (receipt httpapi.Receipt, err error) {
+func (s *sender) register(c *cobra.Command, events []statuslog.Event) (receipt api.Receipt, err error) {
 	if err := s.connect(); err != nil {
 		return receipt, err
 	}
@@ -63,9 +63,9 @@ func (s *sender) register(c *cobra.Command, events []statuslog.Event) (receipt h
 		_, err = s.push(events, s.post(c.Context(), &receipt))
 		return receipt, err
 	}
-	in := httpapi.Events{Authority: s.authority.Authority}
+	in := api.Events{Authority: s.authority.Authority}
 	for _, e := range events {
-		in.Events = append(in.Events, httpapi.Event{Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String()})
+		in.Events = append(in.Events, api.Event{Kind: e.Kind.String(), Subject: &e.Subject, Status: e.Status.String()})
 	}
 	return s.postEvents(c.Context(), client.NewKey(), in)
 }

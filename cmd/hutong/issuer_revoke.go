@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -54,7 +54,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 }
 
 type pushedOutput struct {
-	httpapi.Receipt
+	api.Receipt
 	Resent       uint64 `json:"resent,omitzero"`       // number of an earlier batch that was sent again first
 	ResentEvents bool   `json:"resentEvents,omitzero"` // earlier events without a receipt were resent
 	Published    bool   `json:"published,omitzero"`    // another province has the batch; set only with --wait-replicated
@@ -75,7 +75,7 @@ func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statusl
 	if err != nil || e.Status.Final() || e.Corrects != nil {
 		return err
 	}
-	current, err := s.node.LookupStatus(ctx, s.token, httpapi.StatusRequest{Province: s.authority.Province, Handle: which.handle, Identifier: which.identifier})
+	current, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{Province: s.authority.Province, Handle: which.handle, Identifier: which.identifier})
 	if err != nil {
 		return err
 	}
@@ -117,16 +117,16 @@ func (s *sender) pushSigned(c *cobra.Command, e statuslog.Event, waitReplicated 
 
 // pushUnsigned asks the cluster to sign e. The cluster fills in a zero effective time, so a repeated command makes the same request.
 func (s *sender) pushUnsigned(c *cobra.Command, e statuslog.Event) (err error) {
-	in := httpapi.Event{Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode}
+	in := api.Event{Subject: &e.Subject, Status: e.Status.String(), Reason: e.Reason, SourceCode: e.SourceCode}
 	if !e.Effective.IsZero() {
 		in.Effective = &e.Effective
 	}
 	if ref := e.Corrects; ref != nil {
-		in.Corrects = &httpapi.Position{Position: ref.Position, Index: ref.Index}
+		in.Corrects = &api.Position{Position: ref.Position, Index: ref.Index}
 	}
 	var out pushedOutput
 	var nodeErr error
-	out.ResentEvents, err = s.authority.PushEvents([]httpapi.Event{in}, func(key string, in httpapi.Events) error {
+	out.ResentEvents, err = s.authority.PushEvents([]api.Event{in}, func(key string, in api.Events) error {
 		out.Receipt, nodeErr = s.postEvents(c.Context(), key, in)
 		return authority.Outcome(nodeErr)
 	})

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -79,15 +79,15 @@ func (s *sender) push(events []statuslog.Event, send func([]byte) error) (author
 }
 
 // post returns a send function that posts a signed batch and stores the receipt.
-func (s *sender) post(ctx context.Context, receipt *httpapi.Receipt) func([]byte) error {
+func (s *sender) post(ctx context.Context, receipt *api.Receipt) func([]byte) error {
 	return func(signed []byte) (err error) {
 		*receipt, err = s.postBatch(ctx, signed)
 		return authority.Outcome(err)
 	}
 }
 
-func (s *sender) postBatch(ctx context.Context, signed []byte) (httpapi.Receipt, error) {
-	r, err := whileBusy(ctx, s.notices, func() (httpapi.Receipt, error) { return s.node.PushBatch(ctx, s.token, signed) })
+func (s *sender) postBatch(ctx context.Context, signed []byte) (api.Receipt, error) {
+	r, err := whileBusy(ctx, s.notices, func() (api.Receipt, error) { return s.node.PushBatch(ctx, s.token, signed) })
 	if err == nil {
 		s.keep(ctx, &r, signed)
 	}
@@ -95,8 +95,8 @@ func (s *sender) postBatch(ctx context.Context, signed []byte) (httpapi.Receipt,
 }
 
 // postEvents posts events for the cluster to sign.
-func (s *sender) postEvents(ctx context.Context, key string, in httpapi.Events) (httpapi.Receipt, error) {
-	r, err := whileBusy(ctx, s.notices, func() (httpapi.Receipt, error) { return s.node.PushEventsOnce(ctx, s.token, key, in) })
+func (s *sender) postEvents(ctx context.Context, key string, in api.Events) (api.Receipt, error) {
+	r, err := whileBusy(ctx, s.notices, func() (api.Receipt, error) { return s.node.PushEventsOnce(ctx, s.token, key, in) })
 	if err == nil {
 		s.keep(ctx, &r, nil)
 	}
@@ -104,7 +104,7 @@ func (s *sender) postEvents(ctx context.Context, key string, in httpapi.Events) 
 }
 
 // keep checks and stores a receipt. It only warns of a failure, because the batch is in the log and must not be sent as a new one.
-func (s *sender) keep(ctx context.Context, r *httpapi.Receipt, signed []byte) {
+func (s *sender) keep(ctx context.Context, r *api.Receipt, signed []byte) {
 	var err error
 	if s.national == nil {
 		s.national, err = nationalListOf(ctx, s.node, "")
@@ -136,7 +136,7 @@ func (s *sender) reportRestored(done authority.Pushed) {
 
 // Subject asks the node, which has the subject key, for the subject of an identifier. The key directory never stores identifiers.
 func (s *sender) Subject(ctx context.Context, id string) (trust.Subject, error) {
-	status, err := s.node.LookupStatus(ctx, s.token, httpapi.StatusRequest{Province: s.authority.Province, Identifier: id})
+	status, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{Province: s.authority.Province, Identifier: id})
 	if err != nil {
 		return trust.Subject{}, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/bulk"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/httpapi"
@@ -117,11 +118,11 @@ func (p pusher) Last() (uint64, error) {
 }
 
 // Find implements bulk.Sender. Batches that the cluster signs need no lookup, because their idempotency key makes a resend safe.
-func (p pusher) Find(ctx context.Context, s bulk.Sending, rows []bulk.Row) (*httpapi.Receipt, error) {
+func (p pusher) Find(ctx context.Context, s bulk.Sending, rows []bulk.Row) (*api.Receipt, error) {
 	if p.operator {
 		return nil, nil
 	}
-	var got httpapi.Receipt
+	var got api.Receipt
 	done, err := p.authority.Repeat(s.After, eventsOf(rows), now(), p.post(ctx, &got)) // the same bytes get the same receipt
 	p.reportRestored(done)
 	if err != nil || done.Number == 0 {
@@ -131,9 +132,9 @@ func (p pusher) Find(ctx context.Context, s bulk.Sending, rows []bulk.Row) (*htt
 }
 
 // Send implements bulk.Sender.
-func (p pusher) Send(ctx context.Context, s bulk.Sending, rows []bulk.Row) (got httpapi.Receipt, err error) {
+func (p pusher) Send(ctx context.Context, s bulk.Sending, rows []bulk.Row) (got api.Receipt, err error) {
 	if p.operator {
-		in := httpapi.Events{Authority: p.authority.Authority}
+		in := api.Events{Authority: p.authority.Authority}
 		for i := range rows {
 			in.Events = append(in.Events, rows[i].In)
 		}

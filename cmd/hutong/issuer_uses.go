@@ -7,12 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 )
 
 func issuerUses() *cobra.Command {
-	var q httpapi.UsesRequest
+	var q api.UsesRequest
 	c := command("uses --node URL (--handle HEX | --identifier ID | --code TEXT|FILE)", cobra.NoArgs,
 		"Show the issuer or holder where and when a credential was verified; ask a node of its province")
 	which := addCredentialFlags(c)
@@ -33,7 +33,7 @@ func issuerUses() *cobra.Command {
 	})
 }
 
-func printUses(w io.Writer, uses httpapi.Uses) {
+func printUses(w io.Writer, uses api.Uses) {
 	var rows table
 	for _, u := range uses.Uses {
 		if u.Question != "" {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
@@ -82,7 +82,7 @@ func pastHeads(ctx context.Context, f *coordinator.Coordinator, node string, cod
 		if err != nil {
 			return nil, err
 		}
-		var page httpapi.ListHistory
+		var page api.ListHistory
 		if err := strictjson.Unmarshal(raw, &page); err != nil {
 			return nil, fmt.Errorf("reading the heads of %s: %w", node, err)
 		}

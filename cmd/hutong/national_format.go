@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 )
@@ -32,7 +32,7 @@ func nationalFormat() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("format: %.20q is not a version", args[0])
 		}
-		state, err := callNode(node, func(n *client.Client) (httpapi.FederationState, error) { return n.Federation(c.Context(), "") })
+		state, err := callNode(node, func(n *client.Client) (api.FederationState, error) { return n.Federation(c.Context(), "") })
 		if err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func nationalFormat() *cobra.Command {
 }
 
 // behindFormat returns the provinces that are not known to read a version. It fails unless all of them are in leave.
-func behindFormat(state *httpapi.FederationState, version uint64, leave []string) (behind []trust.Province, err error) {
+func behindFormat(state *api.FederationState, version uint64, leave []string) (behind []trust.Province, err error) {
 	var unnamed []string
 	for i := range state.Provinces {
 		p := &state.Provinces[i]

@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 )
 
 // Raising the format version requires naming every province that is behind.
 func TestBehindFormat(t *testing.T) {
-	state := &httpapi.FederationState{Provinces: []httpapi.FederationProvince{
+	state := &api.FederationState{Provinces: []api.FederationProvince{
 		{Province: "310000", Status: "admitted", FormatVersion: 2}, {Province: "330000", Status: "admitted", FormatVersion: 1},
 		{Province: "440000", Status: "suspended"}, {Province: "500000", Status: "withdrawn"},
 	}}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 )
@@ -92,7 +92,7 @@ func heldLogs(ctx context.Context, f *coordinator.Coordinator, code trust.Provin
 			return nil, err
 		}
 		covered = append(covered, string(state.Province))
-		if slices.ContainsFunc(state.Provinces, func(p httpapi.ProvinceState) bool { return p.Province == code && p.Sequence == 0 }) {
+		if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Province == code && p.Sequence == 0 }) {
 			continue
 		}
 		d, err := headAt(ctx, f.CheckHead, node, code)

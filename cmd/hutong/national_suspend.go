@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/national"
@@ -96,7 +96,7 @@ func headAt(ctx context.Context, signed func(trust.Province, *head.Document) err
 	if err != nil {
 		return nil, err
 	}
-	var heads []httpapi.HeadState
+	var heads []api.HeadState
 	if err := strictjson.Unmarshal(response, &heads); err != nil {
 		return nil, fmt.Errorf("reading the heads of %s: %w", node, err)
 	}

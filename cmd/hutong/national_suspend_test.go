@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/national"
@@ -21,10 +21,10 @@ func TestLastHeadIsAgreed(t *testing.T) {
 	p.NextList(nil)
 	at := func(h *head.Document) string {
 		answers := map[string]any{
-			"/v1/node": httpapi.NodeState{Province: consensustest.Own, Provinces: []httpapi.ProvinceState{
-				{Province: p.Code, Status: string(national.Suspended), Refused: []httpapi.RefusedAnchor{}},
+			"/v1/node": api.NodeState{Province: consensustest.Own, Provinces: []api.ProvinceState{
+				{Province: p.Code, Status: string(national.Suspended), Refused: []api.RefusedAnchor{}},
 			}},
-			"/v1/heads": []httpapi.HeadState{{Province: p.Code, Envelope: h.Raw}},
+			"/v1/heads": []api.HeadState{{Province: p.Code, Envelope: h.Raw}},
 		}
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_ = json.NewEncoder(w).Encode(answers[r.URL.Path])

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -18,14 +18,14 @@ func objectionCommand() *cobra.Command {
 }
 
 func objectionFile() *cobra.Command {
-	var claim objections.Complaint
+	var claim api.Complaint
 	c := command("file --node URL --item NAME --ground TEXT IDENTIFIER", cobra.ExactArgs(1), "Send an objection to the credential's home province")
 	c.Flags().StringVar(&claim.Item, "item", "", "name of the faulty item, such as certificateHolderName")
 	c.Flags().StringVar(&claim.Ground, "ground", "", "what is wrong, in at most 500 characters")
 	require(c, "item", "ground")
 	parsedFlag(c, &claim.Evidence, trust.ParseDigest, "evidence", "", "SM3 of a file with evidence, in hexadecimal")
 	key := c.Flags().String("key", "", "idempotency key; the same key files the objection only once (default: random)")
-	return withObjection(c, func(n client.Objections, args []string) (objections.Objection, error) {
+	return withObjection(c, func(n client.Objections, args []string) (api.Objection, error) {
 		claim.Identifier = args[0]
 		return n.File(c.Context(), cmp.Or(*key, client.NewKey()), claim)
 	})
@@ -33,20 +33,20 @@ func objectionFile() *cobra.Command {
 
 func objectionShow() *cobra.Command {
 	c := command("show --node URL ID", cobra.ExactArgs(1), "Show an objection with its steps and its deadline")
-	return withObjection(c, func(n client.Objections, args []string) (objections.Objection, error) {
+	return withObjection(c, func(n client.Objections, args []string) (api.Objection, error) {
 		return n.Find(c.Context(), args[0])
 	})
 }
 
 func objectionDecide() *cobra.Command {
-	var d objections.Decision
+	var d api.Decision
 	c := command("decide --node URL ID STATE", cobra.ExactArgs(2),
 		"As the issuer, set the state: accepted or refused; then checking, corrected, upheld or unsettled")
 	c.Flags().StringVar(&d.Note, "note", "", "reason for the filer; required for refused, upheld and unsettled")
 	c.Flags().StringVar(&d.Successor, "successor", "", "identifier of the new credential; required for corrected")
 	c.Flags().BoolVar(&d.Supersede, "supersede", false, "with corrected: also log the old credential as superseded, which is final")
-	return withObjection(c, func(n client.Objections, args []string) (objections.Objection, error) {
-		d.State = objections.State(args[1])
+	return withObjection(c, func(n client.Objections, args []string) (api.Objection, error) {
+		d.State = api.ObjectionState(args[1])
 		return n.Decide(c.Context(), args[0], d)
 	})
 }
@@ -63,7 +63,7 @@ func objectionList() *cobra.Command {
 	})
 }
 
-func withObjection(c *cobra.Command, call func(client.Objections, []string) (objections.Objection, error)) *cobra.Command {
+func withObjection(c *cobra.Command, call func(client.Objections, []string) (api.Objection, error)) *cobra.Command {
 	return withNode(c, "the access token", func(n *client.Client, token string, args []string) error {
 		o, err := call(client.Objections{Client: n, Token: token}, args)
 		if err != nil {
@@ -73,7 +73,7 @@ func withObjection(c *cobra.Command, call func(client.Objections, []string) (obj
 	})
 }
 
-func printObjections(w io.Writer, page objections.ObjectionPage) {
+func printObjections(w io.Writer, page api.ObjectionPage) {
 	for _, o := range page.Objections {
 		fmt.Fprintf(w, "%s\n  %s → %s  %s  %s  %s\n", o.ID, o.From, o.Home, o.State, o.Claim.Item, objectionDeadline(o))
 	}
@@ -87,7 +87,7 @@ func printObjections(w io.Writer, page objections.ObjectionPage) {
 	}
 }
 
-func printObjection(w io.Writer, o objections.Objection) {
+func printObjection(w io.Writer, o api.Objection) {
 	fmt.Fprintf(w, "objection %s\n", o.ID)
 	fmt.Fprintf(verbatim(w), "%s  %s\n%s\n%s: %s\n", o.ZH, o.EN, o.Claim.Identifier, o.Claim.Item, o.Claim.Ground)
 	var rows table
@@ -98,7 +98,7 @@ func printObjection(w io.Writer, o objections.Objection) {
 	fmt.Fprintln(w, objectionDeadline(o))
 }
 
-func objectionDeadline(o objections.Objection) string {
+func objectionDeadline(o api.Objection) string {
 	switch {
 	case o.Overdue:
 		return "已逾期 overdue since " + o.Due.String()

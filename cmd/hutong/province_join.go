@@ -5,10 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/httpapi"
 )
 
 func provinceJoin() *cobra.Command {
@@ -24,7 +24,7 @@ func provinceJoin() *cobra.Command {
 			return err
 		}
 		defer n.Close()
-		adopted, err := client.WhileBusy(c.Context(), func() (httpapi.Adopted, error) { return n.PublishNational(c.Context(), signed) })
+		adopted, err := client.WhileBusy(c.Context(), func() (api.Adopted, error) { return n.PublishNational(c.Context(), signed) })
 		if err != nil {
 			return err
 		}

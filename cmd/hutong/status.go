@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust/national"
 )
 
@@ -21,9 +21,9 @@ type statusOutput struct {
 }
 
 type nodeStatus struct {
-	Address string             `json:"address"`
-	Error   string             `json:"error,omitzero"` // the node did not respond
-	State   *httpapi.NodeState `json:"state,omitzero"`
+	Address string         `json:"address"`
+	Error   string         `json:"error,omitzero"` // the node did not respond
+	State   *api.NodeState `json:"state,omitzero"`
 }
 
 func statusCommand() *cobra.Command {
@@ -51,8 +51,8 @@ func statusCommand() *cobra.Command {
 	})
 }
 
-func nodeState(ctx context.Context, address string) (httpapi.NodeState, error) {
-	return callNode(address, func(n *client.Client) (httpapi.NodeState, error) { return n.Node(ctx) })
+func nodeState(ctx context.Context, address string) (api.NodeState, error) {
+	return callNode(address, func(n *client.Client) (api.NodeState, error) { return n.Node(ctx) })
 }
 
 func printNode(w io.Writer, n nodeStatus) {
@@ -123,7 +123,7 @@ func printNode(w io.Writer, n nodeStatus) {
 }
 
 // stateOf returns the freshness of an admitted province, or else its status.
-func stateOf(p *httpapi.ProvinceState) string {
+func stateOf(p *api.ProvinceState) string {
 	if p.Status != string(national.Admitted) {
 		return p.Status
 	}

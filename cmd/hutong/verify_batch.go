@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -58,7 +58,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	scan := bufio.NewScanner(responses)
 	scan.Buffer(make([]byte, 64<<10), maxResponseLine)
 	for scan.Scan() {
-		var response httpapi.LineResponse
+		var response api.LineResponse
 		if err := strictjson.Unmarshal(scan.Bytes(), &response); err != nil {
 			return fmt.Errorf("reading response %d: %w: %v", sum.Lines+1, client.ErrResponse, err)
 		}
@@ -105,7 +105,7 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 	return responses, nil
 }
 
-func (s *batchSummary) add(response *httpapi.LineResponse) {
+func (s *batchSummary) add(response *api.LineResponse) {
 	s.Lines++
 	code := exitCouldNotRun
 	switch {
@@ -129,7 +129,7 @@ func (s *batchSummary) add(response *httpapi.LineResponse) {
 }
 
 // printLine prints a result unless it is valid and has no reasons.
-func printLine(w io.Writer, response *httpapi.LineResponse) error {
+func printLine(w io.Writer, response *api.LineResponse) error {
 	name := fmt.Sprint(response.Line)
 	if response.ID != "" {
 		name += " " + string(response.ID)

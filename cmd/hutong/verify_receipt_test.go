@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/national"
@@ -26,7 +26,7 @@ func TestVerifyReceipt(t *testing.T) {
 		t.Fatal(err)
 	}
 	url := f.Nodes()[0].Client.Base()
-	ask := func(want int) (signed httpapi.SignedVerdict) {
+	ask := func(want int) (signed api.SignedVerdict) {
 		response := trusttest.Must(http.Post(url+"/v1/verify/receipt", "text/plain", strings.NewReader("no credential")))
 		defer response.Body.Close()
 		if err := json.NewDecoder(response.Body).Decode(&signed); err != nil || response.StatusCode != want {

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/doctor"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/head"
 	"github.com/hutong-project/hutong/trust/list"
@@ -128,12 +128,12 @@ func (c *collector) ownStatements(d *national.Document, get func(string) ([]byte
 		p.envelope(raw, list.PayloadType, own.ListKeys, own.ListThreshold)
 	}
 	p = c.check("lists/head", "本省签名头的 SM2 签名有效", incident)
-	var heads []httpapi.HeadState
+	var heads []api.HeadState
 	raw, err := get("/v1/heads")
 	if err == nil {
 		err = json.Unmarshal(raw, &heads)
 	}
-	if i := slices.IndexFunc(heads, func(h httpapi.HeadState) bool { return h.Province == own.Code }); err != nil || i < 0 {
+	if i := slices.IndexFunc(heads, func(h api.HeadState) bool { return h.Province == own.Code }); err != nil || i < 0 {
 		p.skipped("节点未返回本省的签名头")
 	} else {
 		p.envelope(heads[i].Envelope, head.PayloadType, own.HeadKeys, 1)

@@ -23,9 +23,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/console/browsertest"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
@@ -140,7 +140,7 @@ func (c *patrolCorpus) start(t *testing.T) *nodetest.Node {
 
 // patrolAskNode sends the bare bytes, as the page does.
 func patrolAskNode(t *testing.T, n *nodetest.Node, r verdict.Request) (v *verdict.Verdict) {
-	address := "http://" + n.API() + "/v1/verify?" + httpapi.VerifyQuery(r)
+	address := "http://" + n.API() + "/v1/verify?" + api.VerifyQuery(r)
 	response := trusttest.Must(http.Post(address, formats.UnknownType, strings.NewReader(r.Credential)))
 	defer response.Body.Close()
 	if err := json.NewDecoder(response.Body).Decode(&v); err != nil || response.StatusCode != http.StatusOK {

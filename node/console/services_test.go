@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/console/browsertest"
 	"github.com/hutong-project/hutong/node/nodetest"
-	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -95,7 +95,7 @@ func (v *visit) requestCopy() {
 		p.Press("发出申请")
 		v.see(p, "等待持证人确认", "waiting")
 		pending := trusttest.Must(v.home.Client.Consents(v.Context(), v.store.HoldersToken, "")).Consents
-		v.must(v.home.Client.DecideConsent(v.Context(), v.store.HoldersToken, pending[0].ID, services.ConsentDecision{Granted: granted}))
+		v.must(v.home.Client.DecideConsent(v.Context(), v.store.HoldersToken, pending[0].ID, api.ConsentDecision{Granted: granted}))
 	}
 	decide(false)
 	v.see(p, "持证人没有同意", "declined")

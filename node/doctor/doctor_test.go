@@ -5,14 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 )
 
 // The command's script doctor.txtar covers real files and nodes.
 func TestFindings(t *testing.T) {
 	const now, day = 1_800_000_000, 86400
-	type state = httpapi.ProvinceState
+	type state = api.ProvinceState
 	province := func(p state) func(*Report) {
 		p.Province, p.List = "440000", 1
 		if p.Status == "" {
@@ -22,7 +22,7 @@ func TestFindings(t *testing.T) {
 	}
 	deadline := func(what string, days trust.Time, due bool) func(*Report) {
 		return func(r *Report) {
-			r.state(&httpapi.NodeState{Deadlines: []httpapi.DeadlineState{{What: what, Until: now + days*day, Due: due}}}, now)
+			r.state(&api.NodeState{Deadlines: []api.DeadlineState{{What: what, Until: now + days*day, Due: due}}}, now)
 		}
 	}
 	metrics := func(text string) func(*Report) { return func(r *Report) { r.metrics(text, now) } }
@@ -41,7 +41,7 @@ func TestFindings(t *testing.T) {
 		"diverged":         {province(state{Diverged: true}), "problem diverged " + coordinator},
 		"suspended":        {province(state{Status: "suspended", Local: true}), "problem suspended " + coordinator},
 		"other suspended":  {province(state{Status: "suspended"}), ""},
-		"rejected anchor":  {province(state{Freshness: "fresh", Local: true, Refused: make([]httpapi.RefusedAnchor, 1)}), "problem anchor " + listSigners},
+		"rejected anchor":  {province(state{Freshness: "fresh", Local: true, Refused: make([]api.RefusedAnchor, 1)}), "problem anchor " + listSigners},
 		"not due":          {deadline("trust-list", 30, false), ""},
 		"due":              {deadline("trust-list", 10, true), "warning trust-list " + listSigners},
 		"nearly expired":   {deadline("national-list", 2, true), "problem national-list " + coordinator},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
@@ -67,7 +68,7 @@ func (r *Report) notReady(text string) {
 	}
 }
 
-func (r *Report) state(s *httpapi.NodeState, now trust.Time) {
+func (r *Report) state(s *api.NodeState, now trust.Time) {
 	for _, m := range s.Missing {
 		r.add(Problem, "member", m.String(), advice{operator, "Run `hutong doctor` on that node. Restart no other node until it is back."})
 	}
@@ -93,7 +94,7 @@ func (r *Report) state(s *httpapi.NodeState, now trust.Time) {
 	}
 }
 
-func (r *Report) province(p *httpapi.ProvinceState) {
+func (r *Report) province(p *api.ProvinceState) {
 	switch {
 	case p.Status != string(national.Admitted):
 		if p.Local && p.Status == string(national.Suspended) {
@@ -119,7 +120,7 @@ func (r *Report) province(p *httpapi.ProvinceState) {
 }
 
 // stale attributes old data to the people who renew its oldest part.
-func (r *Report) stale(p *httpapi.ProvinceState) {
+func (r *Report) stale(p *api.ProvinceState) {
 	a := signHeads
 	switch is := func(part registry.Part) bool { return p.Oldest == part.String() }; {
 	case is(registry.PartNationalList):

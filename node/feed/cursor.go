@@ -4,21 +4,10 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
 	"github.com/hutong-project/hutong/trust/statuslog"
-)
-
-// A Reset says why a page restarts the log.
-type Reset string
-
-// The causes of a reset.
-const (
-	ResetStart      Reset = "start"           // the request had no cursor
-	ResetSession    Reset = "new-session"     // a session may start from a shorter log
-	ResetCompacted  Reset = "compacted"       // a compaction may have dropped unread changes
-	ResetSubjectKey Reset = "new-subject-key" // further events may have subjects that the reader cannot derive yet
-	ResetRewritten  Reset = "rewritten"       // the last batch read is gone, or other batches count now
 )
 
 // A cursor names the last leaf that a reader has seen, and the history that led to it.
@@ -69,14 +58,14 @@ func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
 }
 
 // resume returns the index of the cursor's leaf, or the reason why the reader must start again.
-func (l *Log) resume(c cursor) (index uint64, _ Reset, _ error) {
+func (l *Log) resume(c cursor) (index uint64, _ api.Reset, _ error) {
 	switch {
 	case c.session == 0:
-		return 0, ResetStart, nil
+		return 0, api.ResetStart, nil
 	case c.session != l.province.Entry.Session:
-		return 0, ResetSession, nil
+		return 0, api.ResetSession, nil
 	case c.subjectKeys != l.subjectKeys:
-		return 0, ResetSubjectKey, nil
+		return 0, api.ResetSubjectKey, nil
 	case c.check == 0:
 		return 0, "", nil
 	}
@@ -85,9 +74,9 @@ func (l *Log) resume(c cursor) (index uint64, _ Reset, _ error) {
 	case err != nil:
 		return 0, "", err
 	case c.generation != l.province.Log.Generation && (leaf == nil || !l.keptAllAfter(leaf, c.generation)):
-		return 0, ResetCompacted, nil
+		return 0, api.ResetCompacted, nil
 	case leaf == nil || l.cursorAt(leaf, 0).check != c.check:
-		return 0, ResetRewritten, nil
+		return 0, api.ResetRewritten, nil
 	}
 	return index, "", nil
 }

@@ -12,8 +12,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -23,44 +23,8 @@ const MaxPage = 1000
 // maxWork ends a page early. It counts the events that were parsed or folded.
 const maxWork = 1 << 18
 
-// A Page is a consecutive part of one province's changes.
-type Page struct {
-	Province trust.Province    `json:"province"`
-	Standing registry.Standing `json:"standing"`       // unless it is fresh, the node may lack changes
-	Reset    Reset             `json:"reset,omitzero"` // if present, discard all rows of the province first; the page restarts the log
-	Changes  []Change          `json:"changes"`
-	Next     string            `json:"next"` // the cursor for the next request; store it together with the changes
-	More     bool              `json:"more"` // the node already has a further page
-}
-
-// A Change is one event and the state that results from it. Province, authority, kind and subject are the key of a table's row.
-type Change struct {
-	Province   trust.Province   `json:"province"`
-	Position   uint64           `json:"position"` // of the batch in the log
-	Index      uint32           `json:"index"`    // of the event in the batch
-	Authority  string           `json:"authority"`
-	Kind       string           `json:"kind"`
-	Subject    trust.Subject    `json:"subject"`
-	Event      statuslog.Status `json:"event"`         // as the authority stated it; an earlier event may prevail
-	Void       bool             `json:"void,omitzero"` // the event no longer counts, and Status is in doubt
-	Reason     string           `json:"reason,omitzero"`
-	SourceCode string           `json:"sourceCode,omitzero"`
-	Effective  trust.Time       `json:"effective"`
-	Recorded   trust.Time       `json:"recorded"`
-	Status     statuslog.Status `json:"status,omitzero"` // in force after this event; absent means unknown
-	Since      trust.Time       `json:"since,omitzero"`
-	Expires    trust.Time       `json:"expires,omitzero"`
-	Successor  *Replacement     `json:"successor,omitzero"`
-}
-
-// A Replacement is the credential that replaces a transferred or superseded one.
-type Replacement struct {
-	Province trust.Province `json:"province"`
-	Subject  trust.Subject  `json:"subject"`
-}
-
 // Page returns up to limit changes that follow the cursor. An empty cursor selects the start. limit is positive. Refusal: Malformed.
-func (l *Log) Page(after string, limit int) (*Page, error) {
+func (l *Log) Page(after string, limit int) (*api.Page, error) {
 	at, err := parseCursor(after)
 	if err != nil {
 		return nil, err
@@ -72,7 +36,7 @@ func (l *Log) Page(after string, limit int) (*Page, error) {
 	if reset != "" {
 		index, at = 0, cursor{}
 	}
-	w := walk{log: l, histories: map[row][]statuslog.Entry{}, changes: []Change{}, limit: limit}
+	w := walk{log: l, histories: map[row][]statuslog.Entry{}, changes: []api.Change{}, limit: limit}
 	cut := l.province.Cut
 	if at.check == 0 {
 		if cut, err = w.readCut(at.position); err != nil {
@@ -95,7 +59,7 @@ func (l *Log) Page(after string, limit int) (*Page, error) {
 	if last == nil {
 		next.position = cut
 	}
-	return &Page{
+	return &api.Page{
 		Province: l.province.Code, Standing: l.standing, Reset: reset, Changes: w.changes,
 		Next: next.String(), More: index < l.province.Log.Size || cut < l.province.Cut,
 	}, nil
@@ -111,7 +75,7 @@ type row struct {
 type walk struct {
 	log         *Log
 	histories   map[row][]statuslog.Entry
-	changes     []Change
+	changes     []api.Change
 	limit, work int
 }
 
@@ -172,11 +136,11 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 }
 
 func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
-	w.changes = append(w.changes, Change{
+	w.changes = append(w.changes, api.Change{
 		Province: w.log.province.Code, Position: e.Ref.Position, Index: e.Ref.Index,
 		Authority: e.Authority, Kind: e.Kind.String(), Subject: e.Subject,
 		Event: e.Status, Void: e.Void, Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective, Recorded: e.Recorded,
-		Status: after.Status, Since: after.Since, Expires: after.Expires, Successor: (*Replacement)(after.Successor),
+		Status: after.Status, Since: after.Since, Expires: after.Expires, Successor: (*api.Replacement)(after.Successor),
 	})
 }
 

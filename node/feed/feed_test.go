@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/national"
@@ -80,7 +81,7 @@ func (m *memory) compact(position uint64, historyFrom trust.Time) {
 	m.Log.Generation++
 }
 
-func (m *memory) page(after string, limit int) *Page {
+func (m *memory) page(after string, limit int) *api.Page {
 	m.Log.Size = uint64(len(m.all))
 	return trusttest.Must((&Log{province: &m.Province, standing: registry.StandingFresh, leaves: m}).Page(after, limit))
 }
@@ -105,7 +106,7 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 	want := []statuslog.Status{suspended, suspended, suspended, revoked, revoked, valid}
 	for limit := 1; limit <= len(want)+1; limit++ {
 		var got []statuslog.Status
-		p := &Page{Next: start, More: true}
+		p := &api.Page{Next: start, More: true}
 		for p.More {
 			if p = m.page(p.Next, limit); p.Reset != "" || len(p.Changes) > limit {
 				t.Fatalf("limit %d: page %+v", limit, p)
@@ -125,8 +126,8 @@ func TestNewSubjectKeyResetsTheFeed(t *testing.T) {
 	m := newMemory(2)
 	next := m.page("", 10).Next
 	p := trusttest.Must((&Log{province: &m.Province, subjectKeys: 1, leaves: m}).Page(next, 10))
-	if p.Reset != ResetSubjectKey || len(p.Changes) != 2 {
-		t.Errorf("Page() = reset %q with %d changes, want %q with 2", p.Reset, len(p.Changes), ResetSubjectKey)
+	if p.Reset != api.ResetSubjectKey || len(p.Changes) != 2 {
+		t.Errorf("Page() = reset %q with %d changes, want %q with 2", p.Reset, len(p.Changes), api.ResetSubjectKey)
 	}
 }
 
@@ -143,7 +144,7 @@ func TestDoubtsReachTheTable(t *testing.T) {
 	}
 	for limit := 1; limit < 9; limit++ {
 		var table [7]statuslog.Status
-		for p := (&Page{More: true}); p.More; {
+		for p := (&api.Page{More: true}); p.More; {
 			p = m.page(p.Next, limit)
 			for _, c := range p.Changes {
 				table[c.Subject[0]] = c.Status
@@ -184,20 +185,20 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		change  func(*memory)
-		reset   Reset
+		reset   api.Reset
 		changes int
 	}{
 		{"nothing", func(*memory) {}, "", 2},
 		{"a read leaf is dropped", func(m *memory) { m.compact(1, 2000) }, "", 2},
 		{"two compactions of older leaves", func(m *memory) { m.compact(0, 1000); m.compact(1, 1001) }, "", 2},
-		{"an unread leaf is dropped", func(m *memory) { m.compact(3, 2000) }, ResetCompacted, 4},
-		{"an earlier compaction dropped it", func(m *memory) { m.compact(3, 2000); m.compact(0, 2000) }, ResetCompacted, 3},
-		{"the cursor's leaf is dropped", func(m *memory) { m.compact(2, 2000) }, ResetCompacted, 4},
-		{"a new session", func(m *memory) { m.Entry.Session++ }, ResetSession, 5},
-		{"a read leaf stops counting", func(m *memory) { m.NotCounting = forged(2) }, ResetRewritten, 4},
+		{"an unread leaf is dropped", func(m *memory) { m.compact(3, 2000) }, api.ResetCompacted, 4},
+		{"an earlier compaction dropped it", func(m *memory) { m.compact(3, 2000); m.compact(0, 2000) }, api.ResetCompacted, 3},
+		{"the cursor's leaf is dropped", func(m *memory) { m.compact(2, 2000) }, api.ResetCompacted, 4},
+		{"a new session", func(m *memory) { m.Entry.Session++ }, api.ResetSession, 5},
+		{"a read leaf stops counting", func(m *memory) { m.NotCounting = forged(2) }, api.ResetRewritten, 4},
 		{"an unread leaf stops counting", func(m *memory) { m.NotCounting = forged(3) }, "", 1},
-		{"a restore loses the leaf", func(m *memory) { m.all = m.all[:2] }, ResetRewritten, 2},
-		{"and its position is reused", func(m *memory) { m.all = m.all[:2]; m.add(statuslog.StatusValid, 9) }, ResetRewritten, 3},
+		{"a restore loses the leaf", func(m *memory) { m.all = m.all[:2] }, api.ResetRewritten, 2},
+		{"and its position is reused", func(m *memory) { m.all = m.all[:2]; m.add(statuslog.StatusValid, 9) }, api.ResetRewritten, 3},
 	} {
 		m := newMemory(5)
 		after := m.page("", 3).Next

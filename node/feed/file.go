@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/national"
@@ -29,7 +30,7 @@ type Manifest struct {
 	Province trust.Province    `json:"province"`
 	Standing registry.Standing `json:"standing"`
 	After    string            `json:"after,omitzero"`
-	Reset    Reset             `json:"reset,omitzero"`
+	Reset    api.Reset         `json:"reset,omitzero"`
 	Next     string            `json:"next"`
 	More     bool              `json:"more"`
 	Count    int               `json:"count"`
@@ -44,7 +45,7 @@ type Signer struct {
 }
 
 // File returns the page that follows the cursor after as a signed file. Refusal: NotReady, if no key may sign.
-func (s Signer) File(p *Page, after string, now trust.Time) ([]byte, error) {
+func (s Signer) File(p *api.Page, after string, now trust.Time) ([]byte, error) {
 	var body []byte
 	for _, c := range p.Changes {
 		line, err := strictjson.Marshal(c)

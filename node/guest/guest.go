@@ -15,9 +15,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/courier"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/list"
@@ -98,9 +98,9 @@ func (g *gateway) refresh(ctx context.Context) error {
 	if prev != nil {
 		trusted = prev.View().National
 	}
-	request := httpapi.PackRequest{NationalList: trusted.Sequence}
+	request := api.PackRequest{NationalList: trusted.Sequence}
 	for _, code := range append([]trust.Province{g.Own}, g.Askers...) {
-		request.Provinces = append(request.Provinces, httpapi.PackChoice{Province: code})
+		request.Provinces = append(request.Provinces, api.PackChoice{Province: code})
 	}
 	raw, err := client.OfflinePack(ctx, g.Node, request)
 	if err != nil {

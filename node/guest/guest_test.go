@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
@@ -62,7 +62,7 @@ func TestQuestionThroughAHost(t *testing.T) {
 		t.Helper()
 		check(localnet.Retry(ctx, string(want), 20*time.Second, func(ctx context.Context) error {
 			a, err := from.Nodes[0].Client.CheckIdentity(ctx, f.Provinces[from.Province].Authorities[0].Token,
-				httpapi.IdentityCheck{Province: "MO", Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"})
+				api.IdentityCheck{Province: "MO", Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"})
 			if err == nil && a.Outcome != want {
 				err = fmt.Errorf("got %s %s", a.Outcome, a.Reason)
 			}

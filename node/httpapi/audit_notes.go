@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/auditlog"
-	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/node/sharing"
 	"github.com/hutong-project/hutong/trust"
@@ -57,7 +57,7 @@ func (t *trail) noteCredential(identifier, handle string, subject trust.Subject)
 }
 
 // noteNamed notes the credential as the request names it, even if the request is then refused.
-func (t *trail) noteNamed(e Event) {
+func (t *trail) noteNamed(e api.Event) {
 	t.noteCredential(e.Identifier, e.Handle, *cmp.Or(e.Subject, new(trust.Subject)))
 }
 
@@ -67,66 +67,66 @@ func (t *trail) noteBody(body any) {
 		return
 	}
 	switch b := body.(type) {
-	case *StatusRequest:
+	case *api.StatusRequest:
 		t.noteCredential(b.Identifier, b.Handle, trust.Subject{})
-	case *UsesRequest:
+	case *api.UsesRequest:
 		t.noteCredential(b.Identifier, b.Handle, b.Subject)
-	case *HistoryRequest:
-		t.noteNamed(Event{Identifier: b.Identifier, Handle: b.Handle, Subject: b.Subject})
-	case *Events:
+	case *api.HistoryRequest:
+		t.noteNamed(api.Event{Identifier: b.Identifier, Handle: b.Handle, Subject: b.Subject})
+	case *api.Events:
 		for _, e := range b.Events {
 			t.noteNamed(e)
 		}
-	case *PlacesRequest:
+	case *api.PlacesRequest:
 		for _, c := range b.Credentials {
-			t.noteNamed(Event{Handle: c.Handle, Subject: c.Subject})
+			t.noteNamed(api.Event{Handle: c.Handle, Subject: c.Subject})
 		}
-	case Consents:
+	case api.Consents:
 		for _, c := range b.Consents {
 			t.note("identifier", c.Identifier)
 		}
-	case *objections.Complaint:
+	case *api.Complaint:
 		t.note("identifier", b.Identifier)
-	case *objections.Decision:
+	case *api.Decision:
 		t.note("identifier", b.Successor)
-	case History:
+	case api.History:
 		t.noteSubjects(b.Subject)
-	case *HolderCodeRequest:
+	case *api.HolderCodeRequest:
 		t.note("identifier", b.Identifier)
 		t.note("asker", b.Authority)
 		t.note("purpose", b.Purpose)
-	case *services.ConsentDecision:
+	case *api.ConsentDecision:
 		t.note("granted", strconv.FormatBool(b.Granted))
 		for _, id := range b.Identifiers {
 			t.note("identifier", id)
 		}
-	case objections.Objection:
+	case api.Objection:
 		t.note("objection", b.ID.String()+" "+string(b.State))
 		t.note("identifier", b.Claim.Identifier)
-	case objections.ObjectionPage:
+	case api.ObjectionPage:
 		for _, o := range b.Objections {
 			t.noteBody(o)
 		}
-	case *CRLImport:
+	case *api.CRLImport:
 		t.note("document", b.Content.String())
 		for _, r := range b.Receipts {
 			t.noteBody(r)
 		}
-	case *MemberChange:
+	case *api.MemberChange:
 		t.note("member", b.ID)
 		t.note("address", b.Address)
 		t.note("force", strconv.FormatBool(b.Force))
-	case *Join:
+	case *api.Join:
 		t.note("member", b.ID)
 		t.note("address", b.Address)
 		t.noteTicket(bearerToken(t.call.r))
-	case JoinToken:
+	case api.JoinToken:
 		t.noteTicket(b.Token)
-	case Adopted:
+	case api.Adopted:
 		t.note("document", b.Digest.String())
-	case Receipt:
+	case api.Receipt:
 		t.note("batch", fmt.Sprintf("%d %s", b.Position, b.Digest))
-	case Proposal:
+	case api.Proposal:
 		t.note("proposal", b.ID.String()+" "+b.Stage)
 		for _, e := range b.Events {
 			t.noteSubjects(*e.Subject)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/auditlog"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
@@ -75,7 +76,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		{request{path: "/livez"}, "", 200, "", ""},
 		{revoke, "begin", 503, "begin/operated/ add/operated/503", "problem:audit-unavailable"},
 		{post(verify, "text/plain", "", text), "begin", 200, "add//valid", subject},
-		{post(verify+"/batch", LinesType, w.ownToken, text+"\n"+text), "", 200, "add/own/valid add/own/valid", subject},
+		{post(verify+"/batch", api.LinesType, w.ownToken, text+"\n"+text), "", 200, "add/own/valid add/own/valid", subject},
 		{request{path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:]), token: w.ownToken}, "", 200, "add/own/200", subject},
 		{post(revoke.path, jsonType, "wrong", ""), "", 401, "add//401", ""},
 		{request{path: "/v1/audit/checkpoint", token: w.ownToken}, "", 403, "add/own/403", "problem:forbidden"},

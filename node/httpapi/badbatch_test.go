@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -24,23 +25,23 @@ func TestBadBatches(t *testing.T) {
 	_, one := issue(t, w.own)
 	_, two := issue(t, w.own)
 	number := wantProblem(t, f.send(request{
-		method: http.MethodPost, path: batches, kind: BatchType, token: w.ownToken,
+		method: http.MethodPost, path: batches, kind: api.BatchType, token: w.ownToken,
 		body: string(w.own.Batch(1<<40, revoked(one)...)),
 	}).Result(), http.StatusConflict, "wrong-number").Expected
 	now := trust.TimeOf(time.Now())
 	signed := func(change func(*statuslog.Batch)) request {
 		b := statuslog.Batch{Province: sample.Code, Authority: w.own.Code, Number: number, Time: now, Events: revoked(one, two)}
 		change(&b)
-		return request{method: http.MethodPost, path: batches, kind: BatchType, token: w.ownToken, body: string(must[[]byte](t)(b.Sign(w.own.StatusKey)))}
+		return request{method: http.MethodPost, path: batches, kind: api.BatchType, token: w.ownToken, body: string(must[[]byte](t)(b.Sign(w.own.StatusKey)))}
 	}
-	events := func(change func(e []Event)) request {
-		all := []Event{{Handle: fmt.Sprintf("%x", one), Status: "revoked"}, {Handle: fmt.Sprintf("%x", two), Status: "revoked"}}
+	events := func(change func(e []api.Event)) request {
+		all := []api.Event{{Handle: fmt.Sprintf("%x", one), Status: "revoked"}, {Handle: fmt.Sprintf("%x", two), Status: "revoked"}}
 		change(all)
-		body := must[[]byte](t)(strictjson.Marshal(Events{Authority: w.operated.Code, Events: all}))
+		body := must[[]byte](t)(strictjson.Marshal(api.Events{Authority: w.operated.Code, Events: all}))
 		return request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: string(body)}
 	}
 	handle := fmt.Sprintf("%x", one)
-	nullDate := events(func(e []Event) { e[1].Effective = new(trust.Time(1)) }) // Marshal would omit zero
+	nullDate := events(func(e []api.Event) { e[1].Effective = new(trust.Time(1)) }) // Marshal would omit zero
 	nullDate.body = strings.Replace(nullDate.body, "00:00:01Z", "00:00:00Z", 1)
 	for _, c := range []struct {
 		name   string
@@ -49,16 +50,16 @@ func TestBadBatches(t *testing.T) {
 		code   string
 		detail string
 	}{
-		{"the second event has no status", events(func(e []Event) { e[1].Status = "" }), 400, "malformed", "events[1]"},
-		{"the second event has a bad handle", events(func(e []Event) { e[1].Handle = "ab" }), 400, "malformed", "events[1]"},
-		{"the second event is of the future", events(func(e []Event) { e[1].Effective = new(now.Add(time.Hour)) }), 422, "from-future", "event 1"},
+		{"the second event has no status", events(func(e []api.Event) { e[1].Status = "" }), 400, "malformed", "events[1]"},
+		{"the second event has a bad handle", events(func(e []api.Event) { e[1].Handle = "ab" }), 400, "malformed", "events[1]"},
+		{"the second event is of the future", events(func(e []api.Event) { e[1].Effective = new(now.Add(time.Hour)) }), 422, "from-future", "event 1"},
 		{"the second event has a null date", nullDate, 400, "malformed", "effective is before"},
-		{"the second event says the same of the same", events(func(e []Event) { e[1].Handle = handle }), 422, "contradiction", "events 0 and 1"},
-		{"the second event links to nowhere", events(func(e []Event) { e[1].Predecessor = &Link{Province: "330000", Subject: trust.Subject{1}} }), 400, "malformed", "event 1"},
-		{"the second event corrects what is to come", events(func(e []Event) { e[1].Corrects = &Position{Position: 1 << 40} }), 400, "malformed", ""},
-		{"the second event is about a seal", events(func(e []Event) { e[1].Kind = "seal" }), 400, "malformed", "kind seal is not accepted"},
+		{"the second event says the same of the same", events(func(e []api.Event) { e[1].Handle = handle }), 422, "contradiction", "events 0 and 1"},
+		{"the second event links to nowhere", events(func(e []api.Event) { e[1].Predecessor = &api.Link{Province: "330000", Subject: trust.Subject{1}} }), 400, "malformed", "event 1"},
+		{"the second event corrects what is to come", events(func(e []api.Event) { e[1].Corrects = &api.Position{Position: 1 << 40} }), 400, "malformed", ""},
+		{"the second event is about a seal", events(func(e []api.Event) { e[1].Kind = "seal" }), 400, "malformed", "kind seal is not accepted"},
 		{"signed: the second event is about a seal", signed(func(b *statuslog.Batch) { b.Events[1].Kind = statuslog.KindSeal }), 400, "malformed", "event 1: kind seal is not accepted"},
-		{"the second event ended before it began", events(func(e []Event) { e[1].Expires = -2208988800 }), 400, "malformed", "event 1: expires is not after effective"},
+		{"the second event ended before it began", events(func(e []api.Event) { e[1].Expires = -2208988800 }), 400, "malformed", "event 1: expires is not after effective"},
 		{"signed: the second event ends as it begins", signed(func(b *statuslog.Batch) { b.Events[1].Expires = b.Events[1].Effective }), 400, "malformed", "event 1: expires is not after effective"},
 		{"signed: the second event is of the year 1", signed(func(b *statuslog.Batch) { b.Events[1].Effective = -62135596800 }), 400, "malformed", "event 1: effective is before 1970-01-02"},
 		{"signed: the second event is of the future", signed(func(b *statuslog.Batch) { b.Events[1].Effective = now.Add(time.Hour) }), 422, "from-future", "event 1"},
@@ -103,17 +104,17 @@ func TestRedundantEvents(t *testing.T) {
 			in := request{method: http.MethodPost, path: batches}
 			if is.Operated {
 				in.kind, in.token = asJSON, w.operatedToken
-				in.body = string(must[[]byte](t)(strictjson.Marshal(Events{Authority: is.Code, Events: []Event{
+				in.body = string(must[[]byte](t)(strictjson.Marshal(api.Events{Authority: is.Code, Events: []api.Event{
 					{Subject: &e.Subject, Status: status.String(), Effective: &effective},
 				}})))
 			} else {
-				probe := request{method: http.MethodPost, path: batches, kind: BatchType, token: w.ownToken}
+				probe := request{method: http.MethodPost, path: batches, kind: api.BatchType, token: w.ownToken}
 				probe.body = string(is.Batch(1<<40, e))
 				number := wantProblem(t, f.send(probe).Result(), http.StatusConflict, "wrong-number").Expected
-				in.kind, in.token = BatchType, w.ownToken
+				in.kind, in.token = api.BatchType, w.ownToken
 				in.body = string(is.Batch(number, e))
 			}
-			var r Receipt
+			var r api.Receipt
 			read(t, f.send(in), &r)
 			if r.Count != 1 || r.Index == 0 {
 				t.Errorf("receipt %+v, want one of one event", r)
@@ -121,7 +122,7 @@ func TestRedundantEvents(t *testing.T) {
 		}
 		want := func(what string, status statuslog.Status, since trust.Time) {
 			t.Helper()
-			var s CredentialStatus
+			var s api.CredentialStatus
 			read(t, f.send(request{path: fmt.Sprintf("/v1/credentials/status?province=310000&handle=%x", handle)}), &s)
 			if len(s.Statuses) != 1 || s.Statuses[0].Status != status || s.Statuses[0].Since != since {
 				t.Errorf("%s: status %+v, want %s since %s", what, s.Statuses, status, since)
@@ -165,7 +166,7 @@ func TestOverload(t *testing.T) {
 		in    request
 		bound *bodyQuota
 	}{
-		{request{path: batches, kind: BatchType, token: authority, body: signed}, f.handlers.events.bodies},
+		{request{path: batches, kind: api.BatchType, token: authority, body: signed}, f.handlers.events.bodies},
 		{request{path: batches, kind: asJSON, token: operated, body: events}, f.handlers.events.bodies},
 		{request{path: "/v1/national-list", kind: asJSON, body: national}, f.handlers.lists.bodies},
 		{request{path: "/v1/trust-lists", kind: asJSON, body: list}, f.handlers.lists.bodies},

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/dsse"
@@ -139,17 +140,17 @@ func TestBadInput(t *testing.T) {
 		{"broken UTF-8", post(verify, asJSON, "{\"credential\":\"\xff\"}"), 400, "malformed"},
 		{"deep nesting", post(verify, asJSON, `{"credential":`+strings.Repeat("[", 5000)+strings.Repeat("]", 5000)+`}`), 400, "malformed"},
 
-		{"no token", pushed("", BatchType, string(foreign)), 401, "unauthorized"},
-		{"an unknown token", pushed("ht_"+secret, BatchType, string(foreign)), 401, "unauthorized"},
-		{"another authority's token, signed batch", pushed(w.ownToken, BatchType, string(foreign)), 403, "forbidden"},
+		{"no token", pushed("", api.BatchType, string(foreign)), 401, "unauthorized"},
+		{"an unknown token", pushed("ht_"+secret, api.BatchType, string(foreign)), 401, "unauthorized"},
+		{"another authority's token, signed batch", pushed(w.ownToken, api.BatchType, string(foreign)), 403, "forbidden"},
 		{"another authority's token, events", pushed(w.ownToken, asJSON, events(event)), 403, "forbidden"},
 		{"a token without a body's media type", pushed(w.operatedToken, "", events(event)), 415, "unsupported-media-type"},
 		{"a batch as text", pushed(w.operatedToken, text, string(foreign)), 415, "unsupported-media-type"},
-		{"a batch over 1 MiB", pushed(w.operatedToken, BatchType, strings.Repeat("x", 1<<20+1)), 413, "too-large"},
+		{"a batch over 1 MiB", pushed(w.operatedToken, api.BatchType, strings.Repeat("x", 1<<20+1)), 413, "too-large"},
 		{"events over 1 MiB", pushed(w.operatedToken, asJSON, events(strings.Repeat(" ", 1<<20))), 413, "too-large"},
-		{"no batch", pushed(w.operatedToken, BatchType, secret), 400, "malformed"},
-		{"an empty batch", pushed(w.operatedToken, BatchType, ""), 400, "malformed"},
-		{"a key that nobody lists", pushed(w.operatedToken, BatchType, string(foreign)), 403, "unknown-key"},
+		{"no batch", pushed(w.operatedToken, api.BatchType, secret), 400, "malformed"},
+		{"an empty batch", pushed(w.operatedToken, api.BatchType, ""), 400, "malformed"},
+		{"a key that nobody lists", pushed(w.operatedToken, api.BatchType, string(foreign)), 403, "unknown-key"},
 		{"no events", pushed(w.operatedToken, asJSON, events("")), 400, "malformed"},
 		{"4,097 events", pushed(w.operatedToken, asJSON, events(many)), 400, "malformed"},
 		{"a handle of 15 bytes", pushed(w.operatedToken, asJSON, events(`{"handle":"`+strings.Repeat("ab", 15)+`","status":"revoked"}`)), 400, "malformed"},

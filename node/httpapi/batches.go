@@ -13,32 +13,12 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/receipt"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
-
-// BatchType is the media type of a batch that the authority signed.
-const BatchType = "application/cose"
-
-// A Receipt confirms that a batch is durable in the cluster. A repeated batch gets the same receipt, except for Index and
-// the signature in Envelope.
-type Receipt struct {
-	Province  trust.Province `json:"province"`
-	Authority string         `json:"authority"`
-	Number    uint64         `json:"number"`
-	Position  uint64         `json:"position"`
-	Recorded  trust.Time     `json:"recorded"`
-	Index     uint64         `json:"index"`  // Raft index; a node that has applied it has the batch
-	Digest    trust.Digest   `json:"digest"` // SM3 of the signed batch
-	First     uint32         `json:"first"`  // index in the batch of the request's first event
-	Count     uint32         `json:"count"`  // number of events in the request
-	// Overruled lists the request's events, by index, that do not change the status because it was already final.
-	Overruled []int `json:"overruled,omitzero"`
-	// Envelope is the province's signed statement of this receipt (docs/formats/receipt.md). It is absent if the node cannot sign now.
-	Envelope string `json:"envelope,omitzero"`
-}
 
 // StatusLog appends status batches. A receipt means that the batch is durable in the cluster.
 type StatusLog interface {
@@ -132,7 +112,7 @@ func (h *eventHandler) awaitPublished(ctx context.Context, receipt consensus.Rec
 
 // notPublished is the error for a durable batch that no other province has confirmed. It includes the receipt, so that the client does
 // not resend the batch under another number.
-func notPublished(receipt Receipt) error {
+func notPublished(receipt api.Receipt) error {
 	p := problem(http.StatusGatewayTimeout, "not-published", "Durable in the cluster; no other province has confirmed it in time",
 		fmt.Sprintf("the batch is at position %d; send it again to keep waiting", receipt.Position))
 	p.Receipt = &receipt
@@ -140,7 +120,7 @@ func notPublished(receipt Receipt) error {
 }
 
 // receiptOf returns the signed receipt. A failure to sign is only logged: the batch is durable, and the client must learn that.
-func (h *eventHandler) receiptOf(log *slog.Logger, r consensus.Receipt) Receipt {
+func (h *eventHandler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
 	statement := receipt.Batch{Province: r.Province, Authority: r.Authority, Number: r.Number, Digest: r.Digest, Position: r.Position, Recorded: r.Recorded}
 	var envelope []byte
 	var err error
@@ -150,7 +130,7 @@ func (h *eventHandler) receiptOf(log *slog.Logger, r consensus.Receipt) Receipt 
 	if err != nil && err != receipt.ErrNoKey { // a node without a listed key cannot sign heads either, which has its own alarm
 		log.Warn("the receipt of a batch is unsigned", "position", r.Position, "error", err)
 	}
-	return Receipt{
+	return api.Receipt{
 		Province: r.Province, Authority: r.Authority, Number: r.Number, Position: r.Position,
 		Recorded: r.Recorded, Index: r.Index, Digest: r.Digest, First: r.First, Count: r.Count, Envelope: string(envelope),
 	}
@@ -168,7 +148,7 @@ func (h *eventHandler) appendBatch(c *call) (none consensus.Receipt, _ []statusl
 		return none, nil, err
 	}
 	switch c.mediaType() {
-	case BatchType:
+	case api.BatchType:
 		batch, err := statuslog.ReadBatch(body)
 		if err != nil {
 			return none, nil, err
@@ -196,17 +176,14 @@ func (h *eventHandler) appendBatch(c *call) (none consensus.Receipt, _ []statusl
 	return none, nil, errMediaType
 }
 
-// IdempotencyKey is the header that makes it safe to repeat operator-signed events: 1 to 64 visible ASCII characters, per authority.
-const IdempotencyKey = "Idempotency-Key"
-
 // idempotencyKey returns the request's key, or "". Signed batches need no key, because their digest identifies them.
 func idempotencyKey(r *http.Request) (string, error) {
-	values := r.Header.Values(IdempotencyKey)
+	values := r.Header.Values(api.IdempotencyKey)
 	if len(values) == 0 {
 		return "", nil
 	}
 	if len(values) > 1 || values[0] == "" || len(values[0]) > consensus.MaxKeyBytes {
-		return "", trust.Refuse(trust.Malformed, "%s: want one value of 1 to %d visible ASCII characters", IdempotencyKey, consensus.MaxKeyBytes)
+		return "", trust.Refuse(trust.Malformed, "%s: want one value of 1 to %d visible ASCII characters", api.IdempotencyKey, consensus.MaxKeyBytes)
 	}
 	return values[0], nil
 }

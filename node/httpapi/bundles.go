@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -31,12 +32,6 @@ type Bundles interface {
 	Compaction(p trust.Province, generation uint64) ([]byte, error)
 	StatusListRaw(p trust.Province, address string) ([]byte, trust.Digest, error)
 	AdoptStatusList(ctx context.Context, p trust.Province, address string, raw []byte) error
-}
-
-// Imported is the response to one imported line.
-type Imported struct {
-	Item    string `json:"item"`
-	Adopted bool   `json:"adopted"` // false if the node already had the item, or if it is this cluster's own
 }
 
 // bundleHandler exports and imports signed data for sites without a network link.
@@ -212,25 +207,25 @@ func (h *bundleHandler) importLine(c *call) error {
 	return c.writeJSON(out)
 }
 
-func (h *bundleHandler) adoptLine(ctx context.Context, l *bundle.Line) (Imported, error) {
+func (h *bundleHandler) adoptLine(ctx context.Context, l *bundle.Line) (api.Imported, error) {
 	switch {
 	case l.Header != nil:
-		return Imported{Item: "header"}, nil
+		return api.Imported{Item: "header"}, nil
 	case l.End != nil:
-		return Imported{Item: "end"}, nil
+		return api.Imported{Item: "end"}, nil
 	case l.Cut != nil: // nothing proves these events
-		return Imported{Item: "cut events"}, nil
+		return api.Imported{Item: "cut events"}, nil
 	case l.NationalList != nil:
 		before := h.nationalSequence()
 		if err := h.bundles.AdoptNational(ctx, [][]byte{l.NationalList}); err != nil {
-			return Imported{}, err
+			return api.Imported{}, err
 		}
-		return Imported{Item: "national list", Adopted: h.nationalSequence() > before}, nil
+		return api.Imported{Item: "national list", Adopted: h.nationalSequence() > before}, nil
 	case l.StatusList != nil:
 		return h.adoptStatusList(ctx, l.StatusList)
 	}
 	u := l.Update.Registry()
-	out := Imported{Item: fmt.Sprintf("%s from leaf %d", u.Province, u.From)}
+	out := api.Imported{Item: fmt.Sprintf("%s from leaf %d", u.Province, u.From)}
 	held := h.source.view().Provinces[u.Province]
 	if held == nil {
 		return out, trust.Refuse(trust.UnknownProvince, "%s is not in the national list", u.Province)
@@ -269,12 +264,12 @@ func (h *bundleHandler) adoptLine(ctx context.Context, l *bundle.Line) (Imported
 }
 
 // adoptStatusList adopts a status list as if it had been fetched. It ignores a list older than the stored copy.
-func (h *bundleHandler) adoptStatusList(ctx context.Context, l *bundle.StatusList) (Imported, error) {
+func (h *bundleHandler) adoptStatusList(ctx context.Context, l *bundle.StatusList) (api.Imported, error) {
 	token, err := tokenstatus.Parse(l.Token)
 	if err != nil {
-		return Imported{}, err
+		return api.Imported{}, err
 	}
-	out := Imported{Item: fmt.Sprintf("status list %s of %s", token.Address, l.Province)}
+	out := api.Imported{Item: fmt.Sprintf("status list %s of %s", token.Address, l.Province)}
 	_, before, err := h.bundles.StatusListRaw(l.Province, token.Address)
 	if err != nil {
 		return out, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/bundle"
@@ -68,7 +69,7 @@ func TestStatusListsInBundles(t *testing.T) {
 			wantProblem(t, answer.Result(), http.StatusForbidden, step.code)
 			continue
 		}
-		var got Imported
+		var got api.Imported
 		read(t, answer, &got)
 		if got.Adopted != step.taken || !strings.Contains(got.Item, address) {
 			t.Errorf("a status list %s: %+v, want taken: %v", step.name, got, step.taken)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -14,28 +15,12 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// An AuthorityProfile tells how the calling authority changes statuses.
-type AuthorityProfile struct {
-	Authority     string `json:"authority"`
-	Name          string `json:"name,omitzero"` // of its last anchor; absent if the trust list has none
-	Operated      bool   `json:"operated"`      // the cluster signs its events
-	SecondOfficer bool   `json:"secondOfficer"` // the trust list requires approval of final and of many changes
-}
-
-// An EventPreview tells what one event would do if it were appended now, alone.
-type EventPreview struct {
-	Fault    string           `json:"fault,omitzero"` // why it would be rejected; the other fields are then absent
-	Subject  trust.Subject    `json:"subject,omitzero"`
-	Status   statuslog.Status `json:"status,omitzero"`   // in force afterwards; not the event's if another event prevails
-	Approval bool             `json:"approval,omitzero"` // it must be sent as a proposal, by its kind or by the number of events
-}
-
 func (h *eventHandler) profile(c *call) error {
 	return c.writePrivateJSON(h.profileOf(h.source.view(), c.principal.Authority))
 }
 
-func (h *eventHandler) profileOf(v *registry.View, authority string) AuthorityProfile {
-	out := AuthorityProfile{Authority: authority, SecondOfficer: h.approvalAbove(v) > 0}
+func (h *eventHandler) profileOf(v *registry.View, authority string) api.AuthorityProfile {
+	out := api.AuthorityProfile{Authority: authority, SecondOfficer: h.approvalAbove(v) > 0}
 	if own := v.Provinces[h.province]; own != nil && own.List != nil {
 		for _, a := range own.List.Evaluated().List.Anchors {
 			if a.Authority == authority {
@@ -57,7 +42,7 @@ func (h *eventHandler) approvalAbove(v *registry.View) int {
 // readEvents parses a body of type Events. It returns the events and their idempotency key, which is key unless they have a revision.
 // direct is false for a proposal.
 func (h *eventHandler) readEvents(c *call, body []byte, key string, direct bool) ([]statuslog.Event, string, error) {
-	var in Events
+	var in api.Events
 	if err := strictjson.Unmarshal(body, &in); err != nil {
 		return nil, "", malformed("", err)
 	}
@@ -70,7 +55,7 @@ func (h *eventHandler) readEvents(c *call, body []byte, key string, direct bool)
 		return nil, "", err
 	}
 	defer log.close()
-	events, err := in.read(h.keys.resolver(log, in.Authority))
+	events, err := convertEvents(&in, h.keys.resolver(log, in.Authority))
 	for i := range events {
 		if in.Events[i].Identifier != "" { // the others have their subject in the entry
 			c.trail.noteSubjects(events[i].Subject)
@@ -80,7 +65,7 @@ func (h *eventHandler) readEvents(c *call, body []byte, key string, direct bool)
 		return events, key, err
 	}
 	if len(events) != 1 || key != "" && key != in.Revision.String() {
-		return nil, "", trust.Refuse(trust.Malformed, "revision: want one event, and no other %s", IdempotencyKey)
+		return nil, "", trust.Refuse(trust.Malformed, "revision: want one event, and no other %s", api.IdempotencyKey)
 	}
 	return events, in.Revision.String(), h.checkRevision(c.r.Context(), in.Authority, events[0], in.Revision, direct)
 }
@@ -119,7 +104,7 @@ func (h *eventHandler) checkEvents(v *registry.View, authority string, events ..
 }
 
 func (h *eventHandler) preview(c *call) error {
-	var in Events
+	var in api.Events
 	if err := c.readJSON(h.bodies, statuslog.MaxBatchBytes, &in); err != nil {
 		return err
 	}
@@ -138,9 +123,9 @@ func (h *eventHandler) preview(c *call) error {
 	if err != nil {
 		return err
 	}
-	limit, resp := h.approvalAbove(log.View), make([]EventPreview, len(in.Events))
+	limit, resp := h.approvalAbove(log.View), make([]api.EventPreview, len(in.Events))
 	for i := range resp {
-		resp[i], err = h.previewOne(log, &Events{Authority: in.Authority, Events: in.Events[i : i+1]})
+		resp[i], err = h.previewOne(log, &api.Events{Authority: in.Authority, Events: in.Events[i : i+1]})
 		resp[i].Approval = err == nil && limit > 0 && (resp[i].Approval || unapproved+len(resp) > limit)
 		if r, refused := trust.AsRefusal(err); refused && r.Code != trust.NotReady {
 			resp[i].Fault = r.Detail
@@ -151,8 +136,8 @@ func (h *eventHandler) preview(c *call) error {
 	return c.writePrivateJSON(resp)
 }
 
-func (h *eventHandler) previewOne(log *ownLog, in *Events) (none EventPreview, _ error) {
-	events, err := in.read(h.keys.resolver(log, in.Authority))
+func (h *eventHandler) previewOne(log *ownLog, in *api.Events) (none api.EventPreview, _ error) {
+	events, err := convertEvents(in, h.keys.resolver(log, in.Authority))
 	if err != nil {
 		return none, err
 	}
@@ -167,5 +152,5 @@ func (h *eventHandler) previewOne(log *ownLog, in *Events) (none EventPreview, _
 	e.Effective = cmp.Or(e.Effective, now)
 	next := statuslog.Entry{Ref: statuslog.EventRef{Position: statuslog.MaxNumber}, Authority: in.Authority, Recorded: now, Event: e}
 	after := statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective))
-	return EventPreview{Subject: e.Subject, Status: after.Status, Approval: state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal)}, err
+	return api.EventPreview{Subject: e.Subject, Status: after.Status, Approval: state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal)}, err
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/compaction"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -20,9 +21,6 @@ type Compactor interface {
 	PlanCompaction(retention uint64) (*compaction.Statement, error)    // returns nil if nothing can be dropped
 	Compact(ctx context.Context, raw []byte) (index uint64, err error) // returns once the compaction is durable
 }
-
-// CompactionTime is the time limit for planning or applying a compaction. Both read the whole log.
-const CompactionTime = 10 * time.Minute
 
 // DefaultLogShrunk is the fraction of a log that a compaction may drop without a warning.
 const DefaultLogShrunk = 0.5
@@ -74,18 +72,18 @@ func (h *compactionHandler) compact(c *call) error {
 	if err := allowCompactionTime(c.w); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(c.r.Context(), CompactionTime)
+	ctx, cancel := context.WithTimeout(c.r.Context(), api.CompactionTime)
 	defer cancel()
 	index, err := h.compactor.Compact(ctx, raw)
 	if err != nil {
 		return err
 	}
-	return c.writeJSON(Adopted{Digest: doc.Digest, Number: doc.New.Generation, Index: index})
+	return c.writeJSON(api.Adopted{Digest: doc.Digest, Number: doc.New.Generation, Index: index})
 }
 
 // allowCompactionTime extends the write deadline of a response.
 func allowCompactionTime(w http.ResponseWriter) error {
-	return ifSupported(http.NewResponseController(w).SetWriteDeadline(time.Now().Add(CompactionTime + 10*time.Second)))
+	return ifSupported(http.NewResponseController(w).SetWriteDeadline(time.Now().Add(api.CompactionTime + 10*time.Second)))
 }
 
 // logShrunk returns a warning if the last compaction dropped more than the fraction limit of a log, which is allowed but suspicious.

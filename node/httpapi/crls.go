@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -17,35 +18,12 @@ import (
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
-// CRLType is the media type of a CRL in DER (RFC 5280, section 4.2.1.13; RFC 2585).
-const CRLType = "application/pkix-crl"
-
 // maxCRLEvents limits the events that one request appends. The client repeats a large import until it is complete.
 const maxCRLEvents = 4 * statuslog.MaxEvents
 
-// A CRLImport is the response to a CRL. It lists the batches appended under the operator key. The client repeats the request until
-// Complete is true.
-type CRLImport struct {
-	Issuer     string       `json:"issuer"` // the CA's name, for display
-	Number     string       `json:"number,omitzero"`
-	ThisUpdate trust.Time   `json:"thisUpdate"`
-	NextUpdate trust.Time   `json:"nextUpdate"`
-	Content    trust.Digest `json:"content"` // SM3 of the signed part
-	Entries    int          `json:"entries"`
-	Defects    []string     `json:"defects"` // tolerated deviations from the format
-
-	New      int  `json:"new"`      // certificates in this response that were neither revoked nor on hold before
-	Changed  int  `json:"changed"`  // certificates whose status became worse
-	Lifted   int  `json:"lifted"`   // certificates whose hold was lifted
-	Kept     int  `json:"kept"`     // certificates that keep a worse status from the log
-	Complete bool `json:"complete"` // no events remain after this response
-
-	Receipts []Receipt `json:"receipts"` // one per appended batch
-}
-
 // importCRL turns a CRL into status events. The CA's signature authenticates the CRL; the caller only delivers it.
 func (h *eventHandler) importCRL(c *call) error {
-	if c.mediaType() != CRLType {
+	if c.mediaType() != api.CRLType {
 		return errMediaType
 	}
 	if !h.importing.TryLock() {
@@ -81,7 +59,7 @@ func (h *eventHandler) importCRL(c *call) error {
 }
 
 // planCRL verifies a CRL that the authority delivered, compares it with the log, and returns at most limit missing events.
-func (h *eventHandler) planCRL(reading *ownLog, crl *certs.CRL, authority string, limit int) ([]statuslog.Event, *CRLImport, error) {
+func (h *eventHandler) planCRL(reading *ownLog, crl *certs.CRL, authority string, limit int) ([]statuslog.Event, *api.CRLImport, error) {
 	whole, err := reading.View.Log(reading.reading, h.province, h.now(), nil) // the size of the CRL bounds the work
 	if err != nil {
 		return nil, nil, err
@@ -96,18 +74,18 @@ func (h *eventHandler) planCRL(reading *ownLog, crl *certs.CRL, authority string
 	if err != nil {
 		return nil, nil, err
 	}
-	return p.Events, &CRLImport{
+	return p.Events, &api.CRLImport{
 		Issuer: crl.IssuerText, Number: crl.Number, ThisUpdate: crl.ThisUpdate, NextUpdate: crl.NextUpdate,
 		Content: crl.Content(), Entries: crl.Len, Defects: append([]string{}, crl.Defects...),
 		New: p.New, Changed: p.Changed, Lifted: p.Lifted, Kept: p.Kept, Complete: p.Complete,
-		Receipts: []Receipt{},
+		Receipts: []api.Receipt{},
 	}, nil
 }
 
 // appendCRL has the cluster sign and append the events in order, so that the crl event is last. Idempotency keys prevent duplicates
 // after an unknown outcome. After a crash, importing the same CRL again appends the rest. An error comes with the earlier receipts.
-func (h *eventHandler) appendCRL(ctx context.Context, log *slog.Logger, events []statuslog.Event) ([]Receipt, error) {
-	receipts := []Receipt{}
+func (h *eventHandler) appendCRL(ctx context.Context, log *slog.Logger, events []statuslog.Event) ([]api.Receipt, error) {
+	receipts := []api.Receipt{}
 	for batch := range slices.Chunk(events, statuslog.MaxEvents) {
 		ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 		receipt, err := h.statusLog.AppendOnce(ctx, statuslog.CRLAuthority, keyOf(batch), batch)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -26,7 +27,7 @@ func crl(number int64, made trust.Time, entries ...certs.RevokedEntry) certs.CRL
 
 func (w *world) crlRequest(t *testing.T, path, token string, template certs.CRLTemplate) request {
 	t.Helper()
-	return request{method: http.MethodPost, path: path, kind: CRLType, token: token, body: string(w.CA.CRL(template))}
+	return request{method: http.MethodPost, path: path, kind: api.CRLType, token: token, body: string(w.CA.CRL(template))}
 }
 
 // serialOf returns a serial number that no test certificate has.
@@ -46,7 +47,7 @@ func TestImportCRL(t *testing.T) {
 		entries = append(entries, certs.RevokedEntry{SerialDER: serialOf(1<<20 + i), Revoked: now - 1000, Reason: certs.CertificateHold})
 	}
 	first := w.crlRequest(t, crls, w.operatedToken, crl(5, now-100, entries...))
-	var a CRLImport
+	var a api.CRLImport
 	busy := w.frontWith(t, func(c *Config) { c.StatusLog = &busyLog{c.StatusLog, 1} })
 	if read(t, busy.send(first), &a); a.Complete || a.New != statuslog.MaxEvents || len(a.Receipts) != 1 {
 		t.Fatalf("busy after one batch: complete %v, %d new, %d receipts, want that batch", a.Complete, a.New, len(a.Receipts))
@@ -98,7 +99,7 @@ func TestImportCRL(t *testing.T) {
 	huge := w.crlRequest(t, crls, w.operatedToken, crl(7, now))
 	huge.body = "\x30\x84\x17\xd7\x84\x00" + huge.body[4:]
 	stated := func(authority, kind string) request {
-		in := Events{Authority: authority, Events: []Event{{Kind: kind, Subject: &trust.Subject{1}, Status: "valid", Expires: now + 1000}}}
+		in := api.Events{Authority: authority, Events: []api.Event{{Kind: kind, Subject: &trust.Subject{1}, Status: "valid", Expires: now + 1000}}}
 		return request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: string(must[[]byte](t)(json.Marshal(in)))}
 	}
 	for _, c := range []struct {
@@ -123,7 +124,7 @@ func TestImportCRL(t *testing.T) {
 		{"an event in the name of the CRLs", stated(statuslog.CRLAuthority, "certificate"), 403, "forbidden"},
 		{"no token", w.crlRequest(t, crls, "", crl(7, now)), 401, "unauthorized"},
 		{"as text", request{method: http.MethodPost, path: crls, kind: asJSON, token: w.ownToken, body: "{}"}, 415, "unsupported-media-type"},
-		{"too large", request{method: http.MethodPost, path: crls, kind: CRLType, token: w.ownToken, body: string(make([]byte, certs.MaxCRLSize+1))}, 413, "too-large"},
+		{"too large", request{method: http.MethodPost, path: crls, kind: api.CRLType, token: w.ownToken, body: string(make([]byte, certs.MaxCRLSize+1))}, 413, "too-large"},
 	} {
 		before := w.held()
 		t.Run(c.name, func(t *testing.T) { wantProblem(t, f.send(c.in).Result(), c.status, c.code) })

@@ -3,103 +3,32 @@ package httpapi
 import (
 	"cmp"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A FederationState reports the exchange with every province of the national list. Only operators see the fields about peers.
-type FederationState struct {
-	Province  trust.Province       `json:"province"`
-	Reads     int                  `json:"formatVersion"` // newest format version that this node supports
-	National  *NationalState       `json:"nationalList,omitzero"`
-	Contested bool                 `json:"contested"`      // the keys that signed a fork can still sign national lists
-	Forks     []uint64             `json:"forks,omitzero"` // the numbers at which the national list is proven to have forked
-	Provinces []FederationProvince `json:"provinces"`
-}
-
-// A FederationProvince reports the exchange with one province.
-type FederationProvince struct {
-	Province   trust.Province    `json:"province"`
-	NameZH     string            `json:"nameZh"`
-	Local      bool              `json:"local"`  // this cluster signs its heads
-	Status     string            `json:"status"` // status in the national list
-	Standing   registry.Standing `json:"standing"`
-	Oldest     string            `json:"oldest,omitzero"` // the part of its data that is no longer fresh
-	Session    uint64            `json:"session"`
-	Sequence   uint64            `json:"sequence"` // sequence of the adopted head; 0 if none
-	AgeSeconds int64             `json:"ageSeconds"`
-	// HeadLag and LogLag count the heads and leaves by which this node trails the highest validly signed head it has seen.
-	HeadLag      uint64            `json:"headLag"`
-	LogLag       uint64            `json:"logLag"`
-	Log          LogState          `json:"log"`
-	Equivocation string            `json:"equivocation,omitzero"`
-	Diverged     bool              `json:"diverged"`           // this cluster's log differs from the one that the national list names
-	Shrunk       string            `json:"shrunk,omitzero"`    // entries of an earlier trust list that the current one omits
-	LogShrunk    string            `json:"logShrunk,omitzero"` // warning that a compaction dropped much of the log
-	Refused      []RefusedAnchor   `json:"refusedAnchors"`     // rejected anchors
-	Ending       []EndingAnchor    `json:"endingAnchors"`      // anchors whose certificates expire within 30 days or have expired
-	NotCovered   int               `json:"notCovered"`         // number of anchors whose status changes no log records
-	Refusals     map[string]uint64 `json:"refusals,omitzero"`  // rejections of its data since this node started, by reason
-	LastError    string            `json:"lastError,omitzero"`
-	LastErrorAt  trust.Time        `json:"lastErrorAt,omitzero"`
-
-	// FormatVersion is the newest version that all nodes of the province have announced support for; 0 if none has announced one.
-	FormatVersion uint64 `json:"formatVersion"`
-
-	// For operators only.
-	Source        string      `json:"source,omitzero"`   // peer that supplied the adopted head
-	LastPush      string      `json:"lastPush,omitzero"` // response to the last head that this node pushed
-	LastPushError string      `json:"lastPushError,omitzero"`
-	Peers         []PeerState `json:"peers,omitzero"`
-}
-
 // A ProvinceSync is the state of the exchange with one province.
 type ProvinceSync struct {
 	Province  trust.Province `json:"province"`
 	Source    string         `json:"source,omitzero"` // peer id that the newest data came from
 	LastError string         `json:"lastError,omitzero"`
-	CatchUp   *CatchUp       `json:"catchUp,omitzero"`
+	CatchUp   *api.CatchUp   `json:"catchUp,omitzero"`
 
 	LastErrorAt             trust.Time        `json:"lastErrorAt,omitzero"`
 	HeadLag, LogLag         uint64            `json:"-"` // behind the highest validly signed head seen, in heads and leaves
 	Refusals                map[string]uint64 `json:"-"` // since the node started, by reason
 	LastPush, LastPushError string            `json:"-"`
-	Peers                   []PeerState       `json:"-"`
-}
-
-// A CatchUp is the progress of fetching the leaves that a province's head pins.
-type CatchUp struct {
-	Have            uint64   `json:"have"` // leaves adopted or staged
-	Of              uint64   `json:"of"`   // leaves that the head pins
-	LeavesPerSecond uint64   `json:"leavesPerSecond"`
-	Sources         []string `json:"sources"` // ids of the peers that supplied leaves
-}
-
-// An EndingAnchor is a granted anchor with a certificate in its path that expires soon.
-type EndingAnchor struct {
-	ID       string     `json:"id"`
-	NotAfter trust.Time `json:"notAfter"` // earliest expiry in its path
-}
-
-// A PeerState reports the connection to one peer.
-type PeerState struct {
-	ID        string     `json:"id"`
-	Connected bool       `json:"connected"`
-	LastOK    trust.Time `json:"lastOk,omitzero"`
-	LastError string     `json:"lastError,omitzero"`
-	// Undialable is true if the lists have no usable address for the peer.
-	Undialable bool `json:"undialable,omitzero"`
-	// FormatVersion is the newest version that the peer supports; absent if it has not announced one.
-	FormatVersion uint64 `json:"formatVersion,omitzero"`
+	Peers                   []api.PeerState   `json:"-"`
 }
 
 func (h *nodeHandler) federation(c *call) error {
 	v, now, sync := h.source.view(), h.now(), h.syncStates()
-	state := FederationState{
+	state := api.FederationState{
 		Province: h.province, Reads: cmp.Or(v.Reads, national.NewestFormat), National: nationalState(v, now), Contested: v.Contested,
-		Provinces: []FederationProvince{},
+		Provinces: []api.FederationProvince{},
 	}
 	for _, fork := range v.Forks {
 		state.Forks = append(state.Forks, fork.Sequence)
@@ -117,9 +46,9 @@ func (h *nodeHandler) federation(c *call) error {
 	return c.writeJSON(state)
 }
 
-func federationProvince(v *registry.View, p *registry.Province, sync, signer ProvinceSync, now trust.Time, operator bool) FederationProvince {
+func federationProvince(v *registry.View, p *registry.Province, sync, signer ProvinceSync, now trust.Time, operator bool) api.FederationProvince {
 	known := provinceState(p, v.Age(p.Code, now), now)
-	f := FederationProvince{
+	f := api.FederationProvince{
 		Province: p.Code, NameZH: known.NameZH, Local: p.Local, Status: known.Status, Standing: v.Standing(p.Code, now),
 		Oldest: known.Oldest, Session: known.Session, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,
 		HeadLag: sync.HeadLag, LogLag: sync.LogLag, Equivocation: known.Evidence, Diverged: p.Diverged, Shrunk: p.Shrunk,
@@ -141,7 +70,7 @@ func federationProvince(v *registry.View, p *registry.Province, sync, signer Pro
 }
 
 // formatVersion returns the lowest format version announced by the peers that sign for a province.
-func formatVersion(v *registry.View, p *registry.Province, peers []PeerState) uint64 {
+func formatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
 	lowest := uint64(0)
 	if p.Local {
 		lowest = uint64(cmp.Or(v.Reads, national.NewestFormat))
@@ -154,8 +83,8 @@ func formatVersion(v *registry.View, p *registry.Province, peers []PeerState) ui
 	return lowest
 }
 
-func endingAnchors(p *registry.Province, now trust.Time) []EndingAnchor {
-	ending := []EndingAnchor{}
+func endingAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
+	ending := []api.EndingAnchor{}
 	if p.List == nil {
 		return ending
 	}
@@ -164,7 +93,7 @@ func endingAnchors(p *registry.Province, now trust.Time) []EndingAnchor {
 		for _, c := range a.Path {
 			first = min(first, c.NotAfter)
 		}
-		ending = append(ending, EndingAnchor{ID: a.ID, NotAfter: first})
+		ending = append(ending, api.EndingAnchor{ID: a.ID, NotAfter: first})
 	}
 	return ending
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/evidence"
@@ -18,7 +19,7 @@ func (onePeer) Connected() int { return 1 }
 func (onePeer) Provinces() []ProvinceSync {
 	return []ProvinceSync{{
 		Province: sample.Code, Source: "12D3KooWsource", LastError: "rollback: head 3, below 4", LastErrorAt: 1000, HeadLag: 2, LogLag: 5,
-		Refusals: map[string]uint64{"rollback": 1}, LastPush: "accepted", Peers: []PeerState{{ID: "12D3KooWpeer", Undialable: true}},
+		Refusals: map[string]uint64{"rollback": 1}, LastPush: "accepted", Peers: []api.PeerState{{ID: "12D3KooWpeer", Undialable: true}},
 	}}
 }
 
@@ -34,7 +35,7 @@ func TestFederationTellsOperatorsMore(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := w.frontWith(t, func(c *Config) { c.Peers, c.Tokens = onePeer{}, tokens })
-	var state FederationState
+	var state api.FederationState
 	answer := f.send(request{path: "/v1/federation"})
 	read(t, answer, &state)
 	if len(state.Provinces) == 0 || strings.Contains(answer.Body.String(), "12D3KooW") {

@@ -12,14 +12,12 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/node/feed"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 )
-
-// MaxFeedWait is the longest time that a request for a page may wait for a change.
-const MaxFeedWait = 30 * time.Second
 
 const maxFeedFiles = 4 // in memory at a time
 
@@ -52,8 +50,8 @@ func (h *feedHandler) page(c *call) error {
 	}
 	seconds, err := strconv.ParseUint(cmp.Or(query.Get("wait"), "0"), 10, 8)
 	wait := time.Duration(seconds) * time.Second
-	if err != nil || wait > MaxFeedWait {
-		return trust.Refuse(trust.Malformed, "wait: want 0 to %.0f seconds", MaxFeedWait.Seconds())
+	if err != nil || wait > api.MaxFeedWait {
+		return trust.Refuse(trust.Malformed, "wait: want 0 to %.0f seconds", api.MaxFeedWait.Seconds())
 	}
 	if err := ifSupported(http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(wait + writeTimeout))); err != nil {
 		return err
@@ -82,15 +80,15 @@ func (h *feedHandler) page(c *call) error {
 }
 
 // read returns the requested page. It consults the leader before a reset, because the cursor may be from a node that is further ahead.
-func (h *feedHandler) read(c *call, limit int) (*feed.Page, error) {
+func (h *feedHandler) read(c *call, limit int) (*api.Page, error) {
 	page, err := h.readAt(c, "", limit)
-	if err == nil && page.Reset != "" && page.Reset != feed.ResetStart {
+	if err == nil && page.Reset != "" && page.Reset != api.ResetStart {
 		return h.readAt(c, linearizable, limit)
 	}
 	return page, err
 }
 
-func (h *feedHandler) readAt(c *call, consistency string, limit int) (*feed.Page, error) {
+func (h *feedHandler) readAt(c *call, consistency string, limit int) (*api.Page, error) {
 	code, err := trust.ParseProvince(c.r.PathValue("province"))
 	if err != nil {
 		return nil, malformed("", err)
@@ -141,7 +139,7 @@ func (h *feedHandler) file(c *call) error {
 	if err != nil {
 		return err
 	}
-	c.w.Header().Set("Content-Type", LinesType)
+	c.w.Header().Set("Content-Type", api.LinesType)
 	c.w.Header().Set("Content-Length", strconv.Itoa(len(raw)))
 	out := &downloadWriter{w: c.w}
 	for chunk := range slices.Chunk(raw, packChunk) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/feed"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
 
@@ -33,7 +33,7 @@ func TestFeedWaitsForAChange(t *testing.T) {
 		}
 	}
 	f := w.frontWith(t, func(c *Config) { c.Reader = polledReader{c.Reader, sync.OnceFunc(func() { writer.Go(revoke) })} })
-	get := func(query string) (p feed.Page) {
+	get := func(query string) (p api.Page) {
 		read(t, f.send(request{path: "/v1/feed/310000?" + query, token: w.ownToken}), &p)
 		return p
 	}

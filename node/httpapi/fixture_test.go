@@ -16,6 +16,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ownlists"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -178,7 +179,7 @@ func read(t testing.TB, w *httptest.ResponseRecorder, v any) {
 }
 
 // wantProblem checks that a response is an RFC 9457 problem with the given status and code.
-func wantProblem(t testing.TB, resp *http.Response, status int, code string) Problem {
+func wantProblem(t testing.TB, resp *http.Response, status int, code string) api.Problem {
 	t.Helper()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
@@ -190,7 +191,7 @@ func wantProblem(t testing.TB, resp *http.Response, status int, code string) Pro
 	if got := resp.Header.Get("Content-Type"); got != "application/problem+json" {
 		t.Errorf("Content-Type %q, want application/problem+json", got)
 	}
-	var p Problem
+	var p api.Problem
 	if err := strictjson.Unmarshal(body, &p); err != nil {
 		t.Fatalf("%v in %s", err, body)
 	}

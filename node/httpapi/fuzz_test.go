@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/sm3"
@@ -65,11 +66,11 @@ func FuzzEvents(f *testing.F) {
 	}
 	f.Add([]byte(`{"authority":"A","events":[]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		var in Events
+		var in api.Events
 		if err := strictjson.Unmarshal(body, &in); err != nil {
 			return
 		}
-		events, err := in.read(func(s string) (trust.Subject, error) {
+		events, err := convertEvents(&in, func(s string) (trust.Subject, error) {
 			return trust.Subject(sm3.Sum([]byte(s))), identifier.Check(s)
 		})
 		if err != nil {
@@ -101,11 +102,11 @@ func FuzzUsesRequest(f *testing.F) {
 		f.Add([]byte(body))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		var in UsesRequest
+		var in api.UsesRequest
 		if err := strictjson.Unmarshal(body, &in); err != nil {
 			return
 		}
-		before, limit, err := in.page(1_800_000_000)
+		before, limit, err := usesPage(&in, 1_800_000_000)
 		if err != nil {
 			if p, log := problemOf(err); log || p.Status != 400 {
 				t.Errorf("page = %v, want a refusal as malformed", err)

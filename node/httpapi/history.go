@@ -3,6 +3,7 @@ package httpapi
 import (
 	"fmt"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/formats"
@@ -12,37 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A HistoryRequest names one credential of the calling authority. Exactly one field is given.
-type HistoryRequest struct {
-	Credential string         `json:"credential,omitzero"` // the text of its code, or an SD-JWT
-	Handle     string         `json:"handle,omitzero"`     // 32 hexadecimal digits
-	Identifier string         `json:"identifier,omitzero"` // 证照标识, with its check character
-	Subject    *trust.Subject `json:"subject,omitzero"`
-}
-
-// A History has all events of the calling authority about one credential.
-type History struct {
-	Verdict  *verdict.Verdict `json:"verdict,omitzero"`  // if the request had the credential itself
-	Foreign  bool             `json:"foreign"`           // another authority issued it or, without a verdict, only others have events about it
-	Subject  trust.Subject    `json:"subject,omitzero"`  // absent if the verdict does not attribute the credential to the caller
-	Revision trust.Digest     `json:"revision,omitzero"` // changes with every event; see the field of the same name in Events
-	Events   []LoggedEvent    `json:"events"`            // in log order
-	// DisputedSince is present while the province examines an objection.
-	DisputedSince trust.Time `json:"disputedSince,omitzero"`
-}
-
-// A LoggedEvent is an event with its place in the log.
-type LoggedEvent struct {
-	Event    Event      `json:"event"`
-	Position Position   `json:"position"`
-	Recorded trust.Time `json:"recorded"`
-	InForce  bool       `json:"inForce"`       // it decides the current status
-	Void     bool       `json:"void,omitzero"` // it no longer counts; if it is in force, the status is in doubt
-}
-
 // history is linearizable, because an officer decides on it. It leaves no record of use.
 func (h *statusHandler) history(c *call) error {
-	var in HistoryRequest
+	var in api.HistoryRequest
 	if err := c.readJSON(h.bodies, maxCredential, &in); err != nil {
 		return err
 	}
@@ -51,7 +24,7 @@ func (h *statusHandler) history(c *call) error {
 		return err
 	}
 	defer log.close()
-	resp, authority := History{Events: []LoggedEvent{}}, c.principal.Authority
+	resp, authority := api.History{Events: []api.LoggedEvent{}}, c.principal.Authority
 	if err := h.identify(c, log, in, &resp); err != nil {
 		return err
 	}
@@ -84,23 +57,25 @@ func (h *statusHandler) history(c *call) error {
 	current := statuslog.Fold(entries, now)
 	for i := range entries {
 		e := &entries[i]
-		resp.Events = append(resp.Events, LoggedEvent{eventOf(&e.Event), Position(e.Ref), e.Recorded, e == current.Entry, e.Void})
+		resp.Events = append(resp.Events, api.LoggedEvent{
+			Event: eventOf(&e.Event), Position: api.Position(e.Ref), Recorded: e.Recorded, InForce: e == current.Entry, Void: e.Void,
+		})
 	}
 	return c.writePrivateJSON(resp)
 }
 
 // identify sets the subject of resp. If the request has the credential itself, it also sets the verdict and Foreign.
-func (h *statusHandler) identify(c *call, log *ownLog, in HistoryRequest, resp *History) (err error) {
-	named := Event{Handle: in.Handle, Identifier: in.Identifier, Subject: in.Subject}
+func (h *statusHandler) identify(c *call, log *ownLog, in api.HistoryRequest, resp *api.History) (err error) {
+	named := api.Event{Handle: in.Handle, Identifier: in.Identifier, Subject: in.Subject}
 	if in.Credential == "" {
 		named.Status = statuslog.StatusValid.String()
-		events, err := (&Events{Events: []Event{named}}).read(h.keys.resolver(log, c.principal.Authority))
+		events, err := convertEvents(&api.Events{Events: []api.Event{named}}, h.keys.resolver(log, c.principal.Authority))
 		if err == nil {
 			resp.Subject = events[0].Subject
 		}
 		return err
 	}
-	if named != (Event{}) || formats.IsFile(in.Credential) {
+	if named != (api.Event{}) || formats.IsFile(in.Credential) {
 		return trust.Refuse(trust.Malformed, "give exactly one of credential (as text), handle, identifier and subject")
 	}
 	work := budget.New(verdict.MaxWork, c.r.Context().Done())

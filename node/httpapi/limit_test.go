@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
@@ -15,9 +16,9 @@ import (
 )
 
 // history returns n events about one handle, the last of which says valid.
-func history(handle trusttest.Handle, n int) (events []Event) {
+func history(handle trusttest.Handle, n int) (events []api.Event) {
 	for i := range n {
-		events = append(events, Event{Handle: hex.EncodeToString(handle[:]), Status: "valid", Effective: new(trust.TimeOf(time.Now()) - trust.Time(1000-i))})
+		events = append(events, api.Event{Handle: hex.EncodeToString(handle[:]), Status: "valid", Effective: new(trust.TimeOf(time.Now()) - trust.Time(1000-i))})
 	}
 	return events
 }
@@ -27,10 +28,10 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 	f := w.front(t)
 	text, handle := w.operated.Issue()
 	_, other := w.operated.Issue()
-	push := func(key string, events ...Event) (status int, p Problem) {
+	push := func(key string, events ...api.Event) (status int, p api.Problem) {
 		got := f.send(request{
-			method: http.MethodPost, path: "/v1/status-batches", kind: jsonType, token: w.operatedToken, header: http.Header{IdempotencyKey: {key}},
-			body: string(trusttest.Must(strictjson.Marshal(Events{Authority: w.operated.Code, Events: events}))),
+			method: http.MethodPost, path: "/v1/status-batches", kind: jsonType, token: w.operatedToken, header: http.Header{api.IdempotencyKey: {key}},
+			body: string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.operated.Code, Events: events}))),
 		})
 		_ = strictjson.Unmarshal(got.Body.Bytes(), &p) // fails for a receipt
 		return got.Code, p
@@ -47,7 +48,7 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 	if _, p := push("further", all[0]); p.Code != TooManyEvents {
 		t.Errorf("a further event = %+v, want %s", p, TooManyEvents)
 	}
-	if status, p := push("final", Event{Handle: all[0].Handle, Status: "revoked"}); status != http.StatusOK {
+	if status, p := push("final", api.Event{Handle: all[0].Handle, Status: "revoked"}); status != http.StatusOK {
 		t.Fatalf("a revocation = %d %+v, want 200", status, p)
 	}
 	if v := judged(f, text); !v.Has(verdict.CredentialRevoked) {
@@ -61,7 +62,7 @@ func TestAnOverlongHistoryIsUnknown(t *testing.T) {
 	f := w.front(t)
 	text, handle := w.operated.Issue()
 	innocent, _ := w.operated.Issue()
-	events := trusttest.Must((&Events{Events: history(handle, statuslog.MaxHistory+1)}).read(nil))
+	events := trusttest.Must(convertEvents(&api.Events{Events: history(handle, statuslog.MaxHistory+1)}, nil))
 	trusttest.Must(w.Registry.AppendEvents(t.Context(), w.operated.Code, events))
 	if v, other := judged(f, text), judged(f, innocent); v.Result != verdict.Indeterminate || other.Result != verdict.Valid {
 		t.Errorf("the verdicts = %s and %s, want indeterminate for the credential and valid for another", v.Result, other.Result)

@@ -7,13 +7,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/hutong-project/hutong/node/tlcp"
 )
-
-// TLCPIdleTimeout is how long a node with TLCP keeps an idle connection. It is long, because only new connections need the key holder.
-const TLCPIdleTimeout = time.Hour
 
 // A scope is what a listener serves.
 type scope int

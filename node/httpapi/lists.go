@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
@@ -15,13 +16,6 @@ import (
 type Lists interface {
 	Adopt(ctx context.Context, chain [][]byte) (index uint64, err error)
 	Publish(ctx context.Context, raw []byte) (index uint64, err error)
-}
-
-// Adopted is the response to an accepted list or compaction statement.
-type Adopted struct {
-	Digest trust.Digest `json:"digest"`
-	Number uint64       `json:"number"`
-	Index  uint64       `json:"index"` // Raft index; a node that has applied it has the document
 }
 
 // listHandler serves and accepts the national list and trust lists.
@@ -87,12 +81,6 @@ func (h *listHandler) earlierList(c *call, code trust.Province, text string) err
 	return writeEnvelope(c, digest, raw)
 }
 
-// A ListHistory is a page of the heads that a cluster remembers of a province's current session: the first one with each trust list,
-// and for each hour the last one that changed the log.
-type ListHistory struct {
-	Heads [][]byte `json:"heads"` // envelopes, oldest first; none after the last page
-}
-
 // historyPage is the number of heads in a ListHistory.
 const historyPage = 1000
 
@@ -115,7 +103,7 @@ func (h *listHandler) history(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.writeJSON(ListHistory{Heads: append([][]byte{}, heads...)})
+	return c.writeJSON(api.ListHistory{Heads: append([][]byte{}, heads...)})
 }
 
 // writeEnvelope responds with a signed document, byte for byte. Its digest is the entity tag.
@@ -141,7 +129,7 @@ func (h *listHandler) adoptNational(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.writeJSON(Adopted{Digest: doc.Digest, Number: doc.List.Sequence, Index: index})
+	return c.writeJSON(api.Adopted{Digest: doc.Digest, Number: doc.List.Sequence, Index: index})
 }
 
 func (h *listHandler) publish(c *call) error {
@@ -159,5 +147,5 @@ func (h *listHandler) publish(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.writeJSON(Adopted{Digest: doc.Digest, Number: doc.List.Number, Index: index})
+	return c.writeJSON(api.Adopted{Digest: doc.Digest, Number: doc.List.Number, Index: index})
 }

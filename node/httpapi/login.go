@@ -4,14 +4,11 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
 )
-
-// LoginHeader, with the value tlcp, asks the node to authorize a request by the TLCP client certificate. Without it the certificate grants
-// nothing, because a browser also presents it for pages of other origins. Those cannot send the header.
-const LoginHeader = "Hutong-Login"
 
 // maxSignedBatch bounds a signed request to POST /v1/verify/batch in bytes. The node must check the whole body before it answers.
 const maxSignedBatch = 16 << 20
@@ -21,13 +18,8 @@ var (
 	errTwoLogins     = trust.Refuse(trust.Malformed, "send either a token, a session or a certificate")
 )
 
-// A Challenge starts the nonces of signed requests. All nodes of the cluster accept it while its node runs.
-type Challenge struct {
-	Challenge string `json:"challenge"`
-}
-
 func (h *sessionHandler) showChallenge(c *call) error {
-	return c.writePrivateJSON(Challenge{h.challenge})
+	return c.writePrivateJSON(api.Challenge{Challenge: h.challenge})
 }
 
 type loginErrorKey struct{}
@@ -35,7 +27,7 @@ type loginErrorKey struct{}
 // byCertificate turns a signature or a TLCP client certificate into a bearer token, like asBearer. It leaves a failure to loginError, so
 // that the route counts and records it like a wrong token.
 func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
-	if h.signatures == nil || !login.Signed(r) && r.Header.Get(LoginHeader) != "tlcp" {
+	if h.signatures == nil || !api.Signed(r) && r.Header.Get(api.LoginHeader) != "tlcp" {
 		return r
 	}
 	r = r.Clone(r.Context())
@@ -62,7 +54,7 @@ func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, 
 	switch {
 	case r.Header.Get("Authorization") != "":
 		return none, errTwoLogins
-	case login.Signed(r):
+	case api.Signed(r):
 		return h.signatures.Verify(r, clientPrefix(r.RemoteAddr))
 	case site != "" && site != "same-origin":
 		return none, errCrossOrigin
@@ -74,7 +66,7 @@ func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, 
 
 // claimedCertificate returns the digest of the certificate that r names or presents, or "". It authenticates nobody.
 func claimedCertificate(r *http.Request) string {
-	if peer := clientCertificate(r); peer != nil && !login.Signed(r) {
+	if peer := clientCertificate(r); peer != nil && !api.Signed(r) {
 		return peer.Sign.Digest().String()
 	}
 	return login.Claimed(r)

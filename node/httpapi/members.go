@@ -9,13 +9,14 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
 )
 
 // Members changes the membership of the cluster. A nil error means that the change is committed.
 type Members interface {
-	Nodes(ctx context.Context) ([]ClusterNode, error)
+	Nodes(ctx context.Context) ([]api.ClusterNode, error)
 	AddJoinToken(ctx context.Context, digest trust.Digest, expires trust.Time) error
 	Join(ctx context.Context, token trust.Digest, m consensus.NewMember) error
 	Promote(ctx context.Context, id string, force bool) error
@@ -26,70 +27,6 @@ type Members interface {
 	Versions(ctx context.Context) (members.Versions, error)
 	FinalizeUpgrade(ctx context.Context) error
 	GiveUp(ctx context.Context, code trust.Province) error
-}
-
-// A ClusterNode is one member of the cluster, as the responding node sees it.
-type ClusterNode struct {
-	ID        string `json:"id"`
-	Address   string `json:"address"` // host:port of its Raft traffic
-	Voter     bool   `json:"voter"`
-	Leader    bool   `json:"leader"`
-	Reachable bool   `json:"reachable"` // the member reported its applied index
-	Applied   uint64 `json:"applied"`
-	// ReadOnly marks a permanent non-voter.
-	ReadOnly bool `json:"readOnly"`
-	// Health is the leader's assessment: healthy, unhealthy, or unknown if no leader reports one.
-	Health      string     `json:"health"`
-	HealthSince trust.Time `json:"healthSince,omitzero"`
-}
-
-// The values of ClusterNode.Health.
-const (
-	HealthGood    = "healthy"
-	HealthBad     = "unhealthy"
-	HealthUnknown = "unknown"
-)
-
-// A Cluster lists the members of a cluster.
-type Cluster struct {
-	Nodes []ClusterNode `json:"nodes"`
-}
-
-// A TokenRequest requests a join token.
-type TokenRequest struct {
-	Seconds int64 `json:"seconds"` // lifetime: 1 to 86,400
-}
-
-// A JoinToken lets one node join. The cluster keeps only its digest.
-type JoinToken struct {
-	Token   string     `json:"token"`
-	Expires trust.Time `json:"expires"`
-}
-
-// Join is a node's request to join. The bearer token must be a join token.
-type Join struct {
-	ID      string `json:"id"`
-	Address string `json:"address"`
-	// ReadOnly marks a permanent non-voter.
-	ReadOnly bool `json:"readOnly,omitzero"`
-}
-
-// A MemberChange is a request to change one member.
-type MemberChange struct {
-	ID    string `json:"id"`             // for transfer-leader, empty selects the most up-to-date node
-	Force bool   `json:"force,omitzero"` // proceed even if the node is behind or no majority would remain reachable
-
-	Address string `json:"address,omitzero"` // for move: the new host:port of its Raft traffic
-}
-
-// A GiveUp is a request to finish the current recovery without an answer of a province.
-type GiveUp struct {
-	Province trust.Province `json:"province"`
-}
-
-// Done is the response to a membership change.
-type Done struct {
-	Done bool `json:"done"`
 }
 
 const maxMemberBody = 4 << 10
@@ -108,7 +45,7 @@ func (h *clusterHandler) list(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.writeJSON(Cluster{nodes})
+	return c.writeJSON(api.Cluster{Nodes: nodes})
 }
 
 func (h *clusterHandler) versions(c *call) error {
@@ -118,7 +55,11 @@ func (h *clusterHandler) versions(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.writeJSON(v)
+	out := api.Versions{InForce: v.InForce}
+	for _, n := range v.Nodes {
+		out.Nodes = append(out.Nodes, api.NodeVersion(n))
+	}
+	return c.writeJSON(out)
 }
 
 func (h *clusterHandler) finalize(c *call) error {
@@ -137,7 +78,7 @@ func (h *clusterHandler) finalize(c *call) error {
 }
 
 func (h *clusterHandler) giveUp(c *call) error {
-	var in GiveUp
+	var in api.GiveUp
 	if err := c.readJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
@@ -147,12 +88,12 @@ func (h *clusterHandler) giveUp(c *call) error {
 		return err
 	}
 	c.log.Warn("an operator gave up the published changes that only one other province may have", "province", in.Province)
-	return c.writeJSON(Done{true})
+	return c.writeJSON(api.Done{Done: true})
 }
 
 // change applies the membership change that the last element of the route names.
 func (h *clusterHandler) change(c *call) (err error) {
-	var in MemberChange
+	var in api.MemberChange
 	if err := c.readJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
@@ -177,11 +118,11 @@ func (h *clusterHandler) change(c *call) (err error) {
 	if err != nil {
 		return err
 	}
-	return c.writeJSON(Done{true})
+	return c.writeJSON(api.Done{Done: true})
 }
 
 func (h *clusterHandler) newJoinToken(c *call) error {
-	var in TokenRequest
+	var in api.TokenRequest
 	if err := c.readJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
@@ -191,7 +132,7 @@ func (h *clusterHandler) newJoinToken(c *call) error {
 	ctx, cancel := c.proposing()
 	defer cancel()
 	token, digest := access.NewToken()
-	out := JoinToken{Token: token, Expires: h.now().Add(time.Duration(in.Seconds) * time.Second)}
+	out := api.JoinToken{Token: token, Expires: h.now().Add(time.Duration(in.Seconds) * time.Second)}
 	if err := h.members.AddJoinToken(ctx, digest, out.Expires); err != nil {
 		return err
 	}
@@ -204,7 +145,7 @@ func (h *clusterHandler) join(c *call) error {
 	if token == "" {
 		return access.ErrUnknownToken
 	}
-	var in Join
+	var in api.Join
 	if err := c.readJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}

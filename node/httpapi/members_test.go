@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/members"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
 )
@@ -29,8 +30,8 @@ func (c *cluster) note(what ...string) error {
 	return c.err
 }
 
-func (c *cluster) Nodes(context.Context) ([]ClusterNode, error) {
-	return []ClusterNode{{ID: "n1", Voter: true, Leader: true}}, c.note("nodes")
+func (c *cluster) Nodes(context.Context) ([]api.ClusterNode, error) {
+	return []api.ClusterNode{{ID: "n1", Voter: true, Leader: true}}, c.note("nodes")
 }
 
 func (c *cluster) AddJoinToken(_ context.Context, d trust.Digest, expires trust.Time) error {
@@ -150,7 +151,7 @@ func TestJoin(t *testing.T) {
 		cfg.Members = c
 	})
 	send := request{method: http.MethodPost, path: "/v1/cluster/join-tokens", kind: "application/json", token: operator, body: `{"seconds":60}`}
-	var made JoinToken
+	var made api.JoinToken
 	read(t, f.send(send), &made)
 	if want := sm3.Sum([]byte(made.Token)); c.digest != want || c.expires != made.Expires {
 		t.Errorf("the cluster has %s until %s, want the digest of the token, %s, until %s", c.digest, c.expires, want, made.Expires)
@@ -160,7 +161,7 @@ func TestJoin(t *testing.T) {
 	}
 	send.path, send.token, send.body = "/v1/cluster/join", made.Token, `{"id":"n4","address":"127.0.0.1:1"}`
 	c.digest, c.asked = trust.Digest{}, nil
-	var nodes Cluster
+	var nodes api.Cluster
 	read(t, f.send(send), &nodes)
 	if want := "join n4 127.0.0.1:1"; c.digest != sm3.Sum([]byte(made.Token)) || c.asked[0] != want || len(nodes.Nodes) != 1 {
 		t.Errorf("joining asks for %q with %s and answers %+v, want %q, the token's digest and the nodes", c.asked, c.digest, nodes, want)

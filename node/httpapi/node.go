@@ -7,6 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/expiry"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/trust"
@@ -64,7 +65,7 @@ type nodeHandler struct {
 func (h *nodeHandler) state(c *call) error {
 	v := h.source.view()
 	leader, _, leading := h.source.Leader()
-	state := NodeState{
+	state := api.NodeState{
 		Node: h.id, Province: h.province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: recoveryReason(v), Split: v.Split,
 		National: nationalState(v, h.now()), Installing: h.installing(), Provinces: h.provinceStates(v), Deadlines: h.deadlines(v),
 		Clock: h.clockDoubt(v), Warnings: h.warnings(v),
@@ -85,12 +86,12 @@ func (h *nodeHandler) state(c *call) error {
 }
 
 // nationalState returns nil if no national list has been adopted.
-func nationalState(v *registry.View, now trust.Time) *NationalState {
+func nationalState(v *registry.View, now trust.Time) *api.NationalState {
 	n := v.National
 	if n == nil {
 		return nil
 	}
-	return &NationalState{
+	return &api.NationalState{
 		Sequence: n.List.Sequence, FormatVersion: n.Policy.FormatVersion, Digest: n.Digest, NextUpdate: n.List.NextUpdate,
 		Freshness: v.NationalAge(now).Freshness.String(),
 	}
@@ -108,10 +109,10 @@ func (h *nodeHandler) syncStates() map[trust.Province]ProvinceSync {
 
 func (h *nodeHandler) provinces(c *call) error { return c.writeJSON(h.provinceStates(h.source.view())) }
 
-func (h *nodeHandler) provinceStates(v *registry.View) []ProvinceState {
+func (h *nodeHandler) provinceStates(v *registry.View) []api.ProvinceState {
 	sync := h.syncStates()
 	now := h.now()
-	states := []ProvinceState{}
+	states := []api.ProvinceState{}
 	for _, code := range v.Codes() {
 		p := v.Provinces[code]
 		if p.Entry == nil {
@@ -126,7 +127,7 @@ func (h *nodeHandler) provinceStates(v *registry.View) []ProvinceState {
 }
 
 // deadlines returns the expiring items, ordered by kind.
-func (h *nodeHandler) deadlines(v *registry.View) []DeadlineState {
+func (h *nodeHandler) deadlines(v *registry.View) []api.DeadlineState {
 	now := h.now()
 	all := expiry.Of(v, now)
 	if h.certificate != nil {
@@ -138,15 +139,15 @@ func (h *nodeHandler) deadlines(v *registry.View) []DeadlineState {
 	if l := h.statusLists; l != nil {
 		all = append(all, l.Deadlines()...)
 	}
-	states := make([]DeadlineState, 0, len(all))
+	states := make([]api.DeadlineState, 0, len(all))
 	for _, d := range all {
-		states = append(states, DeadlineState{What: string(d.Kind), Province: d.Province, Until: d.Until, Due: d.Due(now), Detail: d.Text(now)})
+		states = append(states, api.DeadlineState{What: string(d.Kind), Province: d.Province, Until: d.Until, Due: d.Due(now), Detail: d.Text(now)})
 	}
 	return states
 }
 
 // installing returns nil unless a snapshot is being installed.
-func (h *nodeHandler) installing() *InstallingState {
+func (h *nodeHandler) installing() *api.InstallingState {
 	if h.health == nil {
 		return nil
 	}
@@ -154,16 +155,16 @@ func (h *nodeHandler) installing() *InstallingState {
 	if i == nil {
 		return nil
 	}
-	return &InstallingState{Phase: i.Phase, Received: i.Received, Expected: i.Expected, Entry: i.Entry, Since: trust.TimeOf(i.Since)}
+	return &api.InstallingState{Phase: i.Phase, Received: i.Received, Expected: i.Expected, Entry: i.Entry, Since: trust.TimeOf(i.Since)}
 }
 
-func (h *nodeHandler) missing(ctx context.Context) []MissingNode {
+func (h *nodeHandler) missing(ctx context.Context) []api.MissingNode {
 	if h.health == nil {
 		return nil
 	}
-	var all []MissingNode
+	var all []api.MissingNode
 	for _, node := range h.health.Missing(ctx) {
-		m := MissingNode{ID: node.ID}
+		m := api.MissingNode{ID: node.ID}
 		if !node.Since.IsZero() {
 			m.Since = trust.TimeOf(node.Since)
 		}
@@ -172,15 +173,15 @@ func (h *nodeHandler) missing(ctx context.Context) []MissingNode {
 	return all
 }
 
-func logState(p *registry.Province) LogState {
-	return LogState{
+func logState(p *registry.Province) api.LogState {
+	return api.LogState{
 		Generation: p.Log.Generation, Size: p.Log.Size, Root: p.Log.Root, Next: p.Log.End,
 		NotCounting: len(p.NotCounting), HistoryFrom: p.Log.HistoryFrom,
 	}
 }
 
-func provinceState(p *registry.Province, age registry.Age, now trust.Time) ProvinceState {
-	state := ProvinceState{
+func provinceState(p *registry.Province, age registry.Age, now trust.Time) api.ProvinceState {
+	state := api.ProvinceState{
 		Province: p.Code, NameZH: p.Entry.NameZH, NameEN: p.Entry.NameEN, Status: string(p.Entry.Status),
 		Local: p.Local, Freshness: age.Freshness.String(), Session: p.Entry.Session,
 		Log: logState(p),
@@ -204,12 +205,12 @@ func provinceState(p *registry.Province, age registry.Age, now trust.Time) Provi
 }
 
 // refusedOf evaluates the list, which is slow, only if it has rejected anchors.
-func refusedOf(l *list.Held) (refused []RefusedAnchor) {
+func refusedOf(l *list.Held) (refused []api.RefusedAnchor) {
 	if l.Refused == 0 {
 		return nil
 	}
 	for _, a := range l.Evaluated().Refused {
-		refused = append(refused, RefusedAnchor{ID: a.ID, Code: string(a.Code), Detail: a.Detail})
+		refused = append(refused, api.RefusedAnchor{ID: a.ID, Code: string(a.Code), Detail: a.Detail})
 	}
 	return refused
 }
@@ -218,14 +219,14 @@ func (h *nodeHandler) heads(c *call) error {
 	reading := h.source.Reading()
 	defer reading.Close()
 	now := h.now()
-	heads := []HeadState{}
+	heads := []api.HeadState{}
 	view := reading.Published()
 	for _, code := range view.Codes() {
 		p := view.Provinces[code]
 		if p.Head == nil {
 			continue
 		}
-		heads = append(heads, HeadState{
+		heads = append(heads, api.HeadState{
 			Province: code, AgeSeconds: max(0, int64(now-p.Head.Head.Issued)),
 			Freshness: view.Age(code, now).Freshness.String(), Envelope: p.Head.Raw,
 		})

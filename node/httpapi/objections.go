@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -23,7 +24,7 @@ func objectionCaller(c *call) objections.Caller {
 }
 
 func (h *objectionHandler) file(c *call) error {
-	var claim objections.Complaint
+	var claim api.Complaint
 	key, err := idempotencyKey(c.r)
 	if err := cmp.Or(err, c.readJSON(h.bodies, ask.MaxBody, &claim)); err != nil {
 		return err
@@ -68,7 +69,7 @@ func (h *objectionHandler) show(c *call) error {
 }
 
 func (h *objectionHandler) decide(c *call) error {
-	var d objections.Decision
+	var d api.Decision
 	id, err := trust.ParseDigest(c.r.PathValue("id"))
 	if err := cmp.Or(malformed("id", err), c.readJSON(h.bodies, ask.MaxBody, &d)); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
@@ -17,17 +18,17 @@ func TestIdempotencyKey(t *testing.T) {
 	w := open(t)
 	f := w.front(t)
 	push := func(keys []string, body string) request {
-		return request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: body, header: http.Header{IdempotencyKey: keys}}
+		return request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: body, header: http.Header{api.IdempotencyKey: keys}}
 	}
-	body := func(events ...Event) string {
-		return string(must[[]byte](t)(strictjson.Marshal(Events{Authority: w.operated.Code, Events: events})))
+	body := func(events ...api.Event) string {
+		return string(must[[]byte](t)(strictjson.Marshal(api.Events{Authority: w.operated.Code, Events: events})))
 	}
 	_, one := issue(t, w.operated)
 	_, two := issue(t, w.operated)
-	event := func(handle any) Event { return Event{Handle: fmt.Sprintf("%x", handle), Status: "suspended"} }
+	event := func(handle any) api.Event { return api.Event{Handle: fmt.Sprintf("%x", handle), Status: "suspended"} }
 	key := []string{"key/1~!" + strings.Repeat("k", 57)} // the maximum length
 	in := body(event(one), event(two))
-	var first, again Receipt
+	var first, again api.Receipt
 	read(t, f.send(push(key, in)), &first)
 	if first.First != 0 || first.Count != 2 || first.Index == 0 {
 		t.Errorf("receipt %+v, want events 0 and 1 of a batch and an index", first)
@@ -54,7 +55,7 @@ func TestIdempotencyKey(t *testing.T) {
 		{"65 bytes", []string{strings.Repeat("k", 65)}, in, 400, "malformed"},
 		{"a blank", []string{"a " + secret}, in, 400, "malformed"},
 		{"not ASCII", []string{"钥"}, in, 400, "malformed"},
-		{"refused under a new key", []string{"new"}, body(Event{Handle: fmt.Sprintf("%x", one), Status: "valid", Effective: new(trust.Time(32503680000))}), 422, "from-future"},
+		{"refused under a new key", []string{"new"}, body(api.Event{Handle: fmt.Sprintf("%x", one), Status: "valid", Effective: new(trust.Time(32503680000))}), 422, "from-future"},
 	} {
 		answer := f.send(push(c.keys, c.body))
 		if strings.Contains(answer.Body.String(), secret) {
@@ -65,7 +66,7 @@ func TestIdempotencyKey(t *testing.T) {
 	if after := w.held(); after != before {
 		t.Errorf("the registry holds %+v, want what it held: %+v", after, before)
 	}
-	var next Receipt
+	var next api.Receipt
 	read(t, f.send(push([]string{"new"}, body(event(one)))), &next)
 	if next.Number != first.Number+1 {
 		t.Errorf("the next batch has number %d, want %d", next.Number, first.Number+1)

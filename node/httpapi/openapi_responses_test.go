@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/google/jsonschema-go/jsonschema"
+
+	"github.com/hutong-project/hutong/node/api"
 )
 
 // A description is the part of the served OpenAPI document that describes responses.
@@ -58,7 +60,7 @@ func fitsOpenAPI(pattern string, got *httptest.ResponseRecorder) error {
 	if schema == nil {
 		return fmt.Errorf("status %s with media type %q is not described", status, kind)
 	}
-	if kind == LinesType {
+	if kind == api.LinesType {
 		return schema.validate(d, slices.Collect(bytes.Lines(got.Body.Bytes()))...)
 	}
 	return schema.validate(d, got.Body.Bytes())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/url"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/backups"
 	"github.com/hutong-project/hutong/node/vitals"
 	"github.com/hutong-project/hutong/trust"
@@ -25,12 +26,12 @@ type Reports struct {
 
 // A Report holds what only the member itself knows.
 type Report struct {
-	ID        string          `json:"id"`
-	Version   string          `json:"version"`
-	DiskSize  uint64          `json:"diskBytes"` // 0 if unknown
-	Backup    backups.State   `json:"backup"`
-	Deadlines []DeadlineState `json:"deadlines,omitzero"`
-	Samples   []vitals.Sample `json:"samples"` // oldest first; at most 24 hours
+	ID        string              `json:"id"`
+	Version   string              `json:"version"`
+	DiskSize  uint64              `json:"diskBytes"` // 0 if unknown
+	Backup    backups.State       `json:"backup"`
+	Deadlines []api.DeadlineState `json:"deadlines,omitzero"`
+	Samples   []vitals.Sample     `json:"samples"` // oldest first; at most 24 hours
 }
 
 // A BackupLink downloads one backup without a token, within a minute.

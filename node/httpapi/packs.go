@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/pack"
@@ -16,18 +17,6 @@ import (
 // Packs makes signed offline packs; see packs.Maker.
 type Packs interface {
 	Make(ctx context.Context, chosen map[trust.Province][]string, from uint64) ([]byte, error)
-}
-
-// A PackRequest selects the content of an offline pack.
-type PackRequest struct {
-	Provinces    []PackChoice `json:"provinces"`
-	NationalList uint64       `json:"nationalList,omitzero"` // sequence of the national list that the client trusts; the pack continues it
-}
-
-// A PackChoice selects a province for an offline pack.
-type PackChoice struct {
-	Province    trust.Province `json:"province"`
-	Authorities []string       `json:"authorities,omitzero"` // those whose revocations to include; absent means all
 }
 
 const (
@@ -51,7 +40,7 @@ func newPackHandler(src source, packs Packs) *packHandler {
 }
 
 func (h *packHandler) download(c *call) error {
-	var in PackRequest
+	var in api.PackRequest
 	if err := c.readJSON(nil, maxPackRequest, &in); err != nil {
 		return err
 	}

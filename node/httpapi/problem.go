@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/login"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
@@ -20,20 +20,8 @@ import (
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
-// A Problem is an RFC 9457 error response. Type is urn:hutong:problem: followed by the code.
-type Problem struct {
-	Type     string   `json:"type"`
-	Title    string   `json:"title"`
-	Status   int      `json:"status"`
-	Detail   string   `json:"detail,omitzero"`
-	Code     string   `json:"code"`
-	Expected uint64   `json:"expected,omitzero"` // with wrong-number: the number to send
-	Receipt  *Receipt `json:"receipt,omitzero"`  // with not-published: the receipt of the batch
-	Events   []int    `json:"events,omitzero"`   // with too-many-events: the indexes of the events to leave out
-}
-
 // A problemError is an error that carries its own response.
-type problemError struct{ Problem }
+type problemError struct{ api.Problem }
 
 func (e *problemError) Error() string { return e.Title }
 
@@ -80,12 +68,12 @@ var refusalStatus = map[trust.RefusalCode]int{
 	trust.Behind:           http.StatusConflict,
 	trust.WrongDrop:        http.StatusConflict,
 	trust.Baseless:         http.StatusConflict,
-	login.WrongSignature:   http.StatusUnauthorized,
-	login.WrongAudience:    http.StatusUnauthorized,
-	login.Replayed:         http.StatusUnauthorized,
-	login.StaleChallenge:   http.StatusUnauthorized,
-	login.WrongTime:        http.StatusUnauthorized,
-	login.Limited:          http.StatusTooManyRequests,
+	api.WrongSignature:     http.StatusUnauthorized,
+	api.WrongAudience:      http.StatusUnauthorized,
+	api.Replayed:           http.StatusUnauthorized,
+	api.StaleChallenge:     http.StatusUnauthorized,
+	api.WrongTime:          http.StatusUnauthorized,
+	api.LoginLimited:       http.StatusTooManyRequests,
 	state.Conflict:         http.StatusConflict,
 	state.SameOfficer:      http.StatusForbidden,
 	state.ApprovalRequired: http.StatusForbidden,
@@ -116,7 +104,7 @@ var errorTable = []struct {
 }
 
 // problemOf returns the response for err. An unexpected error becomes a plain 500.
-func problemOf(err error) (p Problem, unexpected bool) {
+func problemOf(err error) (p api.Problem, unexpected bool) {
 	if number, ok := errors.AsType[*consensus.NumberError](err); ok {
 		p = problem(http.StatusConflict, string(trust.WrongNumber), "Unexpected batch number", err.Error()).Problem
 		p.Expected = number.Expected
@@ -141,7 +129,7 @@ func problemOf(err error) (p Problem, unexpected bool) {
 }
 
 func problem(status int, code, title, detail string) *problemError {
-	return &problemError{Problem{Type: "urn:hutong:problem:" + code, Title: title, Status: status, Detail: detail, Code: code}}
+	return &problemError{api.Problem{Type: "urn:hutong:problem:" + code, Title: title, Status: status, Detail: detail, Code: code}}
 }
 
 func notFound(title string) error { return problem(http.StatusNotFound, "not-found", title, "") }
@@ -175,7 +163,7 @@ func malformed(where string, err error) error {
 	return trust.Refuse(trust.Malformed, "%s", quoted.ReplaceAllString(text, "…"))
 }
 
-func writeProblem(w http.ResponseWriter, r *http.Request, p Problem) {
+func writeProblem(w http.ResponseWriter, r *http.Request, p api.Problem) {
 	translate(w, r, &p.Title, &p.Detail)
 	body, err := strictjson.Marshal(p)
 	if err != nil {
@@ -194,7 +182,7 @@ func writeProblem(w http.ResponseWriter, r *http.Request, p Problem) {
 }
 
 // loggedProblem returns the response for err and logs an unexpected error. The log line names the route, never the body.
-func loggedProblem(log *slog.Logger, route string, err error) Problem {
+func loggedProblem(log *slog.Logger, route string, err error) api.Problem {
 	p, unexpected := problemOf(err)
 	if unexpected {
 		log.Error("handling a request", "route", route, "error", err)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/session"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -15,20 +16,6 @@ import (
 type Proposals interface {
 	OpenProposal(context.Context, *state.OpenProposal) error
 	DecideProposal(context.Context, *state.DecideProposal) error
-}
-
-// A Proposal is a change of status that one officer proposes and another approves.
-type Proposal struct {
-	ID       trust.Digest `json:"id"`
-	Stage    string       `json:"stage"` // pending, approved (approve again to finish), recorded, rejected, outdated or expired
-	Proposer string       `json:"proposer"`
-	Proposed trust.Time   `json:"proposed"`
-	Own      bool         `json:"own"` // the caller is the proposer
-	Decider  string       `json:"decider,omitzero"`
-	Decided  trust.Time   `json:"decided,omitzero"`
-	Count    uint32       `json:"count"`             // number of events
-	Events   []Event      `json:"events"`            // only the first in a list of proposals, and once recorded, rejected or outdated
-	Position *uint64      `json:"position,omitzero"` // in the status log, once recorded
 }
 
 // OfficerOf returns a principal as the cluster knows it in proposals.
@@ -49,7 +36,7 @@ func (h *eventHandler) propose(c *call) error {
 		return err
 	}
 	if q.Key == "" {
-		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", IdempotencyKey)
+		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", api.IdempotencyKey)
 	}
 	view := h.source.view()
 	if err := h.checkEvents(view, q.Authority, q.Events...); err != nil {
@@ -79,7 +66,7 @@ func (h *eventHandler) listProposals(c *call) error {
 	if err != nil {
 		return err
 	}
-	resp := []Proposal{}
+	resp := []api.Proposal{}
 	for _, p := range slices.Backward(all) {
 		resp = append(resp, h.proposalOf(c, &p, nil))
 	}
@@ -156,10 +143,10 @@ func (h *eventHandler) writeProposal(c *call, id trust.Digest) error {
 	return c.writePrivateJSON(h.proposalOf(c, p, events))
 }
 
-func (h *eventHandler) proposalOf(c *call, p *state.Proposal, events []statuslog.Event) Proposal {
-	out := Proposal{
+func (h *eventHandler) proposalOf(c *call, p *state.Proposal, events []statuslog.Event) api.Proposal {
+	out := api.Proposal{
 		ID: p.ID, Stage: string(p.StageAt(h.now())), Proposer: p.Proposer.Name, Proposed: p.Proposed, Own: p.Proposer.Is(OfficerOf(c.principal)),
-		Decider: p.Decider, Decided: p.Decided, Count: p.Count, Events: []Event{eventOf(&p.First)},
+		Decider: p.Decider, Decided: p.Decided, Count: p.Count, Events: []api.Event{eventOf(&p.First)},
 	}
 	for i := 1; i < len(events); i++ {
 		out.Events = append(out.Events, eventOf(&events[i]))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
@@ -55,26 +56,26 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	post := func(token, path string, in any) *httptest.ResponseRecorder {
 		return f.send(request{method: http.MethodPost, path: path, kind: jsonType, token: token, body: string(trusttest.Must(strictjson.Marshal(in)))})
 	}
-	var profile AuthorityProfile
+	var profile api.AuthorityProfile
 	if get("/v1/authority", &profile); !profile.Operated || !profile.SecondOfficer {
 		t.Errorf("profile = %+v, want operated, with a second officer", profile)
 	}
 	code, _ := w.operated.Issue()
-	var before, after History
-	read(t, post(li, "/v1/credentials/history", HistoryRequest{Credential: code}), &before)
-	in := Events{Authority: w.operated.Code, Revision: before.Revision, Events: []Event{{Subject: &before.Subject, Status: "revoked"}}}
-	var previews []EventPreview
+	var before, after api.History
+	read(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &before)
+	in := api.Events{Authority: w.operated.Code, Revision: before.Revision, Events: []api.Event{{Subject: &before.Subject, Status: "revoked"}}}
+	var previews []api.EventPreview
 	if read(t, post(li, "/v1/status-previews", in), &previews); !previews[0].Approval {
 		t.Errorf("previews = %+v, want a need for approval", previews)
 	}
-	suspend := Events{Authority: in.Authority, Events: []Event{{Subject: &trust.Subject{1}, Status: "suspended"}, {Subject: &trust.Subject{2}, Status: "suspended"}}}
+	suspend := api.Events{Authority: in.Authority, Events: []api.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, {Subject: &trust.Subject{2}, Status: "suspended"}}}
 	for n := 2; n > 0; n-- {
 		suspend.Events, previews = suspend.Events[:n], nil
 		if read(t, post(li, "/v1/status-previews", suspend), &previews); previews[0].Approval != (n > 1) {
 			t.Errorf("previews of %d suspensions = %+v, want approval above 1", n, previews)
 		}
 	}
-	var p Proposal
+	var p api.Proposal
 	read(t, post(li, "/v1/status-proposals", in), &p)
 	path := "/v1/status-proposals/" + p.ID.String()
 	for _, stage := range []string{"approved", "recorded"} {
@@ -84,9 +85,9 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 			t.Errorf("stage = %s, want %s", p.Stage, stage)
 		}
 	}
-	get("/v1/status-proposals", new([]Proposal))
+	get("/v1/status-proposals", new([]api.Proposal))
 	read(t, post(li, path+"/approve", ""), &p) // the proposer may finish what another officer has approved
-	read(t, post(li, "/v1/credentials/history", HistoryRequest{Credential: code}), &after)
+	read(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &after)
 	if len(after.Events) != 1 || p.Stage != "recorded" || p.Decider != "wang" {
 		t.Fatalf("events = %+v, proposal = %+v, want one event that wang approved", after.Events, p)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ownlists"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -21,29 +22,6 @@ type PublicLists interface {
 	List(ctx context.Context, number uint64) (*ownlists.Issued, error) // returns nil for an unknown number
 }
 
-// A PlacesRequest requests positions in the province's Token Status Lists for credentials that are about to be signed.
-type PlacesRequest struct {
-	Authority   string        `json:"authority"`   // 统一社会信用代码
-	Credentials []NewlyIssued `json:"credentials"` // 1 to 1,024
-}
-
-// A NewlyIssued is a credential that is about to be signed. Exactly one of Handle and Subject is given.
-type NewlyIssued struct {
-	Handle  string         `json:"handle,omitzero"`  // 32 hexadecimal digits: the credential's status handle
-	Subject *trust.Subject `json:"subject,omitzero"` // 64 hexadecimal digits
-}
-
-// Places lists the assigned positions in the order of the request. A credential always gets the same position.
-type Places struct {
-	Places []StatusPlace `json:"places"`
-}
-
-// A StatusPlace is the value of a credential's status.status_list claim.
-type StatusPlace struct {
-	Index   uint32 `json:"idx"` // index in the list
-	Address string `json:"uri"` // URI of the list
-}
-
 // publicListHandler serves the Token Status Lists that the province publishes.
 type publicListHandler struct {
 	lists  PublicLists
@@ -51,7 +29,7 @@ type publicListHandler struct {
 }
 
 func (h *publicListHandler) assign(c *call) (err error) {
-	var in PlacesRequest
+	var in api.PlacesRequest
 	if err := c.readJSON(h.bodies, statuslog.MaxBatchBytes, &in); err != nil {
 		return err
 	}
@@ -63,8 +41,8 @@ func (h *publicListHandler) assign(c *call) (err error) {
 	}
 	subjects := make([]trust.Subject, len(in.Credentials))
 	for i, issued := range in.Credentials {
-		e := Event{Handle: issued.Handle, Subject: issued.Subject}
-		if subjects[i], err = e.subject(statuslog.KindCredential, nil); err != nil {
+		e := api.Event{Handle: issued.Handle, Subject: issued.Subject}
+		if subjects[i], err = eventSubject(&e, statuslog.KindCredential, nil); err != nil {
 			return malformed(fmt.Sprintf("credentials[%d]", i), err)
 		}
 	}
@@ -75,9 +53,9 @@ func (h *publicListHandler) assign(c *call) (err error) {
 	if err != nil {
 		return err
 	}
-	out := Places{Places: make([]StatusPlace, len(places))}
+	out := api.Places{Places: make([]api.StatusPlace, len(places))}
 	for i, p := range places {
-		out.Places[i] = StatusPlace{Index: p.Index, Address: p.Address}
+		out.Places[i] = api.StatusPlace{Index: p.Index, Address: p.Address}
 	}
 	return c.writeJSON(out)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
@@ -22,7 +23,7 @@ func TestPublicLists(t *testing.T) {
 		return request{method: http.MethodPost, path: "/v1/status-places", kind: asJSON, token: token, body: body}
 	}
 	both := fmt.Sprintf(`{"authority":%q,"credentials":[{"handle":"%x"},{"subject":%q}]}`, w.operated.Code, one, subject)
-	var places, again Places
+	var places, again api.Places
 	read(t, f.send(ask(w.operatedToken, both)), &places)
 	read(t, f.send(ask(w.operatedToken, both)), &again)
 	if len(places.Places) != 2 || places.Places[0] == places.Places[1] || fmt.Sprint(places) != fmt.Sprint(again) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 )
 
 // confirmations adapts a function to Publication.
@@ -32,8 +33,8 @@ func TestWaitPublished(t *testing.T) {
 		t.Fatalf("AppendBatch(far ahead) = %v, want the number expected", err)
 	}
 	signed := w.own.Batch(number.Expected, revoked(handle)...)
-	push := request{method: http.MethodPost, path: "/v1/status-batches?wait=published", kind: BatchType, token: w.ownToken, body: string(signed)}
-	var first Receipt
+	push := request{method: http.MethodPost, path: "/v1/status-batches?wait=published", kind: api.BatchType, token: w.ownToken, body: string(signed)}
+	var first api.Receipt
 	read(t, confirmed.send(push), &first)
 	if asked.Position != first.Position || asked.Province != first.Province || asked.Digest != first.Digest {
 		t.Errorf("AwaitPublished was asked about %+v, want the receipt %+v", asked, first)

@@ -3,77 +3,13 @@ package httpapi
 import (
 	"cmp"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
-
-// A Question asks the home province of a credential. docs/services.md lists the members that each operation needs.
-type Question struct {
-	Operation  ask.Operation      `json:"operation"`         // status, compare, search, info, copy or consent
-	Province   trust.Province     `json:"province,omitzero"` // default: the one that lists the identifier's issuer; without identifier the node's
-	Purpose    string             `json:"purpose,omitzero"`  // at most 200 characters
-	Clerk      string             `json:"clerk,omitzero"`    // the asker's reference to its clerk
-	HolderCode string             `json:"holderCode,omitzero"`
-	Identifier string             `json:"identifier,omitzero"` // 证照标识
-	Type       string             `json:"type,omitzero"`       // 证照类型代码
-	Holder     ask.Holder         `json:"holder,omitzero"`
-	Wanted     []string           `json:"wanted,omitempty"` // info: long names of GB/T 36903; default: all
-	Fields     map[string]string  `json:"fields,omitempty"` // compare
-	Format     string             `json:"format,omitzero"`  // copy: ofd (default) or pdf
-	Until      trust.Time         `json:"until,omitzero"`   // copy: the expiry; default in 30 days; the home province may shorten it
-	Consent    ask.ConsentRequest `json:"consent,omitzero"`
-}
-
-// An IdentityCheck asks whether a name and a number belong together.
-type IdentityCheck struct {
-	Province   trust.Province `json:"province"` // that issued the identity credential
-	Name       string         `json:"name"`
-	Number     string         `json:"number"`
-	NumberType string         `json:"numberType,omitzero"` // default 111, 公民身份号码
-	Purpose    string         `json:"purpose"`
-	Clerk      string         `json:"clerk,omitzero"`
-}
-
-// An Answer is the result of a question. Refusals and failures also have the HTTP status 200.
-type Answer struct {
-	ID      string            `json:"id"`      // the question's number, as on a copy and in the record of use
-	Outcome ask.Outcome       `json:"outcome"` // answered, not-found, not-allowed, not-provided, malformed, limited or try-later
-	Reason  string            `json:"reason,omitzero"`
-	ZH      string            `json:"zh"`
-	EN      string            `json:"en"`
-	Status  string            `json:"status,omitzero"` // active, not-yet-valid, suspended, expired, revoked or unknown
-	Match   ask.Match         `json:"match,omitzero"`  // same, different, not-found or cannot-tell
-	Found   []ask.Found       `json:"found,omitempty"`
-	Fields  map[string]string `json:"fields,omitempty"`
-	Format  string            `json:"format,omitzero"`
-	File    []byte            `json:"file,omitempty"`
-	Consent *ask.ConsentState `json:"consent,omitzero"`
-}
-
-// A HolderCodeRequest states the question that the holder has confirmed.
-type HolderCodeRequest struct {
-	Identifier string         `json:"identifier"`
-	Province   trust.Province `json:"province"`           // of the asker
-	Authority  string         `json:"authority"`          // 统一社会信用代码 of the asker
-	Purpose    string         `json:"purpose"`            // the question must have exactly this text
-	Operation  ask.Operation  `json:"operation,omitzero"` // info or copy; default: either
-	CopyDays   int            `json:"copyDays,omitzero"`  // the longest life of a copy: 1 to 90; default 30
-}
-
-// A HolderCode authorizes one question.
-type HolderCode struct {
-	HolderCode string     `json:"holderCode"`
-	Expires    trust.Time `json:"expires"`
-}
-
-// Consents is a page of undecided requests, the oldest first.
-type Consents struct {
-	Consents []services.PendingConsent `json:"consents"`
-	Next     string                    `json:"next,omitzero"` // present if there may be more; pass it as after
-}
 
 // questionHandler serves askers and the holder platform.
 type questionHandler struct {
@@ -83,7 +19,7 @@ type questionHandler struct {
 }
 
 func (h *questionHandler) ask(c *call) (err error) {
-	var in Question
+	var in api.Question
 	if err := c.readJSON(h.bodies, maxCredential, &in); err != nil {
 		return err
 	}
@@ -104,7 +40,7 @@ func (h *questionHandler) ask(c *call) (err error) {
 }
 
 func (h *questionHandler) checkIdentity(c *call) error {
-	var in IdentityCheck
+	var in api.IdentityCheck
 	if err := c.readJSON(h.bodies, maxCredential, &in); err != nil {
 		return err
 	}
@@ -122,14 +58,14 @@ func (h *questionHandler) send(c *call, q ask.Question) error {
 		}
 	}
 	zh, en := services.Explain(a)
-	return c.writePrivateJSON(Answer{
+	return c.writePrivateJSON(api.Answer{
 		ID: a.ID, Outcome: a.Outcome, Reason: a.Reason, ZH: zh, EN: en, Status: a.Status, Match: a.Match,
 		Found: a.Found, Fields: a.Fields, Format: a.Format, File: a.File, Consent: consent,
 	})
 }
 
 func (h *questionHandler) issueCode(c *call) error {
-	var in HolderCodeRequest
+	var in api.HolderCodeRequest
 	if err := c.readJSON(h.bodies, maxCredential, &in); err != nil {
 		return err
 	}
@@ -141,13 +77,13 @@ func (h *questionHandler) issueCode(c *call) error {
 		return err
 	}
 	c.log.Info("issued a holder's code", "token", c.principal.Name)
-	return c.writePrivateJSON(HolderCode{code, expires})
+	return c.writePrivateJSON(api.HolderCode{HolderCode: code, Expires: expires})
 }
 
 func (h *questionHandler) listConsents(c *call) (err error) {
 	ctx, cancel := c.proposing()
 	defer cancel()
-	var page Consents
+	var page api.Consents
 	if page.Consents, err = h.home.PendingConsents(ctx, c.r.URL.Query().Get("after")); err != nil {
 		return err
 	}
@@ -158,7 +94,7 @@ func (h *questionHandler) listConsents(c *call) (err error) {
 }
 
 func (h *questionHandler) decideConsent(c *call) error {
-	var in services.ConsentDecision
+	var in api.ConsentDecision
 	if err := c.readJSON(h.bodies, maxCredential, &in); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/list"
@@ -81,19 +82,19 @@ func TestFloodOfBodies(t *testing.T) {
 	}{
 		{request{path: verify, kind: formats.OFDType}, MaxFile, f.handlers.verify.bodies},
 		{request{path: "/v1/trust-lists", kind: asJSON}, list.MaxBytes, f.handlers.lists.bodies},
-		{request{path: batches, kind: BatchType, token: w.ownToken}, statuslog.MaxBatchBytes, f.handlers.events.bodies},
+		{request{path: batches, kind: api.BatchType, token: w.ownToken}, statuslog.MaxBatchBytes, f.handlers.events.bodies},
 	}
 	others := func(t *testing.T) {
 		var v verdict.Verdict
 		read(t, f.send(request{method: http.MethodPost, path: verify, kind: formats.OFDType, body: strings.Repeat("x", MaxFile)}), &v)
-		var adopted Adopted
+		var adopted api.Adopted
 		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
 		read(t, f.send(request{method: http.MethodPost, path: "/v1/trust-lists", kind: asJSON, body: string(next)}), &adopted)
 		_, handle := issue(t, w.operated)
 		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.operated.Code, handle)
-		var receipt Receipt
+		var receipt api.Receipt
 		read(t, f.send(request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: events}), &receipt)
-		huge := request{method: http.MethodPost, path: crls, kind: CRLType, token: w.ownToken, body: string(make([]byte, certs.MaxCRLSize))}
+		huge := request{method: http.MethodPost, path: crls, kind: api.CRLType, token: w.ownToken, body: string(make([]byte, certs.MaxCRLSize))}
 		wantProblem(t, f.send(huge).Result(), http.StatusBadRequest, "malformed")
 	}
 	t.Run("announced", func(t *testing.T) {

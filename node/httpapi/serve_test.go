@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -74,11 +75,11 @@ func TestBatches(t *testing.T) {
 	good, handle := issue(t, w.own)
 	push := func(number uint64) request {
 		raw := w.own.Batch(number, revoked(handle)...)
-		return request{method: http.MethodPost, path: batches, kind: BatchType, token: w.ownToken, body: string(raw)}
+		return request{method: http.MethodPost, path: batches, kind: api.BatchType, token: w.ownToken, body: string(raw)}
 	}
 	n := wantProblem(t, f.send(push(1<<40)).Result(), http.StatusConflict, "wrong-number").Expected
 	first := push(n)
-	var receipt, again Receipt
+	var receipt, again api.Receipt
 	read(t, f.send(first), &receipt)
 	if receipt.Province != sample.Code || receipt.Authority != w.own.Code || receipt.Number != n || receipt.Index == 0 || receipt.Recorded.IsZero() {
 		t.Errorf("receipt %+v, want one of batch %d of %s", receipt, n, w.own.Code)
@@ -108,7 +109,7 @@ func TestBatches(t *testing.T) {
 	// A batch under another authority's name, signed with the sender's own listed key.
 	forged := statuslog.Batch{Province: sample.Code, Authority: w.operated.Code, Number: n, Time: trust.TimeOf(time.Now()), Events: revoked(handle)}
 	raw := must[[]byte](t)(forged.Sign(w.own.StatusKey))
-	in := request{method: http.MethodPost, path: batches, kind: BatchType, token: w.operatedToken, body: string(raw)}
+	in := request{method: http.MethodPost, path: batches, kind: api.BatchType, token: w.operatedToken, body: string(raw)}
 	wantProblem(t, f.send(in).Result(), http.StatusForbidden, "unknown-key")
 }
 
@@ -118,29 +119,29 @@ func TestEvents(t *testing.T) {
 	f := w.front(t)
 	_, handle := issue(t, w.operated)
 	hexHandle := fmt.Sprintf("%x", handle)
-	push := func(event Event) Receipt {
+	push := func(event api.Event) api.Receipt {
 		t.Helper()
-		body := must[[]byte](t)(strictjson.Marshal(Events{Authority: w.operated.Code, Events: []Event{event}}))
-		var receipt Receipt
+		body := must[[]byte](t)(strictjson.Marshal(api.Events{Authority: w.operated.Code, Events: []api.Event{event}}))
+		var receipt api.Receipt
 		read(t, f.send(request{method: http.MethodPost, path: batches, kind: asJSON, token: w.operatedToken, body: string(body)}), &receipt)
 		return receipt
 	}
-	status := func() CredentialStatus {
+	status := func() api.CredentialStatus {
 		t.Helper()
-		var s CredentialStatus
+		var s api.CredentialStatus
 		read(t, f.send(request{path: "/v1/credentials/status?province=310000&handle=" + hexHandle}), &s)
 		return s
 	}
 	if s := status(); s.Province != sample.Code || len(s.Statuses) != 0 || s.Standing != "fresh" {
 		t.Errorf("status before = %+v, want none", s)
 	}
-	first := push(Event{Handle: hexHandle, Status: "暂扣", Reason: "查验", SourceCode: "02"})
+	first := push(api.Event{Handle: hexHandle, Status: "暂扣", Reason: "查验", SourceCode: "02"})
 	subject := statuslog.HandleSubject(handle[:])
-	second := push(Event{Subject: &subject, Status: "valid"})
+	second := push(api.Event{Subject: &subject, Status: "valid"})
 	if second.Number != first.Number+1 || second.Position <= first.Position {
 		t.Errorf("receipts %+v and %+v, want rising numbers and positions", first, second)
 	}
-	third := push(Event{Kind: "credential", Handle: hexHandle, Status: "07"})
+	third := push(api.Event{Kind: "credential", Handle: hexHandle, Status: "07"})
 	s := status()
 	if len(s.Statuses) != 1 {
 		t.Fatalf("status = %+v, want one entry", s)
@@ -171,7 +172,7 @@ func TestLists(t *testing.T) {
 	}
 
 	next := w.NextNational()
-	var adopted Adopted
+	var adopted api.Adopted
 	read(t, f.send(request{method: http.MethodPost, path: "/v1/national-list", kind: asJSON, body: string(next)}), &adopted)
 	if adopted.Number != number+1 || adopted.Index == 0 || adopted.Digest.String() != w.held().national {
 		t.Errorf("adopted %+v, want the next number and the digest in force", adopted)
@@ -196,9 +197,9 @@ func TestLists(t *testing.T) {
 	if got := f.send(request{path: "/v1/trust-lists/310000", header: http.Header{"If-None-Match": {tag}}}); got.Code != http.StatusNotModified {
 		t.Errorf("If-None-Match = %d, want 304", got.Code)
 	}
-	var provinces []ProvinceState
+	var provinces []api.ProvinceState
 	read(t, f.send(request{path: "/v1/trust-lists"}), &provinces)
-	at := slices.IndexFunc(provinces, func(p ProvinceState) bool { return p.Province == sample.Code })
+	at := slices.IndexFunc(provinces, func(p api.ProvinceState) bool { return p.Province == sample.Code })
 	if at < 0 || provinces[at].List != list+1 || provinces[at].Anchors != 3 || len(provinces[at].Refused) != 0 || provinces[at].Freshness != "fresh" {
 		t.Errorf("provinces %+v, want 310000 with the new list and three anchors", provinces)
 	}
@@ -212,12 +213,12 @@ func TestShow(t *testing.T) {
 	f := w.frontWith(t, func(c *Config) {
 		c.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("hutong_x 1\n")) })
 	})
-	var n NodeState
+	var n api.NodeState
 	read(t, f.send(request{path: "/v1/node"}), &n)
 	if n.Node != "sample" || n.Province != sample.Code || n.Leader != "sample" || !n.Leading || n.Applied == 0 || n.National == nil || len(n.Provinces) != 1 {
 		t.Errorf("node %+v, want the leader of 310000 with a national list and one province", n)
 	}
-	var heads []HeadState
+	var heads []api.HeadState
 	read(t, f.send(request{path: "/v1/heads"}), &heads)
 	if len(heads) != 1 || heads[0].Province != sample.Code || heads[0].Freshness != "fresh" || !strings.Contains(string(heads[0].Envelope), `"payload"`) {
 		t.Errorf("heads %+v, want the own one with its envelope", heads)

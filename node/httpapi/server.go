@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/node/openid"
@@ -154,7 +155,7 @@ func New(cfg Config) *Server {
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	if cfg.TLCP != nil {
-		s.http.IdleTimeout = TLCPIdleTimeout
+		s.http.IdleTimeout = api.TLCPIdleTimeout
 	}
 	s.http.RegisterOnShutdown(stop)
 	return s

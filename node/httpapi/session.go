@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/node/openid"
@@ -16,33 +17,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// SessionHeader asks the node to authorize a request by its session cookie. Its value is SessionUser.ID. Without it the cookie grants
-// nothing. Pages of other origins cannot send it, because the node allows no CORS.
-const SessionHeader = "Hutong-Session"
-
 var (
 	errInsecure    = problem(http.StatusForbidden, "insecure", "Signing in requires HTTPS", "see api.tls and api.trustedProxies in the node's configuration")
 	errCrossOrigin = problem(http.StatusForbidden, "cross-origin", "Pages of other origins cannot use a session", "")
 )
-
-// A SessionState tells a browser who is signed in and how to sign in.
-type SessionState struct {
-	User   *SessionUser `json:"user,omitzero"` // absent if nobody is signed in
-	Secure bool         `json:"secure"`        // whether the connection allows signing in
-	OIDC   bool         `json:"oidc"`          // whether the node offers OpenID Connect
-
-	Certificate bool `json:"certificate,omitzero"` // whether the browser has presented a TLCP client certificate
-}
-
-// A SessionUser is the person who is signed in.
-type SessionUser struct {
-	ID          string `json:"id"`   // the value for the header Hutong-Session; not a secret
-	Name        string `json:"name"` // stable; appears in logs and approvals
-	DisplayName string `json:"displayName"`
-	Role        string `json:"role"`               // operator, authority or holders
-	Authority   string `json:"authority,omitzero"` // 统一社会信用代码
-	SecondsLeft int    `json:"secondsLeft"`        // until the session ends, unless it is renewed
-}
 
 // A sessionHandler keeps sessions in cookies.
 type sessionHandler struct {
@@ -102,7 +80,7 @@ func (h *sessionHandler) current(r *http.Request) (session.Session, error) {
 		return session.Session{}, errCrossOrigin
 	}
 	s, err := h.sessions.Open(h.cookieValue(r, "session"))
-	if err != nil || s.User != r.Header.Get(SessionHeader) {
+	if err != nil || s.User != r.Header.Get(api.SessionHeader) {
 		return session.Session{}, session.ErrEnded
 	}
 	return s, nil
@@ -111,7 +89,7 @@ func (h *sessionHandler) current(r *http.Request) (session.Session, error) {
 // asBearer turns the session of r into a bearer token, so that policies and the leader treat both alike. It returns r itself if r does
 // not ask to use a session.
 func (h *sessionHandler) asBearer(r *http.Request) (*http.Request, error) {
-	if h.sessions == nil || r.Header.Get(SessionHeader) == "" || r.Header.Get("Authorization") != "" {
+	if h.sessions == nil || r.Header.Get(api.SessionHeader) == "" || r.Header.Get("Authorization") != "" {
 		return r, nil
 	}
 	s, err := h.current(r)
@@ -167,9 +145,9 @@ func (h *sessionHandler) store(c *call, s session.Session) error {
 }
 
 func (h *sessionHandler) describe(c *call, s session.Session) error {
-	state := SessionState{Secure: secureContext(c.r), OIDC: h.oidc != nil, Certificate: clientCertificate(c.r) != nil}
+	state := api.SessionState{Secure: secureContext(c.r), OIDC: h.oidc != nil, Certificate: clientCertificate(c.r) != nil}
 	if p := s.Principal; s.Ticket != "" {
-		state.User = &SessionUser{
+		state.User = &api.SessionUser{
 			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Asker(),
 			SecondsLeft: int(s.Left.Seconds()),
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/session"
 )
 
@@ -50,7 +51,7 @@ func TestSessionCookie(t *testing.T) {
 	w := open(t)
 	f := w.sessionFront(t, nil)
 	got := f.send(request{method: "POST", path: base + "session", token: w.ownToken})
-	var state SessionState
+	var state api.SessionState
 	read(t, got, &state)
 	cookie, id := got.Result().Cookies()[0], state.User.ID
 	if !strings.HasPrefix(cookie.Name, "__Host-") || !cookie.Secure || !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode || cookie.MaxAge != 0 {
@@ -76,7 +77,7 @@ func TestSessionCookie(t *testing.T) {
 		{"sign-out", "POST", "session/end", id, "", 200},
 		{"after sign-out", "POST", "status-places", id, "", 401},
 	} {
-		header := http.Header{"Cookie": {cookie.Name + "=" + cookie.Value}, SessionHeader: {c.user}, "Sec-Fetch-Site": {c.site}}
+		header := http.Header{"Cookie": {cookie.Name + "=" + cookie.Value}, api.SessionHeader: {c.user}, "Sec-Fetch-Site": {c.site}}
 		if got := f.send(request{method: c.method, path: base + c.path, kind: jsonType, header: header}); got.Code != c.want {
 			t.Errorf("%s: status %d %s, want %d", c.name, got.Code, got.Body, c.want)
 		}

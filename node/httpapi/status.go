@@ -5,49 +5,11 @@ import (
 	"encoding/hex"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
-
-// A CredentialStatus has one entry for each authority with events about a credential. An empty list implies validity only if the log
-// covers the issuer; a verdict checks that.
-type CredentialStatus struct {
-	Province trust.Province    `json:"province"`
-	Standing registry.Standing `json:"standing"` // unless it is fresh, a revocation may be missing
-	Log      LogState          `json:"log"`
-	Statuses []AuthorityStatus `json:"statuses"`
-	// DisputedSince is present while the province examines an objection. It does not affect the statuses.
-	DisputedSince trust.Time `json:"disputedSince,omitzero"`
-	// Subject is the subject to use in events about the credential. Only an authority gets it, in a lookup by identifier, with only its own status.
-	Subject trust.Subject `json:"subject,omitzero"`
-	// Handle is the handle for all codes and SD-JWTs of the credential. It accompanies the subject, unless no anchor may issue the type in
-	// these formats, or the credential has events that such a code would miss.
-	Handle string `json:"handle,omitzero"`
-}
-
-// An AuthorityStatus is the status in force and the event that decided it.
-type AuthorityStatus struct {
-	Authority string           `json:"authority"`
-	Status    statuslog.Status `json:"status"`
-	StatusZH  string           `json:"statusZh"`
-	Since     trust.Time       `json:"since"` // effective time
-	Recorded  trust.Time       `json:"recorded"`
-	Position  Position         `json:"position"`
-	Reason    string           `json:"reason,omitzero"`
-	Source    string           `json:"sourceCode,omitzero"`
-	Operator  bool             `json:"operator"` // signed by the operator in the authority's name
-}
-
-// A StatusRequest requests the status of one credential. It is a body, because an identifier in a URL would be logged.
-// Exactly one of Handle and Identifier is given.
-type StatusRequest struct {
-	Province    trust.Province `json:"province"`
-	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits
-	Identifier  string         `json:"identifier,omitzero"`  // 证照标识, with its check character; needs an access token
-	Consistency string         `json:"consistency,omitzero"` // local (default) or linearizable
-	Index       uint64         `json:"index,omitzero"`       // index of a receipt whose write the response must reflect
-}
 
 // errAskHome leaves other provinces' credentials to package services, which checks rights, limits guesses and keeps records of use.
 var errAskHome = forbidden("An authority looks up only its own credentials by identifier; send others to POST /v1/questions")
@@ -63,7 +25,7 @@ type statusHandler struct {
 
 func (h *statusHandler) byQuery(c *call) (err error) {
 	query := c.r.URL.Query()
-	in := StatusRequest{Handle: query.Get("handle"), Consistency: query.Get("consistency")}
+	in := api.StatusRequest{Handle: query.Get("handle"), Consistency: query.Get("consistency")}
 	c.trail.noteBody(&in)
 	if in.Province, err = trust.ParseProvince(query.Get("province")); err != nil {
 		return malformed("", err)
@@ -75,7 +37,7 @@ func (h *statusHandler) byQuery(c *call) (err error) {
 }
 
 func (h *statusHandler) byBody(c *call) error {
-	var in StatusRequest
+	var in api.StatusRequest
 	if err := c.readJSON(h.bodies, maxCredential, &in); err != nil {
 		return err
 	}
@@ -93,7 +55,7 @@ func (h *statusHandler) byBody(c *call) error {
 }
 
 // lookUp responds with the status of a credential. It returns unknownProvince if the national list lacks the province.
-func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error) (err error) {
+func (h *statusHandler) lookUp(c *call, in api.StatusRequest, unknownProvince error) (err error) {
 	subjects := make([]trust.Subject, 1)
 	if in.Identifier == "" {
 		subjects[0], err = handleSubject(in.Handle)
@@ -137,7 +99,7 @@ func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error)
 		return err
 	}
 	if in.Identifier != "" && c.principal.Authority != "" {
-		out.Statuses = slices.DeleteFunc(out.Statuses, func(s AuthorityStatus) bool { return s.Authority != c.principal.Authority })
+		out.Statuses = slices.DeleteFunc(out.Statuses, func(s api.AuthorityStatus) bool { return s.Authority != c.principal.Authority })
 		if out.Subject, err = subjectInUse(&log, c.principal.Authority, subjects); err != nil {
 			return err
 		}
@@ -148,11 +110,11 @@ func (h *statusHandler) lookUp(c *call, in StatusRequest, unknownProvince error)
 	return c.writeJSON(out)
 }
 
-func statusOf(log *registry.Log, entries []statuslog.Entry) CredentialStatus {
-	resp := CredentialStatus{
+func statusOf(log *registry.Log, entries []statuslog.Entry) api.CredentialStatus {
+	resp := api.CredentialStatus{
 		Province: log.Province.Code, Standing: log.Standing,
 		Log:      logState(log.Province),
-		Statuses: []AuthorityStatus{},
+		Statuses: []api.AuthorityStatus{},
 	}
 	byAuthority := map[string][]statuslog.Entry{}
 	order := []string{}
@@ -168,9 +130,9 @@ func statusOf(log *registry.Log, entries []statuslog.Entry) CredentialStatus {
 			continue
 		}
 		e := state.Entry
-		resp.Statuses = append(resp.Statuses, AuthorityStatus{
+		resp.Statuses = append(resp.Statuses, api.AuthorityStatus{
 			Authority: authority, Status: state.Status, StatusZH: state.Status.Chinese(), Since: state.Since,
-			Recorded: e.Recorded, Position: Position{Position: e.Ref.Position, Index: e.Ref.Index},
+			Recorded: e.Recorded, Position: api.Position{Position: e.Ref.Position, Index: e.Ref.Index},
 			Reason: e.Event.Reason, Source: e.Event.SourceCode, Operator: e.Operator,
 		})
 	}

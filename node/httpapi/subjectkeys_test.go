@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
@@ -87,12 +88,12 @@ func (k *keyed) holding(keys ...*statuslog.SubjectKey) *front {
 }
 
 func (k *keyed) asked(id, token string) request {
-	body := must[[]byte](k.t)(strictjson.Marshal(StatusRequest{Province: sample.Code, Identifier: id}))
+	body := must[[]byte](k.t)(strictjson.Marshal(api.StatusRequest{Province: sample.Code, Identifier: id}))
 	return request{method: http.MethodPost, path: askStatus, kind: asJSON, token: token, body: string(body)}
 }
 
 func (k *keyed) said(id, status string) request {
-	body := must[[]byte](k.t)(strictjson.Marshal(Events{Authority: k.operated.Code, Events: []Event{{Identifier: id, Status: status}}}))
+	body := must[[]byte](k.t)(strictjson.Marshal(api.Events{Authority: k.operated.Code, Events: []api.Event{{Identifier: id, Status: status}}}))
 	return request{method: http.MethodPost, path: batches, kind: asJSON, token: k.operatedToken, body: string(body)}
 }
 
@@ -104,12 +105,12 @@ func TestEventsByIdentifier(t *testing.T) {
 	wantProblem(t, f.send(k.asked(licence, k.operatedToken)).Result(), http.StatusConflict, "no-subject-key")
 	k.name(k.one)
 
-	var receipt Receipt
+	var receipt api.Receipt
 	read(t, f.send(k.said(strings.ToLower(licence), "suspended")), &receipt)
 	if err := k.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	var status CredentialStatus
+	var status api.CredentialStatus
 	read(t, f.send(k.asked(licence, k.operatedToken)), &status)
 	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusSuspended || status.Subject != k.one.Subject(licence) {
 		t.Errorf("status = %+v, want suspended under the subject of the key", status)
@@ -138,7 +139,7 @@ func TestEventsByIdentifier(t *testing.T) {
 			t.Errorf("events of a subject = %d, %v, want %d", len(entries), err, want)
 		}
 	}
-	status = CredentialStatus{}
+	status = api.CredentialStatus{}
 	read(t, f.send(k.asked(licence, k.operatedToken)), &status)
 	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusValid {
 		t.Errorf("status after the lift = %+v, want valid", status)
@@ -156,7 +157,7 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	k := newKeyed(t)
 	f := k.holding(k.one, k.two)
 	k.name(k.one)
-	lookUp := func(in StatusRequest) (status CredentialStatus) {
+	lookUp := func(in api.StatusRequest) (status api.CredentialStatus) {
 		in.Province = sample.Code
 		body := must[[]byte](t)(strictjson.Marshal(in))
 		read(t, f.send(request{method: http.MethodPost, path: askStatus, kind: asJSON, token: k.operatedToken, body: string(body)}), &status)
@@ -165,20 +166,20 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	var ids, handles [2]string
 	for i := range ids {
 		ids[i] = must[identifier.Licence](t)(identifier.NewLicence(sample.CredentialType, k.operated.Code, fmt.Sprint(i), 1)).Text()
-		handles[i] = lookUp(StatusRequest{Identifier: ids[i]}).Handle
+		handles[i] = lookUp(api.StatusRequest{Identifier: ids[i]}).Handle
 	}
 	k.name(k.two, k.one)
-	if got := lookUp(StatusRequest{Identifier: ids[0]}).Handle; got != handles[0] || got == "" {
+	if got := lookUp(api.StatusRequest{Identifier: ids[0]}).Handle; got != handles[0] || got == "" {
 		t.Fatalf("handle after the rotation = %q, want %q", got, handles[0])
 	}
-	if got := lookUp(StatusRequest{Identifier: licence}).Handle; got != "" {
+	if got := lookUp(api.StatusRequest{Identifier: licence}).Handle; got != "" {
 		t.Errorf("handle of a type without codes = %q, want none", got)
 	}
-	body := must[[]byte](t)(strictjson.Marshal(Events{Authority: k.operated.Code, Events: []Event{
+	body := must[[]byte](t)(strictjson.Marshal(api.Events{Authority: k.operated.Code, Events: []api.Event{
 		{Identifier: strings.TrimPrefix(ids[0], identifier.Root+"."), Status: "revoked"}, {Handle: handles[1], Status: "revoked"},
 	}}))
-	read(t, f.send(request{method: http.MethodPost, path: batches, kind: asJSON, token: k.operatedToken, body: string(body)}), new(Receipt))
-	for _, other := range []StatusRequest{{Handle: handles[0]}, {Identifier: ids[1]}} {
+	read(t, f.send(request{method: http.MethodPost, path: batches, kind: asJSON, token: k.operatedToken, body: string(body)}), new(api.Receipt))
+	for _, other := range []api.StatusRequest{{Handle: handles[0]}, {Identifier: ids[1]}} {
 		if got := lookUp(other).Statuses; len(got) != 1 || got[0].Status != statuslog.StatusRevoked {
 			t.Errorf("statuses of %+v = %+v, want revoked", other, got)
 		}
@@ -223,7 +224,7 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 			t.Errorf("%s: the problem %+v repeats the identifier", test.name, p)
 		}
 	}
-	var status CredentialStatus
+	var status api.CredentialStatus
 	in := body(fmt.Sprintf(`{"province":"310000","handle":"%s"}`, handle))
 	in.token = ""
 	read(t, f.send(in), &status)

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 
 	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
@@ -26,50 +27,6 @@ type Records interface {
 // defaultUses is the default number of records per page.
 const defaultUses = 100
 
-// A UsesRequest requests the records of use of one credential. It is a body, because an identifier in a URL would be logged.
-// Exactly one of Handle, Identifier and Subject is given.
-type UsesRequest struct {
-	Province   trust.Province `json:"province,omitzero"`   // home province of the credential; default: the node's
-	Handle     string         `json:"handle,omitzero"`     // 32 hexadecimal digits
-	Identifier string         `json:"identifier,omitzero"` // 证照标识, with its check character
-	Subject    trust.Subject  `json:"subject,omitzero"`    // as in status events; for authorities only
-	From       trust.Time     `json:"from,omitzero"`       // default: the start of the retention period
-	Until      trust.Time     `json:"until,omitzero"`      // default: now
-	Before     string         `json:"before,omitzero"`     // the value of next in the previous page
-	Limit      uint64         `json:"limit,omitzero"`      // 1 to 1,024; default 100
-}
-
-// Uses is a page of records, the newest first.
-type Uses struct {
-	Province trust.Province `json:"province"`
-	Since    trust.Time     `json:"since"`            // older records are not kept
-	Missing  []string       `json:"missing,omitzero"` // members that did not respond; records that only they store are absent
-	Uses     []Use          `json:"uses"`
-	Next     string         `json:"next,omitzero"` // present if there may be more records; pass it as before
-}
-
-// A Use records one verification of a credential, or one question about it.
-type Use struct {
-	Time      trust.Time     `json:"time"`
-	Province  trust.Province `json:"province"`        // the verifying province, which alone vouches for the record
-	Asker     string         `json:"asker,omitzero"`  // 统一社会信用代码 of the requesting authority, if it sent its token
-	Authority string         `json:"authority"`       // the issuing authority
-	Result    verdict.Result `json:"result,omitzero"` // absent for a question
-	Reasons   []UseReason    `json:"reasons"`
-
-	Question  string `json:"question,omitzero"` // the question's number, as on a copy
-	Operation string `json:"operation,omitzero"`
-	Outcome   string `json:"outcome,omitzero"` // of the question; for a comparison its match
-	Ground    string `json:"ground,omitzero"`  // holder-code, law or none
-}
-
-// A UseReason is a reason of the recorded verdict. The messages are absent if this node does not know the code.
-type UseReason struct {
-	Code string `json:"code"`
-	ZH   string `json:"zh,omitzero"`
-	EN   string `json:"en,omitzero"`
-}
-
 var useResults = map[wire.UseResult]verdict.Result{
 	wire.UseValid: verdict.Valid, wire.UseInvalid: verdict.Invalid, wire.UseIndeterminate: verdict.Indeterminate,
 }
@@ -85,7 +42,7 @@ type usesHandler struct {
 }
 
 func (h *usesHandler) find(c *call) error {
-	var in UsesRequest
+	var in api.UsesRequest
 	if err := c.readJSON(h.bodies, maxCredential, &in); err != nil {
 		return err
 	}
@@ -99,7 +56,7 @@ func (h *usesHandler) find(c *call) error {
 	if err != nil {
 		return err
 	}
-	resp := Uses{Province: q.Home, Since: h.records.Since(), Missing: missing, Uses: make([]Use, len(found))}
+	resp := api.Uses{Province: q.Home, Since: h.records.Since(), Missing: missing, Uses: make([]api.Use, len(found))}
 	for i := range found {
 		resp.Uses[i] = showUse(&found[i])
 	}
@@ -110,23 +67,23 @@ func (h *usesHandler) find(c *call) error {
 	return c.writePrivateJSON(resp)
 }
 
-func showUse(u *wire.Use) Use {
-	shown := Use{Time: u.Time, Province: u.Verifier, Asker: u.Asker, Authority: u.Authority, Result: useResults[u.Result], Reasons: []UseReason{}}
+func showUse(u *wire.Use) api.Use {
+	shown := api.Use{Time: u.Time, Province: u.Verifier, Asker: u.Asker, Authority: u.Authority, Result: useResults[u.Result], Reasons: []api.UseReason{}}
 	if asked, ok := services.AskedIn(u); ok {
 		shown.Result, shown.Question, shown.Operation, shown.Outcome, shown.Ground = "", asked.Question, asked.Operation, asked.Outcome, asked.Ground
 		return shown
 	}
 	for _, code := range u.Reasons {
 		zh, en, _ := verdict.Message(verdict.Code(code))
-		shown.Reasons = append(shown.Reasons, UseReason{Code: code, ZH: zh, EN: en})
+		shown.Reasons = append(shown.Reasons, api.UseReason{Code: code, ZH: zh, EN: en})
 	}
 	return shown
 }
 
 // query validates a request and limits it to the credentials of issuer, unless that is empty. Errors do not repeat the request.
-func (h *usesHandler) query(in *UsesRequest, issuer string) (q wire.UseQuery, err error) {
+func (h *usesHandler) query(in *api.UsesRequest, issuer string) (q wire.UseQuery, err error) {
 	q = wire.UseQuery{Home: cmp.Or(in.Province, h.province), Authority: issuer, From: max(in.From, 0)}
-	if q.Before, q.Limit, err = in.page(h.now()); err != nil {
+	if q.Before, q.Limit, err = usesPage(in, h.now()); err != nil {
 		return q, err
 	}
 	view := h.source.view()
@@ -144,8 +101,8 @@ func (h *usesHandler) query(in *UsesRequest, issuer string) (q wire.UseQuery, er
 	return q, err
 }
 
-// page returns the position before which the page starts, and its maximum size.
-func (in *UsesRequest) page(now trust.Time) (before wire.UsePosition, limit uint64, err error) {
+// usesPage returns the position before which the page starts, and its maximum size.
+func usesPage(in *api.UsesRequest, now trust.Time) (before wire.UsePosition, limit uint64, err error) {
 	if limit = cmp.Or(in.Limit, defaultUses); limit > wire.MaxUses {
 		return before, 0, trust.Refuse(trust.Malformed, "limit: want 1 to %d", wire.MaxUses)
 	}
@@ -164,7 +121,7 @@ func (in *UsesRequest) page(now trust.Time) (before wire.UsePosition, limit uint
 }
 
 // subjects returns the possible subjects of the requested credential.
-func (h *usesHandler) subjects(view *registry.View, home trust.Province, in *UsesRequest) ([]trust.Subject, error) {
+func (h *usesHandler) subjects(view *registry.View, home trust.Province, in *api.UsesRequest) ([]trust.Subject, error) {
 	given := 0
 	for _, is := range []bool{in.Handle != "", in.Identifier != "", !in.Subject.IsZero()} {
 		if is {

@@ -9,14 +9,11 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/login"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ndjson"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
-
-// LinesType is the media type of batch requests and responses.
-const LinesType = "application/x-ndjson"
 
 // maxBatches limits concurrent batches, each of which uses up to 2 MB. One address may have a quarter of them.
 const maxBatches = 64
@@ -27,7 +24,7 @@ const drainTimeout = time.Second
 // batch verifies one credential per line and streams the responses in order.
 func (h *verifyHandler) batch(c *call) error {
 	switch c.mediaType() {
-	case "", LinesType, BundleType, jsonType, formats.TextType, "application/x-www-form-urlencoded": // the last is curl's default
+	case "", api.LinesType, BundleType, jsonType, formats.TextType, "application/x-www-form-urlencoded": // the last is curl's default
 	default:
 		return errFileInBatch
 	}
@@ -35,7 +32,7 @@ func (h *verifyHandler) batch(c *call) error {
 	if err != nil {
 		return err
 	}
-	if login.Signed(c.r) {
+	if api.Signed(c.r) {
 		body, err := c.readBody(h.bodies, maxSignedBatch)
 		if err != nil {
 			return err
@@ -58,7 +55,7 @@ func (h *verifyHandler) batch(c *call) error {
 	defer unwatch()
 	_ = d.control.EnableFullDuplex() // fails only without a real connection
 
-	c.w.Header().Set("Content-Type", LinesType)
+	c.w.Header().Set("Content-Type", api.LinesType)
 	if err := ndjson.Process(ctx, d, d, h.lineHandler(c, defaults)); err != nil {
 		c.log.Debug("a batch was interrupted", "route", c.r.Pattern, "error", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/knownkeys"
 	"github.com/hutong-project/hutong/node/ndjson"
 	"github.com/hutong-project/hutong/node/sample"
@@ -29,11 +30,11 @@ import (
 const verifyLines = "/v1/verify/batch"
 
 // answers parses the response lines.
-func answers(t testing.TB, body []byte) []LineResponse {
+func answers(t testing.TB, body []byte) []api.LineResponse {
 	t.Helper()
-	var all []LineResponse
+	var all []api.LineResponse
 	for line := range bytes.Lines(body) {
-		var a LineResponse
+		var a api.LineResponse
 		if err := strictjson.Unmarshal(bytes.TrimSuffix(line, []byte("\n")), &a); err != nil {
 			t.Fatalf("%v in %s", err, line)
 		}
@@ -43,7 +44,7 @@ func answers(t testing.TB, body []byte) []LineResponse {
 }
 
 // short returns the result or error code of a line.
-func short(a *LineResponse) string {
+func short(a *api.LineResponse) string {
 	if a.Error != nil {
 		return a.Error.Code
 	}
@@ -91,8 +92,8 @@ func TestVerifyBatch(t *testing.T) {
 		body.WriteString(c.line + "\n")
 		want = append(want, c.id+" "+c.want)
 	}
-	answer := f.send(request{method: http.MethodPost, path: verifyLines, kind: LinesType, body: body.String()})
-	if got := answer.Header().Get("Content-Type"); answer.Code != http.StatusOK || got != LinesType {
+	answer := f.send(request{method: http.MethodPost, path: verifyLines, kind: api.LinesType, body: body.String()})
+	if got := answer.Header().Get("Content-Type"); answer.Code != http.StatusOK || got != api.LinesType {
 		t.Errorf("status %d, Content-Type %q", answer.Code, got)
 	}
 	all := answers(t, answer.Body.Bytes())
@@ -232,7 +233,7 @@ func FuzzReadLine(f *testing.F) {
 		}
 		var text []byte
 		text = appendResponse(text, 1, &id, nil, errInternal.Problem)
-		var a LineResponse
+		var a api.LineResponse
 		if err := strictjson.Unmarshal(bytes.TrimSuffix(text, []byte("\n")), &a); err != nil || bytes.Count(text, []byte("\n")) != 1 {
 			t.Errorf("the answer to %q is %q: %v", line, text, err)
 		}

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"strconv"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/strictjson"
@@ -12,26 +13,6 @@ import (
 
 // maxID is the size limit of a line's id, in bytes.
 const maxID = 256
-
-// A LineResponse is one line of the response to POST /v1/verify/batch. It has either a verdict or an error.
-type LineResponse struct {
-	Line    uint64           `json:"line"`        // number of the request line, from 1
-	ID      LineID           `json:"id,omitzero"` // copied from the request line
-	Verdict *verdict.Verdict `json:"verdict,omitzero"`
-	Error   *Problem         `json:"error,omitzero"`
-}
-
-// A LineID is the client's name for a line: the JSON text of a string or number, or empty.
-type LineID string
-
-// MarshalJSON returns the text.
-func (id LineID) MarshalJSON() ([]byte, error) { return []byte(id), nil }
-
-// UnmarshalJSON stores any JSON value verbatim.
-func (id *LineID) UnmarshalJSON(text []byte) error {
-	*id = LineID(text)
-	return nil
-}
 
 // readLine parses one line of a batch: a JSON object, or a bare credential, which never begins with a brace. It returns the line's id,
 // if valid, even with an error.
@@ -111,7 +92,7 @@ func rejectFile(credential string) error {
 }
 
 // appendResponse appends one response line with v, or with p if v is nil.
-func appendResponse(dst []byte, number uint64, id *strictjson.Value, v *verdict.Verdict, p Problem) []byte {
+func appendResponse(dst []byte, number uint64, id *strictjson.Value, v *verdict.Verdict, p api.Problem) []byte {
 	start := len(dst)
 	dst = append(dst, `{"line":`...)
 	dst = strconv.AppendUint(dst, number, 10)

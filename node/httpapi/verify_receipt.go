@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/fairqueue"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
@@ -13,15 +14,6 @@ import (
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
-
-// A SignedVerdict is a verdict with its verification receipt (docs/formats/receipt.md).
-type SignedVerdict struct {
-	Verdict  *verdict.Verdict `json:"verdict"`
-	Province trust.Province   `json:"province"` // of the node that signed
-	Node     string           `json:"node"`
-	Envelope string           `json:"envelope"` // the signed receipt, as text to save in a file
-	PNG      []byte           `json:"png"`      // the envelope as a QR code
-}
 
 // A receiptSigner is the identity under which a node signs receipts.
 type receiptSigner struct {
@@ -66,7 +58,7 @@ func (h *verifyHandler) receipt(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.writePrivateJSON(SignedVerdict{Verdict: v, Province: s.province, Node: s.node, Envelope: string(envelope), PNG: png})
+	return c.writePrivateJSON(api.SignedVerdict{Verdict: v, Province: s.province, Node: s.node, Envelope: string(envelope), PNG: png})
 }
 
 func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdict) ([]byte, error) {

@@ -71,17 +71,6 @@ func (p parameter) set(in verdict.Request, value string) (_ verdict.Request, err
 	return in, err
 }
 
-// VerifyQuery encodes the parameters of in, without the credential, as a URL query.
-func VerifyQuery(in verdict.Request) string {
-	query := url.Values{}
-	for _, p := range allParameters {
-		if value := reflect.ValueOf(in).Field(p.field); !value.IsZero() {
-			query.Set(p.name, fmt.Sprint(value))
-		}
-	}
-	return query.Encode()
-}
-
 var errParameters = trust.Refuse(trust.Malformed, "query parameters are allowed only if the body is the bare credential")
 
 // declaredKinds maps the media types that matter to formats.ReadAs to its kinds of file.

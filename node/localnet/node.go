@@ -17,9 +17,9 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/node/tlcpcert"
@@ -232,7 +232,7 @@ func (n *Node) Ready(ctx context.Context) error {
 }
 
 // ProvinceState returns the node's state of a province and its applied Raft index. It fails if the node does not know the province.
-func (n *Node) ProvinceState(ctx context.Context, code trust.Province) (p httpapi.ProvinceState, applied uint64, err error) {
+func (n *Node) ProvinceState(ctx context.Context, code trust.Province) (p api.ProvinceState, applied uint64, err error) {
 	state, err := n.Client.Node(ctx)
 	if err != nil {
 		return p, 0, err

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder"
@@ -52,7 +53,7 @@ func ReadCertificate(path string) (*certs.Certificate, error) {
 }
 
 // Load opens a certificate and its key in KeyFile, for requests to one province.
-func Load(path string, audience trust.Province, guard keyfile.Guard) (*Signer, error) {
+func Load(path string, audience trust.Province, guard keyfile.Guard) (*api.Signer, error) {
 	certificate, err := ReadCertificate(path)
 	if err != nil {
 		return nil, err
@@ -64,5 +65,5 @@ func Load(path string, audience trust.Province, guard keyfile.Guard) (*Signer, e
 	if certificate.SigningKey() != key.Public().ID() {
 		return nil, fmt.Errorf("%s is not the key of %s", KeyFile(path), path)
 	}
-	return &Signer{Certificate: certificate, Key: key, Audience: audience}, nil
+	return &api.Signer{Certificate: certificate, Key: key, Audience: audience}, nil
 }

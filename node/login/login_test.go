@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -20,7 +21,7 @@ import (
 
 type fixture struct {
 	now      time.Time
-	signer   Signer
+	signer   api.Signer
 	nonces   *Nonces
 	verifier *Verifier
 }
@@ -28,7 +29,7 @@ type fixture struct {
 func newFixture() *fixture {
 	key := trusttest.Must(sm2sig.Generate(nil))
 	der := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "a", NotBefore: 1, NotAfter: 2e9}, key))
-	f := &fixture{now: time.Unix(1.8e9, 0), signer: Signer{trusttest.Must(certs.Parse(der)), key, "310000"}, nonces: NewNonces("n1")}
+	f := &fixture{now: time.Unix(1.8e9, 0), signer: api.Signer{Certificate: trusttest.Must(certs.Parse(der)), Key: key, Audience: "310000"}, nonces: NewNonces("n1")}
 	f.verifier = NewVerifier(Config{
 		Audience: "310000", Clock: func() time.Time { return f.now },
 		Key:   func(trust.Digest) (*sm2sig.PublicKey, error) { return key.Public(), nil },
@@ -73,7 +74,7 @@ func TestSignatureBase(t *testing.T) {
 "@signature-params": ("@method" "@path" "@query" "content-digest" "content-type" "idempotency-key");created=1800000000;keyid="` +
 		f.signer.Certificate.Digest().String() + `";nonce="` + f.nonces.Challenge() + "." + s.Random + `";tag="hutong-310000"`
 	if !f.signer.Key.Public().VerifyRaw([]byte(want), s.value) || s.Node() != "n1" {
-		t.Errorf("signed for node %q:\n%s\nwant n1:\n%s", s.Node(), signatureBase(r), want)
+		t.Errorf("signed for node %q:\n%s\nwant n1:\n%s", s.Node(), api.SignatureBase(r), want)
 	}
 }
 
@@ -81,33 +82,33 @@ func TestRefusals(t *testing.T) {
 	var f *fixture
 	var r *http.Request
 	input := func(old, new string) {
-		r.Header.Set(InputHeader, strings.Replace(r.Header.Get(InputHeader), old, new, 1))
+		r.Header.Set(api.InputHeader, strings.Replace(r.Header.Get(api.InputHeader), old, new, 1))
 	}
 	for name, c := range map[string]struct {
 		change func()
 		want   trust.RefusalCode
 	}{
 		"unchanged":        {func() {}, ""},
-		"last second":      {func() { f.now = f.now.Add(Window * time.Second) }, ""},
-		"late":             {func() { f.now = f.now.Add((Window + 1) * time.Second) }, WrongTime},
-		"early":            {func() { f.now = f.now.Add(-(Window + 1) * time.Second) }, WrongTime},
-		"method":           {func() { r.Method = "GET" }, WrongSignature},
-		"path":             {func() { r.URL.Path += "x" }, WrongSignature},
-		"query":            {func() { r.URL.RawQuery = "" }, WrongSignature},
-		"type":             {func() { r.Header.Set("Content-Type", "a/b") }, WrongSignature},
-		"idempotency key":  {func() { r.Header.Set("Idempotency-Key", "l") }, WrongSignature},
-		"body":             {func() { r.Body = io.NopCloser(strings.NewReader("abd")) }, WrongSignature},
-		"no body":          {func() { r.ContentLength = 0 }, WrongSignature},
-		"time":             {func() { input("=1800000000", "=1800000001") }, WrongSignature},
-		"nonce":            {func() { input(`";tag`, `A";tag`) }, WrongSignature},
-		"other key":        {func() { r = newFixture().request() }, WrongSignature},
-		"other province":   {func() { f.signer.Audience = "110000"; r = f.request() }, WrongAudience},
-		"changed audience": {func() { f.signer.Audience = "110000"; r = f.request(); input("hutong-11", "hutong-31") }, WrongSignature},
+		"last second":      {func() { f.now = f.now.Add(api.SignatureWindow * time.Second) }, ""},
+		"late":             {func() { f.now = f.now.Add((api.SignatureWindow + 1) * time.Second) }, api.WrongTime},
+		"early":            {func() { f.now = f.now.Add(-(api.SignatureWindow + 1) * time.Second) }, api.WrongTime},
+		"method":           {func() { r.Method = "GET" }, api.WrongSignature},
+		"path":             {func() { r.URL.Path += "x" }, api.WrongSignature},
+		"query":            {func() { r.URL.RawQuery = "" }, api.WrongSignature},
+		"type":             {func() { r.Header.Set("Content-Type", "a/b") }, api.WrongSignature},
+		"idempotency key":  {func() { r.Header.Set("Idempotency-Key", "l") }, api.WrongSignature},
+		"body":             {func() { r.Body = io.NopCloser(strings.NewReader("abd")) }, api.WrongSignature},
+		"no body":          {func() { r.ContentLength = 0 }, api.WrongSignature},
+		"time":             {func() { input("=1800000000", "=1800000001") }, api.WrongSignature},
+		"nonce":            {func() { input(`";tag`, `A";tag`) }, api.WrongSignature},
+		"other key":        {func() { r = newFixture().request() }, api.WrongSignature},
+		"other province":   {func() { f.signer.Audience = "110000"; r = f.request() }, api.WrongAudience},
+		"changed audience": {func() { f.signer.Audience = "110000"; r = f.request(); input("hutong-11", "hutong-31") }, api.WrongSignature},
 		"removed header":   {func() { r.Header.Del("Idempotency-Key") }, trust.Malformed},
 		"second header":    {func() { r.Header.Add("Content-Type", "a/b") }, trust.Malformed},
-		"no signature":     {func() { r.Header.Del(SignatureHeader) }, trust.Malformed},
-		"replay":           {func() { f.verify(r) }, Replayed},
-		"restart":          {func() { f.nonces = NewNonces("n1") }, StaleChallenge},
+		"no signature":     {func() { r.Header.Del(api.SignatureHeader) }, trust.Malformed},
+		"replay":           {func() { f.verify(r) }, api.Replayed},
+		"restart":          {func() { f.nonces = NewNonces("n1") }, api.StaleChallenge},
 	} {
 		f = newFixture()
 		r = f.request()
@@ -123,8 +124,8 @@ func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
 	for range maxFailures {
 		f.verify(forged)
 	}
-	if got := f.verify(forged); got != Limited {
-		t.Errorf("got %q, want %q", got, Limited)
+	if got := f.verify(forged); got != api.LoginLimited {
+		t.Errorf("got %q, want %q", got, api.LoginLimited)
 	}
 	if _, err := f.verifier.Verify(f.request(), netip.MustParsePrefix("10.0.0.1/32")); err != nil {
 		t.Errorf("another address: %v", err)
@@ -145,25 +146,25 @@ func TestNoncesAreBounded(t *testing.T) {
 		for n := range maxPerCertificate {
 			spend(certificate, n, 1000, "")
 		}
-		spend(certificate, -1, 1000, Limited)
+		spend(certificate, -1, 1000, api.LoginLimited)
 	}
-	spend(9, 0, 1000, Limited)
-	spend(0, 0, 1000, Replayed)
+	spend(9, 0, 1000, api.LoginLimited)
+	spend(0, 0, 1000, api.Replayed)
 	spend(0, -1, 1e6, "")
-	spend(0, 0, 1000, WrongTime) // the clock has stepped back
+	spend(0, 0, 1000, api.WrongTime) // the clock has stepped back
 	spend(0, -2, 1001, "")
 }
 
 func FuzzVerify(z *testing.F) {
 	seed := newFixture().request()
-	z.Add(seed.Header.Get(InputHeader), seed.Header.Get(SignatureHeader))
+	z.Add(seed.Header.Get(api.InputHeader), seed.Header.Get(api.SignatureHeader))
 	f := newFixture()
 	z.Fuzz(func(t *testing.T, input, signature string) {
 		r := seed.Clone(t.Context())
-		r.Header.Set(InputHeader, input)
-		r.Header.Set(SignatureHeader, signature)
+		r.Header.Set(api.InputHeader, input)
+		r.Header.Set(api.SignatureHeader, signature)
 		clear(f.verifier.failures)
-		if got := f.verify(r); got == "" || got == StaleChallenge {
+		if got := f.verify(r); got == "" || got == api.StaleChallenge {
 			t.Fatal("a signature verifies without the key")
 		}
 	})

@@ -7,12 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
 )
-
-// Window is the largest accepted difference between a signature's time and a node's clock, in seconds.
-const Window = 120
 
 // The limits of remembered nonces. One certificate can sustain 540 requests per second.
 const (
@@ -20,18 +18,8 @@ const (
 	maxPerCertificate = maxNonces / 4
 )
 
-// The refusals of this package, in addition to those of package trust.
-const (
-	WrongSignature trust.RefusalCode = "wrong-signature" // the request or its body is not the signed one
-	WrongAudience  trust.RefusalCode = "wrong-audience"  // signed for another province
-	Replayed       trust.RefusalCode = "replayed"        // the cluster has seen this signature
-	StaleChallenge trust.RefusalCode = "stale-challenge" // its node has restarted or is unreachable; sign again with a new one
-	WrongTime      trust.RefusalCode = "wrong-time"      // outside Window
-	Limited        trust.RefusalCode = "login-limited"   // a limit of memory or work is reached; try again
-)
-
 // ErrStale is the refusal with the code StaleChallenge.
-var ErrStale = trust.Refuse(StaleChallenge, "fetch a new challenge and sign again")
+var ErrStale = trust.Refuse(api.StaleChallenge, "fetch a new challenge and sign again")
 
 // A Nonce identifies one signed request.
 type Nonce struct {
@@ -78,14 +66,14 @@ func (s *Nonces) Spend(n Nonce, now time.Time) error {
 	key := [16]byte(digest[:])
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.forget(now.Unix() - Window)
+	s.forget(now.Unix() - api.SignatureWindow)
 	switch _, seen := s.spent[n.Created][key]; {
 	case !n.timely(now) || n.Created <= s.forgotten:
 		return wrongTime(now)
 	case seen:
-		return trust.Refuse(Replayed, "this signed request has been used before")
+		return trust.Refuse(api.Replayed, "this signed request has been used before")
 	case s.total >= maxNonces || s.counts[n.Certificate] >= maxPerCertificate:
-		return trust.Refuse(Limited, "too many signed requests")
+		return trust.Refuse(api.LoginLimited, "too many signed requests")
 	case s.spent[n.Created] == nil:
 		s.spent[n.Created] = map[[16]byte]trust.Digest{}
 	}
@@ -112,9 +100,9 @@ func (s *Nonces) forget(before int64) {
 }
 
 func (n Nonce) timely(now time.Time) bool {
-	return now.Unix()-Window <= n.Created && n.Created <= now.Unix()+Window
+	return now.Unix()-api.SignatureWindow <= n.Created && n.Created <= now.Unix()+api.SignatureWindow
 }
 
 func wrongTime(now time.Time) error {
-	return trust.Refuse(WrongTime, "the signature's time must be within %d seconds of %s; check the clocks", Window, trust.TimeOf(now))
+	return trust.Refuse(api.WrongTime, "the signature's time must be within %d seconds of %s; check the clocks", api.SignatureWindow, trust.TimeOf(now))
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm2sig"
 	"github.com/hutong-project/hutong/trust/sm3"
@@ -19,7 +20,7 @@ import (
 const maxFailures = 20
 
 // ErrBody is returned, also by the body's Read in place of io.EOF, when the body is not the signed one.
-var ErrBody = trust.Refuse(WrongSignature, "the body does not match Content-Digest")
+var ErrBody = trust.Refuse(api.WrongSignature, "the body does not match Content-Digest")
 
 // Config holds the dependencies of a Verifier. All are required.
 type Config struct {
@@ -56,10 +57,10 @@ func (v *Verifier) Verify(r *http.Request, from netip.Prefix) (certificate trust
 	case err != nil:
 		return certificate, err
 	case s.audience != v.cfg.Audience:
-		return certificate, trust.Refuse(WrongAudience, "the request is signed for %s, and this node belongs to %s", s.audience, v.cfg.Audience)
+		return certificate, trust.Refuse(api.WrongAudience, "the request is signed for %s, and this node belongs to %s", s.audience, v.cfg.Audience)
 	case !s.timely(now):
 		return certificate, wrongTime(now)
-	case r.ContentLength == 0 && r.Header.Get(DigestHeader) != contentDigest(sm3.Sum()): // a handler may skip an empty body
+	case r.ContentLength == 0 && r.Header.Get(api.DigestHeader) != api.ContentDigest(sm3.Sum()): // a handler may skip an empty body
 		return certificate, ErrBody
 	}
 	key, err := v.cfg.Key(s.Certificate)
@@ -73,7 +74,7 @@ func (v *Verifier) Verify(r *http.Request, from netip.Prefix) (certificate trust
 		v.addFailures(from, 1)
 		return certificate, err
 	}
-	r.Body = &checkedBody{r.Body, sm3.New(), r.Header.Get(DigestHeader)}
+	r.Body = &checkedBody{r.Body, sm3.New(), r.Header.Get(api.DigestHeader)}
 	return s.Certificate, nil
 }
 
@@ -85,11 +86,11 @@ func (v *Verifier) checkSignature(r *http.Request, from netip.Prefix, key *sm2si
 		return r.Context().Err()
 	}
 	if v.addFailures(from, 0) >= maxFailures {
-		return trust.Refuse(Limited, "too many refused signatures from this address")
+		return trust.Refuse(api.LoginLimited, "too many refused signatures from this address")
 	}
-	if !key.VerifyRaw(signatureBase(r), value) {
+	if !key.VerifyRaw(api.SignatureBase(r), value) {
 		v.addFailures(from, 1)
-		return trust.Refuse(WrongSignature, "the request's signature does not verify")
+		return trust.Refuse(api.WrongSignature, "the request's signature does not verify")
 	}
 	return nil
 }
@@ -115,7 +116,7 @@ type checkedBody struct {
 func (b *checkedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	b.hash.Write(p[:n])
-	if err == io.EOF && contentDigest(trust.Digest(b.hash.Sum(nil))) != b.want {
+	if err == io.EOF && api.ContentDigest(trust.Digest(b.hash.Sum(nil))) != b.want {
 		return 0, ErrBody
 	}
 	return n, err

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/model"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/certs"
@@ -27,7 +27,7 @@ func (w *world) issue(codes, file bool) bool {
 	a := pick(w, "anchor", p.anchors)
 	l := w.newLicence(a, now(), codes, file)
 	if nodes := running(p.nodes); len(nodes) > 0 && codes && a.authority.covered {
-		var out httpapi.Places
+		var out api.Places
 		body := object{"authority": a.authority.Code, "credentials": []object{l.name(false)}}
 		if w.write(pick(w, "node", nodes), request{route: "POST /v1/status-places", token: a.authority.Token, body: body}, &out).ok() {
 			l.place = out.Places[0]
@@ -67,7 +67,7 @@ type draft struct {
 	licence *licence // nil if the event is about a certificate
 	fact    model.Fact
 	name    object // how the request names the subject
-	target  *httpapi.Position
+	target  *api.Position
 }
 
 // draftEvent returns an event about some genuine licence whose cluster is running, or nil.
@@ -181,7 +181,7 @@ func (w *world) submit(d *draft) {
 	if !a.Operated {
 		q.mediaType, q.body = "application/cose", a.NextBatch(d.event(label(f)))
 	}
-	var receipt httpapi.Receipt
+	var receipt api.Receipt
 	r := w.write(n, q, &receipt)
 	switch r.problem.Code {
 	case "wrong-number": // earlier batches were lost, and the authority gives them up
@@ -201,12 +201,12 @@ func (w *world) submit(d *draft) {
 	case r.refused():
 		w.truth.Drop(f)
 	case receipt.Number != 0:
-		w.logged(n, d, f, httpapi.Position{Position: receipt.Position, Index: uint32(receipt.First)}, wait && r.ok())
+		w.logged(n, d, f, api.Position{Position: receipt.Position, Index: uint32(receipt.First)}, wait && r.ok())
 	}
 }
 
 // logged tells the model that the cluster has acknowledged an event.
-func (w *world) logged(n *member, d *draft, f *model.Fact, at httpapi.Position, published bool) {
+func (w *world) logged(n *member, d *draft, f *model.Fact, at api.Position, published bool) {
 	if d.licence != nil {
 		d.licence.events = append(d.licence.events, loggedEvent{f, at})
 	}
@@ -249,7 +249,7 @@ func (w *world) approve(n *member, p *proposal) {
 	case r.ok() && p.licence != nil && slices.ContainsFunc(p.licence.events[p.seen:], w.inLog):
 		w.failf("the approval has succeeded, although %s has changed since the proposal", p.licence)
 	case out.Position != nil:
-		w.logged(n, p.draft, f, httpapi.Position{Position: *out.Position}, false)
+		w.logged(n, p.draft, f, api.Position{Position: *out.Position}, false)
 	}
 }
 
@@ -351,7 +351,7 @@ func (w *world) crl() bool {
 	published := p.crl
 	published.Entries = where(entries, func(e certs.RevokedEntry) bool { return e.Reason != certs.RemoveFromCRL })
 	n := pick(w, "node", running(p.nodes))
-	r := w.write(n, request{route: "POST /v1/crls", token: p.authorities[0].Token, mediaType: httpapi.CRLType, body: p.CA.CRL(published)}, nil)
+	r := w.write(n, request{route: "POST /v1/crls", token: p.authorities[0].Token, mediaType: api.CRLType, body: p.CA.CRL(published)}, nil)
 	for _, f := range w.truth.Facts() {
 		if r.ok() && f.Kind == model.CRL && f.Province == p.name() && !p.oldSession {
 			w.truth.Settle(f, true, int64(now())) // this CRL repeats or replaces what was lost
@@ -361,7 +361,7 @@ func (w *world) crl() bool {
 		if r.refused() {
 			w.truth.Drop(f)
 		} else if r.ok() {
-			w.logged(n, new(draft), f, httpapi.Position{}, false)
+			w.logged(n, new(draft), f, api.Position{}, false)
 		}
 	}
 	return true

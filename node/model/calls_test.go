@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/model"
 	"github.com/hutong-project/hutong/trust/list"
 	"github.com/hutong-project/hutong/trust/national"
@@ -36,7 +36,7 @@ type request struct {
 type response struct {
 	status  int
 	body    []byte
-	problem httpapi.Problem
+	problem api.Problem
 }
 
 func (r response) ok() bool { return r.status == http.StatusOK }
@@ -66,7 +66,7 @@ func (w *world) call(n *member, q request, out any) (r response) {
 		req.Header.Set("Authorization", "Bearer "+q.token)
 	}
 	if q.key != "" {
-		req.Header.Set(httpapi.IdempotencyKey, q.key)
+		req.Header.Set(api.IdempotencyKey, q.key)
 	}
 	resp, err := w.client.RoundTrip(req)
 	if err != nil {
@@ -115,17 +115,17 @@ func (w *world) catchUp(n *member) bool {
 	return ok
 }
 
-func (w *world) stateOf(n *member) (s httpapi.NodeState, ok bool) {
+func (w *world) stateOf(n *member) (s api.NodeState, ok bool) {
 	return s, w.call(n, request{route: "GET /v1/node", within: time.Second}, &s).ok()
 }
 
-func provinceIn(s httpapi.NodeState, p *province) httpapi.ProvinceState {
+func provinceIn(s api.NodeState, p *province) api.ProvinceState {
 	for _, state := range s.Provinces {
 		if state.Province == p.Code {
 			return state
 		}
 	}
-	return httpapi.ProvinceState{}
+	return api.ProvinceState{}
 }
 
 // signNational signs the next national list, in which change has edited the entry of p.

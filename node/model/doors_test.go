@@ -16,8 +16,8 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/feed"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/model"
 	"github.com/hutong-project/hutong/node/offline"
 	"github.com/hutong-project/hutong/trust"
@@ -280,7 +280,7 @@ func askQuestion(v *visit) {
 		q["fields"] = object{"certificateHolderName": v.licence.holder}
 	}
 	v.excused = v.detail == "copy" // a copy has no status, and needs a valid seal
-	var a httpapi.Answer
+	var a api.Answer
 	v.send(request{token: v.node.home.askerToken, body: q}, &a)
 	v.detail += " " + string(a.Outcome) + " " + a.Reason
 	switch {
@@ -294,7 +294,7 @@ func askQuestion(v *visit) {
 }
 
 func askIdentity(v *visit) {
-	var a httpapi.Answer
+	var a api.Answer
 	l := v.licence
 	v.send(request{token: v.node.home.askerToken, body: object{"province": l.home().Code, "name": l.holder, "number": l.number, "purpose": "测试"}}, &a)
 	v.detail += fmt.Sprint(a.Outcome, " ", a.Reason, " ", a.Match)

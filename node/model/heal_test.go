@@ -5,8 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/feed"
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/model"
 	"github.com/hutong-project/hutong/trust/national"
 )
@@ -44,7 +43,7 @@ func (w *world) heal() {
 	w.divide(func(*member) int { return 1 })
 	w.start(w.nodes()...)
 	admitted := where(w.provinces, w.admitted)
-	logs := map[*province]httpapi.LogState{}
+	logs := map[*province]api.LogState{}
 	start := time.Now()
 	w.await(func() string {
 		if p := w.restored; p != nil && p.inCeremony && time.Since(start) > time.Minute {
@@ -92,8 +91,8 @@ func (w *world) giveUpCutLeaves(n *member) {
 }
 
 // disagreement returns what keeps the provinces from agreeing, and does what their operators would do about it.
-func (w *world) disagreement(admitted []*province, logs map[*province]httpapi.LogState) (why string) {
-	states := map[*member]httpapi.NodeState{}
+func (w *world) disagreement(admitted []*province, logs map[*province]api.LogState) (why string) {
+	states := map[*member]api.NodeState{}
 	for _, p := range admitted {
 		for _, n := range p.nodes {
 			s, _ := w.stateOf(n)
@@ -146,10 +145,10 @@ func (w *world) settle(p *province) {
 		return
 	}
 	var reasons strings.Builder
-	for page := (feed.Page{More: true}); page.More; {
+	for page := (api.Page{More: true}); page.More; {
 		q := request{route: "GET /v1/feed/" + p.name() + "?after=" + page.Next, token: p.operatorToken}
 		w.await(func() string {
-			page = feed.Page{}
+			page = api.Page{}
 			if r := w.call(p.nodes[0], q, &page); !r.ok() {
 				return fmt.Sprintf("the feed of %s responds with %s", p.Code, r)
 			}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/model"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -28,9 +28,9 @@ type licence struct {
 	anchor *anchor
 
 	holder, number string
-	identifier     string              // empty if it has no OFD form
-	handle         trusttest.Handle    // zero if it has no codes
-	place          httpapi.StatusPlace // in a Token Status List; may be zero
+	identifier     string           // empty if it has no OFD form
+	handle         trusttest.Handle // zero if it has no codes
+	place          api.StatusPlace  // in a Token Status List; may be zero
 	forms          []form
 
 	events []loggedEvent
@@ -44,7 +44,7 @@ type form struct {
 
 type loggedEvent struct {
 	fact     *model.Fact
-	position httpapi.Position
+	position api.Position
 }
 
 func (l *licence) home() *province       { return l.anchor.authority.home }

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/freeports"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/list"
@@ -156,7 +156,7 @@ func (f *Federation) WaitLists(ctx context.Context, n *Node) error {
 	return Until(ctx, n.Name+" has all trust lists", func() (bool, error) {
 		state, err := n.Client.Node(ctx)
 		for _, p := range f.Provinces {
-			current := func(s httpapi.ProvinceState) bool {
+			current := func(s api.ProvinceState) bool {
 				return s.ListDigest == p.Lists[len(p.Lists)-1].Digest && s.Sequence > 0 && s.Freshness == "fresh"
 			}
 			if len(p.Lists) > 0 && !slices.ContainsFunc(state.Provinces, current) {

@@ -17,13 +17,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/guest"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/node/nodetest/search"
-	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -90,7 +89,7 @@ func TestWhoLearnsWhat(t *testing.T) {
 	v.otherServices(id)
 	v.revoke(id, copied.File)
 	v.until("the guest's answer", func() bool {
-		q := httpapi.Question{Operation: ask.Search, Province: hosted, Type: nodetest.LicenceType, Holder: ask.Holder{Name: name, Number: number}, Purpose: purpose}
+		q := api.Question{Operation: ask.Search, Province: hosted, Type: nodetest.LicenceType, Holder: ask.Holder{Name: name, Number: number}, Purpose: purpose}
 		a := must(v.counter.Client.Ask(ctx, v.asker.Token, q))
 		return len(a.Found) == 1 && a.Found[0].Name == name+purpose
 	})
@@ -143,7 +142,7 @@ func (v visit) until(what string, done func() bool) {
 	v.must(nodetest.Until(v.ctx, what, func() (bool, error) { return done(), nil }))
 }
 
-func (v visit) ask(q httpapi.Question, want ask.Outcome) httpapi.Answer {
+func (v visit) ask(q api.Question, want ask.Outcome) api.Answer {
 	v.Helper()
 	q.Province, q.Purpose, q.Clerk = home, purpose, clerk
 	a, err := v.counter.Client.Ask(v.ctx, v.asker.Token, q)
@@ -170,11 +169,11 @@ func (v visit) http(n *nodetest.Node, method, path, token, body string) []byte {
 	return data
 }
 
-func (v visit) copyWithConsent(id string) (copied httpapi.Answer, code string) {
-	q := httpapi.Question{Operation: ask.Consent, Identifier: id}
+func (v visit) copyWithConsent(id string) (copied api.Answer, code string) {
+	q := api.Question{Operation: ask.Consent, Identifier: id}
 	q.Consent.ID = v.ask(q, ask.Answered).Consent.ID
-	v.must(v.home.Client.DecideConsent(v.ctx, v.store.HoldersToken, q.Consent.ID, services.ConsentDecision{Granted: true}))
-	q = httpapi.Question{Operation: ask.Copy, Identifier: id, HolderCode: v.ask(q, ask.Answered).Consent.Grants[0].HolderCode}
+	v.must(v.home.Client.DecideConsent(v.ctx, v.store.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
+	q = api.Question{Operation: ask.Copy, Identifier: id, HolderCode: v.ask(q, ask.Answered).Consent.Grants[0].HolderCode}
 	copied = v.ask(q, ask.Answered)
 	v.ask(q, ask.NotAllowed)
 	return copied, q.HolderCode
@@ -182,13 +181,13 @@ func (v visit) copyWithConsent(id string) (copied httpapi.Answer, code string) {
 
 func (v visit) otherServices(id string) {
 	code := func() string {
-		r := httpapi.HolderCodeRequest{Identifier: id, Province: asking, Authority: v.asker.Code, Purpose: purpose}
+		r := api.HolderCodeRequest{Identifier: id, Province: asking, Authority: v.asker.Code, Purpose: purpose}
 		return must(v.home.Client.HolderCode(v.ctx, v.store.HoldersToken, r)).HolderCode
 	}
-	v.ask(httpapi.Question{Operation: ask.Info, Identifier: id, HolderCode: code()}, ask.Answered)
-	v.ask(httpapi.Question{Operation: ask.Compare, Identifier: id, Holder: ask.Holder{Name: name}}, ask.Answered)
+	v.ask(api.Question{Operation: ask.Info, Identifier: id, HolderCode: code()}, ask.Answered)
+	v.ask(api.Question{Operation: ask.Compare, Identifier: id, Holder: ask.Holder{Name: name}}, ask.Answered)
 	for want, h := range map[ask.Match][2]string{ask.Same: {name, number}, ask.Different: {clerk, number}, ask.NoRecord: {name, "990000199001010025"}} {
-		check := httpapi.IdentityCheck{Province: home, Name: h[0], Number: h[1], Purpose: purpose}
+		check := api.IdentityCheck{Province: home, Name: h[0], Number: h[1], Purpose: purpose}
 		if a := must(v.counter.Client.CheckIdentity(v.ctx, v.asker.Token, check)); a.Match != want {
 			v.Fatalf("the identity check = %+v, want %s", a, want)
 		}
@@ -217,7 +216,7 @@ func (v visit) otherServices(id string) {
 // revoke returns when the revocation has reached both other provinces.
 func (v visit) revoke(id string, copied []byte) {
 	a := v.store.Authority
-	must(v.home.Client.PushEvents(v.ctx, a.Token, httpapi.Events{Authority: a.Code, Events: []httpapi.Event{{Identifier: id, Status: "revoked"}}}))
+	must(v.home.Client.PushEvents(v.ctx, a.Token, api.Events{Authority: a.Code, Events: []api.Event{{Identifier: id, Status: "revoked"}}}))
 	v.until("the copy is invalid", func() bool {
 		return must(v.counter.Client.Verify(v.ctx, verdict.Request{Credential: string(copied)})).Result == verdict.Invalid
 	})

@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
-	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -81,7 +81,7 @@ func testOldClients(t *testing.T, store string) {
 	data["trxId"] = call(0, "/ChannelVerify/begin/verify", `"trxId":"([^"]+)"`)
 	call(1, "/ChannelVerify/current/status", `"verifyStatus":1`)
 	_, consent, _ := strings.Cut(data["trxId"].(string), "-")
-	v.must(v.home.Client.DecideConsent(ctx, v.store.HoldersToken, consent, services.ConsentDecision{Granted: true, Identifiers: []string{id}}))
+	v.must(v.home.Client.DecideConsent(ctx, v.store.HoldersToken, consent, api.ConsentDecision{Granted: true, Identifiers: []string{id}}))
 	call(2, "/CertShare/queryCertInfosByVerifyTrx", name)
 	call(1, "/CertShare/queryCertInfosByVerifyTrx", `"status":100.*code-used`)
 

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/guest"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/node/tlcpcert"
@@ -58,9 +58,9 @@ func TestStoreAndGuestOverTLCP(t *testing.T) {
 	})
 	_, _, err := f.Stores[home].Issue(name, number)
 	v.must(err)
-	if a := must(n.Client.CheckIdentity(ctx, token, httpapi.IdentityCheck{Province: home, Name: name, Number: number, Purpose: purpose})); a.Outcome != ask.Answered {
+	if a := must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: purpose})); a.Outcome != ask.Answered {
 		t.Errorf("the store's answer = %s %s", a.Outcome, a.Reason)
 	}
-	q := httpapi.Question{Operation: ask.Search, Province: hosted, Type: nodetest.LicenceType, Holder: ask.Holder{Name: name, Number: number}, Purpose: purpose}
+	q := api.Question{Operation: ask.Search, Province: hosted, Type: nodetest.LicenceType, Holder: ask.Holder{Name: name, Number: number}, Purpose: purpose}
 	v.until("the guest's answer", func() bool { return len(must(n.Client.Ask(ctx, token, q)).Found) == 1 })
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -15,14 +16,14 @@ var beijing = time.FixedZone("UTC+8", 8*3600)
 type calendar config.Objections
 
 // due returns the deadline that follows a valid history, or zero if the objection is closed.
-func (c calendar) due(steps []ObjectionStep) trust.Time {
+func (c calendar) due(steps []api.ObjectionStep) trust.Time {
 	decide := cmp.Or(c.DecideDays, 5)
 	switch steps[len(steps)-1].State {
-	case Sending, Filed:
+	case api.ObjectionSending, api.ObjectionFiled:
 		return c.after(steps[0].Time, cmp.Or(c.AcceptDays, 2))
-	case Accepted:
+	case api.ObjectionAccepted:
 		return c.after(steps[1].Time, decide)
-	case Checking:
+	case api.ObjectionChecking:
 		return c.after(steps[1].Time, max(decide, cmp.Or(c.CheckingDays, 10)))
 	}
 	return 0

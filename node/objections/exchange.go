@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/characters"
@@ -18,14 +19,14 @@ import (
 
 // A filing is the body of a question (docs/formats/objection.md).
 type filing struct {
-	Nonce trust.Digest `json:"nonce"`
-	Claim Complaint    `json:"claim"`
+	Nonce trust.Digest  `json:"nonce"`
+	Claim api.Complaint `json:"claim"`
 }
 
 // A progress is the body of an answer.
 type progress struct {
-	Steps []ObjectionStep `json:"steps"`
-	Due   trust.Time      `json:"due,omitzero"`
+	Steps []api.ObjectionStep `json:"steps"`
+	Due   trust.Time          `json:"due,omitzero"`
 }
 
 // readProgress accepts only a history that the states allow.
@@ -33,14 +34,14 @@ func readProgress(body []byte) (p progress, ok bool) {
 	if len(body) > ask.MaxBody || strictjson.Unmarshal(body, &p) != nil || len(p.Steps) == 0 {
 		return p, false
 	}
-	last := Sending
+	last := api.ObjectionSending
 	for _, step := range p.Steps {
-		if !last.leadsTo(step.State) || step.decision().check() != nil || step.Time <= 0 {
+		if !leadsTo(last, step.State) || checkDecision(decisionOf(step)) != nil || step.Time <= 0 {
 			return p, false
 		}
 		last = step.State
 	}
-	return p, last.open() != p.Due.IsZero()
+	return p, isOpen(last) != p.Due.IsZero()
 }
 
 // newRecord checks a filing. The ID covers the province and the filer, so nobody can read or occupy another's objection.
@@ -48,12 +49,12 @@ func (s *Service) newRecord(from trust.Province, filer string, f filing) (*recor
 	if filer != Holders && (filer == "" || !characters.Only(filer, characters.Digits+characters.Upper, statuslog.MaxAuthorityBytes)) {
 		return nil, trust.BadField("authority", "want the code of an authority")
 	}
-	issuer, err := f.Claim.check()
+	issuer, err := checkComplaint(f.Claim)
 	now := s.cfg.Now()
 	return &record{
 		id: sm3.Sum([]byte("hutong/v1/objection/"+string(from)+"/"+filer+"/"), f.Nonce[:]), from: from, filer: filer,
 		envelope: envelope{Home: s.cfg.Own, Issuer: issuer, Created: now, Changed: now},
-		content:  content{Filing: f, Steps: []ObjectionStep{{State: Sending, Time: now}}},
+		content:  content{Filing: f, Steps: []api.ObjectionStep{{State: api.ObjectionSending, Time: now}}},
 	}, err
 }
 
@@ -72,7 +73,7 @@ func (s *Service) Ask(ctx context.Context, q ask.Question) ask.Answer {
 		if a := s.admit(ctx, incoming); a.Outcome != ask.Answered {
 			return a
 		}
-		incoming.Steps[0].State = Filed
+		incoming.Steps[0].State = api.ObjectionFiled
 		r, err = s.storage.create(ctx, incoming)
 	}
 	switch {
@@ -110,7 +111,7 @@ func (s *Service) admit(ctx context.Context, r *record) ask.Answer {
 
 // awaitsHome reports whether r is undelivered, or the copy of an open objection.
 func (s *Service) awaitsHome(r *record) bool {
-	return r.state() == Sending || r.Home != s.cfg.Own && r.state().open()
+	return r.state() == api.ObjectionSending || r.Home != s.cfg.Own && isOpen(r.state())
 }
 
 // exchange sends r home and stores the result. It returns the outcome of the question.
@@ -119,8 +120,8 @@ func (s *Service) exchange(ctx context.Context, r *record) ask.Outcome {
 	var reason string
 	if a.Outcome != ask.Answered {
 		p, reason = progress{r.Steps, r.Due}, cmp.Or(a.Reason, string(a.Outcome))
-		if r.state() == Sending && (a.Outcome == ask.NotFound || a.Outcome == ask.Malformed || reason == "not-offered" || reason == "wrong-home") {
-			p.Steps = []ObjectionStep{r.Steps[0], {State: Refused, Time: s.cfg.Now()}}
+		if r.state() == api.ObjectionSending && (a.Outcome == ask.NotFound || a.Outcome == ask.Malformed || reason == "not-offered" || reason == "wrong-home") {
+			p.Steps = []api.ObjectionStep{r.Steps[0], {State: api.ObjectionRefused, Time: s.cfg.Now()}}
 		}
 	}
 	if !slices.Equal(p.Steps, r.Steps) {
@@ -135,7 +136,7 @@ func (s *Service) exchange(ctx context.Context, r *record) ask.Outcome {
 
 func (s *Service) send(ctx context.Context, r *record) (none progress, _ ask.Answer) {
 	if r.Home == s.cfg.Own {
-		return progress{Steps: []ObjectionStep{{State: Filed, Time: s.cfg.Now()}}}, s.admit(ctx, r)
+		return progress{Steps: []api.ObjectionStep{{State: api.ObjectionFiled, Time: s.cfg.Now()}}}, s.admit(ctx, r)
 	}
 	body, err := strictjson.Marshal(r.Filing)
 	if err != nil {

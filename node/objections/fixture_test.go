@@ -11,6 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/identifier"
@@ -30,8 +31,8 @@ const (
 
 var (
 	hall   = Caller{Filer: trusttest.AuthorityCode(shanghai, 7)}
-	accept = Decision{State: Accepted}
-	uphold = Decision{State: Upheld, Note: "与档案一致"}
+	accept = api.Decision{State: api.ObjectionAccepted}
+	uphold = api.Decision{State: api.ObjectionUpheld, Note: "与档案一致"}
 )
 
 // A world has a credential of 广东 and a filer in 上海.
@@ -41,7 +42,7 @@ type world struct {
 	view       *registry.View
 	key        *statuslog.SubjectKey
 	police     Caller
-	claim      Complaint
+	claim      api.Complaint
 	home, away *province
 	stored     ask.Outcome // the store's answer
 	forged     *ask.Answer // replaces the home's answer
@@ -68,7 +69,7 @@ func newWorld(t testing.TB) *world {
 		guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Held(), Head: p.NextHead(w.now, nil)},
 	}})
 	w.police, w.home, w.away = Caller{code, code}, w.newProvince(guangdong), w.newProvince(shanghai)
-	w.claim = Complaint{Identifier: w.version(1), Item: "certificateHolderName", Ground: "姓名应为示例甲"}
+	w.claim = api.Complaint{Identifier: w.version(1), Item: "certificateHolderName", Ground: "姓名应为示例甲"}
 	return w
 }
 
@@ -94,9 +95,11 @@ func (w *world) newProvince(code trust.Province) *province {
 	return p
 }
 
-func (w *world) file() Objection { return trusttest.Must(w.away.File(w.Context(), hall, "", w.claim)) }
+func (w *world) file() api.Objection {
+	return trusttest.Must(w.away.File(w.Context(), hall, "", w.claim))
+}
 
-func (w *world) decide(o Objection, d Decision) error {
+func (w *world) decide(o api.Objection, d api.Decision) error {
 	_, err := w.home.Decide(w.Context(), w.police, o.ID, d)
 	return err
 }
@@ -122,7 +125,7 @@ func (w *world) wantLog(want string) {
 	}
 }
 
-func (p *province) all(who Caller) []Objection {
+func (p *province) all(who Caller) []api.Objection {
 	return trusttest.Must(p.List(p.w.Context(), who, trust.Digest{})).Objections
 }
 

@@ -130,10 +130,10 @@ func (s *Service) maintain(ctx context.Context) error {
 			refused[filer] = append(refused[filer], r)
 		}
 		if r.Active {
-			counts.add(side, "open", r.state().open())
+			counts.add(side, "open", isOpen(r.state()))
 			counts.add(side, "overdue", s.overdue(r))
 			counts.add(side, "mark-pending", r.MarkPending)
-			if id := r.Filing.Claim.Identifier; side == sideHome && (r.MarkPending || r.state().disputes()) {
+			if id := r.Filing.Claim.Identifier; side == sideHome && (r.MarkPending || disputes(r.state())) {
 				credentials[id] = append(credentials[id], r)
 			}
 		}

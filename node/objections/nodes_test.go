@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/nodetest"
-	"github.com/hutong-project/hutong/node/objections"
 	"github.com/hutong-project/hutong/trust/identifier"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
@@ -45,34 +45,34 @@ func TestAcrossProvinces(t *testing.T) {
 		i := slices.IndexFunc(home.Nodes, func(n *nodetest.Node) bool { return n != leader && n.Running() })
 		return client.Objections{Client: home.Nodes[i].Client, Token: token}
 	}
-	reach := func(want objections.State, call func() (objections.Objection, error)) (o objections.Objection) {
+	reach := func(want api.ObjectionState, call func() (api.Objection, error)) (o api.Objection) {
 		t.Helper()
 		check(nodetest.Until(ctx, string(want), func() (_ bool, err error) { o, err = call(); return o.State == want, err }))
 		return o
 	}
-	object := func(at client.Objections, id string, want objections.State) objections.Objection {
+	object := func(at client.Objections, id string, want api.ObjectionState) api.Objection {
 		key := client.NewKey()
-		return reach(want, func() (objections.Objection, error) {
-			return at.File(ctx, key, objections.Complaint{Identifier: id, Item: "姓名", Ground: "有误"})
+		return reach(want, func() (api.Objection, error) {
+			return at.File(ctx, key, api.Complaint{Identifier: id, Item: "姓名", Ground: "有误"})
 		})
 	}
-	if o := object(hall, unissued, objections.Refused); o.Reason != "not-found" {
+	if o := object(hall, unissued, api.ObjectionRefused); o.Reason != "not-found" {
 		t.Errorf("an objection to an unknown credential has the reason %q", o.Reason)
 	}
-	object(follower(store.HoldersToken), id, objections.Filed)
-	filed := object(hall, id, objections.Filed).ID.String()
-	decide := func(d objections.Decision, result string, disputed bool) {
+	object(follower(store.HoldersToken), id, api.ObjectionFiled)
+	filed := object(hall, id, api.ObjectionFiled).ID.String()
+	decide := func(d api.Decision, result string, disputed bool) {
 		t.Helper()
-		reach(d.State, func() (objections.Objection, error) { return follower(store.Authority.Token).Decide(ctx, filed, d) })
-		reach(d.State, func() (objections.Objection, error) { return hall.Find(ctx, filed) })
+		reach(d.State, func() (api.Objection, error) { return follower(store.Authority.Token).Decide(ctx, filed, d) })
+		reach(d.State, func() (api.Objection, error) { return hall.Find(ctx, filed) })
 		check(nodetest.Until(ctx, "上海 says "+result, func() (bool, error) {
 			v, err := counter.Client.Verify(ctx, verdict.Request{Credential: string(file)})
 			return err == nil && string(v.Result) == result && v.DisputedSince.IsZero() != disputed, err
 		}))
 	}
-	decide(objections.Decision{State: objections.Accepted}, "valid", true)
+	decide(api.Decision{State: api.ObjectionAccepted}, "valid", true)
 
-	correction := objections.Decision{State: objections.Corrected, Successor: unissued, Supersede: true}
+	correction := api.Decision{State: api.ObjectionCorrected, Successor: unissued, Supersede: true}
 	setRule := func(above uint32) {
 		draft := f.Provinces[home.Province].DraftList()
 		draft.ApprovalAbove = above
@@ -90,5 +90,5 @@ func TestAcrossProvinces(t *testing.T) {
 
 	check(leader.Start())
 	restarted := client.Objections{Client: leader.Client, Token: store.Authority.Token}
-	reach(objections.Corrected, func() (objections.Objection, error) { return restarted.Find(ctx, filed) })
+	reach(api.ObjectionCorrected, func() (api.Objection, error) { return restarted.Find(ctx, filed) })
 }

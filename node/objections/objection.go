@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
@@ -23,84 +24,28 @@ const (
 	maxText = 500
 )
 
-// A State is a stage of an objection.
-type State string
-
-// The states.
-const (
-	Sending   State = "sending"
-	Filed     State = "filed"
-	Accepted  State = "accepted"
-	Checking  State = "checking"
-	Refused   State = "refused"
-	Corrected State = "corrected"
-	Upheld    State = "upheld"
-	Unsettled State = "unsettled"
-)
-
-var states = map[State]struct {
+var states = map[api.ObjectionState]struct {
 	zh, en string
-	next   []State
+	next   []api.ObjectionState
 }{
-	Sending:   {"正在送达发证省", "On its way to the home province", []State{Filed}},
-	Filed:     {"已送达，待受理", "Filed; waiting for the issuing authority", []State{Accepted, Refused}},
-	Accepted:  {"已受理", "Accepted", []State{Checking, Corrected, Upheld, Unsettled}},
-	Checking:  {"情况复杂，延期核查", "Being checked as a hard case", []State{Corrected, Upheld, Unsettled}},
-	Refused:   {"不予受理", "Refused", nil},
-	Corrected: {"已更正", "Corrected by a new credential", nil},
-	Upheld:    {"经核查无误，维持原证照", "The credential is right as it is", nil},
-	Unsettled: {"经核查无法确认", "Closed without a finding", nil},
+	api.ObjectionSending:   {"正在送达发证省", "On its way to the home province", []api.ObjectionState{api.ObjectionFiled}},
+	api.ObjectionFiled:     {"已送达，待受理", "Filed; waiting for the issuing authority", []api.ObjectionState{api.ObjectionAccepted, api.ObjectionRefused}},
+	api.ObjectionAccepted:  {"已受理", "Accepted", []api.ObjectionState{api.ObjectionChecking, api.ObjectionCorrected, api.ObjectionUpheld, api.ObjectionUnsettled}},
+	api.ObjectionChecking:  {"情况复杂，延期核查", "Being checked as a hard case", []api.ObjectionState{api.ObjectionCorrected, api.ObjectionUpheld, api.ObjectionUnsettled}},
+	api.ObjectionRefused:   {"不予受理", "Refused", nil},
+	api.ObjectionCorrected: {"已更正", "Corrected by a new credential", nil},
+	api.ObjectionUpheld:    {"经核查无误，维持原证照", "The credential is right as it is", nil},
+	api.ObjectionUnsettled: {"经核查无法确认", "Closed without a finding", nil},
 }
 
-func (s State) open() bool              { return len(states[s].next) > 0 }
-func (s State) disputes() bool          { return s == Accepted || s == Checking }
-func (s State) leadsTo(next State) bool { return slices.Contains(states[s].next, next) }
-
-// A Complaint says what is wrong with a credential. It is personal data.
-type Complaint struct {
-	Identifier string       `json:"identifier"`        // GB/T 36904
-	Item       string       `json:"item"`              // the name of the faulty item, such as certificateHolderName
-	Ground     string       `json:"ground"`            // one line
-	Evidence   trust.Digest `json:"evidence,omitzero"` // SM3 of a file that the filer keeps
+func isOpen(s api.ObjectionState) bool { return len(states[s].next) > 0 }
+func disputes(s api.ObjectionState) bool {
+	return s == api.ObjectionAccepted || s == api.ObjectionChecking
 }
+func leadsTo(s, next api.ObjectionState) bool { return slices.Contains(states[s].next, next) }
 
-// A Decision moves an objection to its next state.
-type Decision struct {
-	State     State  `json:"state"`
-	Note      string `json:"note,omitzero"`      // for the filer; required for refused, upheld and unsettled
-	Successor string `json:"successor,omitzero"` // the new identifier; required for corrected
-	Supersede bool   `json:"supersede,omitzero"` // with corrected: the cluster logs the final status superseded
-}
-
-// An ObjectionStep is an entry in the history of an objection.
-type ObjectionStep struct {
-	State     State      `json:"state"`
-	Time      trust.Time `json:"time"`
-	Note      string     `json:"note,omitzero"`
-	Successor string     `json:"successor,omitzero"`
-}
-
-func (s ObjectionStep) decision() Decision {
-	return Decision{State: s.State, Note: s.Note, Successor: s.Successor}
-}
-
-// An Objection is an objection as one caller sees it.
-type Objection struct {
-	ID          trust.Digest    `json:"id"`
-	From        trust.Province  `json:"from"`
-	Filer       string          `json:"filer"` // 统一社会信用代码, or Holders
-	Home        trust.Province  `json:"home"`
-	Issuer      string          `json:"issuer"`
-	Claim       Complaint       `json:"claim"`
-	State       State           `json:"state"`
-	ZH          string          `json:"zh"`
-	EN          string          `json:"en"`
-	Steps       []ObjectionStep `json:"steps"`
-	Due         trust.Time      `json:"due,omitzero"` // the last second for the next step
-	Overdue     bool            `json:"overdue"`
-	Reason      string          `json:"reason,omitzero"`      // why the last exchange with the home province failed
-	MarkPending bool            `json:"markPending,omitzero"` // at home: the status log has yet to follow the state
-	Next        []State         `json:"next"`                 // the states that the caller may choose
+func decisionOf(s api.ObjectionStep) api.Decision {
+	return api.Decision{State: s.State, Note: s.Note, Successor: s.Successor}
 }
 
 // Holders is the filer of the objections that a holder platform sends.
@@ -112,8 +57,8 @@ type Caller struct {
 	Issuer string // empty unless it is an issuing authority
 }
 
-// check returns the issuer that the identifier names. Its errors contain no input.
-func (c Complaint) check() (issuer string, _ error) {
+// checkComplaint returns the issuer that the identifier names. Its errors contain no input.
+func checkComplaint(c api.Complaint) (issuer string, _ error) {
 	licence, _, err := identifier.ParseLicence(c.Identifier)
 	if err != nil {
 		return "", trust.BadField("identifier", "want an identifier of GB/T 36904")
@@ -121,14 +66,14 @@ func (c Complaint) check() (issuer string, _ error) {
 	return licence.Issuer, cmp.Or(checkText("item", c.Item, maxItem), checkText("ground", c.Ground, maxText))
 }
 
-func (d Decision) check() error {
+func checkDecision(d api.Decision) error {
 	if _, known := states[d.State]; !known {
 		return trust.BadField("state", "want accepted, refused, checking, corrected, upheld or unsettled")
 	}
-	if _, _, err := identifier.ParseLicence(d.Successor); d.State == Corrected && err != nil || d.State != Corrected && (d.Successor != "" || d.Supersede) {
+	if _, _, err := identifier.ParseLicence(d.Successor); d.State == api.ObjectionCorrected && err != nil || d.State != api.ObjectionCorrected && (d.Successor != "" || d.Supersede) {
 		return trust.BadField("successor", "want an identifier of GB/T 36904 with the state corrected, and none otherwise")
 	}
-	if d.Note != "" || d.State == Refused || d.State == Upheld || d.State == Unsettled {
+	if d.Note != "" || d.State == api.ObjectionRefused || d.State == api.ObjectionUpheld || d.State == api.ObjectionUnsettled {
 		return checkText("note", d.Note, maxText)
 	}
 	return nil

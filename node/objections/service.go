@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/services"
 	"github.com/hutong-project/hutong/trust"
@@ -80,7 +81,7 @@ func (s *Service) Collector() prometheus.Collector { return s.counts }
 
 // File stores an objection and tries once to deliver it. Run retries. The same caller, non-empty key and claim return the same
 // objection. Refusals: Malformed, UnknownAuthority, KeyReused, NotReady, state.QuotaUsed.
-func (s *Service) File(ctx context.Context, who Caller, key string, claim Complaint) (none Objection, _ error) {
+func (s *Service) File(ctx context.Context, who Caller, key string, claim api.Complaint) (none api.Objection, _ error) {
 	claim.Identifier = identifier.Canonical(claim.Identifier)
 	r, err := s.newRecord(s.cfg.Own, who.Filer, filing{Nonce: sm3.Sum([]byte(cmp.Or(key, rand.Text()))), Claim: claim})
 	if err != nil {
@@ -101,35 +102,28 @@ func (s *Service) File(ctx context.Context, who Caller, key string, claim Compla
 }
 
 // Find returns an objection that the caller has filed or must decide. It first asks the home province about an open copy.
-func (s *Service) Find(ctx context.Context, who Caller, id trust.Digest) (Objection, error) {
+func (s *Service) Find(ctx context.Context, who Caller, id trust.Digest) (api.Objection, error) {
 	r, err := s.storage.load(ctx, id)
 	if err != nil || !s.visible(who, r) {
-		return Objection{}, cmp.Or(err, ErrNotFound)
+		return api.Objection{}, cmp.Or(err, ErrNotFound)
 	}
 	return s.refreshed(ctx, who, r)
 }
 
-func (s *Service) refreshed(ctx context.Context, who Caller, r *record) (_ Objection, err error) {
+func (s *Service) refreshed(ctx context.Context, who Caller, r *record) (_ api.Objection, err error) {
 	if s.awaitsHome(r) {
 		s.exchange(ctx, r)
 		if r, err = s.storage.local(r.id); err != nil {
-			return Objection{}, err
+			return api.Objection{}, err
 		}
 	}
 	return s.show(who, r), nil
 }
 
-// An ObjectionPage is a part of a caller's objections, newest first.
-type ObjectionPage struct {
-	Objections []Objection  `json:"objections"`
-	Next       trust.Digest `json:"next,omitzero"`       // pass it as before for the next page
-	Unreadable int          `json:"unreadable,omitzero"` // omitted from this page because the node lacks their key
-}
-
 const pageSize = 100
 
 // List returns the caller's objections that are older than the objection before, which is zero for the first page.
-func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (page ObjectionPage, _ error) {
+func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (page api.ObjectionPage, _ error) {
 	type entry struct {
 		created trust.Time
 		id      trust.Digest
@@ -164,9 +158,9 @@ func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (pa
 }
 
 // Decide stores a step of the issuing authority. Repeating a step has no effect. Refusals: Malformed, NotReady, state.Conflict.
-func (s *Service) Decide(ctx context.Context, who Caller, id trust.Digest, d Decision) (o Objection, err error) {
+func (s *Service) Decide(ctx context.Context, who Caller, id trust.Digest, d api.Decision) (o api.Objection, err error) {
 	d.Successor = identifier.Canonical(d.Successor)
-	if err := d.check(); err != nil {
+	if err := checkDecision(d); err != nil {
 		return o, err
 	}
 	for range 3 { // the leader may write the same record to note its mark
@@ -177,22 +171,24 @@ func (s *Service) Decide(ctx context.Context, who Caller, id trust.Digest, d Dec
 	return o, err
 }
 
-func (s *Service) decideOnce(ctx context.Context, who Caller, id trust.Digest, d Decision) (none Objection, _ error) {
+func (s *Service) decideOnce(ctx context.Context, who Caller, id trust.Digest, d api.Decision) (none api.Objection, _ error) {
 	r, err := s.storage.load(ctx, id)
 	switch {
 	case err != nil || !s.issues(who, r):
 		return none, cmp.Or(err, ErrNotFound)
-	case slices.ContainsFunc(r.Steps[1:], func(step ObjectionStep) bool { return step == ObjectionStep{d.State, step.Time, d.Note, d.Successor} }):
+	case slices.ContainsFunc(r.Steps[1:], func(step api.ObjectionStep) bool {
+		return step == api.ObjectionStep{State: d.State, Time: step.Time, Note: d.Note, Successor: d.Successor}
+	}):
 		return s.show(who, r), nil
-	case d.State == Filed || !r.state().leadsTo(d.State):
+	case d.State == api.ObjectionFiled || !leadsTo(r.state(), d.State):
 		return none, trust.Refuse(state.Conflict, "the objection is %s and cannot become %s", r.state(), d.State)
-	case d.State == Corrected:
+	case d.State == api.ObjectionCorrected:
 		if err := s.correct(ctx, r, d); err != nil {
 			return none, err
 		}
 	}
-	r.Changed, r.MarkPending = s.cfg.Now(), r.MarkPending || r.state().disputes() != d.State.disputes()
-	r.Steps = append(r.Steps, ObjectionStep{d.State, r.Changed, d.Note, d.Successor})
+	r.Changed, r.MarkPending = s.cfg.Now(), r.MarkPending || disputes(r.state()) != disputes(d.State)
+	r.Steps = append(r.Steps, api.ObjectionStep{State: d.State, Time: r.Changed, Note: d.Note, Successor: d.Successor})
 	if err := s.storage.save(ctx, r); err != nil {
 		return none, err
 	}
@@ -212,18 +208,18 @@ func (s *Service) due(r *record) trust.Time {
 	return cmp.Or(r.Due, calendar(s.cfg.Settings).due(r.Steps))
 }
 
-func (s *Service) overdue(r *record) bool { return r.state().open() && s.cfg.Now() > s.due(r) }
+func (s *Service) overdue(r *record) bool { return isOpen(r.state()) && s.cfg.Now() > s.due(r) }
 
-func (s *Service) show(who Caller, r *record) Objection {
+func (s *Service) show(who Caller, r *record) api.Objection {
 	current := states[r.state()]
-	o := Objection{
+	o := api.Objection{
 		ID: r.id, From: r.from, Filer: r.filer, Home: r.Home, Issuer: r.Issuer, Claim: r.Filing.Claim, State: r.state(), ZH: current.zh, EN: current.en,
 		Steps: r.Steps, Due: s.due(r), Overdue: s.overdue(r), Reason: r.Reason, MarkPending: r.MarkPending,
 	}
 	if zh, en := services.Explain(ask.Answer{Reason: r.Reason}); zh != "" {
 		o.ZH, o.EN = o.ZH+"（"+zh+"）", o.EN+" ("+en+")"
 	}
-	if s.issues(who, r) && o.State != Sending {
+	if s.issues(who, r) && o.State != api.ObjectionSending {
 		o.Next = slices.Clone(current.next)
 	}
 	return o

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/strictjson"
@@ -17,18 +18,18 @@ func TestWorkingDays(t *testing.T) {
 	c := calendar{Holidays: []string{"2026-01-01", "2026-01-02"}, Workdays: []string{"2026-01-04"}}
 	for _, row := range []struct {
 		start  string
-		states []State
+		states []api.ObjectionState
 		want   string
 	}{
-		{"2025-12-29T15:59:59Z", []State{Filed}, "2025-12-31"},
-		{"2025-12-29T16:00:00Z", []State{Filed}, "2026-01-04"}, // Tuesday in Beijing; due on a working Sunday
-		{"2026-01-10T02:00:00Z", []State{Filed}, "2026-01-13"},
-		{"2026-01-05T02:00:00Z", []State{Filed, Accepted}, "2026-01-13"},
-		{"2026-01-05T02:00:00Z", []State{Filed, Accepted, Checking}, "2026-01-20"},
+		{"2025-12-29T15:59:59Z", []api.ObjectionState{api.ObjectionFiled}, "2025-12-31"},
+		{"2025-12-29T16:00:00Z", []api.ObjectionState{api.ObjectionFiled}, "2026-01-04"}, // Tuesday in Beijing; due on a working Sunday
+		{"2026-01-10T02:00:00Z", []api.ObjectionState{api.ObjectionFiled}, "2026-01-13"},
+		{"2026-01-05T02:00:00Z", []api.ObjectionState{api.ObjectionFiled, api.ObjectionAccepted}, "2026-01-13"},
+		{"2026-01-05T02:00:00Z", []api.ObjectionState{api.ObjectionFiled, api.ObjectionAccepted, api.ObjectionChecking}, "2026-01-20"},
 	} {
-		var steps []ObjectionStep
+		var steps []api.ObjectionStep
 		for i, s := range row.states {
-			steps = append(steps, ObjectionStep{State: s, Time: trusttest.Must(trust.ParseTime(row.start)) + trust.Time(i*day)})
+			steps = append(steps, api.ObjectionStep{State: s, Time: trusttest.Must(trust.ParseTime(row.start)) + trust.Time(i*day)})
 		}
 		if got := c.due(steps).String(); got != row.want+"T15:59:59Z" {
 			t.Errorf("due(%v from %s) = %s, want the end of %s", row.states, row.start, got, row.want)
@@ -40,23 +41,23 @@ func TestSeveralObjectionsShareOneMark(t *testing.T) {
 	w := newWorld(t)
 	first, second, third := w.file(), trusttest.Must(w.home.File(t.Context(), Caller{Filer: Holders}, "", w.claim)), w.file()
 	w.want(w.decide(first, uphold), state.Conflict)
-	w.want(w.decide(third, Decision{State: Refused}), trust.Malformed)
-	w.want(w.decide(third, Decision{State: Refused, Note: "重复"}), "")
+	w.want(w.decide(third, api.Decision{State: api.ObjectionRefused}), trust.Malformed)
+	w.want(w.decide(third, api.Decision{State: api.ObjectionRefused, Note: "重复"}), "")
 	w.want(w.decide(third, accept), state.Conflict)
 	w.wantLog("")
 	w.want(errors.Join(w.decide(first, accept), w.decide(first, accept), w.decide(second, accept)), "")
 	w.wantLog("disputed;")
 	w.want(w.decide(first, uphold), "")
 	w.wantLog("disputed;")
-	w.want(w.decide(second, Decision{State: Corrected, Successor: w.version(2)}), state.Conflict)
-	w.want(w.decide(second, Decision{State: Corrected, Successor: w.version(1), Supersede: true}), trust.Malformed)
-	w.want(w.decide(second, Decision{State: Corrected, Successor: w.version(2), Supersede: true}), "")
+	w.want(w.decide(second, api.Decision{State: api.ObjectionCorrected, Successor: w.version(2)}), state.Conflict)
+	w.want(w.decide(second, api.Decision{State: api.ObjectionCorrected, Successor: w.version(1), Supersede: true}), trust.Malformed)
+	w.want(w.decide(second, api.Decision{State: api.ObjectionCorrected, Successor: w.version(2), Supersede: true}), "")
 	w.wantLog("disputed;superseded;settled;")
 
 	late := w.file()
 	w.want(w.decide(late, accept), "")
-	w.want(w.decide(late, Decision{State: Corrected, Successor: w.version(3), Supersede: true}), state.Conflict)
-	w.want(w.decide(late, Decision{State: Corrected, Successor: w.version(2)}), "")
+	w.want(w.decide(late, api.Decision{State: api.ObjectionCorrected, Successor: w.version(3), Supersede: true}), state.Conflict)
+	w.want(w.decide(late, api.Decision{State: api.ObjectionCorrected, Successor: w.version(2)}), "")
 	w.want(w.away.exchangeAll(t.Context()), "")
 	for _, p := range []*province{w.home, w.away} {
 		for _, text := range []string{hall.Filer, w.claim.Identifier, w.claim.Item, w.claim.Ground, uphold.Note, w.version(2)} {
@@ -105,16 +106,16 @@ func TestDelivery(t *testing.T) {
 	for name, row := range map[string]struct {
 		stored      ask.Outcome
 		forged      *ask.Answer
-		first, then State
+		first, then api.ObjectionState
 		atHome      int
 	}{
-		"no such credential": {ask.NotFound, nil, Refused, Refused, 0},
-		"no store":           {ask.NotProvided, nil, Filed, Filed, 1},
-		"store down":         {ask.TryLater, nil, Sending, Filed, 1},
-		"too many guesses":   {ask.Limited, nil, Sending, Filed, 1},
-		"answer lost":        {ask.Answered, &ask.Answer{Outcome: ask.TryLater}, Sending, Filed, 1},
-		"no steps":           {ask.Answered, answer(`{"steps":[]}`), Sending, Filed, 1},
-		"skipped step":       {ask.Answered, answer(`{"steps":[{"state":"checking","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`), Sending, Filed, 1},
+		"no such credential": {ask.NotFound, nil, api.ObjectionRefused, api.ObjectionRefused, 0},
+		"no store":           {ask.NotProvided, nil, api.ObjectionFiled, api.ObjectionFiled, 1},
+		"store down":         {ask.TryLater, nil, api.ObjectionSending, api.ObjectionFiled, 1},
+		"too many guesses":   {ask.Limited, nil, api.ObjectionSending, api.ObjectionFiled, 1},
+		"answer lost":        {ask.Answered, &ask.Answer{Outcome: ask.TryLater}, api.ObjectionSending, api.ObjectionFiled, 1},
+		"no steps":           {ask.Answered, answer(`{"steps":[]}`), api.ObjectionSending, api.ObjectionFiled, 1},
+		"skipped step":       {ask.Answered, answer(`{"steps":[{"state":"checking","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`), api.ObjectionSending, api.ObjectionFiled, 1},
 	} {
 		w := newWorld(t)
 		w.stored, w.forged = row.stored, row.forged
@@ -145,7 +146,7 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w := newWorld(t)
 	w.away.storage.quota = 2
 	file := func(filer, key, ground string) error {
-		_, err := w.away.File(t.Context(), Caller{Filer: filer}, key, Complaint{Identifier: w.claim.Identifier, Item: "x", Ground: ground})
+		_, err := w.away.File(t.Context(), Caller{Filer: filer}, key, api.Complaint{Identifier: w.claim.Identifier, Item: "x", Ground: ground})
 		return err
 	}
 	w.want(file("A", "1", strings.Repeat("误", 501)), trust.Malformed)
@@ -155,7 +156,7 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w.want(file("B", "1", "x"), "")
 	w.want(file("C", "1", "x"), state.QuotaUsed)
 	o := w.home.all(w.police)[0]
-	w.want(errors.Join(w.decide(o, Decision{State: Refused, Note: "x"}), w.away.exchangeAll(t.Context())), "")
+	w.want(errors.Join(w.decide(o, api.Decision{State: api.ObjectionRefused, Note: "x"}), w.away.exchangeAll(t.Context())), "")
 	for _, w.now = range []trust.Time{o.Due, o.Due + 1, o.Due + 180*day} {
 		for side, p := range map[string]*province{sideHome: w.home, sideFiling: w.away} {
 			w.want(p.maintain(t.Context()), "")
@@ -173,18 +174,18 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 func TestRefusedObjectionsLeaveTheQuotaFree(t *testing.T) {
 	w := newWorld(t)
 	w.away.storage.quota, w.stored = 4, ask.NotFound
-	var last Objection
+	var last api.Objection
 	for range 5 {
 		w.now++
 		last = w.file()
 	}
 	w.want(w.away.maintain(t.Context()), "")
-	if kept := w.away.all(hall); len(kept) != 2 || kept[0].ID != last.ID || kept[0].State != Refused {
+	if kept := w.away.all(hall); len(kept) != 2 || kept[0].ID != last.ID || kept[0].State != api.ObjectionRefused {
 		t.Errorf("kept %+v, want the last two refusals", kept)
 	}
 	w.stored = ask.NotAllowed // a filer without the right to a status learns nothing, and the authority checks
 	for range 2 {
-		if o := w.file(); o.State != Filed {
+		if o := w.file(); o.State != api.ObjectionFiled {
 			t.Errorf("the next objection is %s, want filed", o.State)
 		}
 	}

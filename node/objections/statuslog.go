@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -30,7 +31,7 @@ func (s *Service) subjects(id string) ([]trust.Subject, error) {
 // mark makes the status log agree with the objections to one credential. A decision in the meantime keeps MarkPending set, because it
 // changes the revision.
 func (s *Service) mark(ctx context.Context, records []*record) error {
-	disputed := slices.ContainsFunc(records, func(r *record) bool { return r.state().disputes() })
+	disputed := slices.ContainsFunc(records, func(r *record) bool { return disputes(r.state()) })
 	events, err := s.missingMarks(records[0].Filing.Claim.Identifier, disputed)
 	if err == nil && len(events) > 0 {
 		_, err = s.cfg.StatusLog.AppendOnce(ctx, statuslog.DisputeAuthority, "", events) // a repeated mark has no effect
@@ -67,7 +68,7 @@ func (s *Service) missingMarks(id string, disputed bool) (events []statuslog.Eve
 }
 
 // correct ensures that the status log names d.Successor as the credential's successor. With d.Supersede it appends the missing event.
-func (s *Service) correct(ctx context.Context, r *record, d Decision) error {
+func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error {
 	if d.Successor == r.Filing.Claim.Identifier {
 		return trust.BadField("successor", "want another credential")
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
 	"github.com/hutong-project/hutong/consensus/wire"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm4"
 	"github.com/hutong-project/hutong/trust/strictjson"
@@ -40,14 +41,14 @@ type envelope struct {
 }
 
 type content struct {
-	Filing      filing          `json:"filing"`
-	Steps       []ObjectionStep `json:"steps"`        // never empty
-	Due         trust.Time      `json:"due,omitzero"` // of a copy: as the home province stated it
-	Reason      string          `json:"reason,omitzero"`
-	MarkPending bool            `json:"markPending,omitzero"`
+	Filing      filing              `json:"filing"`
+	Steps       []api.ObjectionStep `json:"steps"`        // never empty
+	Due         trust.Time          `json:"due,omitzero"` // of a copy: as the home province stated it
+	Reason      string              `json:"reason,omitzero"`
+	MarkPending bool                `json:"markPending,omitzero"`
 }
 
-func (c *content) state() State { return c.Steps[len(c.Steps)-1].State }
+func (c *content) state() api.ObjectionState { return c.Steps[len(c.Steps)-1].State }
 
 // storage reads and writes records.
 type storage struct {
@@ -135,7 +136,7 @@ func (s *storage) save(ctx context.Context, r *record) error {
 	if err != nil {
 		return err
 	}
-	r.Active, r.Keys, r.Sealed = r.state().open() || r.MarkPending, nil, sm4.New(raw).Seal(plain, r.id[:])
+	r.Active, r.Keys, r.Sealed = isOpen(r.state()) || r.MarkPending, nil, sm4.New(raw).Seal(plain, r.id[:])
 	for _, key := range s.keys {
 		r.Keys = append(r.Keys, key.Seal(raw[:], r.id[:]))
 	}
@@ -157,7 +158,7 @@ func (s *storage) create(ctx context.Context, r *record) (*record, error) {
 func (s *storage) remove(ctx context.Context, r *record) error { return s.put(ctx, r, nil) }
 
 func (s *storage) put(ctx context.Context, r *record, value []byte) error {
-	o := state.Objection{ID: r.id, Revision: r.revision + 1, From: r.from, Filer: r.filer, Refused: value != nil && r.state() == Refused, Value: value}
+	o := state.Objection{ID: r.id, Revision: r.revision + 1, From: r.from, Filer: r.filer, Refused: value != nil && r.state() == api.ObjectionRefused, Value: value}
 	err := s.ledger.PutObjection(ctx, &state.PutObjection{Objection: o, Quota: s.quota})
 	if err == nil {
 		r.revision++

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/store"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/identifier"
@@ -23,26 +24,6 @@ const MaxPending = 256
 
 // maxGrants bounds the types of a request and the credentials of a decision.
 const maxGrants = 16
-
-// A PendingConsent is a request that the holder platform shows to the holder.
-type PendingConsent struct {
-	ID         string          `json:"id"`
-	Expires    trust.Time      `json:"expires"`
-	Province   trust.Province  `json:"province"` // of the asker
-	Authority  identifier.USCC `json:"authority"`
-	Purpose    string          `json:"purpose"`
-	Operation  ask.Operation   `json:"operation,omitzero"` // info or copy; absent means either
-	Identifier string          `json:"identifier,omitzero"`
-	Scanned    string          `json:"scanned,omitzero"` // text of the code that the holder showed
-	Types      []string        `json:"types,omitempty"`
-}
-
-// A ConsentDecision is the holder's response to a request.
-type ConsentDecision struct {
-	Granted     bool     `json:"granted"`
-	Identifiers []string `json:"identifiers,omitempty"` // 1 to 16; default: the requested one
-	CopyDays    int      `json:"copyDays,omitzero"`     // the longest life of a copy: 1 to 90; default 30
-}
 
 // consentKey parses an ID: the expiry and the name of a note, in hexadecimal.
 func consentKey(space state.NoteSpace, id string) (state.NoteKey, bool) {
@@ -70,7 +51,7 @@ func (h *Home) consent(ctx context.Context, q *ask.Question) (a ask.Answer, _ er
 	q.Holder = ask.Holder{Number: r.Scanned} // the limit per person protects the holder's phone
 	return h.guesses.limit(ctx, q, func(ctx context.Context) (ask.Answer, error) {
 		key := state.NoteKey{Space: state.ConsentRequests, Expires: h.cfg.Now() + codeLife, Name: random()}
-		p := PendingConsent{
+		p := api.PendingConsent{
 			ID: fmt.Sprintf("%08x%x", uint32(key.Expires), key.Name), Expires: key.Expires, Province: q.From, Authority: q.Authority,
 			Purpose: q.Purpose, Operation: r.Operation, Identifier: q.Identifier, Scanned: r.Scanned, Types: r.Types,
 		}
@@ -106,18 +87,18 @@ func (h *Home) pollConsent(ctx context.Context, q *ask.Question, id string) (ask
 	default:
 		s.State, s.Purpose = ask.ConsentGranted, p.Purpose
 		for _, id := range d.Identifiers {
-			s.Grants = append(s.Grants, ask.ConsentGrant{Identifier: id, HolderCode: h.makeCode(p.permission(id, d), key.Expires, key.Name)})
+			s.Grants = append(s.Grants, ask.ConsentGrant{Identifier: id, HolderCode: h.makeCode(permissionFor(p, id, d), key.Expires, key.Name)})
 		}
 	}
 	return consentAnswer(s)
 }
 
-func (p *PendingConsent) permission(id string, d *ConsentDecision) *Permission {
+func permissionFor(p *api.PendingConsent, id string, d *api.ConsentDecision) *Permission {
 	return &Permission{Identifier: id, Province: p.Province, Authority: p.Authority, Purpose: p.Purpose, Operation: p.Operation, CopyDays: d.CopyDays}
 }
 
 // PendingConsents returns up to MaxPending undecided requests, the oldest first. after is empty, or the last ID of the previous page.
-func (h *Home) PendingConsents(ctx context.Context, after string) ([]PendingConsent, error) {
+func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.PendingConsent, error) {
 	from, ok := consentKey(state.ConsentRequests, after)
 	if !ok && after != "" {
 		return nil, trust.BadField("after", "want the id of a request")
@@ -128,10 +109,10 @@ func (h *Home) PendingConsents(ctx context.Context, after string) ([]PendingCons
 	if err := h.cfg.Ledger.Linearize(ctx); err != nil {
 		return nil, err
 	}
-	all := []PendingConsent{}
+	all := []api.PendingConsent{}
 	err := h.cfg.Ledger.ReadNotes(func(r store.Reader) (failed error) {
 		err := state.NotesAfter(r, from, func(sealed []byte) bool {
-			if p := unseal[PendingConsent](h, from, sealed); p != nil {
+			if p := unseal[api.PendingConsent](h, from, sealed); p != nil {
 				var decision []byte
 				key, _ := consentKey(state.ConsentDecisions, p.ID)
 				if decision, failed = state.Note(r, key); decision == nil {
@@ -146,7 +127,7 @@ func (h *Home) PendingConsents(ctx context.Context, after string) ([]PendingCons
 }
 
 // DecideConsent stores the holder's decision. The first one wins, and repeating it has no effect. Refusals: Malformed, state.Conflict.
-func (h *Home) DecideConsent(ctx context.Context, id string, d ConsentDecision) error {
+func (h *Home) DecideConsent(ctx context.Context, id string, d api.ConsentDecision) error {
 	key, _ := consentKey(state.ConsentDecisions, id)
 	p, earlier, err := h.loadConsent(ctx, key)
 	if err != nil {
@@ -156,7 +137,7 @@ func (h *Home) DecideConsent(ctx context.Context, id string, d ConsentDecision) 
 		return trust.Refuse(state.Conflict, "the request is unknown or has expired")
 	}
 	if !d.Granted {
-		d = ConsentDecision{}
+		d = api.ConsentDecision{}
 	} else if len(d.Identifiers) == 0 {
 		d.Identifiers = []string{p.Identifier}
 	}
@@ -165,7 +146,7 @@ func (h *Home) DecideConsent(ctx context.Context, id string, d ConsentDecision) 
 		if err != nil || i == maxGrants || p.Identifier != "" && id != p.Identifier || len(p.Types) > 0 && !slices.Contains(p.Types, licence.Type) {
 			return trust.BadField("identifiers", "want 1 to %d of the requested credentials", maxGrants)
 		}
-		if err := h.checkPermission(p.permission(id, &d)); err != nil {
+		if err := h.checkPermission(permissionFor(p, id, &d)); err != nil {
 			return err
 		}
 	}
@@ -179,16 +160,16 @@ func (h *Home) DecideConsent(ctx context.Context, id string, d ConsentDecision) 
 }
 
 // loadConsent returns a request and its decision. Either may be nil.
-func (h *Home) loadConsent(ctx context.Context, key state.NoteKey) (*PendingConsent, *ConsentDecision, error) {
+func (h *Home) loadConsent(ctx context.Context, key state.NoteKey) (*api.PendingConsent, *api.ConsentDecision, error) {
 	if err := h.cfg.Ledger.Linearize(ctx); err != nil {
 		return nil, nil, err
 	}
 	key.Space = state.ConsentRequests
 	request, requestErr := h.cfg.note(key)
-	p := unseal[PendingConsent](h, key, request)
+	p := unseal[api.PendingConsent](h, key, request)
 	key.Space = state.ConsentDecisions
 	decision, err := h.cfg.note(key)
-	return p, unseal[ConsentDecision](h, key, decision), cmp.Or(requestErr, err)
+	return p, unseal[api.ConsentDecision](h, key, decision), cmp.Or(requestErr, err)
 }
 
 func (h *Home) saveSealed(ctx context.Context, key state.NoteKey, v any) error {

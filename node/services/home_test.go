@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
@@ -229,16 +230,16 @@ func TestConsent(t *testing.T) {
 	}
 	for i, c := range []struct {
 		id string
-		d  ConsentDecision
+		d  api.ConsentDecision
 		ok bool
 	}{
-		{yes.ID, ConsentDecision{Granted: true, Identifiers: []string{f.other}}, false},
-		{yes.ID, ConsentDecision{Granted: true, CopyDays: 91}, false},
-		{yes.ID, ConsentDecision{Granted: true}, true},
-		{yes.ID, ConsentDecision{Granted: true}, true},
-		{no.ID, ConsentDecision{}, true},
-		{no.ID, ConsentDecision{Granted: true}, false},
-		{"x", ConsentDecision{}, false},
+		{yes.ID, api.ConsentDecision{Granted: true, Identifiers: []string{f.other}}, false},
+		{yes.ID, api.ConsentDecision{Granted: true, CopyDays: 91}, false},
+		{yes.ID, api.ConsentDecision{Granted: true}, true},
+		{yes.ID, api.ConsentDecision{Granted: true}, true},
+		{no.ID, api.ConsentDecision{}, true},
+		{no.ID, api.ConsentDecision{Granted: true}, false},
+		{"x", api.ConsentDecision{}, false},
 	} {
 		if err := f.home.DecideConsent(ctx, c.id, c.d); (err == nil) != c.ok {
 			t.Errorf("decision %d = %v, want success %t", i, err, c.ok)

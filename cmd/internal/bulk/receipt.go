@@ -10,7 +10,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
@@ -46,9 +46,9 @@ type Sending struct {
 
 // A Sent records an accepted batch.
 type Sent struct {
-	From    int             `json:"from"`
-	Count   int             `json:"count"`
-	Receipt httpapi.Receipt `json:"receipt,omitzero"` // absent if all events were omitted
+	From    int         `json:"from"`
+	Count   int         `json:"count"`
+	Receipt api.Receipt `json:"receipt,omitzero"` // absent if all events were omitted
 }
 
 // line is one line of a receipt. Exactly one field is set.

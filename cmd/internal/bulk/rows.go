@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
@@ -30,7 +31,7 @@ const maxReported = 20
 // A Format is the syntax of a file.
 type Format string
 
-// CSV is RFC 4180 with a header line and no line breaks in fields. NDJSON is one httpapi.Event per line.
+// CSV is RFC 4180 with a header line and no line breaks in fields. NDJSON is one api.Event per line.
 const (
 	CSV    Format = "csv"
 	NDJSON Format = "ndjson"
@@ -47,13 +48,13 @@ func FormatOf(file string) (Format, error) {
 	return "", fmt.Errorf("%s: want a name that ends in .csv, .ndjson or .jsonl", file)
 }
 
-// columns are the allowed CSV columns. Each is a JSON field of httpapi.Event.
+// columns are the allowed CSV columns. Each is a JSON field of api.Event.
 var columns = []string{"kind", "handle", "identifier", "subject", "status", "reason", "sourceCode", "effective", "expires"}
 
 // A Row is one event of a file. If In has an identifier, Subject is a placeholder until a Sender resolves it.
 type Row struct {
 	Line int
-	In   httpapi.Event
+	In   api.Event
 	statuslog.Event
 }
 
@@ -113,7 +114,7 @@ func (f *rowParser) row(text []byte) (row Row, err error) {
 	if row.In.Effective == nil {
 		row.In.Effective = new(f.at)
 	}
-	if row.Event, err = row.In.ReadWith(placeholderSubject); err != nil {
+	if row.Event, err = httpapi.ConvertEvent(&row.In, placeholderSubject); err != nil {
 		return Row{}, err
 	}
 	if row.Subject.IsZero() {
@@ -133,7 +134,7 @@ func placeholderSubject(id string) (trust.Subject, error) {
 	return statuslog.IdentifierSubject(nil, id), identifier.Check(id)
 }
 
-func readCSV(text []byte, header []string) (in httpapi.Event, err error) {
+func readCSV(text []byte, header []string) (in api.Event, err error) {
 	record, err := fields(text)
 	if err != nil {
 		return in, err

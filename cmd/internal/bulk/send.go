@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -17,9 +17,9 @@ type Sender interface {
 	// Subject returns the subject for an identifier. It is not called if the cluster signs.
 	Subject(ctx context.Context, identifier string) (trust.Subject, error)
 	// Find looks for the batch among those numbered above s.After. It returns nil if the batch was not accepted.
-	Find(ctx context.Context, s Sending, rows []Row) (*httpapi.Receipt, error)
+	Find(ctx context.Context, s Sending, rows []Row) (*api.Receipt, error)
 	// Send sends a batch and returns its receipt. After an error the outcome is unknown.
-	Send(ctx context.Context, s Sending, rows []Row) (httpapi.Receipt, error)
+	Send(ctx context.Context, s Sending, rows []Row) (api.Receipt, error)
 }
 
 // Send sends the events that the receipt does not cover yet. It calls progress after each batch.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 )
@@ -45,11 +45,11 @@ func (c *cluster) Subject(_ context.Context, identifier string) (trust.Subject, 
 	return statuslog.IdentifierSubject([]byte("key"), identifier), nil
 }
 
-func (c *cluster) receipt(number int) httpapi.Receipt {
-	return httpapi.Receipt{Province: "310000", Authority: "A", Number: uint64(number), Position: uint64(number) - 1, Recorded: at}
+func (c *cluster) receipt(number int) api.Receipt {
+	return api.Receipt{Province: "310000", Authority: "A", Number: uint64(number), Position: uint64(number) - 1, Recorded: at}
 }
 
-func (c *cluster) Find(_ context.Context, s Sending, rows []Row) (*httpapi.Receipt, error) {
+func (c *cluster) Find(_ context.Context, s Sending, rows []Row) (*api.Receipt, error) {
 	for i := s.After; i < uint64(len(c.taken)); i++ {
 		if reflect.DeepEqual(c.taken[i], events(rows)) {
 			r := c.receipt(int(i) + 1)
@@ -59,17 +59,17 @@ func (c *cluster) Find(_ context.Context, s Sending, rows []Row) (*httpapi.Recei
 	return nil, nil
 }
 
-func (c *cluster) Send(_ context.Context, _ Sending, rows []Row) (httpapi.Receipt, error) {
+func (c *cluster) Send(_ context.Context, _ Sending, rows []Row) (api.Receipt, error) {
 	if i := slices.IndexFunc(rows, func(r Row) bool { return r.Subject == c.full }); i >= 0 {
-		return httpapi.Receipt{}, TooManyEvents{i}
+		return api.Receipt{}, TooManyEvents{i}
 	}
 	c.calls++
 	if c.calls == c.failAt && !c.takesBefore {
-		return httpapi.Receipt{}, errCut
+		return api.Receipt{}, errCut
 	}
 	c.taken = append(c.taken, events(rows))
 	if c.calls == c.failAt {
-		return httpapi.Receipt{}, errCut
+		return api.Receipt{}, errCut
 	}
 	return c.receipt(len(c.taken)), nil
 }

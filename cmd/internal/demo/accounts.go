@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/keyfile"
 	keyserver "github.com/hutong-project/hutong/node/keyholder/holder"
@@ -38,8 +39,8 @@ const loginDays = 365
 
 // An account signs in to the nodes of one province.
 type account struct {
-	token  string        // or client.ByCertificate
-	signer *login.Signer // nil with a token
+	token  string      // or client.ByCertificate
+	signer *api.Signer // nil with a token
 }
 
 // signing returns the context for calls that pass a.token.

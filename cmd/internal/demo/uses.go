@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 )
 
 // recordsWithin bounds the wait for records of use. They have usually arrived already.
@@ -20,7 +20,7 @@ func (s *story) used(ctx context.Context) error {
 	verdicts := map[string]string{} // by province
 	start := time.Now()
 	err := s.retry(ctx, "the records of use at "+string(m.Code), recordsWithin, func(ctx context.Context) error {
-		uses, err := m.counter(ctx).Uses(m.authority.signing(ctx), m.authority.token, httpapi.UsesRequest{Handle: hex.EncodeToString(p.handle)})
+		uses, err := m.counter(ctx).Uses(m.authority.signing(ctx), m.authority.token, api.UsesRequest{Handle: hex.EncodeToString(p.handle)})
 		for _, u := range uses.Uses {
 			verdicts[string(u.Province)] = string(u.Result)
 		}

@@ -7,8 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/services"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust/ask"
 )
 
@@ -41,7 +40,7 @@ func (s *story) visited(ctx context.Context) error {
 	t.checkIdentity(ctx, "身份核验 identity check", holder, ask.Same)
 	t.checkIdentity(ctx, "冒用号码 with another name", impostor, ask.Different)
 
-	q := httpapi.Question{Operation: ask.Copy, Identifier: v.revoked, Purpose: purpose}
+	q := api.Question{Operation: ask.Copy, Identifier: v.revoked, Purpose: purpose}
 	t.ask(ctx, "未经授权 copy without consent", q, expect{"not-allowed", "code-needed"})
 	archive := map[string]issued{}
 	formats := []string{"ofd", "pdf"}
@@ -62,7 +61,7 @@ func (s *story) visited(ctx context.Context) error {
 	})
 	t.step("广东吊销 revoke the title", v.home, expect{}, func() (expect, error) {
 		a := v.home.sealer
-		events := httpapi.Events{Authority: a.Request.Authority, Events: []httpapi.Event{{Identifier: v.revoked, Status: "revoked"}}}
+		events := api.Events{Authority: a.Request.Authority, Events: []api.Event{{Identifier: v.revoked, Status: "revoked"}}}
 		_, err := v.home.counter(ctx).PushEvents(a.signing(ctx), a.token, events)
 		return expect{}, err
 	})
@@ -100,7 +99,7 @@ func (t *sequence) step(name string, at *member, want expect, action func() (exp
 	})
 }
 
-func resultOf(a httpapi.Answer) expect {
+func resultOf(a api.Answer) expect {
 	if a.Consent != nil {
 		return expect{a.Consent.State, ""}
 	}
@@ -110,13 +109,13 @@ func resultOf(a httpapi.Answer) expect {
 func (t *visitStory) checkIdentity(ctx context.Context, step, name string, want ask.Match) {
 	v := &t.visit
 	t.step(step, v.away, expect{string(want), ""}, func() (expect, error) {
-		check := httpapi.IdentityCheck{Province: v.home.Code, Name: name, Number: holderNumber, Purpose: purpose}
+		check := api.IdentityCheck{Province: v.home.Code, Name: name, Number: holderNumber, Purpose: purpose}
 		a, err := v.away.counter(ctx).CheckIdentity(v.clerk.signing(ctx), v.clerk.token, check)
 		return resultOf(a), err
 	})
 }
 
-func (t *visitStory) ask(ctx context.Context, step string, q httpapi.Question, want expect) (a httpapi.Answer) {
+func (t *visitStory) ask(ctx context.Context, step string, q api.Question, want expect) (a api.Answer) {
 	v := &t.visit
 	t.step(step, v.away, want, func() (_ expect, err error) {
 		a, err = v.away.counter(ctx).Ask(v.clerk.signing(ctx), v.clerk.token, q)
@@ -131,14 +130,14 @@ func (t *visitStory) ask(ctx context.Context, step string, q httpapi.Question, w
 // consent asks the holder, confirms as the home platform, and returns the holder's code.
 func (t *visitStory) consent(ctx context.Context) (code string) {
 	v := &t.visit
-	q := httpapi.Question{Operation: ask.Consent, Province: v.home.Code, Identifier: v.revoked, Purpose: purpose}
+	q := api.Question{Operation: ask.Consent, Province: v.home.Code, Identifier: v.revoked, Purpose: purpose}
 	begun := t.ask(ctx, "请求授权 ask the holder", q, expect{ask.ConsentPending, ""})
 	if begun.Consent == nil {
 		return ""
 	}
 	q.Consent.ID = begun.Consent.ID
 	t.do(func() error {
-		return v.home.counter(ctx).DecideConsent(ctx, v.holdersToken, q.Consent.ID, services.ConsentDecision{Granted: true})
+		return v.home.counter(ctx).DecideConsent(ctx, v.holdersToken, q.Consent.ID, api.ConsentDecision{Granted: true})
 	})
 	t.step("手机确认 confirmed on the phone", v.away, expect{ask.ConsentGranted, ""}, func() (got expect, err error) {
 		err = t.retry(ctx, "the holder's code", spreadWithin, func(ctx context.Context) error {
@@ -157,16 +156,16 @@ func (t *visitStory) consent(ctx context.Context) (code string) {
 // checkUses returns an error unless the holder sees every request for a copy, and the verification in 浙江.
 func (t *visitStory) checkUses(ctx context.Context) error {
 	v := &t.visit
-	seen, err := v.home.counter(ctx).Uses(ctx, v.holdersToken, httpapi.UsesRequest{Identifier: v.revoked})
+	seen, err := v.home.counter(ctx).Uses(ctx, v.holdersToken, api.UsesRequest{Identifier: v.revoked})
 	if err != nil {
 		return err
 	}
 	for _, id := range t.asked {
-		if !slices.ContainsFunc(seen.Uses, func(u httpapi.Use) bool { return u.Question == id && u.Asker == string(v.hall) }) {
+		if !slices.ContainsFunc(seen.Uses, func(u api.Use) bool { return u.Question == id && u.Asker == string(v.hall) }) {
 			return fmt.Errorf("no record of question %s", id)
 		}
 	}
-	if third := t.members[1]; !slices.ContainsFunc(seen.Uses, func(u httpapi.Use) bool { return u.Province == third.Code }) {
+	if third := t.members[1]; !slices.ContainsFunc(seen.Uses, func(u api.Use) bool { return u.Province == third.Code }) {
 		return fmt.Errorf("no record from %s", third.short)
 	}
 	return nil
@@ -175,7 +174,7 @@ func (t *visitStory) checkUses(ctx context.Context) error {
 // keepCopy saves a copy of the title that stays valid. The police needs no code for it.
 func (s *story) keepCopy(ctx context.Context, format string) error {
 	v := &s.visit
-	q := httpapi.Question{Operation: ask.Copy, Identifier: v.kept, Purpose: "办理居住登记", Format: format}
+	q := api.Question{Operation: ask.Copy, Identifier: v.kept, Purpose: "办理居住登记", Format: format}
 	a, err := v.away.counter(ctx).Ask(v.away.authority.signing(ctx), v.away.authority.token, q)
 	if err != nil || a.Outcome != ask.Answered {
 		return cmp.Or(err, fmt.Errorf("asking for a copy by law: %s", a.EN))

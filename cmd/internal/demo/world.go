@@ -9,11 +9,11 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/ceremony/province"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
@@ -160,8 +160,8 @@ func now() trust.Time { return trust.TimeOf(time.Now()) }
 func (m *member) send(ctx context.Context, e statuslog.Event) error {
 	counter, a := m.counter(ctx), m.authority
 	if m.operated {
-		events := []httpapi.Event{{Subject: &e.Subject, Status: e.Status.String(), Effective: &e.Effective}}
-		_, err := counter.PushEvents(a.signing(ctx), a.token, httpapi.Events{Authority: a.Request.Authority, Events: events})
+		events := []api.Event{{Subject: &e.Subject, Status: e.Status.String(), Effective: &e.Effective}}
+		_, err := counter.PushEvents(a.signing(ctx), a.token, api.Events{Authority: a.Request.Authority, Events: events})
 		return err
 	}
 	_, err := a.Push([]statuslog.Event{e}, now(), func(signed []byte) error {

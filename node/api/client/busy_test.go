@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 )
 
 func TestWhileBusy(t *testing.T) {
@@ -16,7 +16,7 @@ func TestWhileBusy(t *testing.T) {
 			calls := 0
 			got, err := WhileBusy(t.Context(), func() (int, error) {
 				if calls++; calls <= c.failures {
-					return calls, &ProblemError{httpapi.Problem{Code: c.code}}
+					return calls, &ProblemError{api.Problem{Code: c.code}}
 				}
 				return calls, nil
 			})

@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -28,7 +28,7 @@ import (
 var ErrResponse = errors.New("unexpected response")
 
 // A ProblemError is an error response from the node.
-type ProblemError struct{ httpapi.Problem }
+type ProblemError struct{ api.Problem }
 
 // Error returns the title, the code and the detail.
 func (e *ProblemError) Error() string {
@@ -110,35 +110,35 @@ func (c *Client) Close() { c.transport.CloseIdleConnections() }
 func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdict, error) {
 	r := request{path: "/v1/verify", json: in}
 	if kind := formats.MediaType(in.Credential); kind != formats.TextType {
-		r = request{path: "/v1/verify?" + httpapi.VerifyQuery(in), contentType: kind, body: strings.NewReader(in.Credential)}
+		r = request{path: "/v1/verify?" + api.VerifyQuery(in), contentType: kind, body: strings.NewReader(in.Credential)}
 	}
 	out, err := call[verdict.Verdict](ctx, c, r)
 	return &out, err
 }
 
-// VerifyBatch sends one credential per line and returns a stream with one httpapi.LineResponse per line. defaults applies to all lines.
+// VerifyBatch sends one credential per line and returns a stream with one api.LineResponse per line. defaults applies to all lines.
 // The caller must read the stream while lines is being sent, or the node stops reading, and must close it. A read error means that the
 // stream is incomplete.
 func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, lines io.Reader) (io.ReadCloser, error) {
-	path := "/v1/verify/batch?" + httpapi.VerifyQuery(defaults)
-	return c.open(ctx, request{path: path, contentType: httpapi.LinesType, body: io.NopCloser(lines), timeout: noTimeout})
+	path := "/v1/verify/batch?" + api.VerifyQuery(defaults)
+	return c.open(ctx, request{path: path, contentType: api.LinesType, body: io.NopCloser(lines), timeout: noTimeout})
 }
 
 // PushBatch pushes a status batch that the authority signed.
-func (c *Client) PushBatch(ctx context.Context, token string, signed []byte) (httpapi.Receipt, error) {
-	r := request{path: "/v1/status-batches", token: token, contentType: httpapi.BatchType, body: bytes.NewReader(signed)}
-	return call[httpapi.Receipt](ctx, c, r)
+func (c *Client) PushBatch(ctx context.Context, token string, signed []byte) (api.Receipt, error) {
+	r := request{path: "/v1/status-batches", token: token, contentType: api.BatchType, body: bytes.NewReader(signed)}
+	return call[api.Receipt](ctx, c, r)
 }
 
 // PushPublished is like PushBatch, but waits until another province confirms the batch. After a timeout the batch is still durable, and
 // the error is a *ProblemError with the code not-published and the receipt.
-func (c *Client) PushPublished(ctx context.Context, token string, signed []byte) (httpapi.Receipt, error) {
-	r := request{path: "/v1/status-batches?wait=published", token: token, contentType: httpapi.BatchType, body: bytes.NewReader(signed)}
-	return call[httpapi.Receipt](ctx, c, r)
+func (c *Client) PushPublished(ctx context.Context, token string, signed []byte) (api.Receipt, error) {
+	r := request{path: "/v1/status-batches?wait=published", token: token, contentType: api.BatchType, body: bytes.NewReader(signed)}
+	return call[api.Receipt](ctx, c, r)
 }
 
 // PushEvents pushes changes for the cluster to sign with its operator key, under a new idempotency key.
-func (c *Client) PushEvents(ctx context.Context, token string, in httpapi.Events) (httpapi.Receipt, error) {
+func (c *Client) PushEvents(ctx context.Context, token string, in api.Events) (api.Receipt, error) {
 	return c.PushEventsOnce(ctx, token, NewKey(), in)
 }
 
@@ -146,16 +146,16 @@ func (c *Client) PushEvents(ctx context.Context, token string, in httpapi.Events
 func NewKey() string { return rand.Text() }
 
 // PushEventsOnce is PushEvents with the caller's idempotency key, which makes a retry after an unknown outcome safe.
-func (c *Client) PushEventsOnce(ctx context.Context, token, key string, in httpapi.Events) (httpapi.Receipt, error) {
+func (c *Client) PushEventsOnce(ctx context.Context, token, key string, in api.Events) (api.Receipt, error) {
 	if key == "" {
-		return httpapi.Receipt{}, errors.New("pushing events: the idempotency key is empty")
+		return api.Receipt{}, errors.New("pushing events: the idempotency key is empty")
 	}
-	return call[httpapi.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, key: key, json: in})
+	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, key: key, json: in})
 }
 
 // Places assigns positions in the province's Token Status Lists to credentials that are about to be signed. It is idempotent.
-func (c *Client) Places(ctx context.Context, token string, in httpapi.PlacesRequest) (httpapi.Places, error) {
-	out, err := call[httpapi.Places](ctx, c, request{path: "/v1/status-places", token: token, json: in})
+func (c *Client) Places(ctx context.Context, token string, in api.PlacesRequest) (api.Places, error) {
+	out, err := call[api.Places](ctx, c, request{path: "/v1/status-places", token: token, json: in})
 	if err == nil && len(out.Places) != len(in.Credentials) {
 		err = fmt.Errorf("calling %s: %w: %d places for %d credentials", c.base, ErrResponse, len(out.Places), len(in.Credentials))
 	}
@@ -163,18 +163,18 @@ func (c *Client) Places(ctx context.Context, token string, in httpapi.PlacesRequ
 }
 
 // ImportCRL imports a CRL (DER) of the authority's CA. Repeat the call until the response is complete.
-func (c *Client) ImportCRL(ctx context.Context, token string, der []byte) (httpapi.CRLImport, error) {
-	return call[httpapi.CRLImport](ctx, c, request{path: "/v1/crls", token: token, contentType: httpapi.CRLType, body: bytes.NewReader(der)})
+func (c *Client) ImportCRL(ctx context.Context, token string, der []byte) (api.CRLImport, error) {
+	return call[api.CRLImport](ctx, c, request{path: "/v1/crls", token: token, contentType: api.CRLType, body: bytes.NewReader(der)})
 }
 
 // PublishNational submits a national list.
-func (c *Client) PublishNational(ctx context.Context, envelope []byte) (httpapi.Adopted, error) {
-	return call[httpapi.Adopted](ctx, c, request{path: "/v1/national-list", body: bytes.NewReader(envelope)})
+func (c *Client) PublishNational(ctx context.Context, envelope []byte) (api.Adopted, error) {
+	return call[api.Adopted](ctx, c, request{path: "/v1/national-list", body: bytes.NewReader(envelope)})
 }
 
 // PublishList submits a trust list. The node must belong to the list's province or to its host.
-func (c *Client) PublishList(ctx context.Context, envelope []byte) (httpapi.Adopted, error) {
-	return call[httpapi.Adopted](ctx, c, request{path: "/v1/trust-lists", body: bytes.NewReader(envelope)})
+func (c *Client) PublishList(ctx context.Context, envelope []byte) (api.Adopted, error) {
+	return call[api.Adopted](ctx, c, request{path: "/v1/trust-lists", body: bytes.NewReader(envelope)})
 }
 
 // PlanCompaction returns an unsigned compaction statement for the province's log. It needs an operator's token.
@@ -184,18 +184,18 @@ func (c *Client) PlanCompaction(ctx context.Context, token string, retention tim
 }
 
 // Compact submits a signed compaction statement to a node of its province.
-func (c *Client) Compact(ctx context.Context, envelope []byte) (httpapi.Adopted, error) {
-	return call[httpapi.Adopted](ctx, c, request{path: "/v1/compaction", body: bytes.NewReader(envelope), timeout: compactionTimeout})
+func (c *Client) Compact(ctx context.Context, envelope []byte) (api.Adopted, error) {
+	return call[api.Adopted](ctx, c, request{path: "/v1/compaction", body: bytes.NewReader(envelope), timeout: compactionTimeout})
 }
 
 // Node returns the state of the node.
-func (c *Client) Node(ctx context.Context) (httpapi.NodeState, error) {
-	return call[httpapi.NodeState](ctx, c, request{path: "/v1/node"})
+func (c *Client) Node(ctx context.Context) (api.NodeState, error) {
+	return call[api.NodeState](ctx, c, request{path: "/v1/node"})
 }
 
 // Federation returns the state of the exchange with every province. With an operator's token it includes the peers.
-func (c *Client) Federation(ctx context.Context, token string) (httpapi.FederationState, error) {
-	return call[httpapi.FederationState](ctx, c, request{path: "/v1/federation", token: token})
+func (c *Client) Federation(ctx context.Context, token string) (api.FederationState, error) {
+	return call[api.FederationState](ctx, c, request{path: "/v1/federation", token: token})
 }
 
 // Snapshot writes a backup to w, without a time limit, and returns its size. Only verifying the backup's digest proves it complete.
@@ -210,28 +210,28 @@ func (c *Client) Export(ctx context.Context, token string, w io.Writer) (int64, 
 }
 
 // OfflinePack returns a node's signed offline pack. The caller must verify it.
-func OfflinePack(ctx context.Context, c *Client, content httpapi.PackRequest) ([]byte, error) {
+func OfflinePack(ctx context.Context, c *Client, content api.PackRequest) ([]byte, error) {
 	return c.read(ctx, request{path: "/v1/offline-pack", json: content})
 }
 
 // Import submits one line of an export. It needs an operator's token.
-func (c *Client) Import(ctx context.Context, token string, line []byte) (httpapi.Imported, error) {
-	return call[httpapi.Imported](ctx, c, request{path: "/v1/federation/import", token: token, body: bytes.NewReader(line)})
+func (c *Client) Import(ctx context.Context, token string, line []byte) (api.Imported, error) {
+	return call[api.Imported](ctx, c, request{path: "/v1/federation/import", token: token, body: bytes.NewReader(line)})
 }
 
 // Status looks up a credential by its status handle (32 hexadecimal digits).
-func (c *Client) Status(ctx context.Context, province trust.Province, handle string) (httpapi.CredentialStatus, error) {
+func (c *Client) Status(ctx context.Context, province trust.Province, handle string) (api.CredentialStatus, error) {
 	return c.StatusAt(ctx, province, handle, Local())
 }
 
 // LookupStatus looks up a credential by handle or, with an access token, by identifier.
-func (c *Client) LookupStatus(ctx context.Context, token string, in httpapi.StatusRequest) (httpapi.CredentialStatus, error) {
-	return call[httpapi.CredentialStatus](ctx, c, request{path: "/v1/credentials/status", token: token, json: in})
+func (c *Client) LookupStatus(ctx context.Context, token string, in api.StatusRequest) (api.CredentialStatus, error) {
+	return call[api.CredentialStatus](ctx, c, request{path: "/v1/credentials/status", token: token, json: in})
 }
 
 // Uses returns records of use from the credential's home province. It needs the token of the issuing authority or the holder platform.
-func (c *Client) Uses(ctx context.Context, token string, in httpapi.UsesRequest) (httpapi.Uses, error) {
-	return call[httpapi.Uses](ctx, c, request{path: "/v1/credentials/uses", token: token, json: in})
+func (c *Client) Uses(ctx context.Context, token string, in api.UsesRequest) (api.Uses, error) {
+	return call[api.Uses](ctx, c, request{path: "/v1/credentials/uses", token: token, json: in})
 }
 
 // Raw returns the response body of a GET request, such as a signed envelope.

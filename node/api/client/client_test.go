@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/sample"
@@ -60,7 +61,7 @@ func TestClient(t *testing.T) {
 	if v, err = c.Verify(ctx, verdict.Request{Credential: good}); err != nil || !v.Has(verdict.CredentialRevoked) {
 		t.Errorf("Verify(revoked) = %+v, %v, want the reason", v, err)
 	}
-	events := httpapi.Events{Authority: operated.Code, Events: []httpapi.Event{{Handle: fmt.Sprintf("%x", handle), Status: "suspended"}}}
+	events := api.Events{Authority: operated.Code, Events: []api.Event{{Handle: fmt.Sprintf("%x", handle), Status: "suspended"}}}
 	if receipt, err = c.PushEvents(ctx, tokens[1], events); err != nil || receipt.Authority != operated.Code {
 		t.Errorf("PushEvents = %+v, %v, want a receipt", receipt, err)
 	}

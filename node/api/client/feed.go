@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/hutong-project/hutong/node/feed"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -17,10 +17,10 @@ type Feed struct {
 	Province trust.Province
 }
 
-// Page returns the next page. If there is no change yet, the node waits for up to wait, which is at most httpapi.MaxFeedWait.
-func (f Feed) Page(ctx context.Context, after string, wait time.Duration) (feed.Page, error) {
+// Page returns the next page. If there is no change yet, the node waits for up to wait, which is at most api.MaxFeedWait.
+func (f Feed) Page(ctx context.Context, after string, wait time.Duration) (api.Page, error) {
 	path := fmt.Sprintf("/v1/feed/%s?after=%s&wait=%d", f.Province, url.QueryEscape(after), wait/time.Second)
-	return call[feed.Page](ctx, f.Client, request{path: path, token: f.Token, timeout: wait + defaultTimeout})
+	return call[api.Page](ctx, f.Client, request{path: path, token: f.Token, timeout: wait + defaultTimeout})
 }
 
 // File returns the next signed file, for feed.ReadFile.

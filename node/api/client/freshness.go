@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -27,8 +27,8 @@ func AtIndex(index uint64) Freshness {
 }
 
 // StatusAt is Status at the consistency f. If the node cannot reach it in time, the error is a *ProblemError with status 503.
-func (c *Client) StatusAt(ctx context.Context, province trust.Province, handle string, f Freshness) (httpapi.CredentialStatus, error) {
+func (c *Client) StatusAt(ctx context.Context, province trust.Province, handle string, f Freshness) (api.CredentialStatus, error) {
 	query := url.Values{"province": {string(province)}, "handle": {handle}}
 	maps.Copy(query, f.query)
-	return call[httpapi.CredentialStatus](ctx, c, request{path: "/v1/credentials/status?" + query.Encode()})
+	return call[api.CredentialStatus](ctx, c, request{path: "/v1/credentials/status?" + query.Encode()})
 }

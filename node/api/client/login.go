@@ -10,8 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/login"
+	"github.com/hutong-project/hutong/node/api"
 )
 
 // ByCertificate replaces an access token in any call. The client then signs the request if the context comes from WithSigner, and
@@ -21,12 +20,12 @@ const ByCertificate = "(certificate)"
 type signerKey struct{}
 
 // WithSigner returns a context in which s signs the calls that pass ByCertificate.
-func WithSigner(ctx context.Context, s *login.Signer) context.Context {
+func WithSigner(ctx context.Context, s *api.Signer) context.Context {
 	return context.WithValue(ctx, signerKey{}, s)
 }
 
-func signerOf(ctx context.Context) *login.Signer {
-	s, _ := ctx.Value(signerKey{}).(*login.Signer)
+func signerOf(ctx context.Context) *api.Signer {
+	s, _ := ctx.Value(signerKey{}).(*api.Signer)
 	return s
 }
 
@@ -47,7 +46,7 @@ func (c *Client) open(ctx context.Context, r request) (_ io.ReadCloser, err erro
 		body, err := openOnce(ctx, c, r)
 		p, refused := errors.AsType[*ProblemError](err)
 		// The transport itself replays a GET on a broken connection.
-		again := refused && (p.Code == string(login.StaleChallenge) || p.Code == string(login.Replayed) && r.body == nil && r.json == nil)
+		again := refused && (p.Code == string(api.StaleChallenge) || p.Code == string(api.Replayed) && r.body == nil && r.json == nil)
 		if !first || !again {
 			return body, err
 		}
@@ -62,11 +61,11 @@ func authorize(c *Client, req *http.Request, r request) error {
 	case r.token != ByCertificate:
 		req.Header.Set("Authorization", "Bearer "+r.token)
 	case signer == nil:
-		req.Header.Set(httpapi.LoginHeader, "tlcp")
+		req.Header.Set(api.LoginHeader, "tlcp")
 	default:
 		challenge := c.challenge.Load()
 		if challenge == nil {
-			out, err := call[httpapi.Challenge](req.Context(), c, request{path: "/v1/session/challenge"})
+			out, err := call[api.Challenge](req.Context(), c, request{path: "/v1/session/challenge"})
 			if err != nil {
 				return err
 			}
@@ -78,7 +77,7 @@ func authorize(c *Client, req *http.Request, r request) error {
 	return nil
 }
 
-// ConsoleCode returns a signed POST /v1/session as text for the console's sign-in form. It works once, within login.Window. ctx must come
+// ConsoleCode returns a signed POST /v1/session as text for the console's sign-in form. It works once, within api.SignatureWindow. ctx must come
 // from WithSigner.
 func ConsoleCode(ctx context.Context, c *Client) (string, error) {
 	if signerOf(ctx) == nil {
@@ -92,6 +91,6 @@ func ConsoleCode(ctx context.Context, c *Client) (string, error) {
 	if err := authorize(c, req, request{token: ByCertificate}); err != nil {
 		return "", err
 	}
-	lines := []string{req.Header.Get(login.DigestHeader), req.Header.Get(login.InputHeader), req.Header.Get(login.SignatureHeader)}
+	lines := []string{req.Header.Get(api.DigestHeader), req.Header.Get(api.InputHeader), req.Header.Get(api.SignatureHeader)}
 	return "hl_" + base64.StdEncoding.EncodeToString([]byte(strings.Join(lines, "\n"))), nil
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/url"
 
-	"github.com/hutong-project/hutong/node/objections"
+	"github.com/hutong-project/hutong/node/api"
 )
 
 // Objections calls the routes of objections with one access token.
@@ -14,21 +14,21 @@ type Objections struct {
 }
 
 // File files an objection. The idempotency key makes a retry safe; see NewKey.
-func (o Objections) File(ctx context.Context, key string, claim objections.Complaint) (objections.Objection, error) {
-	return call[objections.Objection](ctx, o.Client, request{path: "/v1/objections", token: o.Token, key: key, json: claim})
+func (o Objections) File(ctx context.Context, key string, claim api.Complaint) (api.Objection, error) {
+	return call[api.Objection](ctx, o.Client, request{path: "/v1/objections", token: o.Token, key: key, json: claim})
 }
 
 // List returns a page. before is empty, or Next of the previous page.
-func (o Objections) List(ctx context.Context, before string) (objections.ObjectionPage, error) {
-	return call[objections.ObjectionPage](ctx, o.Client, request{path: "/v1/objections?before=" + url.QueryEscape(before), token: o.Token})
+func (o Objections) List(ctx context.Context, before string) (api.ObjectionPage, error) {
+	return call[api.ObjectionPage](ctx, o.Client, request{path: "/v1/objections?before=" + url.QueryEscape(before), token: o.Token})
 }
 
 // Find returns one objection.
-func (o Objections) Find(ctx context.Context, id string) (objections.Objection, error) {
-	return call[objections.Objection](ctx, o.Client, request{path: "/v1/objections/" + url.PathEscape(id), token: o.Token})
+func (o Objections) Find(ctx context.Context, id string) (api.Objection, error) {
+	return call[api.Objection](ctx, o.Client, request{path: "/v1/objections/" + url.PathEscape(id), token: o.Token})
 }
 
 // Decide stores a step of the issuing authority. The call is idempotent.
-func (o Objections) Decide(ctx context.Context, id string, d objections.Decision) (objections.Objection, error) {
-	return call[objections.Objection](ctx, o.Client, request{path: "/v1/objections/" + url.PathEscape(id) + "/steps", token: o.Token, json: d})
+func (o Objections) Decide(ctx context.Context, id string, d api.Decision) (api.Objection, error) {
+	return call[api.Objection](ctx, o.Client, request{path: "/v1/objections/" + url.PathEscape(id) + "/steps", token: o.Token, json: d})
 }

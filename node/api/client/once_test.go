@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 )
 
 // TestRequestWithAKeyIsSentOnce checks that the transport does not retry, so that the error describes the only attempt.
@@ -34,7 +34,7 @@ func TestRequestWithAKeyIsSentOnce(t *testing.T) {
 	}
 	defer c.Close()
 	_, _ = c.Raw(t.Context(), "/livez") // open a connection for reuse
-	if _, err := c.PushEventsOnce(t.Context(), "token", "key", httpapi.Events{Authority: "a"}); err == nil {
+	if _, err := c.PushEventsOnce(t.Context(), "token", "key", api.Events{Authority: "a"}); err == nil {
 		t.Error("PushEventsOnce() on a connection that ended = nil, want an error")
 	}
 	if n := posts.Load(); n != 1 {

@@ -4,32 +4,31 @@ import (
 	"context"
 	"net/url"
 
-	"github.com/hutong-project/hutong/node/httpapi"
-	"github.com/hutong-project/hutong/node/services"
+	"github.com/hutong-project/hutong/node/api"
 )
 
 // Ask sends a question to the home province of a credential. A refusal is an Answer, not an error.
-func (c *Client) Ask(ctx context.Context, token string, in httpapi.Question) (httpapi.Answer, error) {
-	return call[httpapi.Answer](ctx, c, request{path: "/v1/questions", token: token, json: in})
+func (c *Client) Ask(ctx context.Context, token string, in api.Question) (api.Answer, error) {
+	return call[api.Answer](ctx, c, request{path: "/v1/questions", token: token, json: in})
 }
 
 // CheckIdentity asks whether a name and a number belong together.
-func (c *Client) CheckIdentity(ctx context.Context, token string, in httpapi.IdentityCheck) (httpapi.Answer, error) {
-	return call[httpapi.Answer](ctx, c, request{path: "/v1/identity-checks", token: token, json: in})
+func (c *Client) CheckIdentity(ctx context.Context, token string, in api.IdentityCheck) (api.Answer, error) {
+	return call[api.Answer](ctx, c, request{path: "/v1/identity-checks", token: token, json: in})
 }
 
 // HolderCode returns a holder's code. It needs the holder platform's token.
-func (c *Client) HolderCode(ctx context.Context, token string, in httpapi.HolderCodeRequest) (httpapi.HolderCode, error) {
-	return call[httpapi.HolderCode](ctx, c, request{path: "/v1/holder-codes", token: token, json: in})
+func (c *Client) HolderCode(ctx context.Context, token string, in api.HolderCodeRequest) (api.HolderCode, error) {
+	return call[api.HolderCode](ctx, c, request{path: "/v1/holder-codes", token: token, json: in})
 }
 
 // Consents returns a page of undecided requests. after is empty, or Next of the previous page.
-func (c *Client) Consents(ctx context.Context, token, after string) (httpapi.Consents, error) {
-	return call[httpapi.Consents](ctx, c, request{path: "/v1/consents?after=" + url.QueryEscape(after), token: token})
+func (c *Client) Consents(ctx context.Context, token, after string) (api.Consents, error) {
+	return call[api.Consents](ctx, c, request{path: "/v1/consents?after=" + url.QueryEscape(after), token: token})
 }
 
 // DecideConsent stores the holder's decision about a request. The call is idempotent.
-func (c *Client) DecideConsent(ctx context.Context, token, id string, d services.ConsentDecision) error {
+func (c *Client) DecideConsent(ctx context.Context, token, id string, d api.ConsentDecision) error {
 	_, err := c.read(ctx, request{path: "/v1/consents/" + url.PathEscape(id), token: token, json: d})
 	return err
 }

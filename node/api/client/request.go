@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust/strictjson"
 )
 
@@ -27,7 +27,7 @@ type request struct {
 
 const (
 	defaultTimeout    = 30 * time.Second
-	compactionTimeout = httpapi.CompactionTime + 20*time.Second
+	compactionTimeout = api.CompactionTime + 20*time.Second
 	noTimeout         = -1
 
 	maxResponse = 64 << 20 // bytes, unless the response is streamed
@@ -81,7 +81,7 @@ func openOnce(ctx context.Context, c *Client, r request) (io.ReadCloser, error) 
 	if err != nil {
 		return nil, err
 	}
-	var p httpapi.Problem
+	var p api.Problem
 	if err := strictjson.Unmarshal(body, &p); err != nil {
 		return nil, fmt.Errorf("calling %s: %w: status %s", c.base, ErrResponse, resp.Status)
 	}
@@ -105,7 +105,7 @@ func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
 		req.Header.Set("Content-Type", cmp.Or(r.contentType, "application/json"))
 	}
 	if r.key != "" {
-		req.Header.Set(httpapi.IdempotencyKey, r.key)
+		req.Header.Set(api.IdempotencyKey, r.key)
 		// Go's transport retries requests with this header and reports only the last attempt, for example "connection refused"
 		// after an attempt that took effect. Leave retries to the caller, which then knows that the outcome is unknown.
 		req.GetBody = nil

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/node/tlcp"
@@ -55,7 +55,7 @@ func NewTLCP(base string, config *tlcp.Config) (*Client, error) {
 
 func useTLCP(t *http.Transport, config *tlcp.Config) {
 	tlcp.ConfigureTransport(t, config)
-	t.IdleConnTimeout = httpapi.TLCPIdleTimeout - time.Minute // no request races with the node's close
+	t.IdleConnTimeout = api.TLCPIdleTimeout - time.Minute // no request races with the node's close
 }
 
 // tlcpFor returns the TLCP settings for an address if all certificates in caFile have SM2 keys, and otherwise nil. An http address on

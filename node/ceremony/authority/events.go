@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"reflect"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -15,8 +15,8 @@ const eventsFile = "outbox/events.json"
 
 // unsignedRequest is a request to sign events that has no receipt yet.
 type unsignedRequest struct {
-	Key    string         `json:"key"` // idempotency key
-	Events httpapi.Events `json:"events"`
+	Key    string     `json:"key"` // idempotency key
+	Events api.Events `json:"events"`
 }
 
 // PushEvents asks the cluster to sign events for an authority that cannot sign. It calls send with an idempotency key. send returns nil
@@ -24,7 +24,7 @@ type unsignedRequest struct {
 //
 // If the outcome is unknown, the request stays in the outbox. The next call sends it first and reports resent; the cluster counts it
 // once. If that call has the same events, it sends nothing else.
-func (a *Authority) PushEvents(events []httpapi.Event, send func(key string, in httpapi.Events) error) (resent bool, err error) {
+func (a *Authority) PushEvents(events []api.Event, send func(key string, in api.Events) error) (resent bool, err error) {
 	unlock, err := a.lock()
 	if err != nil {
 		return false, err
@@ -32,7 +32,7 @@ func (a *Authority) PushEvents(events []httpapi.Event, send func(key string, in 
 	defer unlock()
 
 	path := filepath.Join(a.dir, eventsFile)
-	now := unsignedRequest{Key: client.NewKey(), Events: httpapi.Events{Authority: a.Authority, Events: events}}
+	now := unsignedRequest{Key: client.NewKey(), Events: api.Events{Authority: a.Authority, Events: events}}
 	if keydir.Exists(path) {
 		var before unsignedRequest
 		if err := keydir.ReadJSON(path, &before); err != nil {

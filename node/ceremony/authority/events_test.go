@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -22,7 +22,7 @@ func TestPushEvents(t *testing.T) {
 	var all []sent
 	var outcomes []error
 	ask := func(a *authority.Authority, status string) (bool, error) {
-		return a.PushEvents([]httpapi.Event{{Handle: "ab", Status: status}}, func(key string, in httpapi.Events) error {
+		return a.PushEvents([]api.Event{{Handle: "ab", Status: status}}, func(key string, in api.Events) error {
 			if in.Authority != a.Authority || len(in.Events) != 1 {
 				t.Errorf("sent %+v, want one event of %s", in, a.Authority)
 			}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/login"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -25,7 +25,7 @@ func Outcome(err error) error {
 	switch {
 	case problem.Code == string(trust.WrongNumber) && problem.Expected > 0:
 		return &ExpectedError{Number: problem.Expected}
-	case problem.Code == string(login.Replayed): // the first copy may have been accepted
+	case problem.Code == string(api.Replayed): // the first copy may have been accepted
 		return err
 	case problem.Status == http.StatusUnauthorized:
 		return trust.Refuse("unauthorized", "%s", problem.Error())

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
-	"github.com/hutong-project/hutong/node/httpapi"
 )
 
 // A batch with an unknown outcome survives a wrong token or address. A batch whose first attempt had them is not resent.
@@ -23,7 +23,7 @@ func TestWrongSender(t *testing.T) {
 		{415, "unsupported-media-type"}, {429, "too-many-requests"},
 	} {
 		a, _ := create(t)
-		answer := authority.Outcome(&client.ProblemError{Problem: httpapi.Problem{Status: test.status, Code: test.code}})
+		answer := authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: test.status, Code: test.code}})
 		c := &cluster{t: t, a: a, fault: errors.New("connection reset")}
 		if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
@@ -49,7 +49,7 @@ func TestRefusedStatementIsKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.fault = authority.Outcome(&client.ProblemError{Problem: httpapi.Problem{Status: 422, Code: "from-future"}})
+	c.fault = authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: 422, Code: "from-future"}})
 	if _, err := a.Push(revocation(2, now), now, c.send); err == nil || !strings.Contains(err.Error(), "refused-000001.cose") {
 		t.Errorf("Push of a batch from the future = %v, want an error that names the file", err)
 	}
@@ -63,7 +63,7 @@ func TestRefusedStatementIsKept(t *testing.T) {
 
 func TestWrongSenderOfSomethingNew(t *testing.T) {
 	a, _ := create(t)
-	c := &cluster{t: t, a: a, fault: authority.Outcome(&client.ProblemError{Problem: httpapi.Problem{Status: 401, Code: "unauthorized"}})}
+	c := &cluster{t: t, a: a, fault: authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}})}
 	if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push with a wrong token = nil, want the refusal")
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/receipt"
@@ -15,7 +15,7 @@ import (
 // KeepReceipt checks the signed receipt in r under the national list l and stores it as receipts/NUMBER-DIGEST.json. signed is the
 // batch that was sent, or nil if the cluster signed it. Refusals: Incomplete (r is unsigned), DigestMismatch (the signed statement is
 // about something else), and those of receipt.ReadBatch and Verify.
-func (a *Authority) KeepReceipt(r *httpapi.Receipt, signed []byte, l *national.List) error {
+func (a *Authority) KeepReceipt(r *api.Receipt, signed []byte, l *national.List) error {
 	if r.Envelope == "" {
 		return trust.Refuse(trust.Incomplete, "the node did not sign the receipt")
 	}

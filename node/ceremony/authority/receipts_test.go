@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/receipt"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -26,7 +26,7 @@ func TestOnlyAProofOfTheSentBatchIsKept(t *testing.T) {
 	batch := []byte("batch")
 	statement := receipt.Batch{Province: own.Code, Authority: "A", Number: 1, Digest: sm3.Sum(batch), Position: 3, Recorded: 1000}
 	signed := string(trusttest.Must(statement.Sign(&before, []*sm2sig.PrivateKey{own.HeadKey()})))
-	r := httpapi.Receipt{Number: 1, Digest: statement.Digest, Position: 3, Recorded: 1000, Envelope: signed}
+	r := api.Receipt{Number: 1, Digest: statement.Digest, Position: 3, Recorded: 1000, Envelope: signed}
 	unsigned, moved := r, r
 	unsigned.Envelope, moved.Position = "", 4
 	for want, err := range map[trust.RefusalCode]error{

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strconv"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
@@ -37,7 +37,7 @@ func (a *Authority) issueSDJWT(c Claims, handle [qrcode.HandleSize]byte, key *sm
 }
 
 // statusClaim refers to a slot in a Token Status List (section 6.2 of draft-ietf-oauth-status-list).
-func statusClaim(p *httpapi.StatusPlace) strictjson.Member {
+func statusClaim(p *api.StatusPlace) strictjson.Member {
 	object := func(members ...strictjson.Member) strictjson.Value {
 		return strictjson.Value{Kind: strictjson.Object, Members: members}
 	}

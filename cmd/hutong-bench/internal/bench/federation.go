@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
@@ -140,7 +140,7 @@ func provincesExcept(code trust.Province) []trust.Province {
 }
 
 // waitLog waits until the nodes have adopted the current log of home. observe is called with each polled state.
-func waitLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node, observe func(httpapi.ProvinceState)) error {
+func waitLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node, observe func(api.ProvinceState)) error {
 	want, _, err := home.Nodes[0].ProvinceState(ctx, home.Province)
 	for i := 0; i < len(nodes) && err == nil; i++ {
 		err = nodetest.Until(ctx, nodes[i].Name+" has the log of "+string(home.Province), func() (bool, error) {

@@ -7,7 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/nodetest"
 )
 
@@ -78,7 +78,7 @@ func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer
 	}
 	c.MemoryBefore = mib(ownMemory().anonymous)
 	start := time.Now()
-	err := waitLog(ctx, source, receiver.Nodes, func(p httpapi.ProvinceState) {
+	err := waitLog(ctx, source, receiver.Nodes, func(p api.ProvinceState) {
 		leaves, usage := p.Log.Size, ownMemory()
 		if p.CatchUp != nil {
 			leaves = max(leaves, p.CatchUp.Have)

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -176,7 +176,7 @@ func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) e
 		events[i].Status = statuslog.StatusValid
 	}
 	signed, start := a.NextBatch(append(events, trusttest.Event(handle, statuslog.StatusRevoked))...), time.Now()
-	send := func() (httpapi.Receipt, error) { return home.Nodes[0].Client.PushBatch(ctx, a.Token, signed) }
+	send := func() (api.Receipt, error) { return home.Nodes[0].Client.PushBatch(ctx, a.Token, signed) }
 	_, err := client.WhileBusy(ctx, send)
 	for retryable(err) && ctx.Err() == nil {
 		_, err = client.WhileBusy(ctx, send)

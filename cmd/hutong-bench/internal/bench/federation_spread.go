@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -166,7 +166,7 @@ func (s *Spread) underLoad(ctx context.Context, f *nodetest.Federation) error {
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
 	for _, home := range f.Clusters {
-		if err := waitLog(ctx, home, f.Nodes(), func(httpapi.ProvinceState) {}); err != nil {
+		if err := waitLog(ctx, home, f.Nodes(), func(api.ProvinceState) {}); err != nil {
 			return err
 		}
 	}

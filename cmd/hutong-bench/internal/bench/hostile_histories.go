@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -19,15 +19,15 @@ const (
 )
 
 // about returns n events about one subject, each with its own effective time.
-func about(kind string, subject trust.Subject, status string, n int) httpapi.Events {
-	events, first := make([]httpapi.Event, n), now()-trusttest.Day
+func about(kind string, subject trust.Subject, status string, n int) api.Events {
+	events, first := make([]api.Event, n), now()-trusttest.Day
 	for i := range events {
-		events[i] = httpapi.Event{Kind: kind, Subject: &subject, Status: status, Effective: new(first + trust.Time(i))}
+		events[i] = api.Event{Kind: kind, Subject: &subject, Status: status, Effective: new(first + trust.Time(i))}
 	}
-	return httpapi.Events{Events: events}
+	return api.Events{Events: events}
 }
 
-func (h *hostileRun) push(ctx context.Context, events httpapi.Events) error {
+func (h *hostileRun) push(ctx context.Context, events api.Events) error {
 	events.Authority = h.operated.Code
 	_, err := h.leader.PushEvents(ctx, h.operated.Token, events)
 	return err
@@ -73,7 +73,7 @@ func verdicts(flooded bool) func(*hostileRun) attack {
 // floodedList requests the status list of a flooded credential.
 func floodedList(h *hostileRun) attack {
 	subject := trust.Subject{3}
-	places := must(h.leader.Places(h.ctx, h.operated.Token, httpapi.PlacesRequest{Authority: h.operated.Code, Credentials: []httpapi.NewlyIssued{{Subject: &subject}}}))
+	places := must(h.leader.Places(h.ctx, h.operated.Token, api.PlacesRequest{Authority: h.operated.Code, Credentials: []api.NewlyIssued{{Subject: &subject}}}))
 	h.flood("credential", subject)
 	path := strings.TrimPrefix(places.Places[0].Address, hostileLists)
 	return attack{len(path), func(ctx context.Context) (string, error) {

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust/certs"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -113,7 +113,7 @@ func largeToken() []byte {
 
 // joinRequest is a request to join the cluster with an invalid token.
 func joinRequest(h *hostileRun) attack {
-	in := httpapi.Join{ID: "intruder", Address: strings.Repeat("x", 2000) + ":7000"}
+	in := api.Join{ID: "intruder", Address: strings.Repeat("x", 2000) + ":7000"}
 	return attack{len(in.ID) + len(in.Address), func(ctx context.Context) (string, error) {
 		_, err := h.leader.Join(ctx, "an invalid token", in)
 		return "accepted", err

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/sample"
@@ -44,15 +45,15 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 	})
 	// All credentials are the province's own, so no record is forwarded.
 	stopRecords := sample.Background(func(ctx context.Context) error { return uses.Run(ctx, nil) }, uses.Close)
-	api := httpapi.New(httpapi.Config{
+	front := httpapi.New(httpapi.Config{
 		Node: "bench", Province: sample.Code, Reader: s.Registry, Lists: s.Registry, StatusLog: s.Registry, Records: ownRecords{uses},
 		Tokens: must(access.OpenTokens("")), Gate: must(access.NewGate([]string{"127.0.0.0/8"}, 0, 0)), Logger: log, Clock: time.Now,
 	})
-	wait := sample.Background(func(context.Context) error { return api.Serve(l) }, stopRecords)
+	wait := sample.Background(func(context.Context) error { return front.Serve(l) }, stopRecords)
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
-		err = errors.Join(err, api.Shutdown(ctx), wait())
+		err = errors.Join(err, front.Shutdown(ctx), wait())
 	}()
 	h := &server{address: l.Addr().String(), batch: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: cores()}}}
 	defer h.batch.CloseIdleConnections()
@@ -185,7 +186,7 @@ func (h *server) batches(codes []*document) *workload {
 }
 
 func (h *server) postBatch(body []byte, sent []*document) error {
-	resp, err := h.batch.Post("http://"+h.address+"/v1/verify/batch", httpapi.LinesType, bytes.NewReader(body))
+	resp, err := h.batch.Post("http://"+h.address+"/v1/verify/batch", api.LinesType, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/statuslog"
@@ -72,16 +72,16 @@ func TestSignedPushesAreReadableBatches(t *testing.T) {
 // A receipt for a different batch is an error.
 func TestReceiptsAreChecked(t *testing.T) {
 	p := &push{by: &trusttest.Authority{Province: sample.Code, Grant: trusttest.Grant{Code: "A"}}, number: 7, digest: trust.Digest{1}}
-	good := httpapi.Receipt{Province: sample.Code, Authority: "A", Number: 7, Position: 3, Index: 9, Digest: trust.Digest{1}}
+	good := api.Receipt{Province: sample.Code, Authority: "A", Number: 7, Position: 3, Index: 9, Digest: trust.Digest{1}}
 	if err := p.check(good); err != nil {
 		t.Errorf("check(the batch's receipt) = %v, want nil", err)
 	}
-	for name, change := range map[string]func(*httpapi.Receipt){
-		"province":  func(r *httpapi.Receipt) { r.Province = "330000" },
-		"authority": func(r *httpapi.Receipt) { r.Authority = "B" },
-		"number":    func(r *httpapi.Receipt) { r.Number++ },
-		"digest":    func(r *httpapi.Receipt) { r.Digest[5] ^= 1 },
-		"no index":  func(r *httpapi.Receipt) { r.Index = 0 },
+	for name, change := range map[string]func(*api.Receipt){
+		"province":  func(r *api.Receipt) { r.Province = "330000" },
+		"authority": func(r *api.Receipt) { r.Authority = "B" },
+		"number":    func(r *api.Receipt) { r.Number++ },
+		"digest":    func(r *api.Receipt) { r.Digest[5] ^= 1 },
+		"no index":  func(r *api.Receipt) { r.Index = 0 },
 	} {
 		bad := good
 		change(&bad)
@@ -93,7 +93,7 @@ func TestReceiptsAreChecked(t *testing.T) {
 
 func TestRetryable(t *testing.T) {
 	for status, want := range map[int]bool{503: true, 409: false, 500: false, 422: false} {
-		if got := retryable(&client.ProblemError{Problem: httpapi.Problem{Status: status}}); got != want {
+		if got := retryable(&client.ProblemError{Problem: api.Problem{Status: status}}); got != want {
 			t.Errorf("retryable(status %d) = %v, want %v", status, got, want)
 		}
 	}

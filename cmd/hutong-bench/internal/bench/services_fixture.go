@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
@@ -122,13 +122,13 @@ func (s *serviceFixture) Ask(ctx context.Context, q ask.Question) ask.Answer {
 }
 
 func (s *serviceFixture) holderCode(ctx context.Context, l storedLicence) (string, error) {
-	request := httpapi.HolderCodeRequest{Identifier: l.id, Province: askingProvince, Authority: s.asker.Code, Purpose: askedPurpose}
+	request := api.HolderCodeRequest{Identifier: l.id, Province: askingProvince, Authority: s.asker.Code, Purpose: askedPurpose}
 	issued, err := s.home.HolderCode(ctx, s.holdersToken, request)
 	return issued.HolderCode, err
 }
 
-func (s *serviceFixture) question(ctx context.Context, l storedLicence, op ask.Operation, code string) (httpapi.Answer, error) {
-	return s.node.Ask(ctx, s.asker.Token, httpapi.Question{Operation: op, Identifier: l.id, Purpose: askedPurpose, HolderCode: code})
+func (s *serviceFixture) question(ctx context.Context, l storedLicence, op ask.Operation, code string) (api.Answer, error) {
+	return s.node.Ask(ctx, s.asker.Token, api.Question{Operation: op, Identifier: l.id, Purpose: askedPurpose, HolderCode: code})
 }
 
 func (s *serviceFixture) askNode(ctx context.Context, l storedLicence, op ask.Operation, code string) error {

@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/sm3"
@@ -97,11 +97,11 @@ func (w *writer) plan(senders []*trusttest.Authority, total, size int) (all []*p
 
 // send sends a push, checks the receipt and records the write.
 func (w *writer) send(ctx context.Context, c *client.Client, p *push) (err error) {
-	var r httpapi.Receipt
+	var r api.Receipt
 	if p.by.Operated {
 		h := handleAt(p.first)
-		events := []httpapi.Event{{Handle: hex.EncodeToString(h[:]), Status: statuslog.StatusRevoked.String()}}
-		r, err = c.PushEvents(ctx, p.by.Token, httpapi.Events{Authority: p.by.Code, Events: events})
+		events := []api.Event{{Handle: hex.EncodeToString(h[:]), Status: statuslog.StatusRevoked.String()}}
+		r, err = c.PushEvents(ctx, p.by.Token, api.Events{Authority: p.by.Code, Events: events})
 	} else {
 		r, err = pushBatch(ctx, c, p.by, p.signed)
 	}
@@ -121,7 +121,7 @@ func (w *writer) record(p *push) {
 }
 
 // check compares a receipt with the push.
-func (p *push) check(r httpapi.Receipt) error {
+func (p *push) check(r api.Receipt) error {
 	complete := r.Province == p.by.Province && r.Authority == p.by.Code && r.Number > 0 && r.Index > 0 && !r.Digest.IsZero()
 	if !complete || !p.by.Operated && (r.Number != p.number || r.Digest != p.digest) {
 		return fmt.Errorf("%w: the receipt of batch %d of %s is %+v", errWrongResult, p.number, p.by.Code, r)
@@ -130,7 +130,7 @@ func (p *push) check(r httpapi.Receipt) error {
 }
 
 // pushBatch sends a signed batch and retries while the node is unavailable. A repeated batch never counts twice.
-func pushBatch(ctx context.Context, c *client.Client, a *trusttest.Authority, signed []byte) (httpapi.Receipt, error) {
+func pushBatch(ctx context.Context, c *client.Client, a *trusttest.Authority, signed []byte) (api.Receipt, error) {
 	for {
 		if r, err := c.PushBatch(ctx, a.Token, signed); !retryable(err) || ctx.Err() != nil {
 			return r, err

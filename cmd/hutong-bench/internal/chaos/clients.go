@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -105,7 +105,7 @@ func (c *caller) writeSigned(ctx context.Context) {
 
 func (c *caller) push(ctx context.Context, b signedBatch) write {
 	a := c.cluster.signer
-	return c.call(ctx, write{authority: a.Code, handle: b.handle, number: b.number}, func(ctx context.Context, to *client.Client) (httpapi.Receipt, error) {
+	return c.call(ctx, write{authority: a.Code, handle: b.handle, number: b.number}, func(ctx context.Context, to *client.Client) (api.Receipt, error) {
 		return to.PushBatch(ctx, a.Token, b.signed)
 	})
 }
@@ -117,12 +117,12 @@ func (c *caller) writeOperated(ctx context.Context) {
 	for range c.rng.IntN(3) {
 		w.more = append(w.more, newHandle())
 	}
-	in := httpapi.Events{Authority: a.Code}
+	in := api.Events{Authority: a.Code}
 	for _, h := range w.handles() {
 		c.handles.add(h)
-		in.Events = append(in.Events, httpapi.Event{Handle: hex.EncodeToString(h[:]), Status: "revoked"})
+		in.Events = append(in.Events, api.Event{Handle: hex.EncodeToString(h[:]), Status: "revoked"})
 	}
-	w = c.call(ctx, w, func(ctx context.Context, to *client.Client) (httpapi.Receipt, error) {
+	w = c.call(ctx, w, func(ctx context.Context, to *client.Client) (api.Receipt, error) {
 		return to.PushEvents(ctx, a.Token, in)
 	})
 	if w.outcome != done {
@@ -131,7 +131,7 @@ func (c *caller) writeOperated(ctx context.Context) {
 }
 
 // call sends a write to a random node and records it.
-func (c *caller) call(ctx context.Context, w write, post func(context.Context, *client.Client) (httpapi.Receipt, error)) write {
+func (c *caller) call(ctx context.Context, w write, post func(context.Context, *client.Client) (api.Receipt, error)) write {
 	ctx, cancel := context.WithTimeout(ctx, callWithin)
 	defer cancel()
 	n := c.anyNode()
@@ -180,7 +180,7 @@ func (c *caller) read(ctx context.Context) {
 	defer cancel()
 	n := c.anyNode()
 	r, freshness := c.history.beginRead(n, h), client.Local()
-	var p httpapi.ProvinceState
+	var p api.ProvinceState
 	var err error
 	switch c.rng.IntN(4) {
 	case 0, 1:

@@ -14,8 +14,8 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
 	"github.com/hutong-project/hutong/node/access"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
@@ -155,7 +155,7 @@ func (c *cluster) leader(ctx context.Context) *node {
 type agreement struct {
 	applied  uint64
 	sequence uint64 // of the head
-	log      httpapi.LogState
+	log      api.LogState
 	digest   trust.Digest // of the trust list
 }
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/httpapi"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/identifier"
@@ -42,13 +42,13 @@ func (s *site) hutong(args ...string) string {
 }
 
 // state returns the state of the site's node.
-func (s *site) state() (*httpapi.NodeState, error) {
+func (s *site) state() (*api.NodeState, error) {
 	text, err := s.try(s.number, "status", "--node", s.url, "-o", "json")
 	if err != nil {
 		return nil, err
 	}
 	var out struct {
-		Nodes []struct{ State *httpapi.NodeState }
+		Nodes []struct{ State *api.NodeState }
 	}
 	if err := json.Unmarshal([]byte(text), &out); err != nil || len(out.Nodes) != 1 || out.Nodes[0].State == nil {
 		return nil, fmt.Errorf("status of %s: %q, %v", s.code, text, err)

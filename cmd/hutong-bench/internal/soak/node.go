@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/loglimit"
 	"github.com/hutong-project/hutong/trust"
@@ -78,8 +78,8 @@ type server struct {
 	profiles string // host and port
 	old      bool   // see Serve
 	frozen   bool
-	serving  bool              // it has caught up and receives load; guarded by world.mu
-	state    httpapi.NodeState // as of the last world.settle
+	serving  bool          // it has caught up and receives load; guarded by world.mu
+	state    api.NodeState // as of the last world.settle
 }
 
 func (s *server) start() error {
@@ -101,11 +101,11 @@ func (s *server) thaw() error {
 }
 
 // province returns what the node had of a province at the last world.settle.
-func (s *server) province(code trust.Province) httpapi.ProvinceState {
+func (s *server) province(code trust.Province) api.ProvinceState {
 	for _, p := range s.state.Provinces {
 		if p.Province == code {
 			return p
 		}
 	}
-	return httpapi.ProvinceState{}
+	return api.ProvinceState{}
 }

@@ -9,9 +9,9 @@ import (
 	"net/http"
 
 	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ceremony/signing"
 	"github.com/hutong-project/hutong/node/expiry"
-	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -148,7 +148,7 @@ func (m *member) callSession(ctx context.Context, method string, cookies []*http
 		return false, nil, err
 	}
 	defer resp.Body.Close()
-	var state struct{ User *httpapi.SessionUser }
+	var state struct{ User *api.SessionUser }
 	err = json.NewDecoder(resp.Body).Decode(&state)
 	return state.User != nil, resp.Cookies(), err
 }

@@ -1,0 +1,110 @@
+package api
+
+import "github.com/hutong-project/hutong/trust"
+
+// BatchType is the media type of a batch that the authority signed.
+const BatchType = "application/cose"
+
+// IdempotencyKey is the header that makes it safe to repeat operator-signed events: 1 to 64 visible ASCII characters, per authority.
+const IdempotencyKey = "Idempotency-Key"
+
+// A Receipt confirms that a batch is durable in the cluster. A repeated batch gets the same receipt, except for Index and
+// the signature in Envelope.
+type Receipt struct {
+	Province  trust.Province `json:"province"`
+	Authority string         `json:"authority"`
+	Number    uint64         `json:"number"`
+	Position  uint64         `json:"position"`
+	Recorded  trust.Time     `json:"recorded"`
+	Index     uint64         `json:"index"`  // Raft index; a node that has applied it has the batch
+	Digest    trust.Digest   `json:"digest"` // SM3 of the signed batch
+	First     uint32         `json:"first"`  // index in the batch of the request's first event
+	Count     uint32         `json:"count"`  // number of events in the request
+	// Overruled lists the request's events, by index, that do not change the status because it was already final.
+	Overruled []int `json:"overruled,omitzero"`
+	// Envelope is the province's signed statement of this receipt (docs/formats/receipt.md). It is absent if the node cannot sign now.
+	Envelope string `json:"envelope,omitzero"`
+}
+
+// Events is the request of an authority that cannot sign. The cluster signs the events with the operator key and marks them so.
+type Events struct {
+	Authority string  `json:"authority"` // 统一社会信用代码
+	Events    []Event `json:"events"`    // 1 to 4,096
+	// Revision makes a single event conditional: it is appended only if the credential's history still has this revision. It also
+	// serves as the idempotency key.
+	Revision trust.Digest `json:"revision,omitzero"`
+}
+
+// An Event is one change of status. Exactly one of Handle, Identifier and Subject must be set.
+type Event struct {
+	Kind        string         `json:"kind,omitzero"`       // credential (default), certificate or issuance
+	Handle      string         `json:"handle,omitzero"`     // 32 hexadecimal digits: the credential's status handle
+	Identifier  string         `json:"identifier,omitzero"` // 证照标识; converted to a subject and never stored
+	Subject     *trust.Subject `json:"subject,omitzero"`    // 64 hexadecimal digits
+	Status      string         `json:"status"`              // English word, Chinese word or certState code
+	Reason      string         `json:"reason,omitzero"`
+	SourceCode  string         `json:"sourceCode,omitzero"`
+	Effective   *trust.Time    `json:"effective,omitzero"` // default: when the cluster signs it
+	Expires     trust.Time     `json:"expires,omitzero"`
+	Predecessor *Link          `json:"predecessor,omitzero"`
+	Successor   *Link          `json:"successor,omitzero"`
+	Corrects    *Position      `json:"corrects,omitzero"`
+}
+
+// A Link is the other end of a transfer or of a re-issue.
+type Link struct {
+	Province trust.Province `json:"province"`
+	Subject  trust.Subject  `json:"subject"`
+}
+
+// A Position names one event of a status log.
+type Position struct {
+	Position uint64 `json:"position"`
+	Index    uint32 `json:"index"`
+}
+
+// CRLType is the media type of a CRL in DER (RFC 5280, section 4.2.1.13; RFC 2585).
+const CRLType = "application/pkix-crl"
+
+// A CRLImport is the response to a CRL. It lists the batches appended under the operator key. The client repeats the request until
+// Complete is true.
+type CRLImport struct {
+	Issuer     string       `json:"issuer"` // the CA's name, for display
+	Number     string       `json:"number,omitzero"`
+	ThisUpdate trust.Time   `json:"thisUpdate"`
+	NextUpdate trust.Time   `json:"nextUpdate"`
+	Content    trust.Digest `json:"content"` // SM3 of the signed part
+	Entries    int          `json:"entries"`
+	Defects    []string     `json:"defects"` // tolerated deviations from the format
+
+	New      int  `json:"new"`      // certificates in this response that were neither revoked nor on hold before
+	Changed  int  `json:"changed"`  // certificates whose status became worse
+	Lifted   int  `json:"lifted"`   // certificates whose hold was lifted
+	Kept     int  `json:"kept"`     // certificates that keep a worse status from the log
+	Complete bool `json:"complete"` // no events remain after this response
+
+	Receipts []Receipt `json:"receipts"` // one per appended batch
+}
+
+// A PlacesRequest requests positions in the province's Token Status Lists for credentials that are about to be signed.
+type PlacesRequest struct {
+	Authority   string        `json:"authority"`   // 统一社会信用代码
+	Credentials []NewlyIssued `json:"credentials"` // 1 to 1,024
+}
+
+// A NewlyIssued is a credential that is about to be signed. Exactly one of Handle and Subject is given.
+type NewlyIssued struct {
+	Handle  string         `json:"handle,omitzero"`  // 32 hexadecimal digits: the credential's status handle
+	Subject *trust.Subject `json:"subject,omitzero"` // 64 hexadecimal digits
+}
+
+// Places lists the assigned positions in the order of the request. A credential always gets the same position.
+type Places struct {
+	Places []StatusPlace `json:"places"`
+}
+
+// A StatusPlace is the value of a credential's status.status_list claim.
+type StatusPlace struct {
+	Index   uint32 `json:"idx"` // index in the list
+	Address string `json:"uri"` // URI of the list
+}

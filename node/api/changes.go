@@ -1,0 +1,36 @@
+package api
+
+import (
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// An AuthorityProfile tells how the calling authority changes statuses.
+type AuthorityProfile struct {
+	Authority     string `json:"authority"`
+	Name          string `json:"name,omitzero"` // of its last anchor; absent if the trust list has none
+	Operated      bool   `json:"operated"`      // the cluster signs its events
+	SecondOfficer bool   `json:"secondOfficer"` // the trust list requires approval of final and of many changes
+}
+
+// An EventPreview tells what one event would do if it were appended now, alone.
+type EventPreview struct {
+	Fault    string           `json:"fault,omitzero"` // why it would be rejected; the other fields are then absent
+	Subject  trust.Subject    `json:"subject,omitzero"`
+	Status   statuslog.Status `json:"status,omitzero"`   // in force afterwards; not the event's if another event prevails
+	Approval bool             `json:"approval,omitzero"` // it must be sent as a proposal, by its kind or by the number of events
+}
+
+// A Proposal is a change of status that one officer proposes and another approves.
+type Proposal struct {
+	ID       trust.Digest `json:"id"`
+	Stage    string       `json:"stage"` // pending, approved (approve again to finish), recorded, rejected, outdated or expired
+	Proposer string       `json:"proposer"`
+	Proposed trust.Time   `json:"proposed"`
+	Own      bool         `json:"own"` // the caller is the proposer
+	Decider  string       `json:"decider,omitzero"`
+	Decided  trust.Time   `json:"decided,omitzero"`
+	Count    uint32       `json:"count"`             // number of events
+	Events   []Event      `json:"events"`            // only the first in a list of proposals, and once recorded, rejected or outdated
+	Position *uint64      `json:"position,omitzero"` // in the status log, once recorded
+}

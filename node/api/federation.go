@@ -1,0 +1,78 @@
+package api
+
+import (
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// A FederationState reports the exchange with every province of the national list. Only operators see the fields about peers.
+type FederationState struct {
+	Province  trust.Province       `json:"province"`
+	Reads     int                  `json:"formatVersion"` // newest format version that this node supports
+	National  *NationalState       `json:"nationalList,omitzero"`
+	Contested bool                 `json:"contested"`      // the keys that signed a fork can still sign national lists
+	Forks     []uint64             `json:"forks,omitzero"` // the numbers at which the national list is proven to have forked
+	Provinces []FederationProvince `json:"provinces"`
+}
+
+// A FederationProvince reports the exchange with one province.
+type FederationProvince struct {
+	Province   trust.Province    `json:"province"`
+	NameZH     string            `json:"nameZh"`
+	Local      bool              `json:"local"`  // this cluster signs its heads
+	Status     string            `json:"status"` // status in the national list
+	Standing   registry.Standing `json:"standing"`
+	Oldest     string            `json:"oldest,omitzero"` // the part of its data that is no longer fresh
+	Session    uint64            `json:"session"`
+	Sequence   uint64            `json:"sequence"` // sequence of the adopted head; 0 if none
+	AgeSeconds int64             `json:"ageSeconds"`
+	// HeadLag and LogLag count the heads and leaves by which this node trails the highest validly signed head it has seen.
+	HeadLag      uint64            `json:"headLag"`
+	LogLag       uint64            `json:"logLag"`
+	Log          LogState          `json:"log"`
+	Equivocation string            `json:"equivocation,omitzero"`
+	Diverged     bool              `json:"diverged"`           // this cluster's log differs from the one that the national list names
+	Shrunk       string            `json:"shrunk,omitzero"`    // entries of an earlier trust list that the current one omits
+	LogShrunk    string            `json:"logShrunk,omitzero"` // warning that a compaction dropped much of the log
+	Refused      []RefusedAnchor   `json:"refusedAnchors"`     // rejected anchors
+	Ending       []EndingAnchor    `json:"endingAnchors"`      // anchors whose certificates expire within 30 days or have expired
+	NotCovered   int               `json:"notCovered"`         // number of anchors whose status changes no log records
+	Refusals     map[string]uint64 `json:"refusals,omitzero"`  // rejections of its data since this node started, by reason
+	LastError    string            `json:"lastError,omitzero"`
+	LastErrorAt  trust.Time        `json:"lastErrorAt,omitzero"`
+
+	// FormatVersion is the newest version that all nodes of the province have announced support for; 0 if none has announced one.
+	FormatVersion uint64 `json:"formatVersion"`
+
+	// For operators only.
+	Source        string      `json:"source,omitzero"`   // peer that supplied the adopted head
+	LastPush      string      `json:"lastPush,omitzero"` // response to the last head that this node pushed
+	LastPushError string      `json:"lastPushError,omitzero"`
+	Peers         []PeerState `json:"peers,omitzero"`
+}
+
+// A CatchUp is the progress of fetching the leaves that a province's head pins.
+type CatchUp struct {
+	Have            uint64   `json:"have"` // leaves adopted or staged
+	Of              uint64   `json:"of"`   // leaves that the head pins
+	LeavesPerSecond uint64   `json:"leavesPerSecond"`
+	Sources         []string `json:"sources"` // ids of the peers that supplied leaves
+}
+
+// An EndingAnchor is a granted anchor with a certificate in its path that expires soon.
+type EndingAnchor struct {
+	ID       string     `json:"id"`
+	NotAfter trust.Time `json:"notAfter"` // earliest expiry in its path
+}
+
+// A PeerState reports the connection to one peer.
+type PeerState struct {
+	ID        string     `json:"id"`
+	Connected bool       `json:"connected"`
+	LastOK    trust.Time `json:"lastOk,omitzero"`
+	LastError string     `json:"lastError,omitzero"`
+	// Undialable is true if the lists have no usable address for the peer.
+	Undialable bool `json:"undialable,omitzero"`
+	// FormatVersion is the newest version that the peer supports; absent if it has not announced one.
+	FormatVersion uint64 `json:"formatVersion,omitzero"`
+}

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+)
+
+// MaxFeedWait is the longest time that a request for a page may wait for a change.
+const MaxFeedWait = 30 * time.Second
+
+// A Page is a consecutive part of one province's changes.
+type Page struct {
+	Province trust.Province    `json:"province"`
+	Standing registry.Standing `json:"standing"`       // unless it is fresh, the node may lack changes
+	Reset    Reset             `json:"reset,omitzero"` // if present, discard all rows of the province first; the page restarts the log
+	Changes  []Change          `json:"changes"`
+	Next     string            `json:"next"` // the cursor for the next request; store it together with the changes
+	More     bool              `json:"more"` // the node already has a further page
+}
+
+// A Change is one event and the state that results from it. Province, authority, kind and subject are the key of a table's row.
+type Change struct {
+	Province   trust.Province   `json:"province"`
+	Position   uint64           `json:"position"` // of the batch in the log
+	Index      uint32           `json:"index"`    // of the event in the batch
+	Authority  string           `json:"authority"`
+	Kind       string           `json:"kind"`
+	Subject    trust.Subject    `json:"subject"`
+	Event      statuslog.Status `json:"event"`         // as the authority stated it; an earlier event may prevail
+	Void       bool             `json:"void,omitzero"` // the event no longer counts, and Status is in doubt
+	Reason     string           `json:"reason,omitzero"`
+	SourceCode string           `json:"sourceCode,omitzero"`
+	Effective  trust.Time       `json:"effective"`
+	Recorded   trust.Time       `json:"recorded"`
+	Status     statuslog.Status `json:"status,omitzero"` // in force after this event; absent means unknown
+	Since      trust.Time       `json:"since,omitzero"`
+	Expires    trust.Time       `json:"expires,omitzero"`
+	Successor  *Replacement     `json:"successor,omitzero"`
+}
+
+// A Replacement is the credential that replaces a transferred or superseded one.
+type Replacement struct {
+	Province trust.Province `json:"province"`
+	Subject  trust.Subject  `json:"subject"`
+}
+
+// A Reset says why a page restarts the log.
+type Reset string
+
+// The causes of a reset.
+const (
+	ResetStart      Reset = "start"           // the request had no cursor
+	ResetSession    Reset = "new-session"     // a session may start from a shorter log
+	ResetCompacted  Reset = "compacted"       // a compaction may have dropped unread changes
+	ResetSubjectKey Reset = "new-subject-key" // further events may have subjects that the reader cannot derive yet
+	ResetRewritten  Reset = "rewritten"       // the last batch read is gone, or other batches count now
+)

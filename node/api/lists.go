@@ -1,0 +1,41 @@
+package api
+
+import (
+	"time"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Adopted is the response to an accepted list or compaction statement.
+type Adopted struct {
+	Digest trust.Digest `json:"digest"`
+	Number uint64       `json:"number"`
+	Index  uint64       `json:"index"` // Raft index; a node that has applied it has the document
+}
+
+// A ListHistory is a page of the heads that a cluster remembers of a province's current session: the first one with each trust list,
+// and for each hour the last one that changed the log.
+type ListHistory struct {
+	Heads [][]byte `json:"heads"` // envelopes, oldest first; none after the last page
+}
+
+// CompactionTime is the time limit for planning or applying a compaction. Both read the whole log.
+const CompactionTime = 10 * time.Minute
+
+// Imported is the response to one imported line.
+type Imported struct {
+	Item    string `json:"item"`
+	Adopted bool   `json:"adopted"` // false if the node already had the item, or if it is this cluster's own
+}
+
+// A PackRequest selects the content of an offline pack.
+type PackRequest struct {
+	Provinces    []PackChoice `json:"provinces"`
+	NationalList uint64       `json:"nationalList,omitzero"` // sequence of the national list that the client trusts; the pack continues it
+}
+
+// A PackChoice selects a province for an offline pack.
+type PackChoice struct {
+	Province    trust.Province `json:"province"`
+	Authorities []string       `json:"authorities,omitzero"` // those whose revocations to include; absent means all
+}

@@ -1,0 +1,67 @@
+package api
+
+import "github.com/hutong-project/hutong/trust"
+
+// A ClusterNode is one member of the cluster, as the responding node sees it.
+type ClusterNode struct {
+	ID        string `json:"id"`
+	Address   string `json:"address"` // host:port of its Raft traffic
+	Voter     bool   `json:"voter"`
+	Leader    bool   `json:"leader"`
+	Reachable bool   `json:"reachable"` // the member reported its applied index
+	Applied   uint64 `json:"applied"`
+	// ReadOnly marks a permanent non-voter.
+	ReadOnly bool `json:"readOnly"`
+	// Health is the leader's assessment: healthy, unhealthy, or unknown if no leader reports one.
+	Health      string     `json:"health"`
+	HealthSince trust.Time `json:"healthSince,omitzero"`
+}
+
+// The values of ClusterNode.Health.
+const (
+	HealthGood    = "healthy"
+	HealthBad     = "unhealthy"
+	HealthUnknown = "unknown"
+)
+
+// A Cluster lists the members of a cluster.
+type Cluster struct {
+	Nodes []ClusterNode `json:"nodes"`
+}
+
+// A TokenRequest requests a join token.
+type TokenRequest struct {
+	Seconds int64 `json:"seconds"` // lifetime: 1 to 86,400
+}
+
+// A JoinToken lets one node join. The cluster keeps only its digest.
+type JoinToken struct {
+	Token   string     `json:"token"`
+	Expires trust.Time `json:"expires"`
+}
+
+// Join is a node's request to join. The bearer token must be a join token.
+type Join struct {
+	ID      string `json:"id"`
+	Address string `json:"address"`
+	// ReadOnly marks a permanent non-voter.
+	ReadOnly bool `json:"readOnly,omitzero"`
+}
+
+// A MemberChange is a request to change one member.
+type MemberChange struct {
+	ID    string `json:"id"`             // for transfer-leader, empty selects the most up-to-date node
+	Force bool   `json:"force,omitzero"` // proceed even if the node is behind or no majority would remain reachable
+
+	Address string `json:"address,omitzero"` // for move: the new host:port of its Raft traffic
+}
+
+// A GiveUp is a request to finish the current recovery without an answer of a province.
+type GiveUp struct {
+	Province trust.Province `json:"province"`
+}
+
+// Done is the response to a membership change.
+type Done struct {
+	Done bool `json:"done"`
+}

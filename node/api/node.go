@@ -1,0 +1,128 @@
+package api
+
+import (
+	"encoding/json"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+// A NodeState reports one node's view of the registry and how fresh it is.
+type NodeState struct {
+	Node       string         `json:"node"`
+	Province   trust.Province `json:"province"`
+	Leader     string         `json:"leader,omitzero"`     // node id; absent if unknown
+	Leading    bool           `json:"leading"`             // this node is the leader
+	Applied    uint64         `json:"applied"`             // index of the last applied command
+	Connected  int            `json:"connected"`           // number of responding peers
+	Recovering string         `json:"recovering,omitzero"` // why the cluster may lack data that it published; it rejects events meanwhile
+	Split      string         `json:"split,omitzero"`      // how the nodes disagree without a majority; writes and verdicts are suspended meanwhile
+	Excluded   string         `json:"excluded,omitzero"`   // which members want this node excluded, and why
+	Clock      string         `json:"clock,omitzero"`      // why this node's clock is in doubt
+	// Warnings describe problems that need an operator but leave the node ready.
+	Warnings []string `json:"warnings,omitzero"`
+	// Missing are the other nodes of the cluster that are down or far behind.
+	Missing []MissingNode `json:"missing,omitzero"`
+	// Installing is present while this node installs a snapshot.
+	Installing *InstallingState `json:"installing,omitzero"`
+	// CertificateExpires is the expiry of this node's cluster certificate, if it has one.
+	CertificateExpires trust.Time      `json:"certificateExpires,omitzero"`
+	National           *NationalState  `json:"nationalList,omitzero"`
+	Provinces          []ProvinceState `json:"provinces"`
+	// Deadlines lists the expiring items that this node depends on.
+	Deadlines []DeadlineState `json:"deadlines,omitzero"`
+}
+
+// A DeadlineState reports when an item expires.
+type DeadlineState struct {
+	What     string         `json:"what"` // national-list, trust-list, head, anchor, cluster-certificate, cluster-ca, tlcp-certificate or status-list
+	Province trust.Province `json:"province,omitzero"`
+	Until    trust.Time     `json:"until"`
+	Due      bool           `json:"due"` // less than a third of its lifetime remains
+	Detail   string         `json:"detail"`
+}
+
+// An InstallingState is the progress of a snapshot on a node that was too far behind to catch up from the Raft log.
+type InstallingState struct {
+	Phase    string     `json:"phase"` // receiving, verifying or installing
+	Received uint64     `json:"receivedBytes"`
+	Expected uint64     `json:"expectedBytes"` // 0: not known yet
+	Entry    uint64     `json:"entry"`         // Raft index of the snapshot
+	Since    trust.Time `json:"since"`
+}
+
+// A NationalState describes the national list in force.
+type NationalState struct {
+	Sequence uint64 `json:"sequence"`
+	// FormatVersion is the version that the list puts in force.
+	FormatVersion int          `json:"formatVersion"`
+	Digest        trust.Digest `json:"digest"`
+	NextUpdate    trust.Time   `json:"nextUpdate"`
+	Freshness     string       `json:"freshness"`
+}
+
+// A ProvinceState summarizes this node's data of one province.
+type ProvinceState struct {
+	Province   trust.Province  `json:"province"`
+	NameZH     string          `json:"nameZh"`
+	NameEN     string          `json:"nameEn"`
+	Status     string          `json:"status"` // status in the national list
+	Local      bool            `json:"local"`  // this cluster signs its heads
+	Freshness  string          `json:"freshness"`
+	Oldest     string          `json:"oldest,omitzero"` // the part of its data that is no longer fresh
+	Session    uint64          `json:"session"`
+	Sequence   uint64          `json:"sequence"` // sequence of the adopted head; 0 if none
+	Issued     trust.Time      `json:"issued,omitzero"`
+	AgeSeconds int64           `json:"ageSeconds"`
+	List       uint64          `json:"trustList"` // number of the trust list; 0 if none
+	ListDigest trust.Digest    `json:"trustListDigest,omitzero"`
+	Anchors    int             `json:"anchors"`
+	Refused    []RefusedAnchor `json:"refusedAnchors"`
+	Log        LogState        `json:"log"`
+	Evidence   string          `json:"equivocation,omitzero"` // why the province is disputed
+	Diverged   bool            `json:"diverged,omitzero"`     // this cluster's log differs from the one that the national list names
+	Shrunk     string          `json:"shrunk,omitzero"`       // entries of an earlier trust list that the current one omits
+	LogShrunk  string          `json:"logShrunk,omitzero"`    // warning that a compaction dropped much of the log
+	Source     string          `json:"source,omitzero"`
+	LastError  string          `json:"lastError,omitzero"`
+	CatchUp    *CatchUp        `json:"catchUp,omitzero"` // while this node fetches the log
+}
+
+// A LogState describes the extent of a status log.
+type LogState struct {
+	Generation  uint64       `json:"generation"`
+	Size        uint64       `json:"size"`
+	Root        trust.Digest `json:"root"`
+	Next        uint64       `json:"nextPosition"`         // lowest position that the next leaf may have
+	NotCounting int          `json:"notCounting"`          // number of leaves in the log that have no effect
+	HistoryFrom trust.Time   `json:"historyFrom,omitzero"` // compactions dropped only events before this time; absent if the history is complete
+}
+
+// A MissingNode is a member of this cluster that is down or far behind.
+type MissingNode struct {
+	ID    string     `json:"id"`
+	Since trust.Time `json:"since,omitzero"` // absent while the cluster has no leader
+}
+
+// String returns a description for operators.
+func (m MissingNode) String() string {
+	text := "node " + m.ID + " of this cluster is down or far behind"
+	if !m.Since.IsZero() {
+		text += " since " + m.Since.String()
+	}
+	return text
+}
+
+// A RefusedAnchor is a rejected entry of a trust list, with the reason.
+type RefusedAnchor struct {
+	ID     string `json:"id"`
+	Code   string `json:"code"`
+	Detail string `json:"detail"`
+}
+
+// A HeadState is the signed head of one province and its age by this node's clock.
+type HeadState struct {
+	Province   trust.Province  `json:"province"`
+	AgeSeconds int64           `json:"ageSeconds"`
+	Freshness  string          `json:"freshness"`
+	Envelope   json.RawMessage `json:"envelope"`
+}

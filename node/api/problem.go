@@ -1,0 +1,13 @@
+package api
+
+// A Problem is an RFC 9457 error response. Type is urn:hutong:problem: followed by the code.
+type Problem struct {
+	Type     string   `json:"type"`
+	Title    string   `json:"title"`
+	Status   int      `json:"status"`
+	Detail   string   `json:"detail,omitzero"`
+	Code     string   `json:"code"`
+	Expected uint64   `json:"expected,omitzero"` // with wrong-number: the number to send
+	Receipt  *Receipt `json:"receipt,omitzero"`  // with not-published: the receipt of the batch
+	Events   []int    `json:"events,omitzero"`   // with too-many-events: the indexes of the events to leave out
+}

@@ -1,0 +1,119 @@
+package api
+
+import (
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A StatusRequest requests the status of one credential. It is a body, because an identifier in a URL would be logged.
+// Exactly one of Handle and Identifier is given.
+type StatusRequest struct {
+	Province    trust.Province `json:"province"`
+	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits
+	Identifier  string         `json:"identifier,omitzero"`  // 证照标识, with its check character; needs an access token
+	Consistency string         `json:"consistency,omitzero"` // local (default) or linearizable
+	Index       uint64         `json:"index,omitzero"`       // index of a receipt whose write the response must reflect
+}
+
+// A CredentialStatus has one entry for each authority with events about a credential. An empty list implies validity only if the log
+// covers the issuer; a verdict checks that.
+type CredentialStatus struct {
+	Province trust.Province    `json:"province"`
+	Standing registry.Standing `json:"standing"` // unless it is fresh, a revocation may be missing
+	Log      LogState          `json:"log"`
+	Statuses []AuthorityStatus `json:"statuses"`
+	// DisputedSince is present while the province examines an objection. It does not affect the statuses.
+	DisputedSince trust.Time `json:"disputedSince,omitzero"`
+	// Subject is the subject to use in events about the credential. Only an authority gets it, in a lookup by identifier, with only its own status.
+	Subject trust.Subject `json:"subject,omitzero"`
+	// Handle is the handle for all codes and SD-JWTs of the credential. It accompanies the subject, unless no anchor may issue the type in
+	// these formats, or the credential has events that such a code would miss.
+	Handle string `json:"handle,omitzero"`
+}
+
+// An AuthorityStatus is the status in force and the event that decided it.
+type AuthorityStatus struct {
+	Authority string           `json:"authority"`
+	Status    statuslog.Status `json:"status"`
+	StatusZH  string           `json:"statusZh"`
+	Since     trust.Time       `json:"since"` // effective time
+	Recorded  trust.Time       `json:"recorded"`
+	Position  Position         `json:"position"`
+	Reason    string           `json:"reason,omitzero"`
+	Source    string           `json:"sourceCode,omitzero"`
+	Operator  bool             `json:"operator"` // signed by the operator in the authority's name
+}
+
+// A HistoryRequest names one credential of the calling authority. Exactly one field is given.
+type HistoryRequest struct {
+	Credential string         `json:"credential,omitzero"` // the text of its code, or an SD-JWT
+	Handle     string         `json:"handle,omitzero"`     // 32 hexadecimal digits
+	Identifier string         `json:"identifier,omitzero"` // 证照标识, with its check character
+	Subject    *trust.Subject `json:"subject,omitzero"`
+}
+
+// A History has all events of the calling authority about one credential.
+type History struct {
+	Verdict  *verdict.Verdict `json:"verdict,omitzero"`  // if the request had the credential itself
+	Foreign  bool             `json:"foreign"`           // another authority issued it or, without a verdict, only others have events about it
+	Subject  trust.Subject    `json:"subject,omitzero"`  // absent if the verdict does not attribute the credential to the caller
+	Revision trust.Digest     `json:"revision,omitzero"` // changes with every event; see the field of the same name in Events
+	Events   []LoggedEvent    `json:"events"`            // in log order
+	// DisputedSince is present while the province examines an objection.
+	DisputedSince trust.Time `json:"disputedSince,omitzero"`
+}
+
+// A LoggedEvent is an event with its place in the log.
+type LoggedEvent struct {
+	Event    Event      `json:"event"`
+	Position Position   `json:"position"`
+	Recorded trust.Time `json:"recorded"`
+	InForce  bool       `json:"inForce"`       // it decides the current status
+	Void     bool       `json:"void,omitzero"` // it no longer counts; if it is in force, the status is in doubt
+}
+
+// A UsesRequest requests the records of use of one credential. It is a body, because an identifier in a URL would be logged.
+// Exactly one of Handle, Identifier and Subject is given.
+type UsesRequest struct {
+	Province   trust.Province `json:"province,omitzero"`   // home province of the credential; default: the node's
+	Handle     string         `json:"handle,omitzero"`     // 32 hexadecimal digits
+	Identifier string         `json:"identifier,omitzero"` // 证照标识, with its check character
+	Subject    trust.Subject  `json:"subject,omitzero"`    // as in status events; for authorities only
+	From       trust.Time     `json:"from,omitzero"`       // default: the start of the retention period
+	Until      trust.Time     `json:"until,omitzero"`      // default: now
+	Before     string         `json:"before,omitzero"`     // the value of next in the previous page
+	Limit      uint64         `json:"limit,omitzero"`      // 1 to 1,024; default 100
+}
+
+// Uses is a page of records, the newest first.
+type Uses struct {
+	Province trust.Province `json:"province"`
+	Since    trust.Time     `json:"since"`            // older records are not kept
+	Missing  []string       `json:"missing,omitzero"` // members that did not respond; records that only they store are absent
+	Uses     []Use          `json:"uses"`
+	Next     string         `json:"next,omitzero"` // present if there may be more records; pass it as before
+}
+
+// A Use records one verification of a credential, or one question about it.
+type Use struct {
+	Time      trust.Time     `json:"time"`
+	Province  trust.Province `json:"province"`        // the verifying province, which alone vouches for the record
+	Asker     string         `json:"asker,omitzero"`  // 统一社会信用代码 of the requesting authority, if it sent its token
+	Authority string         `json:"authority"`       // the issuing authority
+	Result    verdict.Result `json:"result,omitzero"` // absent for a question
+	Reasons   []UseReason    `json:"reasons"`
+
+	Question  string `json:"question,omitzero"` // the question's number, as on a copy
+	Operation string `json:"operation,omitzero"`
+	Outcome   string `json:"outcome,omitzero"` // of the question; for a comparison its match
+	Ground    string `json:"ground,omitzero"`  // holder-code, law or none
+}
+
+// A UseReason is a reason of the recorded verdict. The messages are absent if this node does not know the code.
+type UseReason struct {
+	Code string `json:"code"`
+	ZH   string `json:"zh,omitzero"`
+	EN   string `json:"en,omitzero"`
+}

@@ -1,0 +1,54 @@
+package api
+
+import (
+	"fmt"
+	"net/url"
+	"reflect"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// LinesType is the media type of batch requests and responses.
+const LinesType = "application/x-ndjson"
+
+// A LineResponse is one line of the response to POST /v1/verify/batch. It has either a verdict or an error.
+type LineResponse struct {
+	Line    uint64           `json:"line"`        // number of the request line, from 1
+	ID      LineID           `json:"id,omitzero"` // copied from the request line
+	Verdict *verdict.Verdict `json:"verdict,omitzero"`
+	Error   *Problem         `json:"error,omitzero"`
+}
+
+// A LineID is the client's name for a line: the JSON text of a string or number, or empty.
+type LineID string
+
+// MarshalJSON returns the text.
+func (id LineID) MarshalJSON() ([]byte, error) { return []byte(id), nil }
+
+// UnmarshalJSON stores any JSON value verbatim.
+func (id *LineID) UnmarshalJSON(text []byte) error {
+	*id = LineID(text)
+	return nil
+}
+
+// A SignedVerdict is a verdict with its verification receipt (docs/formats/receipt.md).
+type SignedVerdict struct {
+	Verdict  *verdict.Verdict `json:"verdict"`
+	Province trust.Province   `json:"province"` // of the node that signed
+	Node     string           `json:"node"`
+	Envelope string           `json:"envelope"` // the signed receipt, as text to save in a file
+	PNG      []byte           `json:"png"`      // the envelope as a QR code
+}
+
+// VerifyQuery encodes the parameters of in, without the credential, as a URL query. Fields with their zero value are left out.
+func VerifyQuery(in verdict.Request) string {
+	query := url.Values{}
+	for f, value := range reflect.ValueOf(in).Fields() {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "credential" && !value.IsZero() {
+			query.Set(name, fmt.Sprint(value))
+		}
+	}
+	return query.Encode()
+}

@@ -1,0 +1,13 @@
+package api
+
+// Versions describes the progress of an upgrade.
+type Versions struct {
+	InForce uint64        `json:"inForce"` // the cluster version that the responding node has applied
+	Nodes   []NodeVersion `json:"nodes"`
+}
+
+// A NodeVersion is the newest cluster version that a member's build supports.
+type NodeVersion struct {
+	ID     string `json:"id"`
+	Newest uint64 `json:"newest"` // 0: the member does not respond
+}
