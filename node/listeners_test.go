@@ -15,8 +15,8 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/connect"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
 	"github.com/hutong-project/hutong/node/nodetest"
@@ -121,7 +121,7 @@ func TestTLCPWithoutTheKeyHolder(t *testing.T) {
 	})}
 	go server.Serve(tlcp.NewListener(l, held.ServerConfig(false)))
 	defer server.Close()
-	c := trusttest.Must(client.NewTLCP("https://"+l.Addr().String(), held.ClientConfig()))
+	c := trusttest.Must(connect.TLCP("https://"+l.Addr().String(), held.ClientConfig()))
 	works := func(when string) {
 		if name, err := c.Raw(t.Context(), "/"); !strings.Contains(string(name), "CN=node") {
 			t.Errorf("%s: the handler sees %q, %v", when, name, err)

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/connect"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder/holdertest"
 	"github.com/hutong-project/hutong/node/localnet"
@@ -109,7 +110,7 @@ func TestLoginByTLCP(t *testing.T) {
 	signIn("unauthorized")
 	signIn("cross-origin", api.LoginHeader, "Sec-Fetch-Site")
 	signIn("no-certificate", api.LoginHeader, "X-Forwarded-For")
-	c := trusttest.Must(client.NewTLCP("https://"+nodes[0].API(), pair.ClientConfig()))
+	c := trusttest.Must(connect.TLCP("https://"+nodes[0].API(), pair.ClientConfig()))
 	defer c.Close()
 	if _, err := c.Members(t.Context(), client.ByCertificate); err != nil {
 		t.Error(err)

@@ -118,7 +118,7 @@ func TestResumeAfterAnUnacknowledgedPage(t *testing.T) {
 		_, _ = w.Write(trusttest.Must(strictjson.Marshal(page)))
 	}))
 	defer node.Close()
-	source := client.Feed{Client: trusttest.Must(client.New(node.URL)), Province: "310000"}
+	source := client.Feed{Client: trusttest.Must(client.New(node.URL, client.Config{})), Province: "310000"}
 	defer source.Client.Close()
 	path := filepath.Join(t.TempDir(), "cursor")
 	for stored, want := range map[string]string{"a": "a", "a b": "a", "a withdrawn": "", " b": ""} {

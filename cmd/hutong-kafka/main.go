@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/hutong-project/hutong/cmd/internal/help"
-	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust"
@@ -78,8 +78,8 @@ func (o *options) run(c *cobra.Command, args []string) (err error) {
 	if err := errors.Join(err, os.MkdirAll(o.dir, 0o700)); err != nil {
 		return err
 	}
-	client.SetGuard(environmentGuard)
-	if b.node, err = client.New(o.node); err != nil {
+	nodeclient.SetGuard(environmentGuard)
+	if b.node, err = nodeclient.Open(o.node); err != nil {
 		return err
 	}
 	defer b.node.Close()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/assess"
 	"github.com/hutong-project/hutong/node/auditlog"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
@@ -44,6 +45,7 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 		if err != nil {
 			return err
 		}
+		o.Client = nodeclient.Config()
 		report, err := assess.Collect(c.Context(), cfg, o)
 		if err == nil {
 			err = writeAssessment(*out, report)

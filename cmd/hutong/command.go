@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/coordinator"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
@@ -122,7 +123,7 @@ func withNode(c *cobra.Command, tokenKind string, action func(n *client.Client, 
 		if err != nil {
 			return err
 		}
-		n, err := client.New(*address)
+		n, err := nodeclient.Open(*address)
 		if err != nil {
 			return err
 		}
@@ -133,7 +134,7 @@ func withNode(c *cobra.Command, tokenKind string, action func(n *client.Client, 
 
 // callNode calls fn with a client for the node at address.
 func callNode[T any](address string, fn func(*client.Client) (T, error)) (result T, err error) {
-	n, err := client.New(address)
+	n, err := nodeclient.Open(address)
 	if err != nil {
 		return result, err
 	}

@@ -13,9 +13,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/bundle"
@@ -75,7 +75,7 @@ func follows(ts *testscript.TestScript, _ bool, args []string) {
 	var states [2]api.NodeState
 	met := within(time.Minute, func() bool {
 		for i, address := range args {
-			c, err := client.New(address)
+			c, err := nodeclient.Open(address)
 			ts.Check(err)
 			states[i], err = c.Node(context.Background())
 			c.Close()

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/signedfile"
@@ -41,7 +41,7 @@ func signedService(c *cobra.Command, flags []string, files ...string) *cobra.Com
 		}
 		cas := []string{c.Flag("tlcp-client-ca").Value.String()}
 		if c.Flag("node") != nil {
-			cas = append(cas, os.Getenv(client.CAVariable))
+			cas = append(cas, os.Getenv(nodeclient.CAVariable))
 			s.flags += fmt.Sprintf("%s: %q\n", "cacert", cas[1])
 		}
 		for _, ca := range cas {
@@ -96,7 +96,7 @@ func (s serviceSettings) enforce(c *cobra.Command) (err error) {
 	if string(signedfile.Body(s.Text)) != s.flags {
 		return trust.Refuse(trust.BadSignature, "the flags differ from those in %s; --sign-with signs new ones", s.Path)
 	}
-	client.SetVerifier(v)
+	nodeclient.SetVerifier(v)
 	c.SetContext(context.WithValue(c.Context(), verifierKey{}, v))
 	return v.Enforce(serviceLog(c, slog.LevelInfo))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/doctor"
 )
 
@@ -35,7 +36,7 @@ Without flags it examines $HUTONG_NODE, or else /etc/hutong/node.yaml. The exit 
 			}
 			o.Config = installedConfig
 		}
-		o.PassphraseFile, o.Now = passphraseFile(c), now()
+		o.PassphraseFile, o.Client, o.Now = passphraseFile(c), nodeclient.Config(), now()
 		report := doctor.Examine(c.Context(), o)
 		if err := c.Context().Err(); err != nil {
 			return err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -42,9 +42,9 @@ func nodeFlag(c *cobra.Command) *string {
 // caFlag adds --cacert and --tlcp-cert to c and its subcommands. They override the variables that every client reads.
 func caFlag(c *cobra.Command) {
 	c.PersistentFlags().Func("cacert", "PEM file with the node's HTTPS certificate or its CA; an SM2 CA selects TLCP (default: $HUTONG_CACERT, or the system's CAs)",
-		func(file string) error { return os.Setenv(client.CAVariable, file) })
+		func(file string) error { return os.Setenv(nodeclient.CAVariable, file) })
 	c.PersistentFlags().Func("tlcp-cert", "PEM file with this client's TLCP certificate pair; its keys lie beside it (default: $HUTONG_TLCP_CERT)",
-		func(file string) error { return os.Setenv(client.CertificateVariable, file) })
+		func(file string) error { return os.Setenv(nodeclient.CertificateVariable, file) })
 }
 
 const operatorToken = "an operator's access token"

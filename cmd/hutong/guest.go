@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/courier"
 	"github.com/hutong-project/hutong/node/guest"
@@ -51,7 +51,7 @@ func guestCommand() *cobra.Command {
 		if cfg.Sealer, err = p.Sealer(guard); err != nil {
 			return err
 		}
-		if cfg.Node, err = client.New(*node); err != nil {
+		if cfg.Node, err = nodeclient.Open(*node); err != nil {
 			return err
 		}
 		l, err := listenOn(*listen, guard)

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
@@ -33,7 +34,7 @@ const maxCredential = formats.MaxFile
 // certificate, it returns client.ByCertificate.
 func readToken(file string) (string, error) {
 	text := os.Getenv(tokenVariable)
-	if text == "" && cmp.Or(os.Getenv(loginVariable), os.Getenv(client.CertificateVariable)) != "" {
+	if text == "" && cmp.Or(os.Getenv(loginVariable), os.Getenv(nodeclient.CertificateVariable)) != "" {
 		text = client.ByCertificate
 	}
 	if file != "" {

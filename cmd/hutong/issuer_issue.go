@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -155,7 +155,7 @@ func reserveSlot(ctx context.Context, f *authority.Authority, claims *authority.
 	if err != nil {
 		return err
 	}
-	node, err := client.New(url)
+	node, err := nodeclient.Open(url)
 	if err != nil {
 		return err
 	}

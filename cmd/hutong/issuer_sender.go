@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
@@ -67,7 +68,7 @@ func (s *sender) connect() (err error) {
 	if s.token, err = readToken(s.tokenFile); err != nil {
 		return err
 	}
-	s.node, err = client.New(s.address)
+	s.node, err = nodeclient.Open(s.address)
 	return err
 }
 

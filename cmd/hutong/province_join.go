@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
@@ -19,7 +20,7 @@ func provinceJoin() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		n, err := client.New(*node)
+		n, err := nodeclient.Open(*node)
 		if err != nil {
 			return err
 		}

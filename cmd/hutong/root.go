@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/help"
-	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -60,7 +60,7 @@ func rootCommand() *cobra.Command {
 	flags.Func("key-holder", "the `socket` of a key holder that makes and uses the keys (default: $"+keyfile.HolderVariable+")",
 		func(socket string) error { return os.Setenv(keyfile.HolderVariable, socket) })
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		client.SetGuard(func() (keyfile.Guard, error) { return readGuard(c) })
+		nodeclient.SetGuard(func() (keyfile.Guard, error) { return readGuard(c) })
 		if *output != "table" && *output != "json" {
 			return fmt.Errorf("-o %.20q, want table or json", *output)
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/offline"
 	"github.com/hutong-project/hutong/trust"
@@ -100,7 +100,7 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 		ask, err = flags.offlineJudge(c)
 		return ask, func() {}, err
 	}
-	n, err := client.New(flags.node)
+	n, err := nodeclient.Open(flags.node)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust/strictjson"
@@ -90,7 +91,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 // judgeLines streams the lines to a node or to an exported registry.
 func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadCloser, error) {
 	if flags.registry == "" {
-		n, err := client.New(flags.node)
+		n, err := nodeclient.Open(flags.node)
 		if err != nil {
 			return nil, err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/connect"
 	"github.com/hutong-project/hutong/node/doctor"
 	"github.com/hutong-project/hutong/trust/dsse"
 	"github.com/hutong-project/hutong/trust/head"
@@ -50,13 +51,13 @@ func (c *collector) principals() {
 func (c *collector) connect() (*client.Client, error) {
 	l := listenersOf(c.cfg)[0]
 	if l.tlcp == nil {
-		return doctor.Connect(c.cfg, "")
+		return doctor.Connect(c.cfg, "", c.client)
 	}
 	config, err := c.clientOf(l)
 	if err != nil {
 		return nil, err
 	}
-	return client.NewTLCP("https://"+l.address, config)
+	return connect.TLCP("https://"+l.address, config)
 }
 
 // api runs the checks that need the running node's HTTP interface.

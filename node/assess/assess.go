@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/auditlog"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/connect"
 	"github.com/hutong-project/hutong/node/keyfile"
 	"github.com/hutong-project/hutong/node/release"
 	"github.com/hutong-project/hutong/node/words"
@@ -32,12 +33,14 @@ type Options struct {
 	Program     string              // the file that the release must cover
 	Release     string              // directory with SM3SUMS and SM3SUMS.sig
 	ReleaseKey  *sm2sig.PublicKey
+	Client      connect.Config // for requests to a node without TLCP
 }
 
 type collector struct {
 	report  *Report
 	cfg     *config.Config
 	guard   keyfile.Guard
+	client  connect.Config
 	scratch string // directory for copies
 }
 
@@ -51,7 +54,7 @@ func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error
 	defer os.RemoveAll(scratch)
 	guard, _ := node.Guard(cfg) // each check that needs a key reports its absence
 	defer guard.Close()
-	c := &collector{cfg: cfg, guard: guard, scratch: scratch, report: &Report{
+	c := &collector{cfg: cfg, guard: guard, client: o.Client, scratch: scratch, report: &Report{
 		Notice: notice, Province: cfg.Province, Node: cfg.Node, Time: trust.TimeOf(time.Now()), Version: release.Version,
 		Configuration: sm3.Sum(cfg.Source.Text), Algorithms: algorithms(cfg),
 	}}

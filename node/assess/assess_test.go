@@ -166,7 +166,7 @@ func TestPagesListTheItems(t *testing.T) {
 
 func TestOtherAlgorithmsAreDeclared(t *testing.T) {
 	declared := strings.Fields(`consensus/peers consensus/state consensus/store consensus/transport federation/transport node node/apitls node/assess
-		node/ceremony/packing node/ceremony/province node/api/client node/clustertls node/console node/doctor node/httpapi node/keyfile node/openid
+		node/ceremony/packing node/ceremony/province node/clustertls node/connect node/console node/doctor node/httpapi node/keyfile node/openid
 		node/statuslists node/upstream trust/certs trust/credential/ofd trust/credential/sdjwt trust/sm2sig trust/tokenstatus`)
 	other := regexp.MustCompile(`"crypto/(aes|des|ecdh|ecdsa|ed25519|md5|rc4|rsa|sha\d+|tls)"|/noise"|/chacha20`)
 	root, found := os.DirFS("../.."), map[string]bool{}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/connect"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -74,9 +75,10 @@ func problemIf(urgent bool) Level {
 
 // Options say what to examine. Config, Node or both must be set.
 type Options struct {
-	Config         string // file
-	Node           string // address; default: from Config
-	PassphraseFile string // overrides keys.passphraseFile
+	Config         string         // file
+	Node           string         // address; default: from Config
+	PassphraseFile string         // overrides keys.passphraseFile
+	Client         connect.Config // for requests to the node
 	Now            trust.Time
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/connect"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/node/tlcpcert"
 	"github.com/hutong-project/hutong/trust"
@@ -23,7 +24,7 @@ import (
 
 // running checks the running node and reports whether it responds. cfg may be nil.
 func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (responds bool) {
-	n, err := Connect(cfg, o.Node)
+	n, err := Connect(cfg, o.Node, o.Client)
 	if err != nil {
 		return r.unreachable(err)
 	}
@@ -56,9 +57,9 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 }
 
 // Connect returns a client for address, or else for api.listen. There it trusts the certificate that the configuration names.
-func Connect(cfg *config.Config, address string) (*client.Client, error) {
+func Connect(cfg *config.Config, address string, with connect.Config) (*client.Client, error) {
 	if address != "" {
-		return client.New(address)
+		return connect.Open(address, with)
 	}
 	host, port, _ := net.SplitHostPort(cfg.API.Listen)
 	if host == "" || net.ParseIP(host).IsUnspecified() {
@@ -66,10 +67,10 @@ func Connect(cfg *config.Config, address string) (*client.Client, error) {
 	}
 	address = net.JoinHostPort(host, port)
 	if cfg.API.TLCP != nil {
-		return connectTLCP(cfg.API, address)
+		return connectTLCP(cfg.API, address, with)
 	}
 	if cfg.API.TLS == nil {
-		return client.New("http://" + address)
+		return connect.Open("http://"+address, with)
 	}
 	leaf, err := keydir.Parse(cfg.API.TLS.Certificate, firstCertificate)
 	if err != nil {
@@ -80,25 +81,23 @@ func Connect(cfg *config.Config, address string) (*client.Client, error) {
 	} else if len(leaf.IPAddresses) > 0 {
 		host = leaf.IPAddresses[0].String()
 	}
-	n, err := client.NewTrusting("https://"+net.JoinHostPort(host, port), cfg.API.TLS.Certificate)
-	if err == nil { // the name may belong to a load balancer
-		n.DialWith(func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, address)
-		})
+	with.CAFile = cfg.API.TLS.Certificate
+	with.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) { // the name may belong to a load balancer
+		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	return n, err
+	return connect.Open("https://"+net.JoinHostPort(host, port), with)
 }
 
 // connectTLCP prefers api.monitor, which needs neither the key holder nor a client certificate.
-func connectTLCP(api config.API, address string) (*client.Client, error) {
+func connectTLCP(api config.API, address string, with connect.Config) (*client.Client, error) {
 	if api.Monitor != "" {
-		return client.New("http://" + api.Monitor)
+		return connect.Open("http://"+api.Monitor, with)
 	}
 	own, err := tlcpcert.ReadPair(api.TLCP.Certificate)
 	if err != nil {
 		return nil, err
 	}
-	return client.NewTLCP("https://"+address, &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
+	return connect.TLCP("https://"+address, &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
 		if p.Sign.Digest() != own.Sign.Digest() {
 			return errors.New("the server does not use the certificate of api.tlcp")
 		}

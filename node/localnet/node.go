@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/connect"
 	"github.com/hutong-project/hutong/node/signedfile"
 	"github.com/hutong-project/hutong/node/tlcp"
 	"github.com/hutong-project/hutong/node/tlcpcert"
@@ -73,10 +74,10 @@ func (n *Node) Configure() error {
 
 func (n *Node) newClient() (*client.Client, error) {
 	if n.Config.API.TLCP == nil {
-		return client.New("http://" + n.API())
+		return client.New("http://"+n.API(), client.Config{})
 	}
 	if n.TLCP != nil {
-		return client.NewTLCP("https://"+n.API(), n.TLCP)
+		return connect.TLCP("https://"+n.API(), n.TLCP)
 	}
 	ca := n.Config.API.TLCP.CA
 	if !filepath.IsAbs(ca) {
@@ -86,7 +87,7 @@ func (n *Node) newClient() (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return client.NewTLCP("https://"+n.API(), files.ClientConfig())
+	return connect.TLCP("https://"+n.API(), files.ClientConfig())
 }
 
 // API returns the host and port of the HTTP API.

@@ -52,7 +52,7 @@ func startUpgradeLoad(ctx context.Context, t *testing.T, f *nodetest.Federation)
 	var group sync.WaitGroup
 	l.began, l.stop = time.Now(), func() { cancel(); group.Wait() }
 	for _, n := range f.Clusters[0].Nodes {
-		b := &backend{Client: trusttest.Must(client.New(n.Client.Base()))}
+		b := &backend{Client: trusttest.Must(client.New(n.Client.Base(), client.Config{}))}
 		l.backends = append(l.backends, b)
 		group.Go(func() {
 			for localnet.Sleep(running, probeEvery) == nil {

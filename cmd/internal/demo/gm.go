@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/consensus/freeports"
 	"github.com/hutong-project/hutong/node/access"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/keydir"
 	"github.com/hutong-project/hutong/node/ceremony/province"
 	"github.com/hutong-project/hutong/node/keyfile"
@@ -112,8 +112,8 @@ func (m *member) issuePair(file, name string, hosts ...string) error {
 // operatorEnv returns the environment of an operator's commands for n.
 func (m *member) operatorEnv(n *localnet.Node) []string {
 	return append([]string{
-		client.CAVariable + "=" + m.path(province.TLCPCAFile),
-		client.CertificateVariable + "=" + m.path(operatorPair),
+		nodeclient.CAVariable + "=" + m.path(province.TLCPCAFile),
+		nodeclient.CertificateVariable + "=" + m.path(operatorPair),
 		signedfile.PinVariable + "=" + n.Pin,
 	}, m.users.env...)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/ceremony/province"
+	"github.com/hutong-project/hutong/node/connect"
 	"github.com/hutong-project/hutong/node/console"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/tlcp"
@@ -69,7 +70,7 @@ func (t *inspection) signIn(ctx context.Context) {
 	t.step("控制台 console, with SM4-CBC", t.at, accepted, func() (expect, error) {
 		older := *t.node.TLCP
 		older.Suites = []tlcp.Suite{tlcp.CBC}
-		browser, err := client.NewTLCP("https://"+t.node.Config.API.Console.Listen, &older)
+		browser, err := connect.TLCP("https://"+t.node.Config.API.Console.Listen, &older)
 		if err != nil {
 			return expect{}, err
 		}

@@ -1,19 +1,22 @@
-// Package client is a Go client for the HTTP API of a node (docs/http-api.md). The commands, the demo and the benchmarks all use it.
+// Package client calls the HTTP API of a node (docs/http-api.md). It is part of the public API (docs/go.md); the commands use it too.
+//
+// A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the node refused the request, wraps
+// [ErrResponse] if the server is not a node of this version, and otherwise comes from the connection or the context. A call takes at most
+// 30 seconds and reads at most 64 MiB unless its comment says otherwise.
+//
+// The package reads no file and no environment variable, and has no settings outside [Config]. It trusts the node: it verifies neither
+// verdicts nor the signed files that it downloads. Package [github.com/hutong-project/hutong/trust/offline] verifies without a node.
 package client
 
 import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -39,72 +42,52 @@ func (e *ProblemError) Error() string {
 	return fmt.Sprintf("%s (%d %s)", text, e.Status, e.Code)
 }
 
+// Config holds what a Client needs besides the address. The zero value is usable.
+type Config struct {
+	// HTTP sends the requests, and so decides about CAs, client certificates and proxies. Nil selects a client with NewTransport. A
+	// Timeout other than zero replaces the time limits of all calls, also of streams and downloads.
+	HTTP *http.Client
+	// Signer signs the calls that pass ByCertificate as their token. It is optional.
+	Signer *api.Signer
+}
+
 // A Client calls one node. It is safe for concurrent use.
 type Client struct {
 	base      string
-	transport *http.Transport
+	http      http.Client
+	signer    *api.Signer
 	challenge atomic.Pointer[string] // for signed requests; nil until it is needed
 }
 
-// New returns a client of the node at base, such as http://127.0.0.1:8101. For HTTPS it uses the file that CAVariable names.
-func New(base string) (*Client, error) { return NewTrusting(base, os.Getenv(CAVariable)) }
-
-// CAVariable is the environment variable that names a PEM file with the node's HTTPS certificate or its CA.
-const CAVariable = "HUTONG_CACERT"
-
-// NewTrusting is like New, but trusts only the certificates in caFile. An empty name selects the system's CAs. A file with only SM2
-// certificates selects TLCP, with the client certificates that CertificateVariable names.
-func NewTrusting(base, caFile string) (*Client, error) {
-	c, u, err := newPlain(base)
-	if err != nil {
-		return nil, err
-	}
-	config, err := tlcpFor(u, caFile, os.Getenv(CertificateVariable))
-	if err != nil {
-		return nil, err
-	}
-	if config != nil {
-		useTLCP(c.transport, config)
-		return c, nil
-	}
-	if caFile != "" && u.Scheme == "https" {
-		text, err := os.ReadFile(caFile)
-		if err == nil {
-			err = verifier.Load().CheckCovered(caFile, text)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("reading the trusted certificates: %w", err)
-		}
-		roots := x509.NewCertPool()
-		if !roots.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s has no PEM certificate that HTTPS can use", caFile)
-		}
-		c.transport.TLSClientConfig = &tls.Config{RootCAs: roots}
-	}
-	return c, nil
-}
-
-func newPlain(base string) (*Client, *url.URL, error) {
+// New returns a client of the node at base, such as http://127.0.0.1:8101. It opens no connection, and fails only if base is not an
+// http or https address with a host.
+func New(base string, cfg Config) (*Client, error) {
 	u, err := url.Parse(base)
 	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-		return nil, nil, fmt.Errorf("reading a node's address: %.80q, want http://host:port", base)
+		return nil, fmt.Errorf("reading a node's address: %.80q, want http://host:port", base)
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConnsPerHost = 64
-	transport.Proxy = nil
-	return &Client{base: strings.TrimRight(base, "/"), transport: transport}, u, nil
+	if cfg.HTTP == nil {
+		cfg.HTTP = &http.Client{Transport: NewTransport()}
+	}
+	return &Client{base: strings.TrimRight(base, "/"), http: *cfg.HTTP, signer: cfg.Signer}, nil
 }
 
-// DialWith sets the function that opens connections. It must be called before the first request.
-func (c *Client) DialWith(dial func(ctx context.Context, network, address string) (net.Conn, error)) {
-	c.transport.DialContext = dial
+// NewTransport returns a new transport like the default one of a Client, for the caller to adjust. It trusts the system's CAs, uses no
+// proxy and keeps up to 64 idle connections to a node.
+func NewTransport() *http.Transport {
+	t := &http.Transport{}
+	if standard, ok := http.DefaultTransport.(*http.Transport); ok { // a program may have replaced it
+		t = standard.Clone()
+	}
+	t.MaxIdleConnsPerHost, t.Proxy = 64, nil
+	return t
 }
 
 // Base returns the node's address.
 func (c *Client) Base() string { return c.base }
 
-// Close drops idle connections.
-func (c *Client) Close() { c.transport.CloseIdleConnections() }
+// Close drops the idle connections of the HTTP client. The Client stays usable.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Verify returns the verdict on one credential.
 func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdict, error) {

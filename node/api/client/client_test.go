@@ -27,11 +27,11 @@ import (
 
 func TestNew(t *testing.T) {
 	for _, base := range []string{"", "127.0.0.1:8101", "ftp://host", "http://", "://", "http://a b", "node"} {
-		if c, err := client.New(base); err == nil {
+		if c, err := client.New(base, client.Config{}); err == nil {
 			t.Errorf("New(%q) = %s, want an error", base, c.Base())
 		}
 	}
-	c, err := client.New("http://127.0.0.1:8101/")
+	c, err := client.New("http://127.0.0.1:8101/", client.Config{})
 	if err != nil || c.Base() != "http://127.0.0.1:8101" {
 		t.Errorf("New = %v, %v, want the address without the slash", c, err)
 	}
@@ -174,7 +174,7 @@ func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client,
 
 func connect(t *testing.T, base string) *client.Client {
 	t.Helper()
-	c, err := client.New(base)
+	c, err := client.New(base, client.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

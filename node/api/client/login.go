@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -13,25 +14,26 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 )
 
-// ByCertificate replaces an access token in any call. The client then signs the request if the context comes from WithSigner, and
+// ByCertificate replaces an access token in any call. The client then signs the request if it has a signer, and
 // otherwise asks the node to use the TLCP client certificate.
 const ByCertificate = "(certificate)"
 
 type signerKey struct{}
 
-// WithSigner returns a context in which s signs the calls that pass ByCertificate.
+// WithSigner returns a context in which s signs the calls that pass ByCertificate, in place of Config.Signer. With it, one Client
+// acts for several persons.
 func WithSigner(ctx context.Context, s *api.Signer) context.Context {
 	return context.WithValue(ctx, signerKey{}, s)
 }
 
-func signerOf(ctx context.Context) *api.Signer {
+func (c *Client) signerOf(ctx context.Context) *api.Signer {
 	s, _ := ctx.Value(signerKey{}).(*api.Signer)
-	return s
+	return cmp.Or(s, c.signer)
 }
 
 // open is like openOnce. It signs a request once more if the node has refused the challenge, which it does before any effect.
 func (c *Client) open(ctx context.Context, r request) (_ io.ReadCloser, err error) {
-	if r.token != ByCertificate || signerOf(ctx) == nil {
+	if r.token != ByCertificate || c.signerOf(ctx) == nil {
 		return openOnce(ctx, c, r)
 	}
 	if r.body != nil {
@@ -56,7 +58,7 @@ func (c *Client) open(ctx context.Context, r request) (_ io.ReadCloser, err erro
 
 // authorize adds the headers for r.token to req, which must be complete otherwise.
 func authorize(c *Client, req *http.Request, r request) error {
-	switch signer := signerOf(req.Context()); {
+	switch signer := c.signerOf(req.Context()); {
 	case r.token == "":
 	case r.token != ByCertificate:
 		req.Header.Set("Authorization", "Bearer "+r.token)
@@ -77,10 +79,10 @@ func authorize(c *Client, req *http.Request, r request) error {
 	return nil
 }
 
-// ConsoleCode returns a signed POST /v1/session as text for the console's sign-in form. It works once, within api.SignatureWindow. ctx must come
-// from WithSigner.
+// ConsoleCode returns a signed POST /v1/session as text for the console's sign-in form. It works once, within api.SignatureWindow seconds.
+// It needs a signer.
 func ConsoleCode(ctx context.Context, c *Client) (string, error) {
-	if signerOf(ctx) == nil {
+	if c.signerOf(ctx) == nil {
 		return "", errors.New("a sign-in code needs a log-in certificate; pass --login")
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+"/v1/session", nil)

@@ -28,7 +28,7 @@ func TestRequestWithAKeyIsSentOnce(t *testing.T) {
 		conn.Close() // it may have taken effect
 	}))
 	defer server.Close()
-	c, err := New(server.URL)
+	c, err := New(server.URL, Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -113,7 +113,8 @@ func (c *Client) send(ctx context.Context, r request) (*http.Response, error) {
 	if err := authorize(c, req, r); err != nil {
 		return nil, err
 	}
-	client := http.Client{Transport: c.transport, Timeout: max(cmp.Or(r.timeout, defaultTimeout), 0)}
+	client := c.http
+	client.Timeout = max(cmp.Or(client.Timeout, r.timeout, defaultTimeout), 0)
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("calling a node: %w", err)

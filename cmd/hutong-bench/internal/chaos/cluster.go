@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/access"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/connect"
 	"github.com/hutong-project/hutong/node/localnet"
 	"github.com/hutong-project/hutong/node/nodetest"
 	"github.com/hutong-project/hutong/trust"
@@ -181,7 +182,9 @@ func (c *cluster) agree(ctx context.Context) (a agreement, err error) {
 // configure writes the configuration. Clients connect over the host's loopback device, so network faults do not affect them.
 func (n *node) configure() error {
 	err := n.Configure()
-	n.Client.DialWith(n.host.Dial)
+	if err == nil {
+		n.Client, err = connect.Open(n.Client.Base(), connect.Config{Dial: n.host.Dial})
+	}
 	return err
 }
 

@@ -65,7 +65,7 @@ func (w *world) sample(ctx context.Context) error {
 
 // measureProcess collects the garbage, saves the quarter's profiles beside the node's log, and adds its metrics to sum.
 func (s *server) measureProcess(ctx context.Context, sum map[string]float64, quarter int) error {
-	profiler, err := client.New("http://" + s.profiles)
+	profiler, err := client.New("http://"+s.profiles, client.Config{})
 	if err != nil {
 		return err
 	}

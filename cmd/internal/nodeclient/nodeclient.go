@@ -1,0 +1,45 @@
+// Package nodeclient gives a command the client that its environment describes: whom to trust, and which TLCP certificate to present.
+//
+// Its settings hold for the whole process, which is why only commands may import it. Its functions are safe for concurrent use.
+package nodeclient
+
+import (
+	"os"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/connect"
+	"github.com/hutong-project/hutong/node/keyfile"
+	"github.com/hutong-project/hutong/node/signedfile"
+)
+
+// The environment variables that supply the CAFile and the Certificate of a connect.Config.
+const (
+	CAVariable          = "HUTONG_CACERT"
+	CertificateVariable = "HUTONG_TLCP_CERT"
+)
+
+var (
+	guardSource atomic.Pointer[func() (keyfile.Guard, error)]
+	verifier    atomic.Pointer[signedfile.Verifier]
+)
+
+// SetGuard tells later clients of the process how to open the keys of CertificateVariable. They call source at most once, and only if
+// they need the keys, so it may prompt.
+func SetGuard(source func() (keyfile.Guard, error)) { guardSource.Store(new(sync.OnceValues(source))) }
+
+// SetVerifier makes later clients of the process check their CA file with v at each reading.
+func SetVerifier(v *signedfile.Verifier) { verifier.Store(v) }
+
+// Config returns the current settings of the process.
+func Config() connect.Config {
+	cfg := connect.Config{CAFile: os.Getenv(CAVariable), Certificate: os.Getenv(CertificateVariable), Verifier: verifier.Load()}
+	if source := guardSource.Load(); source != nil {
+		cfg.Guard = *source
+	}
+	return cfg
+}
+
+// Open returns a client of the node at base with the current settings. It fails like connect.Open.
+func Open(base string) (*client.Client, error) { return connect.Open(base, Config()) }
