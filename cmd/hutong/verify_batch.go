@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/httpapi"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -102,7 +103,8 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 		return nil, err
 	}
 	responses, out := io.Pipe()
-	go func() { _ = out.CloseWithError(held.JudgeLines(c.Context(), flags.request, lines, out, now)) }()
+	verifier := httpapi.Verifier{View: held.View, Status: held, SubjectKeys: held.SubjectKeys, Now: now} // that of POST /v1/verify/batch
+	go func() { _ = out.CloseWithError(verifier.VerifyLines(c.Context(), flags.request, lines, out)) }()
 	return responses, nil
 }
 

@@ -2,21 +2,17 @@ package offline
 
 import (
 	"bytes"
-	"context"
 	"crypto/rand"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/bundle"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/credential/sdjwt"
 	"github.com/hutong-project/hutong/trust/list"
-	"github.com/hutong-project/hutong/trust/national"
 	"github.com/hutong-project/hutong/trust/statuslog"
 	"github.com/hutong-project/hutong/trust/strictjson"
 	"github.com/hutong-project/hutong/trust/tokenstatus"
@@ -24,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// world is a real registry to export: two national lists, and a valid, a revoked and a suspended credential.
+// world is an exported registry: two national lists, and a valid, a revoked and a suspended credential.
 type world struct {
 	lines                    []bundle.Line
 	pin, second              trust.Digest
@@ -34,7 +30,12 @@ type world struct {
 	listed                   trust.Time // when the status list was issued
 }
 
-const statusList = "https://status.example/1"
+const (
+	province trust.Province = "310000"
+
+	credentialType = "11310000000000000X001"
+	statusList     = "https://status.example/1"
+)
 
 // statusListOf returns the line of a status list in which place 1 is revoked.
 func statusListOf(issued trust.Time, change func(*tokenstatus.List), signer *trusttest.Authority) (bundle.Line, error) {
@@ -44,46 +45,30 @@ func statusListOf(issued trust.Time, change func(*tokenstatus.List), signer *tru
 		change(l)
 	}
 	raw, err := l.JWT(tokenstatus.SM2Signer(signer.Key))
-	return bundle.Line{StatusList: &bundle.StatusList{Province: sample.Code, Token: raw}}, err
+	return bundle.Line{StatusList: &bundle.StatusList{Province: province, Token: raw}}, err
 }
 
-var shared *world
+var shared = trusttest.Must(newWorld())
 
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "offline")
-	if err == nil {
-		shared, err = newWorld(dir)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	code := m.Run()
-	os.RemoveAll(dir)
-	os.Exit(code)
-}
-
-func newWorld(dir string) (*world, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
-	p, err := sample.Open(ctx, sample.Config{Dir: dir, Issuers: 2, Neighbours: []trust.Province{"330000"}})
-	if err != nil {
-		return nil, err
-	}
-	defer p.Close()
+func newWorld() (*world, error) {
+	federation := trusttest.NewWorld(trusttest.Config{})
+	p := federation.Admit(province)
+	federation.Admit("330000")
 	w := new(world)
+	w.issuer = p.AddAuthority(trusttest.Grant{ID: "issuer-01", Types: []string{credentialType}})
+	w.stranger = p.AddAuthority(trusttest.Grant{ID: "issuer-02", Types: []string{credentialType}, Operated: true})
+	w.pin, w.second = federation.NextNational(nil).Digest, federation.NextNational(nil).Digest
 	var handles [3]trusttest.Handle
 	for i, text := range []*string{&w.good, &w.revoked, &w.suspended} {
-		*text, handles[i] = p.Issuers[0].Issue()
+		*text, handles[i] = w.issuer.Issue()
 	}
-	w.issuer, w.stranger = p.Issuers[0], p.Issuers[1]
 	for i := range w.placed {
 		status, err := strictjson.ReadValue(fmt.Appendf(nil, `{"status_list":{"idx":%d,"uri":%q}}`, i, statusList))
 		if err != nil {
 			return nil, err
 		}
 		token, err := sdjwt.Issue(rand.Reader, sdjwt.Contents{
-			Province: sample.Code, Anchor: w.issuer.ID, Type: sample.CredentialType, Authority: w.issuer.Code, Handle: trusttest.Handle{byte(i + 1)}, Issued: now() - 60, Expires: now() + 1e7,
+			Province: province, Anchor: w.issuer.ID, Type: credentialType, Authority: w.issuer.Code, Handle: trusttest.Handle{byte(i + 1)}, Issued: now() - 60, Expires: now() + 1e7,
 			Open: []strictjson.Member{{Name: "status", Value: status}},
 		}, w.issuer.Key)
 		if err != nil {
@@ -91,58 +76,28 @@ func newWorld(dir string) (*world, error) {
 		}
 		w.placed[i] = string(token)
 	}
-	err = p.Publish(ctx, func(l *list.List) {
-		a := &l.Anchors[1]
+	p.NextList(func(l *list.List) {
+		a := &l.Anchors[0]
 		a.Formats, a.StatusLists = append(a.Formats, sdjwt.Format), []list.StatusList{{URI: statusList}}
 	})
-	if err != nil {
-		return nil, err
-	}
-	err = p.Registry.AdoptNational(ctx, [][]byte{p.NextNational()})
-	if err == nil {
-		_, err = p.Registry.AppendBatch(ctx, w.issuer.NextBatch(trusttest.Event(handles[1], statuslog.StatusRevoked), trusttest.Event(handles[2], statuslog.StatusSuspended)))
-	}
-	if err == nil {
-		_, err = p.Registry.AppendEvents(ctx, statuslog.DisputeAuthority, []statuslog.Event{statuslog.DisputeEvent(statuslog.HandleSubject(handles[0][:]), true)})
-	}
-	if err == nil {
-		err = p.WaitHead(ctx)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return w, w.carry(p)
+	p.Append(now(), w.issuer.NextBatch(trusttest.Event(handles[1], statuslog.StatusRevoked), trusttest.Event(handles[2], statuslog.StatusSuspended)))
+	dispute := statuslog.DisputeEvent(statuslog.HandleSubject(handles[0][:]), true)
+	dispute.Effective = now()
+	batch := statuslog.Batch{Province: province, Authority: statuslog.DisputeAuthority, Operator: true, Number: 1, Time: now(), Events: []statuslog.Event{dispute}}
+	p.Append(now(), trusttest.Must(batch.Sign(p.OperatorKey())))
+	return w, w.carry(federation, p)
 }
 
-// carry exports the registry as a node does.
-func (w *world) carry(p *sample.Province) error {
-	reading := p.Registry.Reading()
-	defer reading.Close()
-	own := reading.View.Provinces[sample.Code]
-	chain, err := p.Registry.NationalChain(1, 1<<30)
-	if err != nil {
-		return err
-	}
-	w.lines = append(w.lines, bundle.Line{Header: &bundle.Header{Version: bundle.FormatVersion, Province: sample.Code, Exported: trust.TimeOf(time.Now())}})
-	for i, raw := range chain {
-		d, err := national.Read(raw)
-		if err != nil {
-			return err
-		}
-		if i == 0 {
-			w.pin = d.Digest
-		}
-		w.second = d.Digest
+// carry exports the province as a node does.
+func (w *world) carry(federation *trusttest.World, p *trusttest.Province) error {
+	w.lines = append(w.lines, bundle.Line{Header: &bundle.Header{Version: bundle.FormatVersion, Province: province, Exported: now()}})
+	for _, raw := range federation.Raws() {
 		w.lines = append(w.lines, bundle.Line{NationalList: raw})
 	}
-	leaves, err := p.Registry.Leaves(sample.Code, own.Log.Generation, 0, own.Log.Size, 1<<30)
-	if err != nil {
-		return err
-	}
-	for i, leaf := range leaves { // one a line: a log may be spread over several
+	head := p.NextHead(now(), nil)
+	for i, leaf := range p.Leaves { // one a line: a log may be spread over several
 		w.lines = append(w.lines, bundle.Line{Update: &bundle.Update{
-			Province: sample.Code, Head: own.Head.Raw, List: own.List.Raw(), Generation: own.Log.Generation, From: uint64(i),
-			Leaves: [][]byte{leaf}, Last: i == len(leaves)-1,
+			Province: province, Head: head.Raw, List: p.Lists[0].Raw, From: uint64(i), Leaves: [][]byte{leaf}, Last: i == len(p.Leaves)-1,
 		}})
 	}
 	w.listed = now()
@@ -181,7 +136,7 @@ func now() trust.Time { return trust.TimeOf(time.Now()) }
 
 func TestJudge(t *testing.T) {
 	c, err := Read(bytes.NewReader(shared.file(t, nil)), shared.pin, now())
-	if err != nil || len(c.Refused) > 0 || !c.Whole || c.Province != sample.Code {
+	if err != nil || len(c.Refused) > 0 || !c.Whole || c.Province != province {
 		t.Fatalf("Read = %+v, %v, want a whole copy", c, err)
 	}
 	const hour = 60 * 60
