@@ -12,7 +12,7 @@ var rawReaders = map[string][]string{
 	"(trust/registry.StatusReader).Events":     {"registry/log.go"},
 	"(trust/registry.StatusReader).StatusList": {"registry/log.go"},
 	"(*consensus/reading.Reading).Events":      nil,
-	"(*node/offline.Copy).Events":              nil,
+	"(*trust/offline.Copy).Events":             nil,
 	"consensus/state.Events":                   {"reading/reading.go", "state/doubts.go"}, // the latter finds only doubts, never a valid status
 	// These scan a whole log. Their callers have checked it first.
 	"(*consensus/reading.Reading).Subjects": {"packs/scan.go", "httpapi/crls.go"},
