@@ -107,8 +107,7 @@ func (w *world) carry(federation *trusttest.World, p *trusttest.Province) error 
 }
 
 // file returns the lines as a file, after change; each line's copy may be written to.
-func (w *world) file(t testing.TB, change func([]bundle.Line) []bundle.Line) []byte {
-	t.Helper()
+func (w *world) file(change func([]bundle.Line) []bundle.Line) []byte {
 	lines := make([]bundle.Line, len(w.lines))
 	for i, l := range w.lines {
 		if l.Update != nil {
@@ -122,11 +121,7 @@ func (w *world) file(t testing.TB, change func([]bundle.Line) []bundle.Line) []b
 	}
 	var b bytes.Buffer
 	for i := range lines {
-		raw, err := lines[i].Marshal()
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.Write(append(raw, '\n'))
+		b.Write(append(trusttest.Must(lines[i].Marshal()), '\n'))
 	}
 	fmt.Fprintf(&b, `{"end":{"lines":%d}}`+"\n", len(lines))
 	return b.Bytes()
@@ -135,7 +130,7 @@ func (w *world) file(t testing.TB, change func([]bundle.Line) []bundle.Line) []b
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
 func TestJudge(t *testing.T) {
-	c, err := Read(bytes.NewReader(shared.file(t, nil)), shared.pin, now())
+	c, err := Read(bytes.NewReader(shared.file(nil)), shared.pin, now())
 	if err != nil || len(c.Refused) > 0 || !c.Whole || c.Province != province {
 		t.Fatalf("Read = %+v, %v, want a whole copy", c, err)
 	}
@@ -178,7 +173,7 @@ func TestJudge(t *testing.T) {
 
 // The pin may name a later list than the file's first. Earlier lists are ignored.
 func TestPinned(t *testing.T) {
-	c, err := Read(bytes.NewReader(shared.file(t, nil)), shared.second, now())
+	c, err := Read(bytes.NewReader(shared.file(nil)), shared.second, now())
 	if err != nil || c.View.National.Sequence != 2 || len(c.Refused) > 0 {
 		t.Fatalf("Read with the second list pinned = %+v, %v", c, err)
 	}
@@ -229,7 +224,7 @@ func TestHostile(t *testing.T) {
 		{"no leaf at all", func(l lines) lines { return l[:first] }, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			copy, err := Read(bytes.NewReader(shared.file(t, c.change)), shared.pin, now())
+			copy, err := Read(bytes.NewReader(shared.file(c.change)), shared.pin, now())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -242,7 +237,7 @@ func TestHostile(t *testing.T) {
 		})
 	}
 	// A list that does not follow is left out, and the heads that name it make the chain count as old.
-	forged := shared.file(t, func(l lines) lines { l[list2].NationalList = flip(l[list2].NationalList); return l })
+	forged := shared.file(func(l lines) lines { l[list2].NationalList = flip(l[list2].NationalList); return l })
 	copy, err := Read(bytes.NewReader(forged), shared.pin, now())
 	if err != nil || len(copy.Refused) == 0 || copy.View.National.Sequence != 1 {
 		t.Fatalf("Read with a forged second list = %+v, %v", copy, err)
@@ -284,7 +279,7 @@ func TestStatusLists(t *testing.T) {
 		if c.province != "" {
 			extra.StatusList.Province = c.province
 		}
-		file := shared.file(t, func(l []bundle.Line) []bundle.Line {
+		file := shared.file(func(l []bundle.Line) []bundle.Line {
 			if c.alone {
 				l = l[:len(l)-1]
 			}
@@ -308,7 +303,7 @@ func TestStatusLists(t *testing.T) {
 }
 
 func TestReadRefuses(t *testing.T) {
-	whole := string(shared.file(t, nil))
+	whole := string(shared.file(nil))
 	header, rest, _ := strings.Cut(whole, "\n")
 	for _, c := range []struct {
 		name, file string
@@ -343,7 +338,7 @@ func TestReadRefuses(t *testing.T) {
 
 // FuzzRead checks that every accepted copy can give verdicts.
 func FuzzRead(f *testing.F) {
-	whole := shared.file(f, nil)
+	whole := shared.file(nil)
 	f.Add(whole)
 	f.Add(whole[:bytes.IndexByte(whole, '\n')+1])
 	f.Add([]byte(`{"end":{"lines":0}}`))
