@@ -1,6 +1,6 @@
 # The image of a node: the static binary and an empty directory for its data, nothing else; no shell, no libraries.
 # The build context holds two things, both made outside (deploy/compose/up.sh does it):
-#   hutong  CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' ./cmd/hutong
+#   hutong  go generate ./cmd/hutong-wasm && CGO_ENABLED=0 go build -tags verifier -trimpath -ldflags='-s -w' ./cmd/hutong
 #   data    an empty directory
 # A node keeps its data below /var/lib/hutong: mount a volume there. A new named volume inherits owner and mode.
 FROM scratch

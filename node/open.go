@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"syscall"
 	"time"
@@ -249,7 +250,7 @@ func (s *startup) openAPI() error {
 		Prepared: s.ahead.Done,
 		Asker:    s.services.asker, Home: s.services.home, Sharing: s.sharing,
 		StatusLists: s.lists, Pairs: s.pairDeadlines,
-		Console:     console.New(),
+		Console:     console.NewWithBuilder(os.Getenv(console.BuilderVariable)),
 		HeadKeys:    s.keys.head,
 		Bundles:     s.registry,
 		Packs:       packs.New(packs.Config{Own: s.cfg.Code(), Source: s.registry, HeadKeys: s.keys.head, Clock: s.clock}),

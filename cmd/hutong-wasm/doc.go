@@ -1,9 +1,9 @@
 // Command hutong-wasm is the verdict code of the console's offline page, compiled to WebAssembly.
 //
-// The compressed program is a generated file in node/console/static/patrol, so that a fresh clone needs no build step.
-// After a change below trust, run
+// The result is not in the repository (decision 0073). To build a program that contains it, as a release does, run
 //
 //	go generate ./cmd/hutong-wasm
+//	go build -tags verifier ./cmd/hutong
 package main
 
 //go:generate go run ./generate

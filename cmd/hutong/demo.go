@@ -33,7 +33,9 @@ All files are in one temporary directory, which is removed at the end.`
 		if !c.Flags().Changed("serve") {
 			serve = !lines && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd()))
 		}
-		err = demo.Run(c.Context(), demo.Options{Binary: binary, GM: gm, JSON: lines, Serve: serve, Keep: keep, Out: c.OutOrStdout()})
+		err = demo.Run(c.Context(), demo.Options{
+			Binary: binary, GM: gm, JSON: lines, Serve: serve, Keep: keep, Out: c.OutOrStdout(), Errors: stderr(c),
+		})
 		if errors.Is(err, demo.ErrDiffers) {
 			fmt.Fprintln(stderr(c), "hutong:", err)
 			return resultError(exitRefused)

@@ -27,11 +27,12 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
   version=${RELEASE_VERSION:-$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/release/release.go)}
   names=$(go list -m)/node/release
   go -C deploy/release build -o "$work/package" .
+  go generate ./cmd/hutong-wasm # with the tag verifier, the compiler fails without its files
   for arch in ${RELEASE_ARCHES:-amd64 arm64 loong64}; do
     binary=$work/out/hutong-${version:?}-linux-$arch
     tags=
     [ "$arch" != loong64 ] || tags=purego # see docs/decisions/0041-releases.md
-    GOOS=linux GOARCH=$arch go build -tags="$tags" -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
+    GOOS=linux GOARCH=$arch go build -tags="verifier${tags:+,$tags}" -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
     GOOS=linux GOARCH=$arch go build -tags="$tags" -ldflags="-s -w" -o "$binary-sdf" ./cmd/hutong-sdf
     "$work/package" -version "$version" -arch "$arch" -time "$SOURCE_DATE_EPOCH" -binary "$binary"
   done

@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -51,11 +52,21 @@ type file struct {
 // A Handler serves the files below Path. It is safe for concurrent use.
 type Handler struct {
 	files map[string]func() file // by URL path; each file is compressed once, at its first request
+
+	builder uint16                      // port on loopback, or 0
+	offline atomic.Pointer[offlinePage] // nil until the builder has delivered
 }
 
 // New returns a handler for the embedded files.
-func New() *Handler {
+func New() *Handler { return NewWithBuilder("") }
+
+// NewWithBuilder is New for a node of the demo. If this program lacks the verifier, the handler fetches it from a port on loopback
+// when the offline page first needs it. Any text other than a port number means that there is no builder.
+func NewWithBuilder(port string) *Handler {
 	h := &Handler{files: map[string]func() file{}}
+	if number, err := strconv.ParseUint(port, 10, 16); err == nil {
+		h.builder = uint16(number)
+	}
 	// Reading an embedded file system cannot fail.
 	_ = fs.WalkDir(static, "static", func(name string, _ fs.DirEntry, _ error) error {
 		if mediaTypes[path.Ext(name)] != "" {
@@ -63,7 +74,6 @@ func New() *Handler {
 		}
 		return nil
 	})
-	h.addOfflineFiles()
 	return h
 }
 
@@ -93,14 +103,20 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if name == Path {
 		name += "check.html"
 	}
+	if needsVerifier(name) {
+		h.serveVerifier(w, r)
+		return
+	}
 	open, ok := h.files[name]
 	if !ok {
 		http.Error(w, "没有这个页面。No such page.", http.StatusNotFound)
 		return
 	}
-	f := open()
-	version, _ := offlineVersion()
-	w.Header().Set(VersionHeader, version)
+	h.send(w, r, name, open())
+}
+
+func (h *Handler) send(w http.ResponseWriter, r *http.Request, name string, f file) {
+	w.Header().Set(VersionHeader, h.page().version)
 	w.Header().Set("Content-Type", mediaTypes[path.Ext(name)])
 	w.Header().Set("ETag", f.etag)
 	w.Header().Set("Vary", "Accept-Encoding")

@@ -5,40 +5,83 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"strings"
 	"sync"
+	"time"
 )
 
 // VersionHeader names the version of the offline page in the response for each file. During a rolling upgrade, one address serves two
 // versions, and the service worker must not store a mix of them.
 const VersionHeader = "Hutong-Console"
 
-// addOfflineFiles adds the two files of the offline page that are not plain embedded files.
-func (h *Handler) addOfflineFiles() {
-	h.files[Path+"patrol/version.js"] = sync.OnceValue(func() file { return newFile(versionScript()) })
-	h.files[Path+"patrol/verdict.wasm"] = sync.OnceValue(func() file {
-		compressed, _ := static.ReadFile("static/patrol/verdict.wasm.br") // see cmd/hutong-wasm
-		return file{brotli: compressed, etag: etagOf(compressed)}
-	})
+// The files of the offline page that exist only with a verifier, below Path.
+const (
+	programPath = "patrol/verdict.wasm"
+	supportPath = "patrol/" + SupportFile
+	versionPath = "patrol/version.js"
+)
+
+// An offlinePage is the part of the offline page that depends on the verifier. It never changes.
+type offlinePage struct {
+	version string          // a digest of all files of the page
+	files   map[string]file // by URL path; nil without a verifier
 }
 
-// versionScript returns JavaScript that gives the service worker the names of the offline page's files and a digest of their content.
-func versionScript() []byte {
-	version, files := offlineVersion()
-	list, _ := json.Marshal(files) // strings always encode
-	return fmt.Appendf(nil, "const version = %q;\nconst files = %s;\n", version, list)
-}
+// embeddedPage has the verifier of this program, if there is one.
+var embeddedPage = sync.OnceValue(func() *offlinePage { return newOfflinePage(embeddedProgram, embeddedSupport) })
 
-// offlineVersion returns a digest of the offline page's files, and their names. It ignores errors because it only touches memory.
-var offlineVersion = sync.OnceValues(func() (version string, files []string) {
-	digest := sha256.New()
+// newOfflinePage ignores errors because it only touches memory.
+func newOfflinePage(program, support []byte) *offlinePage {
+	digest, names := sha256.New(), []string{}
+	add := func(name string, content []byte) {
+		fmt.Fprintf(digest, "%s %x\n", name, sha256.Sum256(content))
+		names = append(names, name)
+	}
 	for _, pattern := range []string{"console.css", "icon.svg", "lib/*.js", "patrol.*", "patrol/*"} {
-		names, _ := fs.Glob(static, "static/"+pattern)
-		for _, name := range names {
+		found, _ := fs.Glob(static, "static/"+pattern)
+		for _, name := range found {
 			content, _ := static.ReadFile(name)
-			fmt.Fprintf(digest, "%s %x\n", name, sha256.Sum256(content))
-			files = append(files, strings.TrimSuffix(strings.TrimPrefix(name, "static/"), ".br"))
+			add(strings.TrimPrefix(name, "static/"), content)
 		}
 	}
-	return fmt.Sprintf("%x", digest.Sum(nil)[:8]), files
-})
+	add(programPath, program)
+	add(supportPath, support)
+	page := &offlinePage{version: fmt.Sprintf("%x", digest.Sum(nil)[:8])}
+	if len(program) > 0 {
+		list, _ := json.Marshal(names)
+		page.files = map[string]file{
+			Path + programPath: {brotli: program, etag: etagOf(program)},
+			Path + supportPath: newFile(support),
+			Path + versionPath: newFile(fmt.Appendf(nil, "const version = %q;\nconst files = %s;\n", page.version, list)),
+		}
+	}
+	return page
+}
+
+// page returns the offline page as it is now. Its version changes once, when a builder delivers the verifier. The service worker never
+// sees the earlier one, because it starts from versionPath.
+func (h *Handler) page() *offlinePage {
+	if fetched := h.offline.Load(); fetched != nil {
+		return fetched
+	}
+	return embeddedPage()
+}
+
+func needsVerifier(name string) bool {
+	return name == Path+programPath || name == Path+supportPath || name == Path+versionPath
+}
+
+// serveVerifier sends one of the files that need the verifier, or status 404 and the commands that build it.
+func (h *Handler) serveVerifier(w http.ResponseWriter, r *http.Request) {
+	if h.page().files == nil {
+		if h.builder != 0 {
+			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(buildTimeout + time.Minute))
+		}
+		if h.fetchVerifier(r.Context()) != nil { // the builder reports its own errors
+			http.Error(w, noVerifier, http.StatusNotFound)
+			return
+		}
+	}
+	h.send(w, r, r.URL.Path, h.page().files[r.URL.Path])
+}

@@ -40,6 +40,7 @@ type patrolPhone struct{ *browsertest.Page }
 
 func openPatrol(t *testing.T, address string) patrolPhone {
 	t.Helper()
+	browsertest.BuildVerifier(t)
 	return patrolPhone{browsertest.Open(t, address, browsertest.Script(patrolClock))}
 }
 

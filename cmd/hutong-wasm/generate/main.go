@@ -1,13 +1,13 @@
-// Command generate builds hutong-wasm and writes it, with Go's JavaScript support file, into the console. The same source gives the same bytes
-// on every machine. With -check it writes nothing and fails if the files are stale.
+// Command generate builds hutong-wasm and writes it, with Go's JavaScript support file, to where the build tag verifier embeds them.
+// The same source and release of Go give the same bytes on every machine.
 package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"log"
 	"os"
 	"os/exec"
@@ -16,9 +16,6 @@ import (
 
 	"github.com/andybalholm/brotli"
 )
-
-// toolchain is pinned because each release of Go generates other code. The go command downloads it if necessary.
-const toolchain = "go1.26.8"
 
 const module = "github.com/hutong-project/hutong"
 
@@ -30,15 +27,16 @@ var inlined = []string{
 }
 
 func main() {
-	check := flag.Bool("check", false, "fail if the generated files are stale")
+	dir := flag.String("o", "", "directory for the files (default: node/console/built)")
+	fast := flag.Bool("fast", false, "compress less, for use on this machine")
 	flag.Parse()
 	log.SetFlags(0)
-	if err := run(*check); err != nil {
+	if err := run(*dir, *fast); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(check bool) error {
+func run(dir string, fast bool) error {
 	env, err := goCommand("env", "GOROOT", "GOMOD")
 	if err != nil {
 		return err
@@ -52,22 +50,21 @@ func run(check bool) error {
 	if err != nil {
 		return err
 	}
-	dir := filepath.Join(filepath.Dir(gomod), "node/console/static/patrol")
-	programFile, supportFile := filepath.Join(dir, "verdict.wasm.br"), filepath.Join(dir, "wasm_exec.js")
-	switch {
-	case holds(programFile, program) && holds(supportFile, support):
-		return nil
-	case check:
-		return errors.New("the console's WebAssembly is stale: run go generate ./cmd/hutong-wasm")
+	options := brotli.WriterOptions{Quality: brotli.BestCompression, LGWin: 24}
+	if fast {
+		options.Quality = 4
 	}
 	var packed bytes.Buffer
-	w := brotli.NewWriterOptions(&packed, brotli.WriterOptions{Quality: brotli.BestCompression, LGWin: 24})
+	w := brotli.NewWriterOptions(&packed, options)
 	_, err = w.Write(program)
 	if err := errors.Join(err, w.Close()); err != nil {
 		return err
 	}
 	log.Printf("verdict.wasm: %d bytes, %d compressed", len(program), packed.Len())
-	return errors.Join(os.WriteFile(programFile, packed.Bytes(), 0o644), os.WriteFile(supportFile, support, 0o644))
+	dir = cmp.Or(dir, filepath.Join(filepath.Dir(gomod), "node/console/built"))
+	return errors.Join(os.MkdirAll(dir, 0o755),
+		os.WriteFile(filepath.Join(dir, "verdict.wasm.br"), packed.Bytes(), 0o644),
+		os.WriteFile(filepath.Join(dir, "wasm_exec.js"), support, 0o644))
 }
 
 func build() ([]byte, error) {
@@ -87,19 +84,10 @@ func build() ([]byte, error) {
 	return os.ReadFile(out)
 }
 
-// holds reports whether a file has the given content, after decompression.
-func holds(file string, want []byte) bool {
-	got, err := os.ReadFile(file)
-	if err == nil && filepath.Ext(file) == ".br" {
-		got, err = io.ReadAll(brotli.NewReader(bytes.NewReader(got)))
-	}
-	return err == nil && bytes.Equal(got, want)
-}
-
 // goCommand runs go without the environment variables that would change the program.
 func goCommand(args ...string) (string, error) {
 	cmd := exec.Command("go", args...)
-	cmd.Env = append(os.Environ(), "GOTOOLCHAIN="+toolchain, "GOROOT=", "GOOS=js", "GOARCH=wasm", "CGO_ENABLED=0",
+	cmd.Env = append(os.Environ(), "GOOS=js", "GOARCH=wasm", "CGO_ENABLED=0",
 		"GOFLAGS=-mod=readonly", "GOWORK=off", "GOWASM=", "GOEXPERIMENT=", "GOFIPS140=off")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

@@ -71,6 +71,9 @@ func (s *story) showConsole(m *member, tokens string) error {
 	if s.json {
 		return json.NewEncoder(s.out).Encode(Console{Line: Line{Step: "console", At: string(m.Code)}, URL: url, Documents: s.keep, Tokens: tokens})
 	}
+	if !console.HasVerifier() {
+		url += "\n  离线核验页首次打开时要编译一两分钟 the offline page is compiled when first opened, in a minute or two"
+	}
 	_, err := fmt.Fprintf(s.out, `
 控制台 console
   %s

@@ -32,6 +32,7 @@ type Options struct {
 	Serve  bool   // keep the nodes running until the context is done
 	Keep   string // if set, save the story's documents in this directory
 	Out    io.Writer
+	Errors io.Writer // for errors that do not end the demo; may be nil
 }
 
 // Run plays the story. It returns ErrDiffers if a verdict is unexpected, and another error if a step fails. It stops all nodes and removes
@@ -65,6 +66,11 @@ func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 	if err := s.create(ctx, dir, o.Binary, nodesEach); err != nil {
 		return err
 	}
+	stopBuilder, err := s.offerVerifier(o)
+	if err != nil {
+		return err
+	}
+	defer stopBuilder()  // before the nodes, which would wait for a request that waits for the build
 	host := s.members[0] // the story leaves its nodes and its authority intact
 	host.operated = true
 	if o.Serve {

@@ -53,6 +53,9 @@ func Main(m *testing.M) {
 func Require(t testing.TB) {
 	t.Helper()
 	tier.E2E.Require(t)
+	if _, err := verifier(); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // Start calls Require, starts a federation in this process, and waits until every node has every trust list. It sets plan.Dir.

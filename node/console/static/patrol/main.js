@@ -76,13 +76,30 @@ function dataChanged() {
   showWaiting();
 }
 
+// Only the node's own answer counts: without a network, the stored verifier may still run. In the demo, this request starts the build.
+async function lacksVerifier() {
+  const response = await fetch("patrol/wasm_exec.js").catch(() => null);
+  return response?.status === 404;
+}
+
+function showNoVerifier() {
+  showMessage(t("本节点不含离线核验程序", "This node has no offline verifier"), [
+    t("请运维人员安装正式发布版，或在代码仓库中执行以下命令重新构建：", "Ask the operator to install a release, or to rebuild it in a clone of the repository:"),
+    h("br"), h("code", "go generate ./cmd/hutong-wasm"), h("br"), h("code", "go build -tags verifier ./cmd/hutong")]);
+}
+
+async function start() {
+  showMessage(t("正在准备", "Getting ready"), t("第一次打开要下载核验程序。", "The first visit downloads the verifier."));
+  listen();
+  if (await lacksVerifier()) return showNoVerifier();
+  await startData(dataChanged).catch(() => showMessage(t("现在不能核验", "Cannot check now"), describe({ code: "engine" })));
+  await install();
+}
+
 if (navigator.serviceWorker) watchForUpgrades(navigator.serviceWorker);
 await startShell({ title: t("离线核验", "Offline"), watch: false });
 if (isSecureContext) {
-  showMessage(t("正在准备", "Getting ready"), t("第一次打开要下载核验程序。", "The first visit downloads the verifier."));
-  listen();
-  await startData(dataChanged).catch(() => showMessage(t("现在不能核验", "Cannot check now"), describe({ code: "engine" })));
-  await install();
+  await start();
 } else {
   showMessage(t("本页没有加密，不能离线核验", "Offline checks need HTTPS"), t("请向本省平台值班索取 https 开头的地址。", "Ask the node's operator for the https address."));
 }

@@ -1,5 +1,5 @@
 // Runs the verdict code (cmd/hutong-wasm) beside the page, which would otherwise freeze while a photo is read.
-// go generate writes wasm_exec.js and verdict.wasm.
+// wasm_exec.js and verdict.wasm are built, and not in this folder: see verifier.go.
 
 importScripts("wasm_exec.js");
 

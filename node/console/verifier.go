@@ -1,0 +1,66 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+)
+
+// The verifier is the verdict code of the offline page. It has these two files, which cmd/hutong-wasm/generate builds.
+const (
+	ProgramFile = "verdict.wasm.br" // WebAssembly, compressed with Brotli
+	SupportFile = "wasm_exec.js"    // from the release of Go that compiled the program
+)
+
+// BuilderVariable is the environment variable in which the demo tells its nodes the port of its builder.
+const BuilderVariable = "HUTONG_DEMO_BUILDER"
+
+const (
+	buildTimeout = 10 * time.Minute // an empty build cache on a slow laptop
+	maxBuilt     = 32 << 20         // bytes; the program has about 3 MB
+)
+
+// noVerifier is the response for the verifier's files if there are none. patrol/main.js says the same.
+const noVerifier = "本程序不含离线核验程序。This build has no offline verifier.\n" +
+	"go generate ./cmd/hutong-wasm\ngo build -tags verifier ./cmd/hutong"
+
+// HasVerifier reports whether this program contains the verifier.
+func HasVerifier() bool { return len(embeddedProgram) > 0 }
+
+// fetchVerifier gets the verifier from the builder, and waits while it is built.
+func (h *Handler) fetchVerifier(ctx context.Context) error {
+	if h.builder == 0 {
+		return errors.ErrUnsupported
+	}
+	ctx, cancel := context.WithTimeout(ctx, buildTimeout)
+	defer cancel()
+	program, err := h.fetchBuilt(ctx, ProgramFile)
+	if err != nil {
+		return err
+	}
+	support, err := h.fetchBuilt(ctx, SupportFile)
+	if err == nil {
+		h.offline.Store(newOfflinePage(program, support))
+	}
+	return err
+}
+
+func (h *Handler) fetchBuilt(ctx context.Context, name string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/%s", h.builder, name), nil)
+	if err != nil {
+		return nil, err
+	}
+	request.Close = true
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return nil, errors.New(response.Status)
+	}
+	return io.ReadAll(http.MaxBytesReader(nil, response.Body, maxBuilt))
+}
