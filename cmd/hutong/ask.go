@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/consensus/osfile"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
@@ -49,7 +50,7 @@ func askAbout(op ask.Operation, summary string) *cobra.Command {
 	return withNode(c, askerToken, func(n *client.Client, token string, args []string) (err error) {
 		var out *os.File
 		if op == ask.Copy { // first, because the question spends the code
-			if out, err = os.OpenFile(*file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
+			if out, err = osfile.Create(*file); err != nil {
 				return err
 			}
 		}

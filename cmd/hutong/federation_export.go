@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/consensus/osfile"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust/bundle"
 )
@@ -25,7 +26,7 @@ func federationExport() *cobra.Command {
 	c.Flags().StringVar(&out, "out", "", "file to create; it must not exist")
 	require(c, "out")
 	return withNode(c, operatorToken, func(n *client.Client, token string, _ []string) error {
-		f, err := os.OpenFile(out, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		f, err := osfile.Create(out)
 		if err != nil {
 			return err
 		}

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/consensus/osfile"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/ceremony/authority"
 	"github.com/hutong-project/hutong/trust"
@@ -204,7 +204,7 @@ func writePNG(file, text string) error {
 
 // writePrivate creates a file that only its owner can read. It fails if the file exists.
 func writePrivate(file string, data []byte) error {
-	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := osfile.Create(file)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -233,16 +232,4 @@ func (d *Dir) Read(name string, limit int64) ([]byte, error) {
 // Write replaces a file in the directory and adds a checksum.
 func (d *Dir) Write(name string, content []byte) error {
 	return store.WriteChecked(d.disk, d.path, name, content)
-}
-
-// checkPrivate rejects a directory that other users can access, because the registry names peers and authorities.
-func checkPrivate(dir string) error {
-	info, err := os.Stat(dir)
-	if err != nil {
-		return fmt.Errorf("checking the data directory: %w", err)
-	}
-	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return fmt.Errorf("%w: %s can be read by others (mode %04o); run chmod 0700 %s", ErrWrong, dir, mode, dir)
-	}
-	return nil
 }

@@ -15,6 +15,7 @@ import (
 	bbolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/hutong-project/hutong/consensus/disk"
+	"github.com/hutong-project/hutong/consensus/osfile"
 )
 
 // A Log implements raft.LogStore and raft.StableStore in one file.
@@ -77,14 +78,7 @@ func options() *bbolt.Options {
 	return &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: lockWait}
 }
 
-func syncParent(path string) error {
-	d, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
-}
+func syncParent(path string) error { return osfile.SyncDir(filepath.Dir(path)) }
 
 // load reads the end record and the stable record, or creates them in a new file.
 func (l *Log) load() error {

@@ -1,8 +1,6 @@
 package store
 
 import (
-	"syscall"
-
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
 )
@@ -20,9 +18,7 @@ const tableSize = 4 << 20
 // openTables returns how many table files may stay open: a quarter of the process's limit, but at least Pebble's default. A look-up
 // in any other table must first open it and read its footer and properties.
 func openTables() int {
-	var files syscall.Rlimit
-	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // zero after an error
-	return int(max(1000, min(files.Cur/4, 1<<16)))
+	return int(max(1000, min(fileLimit()/4, 1<<16)))
 }
 
 // formatMajorVersion is Pebble's on-disk version. Raising it is irreversible, so the previous release must already read the new

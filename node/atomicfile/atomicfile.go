@@ -6,15 +6,17 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/hutong-project/hutong/consensus/osfile"
 )
 
-// Replace writes data to path. An existing file keeps its owner and mode; a new one gets mode 0600.
+// Replace writes data to path. An existing file keeps its owner and mode; a new one gets mode 0600. On Windows, both become private.
 //
 // Replace first calls read on a temporary file in the same directory. read must parse it as the file's consumer does, so that the
 // consumer's limits also bind the writer. If read fails, the file is unchanged.
 func Replace(path string, data []byte, read func(path string) error) error {
 	dir := filepath.Dir(path)
-	tmp, err := os.CreateTemp(dir, "."+filepath.Base(path)+".*") // mode 0600
+	tmp, err := osfile.CreateTemp(dir, "."+filepath.Base(path)+".") // mode 0600
 	if err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
@@ -36,11 +38,4 @@ func Replace(path string, data []byte, read func(path string) error) error {
 }
 
 // SyncDir makes the entries of a directory durable.
-func SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
-}
+func SyncDir(dir string) error { return osfile.SyncDir(dir) }

@@ -4,5 +4,5 @@ package atomicfile
 
 import "os"
 
-// keepOwner does nothing on this platform: the new file inherits the permissions of its directory.
+// keepOwner does nothing on this platform: the new file stays private.
 func keepOwner(*os.File, string) error { return nil }

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/hutong-project/hutong/consensus/osfile"
 	"github.com/hutong-project/hutong/node/atomicfile"
 	"github.com/hutong-project/hutong/node/keyholder"
 	"github.com/hutong-project/hutong/trust/sm2sig"
@@ -24,7 +25,7 @@ const PassphraseVariable = "HUTONG_PASSPHRASE"
 const maxBytes = 64 << 10
 
 // ErrExposed is returned when group or others have access to a key or passphrase file.
-var ErrExposed = errors.New("others can read it")
+var ErrExposed = osfile.ErrExposed
 
 // ErrNoPassphrase is returned when neither a passphrase file nor the environment variable is given.
 var ErrNoPassphrase = errors.New("no passphrase: set " + PassphraseVariable + " or name a passphrase file")
@@ -65,8 +66,8 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("opening key file %s: not a regular file", path)
 	}
-	if perm := info.Mode().Perm(); perm&0o077 != 0 && !mountedFor(info, os.Getegid()) {
-		return nil, fmt.Errorf("opening key file %s with mode %04o: %w; run chmod 600 %s", path, perm, ErrExposed, path)
+	if err := checkPrivate(f, info); err != nil {
+		return nil, err
 	}
 	data, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err != nil {
@@ -96,9 +97,9 @@ func load[K any](path string, guard Guard, decrypt func(data []byte) (K, error))
 	return key, nil
 }
 
-// Write stores data in a new file of mode 0600 and syncs it. It refuses to replace a file.
+// Write stores data in a new private file (mode 0600) and syncs it. It refuses to replace a file.
 func Write(path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := osfile.Create(path)
 	if err != nil {
 		return fmt.Errorf("creating a key file: %w", err)
 	}

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/goccy/go-yaml"
@@ -156,7 +155,7 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 		return nil, err
 	}
 	r.process, r.grace = cmd.Process, 15*time.Second
-	r.stop = func() { _ = cmd.Process.Signal(syscall.SIGTERM) } // it may have exited already
+	r.stop = func() { _ = askToStop(cmd.Process) } // it may have exited already
 	return cmd.Wait, nil
 }
 
@@ -192,7 +191,7 @@ func (n *Node) Kill() error {
 	}
 	r := n.current.Swap(nil)
 	r.kill()
-	if exit, ok := errors.AsType[*exec.ExitError](r.err); !ok || exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
+	if exit, ok := errors.AsType[*exec.ExitError](r.err); !ok || !wasKilled(exit) {
 		return n.exitError(r)
 	}
 	return nil

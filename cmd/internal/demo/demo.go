@@ -16,8 +16,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 
+	"github.com/hutong-project/hutong/consensus/osfile"
 	"github.com/hutong-project/hutong/node/localnet"
 )
 
@@ -38,7 +40,10 @@ type Options struct {
 // Run plays the story. It returns ErrDiffers if a verdict is unexpected, and another error if a step fails. It stops all nodes and removes
 // the temporary directory before it returns.
 func Run(ctx context.Context, o Options) error {
-	dir, err := os.MkdirTemp("", "hutong-demo-")
+	if o.GM && runtime.GOOS != "linux" {
+		return errors.New("--gm needs Linux, because the key holder runs only there")
+	}
+	dir, err := osfile.MkdirTemp("hutong-demo-")
 	if err != nil {
 		return fmt.Errorf("creating a directory for the demo: %w", err)
 	}

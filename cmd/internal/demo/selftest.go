@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/hutong-project/hutong/consensus/osfile"
 	"github.com/hutong-project/hutong/node/knownanswers"
 )
 
@@ -19,7 +20,7 @@ func SelfTest(ctx context.Context, out io.Writer) (err error) {
 			return fmt.Errorf("%s gives a wrong result on this processor; do not run a node here", name)
 		}
 	}
-	dir, err := os.MkdirTemp("", "hutong-self-test-")
+	dir, err := osfile.MkdirTemp("hutong-self-test-")
 	if err != nil {
 		return err
 	}

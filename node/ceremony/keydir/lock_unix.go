@@ -3,22 +3,9 @@
 package keydir
 
 import (
-	"fmt"
 	"os"
-	"path/filepath"
 	"syscall"
 )
 
-// Lock blocks until it has exclusive use of dir, so that concurrent commands never assign a number twice. The lock is released by
-// unlock or when the process exits.
-func Lock(dir string) (unlock func(), err error) {
-	f, err := os.OpenFile(filepath.Join(dir, ".lock"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("locking directory %s: %w", dir, err)
-	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
-		f.Close()
-		return nil, fmt.Errorf("locking directory %s: %w", dir, err)
-	}
-	return func() { f.Close() }, nil
-}
+// lockFile waits for an exclusive lock, which ends when f is closed.
+func lockFile(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX) }

@@ -1,0 +1,24 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/hutong-project/hutong/consensus/osfile"
+)
+
+// checkPrivate rejects a directory that other users can access, because the registry names peers and authorities.
+func checkPrivate(dir string) error {
+	d, err := os.Open(dir)
+	if err == nil {
+		defer d.Close()
+		err = osfile.CheckACL(d)
+	}
+	if errors.Is(err, osfile.ErrExposed) {
+		return fmt.Errorf("%w: %s: %w", ErrWrong, dir, err)
+	} else if err != nil {
+		return fmt.Errorf("checking the data directory: %w", err)
+	}
+	return nil
+}
