@@ -153,6 +153,9 @@ func TestWhatShips(t *testing.T) {
 				t.Errorf("the program imports %s", name)
 			}
 		}
+		if contains(strings.Fields(imports), module+"/node/console/builder") && name != module+"/cmd/internal/demo" {
+			t.Errorf("%s imports the builder: only the demo may run the Go tool", name)
+		}
 		if own := strings.HasPrefix(name, module+"/"); own && (strings.HasSuffix(name, "test") || contains(strings.Fields(imports), "testing")) {
 			t.Errorf("the program imports %s, which is for tests", name)
 		}
