@@ -163,19 +163,21 @@ func TestTenThousandGuesses(t *testing.T) {
 	f.allowSearch()
 	var answered atomic.Int64
 	var group sync.WaitGroup
-	for asker := range 50 {
-		group.Go(func() {
-			q := f.question([]ask.Operation{ask.Identity, ask.Compare}[asker%2])
-			q.Authority, q.Holder.Name = identifier.USCC(trusttest.AuthorityCode(shanghai, asker)), name+strings.Repeat(" ", asker)
-			for i := range 200 {
-				q.Identifier, q.Holder.Number = "", fmt.Sprintf("99000019900102%04d", asker*200+i)
-				if f.home.Ask(t.Context(), q).Outcome == ask.Answered {
-					answered.Add(1)
-				}
+	guess := func(asker int) {
+		q := f.question([]ask.Operation{ask.Identity, ask.Compare}[asker%2])
+		q.Authority, q.Holder.Name = identifier.USCC(trusttest.AuthorityCode(shanghai, asker)), name+strings.Repeat(" ", asker)
+		for i := range 200 {
+			q.Identifier, q.Holder.Number = "", fmt.Sprintf("99000019900102%04d", asker*200+i)
+			if f.home.Ask(t.Context(), q).Outcome == ask.Answered {
+				answered.Add(1)
 			}
-		})
+		}
+	}
+	for asker := range 49 {
+		group.Go(func() { guess(asker) })
 	}
 	group.Wait()
+	guess(49) // alone, because concurrent guesses may all be refused as busy while the last ones are open
 	if answered.Load() != defaultPerPerson {
 		t.Errorf("%d guesses were answered, want %d", answered.Load(), defaultPerPerson)
 	}
