@@ -1,4 +1,4 @@
-// Package builder compiles the verifier of the console's offline page when a node first asks for it (decision 0073).
+// Package builder compiles the verifier of the console's offline page when a node first asks for it (decision 0072).
 //
 // It runs the Go tool in the working directory, which must be in a clone of the repository. Only the demo and the browser tests use it.
 // A node never does: it only fetches the result over loopback.
