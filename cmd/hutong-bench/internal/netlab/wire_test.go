@@ -18,6 +18,11 @@ func TestWire(t *testing.T) {
 			arrived[to] = append(arrived[to], data...)
 		})
 		defer w.close()
+		at := func(end int) string {
+			mu.Lock()
+			defer mu.Unlock()
+			return string(arrived[end])
+		}
 		w.set(1, 2, Link{Delay: 200 * time.Millisecond})
 		w.set(2, 1, Link{Cut: true})
 		w.set(1, 3, Link{Loss: 1})
@@ -28,13 +33,13 @@ func TestWire(t *testing.T) {
 			w.send(3, 1, []byte{i})
 		}
 		synctest.Wait()
-		if got := string(arrived[1]); got != "\x00\x01\x02\x03\x04" || len(arrived[2]) != 0 {
-			t.Errorf("at once end 1 has %q and end 2 %q, want what 3 sent, and nothing", got, arrived[2])
+		if got := at(1); got != "\x00\x01\x02\x03\x04" || len(at(2)) != 0 {
+			t.Errorf("at once end 1 has %q and end 2 %q, want what 3 sent, and nothing", got, at(2))
 		}
 		time.Sleep(201 * time.Millisecond)
 		synctest.Wait()
-		if got := string(arrived[2]); got != "\x00\x01\x02\x03\x04" || len(arrived[3]) != 0 {
-			t.Errorf("after 200 ms end 2 has %q and end 3 %q, want what 1 sent, and nothing", got, arrived[3])
+		if got := at(2); got != "\x00\x01\x02\x03\x04" || len(at(3)) != 0 {
+			t.Errorf("after 200 ms end 2 has %q and end 3 %q, want what 1 sent, and nothing", got, at(3))
 		}
 	})
 }
