@@ -343,6 +343,7 @@ func TestTwinsAtOneAddressStop(t *testing.T) {
 		t.Errorf("the copy ended with %v, want exit code %d", err, lifecycle.ExitTwin)
 	}
 	w.wantStop("n3", lifecycle.ExitTwin)
+	_ = r.Close() // like the end of its process; until then its Raft may still dial the others
 	w.append(1, consensustest.Revoked("a"))
 	w.start("n3") // a single new process is accepted
 	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
