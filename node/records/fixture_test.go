@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"log/slog"
 	"strings"
 	"sync"
@@ -113,7 +114,9 @@ func (d *testKeeper) files(holding []byte) bool {
 			continue
 		}
 		f, err := fs.Open(fs.PathJoin(d.cfg.Dir, name))
-		if err != nil {
+		if errors.Is(err, os.ErrNotExist) {
+			continue // Pebble removes obsolete files in the background
+		} else if err != nil {
 			d.t.Fatal(err)
 		}
 		text, err := io.ReadAll(f)
